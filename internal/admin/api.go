@@ -125,6 +125,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.setFormat(w, r, pool)
 	case "rehome":
 		a.rehome(w, r, pool)
+	case "restore":
+		a.restore(w, r, pool)
 	case "adopt":
 		a.change(w, r, func(ctx context.Context, empty bool) error { return a.opt.Operator.Adopt(ctx, pool, empty) }, "empty")
 	default:

@@ -172,7 +172,7 @@ func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []ma
 		}
 		return marks
 	}
-	if s.Change == move.CountStrays {
+	if s.OnlyCounts() {
 		return nil
 	}
 	begun := old == nil || !old.Since.Equal(s.Since)

@@ -176,6 +176,8 @@ func (d *poolFindings) checkFleet() {
 func (d *poolFindings) checkMove(r *reading) {
 	steer := d.command("move %s", d.Name) + " shows the progress and what it waits for, and has --rate and --cancel."
 	switch s := d.Move; {
+	case s.Active() && (s.Change == move.CheckFiles || s.Change == move.RestoreFiles):
+		d.add(levelNotice, "move", "A restore into pool "+d.Name+" is running.", steer)
 	case s.Active() && s.Phase == move.Searching:
 		d.add(levelNotice, "move", "Pool "+d.Name+" is being searched for strays.", steer)
 	case s.Active():

@@ -2,8 +2,11 @@ package credentials
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/hex"
+	"errors"
 	"net"
 	"time"
 
@@ -39,5 +42,19 @@ type secureDialer interface {
 func (c *Certificates) Dialer(settings *config.PoolTLS) func(ioloop.Loop, string, time.Duration, ioloop.Handler) {
 	return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
 		loop.(secureDialer).DialTLS(address, timeout, func() *tls.Config { return c.For(address, settings) }, h)
+	}
+}
+
+// PinnedDialer is like Dialer for a server with a self-signed certificate, whose SHA-256 is given in hex. host is the server name to ask for.
+func PinnedDialer(host, certificate string) func(ioloop.Loop, string, time.Duration, ioloop.Handler) {
+	cfg := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS13, InsecureSkipVerify: true}
+	cfg.VerifyConnection = func(state tls.ConnectionState) error {
+		if sum := sha256.Sum256(state.PeerCertificates[0].Raw); hex.EncodeToString(sum[:]) != certificate {
+			return errors.New("another program answers there")
+		}
+		return nil
+	}
+	return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
+		loop.(secureDialer).DialTLS(address, timeout, func() *tls.Config { return cfg }, h)
 	}
 }

@@ -64,8 +64,8 @@ func missingDumps(pool string, origins []origin) string {
 	if len(nodes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("no server has the dump of node %s, whose keys are therefore missing. Load it into a temporary server, "+
-		"and once the pool serves, run ringmain rehome %s --from ADDRESS --yes", strings.Join(nodes, " or of node "), pool)
+	return fmt.Sprintf("no server has the dump of node %s, whose keys are therefore missing. "+
+		"Once the pool serves, run ringmain restore FILE --pool %s with that dump", strings.Join(nodes, " or of node "), pool)
 }
 
 // noteDumps sets Examined.Notes for the servers of a pool that have been restored.

@@ -37,8 +37,13 @@ func (o *operator) Rehome(ctx context.Context, pool string, request api.Rehome) 
 			return nil, api.Refused("from: %s", config.HideLogins(err.Error()))
 		}
 	}
-	order := topology.StrayOrder{From: request.From, Preview: request.Preview}
-	if !request.ScriptKeys {
+	if request.Files != nil {
+		if err := config.CheckServer("address", request.Files.Address); err != nil {
+			return nil, api.Refused("address: %s", config.HideLogins(err.Error()))
+		}
+	}
+	order := topology.StrayOrder{From: request.From, Files: request.Files, Rate: min(request.Rate, config.MaxRate), Preview: request.Preview}
+	if !request.ScriptKeys && request.Files == nil {
 		o.pools.awaitNotes(ctx)
 		order.Spare = p.scriptSites(ctx)
 	}

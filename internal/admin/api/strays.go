@@ -9,6 +9,9 @@ const MaxSources = 255
 type Rehome struct {
 	// From has the addresses of servers outside of the pool, whose keys also go home.
 	From []string
+	// Files makes the request a restore: only their keys go home, at Rate keys per second, or without a limit for 0.
+	Files *move.Files
+	Rate  int
 	// Preview is set if nothing is to change.
 	Preview bool
 	// ScriptKeys includes the strays that a script may use where they are.

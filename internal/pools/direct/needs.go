@@ -249,6 +249,9 @@ func (a *Access) ProcessesAt(ctx context.Context, address string, others []strin
 // password. It permits no other administration, but the account for a pool with replicas could give itself any.
 func ACL(p *config.Pool) string {
 	rules := "+client|kill +client|list +client|unblock +role +config|get +bgsave +lastsave"
+	if isDurable(nil, p) {
+		rules += " +sync +replconf" // for ringmain backup
+	}
 	if p.AllowConfigSet || p.Replicates() {
 		rules += " +config|set"
 	}

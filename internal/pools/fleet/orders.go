@@ -54,6 +54,8 @@ const (
 	tendStrays = "tend strays"
 	// tendSomeStrays is tendStrays with StrayOrder.Spare. A coordinator of 0.4.0 would ignore that field, but refuses this action.
 	tendSomeStrays = "tend some strays"
+	// restoreFiles is tendStrays with StrayOrder.Files, for the same reason.
+	restoreFiles = "restore files"
 	// These stand for changeList with state.Rebuild and state.SetFormat, which a coordinator of 0.4.0 would take for a move. The format
 	// is part of the action, because members of 0.4.0 drop ListChange.Format.
 	rebuildReplica = "rebuild"
@@ -192,7 +194,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server))
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty)
-	case o.Action == tendStrays, o.Action == tendSomeStrays:
+	case o.isAboutStrays():
 		err = f.executeStrayOrder(ctx, c, o)
 	default:
 		err = state.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}

@@ -65,7 +65,7 @@ func (o *order) release(owner string) {
 // only after a new beat, so it always finds the claim. Orders about strays, rebuilds and formats are exempt: an earlier coordinator
 // may really not know them, and translateAnswer would hide that.
 func (o *order) completeClaim() {
-	isExempt := o.Action == tendStrays || o.Action == tendSomeStrays || o.isRebuild() || formatOf[o.Action] != 0
+	isExempt := o.isAboutStrays() || o.isRebuild() || formatOf[o.Action] != 0
 	if o.Started && !o.Done && o.owner() == "" && !isExempt {
 		o.Action += claimSeparator + "an earlier release"
 	}

@@ -18,6 +18,9 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 	if len(what.Spare) > 0 {
 		o.Action = tendSomeStrays
 	}
+	if what.Files != nil {
+		o.Action = restoreFiles
+	}
 	if err := f.submit(ctx, &o); err != nil {
 		return nil, err
 	}
@@ -28,9 +31,13 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 	return o.Strays, nil
 }
 
+func (o *order) isAboutStrays() bool {
+	return o.Action == tendStrays || o.Action == tendSomeStrays || o.Action == restoreFiles
+}
+
 // executeStrayOrder is the part of execute for an order about strays.
 func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o *order) (err error) {
-	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 {
+	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 || o.Action == restoreFiles && o.StrayOrder.Files == nil {
 		return state.Refusal{Reason: droppedFields}
 	}
 	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder)

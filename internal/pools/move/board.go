@@ -22,6 +22,7 @@ const (
 	// Instead of the four phases above, the work on strays has one of these.
 	Searching Phase = "searching"
 	Rehoming  Phase = "rehoming"
+	Restoring Phase = "restoring"
 
 	Done      Phase = "done"
 	Cancelled Phase = "cancelled"
@@ -75,7 +76,7 @@ func (s *Status) Progress() float64 {
 		return copying
 	case Sweeping:
 		return copying + part*(1-copying)
-	case Searching, Rehoming:
+	case Searching, Rehoming, Restoring:
 		return part
 	case Done:
 		return 1

@@ -40,7 +40,7 @@ type Homing struct {
 
 	// Only the goroutine of a round uses the next fields while it runs.
 	report Strays
-	gained []int64 // the keys for each server in Job.Servers
+	homes  []StrayHome // for each server in Job.Servers
 	// turns has what remains to be scanned, in its order. It is nil before the first round.
 	turns []turn
 	round Round
@@ -78,6 +78,8 @@ const (
 	// roundBytes limits the memory for the names in a Round. Each name also costs arrivedCost.
 	roundBytes  = 8 << 20
 	arrivedCost = 24
+	// slotBytes is what a key takes in the hash tables of its database, which MEMORY USAGE leaves out.
+	slotBytes = 16
 	// maxTries limits how often the copy of a stray begins, if it changes meanwhile.
 	maxTries = 3
 )
@@ -86,7 +88,10 @@ const (
 // which must be Lossless, To finds the home of a key, and a home is Out unless it Takes. If preview is set, nothing is written.
 func (c *Copier) Homing(sources []Source, passes []Pass, preview bool) *Homing {
 	c.spares = true
-	h := &Homing{c: c, sources: sources, passes: passes, preview: preview, gained: make([]int64, len(c.job.Servers))}
+	h := &Homing{c: c, sources: sources, passes: passes, preview: preview}
+	for _, s := range c.job.Servers {
+		h.homes = append(h.homes, StrayHome{Node: s.Name, Out: s.Out})
+	}
 	for _, s := range sources {
 		h.report.Sources = append(h.report.Sources, StraySource{Node: c.job.Servers[s.Server].Name, Outside: s.Outside})
 	}
@@ -116,9 +121,9 @@ func (h *Homing) Round() *Round {
 // Report returns what the rounds so far have found. None may be running.
 func (h *Homing) Report() *Strays {
 	report := h.report
-	for i, keys := range h.gained {
-		if s := &h.c.job.Servers[i]; keys > 0 {
-			report.Homes = append(report.Homes, StrayHome{Node: s.Name, Keys: keys, Out: s.Out})
+	for _, home := range h.homes {
+		if home.Keys > 0 {
+			report.Homes = append(report.Homes, home)
 		}
 	}
 	return &report
@@ -157,6 +162,11 @@ func (h *Homing) begin() {
 		}
 	}
 	c.host.Board.Update(func(s *Status) { s.Total = total })
+	if h.preview && c.job.WantsRoom {
+		for _, t := range c.takers {
+			h.homes[t.index].Room = roomOf(t.info("memory"))
+		}
+	}
 	if h.preview {
 		return
 	}
@@ -263,7 +273,7 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 		if !c.job.Servers[home].Takes {
 			h.report.Sources[at.source].Keys++
 			h.report.Sources[at.source].Waiting++
-			h.gained[home]++
+			h.homes[home].Keys++
 			continue
 		}
 		items = append(items, &item{key: key, to: c.parties[home]})
@@ -342,6 +352,7 @@ func (h *Homing) count(source int, it *item) {
 		counts.Equal++
 	default:
 		counts.Copied++
-		h.gained[it.to.index]++
+		h.homes[it.to.index].Keys++
+		h.homes[it.to.index].Bytes += it.size + slotBytes
 	}
 }

@@ -28,6 +28,8 @@ type Job struct {
 	Cluster bool
 	// Embedded is set for servers that have no DUMP and report no changes. Clients must not use them during the copy.
 	Embedded bool
+	// WantsRoom is set if the preview of a Homing is to report the room of the homes.
+	WantsRoom bool
 	// SealChannel is set in a fleet. Seal publishes there on each server, so that all proxies can tell the notifications about
 	// copies from later ones.
 	SealChannel string
@@ -58,6 +60,8 @@ type Way struct {
 	Username string
 	// Password returns the present password, or "". It can be nil.
 	Password func() string
+	// Pin is zero for a server with the pool's login and TLS settings.
+	Pin Pin
 	// Name is the name of the connection, by which a successor finds and closes it.
 	Name string
 	// Connect limits the time to connect, and Reply the time for each reply.

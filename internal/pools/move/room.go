@@ -58,6 +58,19 @@ func freeMemory(memory serverinfo.Info) (bytes int64, limited bool) {
 	return limit - memory.Number("used_memory") + memory.Number("mem_not_counted_for_evict"), limit > 0
 }
 
+// roomOf returns how many bytes of keys a server can take below its maxmemory or, without one, on its machine. It takes the section
+// memory of INFO, and returns nil if that does not tell.
+func roomOf(memory serverinfo.Info) *int64 {
+	var r room
+	if r.readMemory(memory, false); r.limited {
+		return new(max(0, r.spare))
+	}
+	if total := memory.Number("total_system_memory"); total > 0 {
+		return new(max(0, total-memory.Number("used_memory")))
+	}
+	return nil
+}
+
 // readMemory takes the section memory of INFO. If the server also gives keys, it needs room for the replies to the Copier.
 func (r *room) readMemory(memory serverinfo.Info, gives bool) {
 	r.spare, r.limited = freeMemory(memory)

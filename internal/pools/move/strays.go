@@ -10,12 +10,17 @@ const (
 	CountStrays  = "count strays"
 	RehomeStrays = "bring strays home"
 	DeleteStrays = "delete strays"
+	CheckFiles   = "check a restore"
+	RestoreFiles = "restore"
 )
 
 // IsAboutStrays reports whether the status is of the work on strays, which changes no layout.
 func (s *Status) IsAboutStrays() bool {
-	return s.Change == CountStrays || s.Change == RehomeStrays || s.Change == DeleteStrays
+	return s.OnlyCounts() || s.Change == RehomeStrays || s.Change == DeleteStrays || s.Change == RestoreFiles
 }
+
+// OnlyCounts reports whether the status is of a preview.
+func (s *Status) OnlyCounts() bool { return s.Change == CountStrays || s.Change == CheckFiles }
 
 // Strays says what has become of the strays of a pool, or in a preview what would. It has names of keys, so only readers with the
 // token may get it.
@@ -29,7 +34,7 @@ type Strays struct {
 
 // StraySource counts the strays of one server.
 type StraySource struct {
-	// Node is the address if the server is Outside of the pool. Such a server keeps all its keys.
+	// Node is the address or the name of the file if the server is Outside of the pool. Such a server keeps all its keys.
 	Node    string `json:"node"`
 	Outside bool   `json:"outside,omitempty"`
 	// Keys is the number of strays. When they go home, it is the sum of the next five. A deletion spares the Waiting ones.
@@ -51,6 +56,9 @@ type StrayHome struct {
 	Node string `json:"node"`
 	Keys int64  `json:"keys"`
 	Out  bool   `json:"out,omitempty"`
+	// Bytes estimates the memory of the keys that are copied. Room is how many bytes the server can take, or nil if that is not known.
+	Bytes int64  `json:"bytes,omitempty"`
+	Room  *int64 `json:"room,omitempty"`
 }
 
 // A fleet passes Strays through its store, so the examples are few and short.
@@ -73,6 +81,23 @@ func (s *Strays) AddExample(source int, key string) {
 	shown := strings.ToValidUTF8(key[:min(len(key), exampleBytes)], "?")
 	if all < maxExamples && !slices.Contains(*examples, shown) {
 		*examples = append(*examples, shown)
+	}
+}
+
+// Add adds the report about further sources. Of two figures for the room of a home, the later one counts.
+func (s *Strays) Add(more *Strays) {
+	s.Sources = append(s.Sources, more.Sources...)
+	for _, home := range more.Homes {
+		k := slices.IndexFunc(s.Homes, func(known StrayHome) bool { return known.Node == home.Node })
+		if k < 0 {
+			s.Homes = append(s.Homes, home)
+			continue
+		}
+		sum := &s.Homes[k]
+		sum.Keys += home.Keys
+		sum.Bytes += home.Bytes
+		sum.Out = sum.Out || home.Out
+		sum.Room = home.Room
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/credentials"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
@@ -80,8 +81,13 @@ func BusyHolder(ctx context.Context, loops Loops, pool router.Scope) func(*move.
 	}
 }
 
-// CompleteWay makes a Way with an address and a name connect like the event loops with these options.
+// CompleteWay makes a Way with an address and a name connect like the event loops with these options. One with a Pin keeps its login.
 func CompleteWay(w *move.Way, opt *backend.Options) {
+	if w.Pin != (move.Pin{}) {
+		const patience = 10 * time.Second // no client waits for it, and its machine may be busy with the files
+		w.Dial, w.Connect, w.Reply = credentials.PinnedDialer(w.Pin.Host, w.Pin.Certificate), patience, max(opt.Slow, 6*patience)
+		return
+	}
 	w.Dial, w.Username, w.Password, w.Connect, w.Reply = opt.Dial, opt.Username, opt.Password, opt.Connect, opt.Slow
 }
 

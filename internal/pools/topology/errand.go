@@ -19,6 +19,9 @@ type StrayOrder struct {
 	Delete bool `json:"delete,omitempty"`
 	// From has the addresses of servers outside of the pool, whose keys also go home.
 	From []string `json:"from,omitempty"`
+	// Files makes the order a restore. Their keys go home in place of the strays, which stay. Rate then replaces the configured one.
+	Files *move.Files `json:"files,omitempty"`
+	Rate  int         `json:"rate,omitempty"`
 	// Spare has the nodes whose strays do not go home, because a script may use them there.
 	Spare []string `json:"spare,omitempty"`
 	// Preview is set if the strays are only counted.
@@ -26,11 +29,11 @@ type StrayOrder struct {
 }
 
 // TendStrays carries an order out. After an error that is no Refusal, it may be done in part, and can be given again. Only a preview
-// ends with ctx.
+// and a restore end with ctx.
 func (c *Controller) TendStrays(ctx context.Context, o StrayOrder) (*move.Strays, error) {
 	var found *move.Strays
 	err := c.request(ctx, func(c *Controller) (err error) {
-		e := &errand{c: c, order: o, abandoned: func() bool { return o.Preview && ctx.Err() != nil }}
+		e := &errand{c: c, order: o, abandoned: func() bool { return (o.Preview || o.Files != nil) && ctx.Err() != nil }}
 		found, err = e.run()
 		return err
 	})
@@ -74,6 +77,9 @@ func (e *errand) run() (*move.Strays, error) {
 	e.move = &plannedMove{c: c, what: what, keeps: true, superseded: e.abandoned}
 	c.move = e.move
 	board.Begin(what, c.set.Moves.Now())
+	if e.order.Files != nil {
+		board.Steer(move.Order{Rate: &e.order.Rate})
+	}
 	var found *move.Strays
 	err = e.prepare()
 	if err == nil {
@@ -90,6 +96,10 @@ func (e *errand) run() (*move.Strays, error) {
 
 func (e *errand) describe() (what string, phase move.Phase) {
 	switch {
+	case e.order.Files != nil && e.order.Preview:
+		return move.CheckFiles, move.Searching
+	case e.order.Files != nil:
+		return move.RestoreFiles, move.Restoring
 	case e.order.Preview:
 		return move.CountStrays, move.Searching
 	case e.order.Delete:
@@ -224,6 +234,9 @@ func (e *errand) recount(found *move.Strays, err error) {
 func (e *errand) conclude(found *move.Strays, err error) error {
 	c := e.c
 	board := c.set.Moves.Board
+	if err != nil && e.order.Files != nil && e.abandoned() { // the files have gone with the command
+		err = ErrCancelled
+	}
 	outcome := outcomeOf(err)
 	e.recount(found, err)
 	c.move = nil
@@ -240,9 +253,11 @@ func (e *errand) conclude(found *move.Strays, err error) error {
 			"strays", total.Keys, "copied", total.Copied, "conflicts", total.Conflicts, "note", board.Status().Note)
 	}
 	switch {
+	case errors.Is(err, ErrCancelled) && e.order.Files != nil:
+		return state.Refused("the restore was cancelled")
 	case errors.Is(err, ErrCancelled):
 		return errErrandCancelled
-	case err == nil, errors.Is(err, state.ErrStopping), errors.As(err, new(state.Refusal)):
+	case err == nil, e.order.Files != nil, errors.Is(err, state.ErrStopping), errors.As(err, new(state.Refusal)):
 		return err
 	}
 	return fmt.Errorf("%w. The remaining strays stay until you run the command again", err)

@@ -45,7 +45,7 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	}
 	found := homing.Report()
 	found.Unsearched = e.unsearched()
-	if err == nil && !e.order.Preview {
+	if err == nil && !e.order.Preview && e.order.Files == nil {
 		err = c.releaseStrays(found.Homes)
 	}
 	return found, err
@@ -55,17 +55,18 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 func (e *errand) homeJob(outside []source) (move.Job, []source) {
 	c := e.c
 	layout := c.layout()
-	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true}
+	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true, WantsRoom: e.order.Files != nil}
 	var sources []source
 	for i := range c.servers {
 		s := &c.servers[i]
 		inUse := s.state == up
+		gives := inUse && e.order.Files == nil
 		job.Servers = append(job.Servers, move.Server{
-			Name: s.Name, RunID: s.runID, Gives: inUse, Takes: inUse && layout.HasKeys(i), Out: !inUse,
+			Name: s.Name, RunID: s.runID, Gives: gives, Takes: inUse && layout.HasKeys(i), Out: !inUse,
 			Way: move.Way{Address: s.Address, Name: remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix},
 		})
 		job.Servers[i].Traits, job.Servers[i].Replicas = c.copyTraits(i)
-		if inUse {
+		if gives {
 			spared := layout.HasKeys(i) && slices.Contains(e.order.Spare, s.Name)
 			sources = append(sources, source{Source: move.Source{Server: i, Spared: spared}, origin: s.origin})
 		}
@@ -73,7 +74,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 	for _, s := range outside {
 		s.Server = len(job.Servers)
 		sources = append(sources, s)
-		job.Servers = append(job.Servers, outsideServer(s.address, s.runID))
+		job.Servers = append(job.Servers, s.outside)
 	}
 	return job, sources
 }

@@ -16,8 +16,9 @@ import (
 type source struct {
 	move.Source
 	origin origin
-	// address and runID are only set for a server outside of the pool. marked is the run id in its record, or "".
-	address, runID, marked string
+	// outside is the entry of a job for a server outside of the pool. marked is the run id in its record, or "".
+	outside move.Server
+	marked  string
 	// missedSweep is set if it has left this pool, and its misplaced keys are proven leftovers.
 	missedSweep bool
 }
@@ -90,17 +91,35 @@ func (c *Controller) supersededOn(s source, sources []source) map[int]bool {
 	return superseded
 }
 
-// examineOutside returns the sources for the addresses in the order, or a Refusal.
+// examineFiles returns the sources for the files of a restore, or a Refusal.
+func (c *Controller) examineFiles(files *move.Files) (sources []source, _ error) {
+	for i, name := range files.Names {
+		server := outsideServer(name, files.Way(i))
+		about, err := c.describeOutside(server)
+		if err != nil {
+			return nil, state.Refused(fmt.Sprintf("the proxy that moves the keys cannot read the files at %s (%v): run the command on "+
+				"its machine, which ringmain status names as the coordinator, or give --offer an address and port that it can reach", files.Address, err))
+		}
+		sources = append(sources, c.outsideSource(server, about))
+	}
+	return sources, nil
+}
+
+// examineOutside returns the sources for the addresses or the files in the order, or a Refusal.
 func (e *errand) examineOutside() (sources []source, err error) {
 	c := e.c
+	if e.order.Files != nil {
+		return c.examineFiles(e.order.Files)
+	}
 	for _, address := range e.order.From {
-		about, err := c.describeOutside(address)
+		server := outsideServer(address, move.Way{Address: address})
+		about, err := c.describeOutside(server)
 		if err != nil {
 			return nil, state.Refused(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts the pool's login", address, err))
 		}
-		s := c.outsideSource(address, about)
+		s := c.outsideSource(server, about)
 		why := c.whyNotOutside(s, about)
-		if slices.ContainsFunc(sources, func(other source) bool { return other.runID == s.runID }) {
+		if slices.ContainsFunc(sources, func(other source) bool { return other.outside.RunID == s.outside.RunID }) {
 			why = "is named twice: name it once"
 		}
 		if why != "" {
@@ -113,12 +132,13 @@ func (e *errand) examineOutside() (sources []source, err error) {
 
 // outsideServer returns the entry of a job for a server outside of the pool. Another pool may be using it, so the connection has the
 // name of one that only reads.
-func outsideServer(address, runID string) move.Server {
-	return move.Server{Name: address, RunID: runID, Gives: true, Way: move.Way{Address: address, Name: remote.NamePrefix + remote.NoticesName}}
+func outsideServer(name string, way move.Way) move.Server {
+	way.Name = remote.NamePrefix + remote.NoticesName
+	return move.Server{Name: name, Gives: true, Way: way}
 }
 
-func (c *Controller) describeOutside(address string) (about move.Description, err error) {
-	err = c.withCopier(move.Job{Servers: []move.Server{outsideServer(address, "")}}, func(copier *move.Copier) (err error) {
+func (c *Controller) describeOutside(server move.Server) (about move.Description, err error) {
+	err = c.withCopier(move.Job{Servers: []move.Server{server}}, func(copier *move.Copier) (err error) {
 		about, err = copier.Describe(0, state.MarkerKey)
 		return err
 	})
@@ -127,8 +147,9 @@ func (c *Controller) describeOutside(address string) (about move.Description, er
 
 // outsideSource takes a record of any pool, because a restore may give the pool another name. A database other than 0 with a marker is
 // the refuge of a cache.
-func (c *Controller) outsideSource(address string, about move.Description) source {
-	s := source{Source: move.Source{Outside: true}, address: address, runID: about.Info.RunID()}
+func (c *Controller) outsideSource(server move.Server, about move.Description) source {
+	server.RunID = about.Info.RunID()
+	s := source{Source: move.Source{Outside: true}, outside: server}
 	for _, database := range slices.Sorted(maps.Keys(about.Values)) {
 		if database != homeDatabase {
 			s.Refuges = append(s.Refuges, database)
@@ -148,7 +169,7 @@ func (c *Controller) hasMissedSweep(s source, m *state.Marker) bool {
 	if m.ID == "" || m.ID != c.id || m.Layout == nil {
 		return false
 	}
-	ownData := m.Node().Has(s.address) || m.RunID == s.runID
+	ownData := m.Node().Has(s.outside.Way.Address) || m.RunID == s.outside.RunID
 	retired := !m.Layout.HasKeys(m.Self)
 	poolIsWhole := slices.Contains(c.moves.All(), m.Moves.Latest()) && !c.anyLacks()
 	return ownData && retired && poolIsWhole && m.Leftovers && !m.Strays
@@ -166,7 +187,7 @@ func (c *Controller) whyNotOutside(s source, about move.Description) string {
 		member := &c.servers[i]
 		switch {
 		case member.Name == "":
-		case member.Has(s.address) || member.runID != "" && member.runID == s.runID:
+		case member.Has(s.outside.Way.Address) || member.runID != "" && member.runID == s.outside.RunID:
 			return fmt.Sprintf("is node %q, whose strays go home anyway: leave it out", member.Name)
 		case !process.Replica:
 		case member.Address == primary, s.marked != "" && s.marked == member.runID, c.historyOf(i) == process.history:

@@ -8,7 +8,7 @@ import { paint } from './inks.js';
 
 const steps = {
   preparing: 'Preparing', copying: 'Copying', switching: 'Switching', securing: 'Securing', sweeping: 'Deleting leftovers',
-  searching: 'Searching for strays', rehoming: 'Bringing strays home',
+  searching: 'Searching for strays', rehoming: 'Bringing strays home', restoring: 'Restoring a backup',
 };
 const sum = (list, of) => list.reduce((total, item) => total + of(item), 0);
 
