@@ -41,7 +41,7 @@ func TestErrorsHaveAnExitCodeAndAMessage(t *testing.T) {
 	}{
 		"unknown command":     {[]string{"nosuch"}, cli.ExitUsage, `unknown command "nosuch"`},
 		"guess":               {[]string{"add", "d"}, cli.ExitUsage, "\nTo add a server"},
-		"guess after help":    {[]string{"help", "backup"}, cli.ExitUsage, "BGSAVE"},
+		"guess after help":    {[]string{"help", "snapshot"}, cli.ExitUsage, "ringmain backup"},
 		"misspelt command":    {[]string{"stauts"}, cli.ExitUsage, "Did you mean `ringmain status`?"},
 		"unknown flag":        {[]string{"--nosuch"}, cli.ExitUsage, "flag provided but not defined: -nosuch"},
 		"unknown flag, serve": {[]string{"serve", "--nosuch"}, cli.ExitUsage, "usage: ringmain"},

@@ -86,6 +86,9 @@ func NewClient(t Target) *redis.Client {
 	})
 }
 
+// Connect opens a connection as for a probe, with TLS if the target has it, but does not log in. The caller must close it.
+func (t *Target) Connect(ctx context.Context) (net.Conn, error) { return t.dial(ctx) }
+
 // dial opens a connection. It uses TLS if the target has a TLS configuration.
 func (t *Target) dial(ctx context.Context) (net.Conn, error) {
 	if t.Timeout > 0 {

@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// backupSite has the hosts of docs/backup.md, and runs the commands of that page.
+// backupSite has the hosts of a page with blocks of sh, and runs its commands.
 type backupSite struct {
 	*managedPool
 	hosts map[string]*redistest.Server
@@ -99,13 +99,29 @@ func (b *backupSite) control(words []string) {
 	}
 }
 
-func TestCommandsOfTheBackupPageKeepAllKeys(t *testing.T) {
+func TestBackupPageSavesAndRestoresAPool(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	const page = "../docs/backup.md"
-	files, commands := blocksOf(t, page, "yaml"), blocksOf(t, page, "sh")
+	introduction, _ := runbooks(t)
+	s := startRunbookSite(t, introduction, incident{})
+	backUp, rest, _ := strings.Cut(pageText(t, "backup.md"), "## Restore\n")
+	restore, _, _ := strings.Cut(rest, "\n## ")
+	s.follow(backUp)
+	s.run("redis-cli -p 6380 FLUSHALL", "OK")
+	s.follow(restore)
+	s.run("redis-cli -p 6380 DBSIZE", "(integer) 1000")
+}
+
+// The last step leaves Ringmain, as docs/backup.md says.
+func TestDumpsThatAreCopiedByHandKeepAllKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	var files, commands []string
+	for _, page := range []string{"testdata/dumps_by_hand.md", "../docs/backup.md"} {
+		files, commands = append(files, blocksOf(t, page, "yaml")...), append(commands, blocksOf(t, page, "sh")...)
+	}
 	if len(files) != 5 || len(commands) != 6 {
-		t.Fatalf("the page has %d files and %d blocks of commands", len(files), len(commands))
+		t.Fatalf("the pages have %d files and %d blocks of commands", len(files), len(commands))
 	}
 	t.Run("replicas", func(t *testing.T) { restoreNodeWithReplicas(t, files[1], commands[2]) })
 	files, commands = slices.Delete(slices.Clone(files), 1, 2), slices.Delete(slices.Clone(commands), 2, 3)

@@ -54,7 +54,7 @@ var (
 	// varyingFigure matches sizes, times, and the work of a move, which may begin again. Other counts must be exact.
 	varyingFigure = regexp.MustCompile(`\b\d[\d.]* ?([KMG]iB|m?s)\b|copied \d+`)
 	// progressLine matches what a command prints while it takes long.
-	progressLine = regexp.MustCompile(`(?m)^\[[#.]+\] .*|^ringmain \w+: waiting for .*`)
+	progressLine = regexp.MustCompile(`(?m)^\[([#.]+|\d+ of \d+ nodes)\] .*|^ringmain \w+: waiting for .*`)
 )
 
 func newRehearsal(t *testing.T) *rehearsal {

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -33,6 +34,6 @@ func TestCheckAndAdoptNameRestoredServersAndAMissingDump(t *testing.T) {
 	first.advises("down", "ringmain adopt")
 	first.prints(missing, "adopt")
 	first.awaitServing()
-	first.prints("Brought", "rehome", "--from", restored[2].Addr(), "--yes")
+	first.begin("restore", filepath.Join(restored[2].Dir(), "dump.rdb"), "--pool", "main", "--yes").ends(0, "Restored")
 	expectPlain(t, first.Addr(), restored[:2]...)
 }

@@ -59,7 +59,7 @@ var incidents = map[string]incident{
 	}},
 	"Add a server": {spares: "c1 c2", cause: func(*runbookSite) {}},
 	"Restore a backup": {cause: func(s *runbookSite) {
-		s.run("mkdir backup; redis-cli -h redis-a1 --rdb backup/a.rdb; redis-cli -h redis-b1 --rdb backup/b.rdb", "…")
+		s.run("ringmain backup backup", "…")
 		s.run("redis-cli -p 6380 FLUSHALL", "OK")
 	}},
 	"Strays": {cause: func(s *runbookSite) {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"ringmain/internal/demo"
@@ -43,11 +41,7 @@ func runDemo(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case !flags.Given("wait") && !demo.IsKeyboard(options.Input):
 		options.Wait = unattendedWait
 	}
-	endings := []os.Signal{syscall.SIGQUIT} // besides those that end ctx; their default action would leave the servers running
-	if !signal.Ignored(syscall.SIGHUP) {
-		endings = append(endings, syscall.SIGHUP)
-	}
-	ctx, stop := signal.NotifyContext(ctx, endings...)
+	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
 	if err := demo.Run(ctx, options); err != nil {
 		return flags.Fail(err)

@@ -14,7 +14,7 @@ var groups = []struct{ title, names string }{
 	{"Every day", "status top servers reload"},
 	{"Start", "serve demo check generate config import"},
 	{"Change servers", "plan move failover drain undrain format"},
-	{"Repair data", "rebuild adopt rehome clean"},
+	{"Save and repair data", "backup restore rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},
 	{"Set up locks and Kubernetes", "quorum probe scale attend"},
 }
@@ -68,10 +68,8 @@ var guesses = []struct{ words, advice string }{
 	{"rebalance reshard balance migrate weight",
 		"Keys of a managed pool move by themselves when its servers or their weights change: see `ringmain servers --help`. " +
 			"`ringmain move` shows the progress."},
-	{"backup dump snapshot save bgsave",
-		"To make a backup, send BGSAVE to Ringmain as an admin, wait for LASTSAVE to change, and copy each server's dump: see docs/backup.md."},
-	{"restore recover", "To restore a backup, load each dump into a temporary server, and run `ringmain rehome --from ADDRESS`: " +
-		`see "Restore a backup" in docs/runbooks.md.`},
+	{"dump snapshot save bgsave export", "To make a backup, run `ringmain backup DIR`."},
+	{"recover load", "To restore a backup or a dump.rdb, run `ringmain restore`."},
 	{"validate verify test lint configtest check-config", "To check a configuration, run `ringmain check`. " +
 		"With --servers, it also tries the servers."},
 	{"health info doctor state show ping members cluster", "To see whether all is well, run `ringmain status`."},

@@ -9,7 +9,7 @@ import (
 
 func TestGuessesLeadToTheRightCommand(t *testing.T) {
 	for word, want := range map[string]string{
-		"add": "ringmain servers add", "rebalance": "ringmain move", "backup": "BGSAVE", "validate": "ringmain check", "INFO": "ringmain status",
+		"add": "ringmain servers add", "rebalance": "ringmain move", "snapshot": "ringmain backup", "validate": "ringmain check", "INFO": "ringmain status",
 		"relaod": "Did you mean `ringmain reload`?", "Status": "`ringmain status`?", "fail": "`ringmain failover`?",
 	} {
 		if got := guess(word, Commands()); !strings.Contains(got, want) {

@@ -111,7 +111,7 @@ func describeMove(pool string, s *move.Status) string {
 	text := fmt.Sprintf("pool %s: %s: ", pool, s.Change)
 	switch s.Phase {
 	case move.Done:
-		if s.Change == move.CountStrays || s.Change == move.DeleteStrays {
+		if s.OnlyCounts() || s.Change == move.DeleteStrays {
 			return text + "done"
 		}
 		text += fmt.Sprintf("done, copied %s (%s)", config.Count(int(s.Copied), "key"), move.Size(s.Bytes))

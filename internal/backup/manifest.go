@@ -1,0 +1,113 @@
+// Package backup saves the nodes of a durable pool as RDB files, and offers such files to a running Ringmain, which copies their keys
+// into a pool. It reads no RDB itself: local servers do that. DESIGN.md has the reasons.
+package backup
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+)
+
+const (
+	// ManifestName is the file that makes a folder a complete backup.
+	ManifestName = "manifest.json"
+	// unfinished ends the names of all files until the backup is complete.
+	unfinished = ".unfinished"
+	// manifestFormat only grows if an earlier release would misread a backup. Releases ignore the fields that they do not know.
+	manifestFormat = 1
+	// maxManifest limits a manifest, in bytes.
+	maxManifest = 4 << 20
+)
+
+// Manifest describes a backup.
+type Manifest struct {
+	Format int `json:"format"`
+	// Ringmain is the version that has made it.
+	Ringmain string `json:"ringmain"`
+	Pool     string `json:"pool"`
+	// Began is a time before all snapshots. The backup has each write that was acknowledged by then.
+	Began time.Time `json:"began"`
+	Files []File    `json:"files"`
+	// QuorumsLeftOut has the names of the quorums in the configuration.
+	QuorumsLeftOut []string `json:"quorums_left_out,omitempty"`
+}
+
+// File describes the snapshot of a node.
+type File struct {
+	// Name has no folder.
+	Name string `json:"name"`
+	Node string `json:"node"`
+	// Address and Server are those of the node's primary. Server is a release, such as "redis 7.0.15".
+	Address string `json:"address"`
+	Server  string `json:"server"`
+	// Keys is the number of clients' keys shortly before the snapshot.
+	Keys int64 `json:"keys"`
+	// MayHaveStrays is set unless all keys belonged to the node, so that no other file has them.
+	MayHaveStrays bool   `json:"may_have_strays,omitempty"`
+	Bytes         int64  `json:"bytes"`
+	SHA256        string `json:"sha256"`
+}
+
+var (
+	fileName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}\.rdb$`)
+	digest   = regexp.MustCompile(`^[0-9a-f]{64}$`)
+)
+
+// readManifest returns the manifest of a folder. The error wraps fs.ErrNotExist if there is none.
+func readManifest(dir string) (*Manifest, error) {
+	path := filepath.Join(dir, ManifestName)
+	file, _, err := openRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(file, maxManifest))
+	if err != nil {
+		return nil, err
+	}
+	m, err := parseManifest(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	return m, nil
+}
+
+// parseManifest returns errors that lack their subject.
+func parseManifest(text []byte) (*Manifest, error) {
+	const advice = "use another copy of the backup, or move the manifest away and name the .rdb files"
+	var m Manifest
+	err := json.Unmarshal(text, &m)
+	switch {
+	case m.Format > manifestFormat:
+		return nil, fmt.Errorf("is too new, with format %d from Ringmain %.40q: restore it with that version or a later one", m.Format, m.Ringmain)
+	case err != nil:
+		return nil, fmt.Errorf("is damaged (%w): %s", err, advice)
+	case m.Format < 1 || len(m.Files) == 0:
+		return nil, fmt.Errorf("is not the manifest of a backup: %s", advice)
+	}
+	seen := map[string]bool{}
+	for i, f := range m.Files {
+		if !fileName.MatchString(f.Name) || !digest.MatchString(f.SHA256) || f.Bytes <= 0 || seen[f.Name] {
+			return nil, fmt.Errorf("is damaged in entry %d of its files: %s", i+1, advice)
+		}
+		seen[f.Name] = true
+	}
+	return &m, nil
+}
+
+// openRegular opens a file, but no pipe or device, which could block or never end.
+func openRegular(path string) (*os.File, os.FileInfo, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, nil, fmt.Errorf("%s is not a regular file: name one folder with a backup, or RDB files", path)
+	}
+	file, err := os.Open(path)
+	return file, info, err
+}

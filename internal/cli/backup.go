@@ -1,0 +1,165 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/progress"
+	"ringmain/internal/app"
+	"ringmain/internal/backup"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/move"
+)
+
+var backupCommand = Command{
+	Name: "backup", Arguments: "DIR [--pool POOL] [--wait DURATION] [--config FILE]",
+	Summary: "Save the keys of a durable pool in a new folder",
+	Details: `DIR gets an ordinary RDB file of each node, and manifest.json with their checksums. The files come
+over the network while clients go on. ringmain restore brings their keys back.
+
+The backup has every write that was acknowledged before it began. It waits while keys move or a node
+is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
+Locks and counters on quorums are left out.
+
+The command needs the configuration of the running Ringmain, and logs in on the servers like it.
+--pool is only needed if there are several pools.`,
+}
+
+// runBackup runs `ringmain backup`.
+func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(backupCommand, stdout, stderr)
+	source := flags.Config()
+	pool := flags.String("pool", "", "the `POOL` to save")
+	wait := flags.Duration("wait", 10*time.Minute, "the longest `DURATION` to wait for a move to end, or a node to return")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) == 0 || rest[0] == "":
+		return flags.UsageError("missing argument DIR")
+	case len(rest) > 1:
+		return flags.UsageError("unexpected argument %q: write --pool before the name of a pool", rest[1])
+	case *wait < 0:
+		return flags.UsageError("--wait must not be negative")
+	}
+	ctx, stop := untilAnyEnding(ctx)
+	defer stop()
+	job, err := backupJob(ctx, flags, source, *pool)
+	if err != nil {
+		return flags.Fail(err)
+	}
+	job.Dir, job.Wait = rest[0], *wait
+	var m *backup.Manifest
+	flags.waitFor(ctx, "the servers", func(ctx context.Context) {
+		job.Report = func(text string) { progress.Set(ctx, text) }
+		m, err = backup.Save(ctx, job)
+	})
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if err != nil {
+		return flags.Fail(fmt.Errorf("%s. No backup was made", printable(err.Error())))
+	}
+	if _, err := io.WriteString(stdout, describeBackup(job.Dir, m)); err != nil {
+		return flags.Fail(err)
+	}
+	return ExitOK
+}
+
+// untilAnyEnding returns a context that also ends with the signals whose default action would prevent a clean-up.
+func untilAnyEnding(ctx context.Context) (context.Context, context.CancelFunc) {
+	endings := []os.Signal{syscall.SIGQUIT}
+	if !signal.Ignored(syscall.SIGHUP) {
+		endings = append(endings, syscall.SIGHUP)
+	}
+	return signal.NotifyContext(ctx, endings...)
+}
+
+// backupJob returns the fields of a job that come from the configuration and the running Ringmain.
+func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (job backup.Job, _ error) {
+	o, err := newReader(flags, source)
+	if err != nil {
+		return job, err
+	}
+	pool, err := o.poolByFlag(ctx, name)
+	if err != nil {
+		return job, err
+	}
+	if pool.Setup != api.SetupDurable && pool.Setup != "" { // earlier releases do not state it
+		return job, fmt.Errorf("pool %q is a %s pool, and only a durable one can be saved and restored: "+
+			"to save a server nevertheless, use redis-cli --rdb", pool.Name, pool.Setup)
+	}
+	cfg, err := source.read(ctx, true)
+	if err != nil {
+		return job, err
+	}
+	if cfg.Pools[pool.Name] == nil {
+		return job, fmt.Errorf("%s has no pool %q: name the file of the running Ringmain with --config", source, pool.Name)
+	}
+	access, err := direct.Of(cfg, pool.Name)
+	if err != nil {
+		return job, err
+	}
+	job.Manifest = backup.Manifest{Ringmain: app.Version, Pool: pool.Name, QuorumsLeftOut: slices.Sorted(maps.Keys(cfg.Quorums))}
+	job.Target = access.Target
+	o.flags = nil // the backup itself says what it waits for
+	job.State = func(ctx context.Context) (api.PoolState, error) { return o.poolByFlag(ctx, pool.Name) }
+	return job, nil
+}
+
+// poolByFlag returns the state of the pool that --pool names or, for "", of the only pool.
+func (o *operator) poolByFlag(ctx context.Context, name string) (api.PoolState, error) {
+	var known api.PoolList
+	if err := o.ask(ctx, http.MethodGet, "/api/pools", &known); err != nil {
+		return api.PoolState{}, err
+	}
+	var names []string
+	for _, p := range known.Pools {
+		if p.Name == name || name == "" && len(known.Pools) == 1 {
+			return p, nil
+		}
+		names = append(names, "--pool "+printable(p.Name))
+	}
+	switch {
+	case len(names) == 0:
+		return api.PoolState{}, usageError("the running Ringmain has no pool")
+	case name == "":
+		return api.PoolState{}, usageError("there are several pools: write " + strings.Join(names, " or "))
+	}
+	return api.PoolState{}, usageError(fmt.Sprintf("there is no pool %q: write %s", name, strings.Join(names, " or ")))
+}
+
+// describeBackup returns the output of ringmain backup.
+func describeBackup(dir string, m *backup.Manifest) string {
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "NODE\tFILE\tKEYS\tSIZE")
+	var withStrays []string
+	for _, f := range m.Files {
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", printable(f.Node), f.Name, f.Keys, move.Size(f.Bytes))
+		if f.MayHaveStrays {
+			withStrays = append(withStrays, printable(f.Node))
+		}
+	}
+	_ = t.Flush() // a Builder does not fail
+	fmt.Fprintf(&b, "\nPool %s is saved in %s.\n", printable(m.Pool), printable(dir))
+	for _, node := range withStrays {
+		fmt.Fprintf(&b, "Node %s may have strays. They are saved, too, and a restore shows them to clients unless their keys exist.\n", node)
+	}
+	for _, quorum := range m.QuorumsLeftOut {
+		fmt.Fprintf(&b, "Quorum %s is left out: restored locks and counters would break their promises.\n", printable(quorum))
+	}
+	return b.String()
+}

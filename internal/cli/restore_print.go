@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"ringmain/internal/backup"
+	"ringmain/internal/pools/move"
+)
+
+// describeRestore returns the output of ringmain restore. done is false for a preview.
+func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done bool) string {
+	var b strings.Builder
+	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	copied := "TO COPY"
+	if done {
+		copied = "COPIED"
+	}
+	fmt.Fprintf(t, "FILE\tSAVED (UTC)\tKEYS\t%s\tEQUAL IN POOL\tCONFLICTS\n", copied)
+	for _, in := range inputs {
+		for _, s := range r.Sources {
+			if s.Node == in.Name() {
+				fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\n", printable(in.Path), in.Saved.UTC().Format(time.DateTime), s.Keys, s.Copied, s.Equal, s.Conflicts)
+			}
+		}
+	}
+	_ = t.Flush() // a Builder does not fail
+	fmt.Fprintln(&b)
+
+	total := r.Total()
+	var homes []string
+	for _, home := range r.Homes {
+		homes = append(homes, fmt.Sprintf("%d to %s", home.Keys, printable(home.Node)))
+	}
+	switch {
+	case total.Keys == 0:
+		fmt.Fprintln(&b, "The files have no keys, or all have expired.")
+	case total.Copied == 0:
+		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool))
+	case done:
+		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+	default:
+		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+	}
+	if total.Conflicts > 0 {
+		const mostExamples = 5
+		examples := total.Examples[:min(len(total.Examples), mostExamples)]
+		fmt.Fprintf(&b, "Conflicts, such as %s, have another value in the pool or in a newer file, and keep it. "+
+			"To get a saved value, delete its key, and run this command again.\n", printable(strings.Join(examples, " ")))
+	}
+	if done {
+		fmt.Fprintln(&b, "The restore is complete: start the applications now.")
+		return b.String()
+	}
+	fmt.Fprintln(&b, "Keys that were deleted since the files were saved return. So stop the applications, and start them last.")
+	fmt.Fprintln(&b, "Nothing has changed yet: add --yes to restore.")
+	return b.String()
+}
