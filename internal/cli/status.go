@@ -14,7 +14,7 @@ import (
 )
 
 var statusCommand = Command{
-	Name: "status", Arguments: "[--json] [--config FILE]",
+	Name: "status", Arguments: "[--wait DURATION] [--json] [--config FILE]",
 	Summary: "Say whether all is well, and if not, what to do",
 	Details: `Prints the verdict of the dashboard, with the most urgent finding first. The pools follow, with their
 servers and the members of their fleet, and then the quorums. The exit status is:
@@ -23,6 +23,10 @@ servers and the members of their fleet, and then the quorums. The exit status is
   1  Ringmain does not answer
   3  warning: clients are served, but somebody should look
   4  critical: commands fail
+
+With --wait, it first waits until all servers are up, all replicas are in sync, and nothing is
+critical. It then exits with 0, even if there are warnings, or with 1 if the time is up. Use this
+after a start, and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
 address if there is no config.yaml here. It needs no token.`,
@@ -66,18 +70,26 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	flags := NewFlags(statusCommand, stdout, stderr)
 	file := flags.Config()
 	asJSON := flags.Bool("json", false, "print JSON")
+	patience := flags.Duration("wait", 0, "wait up to `DURATION`, such as 5m, for all servers and replicas")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
 		return code
 	case len(rest) > 0:
 		return flags.Unexpected(rest[0])
+	case *patience < 0:
+		return flags.UsageError("--wait must not be negative")
 	}
 	o, err := newReader(flags, file)
 	if err != nil {
 		return flags.Fail(err)
 	}
-	v, err := o.verdict(ctx)
+	var v verdict
+	if *patience > 0 {
+		v, err = o.awaitComplete(ctx, *patience)
+	} else {
+		v, err = o.verdict(ctx)
+	}
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -89,10 +101,10 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.Fail(err)
 	}
-	switch v.Level {
-	case "ok", "notice":
+	switch {
+	case *patience > 0, v.Level == "ok", v.Level == "notice":
 		return ExitOK
-	case "warning":
+	case v.Level == "warning":
 		return ExitWarning
 	}
 	return ExitCritical

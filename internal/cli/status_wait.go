@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/progress"
+)
+
+// statusInterval is the pause between the requests of ringmain status --wait.
+const statusInterval = 250 * time.Millisecond
+
+// awaitComplete returns the first status in which nothing is missing. After patience, it returns an error that says what still is.
+func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v verdict, _ error) {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	quiet := *o
+	quiet.flags = nil // only the waitFor below reports
+	missing := "a response of the Ringmain at " + o.address
+	o.flags.waitFor(limited, missing, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			var err error
+			if v, err = quiet.verdict(ctx); err == nil {
+				missing = v.missing()
+			} else if ctx.Err() == nil {
+				missing = "Ringmain: " + err.Error()
+			}
+			if missing == "" {
+				return
+			}
+			progress.Set(ctx, missing)
+			select {
+			case <-ctx.Done():
+			case <-time.After(statusInterval):
+			}
+		}
+	})
+	switch {
+	case missing == "":
+		return v, nil
+	case ctx.Err() != nil:
+		return v, errors.New("interrupted")
+	}
+	return v, fmt.Errorf("after %v, still waiting for %s; run ringmain status without --wait for advice", patience, printable(missing))
+}
+
+// missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
+// that of different versions during an upgrade.
+func (v verdict) missing() string {
+	for _, f := range v.Findings {
+		if f.Level == "critical" || f.Kind == "stopping" {
+			return "the end of this: " + f.Text
+		}
+	}
+	for _, p := range v.Pools {
+		if what := missingInPool(p); what != "" {
+			return what
+		}
+	}
+	for _, q := range v.Quorums {
+		if q.Voting < len(q.Servers) {
+			return fmt.Sprintf("all servers of quorum %s to vote", q.Name)
+		}
+	}
+	return ""
+}
+
+func missingInPool(p api.PoolState) string {
+	if p.View != nil && p.View.Coordinator == "" {
+		return "a coordinator of pool " + p.Name
+	}
+	for _, s := range p.Servers {
+		if state := s.Word(); state != "up" && state != "drained" {
+			return fmt.Sprintf("%s/%s, which is %s", p.Name, s.Node, state)
+		}
+		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+			if r.State != api.ReplicaInSync || r.Stalls {
+				return fmt.Sprintf("replica %s of %s/%s to be in sync", r.Address, p.Name, s.Node)
+			}
+		}
+	}
+	for _, m := range cmp.Or(p.Fleet, &api.FleetState{}).Members {
+		if m.State == api.MemberSilent || m.State == api.MemberUnknown { // one that is gone may have been removed for good
+			return fmt.Sprintf("member %s, which is %s", m.Name, m.State)
+		}
+	}
+	return ""
+}

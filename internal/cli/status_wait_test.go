@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// completeStatus has a warning, but all servers and members.
+const completeStatus = `{"level": "warning", "findings": [{"level": "warning", "kind": "unequal", "text": "Versions differ."}],
+	"pools": [{"name": "main", "view": {"coordinator": "one"}, "fleet": {"members": [{"name": "one", "state": "live"}]},
+		"servers": [{"node": "a", "state": "up", "replication": {"replicas": [{"address": "db2:1", "state": "in_sync"}]}}]}],
+	"quorums": [{"name": "safe", "voting": 1, "servers": [{"node": "x"}]}]}`
+
+func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
+	replies := []string{"no JSON"}
+	for _, c := range []struct{ from, to, want string }{
+		{`"in_sync"`, `"joining"`, "replica db2:1 of main/a"},
+		{`"in_sync"`, `"in_sync", "stalls": true`, "replica db2:1 of main/a"},
+		{`"up"`, `"down"`, "main/a, which is down"},
+		{`"live"`, `"silent"`, "member one"},
+		{`"coordinator": "one"`, `"coordinator": ""`, "a coordinator"},
+		{`"voting": 1`, `"voting": 0`, "quorum safe"},
+		{`"unequal"`, `"stopping"`, "Versions differ."},
+		{`"warning", "kind"`, `"critical", "kind"`, "Versions differ."},
+	} {
+		reply := strings.Replace(completeStatus, c.from, c.to, 1)
+		var v verdict
+		if err := json.Unmarshal([]byte(reply), &v); err != nil || !strings.Contains(v.missing(), c.want) {
+			t.Errorf("with %s, it waits for %q (%v)", c.to, v.missing(), err)
+		}
+		replies = append(replies, reply)
+	}
+	replies = append(replies, completeStatus)
+	var asked atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(replies[min(int(asked.Add(1)), len(replies))-1]))
+	}))
+	defer server.Close()
+	configure(t, server.Listener.Addr().String(), "")
+	code, stdout, stderr := callHere(t, "status", "--wait", "2m")
+	if code != ExitOK || int(asked.Load()) != len(replies) || !strings.HasPrefix(stdout, "WARNING: Versions differ.") || stderr != "" {
+		t.Errorf("after %d requests: exit code %d, %q, and\n%s", asked.Load(), code, stderr, stdout)
+	}
+}
+
+func TestStatusGivesUpWaiting(t *testing.T) {
+	answerWith(t, map[string]string{"/api/status": strings.Replace(completeStatus, "in_sync", "out", 1)})
+	if code, stdout, stderr := callHere(t, "status", "--wait", "100ms"); code != ExitError || stdout != "" || !strings.Contains(stderr, "after 100ms, still waiting for") {
+		t.Errorf("exit code %d, %q, %q", code, stdout, stderr)
+	}
+	if code, _, stderr := callHere(t, "status", "--wait", "-1s"); code != ExitUsage {
+		t.Errorf("a negative duration: exit code %d, %q", code, stderr)
+	}
+}
