@@ -12,14 +12,22 @@ import (
 )
 
 var generateCommand = Command{
-	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | schema|man|bash|zsh|fish",
-	Summary: "Print a configuration to start with, its JSON Schema, the man page or shell completions",
+	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish",
+	Summary: "Make a configuration, the files for production, the man page or shell completions",
 	Details: `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
 
   cache          Forgets rather than fails: the other servers take over from one that is down.
   durable        Replicas, failover and moves, for data such as sessions and queues.
   pass-through   A hosted server, Sentinel or a Redis Cluster, whose owner keeps control.
   full           All settings, with their defaults and explanations. This is the default.
+
+For a durable pool without a single point of failure, name three or more machines:
+
+  ringmain generate production db1 db2 db3 --spread cache: --maxmemory 4gb
+
+This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, new
+secrets and a script that installs them. It overwrites nothing, and says what to do next. The flags
+are for this form only. docs/production.md has the whole way.
 
 With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:
@@ -31,17 +39,24 @@ Packages install the man page and the completions. To try the completions in bas
   source <(ringmain generate bash)`,
 }
 
-// Generate returns the command that prints a configuration, the schema, the man page and the shell completions. list
+// Generate returns the command that makes a configuration, the files for production, the schema, the man page and the shell completions. list
 // returns all commands of the program.
 func Generate(list func() []Command) Command {
 	return generateCommand.withRun(func(_ context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := NewFlags(generateCommand, stdout, stderr)
+		production := addProductionFlags(flags)
 		rest, code, done := flags.Parse(args)
 		if done {
 			return code
 		}
 		if len(rest) == 0 {
-			return flags.UsageError("missing argument config, schema, man, bash, zsh or fish")
+			return flags.UsageError("missing argument config, production, schema, man, bash, zsh or fish")
+		}
+		if rest[0] == "production" {
+			return production.generate(flags, rest[1:])
+		}
+		if flags.NFlag() > 0 {
+			return flags.UsageError("only ringmain generate production has flags")
 		}
 		if rest[0] == "config" {
 			return printSetup(flags, rest[1:])
@@ -54,7 +69,7 @@ func Generate(list func() []Command) Command {
 			"man":    manPage, "bash": bashCompletions, "zsh": zshCompletions, "fish": fishCompletions,
 		}[rest[0]]
 		if !ok {
-			return flags.UsageError("unknown format %q: use config, schema, man, bash, zsh or fish", rest[0])
+			return flags.UsageError("unknown format %q: use config, production, schema, man, bash, zsh or fish", rest[0])
 		}
 		var commands []described
 		for _, c := range list() {
@@ -134,7 +149,7 @@ func inspect(c Command) described {
 func describeFlag(f *flag.Flag) describedFlag {
 	d := describedFlag{name: f.Name, initial: f.DefValue}
 	d.argument, d.text = flag.UnquoteUsage(f)
-	if d.initial == "false" {
+	if d.initial == "false" || d.initial == "0s" {
 		d.initial = ""
 	}
 	return d

@@ -60,6 +60,19 @@ func (v *validator) spread(path string, p *Pool) {
 	}
 }
 
+// CheckSpread returns an error unless a pool with the default hash_tag can have these prefixes as its spread.
+func CheckSpread(prefixes []string) error {
+	if len(prefixes) > maxSpreadPrefixes {
+		return fmt.Errorf("must have at most %d prefixes, has %d", maxSpreadPrefixes, len(prefixes))
+	}
+	for i, prefix := range prefixes {
+		if problem := spreadProblem(prefix, DefaultPool().HashTag); problem != "" {
+			return fmt.Errorf("prefix %d %s", i+1, problem)
+		}
+	}
+	return nil
+}
+
 // spreadProblem says why a prefix would not do what its author expects, or returns "". tag is the pool's hash_tag.
 func spreadProblem(prefix, tag string) string {
 	const all = "to spread all keys, leave spread out"

@@ -1,0 +1,3 @@
+topology:
+  store: follow           # serves clients, and leaves the decisions to the Raft members
+

@@ -1,0 +1,11 @@
+# Ringmain on @HOST@. All settings: `ringmain generate config full`.
+
+listeners:
+  - address: ":6380"      # for clients
+    announce: @CLIENTS@
+    mode: standalone      # like a plain Redis; remove this line for cluster clients
+  - address: ":26379"     # tells Sentinel clients which proxy to use, as the master "mymaster"
+    announce: @SENTINEL@
+    mode: sentinel
+    auth: {password_file: /etc/ringmain/sentinel-password}
+

@@ -1,0 +1,20 @@
+
+users:
+  - {name: default, access: write, password_file: /etc/ringmain/password}
+  - {name: admin, access: admin, password_file: /etc/ringmain/admin-password}
+
+admin:
+  address: 127.0.0.1:9380   # the dashboard; only root and Ringmain's user can change anything
+  probe_address: ":9381"    # probes and metrics, for load balancers and Prometheus
+
+drain: {delay: 2s}          # Sentinel clients change to another proxy before this one stops
+
+pools:
+  main:
+    managed: true
+    # Only keys with these prefixes are spread over the nodes. All others share one node, as job queues need.
+    spread: @SPREAD@
+    # A transaction with spread keys, such as Django's set_many, is atomic on each node instead of being refused.
+    split_transactions: true
+    auth: {password_file: /etc/ringmain/server-password}
+    nodes:                  # `ringmain generate production --grow` appends to this list, so keep it last
