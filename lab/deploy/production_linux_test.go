@@ -1,0 +1,190 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
+)
+
+func TestProductionPageLosesNoWrite(t *testing.T) {
+	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
+		t, scripts := s.t, scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
+		replaceFirst := strings.ReplaceAll(scripts["Replace a machine"], "db2", "db1")
+		var w *ledger
+		follow := func(heading string) {
+			t.Helper()
+			script, began := scripts[heading], time.Now()
+			if script == "" || strings.Contains(script, "--force") {
+				t.Fatalf("%q has no commands, or needs force:\n%s", heading, script)
+			}
+			delete(scripts, heading)
+			out := s.run(script)
+			t.Logf("%s: %.0f s\n%s", heading, time.Since(began).Seconds(), out[max(0, len(out)-1500):])
+			if w != nil {
+				w.verify(t)
+			}
+		}
+
+		follow("Set up")
+		checkInstallation(s)
+		follow("Connect applications")
+		w = startLedger(t, filepath.Join(s.home, "production", "db1"))
+		w.verify(t)
+		follow("Reboot the machines")
+		follow("Restart everything")
+
+		s.destroy("db2")
+		w.verify(t)
+		s.supply("db2")
+		follow("Replace a machine")
+		// The new member has its vote, and the new servers have the data, if the pool can do without another machine.
+		s.destroy("db1")
+		w.verify(t)
+		s.supply("db1")
+		s.run(replaceFirst)
+
+		follow("Change a setting")
+		follow("Upgrade Redis")
+		s.run(`for server in db1:7001 db2:7002 db3:7003; do
+  REDISCLI_AUTH=$(cat production/db1/server-password) redis-cli -h ${server%:*} -p ${server#*:} INFO | grep redis_version:8
+done`)
+		s.run("ssh db4 apt-get install -y --only-upgrade redis-server")
+		follow("Add machines")
+		s.run(`REDISCLI_AUTH=$(cat production/db1/password) redis-cli -h db4 -p 6380 GET greeting | grep hello
+ssh db1 ringmain servers main | grep '^d .*db4:7004 .* primary'
+ssh db1 ringmain servers main | grep '^d .*db1:7004 .* in_sync'`)
+		if len(scripts) > 0 {
+			t.Errorf("these parts of the page are not tested: %q", slices.Collect(maps.Keys(scripts)))
+		}
+	})
+}
+
+var fencedBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
+
+// scriptsOfPage returns the blocks of each section as a shell script, by heading.
+func scriptsOfPage(t *testing.T, page string) map[string]string {
+	scripts := map[string]string{}
+	for section := range strings.SplitSeq(page, "\n## ") {
+		heading, _, _ := strings.Cut(section, "\n")
+		blocks := fencedBlock.FindAllStringSubmatch(section, -1)
+		if heading == "Set up" && len(blocks) != 3 {
+			t.Errorf("the way to a serving pool has %d steps, want 3", len(blocks))
+		}
+		for _, block := range blocks {
+			switch block[1] {
+			case "sh":
+				scripts[heading] += block[2]
+			case "python":
+				scripts[heading] += "/usr/bin/python3 - <<'END'\n" + block[2] + "END\n"
+			default:
+				t.Errorf("this block would not be tested:\n%s", block[0])
+			}
+		}
+	}
+	return scripts
+}
+
+// checkInstallation checks the units, the secrets and the logins of a new set-up, and that it refuses the wrong files.
+func checkInstallation(s *site) {
+	s.t.Helper()
+	for script, want := range map[string]string{
+		`ssh db1 systemd-analyze verify --man=no ringmain.service ringmain-server@7001.service`: `^$`,
+		`ssh db1 'cd /etc/ringmain; stat -c "%a %U" *password raft.key server-login.conf'`:      `^(600 ringmain\n){5}600 ringmain-server\n$`,
+		`ssh db2 ringmain check --servers --config /etc/ringmain/config.yaml && echo passed`:    `passed\n$`,
+		`for port in 6380 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:                  `^(NOAUTH .*\n+){3}$`,
+		`redis-cli -h db1 -p 9380 PING || true`:                                                 `Connection refused`,
+		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                   `this machine is db1 .* for db2 .*\nrefused\n$`,
+		`ringmain generate production db1 db2 db3 --out other >/dev/null; scp -rp other/db3 db3:
+ssh db3 'db3/install.sh || echo refused; rm -r db3'`: `this machine is db3 .* for db3 .*\nrefused\n$`,
+	} {
+		if out := s.run(script); !regexp.MustCompile(want).MatchString(out) {
+			s.t.Errorf("%s\nprints this, which does not match %q:\n%s", script, want, out)
+		}
+	}
+}
+
+// ledger is a Sentinel client that keeps writing new keys, and remembers which were acknowledged.
+type ledger struct {
+	client *redis.Client
+	writes [2]atomic.Int64 // acknowledged ones, of the keys that are spread and of the others
+
+	mu           sync.Mutex
+	acknowledged []string // the keys, which are also their values
+	failures     int
+}
+
+// startLedger writes until the test ends. folder has the passwords.
+func startLedger(t *testing.T, folder string) *ledger {
+	logging.Disable() // of each failed connection
+	l := &ledger{client: redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: "mymaster", SentinelAddrs: []string{"db1:26379", "db2:26379", "db3:26379"},
+		Password: strings.TrimSpace(read(t, folder, "password")), SentinelPassword: strings.TrimSpace(read(t, folder, "sentinel-password")),
+		DialTimeout: 2 * time.Second, ReadTimeout: 10 * time.Second,
+	})}
+	var writers sync.WaitGroup
+	t.Cleanup(func() {
+		_ = l.client.Close() // interrupts the writers
+		writers.Wait()
+	})
+	for i, prefix := range []string{"cache:", "session:"} {
+		writers.Go(func() { l.write(t.Context(), prefix, &l.writes[i]) })
+	}
+	return l
+}
+
+func (l *ledger) write(ctx context.Context, prefix string, count *atomic.Int64) {
+	for n := 0; ctx.Err() == nil; n++ {
+		key := prefix + strconv.Itoa(n)
+		err := l.client.Set(ctx, key, key, 0).Err()
+		l.mu.Lock()
+		if err == nil {
+			l.acknowledged = append(l.acknowledged, key)
+			count.Add(1)
+		} else {
+			l.failures++
+		}
+		l.mu.Unlock()
+		time.Sleep(10 * time.Millisecond) // leaves the CPU to other tests
+	}
+}
+
+// verify waits for further writes, and then reads all that were acknowledged.
+func (l *ledger) verify(t *testing.T) {
+	t.Helper()
+	for i := range l.writes {
+		enough := l.writes[i].Load() + 30
+		until(t, "writes go on", func() error {
+			if l.writes[i].Load() < enough {
+				return errors.New("too few are acknowledged")
+			}
+			return nil
+		})
+	}
+	l.mu.Lock()
+	keys, failures := slices.Clone(l.acknowledged), l.failures
+	l.mu.Unlock()
+	var values []any
+	until(t, "all keys can be read", func() (err error) {
+		values, err = l.client.MGet(t.Context(), keys...).Result()
+		return err
+	})
+	for i, key := range keys {
+		if fmt.Sprint(values[i]) != key {
+			t.Fatalf("%s was acknowledged, but has the value %v", key, values[i])
+		}
+	}
+	t.Logf("all %d acknowledged writes are there; %d others have failed", len(keys), failures)
+}
