@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -113,6 +114,34 @@ func TestFailoverNeedsNoNameServer(t *testing.T) {
 					holds(t, list[1].Server, 0, "later") && holds(t, list[2].Server, 0, "later")
 			})
 		})
+	}
+}
+
+// A replica resolves the host of REPLICAOF in its main thread when its primary has died, and musl can take 5 s for that.
+func TestReplicaInSyncFollowsAnIPAddressAlsoAfterItsLinkHasFailed(t *testing.T) {
+	servers := startRedis(t, 2, "repl-diskless-sync-delay", "0", "bind", "127.0.0.1 -::1")
+	primary, replica := servers[0], servers[1]
+	r := startWithNames(t, []string{fmt.Sprint("localhost:", primary.Port()), fmt.Sprint("localhost:", replica.Port())})
+	expectAddress := func(when string) {
+		t.Helper()
+		if host := execute(t, replica, "ROLE").([]any)[1]; net.ParseIP(fmt.Sprint(host)) == nil {
+			t.Fatalf("%s, the replica follows %v", when, host)
+		}
+	}
+	info := func(s *redistest.Server) serverinfo.Info {
+		return serverinfo.Info(fmt.Sprint(execute(t, s, "INFO", "everything")))
+	}
+	expectAddress("at first")
+	orders := info(replica).Calls("replicaof")
+
+	// To Ringmain, this looks as if the replica could not reach the IP address, so it tries the name.
+	execute(t, replica, "CONFIG", "SET", "masterauth", "wrong")
+	execute(t, primary, "CLIENT", "KILL", "TYPE", "replica")
+	eventually(t, "the replica is attached again", func() bool { return info(replica).Calls("replicaof") > orders })
+	eventually(t, "it is in sync", func() bool { return r.replicasInSync(t) == 1 })
+	expectAddress("after the failure")
+	if copies := info(primary).Number("sync_full"); copies != 1 {
+		t.Errorf("the replica has needed %d full copies", copies)
 	}
 }
 

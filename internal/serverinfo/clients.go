@@ -9,8 +9,9 @@ import (
 // Client is a connection in the reply to CLIENT LIST. Fields that the server leaves out are empty.
 type Client struct {
 	ID, Address, Name, Database, Flags string
-	Subscribes                         bool // to a channel, pattern or shard channel
-	Idle                               int  // seconds since its last command
+	LocalAddress                       string // the server's end
+	Subscribes                         bool   // to a channel, pattern or shard channel
+	Idle                               int    // seconds since its last command
 }
 
 // Clients yields the connections in the reply to CLIENT LIST.
@@ -41,6 +42,8 @@ func readClient(line string) (c Client) {
 			c.ID = value
 		case "addr":
 			c.Address = value
+		case "laddr":
+			c.LocalAddress = value
 		case "name":
 			c.Name = value
 		case "db":

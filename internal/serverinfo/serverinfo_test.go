@@ -39,7 +39,7 @@ func TestAFigureIsFoundOnlyByItsWholeName(t *testing.T) {
 
 func TestClientsAreNotConfusedWithTheirLibraries(t *testing.T) {
 	const list = "id=3 addr=10.0.0.1:5 laddr=10.0.0.2:6379 name=a=b idle=4 flags=S db=2 sub=0 psub=1 ssub=0 lib-name=other\n\nid=4 name= sub=0\n"
-	want := []Client{{ID: "3", Address: "10.0.0.1:5", Name: "a=b", Database: "2", Flags: "S", Subscribes: true, Idle: 4}, {ID: "4"}}
+	want := []Client{{ID: "3", Address: "10.0.0.1:5", LocalAddress: "10.0.0.2:6379", Name: "a=b", Database: "2", Flags: "S", Subscribes: true, Idle: 4}, {ID: "4"}}
 	if got := slices.Collect(Clients(list)); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"strconv"
 
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/erase"
@@ -127,6 +128,16 @@ func follow(ask remote.Asker, op replset.Attach, upstream string) (before replse
 		err = after.Err
 	}
 	return before, err
+}
+
+func (s *Servers) dropName(ctx context.Context, op replset.DropName) error {
+	defer s.pin(op.Replica.Address, op.Replica.RunID)()
+	ask := s.at(ctx, op.Replica.Address)
+	at, err := directLink(ask, s.at(ctx, op.Primary.Address))
+	if !at.IsValid() {
+		return err
+	}
+	return erase.Server{Durable: true, Send: ask.Do}.Replicate(erase.Replicated, at.Addr().String(), strconv.Itoa(int(at.Port())))
 }
 
 // forgetStream gives a server a replication ID that no other one knows, so that it needs a full copy. It returns what the server says

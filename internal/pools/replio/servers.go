@@ -71,6 +71,8 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 		r.Err = s.at(ctx, op.Primary).Do("ACL", "DELUSER", userOf(op.Replica))
 	case replset.Attach:
 		r = s.attach(ctx, op)
+	case replset.DropName:
+		r.Err = s.dropName(ctx, op)
 	case replset.Release:
 		r.Err = release(ask, s.at(ctx, op.Primary), op.Replica)
 	case replset.CatchUp:

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 
+	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
@@ -51,6 +52,8 @@ func poll(ask remote.Asker, address string) replset.Status {
 	if s.IsReplica {
 		s.Offset = info.Number("slave_repl_offset")
 		s.Upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
+		ips, _ := hostname.System.Known(s.Upstream)
+		s.FollowsName = len(ips) > 0
 	}
 	return s
 }

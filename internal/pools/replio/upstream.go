@@ -5,11 +5,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -31,7 +31,7 @@ func chooseUpstream(book *hostname.Book, primary remote.Asker, op replset.Attach
 		return "", err
 	}
 	_, port, _ := net.SplitHostPort(name)
-	ip := own.Addr().Unmap()
+	ip := own.Addr()
 	isDirect := slices.Contains(ips, ip) && port == strconv.Itoa(int(own.Port()))
 	if !isDirect {
 		ip = ips[0]
@@ -56,12 +56,37 @@ func ownAddress(ask remote.Asker) (own netip.AddrPort, _ error) {
 	}
 	id, _ := resp.Integer(reply)
 	line, err := ask.Text("CLIENT", "LIST", "ID", strconv.FormatInt(id, 10)) // unlike CLIENT INFO, it needs no further permission
-	for field := range strings.FieldsSeq(line) {
-		if text, found := strings.CutPrefix(field, "laddr="); found {
-			own, _ = netip.ParseAddrPort(text)
-		}
+	for c := range serverinfo.Clients(line) {
+		own = parseAddress(c.LocalAddress)
 	}
 	return own, err
+}
+
+// directLink returns the address to which a replica's link leads, if the primary has a replica's link at this very address. Otherwise,
+// it is zero.
+func directLink(replica, primary remote.Asker) (netip.AddrPort, error) {
+	link, err := replica.Text("CLIENT", "LIST", "TYPE", "master")
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	var peer netip.AddrPort
+	for c := range serverinfo.Clients(link) {
+		peer = parseAddress(c.Address)
+	}
+	links, err := primary.Text("CLIENT", "LIST", "TYPE", "replica")
+	for c := range serverinfo.Clients(links) {
+		// Redis does not show the interface of a link-local address.
+		if parseAddress(c.LocalAddress) == peer && !peer.Addr().IsLinkLocalUnicast() {
+			return peer, nil
+		}
+	}
+	return netip.AddrPort{}, err
+}
+
+// parseAddress returns an address in CLIENT LIST, or zero.
+func parseAddress(text string) netip.AddrPort {
+	at, _ := netip.ParseAddrPort(text)
+	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 }
 
 // isOnLoopback reports whether the server at an address is on this machine's loopback interface.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
 )
 
@@ -54,5 +55,25 @@ func TestReplicaFollowsAnIPAddressWhereThatIsKnownToWork(t *testing.T) {
 				t.Errorf("%s: got %s, %v", what, got, err)
 			}
 		})
+	}
+}
+
+func TestOnlyALinkWithoutTranslationGivesAnAddress(t *testing.T) {
+	lists := func(text string) remote.Asker {
+		return func(...string) ([]byte, error) { return fmt.Appendf(nil, "$%d\r\n%s\r\n", len(text), text), nil }
+	}
+	for what, c := range map[string]struct{ onReplica, onPrimary, want string }{
+		"direct":               {"id=1 addr=10.0.0.1:6379\n", "id=2 laddr=10.9.0.1:6379\nid=3 laddr=10.0.0.1:6379\n", "10.0.0.1:6379"},
+		"IPv6":                 {"id=1 addr=[fd00::1]:6379\n", "id=2 laddr=[fd00::1]:6379\n", "[fd00::1]:6379"},
+		"a socket for both":    {"id=1 addr=10.0.0.1:6379\n", "id=2 laddr=[::ffff:10.0.0.1]:6379\n", "10.0.0.1:6379"},
+		"a translated address": {"id=1 addr=10.0.0.1:6379\n", "id=2 laddr=172.17.0.2:6379\n", ""},
+		"a translated port":    {"id=1 addr=10.0.0.1:7000\n", "id=2 laddr=10.0.0.1:6379\n", ""},
+		"link-local":           {"id=1 addr=[fe80::1]:6379\n", "id=2 laddr=[fe80::1]:6379\n", ""},
+		"no link":              {"", "id=2\n", ""},
+	} {
+		want, _ := netip.ParseAddrPort(c.want)
+		if got, err := directLink(lists(c.onReplica), lists(c.onPrimary)); got != want || err != nil {
+			t.Errorf("%s: got %v, %v", what, got, err)
+		}
 	}
 }

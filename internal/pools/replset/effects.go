@@ -148,6 +148,9 @@ type (
 		// MayEvict is set if it can evict keys until it has become a replica.
 		MayEvict bool
 	}
+	// DropName makes a replica that follows a host name follow the IP address of its link instead, unless something translates
+	// addresses on the way. The replica then connects again.
+	DropName struct{ Replica, Primary Status }
 	// Promote closes the connections of earlier proxies, and makes a server a primary. Then it does what Inspect does. It fails
 	// on another process than RunID, unless that is "".
 	Promote struct{ Address, RunID string }
@@ -198,6 +201,7 @@ func (o Disarm) Server() string        { return o.Address }
 func (o RenewLogin) Server() string    { return o.Replica.Address }
 func (o RevokeLogin) Server() string   { return o.Replica }
 func (o Attach) Server() string        { return o.Replica.Address }
+func (o DropName) Server() string      { return o.Replica.Address }
 func (o Promote) Server() string       { return o.Address }
 func (o Release) Server() string       { return o.Replica }
 func (o CatchUp) Server() string       { return o.Replica.Address }

@@ -54,3 +54,27 @@ func TestOnlyTheChosenProcessIsPromoted(t *testing.T) {
 		t.Errorf("the run ids are %q and %q", planned, elected)
 	}
 }
+
+func TestReplicaDropsANameWhileItJoinsAndKeepsItIfTheAddressFails(t *testing.T) {
+	n := New(state.Listed{Name: "a", Address: "a", Replicas: state.NewAddresses("b"), Weight: 1})
+	for _, step := range []struct {
+		what, primary     string
+		state             state.ReplicaState
+		followsName, want bool
+	}{
+		{"replies wait for it", "a1", state.ReplicaInSync, true, false},
+		{"it joins by name", "a1", state.ReplicaJoining, true, true},
+		{"it has the name again, without a link by address", "a1", state.ReplicaJoining, true, false},
+		{"it joins another primary", "a2", state.ReplicaJoining, true, true},
+		{"the address works", "a2", state.ReplicaJoining, false, false},
+		{"it has the name after a later failure", "a2", state.ReplicaJoining, true, true},
+	} {
+		e := &evidence{
+			entry: state.Replica{Address: "b", State: step.state}, since: n.now,
+			found: &Status{Address: "b", FollowsName: step.followsName}, primary: &Status{Address: "a", RunID: step.primary},
+		}
+		if got := n.dropsName(e); got != step.want {
+			t.Errorf("%s: got %v", step.what, got)
+		}
+	}
+}

@@ -99,9 +99,26 @@ func (n *Node) judge(entry state.Replica, e *evidence) {
 	case !n.watchOf(entry.Address).unstored.IsZero() || entry.Condition.Code == state.DropUnstored:
 		n.watchOf(entry.Address).unstored = time.Time{}
 		n.noteCondition(entry.Address, state.Condition{})
-	case e.reached:
+	case e.reached && !n.dropsName(e):
 		n.advance(entry, e.primary, e.since)
 	}
+}
+
+// dropsName reports whether it has begun DropName for a replica that has caught up. A replica that resolves the name of a dead primary
+// can hang for seconds, just when it must take over. It tries that while no reply waits for the replica, and while its lag is small
+// enough to resume. If the IP address does not work, the replica is attached by name again, and keeps it.
+func (n *Node) dropsName(e *evidence) bool {
+	p := n.profileOf(e.entry.Address)
+	if !e.found.FollowsName {
+		p.keepsNameOf = ""
+		return false
+	}
+	if e.entry.State != state.ReplicaJoining || n.now.Sub(e.since) > joinLag || p.keepsNameOf == e.primary.RunID {
+		return false
+	}
+	p.keepsNameOf = e.primary.RunID
+	n.ask(DropName{Replica: *e.found, Primary: *e.primary}, ignore)
+	return true
 }
 
 // advance gives a replica its next state if that is due. It has all that the primary had at the time since.

@@ -37,6 +37,8 @@ type profile struct {
 	relapses    relapses
 	// replaced says when the server has last lost its role because it could not save.
 	replaced replacements
+	// keepsNameOf is the run id of the primary for which DropName was tried, until the server follows an IP address.
+	keepsNameOf string
 }
 
 func (n *Node) profileOf(address string) *profile {

@@ -15,6 +15,7 @@ type Status struct {
 	Syncing     bool   // it is a replica, and gets or loads a full copy
 	NeverLinked bool   // it is a replica, and has had no link since it became one
 	Upstream    string // the address that a replica was told to follow
+	FollowsName bool   // Upstream has a host name, which the replica must resolve whenever it has lost its link
 	Followers   int    // the number of its own replicas that have lately confirmed their offsets
 	FullCopies  int64  // how many full copies it has been asked for
 	// ReplID is the replication ID of its stream, and Offset how much of it the server has executed. It has left the stream
