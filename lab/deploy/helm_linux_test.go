@@ -180,6 +180,8 @@ func TestChartOnAnAPIServer(t *testing.T) {
 	t.Run("commands and scaler work with and without a token", a.testCommandsAndScaler)
 	t.Run("other platforms", a.testOtherPlatforms)
 	t.Run("upgrade from 0.3.0", a.testUpgradeFrom030)
+	t.Run("upgrade of durable servers from 0.4.0", a.testDurableUpgradeFrom040)
+	t.Run("durable servers stay apart, and do not wait for tainted machines", a.testSpread) // last, because it starts a scheduler
 }
 
 // testCommandsAndScaler runs the scaler, and the commands in the chart's notes and in the manual.

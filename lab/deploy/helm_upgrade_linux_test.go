@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,8 +13,8 @@ import (
 	"ringmain/internal/config"
 )
 
-// release030 is the commit of that release.
-const release030 = "865fac41"
+// The commits of earlier releases.
+const release030, release040 = "865fac41", "a2e056a9"
 
 // chartOf returns the folder of a release's chart, from the history of this clone.
 func chartOf(t *testing.T, commit string) string {
@@ -130,4 +131,37 @@ func (a *apiServer) testUpgradeFrom030(t *testing.T) {
 			in.keys(t, i, "::1", password, false)
 		}
 	})
+}
+
+// testDurableUpgradeFrom040 checks that the servers keep their volumes and passwords, that only the scaler replaces their Pods, and that
+// they get their memory by default, or by the command in the notes.
+func (a *apiServer) testDurableUpgradeFrom040(t *testing.T) {
+	n := a.newNamespace(t, "former-durable")
+	n.helm(t, variants["durable"], "install", release, chartOf(t, release040))
+	held := n.holdings(t, release)
+	upgrade := func(wantMemory, values string, args ...string) (notes string) {
+		t.Helper()
+		notes = n.helm(t, values, append([]string{"upgrade", release, chart}, args...)...)
+		if got := n.holdings(t, release); !reflect.DeepEqual(got, held) {
+			t.Errorf("%q changes\n%+v\nto\n%+v", args, held, got)
+		}
+		for _, name := range []string{"-redis-a", "-redis-b"} {
+			var set appsv1.StatefulSet
+			n.do(t, http.MethodGet, n.apps+"statefulsets/"+release+name, nil, &set)
+			limit := set.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String()
+			if strategy := set.Spec.UpdateStrategy.Type; limit != wantMemory || strategy != appsv1.OnDeleteStatefulSetStrategyType {
+				t.Errorf("after %q, %s has %s and %s", args, set.Name, limit, strategy)
+			}
+		}
+		return notes
+	}
+	advice := regexp.MustCompile(`--reuse-values --set \S+`)
+	flags := advice.FindString(upgrade("384Mi", "", "--reuse-values"))
+	if flags == "" {
+		t.Fatal("the notes do not say that the servers lack memory")
+	}
+	if notes := upgrade("960Mi", "", strings.Fields(flags)...); advice.MatchString(notes) {
+		t.Errorf("the notes still warn:\n%s", notes)
+	}
+	upgrade("960Mi", variants["durable"], "--reset-values")
 }

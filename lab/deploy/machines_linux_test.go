@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -103,5 +104,50 @@ func (k *kubelet) killer(t *testing.T, p *runningPod) (kill func()) {
 			c.wait(t, clusterTimeout)
 		}
 		p.DeletionTimestamp = new(metav1.Now()) // so the next Pod replaces it
+	}
+}
+
+// testSpread lets the scheduler place the two servers of a node, on two machines, and on one beside a tainted one.
+func (a *apiServer) testSpread(t *testing.T) {
+	k := &kubelet{namespace: a.newNamespace(t, "spread"), dir: t.TempDir()}
+	k.addMachines(t, "eu-1a")
+	k.helm(t, `{setup: durable, servers: {volume: {size: ""}}}`, "install", release, chart)
+	place := func(index string) (machines []string) {
+		for _, template := range k.templates(t) {
+			if template.Labels["app.kubernetes.io/component"] != "server" {
+				continue
+			}
+			pod := corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+			pod.Name += "-" + index
+			pod.Labels["apps.kubernetes.io/pod-index"] = index
+			k.do(t, http.MethodPost, k.core+"pods", pod, nil)
+			until(t, pod.Name+" has a machine", func() error {
+				if k.do(t, http.MethodGet, k.core+"pods/"+pod.Name, nil, &pod); pod.Spec.NodeName == "" {
+					return fmt.Errorf("%+v", pod.Status.Conditions)
+				}
+				return nil
+			})
+			machines = append(machines, pod.Spec.NodeName)
+		}
+		slices.Sort(machines)
+		return machines
+	}
+	if got := place("0"); !slices.Equal(got, []string{"eu-1a-0", "eu-1a-1"}) {
+		t.Errorf("with two machines, the servers are on %v", got)
+	}
+
+	// A new machine has its taint from the start. The change of an existing one could reach the scheduler after the Pods.
+	room := object{"cpu": "8", "memory": "16Gi", "pods": "100"}
+	for name, taints := range map[string][]object{"worker": nil, "control": {{"key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule"}}} {
+		machine := object{
+			"metadata": object{"name": name, "labels": object{"kubernetes.io/hostname": name, "cluster": "small"}},
+			"spec":     object{"taints": taints}, "status": object{"capacity": room, "allocatable": room},
+		}
+		k.do(t, http.MethodPost, "/api/v1/nodes", machine, nil)
+	}
+	k.cordon(t, "worker", false)
+	k.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", "servers.nodeSelector.cluster=small")
+	if got := place("1"); !slices.Equal(got, []string{"worker", "worker"}) {
+		t.Errorf("with one machine beside a tainted one, the servers are on %v", got)
 	}
 }

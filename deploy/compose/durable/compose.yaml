@@ -9,10 +9,12 @@ name: ringmain-durable
 x-redis: &redis
   image: docker.io/library/redis:7.2-alpine
   # No replicaof: Ringmain gives the servers their roles. A full server refuses writes.
-  command: [redis-server, --save, "", --appendonly, "yes", --maxmemory, 256mb, --maxmemory-policy, noeviction]
+  command: [redis-server, --save, "", --appendonly, "yes", --maxmemory, 256mb, --maxmemory-policy, noeviction,
+    --client-output-buffer-limit, replica, 256mb, "0", "0"]
   restart: unless-stopped
-  # Twice maxmemory, for the fork that rewrites the file or fills the replica.
-  mem_limit: 512m
+  # 1.25 * (2 * maxmemory + the replica's buffer). While the replica gets a full copy, writes can duplicate all data that the server
+  # shares with its fork, and also wait in that buffer.
+  mem_limit: 960m
   networks: [servers]
   healthcheck:
     test: [CMD, redis-cli, ping]

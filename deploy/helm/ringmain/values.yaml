@@ -33,16 +33,20 @@ servers:
   # Or valkey-server, with an image such as docker.io/valkey/valkey:8.1-alpine.
   program: redis-server
   imagePullSecrets: []
-  # Keep it well below resources.limits.memory.
+  # For a cache, set both amounts of memory in resources to 1.5 times this.
   maxmemory: 256mb
   # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].
   args: []
+  # auto is 384Mi for a cache. With setup: durable, it is what a full copy can need: 1.25 * (2 * maxmemory + replicaBuffer).
   resources:
-    requests: {cpu: 100m, memory: 384Mi}
-    limits: {cpu: "1", memory: 384Mi}
+    requests: {cpu: 100m, memory: auto}
+    limits: {cpu: "1", memory: auto}
   nodeSelector: {}
   tolerations: []
   # The rest is for setup: durable.
+  # Holds the writes while a replica gets its full copy, which fails if they do not fit. Set this instead of
+  # client-output-buffer-limit in args, because the memory follows it.
+  replicaBuffer: 256mb
   # Each server's volume, for its append-only file. With size "", the file ends with the Pod. An upgrade cannot change these.
   volume:
     # At least four times maxmemory.

@@ -3,6 +3,48 @@
 {{- if eq (toString .Values.setup) "durable" }}true{{ end -}}
 {{- end -}}
 
+{{/* After `helm upgrade --reuse-values` from 0.4.0, the value is missing. */}}
+{{- define "ringmain.replicaBuffer" -}}
+{{- .Values.servers.replicaBuffer | default "256mb" -}}
+{{- end -}}
+
+{{/*
+The memory that a durable server needs while a replica gets its full copy. Writes can duplicate each page that the server shares with
+its fork, and the replica's buffer does not count against maxmemory. The further quarter is for the allocator and the process itself.
+*/}}
+{{- define "ringmain.durableMemory" -}}
+{{- $data := include "ringmain.bytes" .Values.servers.maxmemory -}}
+{{- $buffer := include "ringmain.bytes" (include "ringmain.replicaBuffer" .) -}}
+{{- printf "%dMi" (divf (mulf (addf $data $data $buffer) 1.25) 0x100000 | ceil | int64) -}}
+{{- end -}}
+
+{{/* servers.resources as JSON, with an amount for each memory: auto. That of a cache is fixed, because a change would empty it. */}}
+{{- define "ringmain.serverResources" -}}
+{{- $resources := .Values.servers.resources -}}
+{{- if $resources -}}
+{{- $resources = deepCopy $resources -}}
+{{- $requests := $resources.requests | default dict -}}
+{{- $limits := $resources.limits | default dict -}}
+{{- $auto := ternary "384Mi" (include "ringmain.durableMemory" .) (empty (include "ringmain.durable" .)) -}}
+{{- $autoBytes := include "ringmain.bytes" $auto | float64 -}}
+{{- /* Kubernetes refuses a request above the limit, so auto gives way to the other amount. */ -}}
+{{- if eq (toString $limits.memory) "auto" -}}
+{{- $request := ternary $auto ($requests.memory | default 0) (eq (toString $requests.memory) "auto") -}}
+{{- $_ := set $limits "memory" (ternary $request $auto (gt (include "ringmain.bytes" $request | float64) $autoBytes)) -}}
+{{- end -}}
+{{- if eq (toString $requests.memory) "auto" -}}
+{{- $limit := $limits.memory | default $auto -}}
+{{- $_ := set $requests "memory" (ternary $limit $auto (lt (include "ringmain.bytes" $limit | float64) $autoBytes)) -}}
+{{- end -}}
+{{- end -}}
+{{- toJson $resources -}}
+{{- end -}}
+
+{{/* The memory limit of a server, or 0. */}}
+{{- define "ringmain.serverLimit" -}}
+{{- include "ringmain.serverResources" . | fromJson | default dict | dig "limits" "memory" 0 -}}
+{{- end -}}
+
 {{/* What a server's container has in both set-ups: (list $ ARGUMENTS). */}}
 {{- define "ringmain.server" -}}
 {{- $own := last . -}}

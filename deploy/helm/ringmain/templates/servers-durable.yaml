@@ -41,6 +41,8 @@ spec:
         - maxSkew: 1
           topologyKey: {{ $key }}
           whenUnsatisfiable: {{ $otherwise }}
+          # A machine that takes no server, such as the control plane's, must not count as the emptier one.
+          nodeTaintsPolicy: Honor
           matchLabelKeys: [apps.kubernetes.io/pod-index]
           labelSelector:
             matchLabels:
@@ -64,12 +66,13 @@ spec:
       containers:
         - name: redis
           {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
+          {{- $own = concat $own (list "--client-output-buffer-limit" "replica" (include "ringmain.replicaBuffer" $) "0" "0") }}
           {{- include "ringmain.server" (list $ $own) | nindent 10 }}
           lifecycle:
             preStop:
               exec:
                 command: [sh, -c, "while [ -e /run/ringmain/hold ]; do sleep 1; done"]
-          resources: {{ toJson $values.resources }}
+          resources: {{ include "ringmain.serverResources" $ }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: hold, mountPath: /run/ringmain, readOnly: true}

@@ -1,10 +1,10 @@
 {{- if not .Values.existingServers.urls -}}
 {{- $values := .Values.servers -}}
 {{- $server := list . "server" -}}
-{{- $limit := $values.resources | default dict | dig "limits" "memory" 0 -}}
+{{- $limit := include "ringmain.serverLimit" . -}}
 {{- $limitBytes := include "ringmain.bytes" $limit | float64 -}}
 {{- if and $limitBytes (ge (include "ringmain.bytes" $values.maxmemory | float64) $limitBytes) -}}
-{{- fail (printf "servers.maxmemory (%s) is not below the memory limit (%v), so a full server would be killed: raise servers.resources.limits.memory to 1.5 times maxmemory" $values.maxmemory $limit) -}}
+{{- fail (printf "servers.maxmemory (%s) is not below the memory limit (%v), so a full server would be killed: raise servers.resources.limits.memory to %s" $values.maxmemory $limit (ternary "1.5 times maxmemory" (include "ringmain.durableMemory" .) (empty (include "ringmain.durable" .)))) -}}
 {{- end -}}
 {{- if has "--maxmemory" $values.args -}}
 {{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
@@ -35,7 +35,7 @@ spec:
           # The delay paces updates: a restarted server must be in DNS (30 s) and in use again before the next one restarts. Ringmain
           # does not wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
           readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: 40, periodSeconds: 2}
-          resources: {{ toJson $values.resources }}
+          resources: {{ include "ringmain.serverResources" . }}
 {{- end }}
 ---
 {{ include "ringmain.budget" (list . "-redis" "server") }}
