@@ -212,7 +212,7 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 			stop()
 			execute(t, s[0], "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 		} else {
-			p.advises("full", "Raise `maxmemory`, then add a server")
+			p.advises("full", "Raise `maxmemory`, then add a node")
 			stop()
 			execute(t, s[0], "CONFIG", "SET", "maxmemory", "64mb")
 		}
