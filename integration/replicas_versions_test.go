@@ -111,7 +111,7 @@ func withNewerServers(t *testing.T, test func(t *testing.T, path string)) {
 	}
 }
 
-// The steps are those of "Upgrade Redis" in docs/replicas.md. Each run ends with a crash of the primary.
+// The steps are those of "Upgrade Redis" in docs/replicas.md, with each stop and start as a step. Each run ends with a crash of the primary.
 func TestUpgradeOfRedisFailsNoCommandAndLosesNothingInACrash(t *testing.T) {
 	withNewerServers(t, func(t *testing.T, newer string) {
 		for steps := 1; steps <= 5; steps++ {
