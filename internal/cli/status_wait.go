@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -20,14 +21,15 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 	defer cancel()
 	quiet := *o
 	quiet.flags = nil // only the waitFor below reports
-	missing := "a response of the Ringmain at " + o.address
+	response := "a response of the Ringmain at " + o.address
+	missing := response
 	o.flags.waitFor(limited, missing, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			var err error
 			if v, err = quiet.verdict(ctx); err == nil {
 				missing = v.missing()
 			} else if ctx.Err() == nil {
-				missing = "Ringmain: " + err.Error()
+				missing = response
 			}
 			if missing == "" {
 				return
@@ -45,7 +47,7 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 	case ctx.Err() != nil:
 		return v, errors.New("interrupted")
 	}
-	return v, fmt.Errorf("after %v, still waiting for %s; run ringmain status without --wait for advice", patience, printable(missing))
+	return v, fmt.Errorf("after %v, still waiting for %s: run ringmain status without --wait for the cause", patience, printable(missing))
 }
 
 // missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
@@ -53,7 +55,7 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 func (v verdict) missing() string {
 	for _, f := range v.Findings {
 		if f.Level == "critical" || f.Kind == "stopping" {
-			return "the end of this: " + f.Text
+			return "all commands to work (" + strings.TrimSuffix(f.Text, ".") + ")"
 		}
 	}
 	for _, p := range v.Pools {

@@ -24,8 +24,8 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 		{`"live"`, `"silent"`, "member one"},
 		{`"coordinator": "one"`, `"coordinator": ""`, "a coordinator"},
 		{`"voting": 1`, `"voting": 0`, "quorum safe"},
-		{`"unequal"`, `"stopping"`, "Versions differ."},
-		{`"warning", "kind"`, `"critical", "kind"`, "Versions differ."},
+		{`"unequal"`, `"stopping"`, "(Versions differ)"},
+		{`"warning", "kind"`, `"critical", "kind"`, "(Versions differ)"},
 	} {
 		reply := strings.Replace(completeStatus, c.from, c.to, 1)
 		var v verdict
