@@ -44,6 +44,9 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 		w = startLedger(t, filepath.Join(s.home, "production", "db1"))
 		w.verify(t)
 		follow("Reboot the machines")
+		// This replica is still writing its first file when it is told to stop, as after a large copy.
+		s.run(`export REDISCLI_AUTH=$(cat production/db1/server-password)
+for setting in 'rdb-key-save-delay 10000' 'appendonly no' 'appendonly yes'; do redis-cli -e -h db1 -p 7003 CONFIG SET $setting; done`)
 		follow("Restart everything")
 
 		s.destroy("db2")
@@ -107,6 +110,8 @@ func checkInstallation(s *site) {
 		`for port in 6380 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:                  `^(NOAUTH .*\n+){3}$`,
 		`redis-cli -h db1 -p 9380 PING || true`:                                                 `Connection refused`,
 		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                   `this machine is db1 .* for db2 .*\nrefused\n$`,
+		`scp -rp production/db2 db2:
+ssh db2 'echo mistake: 1 >>db2/config.yaml; db2/install.sh; rm -r db2; grep -c mistake /etc/ringmain/config.yaml || true'`: `(?s)mistake.*\n0\n$`,
 		`ringmain generate production db1 db2 db3 --out other >/dev/null; scp -rp other/db3 db3:
 ssh db3 'db3/install.sh || echo refused; rm -r db3'`: `this machine is db3 .* for db3 .*\nrefused\n$`,
 	} {

@@ -19,7 +19,7 @@ import (
 )
 
 // Under the name systemctl, the test program stands in for systemd on the machines of a site. It runs ExecStart as the unit's user,
-// and knows Wants, drop-ins, templates, StateDirectory and Type=notify. It has no sandbox, and restarts nothing that fails.
+// and knows ExecStop, Wants, drop-ins, templates, StateDirectory and Type=notify. It has no sandbox, and restarts nothing that fails.
 func init() {
 	if filepath.Base(os.Args[0]) != "systemctl" {
 		return
@@ -179,7 +179,13 @@ func stopUnit(name string) error {
 	if pid == 0 {
 		return nil
 	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+	settings, err := loadUnit(name)
+	if err != nil {
+		return err
+	}
+	stop := exec.Command("sh", "-c", cmp.Or(settings["ExecStop"], "kill $MAINPID"))
+	stop.Env = append(os.Environ(), fmt.Sprint("MAINPID=", pid))
+	if err := stop.Run(); err != nil {
 		return err
 	}
 	for end := time.Now().Add(testTimeout); processOf(name) != 0; time.Sleep(50 * time.Millisecond) {

@@ -30,9 +30,9 @@ if [ -e raft.key ]; then
   install -C -m 644 raft.crt /etc/ringmain/
 fi
 install -C -m 600 -o ringmain-server server-login.conf /etc/ringmain/
+ringmain check --config config.yaml # needs the secrets in their places
 install -C -m 644 --backup=numbered config.yaml server.conf machine /etc/ringmain/
 install -C -m 644 ringmain-server@.service /etc/systemd/system/
 install -C -m 644 servers.conf /etc/systemd/system/ringmain.service.d/
-ringmain check --config /etc/ringmain/config.yaml
 systemctl daemon-reload
 systemctl --quiet enable ringmain.service
