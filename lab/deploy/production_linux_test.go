@@ -41,6 +41,15 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 		follow("Set up")
 		checkInstallation(s)
 		follow("Connect applications")
+		follow("Back up and watch")
+		// Of two machines, at least one is not the coordinator's.
+		s.run(`export REDISCLI_AUTH=$(cat production/db1/password)
+ssh db1 tar -c -C /var/backups/ringmain monday | ssh db2 tar -x
+for restore in 'db1 ringmain restore /var/backups/ringmain/monday' 'db2 ringmain restore monday'; do
+  redis-cli -h db3 -p 6380 DEL greeting | grep 1
+  ssh $restore --yes
+  redis-cli -h db3 -p 6380 GET greeting | grep hello
+done`)
 		w = startLedger(t, filepath.Join(s.home, "production", "db1"))
 		w.verify(t)
 		follow("Reboot the machines")
