@@ -11,7 +11,7 @@ ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|Acco
 	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
 	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
 	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|BusyConsumerGroups|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
-	UnfitReplicas|WriteCounter(Reaches|IsRaised|Survives|Orders|ThatBecomes|IsHidden|Rests)
+	BadFilesLeave|BackupHasOrdinary|UnfitReplicas|WriteCounter(Reaches|IsRaised|Survives|Orders|ThatBecomes|IsHidden|Rests)
 
 # Parts of the names of the integration tests in which the proxy's goroutines meet: event loops, reloads, discovery, stores and the API.
 # The race detector doubles a test's CPU time, and sees nothing of a proxy in another process. `make torture` uses it for all tests.
@@ -130,6 +130,8 @@ torture: deps ## runs the tests with large budgets, the integration tests on new
 	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
 	for server in redis-8 valkey-9; do \
 	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) TenMinutesOfFaults || exit 1; done
+	for server in redis-8.8 valkey-9; do \
+	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) BackupUnderLoad || exit 1; done
 	@$(MAKE) fuzz
 
 fuzz: ## fuzzes every target for FUZZTIME
