@@ -52,13 +52,38 @@ func TestBackupBeginsAgainAfterAMove(t *testing.T) {
 		p := start(t, durablePool, nodesAt(list[:2]...))
 		storePlain(t, p.Addr())
 		resume, dir := delaySnapshots(t, list[0]), filepath.Join(t.TempDir(), "backup")
-		backup := p.proxies[len(p.proxies)-1].begin("backup", dir)
+		backup := p.proxies[len(p.proxies)/2].begin("backup", dir)
 		awaitBackupOn(t, list[0])
 		p.change(nodesAt(list...)) // the first snapshot of a lacks the keys that have gone to c
 		resume()
 		backup.ends(0, "c.rdb")
 		expectRestored(t, dir)
 	})
+}
+
+func TestBackupDoesNotShareTheOlderSnapshotOfAnother(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 1, "repl-diskless-sync", "no", "rdb-key-save-delay", "3000000") // in microseconds, for the marker
+	p := startSole(t, durablePool, nodesAt(list...))
+	first := p.begin("backup", filepath.Join(t.TempDir(), "first"))
+	awaitBackupOn(t, list[0])
+	execute(t, list[0], "CONFIG", "SET", "rdb-key-save-delay", 0)
+	storePlain(t, p.Addr())
+	expectRestored(t, p.backUp())
+	first.ends(0)
+}
+
+func TestPreviewDoesNotMakeABackupBeginAgain(t *testing.T) {
+	t.Parallel()
+	p, list := startFilled(t, 1)
+	resume := delaySnapshots(t, list...)
+	backup := p.begin("backup", filepath.Join(t.TempDir(), "backup"))
+	awaitBackupOn(t, list[0])
+	p.must("rehome", "main")
+	resume()
+	backup.ends(0)
+	expect(t, "the snapshots", serverinfo.Info(execute(t, list[0], "INFO", "stats").(string)).Text("sync_full"), "1")
 }
 
 func TestBackupWaitsForAMoveAndForANode(t *testing.T) {
@@ -203,6 +228,7 @@ func TestBackupAndRestoreWorkOnEachMemberOfAFleetWithLoginsAndTLS(t *testing.T) 
 	p := startManagedFleet(t, durablePool, nodes, fmt.Sprintf("auth: {password_file: '%s'}", password),
 		fmt.Sprintf("tls: {ca_file: '%s', cert_file: '%s', key_file: '%s'}", certs.ca, certs.cert, certs.key))
 	storePlain(t, p.Addr())
+	p.proxies[3].begin("backup", filepath.Join(t.TempDir(), "backup")).ends(1, "run the command on a member")
 	for _, member := range p.proxies[:3] {
 		dir := member.backUp()
 		execute(t, p.Server, "FLUSHALL")

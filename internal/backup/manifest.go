@@ -46,6 +46,8 @@ type File struct {
 	Server  string `json:"server"`
 	// Keys is the number of clients' keys shortly before the snapshot.
 	Keys int64 `json:"keys"`
+	// EmptiedAt is when the node has last come back without its keys, if it has.
+	EmptiedAt time.Time `json:"emptied_at,omitzero"`
 	// MayHaveStrays is set unless all keys belonged to the node, so that no other file has them.
 	MayHaveStrays bool   `json:"may_have_strays,omitempty"`
 	Bytes         int64  `json:"bytes"`

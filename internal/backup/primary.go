@@ -189,11 +189,28 @@ func (p *primary) countOwnKeys() (int64, error) {
 	return strconv.ParseInt(digits, 10, 64)
 }
 
+// awaitEndOfSaving returns when the server is not making a snapshot. It would share one that it makes for another backup, although that
+// lacks the writes since its beginning.
+func (p *primary) awaitEndOfSaving(ctx context.Context) error {
+	for {
+		text, err := p.do("INFO", "persistence")
+		if err != nil || serverinfo.Info(text).Number("rdb_bgsave_in_progress") == 0 {
+			return err
+		}
+		if err := pause(ctx); err != nil {
+			return err
+		}
+	}
+}
+
 // fetch writes a new snapshot to w, as redis-cli --rdb does. The connection is useless afterwards.
 //
 // It is no replica to the server: with rdb-only, the server keeps no writes for it, and closes it after the snapshot. It acknowledges
 // nothing, so WAIT never counts it. It names no port, which is how Ringmain tells it from replicas.
-func (p *primary) fetch(w io.Writer) error {
+func (p *primary) fetch(ctx context.Context, w io.Writer) error {
+	if err := p.awaitEndOfSaving(ctx); err != nil {
+		return err
+	}
 	if err := p.try("REPLCONF", "ip-address", announcedHost); err != nil {
 		return err
 	}

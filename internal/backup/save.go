@@ -40,7 +40,7 @@ type Job struct {
 const (
 	// attempts is how often Save fetches the snapshots before it gives up.
 	attempts = 3
-	// lookInterval is the pause between two looks at a pool that is not ready.
+	// lookInterval is the pause between two looks at a pool or a server that is not ready.
 	lookInterval = 250 * time.Millisecond
 )
 
@@ -99,11 +99,19 @@ func (j *Job) awaitRest(ctx context.Context) (*view, error) {
 			return nil, fmt.Errorf("the pool is not ready after %v, because %w. See ringmain status, or give a longer --wait", j.Wait, err)
 		}
 		j.Report("the pool, because " + err.Error())
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(lookInterval):
+		if err := pause(ctx); err != nil {
+			return nil, err
 		}
+	}
+}
+
+// pause waits for lookInterval, unless ctx ends.
+func pause(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(lookInterval):
+		return nil
 	}
 }
 
@@ -114,8 +122,11 @@ func (j *Job) confirm(ctx context.Context, before *view) error {
 		return err
 	}
 	after.close()
-	if !before.moveSince.Equal(after.moveSince) || !slices.EqualFunc(before.nodes, after.nodes, haveSameKeys) {
+	if !slices.EqualFunc(before.nodes, after.nodes, haveSameKeys) {
 		return errors.New("keys have moved meanwhile")
+	}
+	if !before.moveSince.Equal(after.moveSince) && slices.ContainsFunc(before.nodes, func(n *node) bool { return n.marker.Strays }) {
+		return errors.New("strays may have gone home meanwhile")
 	}
 	for i, n := range before.nodes {
 		if n.marker.RunID != after.nodes[i].marker.RunID || termOf(n.marker) != termOf(after.nodes[i].marker) {
@@ -148,10 +159,10 @@ func (j *Job) fetchAll(ctx context.Context, dir *folder, v *view, attempt int) (
 	for i, n := range v.nodes {
 		files[i] = File{
 			Name: dir.reserve(n.name), Node: n.name, Address: n.address, Server: n.info.Release(), Keys: n.keys,
-			MayHaveStrays: n.marker.Strays,
+			MayHaveStrays: n.marker.Strays, EmptiedAt: n.emptiedAt,
 		}
 		work.Go(func() {
-			err := fetchInto(dir, &files[i], n.conn, p)
+			err := fetchInto(ctx, dir, &files[i], n.conn, p)
 			if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk {
 				fail(lasting{explainDisk(err)})
 			} else if err != nil {
@@ -164,13 +175,13 @@ func (j *Job) fetchAll(ctx context.Context, dir *folder, v *view, attempt int) (
 }
 
 // fetchInto writes a snapshot to the disk, and completes its description.
-func fetchInto(dir *folder, f *File, from *primary, p *fetchProgress) error {
+func fetchInto(ctx context.Context, dir *folder, f *File, from *primary, p *fetchProgress) error {
 	file, err := dir.create(f.Name)
 	if err != nil {
 		return err
 	}
 	w := &snapshotWriter{file: file, sum: sha256.New(), progress: p}
-	if err = from.fetch(w); err == nil {
+	if err = from.fetch(ctx, w); err == nil {
 		err = file.Sync()
 	}
 	if err := cmp.Or(err, file.Close()); err != nil {

@@ -26,6 +26,7 @@ type view struct {
 // node is what the primary of a node says, with the connection on which it has said so.
 type node struct {
 	name, address string
+	emptiedAt     time.Time // as in api.ServerState
 	conn          *primary
 	info          serverinfo.Info
 	marker        *state.Marker
@@ -62,10 +63,12 @@ func (j *Job) look(ctx context.Context) (*view, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case pool.View != nil && pool.Fleet == nil:
+		return nil, lasting{errors.New("this proxy only follows its fleet, and does not know of all work on the pool: run the command on a member")}
 	case pool.View != nil && pool.View.PermitSeconds <= 0:
 		return nil, errors.New("this proxy has no contact with the coordinator of its fleet")
-	case pool.Move.Active():
-		return nil, fmt.Errorf("keys are moving (%s, %.0f %% done)", cmp.Or(pool.Move.Change, "in the fleet"), 100*pool.Move.Progress())
+	case pool.Move.Active() && !pool.Move.OnlyCounts():
+		return nil, fmt.Errorf("keys are moving (%s, %.0f %% done)", pool.Move.Change, 100*pool.Move.Progress())
 	}
 	v := &view{}
 	if pool.Move != nil {
@@ -73,7 +76,7 @@ func (j *Job) look(ctx context.Context) (*view, error) {
 	}
 	for _, s := range pool.Servers {
 		if !s.Replica && s.Here().State == "up" {
-			v.nodes = append(v.nodes, &node{name: s.Node, address: s.Address})
+			v.nodes = append(v.nodes, &node{name: s.Node, address: s.Address, emptiedAt: s.EmptiedAt})
 		}
 	}
 	err = j.visit(ctx, v)

@@ -34,7 +34,7 @@ is down, and begins again after a move or a failover. If it fails, it leaves not
 Locks and counters on quorums are left out.
 
 The command needs the configuration of the running Ringmain, and logs in on the servers like it.
---pool is only needed if there are several pools.`,
+In a fleet, run it on a member. --pool is only needed if there are several pools.`,
 }
 
 // runBackup runs `ringmain backup`.
@@ -155,6 +155,11 @@ func describeBackup(dir string, m *backup.Manifest) string {
 	}
 	_ = t.Flush() // a Builder does not fail
 	fmt.Fprintf(&b, "\nPool %s is saved in %s.\n", printable(m.Pool), printable(dir))
+	for _, f := range m.Files {
+		if m.Began.Sub(f.EmptiedAt) < 24*time.Hour {
+			fmt.Fprintf(&b, "Node %s came back empty at %s UTC, so keep the backups from before.\n", printable(f.Node), f.EmptiedAt.UTC().Format(time.DateTime))
+		}
+	}
 	for _, node := range withStrays {
 		fmt.Fprintf(&b, "Node %s may have strays. They are saved, too, and a restore shows them to clients unless their keys exist.\n", node)
 	}
