@@ -30,7 +30,7 @@ func (d *deployed) begin(args ...string) *commandRun {
 	t.Helper()
 	r := &commandRun{t: t, output: &logBuffer{}, temp: t.TempDir(), ended: make(chan struct{})}
 	if args[0] == "restore" {
-		args = append([]string{"restore", "--server", r.notingServer()}, args[1:]...)
+		args = append([]string{"restore", "--server", r.notingServer("")}, args[1:]...)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	r.command = exec.CommandContext(ctx, currentProgram(t), append(args, "--config", d.file)...)
@@ -48,12 +48,13 @@ func (d *deployed) begin(args ...string) *commandRun {
 	return r
 }
 
-func (r *commandRun) notingServer() string {
+// notingServer returns the path of such a script. before is a line of shell that precedes the start of the server.
+func (r *commandRun) notingServer(before string) string {
 	name, _ := redistest.ServerPath()
 	server, err := exec.LookPath(name)
 	succeed(r.t, err)
 	path := filepath.Join(r.temp, "server")
-	script := fmt.Sprintf("#!/bin/sh\necho $$ >>'%s/pids'\nexec '%s' \"$@\"\n", r.temp, server)
+	script := fmt.Sprintf("#!/bin/sh\npids='%s/pids'\necho $$ >>\"$pids\"\n%s\nexec '%s' \"$@\"\n", r.temp, before, server)
 	syscall.ForkLock.RLock() // a child of a parallel test that holds the file open would prevent its execution
 	defer syscall.ForkLock.RUnlock()
 	succeed(r.t, os.WriteFile(path, []byte(script), 0o700))

@@ -4,13 +4,17 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -117,6 +121,88 @@ func TestRestoreChecksTheRoomForAllFilesFirst(t *testing.T) {
 	p.begin("restore", dir, "--yes").ends(0, fmt.Sprint("Restored ", plainKeys+400))
 }
 
+func TestRestoreCountsTheMemoryOfTTLs(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	sessions := redistest.Start(t)
+	empty := serverinfo.Info(execute(t, sessions, "INFO", "memory").(string)).Number("used_memory")
+	execute(t, sessions, "EVAL", "for i = 1, 70000 do redis.call('SET', 's:' .. i, 'x', 'EX', 9999) end", 0)
+	full := serverinfo.Info(execute(t, sessions, "INFO", "memory").(string)).Number("used_memory")
+	small := redistest.Start(t, "maxmemory", fmt.Sprint(empty+(full-empty)*9/10))
+	p := startSole(t, durablePool, nodesAt(small))
+	file := saveAs(t, "dump.rdb", dumpOf(t, sessions))
+	p.begin("restore", file, "--yes").ends(1, "has room for", "The pool is unchanged")
+	execute(t, small, "CONFIG", "SET", "maxmemory", full+(full-empty)/2)
+	p.begin("restore", file, "--yes").ends(0, "Restored 70000 keys")
+}
+
+func TestRestoreFailsIfANodeComesBackEmptyBetweenTwoFiles(t *testing.T) {
+	tier.Long(t)
+	tier.Linux(t)
+	t.Parallel()
+	from, _ := startFilled(t, 2)
+	dir, list := from.backUp(), startRedis(t, 1)
+	p := startSole(t, durablePool, nodesAt(list...))
+	// The fifth run of the program loads the second file for good, after one for the version, two for the preview, and the first file.
+	own := &commandRun{t: t, temp: t.TempDir()}
+	proceed := filepath.Join(own.temp, "proceed")
+	succeed(t, exec.Command("mkfifo", proceed).Run())
+	program := own.notingServer(fmt.Sprintf(`if [ "$(wc -l <"$pids")" -eq 5 ]; then read -r _ <'%s'; fi`, proceed))
+	restore := p.begin("restore", dir, "--yes", "--server", program)
+	pipe, err := os.OpenFile(proceed, os.O_WRONLY, 0)
+	succeed(t, err)
+	list[0].Kill()
+	succeed(t, list[0].Restart())
+	p.awaitNode("a", "is back empty", func(n api.ServerState) bool { return n.State == "up" && !n.EmptiedAt.IsZero() })
+	succeed(t, pipe.Close())
+	restore.ends(1, `node "a" has been restarted meanwhile`, "Run the command again")
+	p.begin("restore", dir, "--yes").ends(0)
+	expectPlain(t, p.Addr(), list...)
+	execute(t, list[0], "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+	p.begin("backup", filepath.Join(t.TempDir(), "backup")).ends(0, "Node a came back empty")
+}
+
+func TestOfTwoFilesTheNewerOneWins(t *testing.T) {
+	t.Parallel()
+	plain := redistest.Start(t)
+	var files []string
+	for i, day := range []string{"monday", "tuesday"} {
+		execute(t, plain, "SET", "day", day)
+		files = append(files, saveAs(t, day+".rdb", dumpOf(t, plain)))
+		succeed(t, os.Chtimes(files[i], time.Time{}, time.Unix(int64(i+1)*86400, 0)))
+	}
+	p := startSole(t, durablePool, nodesAt(redistest.Start(t)))
+	p.begin("restore", files[0], files[1], "--yes").ends(0, "1 conflict, such as day")
+	expect(t, "the key", fmt.Sprint(execute(t, p.Server, "GET", "day")), "tuesday")
+}
+
+func TestRestoreFindsKeysThatThePoolCannotTakeBeforeItCopiesAny(t *testing.T) {
+	tier.All(t, "needs newer servers")
+	t.Parallel()
+	start := func(name string) *redistest.Server {
+		program, err := redistest.Redis("databases", "32")
+		succeed(t, err)
+		program.Path = redistest.Fetched(name + "/server")
+		return redistest.StartProgram(t, program)
+	}
+	newer, older, equal := start("redis-8.8"), start("valkey-8"), start("redis-8.8")
+	toOlder, toEqual := startSole(t, durablePool, nodesAt(older)), startSole(t, durablePool, nodesAt(equal))
+	for want, command := range map[string][]any{
+		"its fields have TTLs":           {"HSETEX", "odd", "EX", 9999, "FIELDS", 1, "a", "b"},
+		"cannot read the type vectorset": {"VADD", "odd", "VALUES", 2, 1, 1, "a"},
+	} {
+		execute(t, newer, "FLUSHALL")
+		execute(t, toEqual.Server, "FLUSHALL")
+		storePlain(t, newer.Addr())
+		execute(t, newer, command...)
+		args := []string{"restore", saveAs(t, "dump.rdb", dumpOf(t, newer)), "--server", redistest.Fetched("redis-8.8/server")}
+		toOlder.begin(append(args, "--yes")...).ends(1, want, "delete the key there", "The pool is unchanged")
+		toEqual.begin(args...).ends(0)
+		expectNoKeys(t, older, equal)
+		toEqual.begin(append(args, "--yes")...).ends(0, fmt.Sprint("Restored ", plainKeys+1))
+	}
+}
+
 func TestInterruptedRestoreLeavesNoProcessAndIsCompletedByTheNext(t *testing.T) {
 	tier.Long(t)
 	tier.Linux(t)
@@ -198,7 +284,7 @@ func TestRestoreSaysHowToReadTheFileOfANewerServer(t *testing.T) {
 	storePlain(t, newer.Addr())
 	file, list := saveAs(t, "dump.rdb", dumpOf(t, newer)), startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(list...))
-	p.begin("restore", file, "--yes", "--server", redistest.Fetched("redis-8/server")).ends(1, "is too new for Redis 8", "--server")
+	p.begin("restore", file, "--yes", "--server", redistest.Fetched("redis-8.8/server")).ends(1, "is too new for Redis 8", "--server")
 	expectNoKeys(t, list...)
 	p.begin("restore", file, "--yes", "--server", program.Path).ends(0)
 	expectPlain(t, p.Addr(), list...)

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -28,6 +27,8 @@ type Input struct {
 	backup *Manifest
 	entry  *File
 	info   os.FileInfo
+	// needsValkey is set if the file has the format of Valkey 9 or later, which Redis takes for a damaged one.
+	needsValkey bool
 }
 
 // Name returns the end of the path, which stands for the file in requests and their results.
@@ -38,8 +39,8 @@ func (in Input) Name() string {
 // Inputs is the files of a restore.
 type Inputs []Input
 
-// FindInputs returns the files of the backup in a folder, or the named files. It checks all that it can without loading them, and
-// calls report with texts for progress.Set.
+// FindInputs returns the files of the backup in a folder, or the named files, the newest first. It checks all that it can without loading
+// them, and calls report with texts for progress.Set.
 func FindInputs(ctx context.Context, paths []string, report func(string)) (inputs Inputs, err error) {
 	if info, statErr := os.Stat(paths[0]); statErr == nil && info.IsDir() && len(paths) == 1 {
 		inputs, err = inputsIn(paths[0])
@@ -59,6 +60,7 @@ func FindInputs(ctx context.Context, paths []string, report func(string)) (input
 			return nil, fmt.Errorf("%s and %s are the same file: name it once", inputs[k].Path, in.Path)
 		}
 	}
+	slices.SortStableFunc(inputs, func(a, b Input) int { return b.Saved.Compare(a.Saved) })
 	return inputs, nil
 }
 
@@ -111,7 +113,10 @@ func inputsAt(paths []string) (inputs Inputs, _ error) {
 
 const useAnother = "use another copy of it"
 
-// check compares a file with its entry, and sets Saved and info.
+// An RDB file begins with one of these.
+const redisSignature, valkeySignature = "REDIS", "VALKEY"
+
+// check compares a file with its entry, and sets the remaining fields.
 func (in *Input) check(ctx context.Context) error {
 	file, info, err := openRegular(in.Path)
 	switch {
@@ -124,9 +129,13 @@ func (in *Input) check(ctx context.Context) error {
 	}
 	defer func() { _ = file.Close() }()
 	in.info = info
+	head := make([]byte, len(valkeySignature))
+	n, _ := file.ReadAt(head, 0) // a shorter file has no signature
+	signature := string(head[:n])
+	in.needsValkey = signature == valkeySignature
 	if in.entry == nil {
 		in.Saved = info.ModTime()
-		return in.checkKind(file)
+		return in.checkKind(signature)
 	}
 	in.Saved = in.backup.Began
 	if info.Size() < in.entry.Bytes {
@@ -144,16 +153,13 @@ func (in *Input) check(ctx context.Context) error {
 }
 
 // checkKind refuses what is no RDB file. A part of an append-only file may load like one, but lacks the later writes.
-func (in *Input) checkKind(file io.Reader) error {
-	head := make([]byte, len("VALKEY"))
-	n, _ := io.ReadFull(file, head) // a shorter file has no signature
-	head = head[:n]
+func (in *Input) checkKind(signature string) error {
 	switch name := filepath.Base(in.Path); {
 	case strings.HasSuffix(name, ".aof"), strings.HasSuffix(name, ".base.rdb"):
 		return fmt.Errorf("%s belongs to an append-only file, and may lack the latest writes: start its server, and get a snapshot with redis-cli --rdb", in.Path)
-	case n == 0:
+	case signature == "":
 		return fmt.Errorf("%s is empty: %s", in.Path, useAnother)
-	case !bytes.HasPrefix(head, []byte("REDIS")) && !bytes.Equal(head, []byte("VALKEY")):
+	case !strings.HasPrefix(signature, redisSignature) && !in.needsValkey:
 		return fmt.Errorf("%s is not an RDB file: name a dump of Redis or Valkey, and unpack it first if it is compressed", in.Path)
 	}
 	return nil

@@ -40,6 +40,9 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 		if module, err = filepath.Abs(module); err != nil {
 			return nil, err
 		}
+		if !exists(module) {
+			return nil, fmt.Errorf("%s does not exist: give --module the file of a module on this machine", module)
+		}
 		o.Settings += "loadmodule " + quoteSetting(module) + "\n"
 	}
 	if o.File, err = filepath.Abs(in.Path); err != nil {
@@ -47,6 +50,10 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 	}
 	var titles []string
 	for _, program := range l.Programs {
+		titles = append(titles, program.Title)
+		if in.needsValkey && !strings.HasPrefix(program.Title, "Valkey") {
+			continue
+		}
 		s, err = program.Start(ctx, o)
 		failed, hasEnded := errors.AsType[*localserver.StartError](err)
 		switch {
@@ -57,9 +64,11 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 		case !logHas(failed, "Can't handle RDB format version", "Wrong signature"):
 			return nil, explainLoad(in, program, failed)
 		}
-		titles = append(titles, program.Title)
 	}
 	writer := "the server that has written it"
+	if in.needsValkey {
+		writer = "the version of Valkey that has written it"
+	}
 	if in.entry != nil {
 		writer = fmt.Sprintf("%.40s, which has written it", in.entry.Server)
 	}

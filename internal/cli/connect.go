@@ -19,6 +19,7 @@ type operator struct {
 	file           string       // the configuration; "" if there is none, so that address is the default
 	flags          *Flags       // for saying what a request waits for; may be nil
 	costs          *costPrinter // may be nil
+	step           string       // follows each report of progress
 }
 
 // newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other

@@ -64,7 +64,7 @@ func (o *operator) exchange(ctx context.Context, via route, method, path string,
 		o.costs.printHeader(header.Get(api.CostHeader))
 		if what, err := url.QueryUnescape(header.Get(progress.Header)); err == nil && what != "" {
 			silence.Reset(operatorTimeout)
-			progress.Set(ctx, what)
+			progress.Set(ctx, what+o.step)
 		}
 		return nil
 	}}

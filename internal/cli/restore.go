@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,10 +120,7 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	result := preview
 	if r.yes {
-		if result, err = r.copyAll(ctx, false); err == nil {
-			err = checkOut(result.Homes)
-		}
-		if err != nil {
+		if result, err = r.copyForGood(ctx); err != nil {
 			return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsIncomplete)
 		}
 	}
@@ -189,10 +187,43 @@ func (r *restore) gateAddress(ctx context.Context) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
+// copyForGood copies the keys, and checks that the pool still has them. The running Ringmain only watches its servers during each request.
+func (r *restore) copyForGood(ctx context.Context) (*move.Strays, error) {
+	before, err := r.operator.poolByFlag(ctx, r.pool.Name)
+	if err != nil {
+		return nil, err
+	}
+	result, err := r.copyAll(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	after, err := r.operator.poolByFlag(ctx, r.pool.Name)
+	if err != nil {
+		return nil, err
+	}
+	return result, cmp.Or(checkOut(result.Homes), checkNoLoss(before, after))
+}
+
+// checkNoLoss returns an error if a node may have lost keys between two states of its pool.
+func checkNoLoss(before, after api.PoolState) error {
+	for _, was := range before.Servers {
+		for _, is := range after.Servers {
+			if is.Node == was.Node && (is.EmptiedAt.After(was.EmptiedAt) || is.RestartedAt.After(was.RestartedAt)) {
+				return fmt.Errorf("node %q has been restarted meanwhile, and may have lost keys", is.Node)
+			}
+		}
+	}
+	return nil
+}
+
 // copyAll has the running Ringmain copy the keys of all files, or only count them, and adds its reports up.
 func (r *restore) copyAll(ctx context.Context, preview bool) (*move.Strays, error) {
 	all := &move.Strays{}
-	for _, batch := range r.inputs.Batches() {
+	batches := r.inputs.Batches()
+	for i, batch := range batches {
+		if len(batches) > 1 {
+			r.operator.step = fmt.Sprintf(" (file %d of %d)", i+1, len(batches))
+		}
 		var files move.Files
 		var err error
 		r.flags.waitFor(ctx, "a local server", func(ctx context.Context) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/backup"
+	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
 )
 
@@ -36,7 +37,9 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 	}
 	switch {
 	case total.Keys == 0:
-		fmt.Fprintln(&b, "The files have no keys, or all have expired.")
+		fmt.Fprintln(&b, "The files have no keys, or all have expired. A restore copies only their functions, if they have any.")
+	case total.Copied == 0 && total.Conflicts > 0:
+		fmt.Fprintln(&b, "No key is copied, because all exist.")
 	case total.Copied == 0:
 		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool))
 	case done:
@@ -47,8 +50,9 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 	if total.Conflicts > 0 {
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
-		fmt.Fprintf(&b, "Conflicts, such as %s, have another value in the pool or in a newer file, and keep it. "+
-			"To get a saved value, delete its key, and run this command again.\n", printable(strings.Join(examples, " ")))
+		fmt.Fprintf(&b, "%s, such as %s: such a key keeps the value that it has in the pool, or in a newer file.\n"+
+			"To get its saved value, delete the key, and run this command again.\n",
+			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
 	}
 	if done {
 		fmt.Fprintln(&b, "The restore is complete: start the applications now.")

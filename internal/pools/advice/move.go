@@ -37,6 +37,14 @@ func RehomeWaits(c state.Condition) string {
 	return "the strays stay, too, " + whileSecuring(c)
 }
 
+// RestoreWaits is MoveWaits for ringmain restore.
+func RestoreWaits(c state.Condition) string {
+	if c.IsZero() {
+		return ""
+	}
+	return "the keys are not safe yet, " + whileSecuring(c)
+}
+
 func whileSecuring(c state.Condition) string {
 	link := "while"
 	if c.Code == state.SecuringFails {

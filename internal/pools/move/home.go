@@ -41,6 +41,8 @@ type Homing struct {
 	// Only the goroutine of a round uses the next fields while it runs.
 	report Strays
 	homes  []StrayHome // for each server in Job.Servers
+	// foretold is nil except in the preview of a restore.
+	foretold *foretelling
 	// turns has what remains to be scanned, in its order. It is nil before the first round.
 	turns []turn
 	round Round
@@ -78,8 +80,6 @@ const (
 	// roundBytes limits the memory for the names in a Round. Each name also costs arrivedCost.
 	roundBytes  = 8 << 20
 	arrivedCost = 24
-	// slotBytes is what a key takes in the hash tables of its database, which MEMORY USAGE leaves out.
-	slotBytes = 16
 	// maxTries limits how often the copy of a stray begins, if it changes meanwhile.
 	maxTries = 3
 )
@@ -121,7 +121,10 @@ func (h *Homing) Round() *Round {
 // Report returns what the rounds so far have found. None may be running.
 func (h *Homing) Report() *Strays {
 	report := h.report
-	for _, home := range h.homes {
+	for i, home := range h.homes {
+		if h.foretold != nil {
+			home.Bytes += h.foretold.overhead(i)
+		}
 		if home.Keys > 0 {
 			report.Homes = append(report.Homes, home)
 		}
@@ -162,10 +165,8 @@ func (h *Homing) begin() {
 		}
 	}
 	c.host.Board.Update(func(s *Status) { s.Total = total })
-	if h.preview && c.job.WantsRoom {
-		for _, t := range c.takers {
-			h.homes[t.index].Room = roomOf(t.info("memory"))
-		}
+	if h.preview && c.job.Restores {
+		h.beginForetelling()
 	}
 	if h.preview {
 		return
@@ -190,8 +191,8 @@ func (h *Homing) addFunctions() {
 			t.send("FUNCTION", "LOAD", wanted[name])
 			refusal := t.result("FUNCTION LOAD")
 			if refusal != "" && !strings.Contains(refusal, "already exists") { // by now, or its function in another library
-				t.stop(Impossible("node %q does not take the library %.64q (%.160s): delete the library, or use a server that takes it",
-					t.Name, name, refusal))
+				t.stop(Impossible("node %q does not take the library %.64q (%.160s)%s",
+					t.Name, name, refusal, c.adviseOn("library", ": delete the library, or use a server that takes it")))
 			}
 		}
 	}
@@ -237,6 +238,9 @@ func (h *Homing) bring(at *turn, keys []string) (again []string) {
 		h.place(g, at.database, items)
 	}
 	c.compare(g, items)
+	if h.foretold != nil {
+		h.foretell(at.source, items)
+	}
 	if c.failure() != nil { // replies are missing, so no outcome is certain
 		return nil
 	}
@@ -353,6 +357,5 @@ func (h *Homing) count(source int, it *item) {
 	default:
 		counts.Copied++
 		h.homes[it.to.index].Keys++
-		h.homes[it.to.index].Bytes += it.size + slotBytes
 	}
 }

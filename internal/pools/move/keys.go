@@ -263,8 +263,17 @@ func (c *Copier) forget(it *item, reason string) {
 	case strings.HasPrefix(reason, "OOM"):
 		it.to.stop(Impossible("node %q is full: raise its maxmemory", it.to.Name))
 	default:
-		it.to.stop(Impossible("%s. Delete the key, or use a server that takes it", text))
+		it.to.stop(Impossible("%s%s", text, c.adviseOn("key", ". Delete the key, or use a server that takes it")))
 	}
+}
+
+// adviseOn returns the end of an error about a thing that a taker refuses. Nobody can delete it in a file, so a restore has other advice.
+func (c *Copier) adviseOn(thing, usual string) string {
+	if !c.job.Restores {
+		return usual
+	}
+	return ". Give the pool servers with the version, modules and databases of the one that has written the file. " +
+		"Or load the file in such a server, delete the " + thing + " there, and restore a new dump"
 }
 
 // readClocks makes sure that the clocks of the keys' takers are known, and returns the time of this process.

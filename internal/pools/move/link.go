@@ -343,7 +343,9 @@ func (l *link) read() {
 			l.take(whole)
 		}
 	}
-	if lost != nil {
+	if lost != nil && l.Way.Pin != (Pin{}) {
+		l.stop(fmt.Errorf("the command that offers the file %q has ended, or cannot be reached: %w", l.Name, lost))
+	} else if lost != nil {
 		l.stop(fmt.Errorf("node %q: %w", l.Name, lost))
 	}
 }

@@ -28,8 +28,8 @@ type Job struct {
 	Cluster bool
 	// Embedded is set for servers that have no DUMP and report no changes. Clients must not use them during the copy.
 	Embedded bool
-	// WantsRoom is set if the preview of a Homing is to report the room of the homes.
-	WantsRoom bool
+	// Restores is set if the sources of a Homing are Files. Its preview then also tells whether the homes can take the keys.
+	Restores bool
 	// SealChannel is set in a fleet. Seal publishes there on each server, so that all proxies can tell the notifications about
 	// copies from later ones.
 	SealChannel string

@@ -57,6 +57,7 @@ type StrayHome struct {
 	Keys int64  `json:"keys"`
 	Out  bool   `json:"out,omitempty"`
 	// Bytes estimates the memory of the keys that are copied. Room is how many bytes the server can take, or nil if that is not known.
+	// Only the preview of a restore has them.
 	Bytes int64  `json:"bytes,omitempty"`
 	Room  *int64 `json:"room,omitempty"`
 }

@@ -55,7 +55,7 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 func (e *errand) homeJob(outside []source) (move.Job, []source) {
 	c := e.c
 	layout := c.layout()
-	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true, WantsRoom: e.order.Files != nil}
+	job := move.Job{From: func([]byte) int { return -1 }, To: e.owner, Lossless: true, Restores: e.order.Files != nil}
 	var sources []source
 	for i := range c.servers {
 		s := &c.servers[i]
@@ -164,7 +164,11 @@ func (e *errand) secure(homes []int) error {
 				delete(securing, i)
 			}
 		}
-		c.set.Moves.Board.Update(func(s *move.Status) { s.Note, s.Condition = advice.RehomeWaits(awaited), awaited })
+		note := advice.RehomeWaits(awaited)
+		if e.order.Files != nil {
+			note = advice.RestoreWaits(awaited)
+		}
+		c.set.Moves.Board.Update(func(s *move.Status) { s.Note, s.Condition = note, awaited })
 		return len(securing) == 0
 	})
 	return cmp.Or(err, failed)
