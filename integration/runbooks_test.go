@@ -35,7 +35,7 @@ type incident struct {
 	cause   func(s *runbookSite)
 }
 
-// incidents has an entry for each heading of docs/runbooks.md that has commands.
+// incidents has an entry for each heading of docs/runbooks.md that has commands, and for the one in docs/moves.md to which they lead.
 var incidents = map[string]incident{
 	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"All servers of a node were down": {cause: (*runbookSite).cutPower},
@@ -57,7 +57,7 @@ var incidents = map[string]incident{
 		s.run(`cd redis-b2; rm -r appendonlydir; printf '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n' > appendonly.aof`, "")
 		succeed(s.t, s.server("b2").Restart())
 	}},
-	"Add a server": {spares: "c1 c2", cause: func(*runbookSite) {}},
+	"Grow a pool": {spares: "c1 c2", cause: func(*runbookSite) {}},
 	"Restore a backup": {cause: func(s *runbookSite) {
 		s.run("ringmain backup backup", "…")
 		s.run("redis-cli -p 6380 FLUSHALL", "OK")
@@ -84,6 +84,10 @@ func runbooks(t *testing.T) (introduction string, sections map[string]string) {
 		if heading, text, _ := strings.Cut(part, "\n"); strings.Contains(text, "```") {
 			sections[heading] = text
 		}
+	}
+	_, grow, found := strings.Cut(pageText(t, "moves.md"), "\n## Grow a pool\n")
+	if grow, _, _ = strings.Cut(grow, "\n## "); found && strings.Contains(grow, "```") {
+		sections["Grow a pool"] = grow
 	}
 	return parts[0], sections
 }
