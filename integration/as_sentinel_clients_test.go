@@ -210,7 +210,7 @@ func TestSentinelClientsGoOnWhenTheirProxyIsStopped(t *testing.T) {
 	})
 }
 
-// The steps are those of "Keep the applications as they are" in docs/replicas.md.
+// The steps are those of "Keep the applications as they are" in docs/migrate.md.
 func TestSentinelClientsComeToRingmainUnchanged(t *testing.T) {
 	tier.All(t, "needs client libraries")
 	tier.Long(t)

@@ -131,7 +131,7 @@ func TestUnfitReplicasAreRefusedByCheckReloadAndStart(t *testing.T) {
 	}
 }
 
-// The steps are those of "Come from Sentinel" in docs/replicas.md.
+// The steps are those of "Keep your servers" in docs/migrate.md.
 func TestWayFromSentinelHasNoDowntime(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
