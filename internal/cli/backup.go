@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -19,6 +20,7 @@ import (
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/app"
 	"ringmain/internal/backup"
+	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
 )
@@ -33,7 +35,8 @@ The backup has every write that was acknowledged before it began. It waits while
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
 Locks and counters on quorums are left out.
 
-The command needs the configuration of the running Ringmain, and logs in on the servers like it.
+The command logs in on the servers like the running Ringmain, so it needs its configuration. Without
+--config, that is config.yaml, or else ` + installedFile + `.
 In a fleet, run it on a member. --pool is only needed if there are several pools.`,
 }
 
@@ -87,8 +90,18 @@ func untilAnyEnding(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, endings...)
 }
 
+// installedFile is the configuration of the service from a package. Unlike other commands for a running Ringmain, a backup needs its logins.
+const installedFile = "/etc/ringmain/config.yaml"
+
 // backupJob returns the fields of a job that come from the configuration and the running Ringmain.
 func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (job backup.Job, _ error) {
+	if !flags.Given("config") && !source.hasInline && !source.hasFile() {
+		if _, err := os.Stat(installedFile); errors.Is(err, fs.ErrNotExist) {
+			return job, fmt.Errorf("there is no %s here, and no %s: name the file of the running Ringmain with --config, or repeat its flags",
+				config.DefaultFile, installedFile)
+		}
+		source.file.Path = installedFile
+	}
 	o, err := newReader(flags, source)
 	if err != nil {
 		return job, err
