@@ -14,10 +14,10 @@ func TestStraysGoHomeByTheAgeOfTheirRecordsAndLeftoversLast(t *testing.T) {
 	// By its record, the key belongs to the server with the index 0.
 	with := func(name string, m state.Marker) source {
 		m.Layout = &state.Layout{Servers: make([]state.Listed, 2)}
-		return source{address: name, origin: originOf(&findings{record: &m})}
+		return source{outside: move.Server{Name: name}, origin: originOf(&findings{record: &m})}
 	}
 	sources := []source{
-		{address: "no record"},
+		{outside: move.Server{Name: "no record"}},
 		with("a leftover", state.Marker{Epoch: 9, Leftovers: true, Self: 1}),
 		with("a stray from 5", state.Marker{Epoch: 8, Self: 1, Annex: state.Annex{Strays: true, Origin: 5}}),
 		with("in place at 3", state.Marker{Epoch: 3}),
@@ -28,7 +28,7 @@ func TestStraysGoHomeByTheAgeOfTheirRecordsAndLeftoversLast(t *testing.T) {
 	var order []string
 	for _, pass := range c.passes(sources) {
 		if pass.Has == nil || pass.Has([]byte("key")) {
-			order = append(order, sources[pass.Source].address)
+			order = append(order, sources[pass.Source].outside.Name)
 		}
 	}
 	want := []string{
@@ -66,12 +66,12 @@ func TestProvenLeftoversInADumpStayAwayIfTheirServerHasADumpToo(t *testing.T) {
 		taker := state.Marker{Epoch: 4, Layout: layout}
 		tc.edit(&giver, &taker)
 		sources := []source{
-			{Source: outside, address: "giver", origin: originOf(&findings{record: &giver})},
+			{Source: outside, outside: move.Server{Name: "giver"}, origin: originOf(&findings{record: &giver})},
 			{Source: tc.taker, origin: originOf(&findings{record: &taker})},
 		}
 		goesHome := false
 		for _, pass := range c.passes(sources) {
-			goesHome = goesHome || sources[pass.Source].address == "giver" && pass.Has([]byte("key"))
+			goesHome = goesHome || sources[pass.Source].outside.Name == "giver" && pass.Has([]byte("key"))
 		}
 		if goesHome != tc.goesHome {
 			t.Errorf("%s: the leftover goes home: %v", tc.name, goesHome)
