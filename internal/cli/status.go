@@ -25,8 +25,9 @@ servers and the members of their fleet, and then the quorums. The exit status is
   4  critical: commands fail
 
 With --wait, it first waits until all servers are up, all replicas are in sync, and nothing is
-critical. It then exits with 0, even if there are warnings, or with 1 if the time is up. Use this
-after a start, and before you stop the next machine.
+critical. On a member of a fleet, it also waits for the other members and a coordinator. It then
+exits with 0, even if there are other warnings, or with 1 if the time is up. Use this after a start,
+and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
 address if there is no config.yaml here. It needs no token.`,

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,12 +51,21 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 	return v, fmt.Errorf("after %v, still waiting for %s: run ringmain status without --wait for the cause", patience, printable(missing))
 }
 
+// cannotFailOver has the kinds of findings with which a pool cannot react to the stop of a further machine. Without a coordinator,
+// the states of its replicas can also be outdated.
+var cannotFailOver = []string{"store_silent", "members", "no_coordinator", "trouble"}
+
 // missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
 // that of different versions during an upgrade.
 func (v verdict) missing() string {
 	for _, f := range v.Findings {
 		if f.Level == "critical" || f.Kind == "stopping" {
 			return "all commands to work (" + strings.TrimSuffix(f.Text, ".") + ")"
+		}
+	}
+	for _, f := range v.Findings {
+		if slices.Contains(cannotFailOver, f.Kind) {
+			return "the means to fail over (" + strings.TrimSuffix(f.Text, ".") + ")"
 		}
 	}
 	for _, p := range v.Pools {
@@ -72,9 +82,6 @@ func (v verdict) missing() string {
 }
 
 func missingInPool(p api.PoolState) string {
-	if p.View != nil && p.View.Coordinator == "" {
-		return "a coordinator of pool " + p.Name
-	}
 	for _, s := range p.Servers {
 		if state := s.Word(); state != "up" && state != "drained" {
 			return fmt.Sprintf("%s/%s, which is %s", p.Name, s.Node, state)
@@ -83,11 +90,6 @@ func missingInPool(p api.PoolState) string {
 			if r.State != api.ReplicaInSync || r.Stalls {
 				return fmt.Sprintf("replica %s of %s/%s to be in sync", r.Address, p.Name, s.Node)
 			}
-		}
-	}
-	for _, m := range cmp.Or(p.Fleet, &api.FleetState{}).Members {
-		if m.State == api.MemberSilent || m.State == api.MemberUnknown { // one that is gone may have been removed for good
-			return fmt.Sprintf("member %s, which is %s", m.Name, m.State)
 		}
 	}
 	return ""

@@ -11,8 +11,7 @@ import (
 
 // completeStatus has a warning, but all servers and members.
 const completeStatus = `{"level": "warning", "findings": [{"level": "warning", "kind": "unequal", "text": "Versions differ."}],
-	"pools": [{"name": "main", "view": {"coordinator": "one"}, "fleet": {"members": [{"name": "one", "state": "live"}]},
-		"servers": [{"node": "a", "state": "up", "replication": {"replicas": [{"address": "db2:1", "state": "in_sync"}]}}]}],
+	"pools": [{"name": "main", "servers": [{"node": "a", "state": "up", "replication": {"replicas": [{"address": "db2:1", "state": "in_sync"}]}}]}],
 	"quorums": [{"name": "safe", "voting": 1, "servers": [{"node": "x"}]}]}`
 
 func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
@@ -21,8 +20,10 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 		{`"in_sync"`, `"joining"`, "replica db2:1 of main/a"},
 		{`"in_sync"`, `"in_sync", "stalls": true`, "replica db2:1 of main/a"},
 		{`"up"`, `"down"`, "main/a, which is down"},
-		{`"live"`, `"silent"`, "member one"},
-		{`"coordinator": "one"`, `"coordinator": ""`, "a coordinator"},
+		{`"unequal"`, `"members"`, "to fail over (Versions differ)"},
+		{`"unequal"`, `"store_silent"`, "to fail over (Versions differ)"},
+		{`"unequal"`, `"no_coordinator"`, "to fail over (Versions differ)"},
+		{`"unequal"`, `"trouble"`, "to fail over (Versions differ)"},
 		{`"voting": 1`, `"voting": 0`, "quorum safe"},
 		{`"unequal"`, `"stopping"`, "(Versions differ)"},
 		{`"warning", "kind"`, `"critical", "kind"`, "(Versions differ)"},
