@@ -163,6 +163,9 @@ func (s *switcher) reportDepartures(from origin, departures []departure) error {
 	if others := s.otherPrimaries(from); len(others) > 0 {
 		s.say("warning: this command does not cover %s, which will stop with %s", nameNodes(others), from)
 	}
+	if live, all := s.raftMembers(); from.isMachine() && live < all && live <= all/2+1 {
+		s.say("warning: only %d of %d Raft members are live. If one of these stops with %s, the nodes with a server there stop, too", live, all, from)
+	}
 	if len(stuck) > 0 {
 		return fmt.Errorf("%s is still needed by %s%s", from, printable(nameNodes(stuck)), next)
 	}
@@ -185,4 +188,20 @@ func (s *switcher) otherPrimaries(from origin) (names []string) {
 		}
 	}
 	return names
+}
+
+// raftMembers counts the members that run the fleet's store. Both numbers are 0 if this proxy is none of several.
+func (s *switcher) raftMembers() (live, all int) {
+	for _, p := range s.known {
+		if p.Fleet == nil || p.Fleet.Expected < 2 {
+			continue
+		}
+		for _, m := range p.Fleet.Members {
+			if m.State == api.MemberLive {
+				live++
+			}
+		}
+		return live, p.Fleet.Expected
+	}
+	return 0, 0
 }

@@ -44,6 +44,9 @@ func newFakeMachines(nodes ...string) *fakeMachines {
 				s.Replication = nil
 			case "outdated":
 				p.View = &api.View{}
+			case "2of3", "3of3", "4of5":
+				p.Fleet = &api.FleetState{StoreAnswers: true, Expected: int(mark[3] - '0'), Members: []api.Member{{State: api.MemberGone}}}
+				p.Fleet.Members = append(p.Fleet.Members, slices.Repeat([]api.Member{{State: api.MemberLive}}, int(mark[0]-'0'))...)
 			case "min2":
 				r.MinCopies = 2
 			case "configured":
@@ -140,6 +143,9 @@ func TestFailoverByMachines(t *testing.T) {
 		{"a replica catches up", "--from m1", []string{"main/a m1:1 m2:1=late"}, ExitOK, "a>m2:1", ""},
 		{"a second copy catches up", "--from m1", []string{"main/a m2:1=min2 m1:1 m3:1=late"}, ExitOK, "", "!warning"},
 		{"too few copies stay", "--from m1", []string{"main/a m2:1=min2 m1:1"}, ExitOK, "", "node main/a will refuse writes"},
+		{"the majority is at stake", "--from m1", []string{"main/a m2:1=2of3 m1:1"}, ExitOK, "", "warning: only 2 of 3 Raft members are live"},
+		{"a member has been replaced", "--from m1", []string{"main/a m2:1=3of3 m1:1"}, ExitOK, "", "!warning"},
+		{"another member can stop", "--from m1", []string{"main/a m2:1=4of5 m1:1"}, ExitOK, "", "!warning"},
 		{"a node is down", "--from m1 --wait 0", []string{"main/a m2:1=down m1:1"}, ExitError, "", "still needs m1: it is down"},
 		{"the proxy is cut off", "--from m1 --wait 0", []string{"main/a m2:1=outdated m1:1"}, ExitError, "", "present plan"},
 		{"another heir after a refusal", "--from m1", []string{"main/a m1:1 m2:1=full m3:1", "main/b m3:2 m2:2"}, ExitOK, "a>m3:1", ""},
