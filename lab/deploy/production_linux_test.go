@@ -53,6 +53,11 @@ done`)
 		w = startLedger(t, filepath.Join(s.home, "production", "db1"))
 		w.verify(t)
 		follow("Reboot the machines")
+		// The stop of a further machine would cost the majority, although all servers are in sync.
+		s.run(`ssh db3 systemctl stop ringmain
+until ssh db1 ringmain status --wait 1s 2>&1 | grep 'still waiting for .*Only 2 of 3 members'; do sleep 0.5; done
+ssh db3 systemctl start ringmain
+ssh db1 ringmain status --wait 5m`)
 		// This replica is still writing its first file when it is told to stop, as after a large copy.
 		s.run(`export REDISCLI_AUTH=$(cat production/db1/server-password)
 for setting in 'rdb-key-save-delay 10000' 'appendonly no' 'appendonly yes'; do redis-cli -e -h db1 -p 7003 CONFIG SET $setting; done`)
@@ -121,6 +126,9 @@ func checkInstallation(s *site) {
 		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                   `this machine is db1 .* for db2 .*\nrefused\n$`,
 		`scp -rp production/db2 db2:
 ssh db2 'echo mistake: 1 >>db2/config.yaml; db2/install.sh; rm -r db2; grep -c mistake /etc/ringmain/config.yaml || true'`: `(?s)mistake.*\n0\n$`,
+		`scp -rp production/db3 db3:
+ssh db3 'echo earlier >/etc/ringmain/admin-password; db3/install.sh >/dev/null 2>&1; rm -r db3
+cd /etc/ringmain; stat -c %a admin-password.~1~; cat admin-password.~1~'`: `^600\nearlier\n$`,
 		`ringmain generate production db1 db2 db3 --out other >/dev/null; scp -rp other/db3 db3:
 ssh db3 'db3/install.sh || echo refused; rm -r db3'`: `this machine is db3 .* for db3 .*\nrefused\n$`,
 	} {
