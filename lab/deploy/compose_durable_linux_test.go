@@ -62,19 +62,13 @@ func startDurableProject(t *testing.T) *durableProject {
 var (
 	primaryRow = regexp.MustCompile(`(\S+:\d+)  +primary +(\w+)`)
 	inSyncRow  = regexp.MustCompile(`:\d+  +replica +in sync`)
-	// keepPrimary matches the second command that the status offers if a replica may be ahead of a restarted primary.
-	keepPrimary = regexp.MustCompile(`instead, run: ringmain (failover .*? --force)`)
 )
 
-// twoCopies waits until the replica is in sync, and returns the primary. With decides, it acts as the operator after a restart.
-func (p *durableProject) twoCopies(t *testing.T, decides bool) (primary *redistest.Server) {
+// twoCopies waits until the replica is in sync, and returns the primary.
+func (p *durableProject) twoCopies(t *testing.T) (primary *redistest.Server) {
 	t.Helper()
 	until(t, "the replica is in sync", func() error {
 		said, _ := p.exec(t, "status") // which fails if it has a warning
-		if found := keepPrimary.FindStringSubmatch(said); found != nil && decides {
-			_, err := p.exec(t, strings.Fields(found[1])...)
-			return errors.Join(errors.New(said), err)
-		}
 		found := primaryRow.FindStringSubmatch(said)
 		if found == nil || found[2] != "up" || !inSyncRow.MatchString(said) {
 			return errors.New(said)
@@ -88,7 +82,7 @@ func (p *durableProject) twoCopies(t *testing.T, decides bool) (primary *rediste
 // killPrimary returns the killed server once the other one has taken over.
 func (p *durableProject) killPrimary(t *testing.T) *redistest.Server {
 	t.Helper()
-	primary := p.twoCopies(t, false)
+	primary := p.twoCopies(t)
 	primary.Kill()
 	until(t, "the replica takes over", func() error {
 		said, _ := p.exec(t, "status")
@@ -130,13 +124,13 @@ func TestComposeFileForDataKeepsAllWritesWhenThePrimaryIsKilled(t *testing.T) {
 		}
 	}
 	p := startDurableProject(t)
-	p.twoCopies(t, false)
+	p.twoCopies(t)
 	p.write(t, "at the start")
 
 	killed := p.killPrimary(t)
 	p.write(t, "without the primary")
 	succeed(killed.Restart())
-	p.twoCopies(t, false)
+	p.twoCopies(t)
 	p.write(t, "after its return")
 
 	// docker compose down, and up
@@ -149,6 +143,6 @@ func TestComposeFileForDataKeepsAllWritesWhenThePrimaryIsKilled(t *testing.T) {
 	}
 	p.start(t)
 	p.write(t, "after a restart of everything")
-	p.twoCopies(t, true)
+	p.twoCopies(t)
 	p.write(t, "with both copies")
 }
