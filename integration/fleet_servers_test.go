@@ -123,7 +123,7 @@ func TestListOfServersIsWhatTheProxiesHaveAgreedOn(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	succeed(t, os.WriteFile(file, []byte(yamlOf(configuration(t, servers(f.servers...), rerouting(soon), inFleet(nil), outdated))), 0o600))
 	out, err = (&operator{t, file}).run("check")
-	if want := "warning: pools.main.nodes: are not the servers that all proxies use, so update them unless you have just edited them: " + state.Differs + "\n"; err != nil || !strings.Contains(out, want) {
+	if want := "warning: pools.main.nodes: differ from the list that the running proxies use (" + state.Differs + "). If you have just edited them"; err != nil || !strings.Contains(out, want) {
 		t.Errorf("ringmain check: %v\n%s\nwant %s", err, out, want)
 	}
 	if log := late.log.String(); strings.Count(log, "the nodes in the configuration are not the servers that all proxies use") != 1 {

@@ -172,7 +172,7 @@ func TestOfTwoFilesTheNewerOneWins(t *testing.T) {
 		succeed(t, os.Chtimes(files[i], time.Time{}, time.Unix(int64(i+1)*86400, 0)))
 	}
 	p := startSole(t, durablePool, nodesAt(redistest.Start(t)))
-	p.begin("restore", files[0], files[1], "--yes").ends(0, "1 conflict, such as day")
+	p.begin("restore", files[0], files[1], "--yes").ends(0, "1 conflict, such as day (string in database 0)", "complete except for 1 conflict")
 	expect(t, "the key", fmt.Sprint(execute(t, p.Server, "GET", "day")), "tuesday")
 }
 

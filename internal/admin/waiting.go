@@ -27,6 +27,9 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 	pool, first := "", "the change to be applied"
 	if path, _ := segments(r.URL.EscapedPath()); len(path) > 2 { // pools/POOL/…
 		pool, first = path[1], "the servers of pool "+path[1]
+		if path[2] == "restore" {
+			first = "the restore to begin in pool " + pool
+		}
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	timeout := time.AfterFunc(changeTimeout, cancel)

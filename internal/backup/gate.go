@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -30,23 +31,31 @@ const (
 // Gate lets a proxy read files, also from another machine. Local servers load them, and the Gate passes connections on from one TLS
 // port, by the server name in the handshake. Its certificate and password last as long as it does. One goroutine may use it at a time.
 type Gate struct {
-	loader      Loader
-	listener    net.Listener
-	certificate string // as in move.Files
-	password    string
-	stop        context.CancelFunc
-	work        sync.WaitGroup
+	loader   Loader
+	listener net.Listener
+	// These are as in move.Files.
+	address, certificate, password string
+	stop                           context.CancelFunc
+	work                           sync.WaitGroup
 
 	mu      sync.Mutex
 	servers map[string]*localserver.Server // by server name
 	loaded  []string                       // the paths of their files
 }
 
-// OpenGate listens at an address that the proxy can reach, whose port may be 0. The caller must call Close, unless there is an error.
+// OpenGate listens at an address that the proxy can reach, whose port may be 0. For a host name, it listens on all addresses.
+// The caller must call Close, unless there is an error.
 func OpenGate(address string, loader Loader) (*Gate, error) {
 	certificate, err := newCertificate()
 	if err != nil {
 		return nil, err
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	if net.ParseIP(host) == nil && host != "localhost" { // to the machine itself, its name is often a loopback address
+		address = ":" + port
 	}
 	listener, err := tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13})
 	if err != nil {
@@ -55,6 +64,7 @@ func OpenGate(address string, loader Loader) (*Gate, error) {
 	sum := sha256.Sum256(certificate.Certificate[0])
 	ctx, stop := context.WithCancel(context.Background())
 	g := &Gate{loader: loader, listener: listener, certificate: hex.EncodeToString(sum[:]), password: rand.Text(), stop: stop}
+	g.address = net.JoinHostPort(host, strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
 	g.work.Go(func() { g.accept(ctx) })
 	return g, nil
 }
@@ -72,7 +82,7 @@ func newCertificate() (tls.Certificate, error) {
 // Offer loads files in place of the earlier ones, unless these are the same, and returns how a proxy reads them. It calls report with
 // texts for progress.Set.
 func (g *Gate) Offer(ctx context.Context, batch Inputs, report func(string)) (move.Files, error) {
-	files := move.Files{Address: g.listener.Addr().String(), Certificate: g.certificate, Password: g.password}
+	files := move.Files{Address: g.address, Certificate: g.certificate, Password: g.password}
 	var paths []string
 	for _, in := range batch {
 		paths = append(paths, in.Path)

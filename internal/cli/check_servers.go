@@ -132,7 +132,7 @@ func checkNodes(ctx context.Context, cfg *config.Config) (warnings []string) {
 	all.Wait()
 	for i, differences := range found {
 		if differences != "" {
-			warnings = append(warnings, fmt.Sprintf("pools.%s.nodes: are not the servers that all proxies use, so update them unless you have just edited them: %s", names[i], differences))
+			warnings = append(warnings, fmt.Sprintf("pools.%s.nodes: differ from the list that the running proxies use (%s). If you have just edited them, reload. Otherwise, update them", names[i], differences))
 		}
 	}
 	return warnings

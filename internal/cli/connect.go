@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"os"
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
@@ -106,6 +107,10 @@ func (o *operator) privileged(ctx context.Context, token string) (route, error) 
 
 // unreachable returns the error for a failure to connect to admin.address.
 func (o *operator) unreachable(cause error) error {
+	if _, err := os.Stat(installedFile); o.file == "" && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: see systemctl status ringmain, "+
+			"or give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
+	}
 	if o.file == "" {
 		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
 	}

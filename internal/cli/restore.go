@@ -71,7 +71,7 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags.BoolVar(&r.yes, "yes", false, "copy the keys")
 	flags.IntVar(&r.rate, "rate", 0, "copy at most `N` keys per second, to spare running applications")
 	flags.StringVar(&r.program, "server", "", "the `FILE` of the server program, if not redis-server or valkey-server in PATH")
-	flags.StringVar(&r.offer, "offer", "", "the `HOST:PORT` of this machine at which Ringmain reads the files; by default, a free port")
+	flags.StringVar(&r.offer, "offer", "", "the `ADDRESS` at which Ringmain reads the files here, :PORT or HOST:PORT; by default, a free port")
 	flags.Func("module", "the `FILE` of a module that the files need; can be repeated", func(path string) error {
 		r.modules = append(r.modules, path)
 		return nil

@@ -47,18 +47,23 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 	default:
 		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
 	}
+	conflicts := config.Count(int(total.Conflicts), "conflict")
 	if total.Conflicts > 0 {
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
-		fmt.Fprintf(&b, "%s, such as %s: such a key keeps the value that it has in the pool, or in a newer file.\n"+
-			"To get its saved value, delete the key, and run this command again.\n",
-			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
+		fmt.Fprintf(&b, "%s, such as %s.\nSuch a key keeps the value that it has in the pool, or in a newer file. "+
+			"To get its saved value, rename or delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
-	if done {
+	switch {
+	case done && total.Conflicts > 0:
+		fmt.Fprintf(&b, "The restore is complete except for %s: decide on that, and then start the applications.\n", conflicts)
+	case done:
 		fmt.Fprintln(&b, "The restore is complete: start the applications now.")
-		return b.String()
+	case total.Copied == 0 && total.Keys > 0:
+		fmt.Fprintln(&b, "Nothing has changed. With --yes, a restore would only add missing functions.")
+	default:
+		fmt.Fprintln(&b, "Keys that were deleted since the files were saved return. So stop the applications, and start them last.")
+		fmt.Fprintln(&b, "Nothing has changed yet: add --yes to restore.")
 	}
-	fmt.Fprintln(&b, "Keys that were deleted since the files were saved return. So stop the applications, and start them last.")
-	fmt.Fprintln(&b, "Nothing has changed yet: add --yes to restore.")
 	return b.String()
 }

@@ -45,7 +45,8 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 		// Of two machines, at least one is not the coordinator's.
 		s.run(`export REDISCLI_AUTH=$(cat production/db1/password)
 ssh db1 tar -c -C /var/backups/ringmain monday | ssh db2 tar -x
-for restore in 'db1 ringmain restore /var/backups/ringmain/monday' 'db2 ringmain restore monday'; do
+for restore in 'db1 ringmain restore /var/backups/ringmain/monday' 'db2 ringmain restore monday' \
+  'db1 ringmain restore monday --offer db1:7400' 'db2 ringmain restore monday --offer db2:7400'; do
   redis-cli -h db3 -p 6380 DEL greeting | grep 1
   ssh $restore --yes
   redis-cli -h db3 -p 6380 GET greeting | grep hello

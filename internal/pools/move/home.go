@@ -250,7 +250,7 @@ func (h *Homing) bring(at *turn, keys []string) (again []string) {
 			again = append(again, it.key)
 			continue
 		}
-		h.count(at.source, it)
+		h.count(at, it)
 		if h.preview || it.differs {
 			continue
 		}
@@ -345,13 +345,17 @@ func (c *Copier) flushAll() {
 }
 
 // count adds the outcome for a stray to the report.
-func (h *Homing) count(source int, it *item) {
-	counts := &h.report.Sources[source]
+func (h *Homing) count(at *turn, it *item) {
+	counts := &h.report.Sources[at.source]
 	counts.Keys++
 	switch {
 	case it.differs:
 		counts.Conflicts++
-		h.report.AddExample(source, it.key)
+		example := it.key
+		if h.c.job.Restores { // the operator has to find the key
+			example = fmt.Sprintf("%.32s (%s in database %d)", it.key, it.kind, at.database)
+		}
+		h.report.AddExample(at.source, example)
 	case it.rival != nil:
 		counts.Equal++
 	default:
