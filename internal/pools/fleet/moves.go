@@ -75,7 +75,7 @@ func (f *Fleet) Steer(ctx context.Context, o move.Order) error {
 }
 
 func (f *Fleet) onlyFollows() error {
-	return api.Refused("this proxy only follows the others (topology.store: follow): run the command on a member of the fleet, such as the one at %s", f.coordinatorHost())
+	return api.Refused("this proxy only follows the others (topology.store: follow): run the command on a member of the fleet, such as %s", f.coordinatorHost())
 }
 
 // idleLimit is how long Settle waits while no move is in progress, for example because there is no coordinator.
