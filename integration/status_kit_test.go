@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -92,8 +93,8 @@ func (d *deployed) statusIs(code int, texts ...string) {
 	})
 }
 
-// follows runs the last command of Ringmain in the action of a finding, with the address of a server for its placeholder. server
-// can be nil.
+// follows runs the last command of Ringmain in the action of a finding, with the address or the dump of a server for its
+// placeholder. server can be nil.
 func (d *deployed) follows(f verdictFinding, server *redistest.Server) {
 	d.t.Helper()
 	commands := regexp.MustCompile("`ringmain ([^`]+)`").FindAllStringSubmatch(f.Action, -1)
@@ -103,6 +104,7 @@ func (d *deployed) follows(f verdictFinding, server *redistest.Server) {
 	command := commands[len(commands)-1][1]
 	if server != nil {
 		command = strings.Replace(command, "NEW_ADDRESS", server.Addr(), 1)
+		command = strings.Replace(command, "FILE", filepath.Join(server.Dir(), "dump.rdb"), 1)
 	}
 	d.submit(strings.Fields(command)...)
 }

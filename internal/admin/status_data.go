@@ -15,7 +15,7 @@ func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
 		return fmt.Sprintf("Node %s came back empty at %s UTC. Let it save its data (`appendonly yes`). If you have a backup, "+
 			"run %s with the node's file. This warning ends after a day. %s", s.Node, s.EmptiedAt.UTC().Format(time.DateTime),
-			d.command("restore FILE --pool %s", d.Name), runbook("Restore a backup"))
+			d.command("restore FILE --pool %s --yes", d.Name), runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
 		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan

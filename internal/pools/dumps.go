@@ -65,7 +65,7 @@ func missingDumps(pool string, origins []origin) string {
 		return ""
 	}
 	return fmt.Sprintf("no server has the dump of node %s, whose keys are therefore missing. "+
-		"Once the pool serves, run ringmain restore FILE --pool %s with that dump", strings.Join(nodes, " or of node "), pool)
+		"Once the pool serves, run ringmain restore FILE --pool %s --yes with that dump", strings.Join(nodes, " or of node "), pool)
 }
 
 // noteDumps sets Examined.Notes for the servers of a pool that have been restored.
