@@ -123,7 +123,7 @@ func (s *sentinelSystem) run(t *testing.T, client string) (stop func()) {
 }
 
 // connect runs all clients until the end of the test, and returns when they count through the first machine. On a busy machine, one may
-// have gone to another, and then starts again.
+// have gone to another, and node-redis can hang while it connects, also to real sentinels. Such a client starts again.
 func (s *sentinelSystem) connect(t *testing.T) {
 	t.Helper()
 	stops := map[string]func(){}
@@ -131,10 +131,10 @@ func (s *sentinelSystem) connect(t *testing.T) {
 		stops[client] = s.run(t, client)
 	}
 	for client := range sentinelClients {
-		eventuallyWithin(t, 3*testTimeout, client+" uses the first machine of "+s.name, func() bool {
+		eventuallyWithin(t, 4*testTimeout, client+" uses the first machine of "+s.name, func() bool {
 			before := s.count(client)
-			eventuallyWithin(t, 2*testTimeout, client+" counts with "+s.name, func() bool { return s.count(client) > before })
-			if strings.Contains(askOnce(s.machine[0].Addr(), "CLIENT", "LIST"), " name="+client+" ") {
+			counts := happens(testTimeout, func() bool { return s.count(client) > before })
+			if counts && strings.Contains(askOnce(s.machine[0].Addr(), "CLIENT", "LIST"), " name="+client+" ") {
 				return true
 			}
 			stops[client]()

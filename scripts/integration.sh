@@ -32,7 +32,7 @@ trap 'rm -f "$logs"/*.ok' EXIT
 
 # These tests run fleets under load. Several at once would starve each other until their permits expire, so they take turns.
 fleets='^Test(NothingStaleIsRead(ThroughAFleet|WhileTheListOfServersChanges)|ReleasedFleet|FleetTakesItsList|NewMembersReplace|EveryChangeKeepsAllKeysOfAFleet)'
-fleets+='|^Test(ReplicatedNodeLosesNothingIn|ClientsGoOnAcrossAFailover|TenMinutesOfFaults)'
+fleets+='|^Test(ReplicatedNodeLosesNothingIn|ClientsGoOnAcrossAFailover|TenMinutesOfFaults|SentinelClients(GoOn|ComeTo))'
 
 # one TEST [FLAGS]: runs a test. The name of its log says whether it has failed. Its CPU time includes that of its servers.
 # shellcheck disable=SC2317 # xargs calls it
