@@ -226,8 +226,8 @@ func TestBackupUnderLoadIsRestoredOntoOneNodeAndOntoFive(t *testing.T) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			to := startAppending(t, size)
 			to.measure("the restore", "restore", dir, "--yes")
+			to.Kill() // first, because it would drop a replica that is busy with digests, and close its connections
 			expectContents(t, contentsOf(t, to.replicas), least, most)
-			to.Kill()
 			for _, s := range to.primaries { // so the keys must be in the append-only files
 				s.Kill()
 				succeed(t, s.Restart())
