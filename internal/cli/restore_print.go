@@ -52,7 +52,8 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
 		fmt.Fprintf(&b, "%s, such as %s.\nSuch a key keeps the value that it has in the pool, or in a newer file. "+
-			"To get its saved value, rename or delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
+			"The file has no copy of that value.\n"+
+			"To get the saved one, first copy what you need of it to another key. Then delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
 	switch {
 	case done && total.Conflicts > 0:
