@@ -51,7 +51,7 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 	var titles []string
 	for _, program := range l.Programs {
 		titles = append(titles, program.Title)
-		if in.needsValkey && !strings.HasPrefix(program.Title, "Valkey") {
+		if in.needsValkey && !program.IsValkey {
 			continue
 		}
 		s, err = program.Start(ctx, o)

@@ -18,6 +18,8 @@ type Program struct {
 	Path   string // absolute
 	Title  string // such as "Redis 7.0.15"
 	Client string // the command-line client that comes with it
+	// IsValkey is false for Redis.
+	IsValkey bool
 }
 
 const (
@@ -84,7 +86,7 @@ func examine(ctx context.Context, path string) (Program, error) {
 		return Program{}, fmt.Errorf("%s is neither Redis nor Valkey", path)
 	}
 	product := cmp.Or(match[1], "Valkey")
-	found := Program{Path: path, Title: product + " " + match[2], Client: strings.ToLower(product) + "-cli"}
+	found := Program{Path: path, Title: product + " " + match[2], Client: strings.ToLower(product) + "-cli", IsValkey: match[1] == ""}
 	if major, _ := strconv.Atoi(match[3]); major < oldestMajor {
 		return Program{}, fmt.Errorf("%s is %s, which is too old", path, found.Title)
 	}
