@@ -31,15 +31,26 @@ func (a *App) buildLoops() error {
 	}
 	a.pools.Configure(cfg)
 	a.proxy = cfg
-	for range a.cfg().Loops {
-		loop, err := newLoop()
-		if err != nil {
-			return fmt.Errorf("event loop: %w", err)
-		}
+	loops, err := newLoops(a.cfg().Loops)
+	for _, loop := range loops { // also after an error, because only Run releases a loop
 		core := proxy.NewCore(loop, cfg)
 		a.run(&worker{loop: loop, core: core, sentinel: sentinel.NewLoop(loop, &core.Logins, cfg.Local, &a.sentinels.directory), quorums: a.quorums})
 	}
-	return nil
+	return err
+}
+
+// newLoops creates n event loops, so that GOMAXPROCS is final before the first one runs. With an error, it returns those that it has
+// created.
+func newLoops(n int) ([]*netLoop, error) {
+	var loops []*netLoop
+	for range n {
+		loop, err := newLoop()
+		if err != nil {
+			return loops, fmt.Errorf("event loop: %w", err)
+		}
+		loops = append(loops, loop)
+	}
+	return loops, nil
 }
 
 // clientLimits returns the limits that a configuration sets for each client.

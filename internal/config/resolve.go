@@ -24,7 +24,7 @@ const (
 	maxSecret = 16 * KiB
 )
 
-// processors is the number of CPUs that the process could use at its start. Running event loops raise GOMAXPROCS.
+// processors is the number of CPUs that the process could use at its start. Event loops raise GOMAXPROCS.
 var processors = runtime.GOMAXPROCS(0)
 
 // resolve computes the defaults that depend on the machine, gives each node a name, and combines nodes with the same address. If

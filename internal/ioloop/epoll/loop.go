@@ -62,6 +62,8 @@ type Loop struct {
 	work   sync.WaitGroup // goroutines for name resolution and handshakes
 	ctx    context.Context
 	cancel context.CancelFunc
+
+	freeProcessor func() // from reserveProcessor
 }
 
 // Option is a setting for New.
@@ -71,7 +73,8 @@ type Option func(*Loop)
 // servers.
 func WithResolver(r driver.Resolver) Option { return func(l *Loop) { l.lookup = r } }
 
-// New creates a loop. Run must be called, because it also releases the loop's resources.
+// New creates a loop. Run must be called, because it also releases the loop's resources. Create all loops before running any: New may
+// raise GOMAXPROCS, which a loop that is just going to sleep can delay by longestSleep.
 func New(options ...Option) (*Loop, error) {
 	epfd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
@@ -82,7 +85,7 @@ func New(options ...Option) (*Loop, error) {
 		_ = unix.Close(epfd)
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	l := &Loop{epfd: epfd, wakefd: wakefd, lookup: driver.LookUp, lingerTime: usualLingerTime}
+	l := &Loop{epfd: epfd, wakefd: wakefd, lookup: driver.LookUp, lingerTime: usualLingerTime, freeProcessor: reserveProcessor()}
 	l.posted.Wake, l.posted.Max = l.wake, ioloop.MaxPosted
 	l.iter.Start()
 	for _, o := range options {
@@ -100,7 +103,6 @@ func New(options ...Option) (*Loop, error) {
 // called once. It returns an error if epoll fails.
 func (l *Loop) Run(ctx context.Context) error {
 	defer l.release()
-	defer reserveProcessor()()
 	stop := context.AfterFunc(ctx, func() { l.Post(func() {}) })
 	defer stop()
 	for ctx.Err() == nil {
@@ -194,7 +196,7 @@ func (l *Loop) wake() {
 	_, _ = unix.Write(l.wakefd, one[:])
 }
 
-// timeout returns how long to wait for events, in milliseconds rounded up, or -1 for no limit.
+// timeout returns how long to wait for events, in milliseconds rounded up.
 func (l *Loop) timeout() int {
 	// Do not wait if a function was posted after serve has looked for posted functions. Post has written to wakefd to wake
 	// the loop, but resetWake may already have read this.
@@ -202,10 +204,10 @@ func (l *Loop) timeout() int {
 		return 0
 	}
 	d, ok := l.iter.Wait()
-	if !ok {
-		return -1
+	if !ok || d > longestSleep {
+		d = longestSleep
 	}
-	return int(min((d+time.Millisecond-1)/time.Millisecond, 1<<30))
+	return int((d + time.Millisecond - 1) / time.Millisecond)
 }
 
 // Now implements ioloop.Loop.
@@ -265,6 +267,7 @@ func (l *Loop) release() {
 	_ = unix.Close(l.epfd)
 	l.posted.Stop() // so nothing wakes the loop any more
 	_ = unix.Close(l.wakefd)
+	l.freeProcessor()
 }
 
 // control calls epoll_ctl.

@@ -18,16 +18,18 @@ const (
 	busyWaits = 3
 )
 
-// wait waits for events for at most ms milliseconds, or without limit if ms is -1. A busy loop keeps its processor, so
-// that the Go scheduler has nothing to do. Any other loop gives it up, so that the whole runtime can sleep.
+// longestSleep bounds the wait of an idle loop. When Go stops all goroutines, as for a garbage collection, it can miss one that is
+// just entering a system call, and then the whole process stands still until that call returns.
+const longestSleep = 250 * time.Millisecond
+
+// wait waits for events for at most ms milliseconds. A busy loop keeps its processor, so that the Go scheduler has nothing to do.
+// Any other loop gives it up, so that the whole runtime can sleep.
 func (l *Loop) wait(ms int) (n int, err error) {
 	const most = int(busyWait / time.Millisecond)
 	switch {
 	case ms == 0:
 	case l.shortWaits < busyWaits:
 		n, err = l.sleep(ms)
-	case ms < 0:
-		n, err = l.poll(most)
 	default:
 		n, err = l.poll(min(ms, most))
 	}
@@ -63,23 +65,23 @@ func (l *Loop) sleep(ms int) (int, error) {
 	return 0, fmt.Errorf("epoll_wait: %w", err)
 }
 
-// running counts the loops of the process that are running.
-var running struct {
+// reserved counts the loops of the process that have been created, and have not stopped.
+var reserved struct {
 	sync.Mutex
 	loops int
 }
 
-// reserveProcessor makes sure that Go has more processors than loops, because busy loops keep theirs while they wait. The caller
-// calls done when its loop has stopped.
+// reserveProcessor makes sure that Go has more processors than loops, because busy loops keep theirs while they wait. Adding one
+// stops all goroutines: see longestSleep. The caller calls done when its loop has stopped.
 func reserveProcessor() (done func()) {
-	running.Lock()
-	defer running.Unlock()
-	running.loops++
+	reserved.Lock()
+	defer reserved.Unlock()
+	reserved.loops++
 	// This also keeps Go from lowering the number when the CPU quota falls.
-	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), running.loops+1))
+	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), reserved.loops+1))
 	return func() {
-		running.Lock()
-		defer running.Unlock()
-		running.loops--
+		reserved.Lock()
+		defer reserved.Unlock()
+		reserved.loops--
 	}
 }
