@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,9 +9,9 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
-// newer reports whether the tests use a newer server than the system's Redis 7.0. Ringmain's own replies are those of
+// newer reports whether the tests use a newer server than Redis 7.0. Ringmain's own replies are those of
 // Redis 7.0, byte for byte. Newer servers word some of them differently.
-func newer() bool { return os.Getenv(redistest.Variable) != "" }
+func newer() bool { return !redistest.IsRedis70() }
 
 // builtIn matches the list of modules in HELLO of servers with a built-in module. Ringmain lists none: few clients
 // use the list.

@@ -175,8 +175,9 @@ func documentedSetup(t *testing.T) (lines, initialise string) {
 // startWithLines starts a server with these lines in its redis.conf.
 func startWithLines(t *testing.T, lines string) *redistest.Server {
 	t.Helper()
+	path, missing := redistest.ServerPath()
 	return redistest.StartProgram(t, redistest.Program{
-		Name: "redis-server", Path: "redis-server",
+		Name: "redis-server", Path: path, Missing: missing,
 		Args: func(port int, dir string) ([]string, error) {
 			file := filepath.Join(dir, "redis.conf")
 			text := lines + "bind 127.0.0.1\nport " + strconv.Itoa(port) + "\ndir " + dir + "\n"

@@ -162,7 +162,7 @@ func placeholders(t *testing.T) (replace []string, numbers map[string]int) {
 		replace = append(replace, placeholder, written)
 		numbers[address] = len(numbers)
 	}
-	sockets := t.TempDir()
+	sockets := redistest.SocketDir(t)
 	for i := 1; i <= 4; i++ {
 		path := filepath.Join(sockets, fmt.Sprintf("%d.sock", i))
 		numberedServer(t, path, len(numbers))

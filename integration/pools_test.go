@@ -140,7 +140,7 @@ func TestErrorSaysThatAServerLacksTheConfiguredDatabase(t *testing.T) {
 }
 
 func TestUnixSocketsServeOnBothSides(t *testing.T) {
-	dir := t.TempDir()
+	dir := redistest.SocketDir(t)
 	serverSocket, socket := filepath.Join(dir, "redis.sock"), filepath.Join(dir, "ringmain.sock")
 	server := redistest.Start(t, "unixsocket", serverSocket)
 	text := fmt.Sprintf("listeners: [{address: 'unix:%s'}, {address: '127.0.0.1:0'}]\npools: {main: {nodes: ['unix:%s']}}", socket, serverSocket)
@@ -168,7 +168,7 @@ func TestUnixSocketsServeOnBothSides(t *testing.T) {
 }
 
 func TestUnusedSocketFileIsReplaced(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "ringmain.sock")
+	socket := filepath.Join(redistest.SocketDir(t), "ringmain.sock")
 	first := startProcessOn(t, socket)
 	first.Kill()
 	if _, err := os.Stat(socket); err != nil {

@@ -8,11 +8,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/redistest"
 )
 
 // The log goes to a pipe that nobody reads any more, and SIGHUP says that the terminal was closed.
 func TestProcessServesAfterItsLogAndTerminalAreClosed(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "ringmain.sock")
+	socket := filepath.Join(redistest.SocketDir(t), "ringmain.sock")
 	cmd := startWithClosedLog(t, socket)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()

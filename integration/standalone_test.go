@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
+	"ringmain/internal/testkit/redistest"
 )
 
 const clusterDisabled = "-ERR This instance has cluster support disabled\r\n"
@@ -32,9 +33,7 @@ func clusterRequests(reference *wire) [][]string {
 }
 
 func TestStandaloneListenerAnswersCommandsForClustersLikeAPlainRedis(t *testing.T) {
-	if newer() {
-		t.Skip("Ringmain's own replies follow Redis 7.0, and a plain Valkey accepts READONLY and CLUSTER KEYSLOT")
-	}
+	redistest.NeedRedis70(t) // a plain Valkey accepts READONLY and CLUSTER KEYSLOT
 	t.Parallel()
 	list := startRedis(t, 2)
 	w := dial(t, startFrom(t, strings.Replace(listenerIn("standalone"), "embedded: 1", "nodes: ['"+list[0].Addr()+"']", 1)).Addr())

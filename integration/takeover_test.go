@@ -42,7 +42,7 @@ func startUpgradable(t *testing.T, pools string) *upgradable {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := &upgradable{admin: redistest.FreeAddress(t), socket: filepath.Join(t.TempDir(), "ringmain.sock")}
+	u := &upgradable{admin: redistest.FreeAddress(t), socket: filepath.Join(redistest.SocketDir(t), "ringmain.sock")}
 	u.Server = redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: path,
 		Args: func(port int, dir string) ([]string, error) {

@@ -19,9 +19,13 @@ if wants image; then
 fi
 if wants redis; then
   need make make
-  need redis-server redis-server
-  need redis-cli redis-tools
-  need redis-benchmark redis-tools
+  family=redis
+  if [ "$part" = redis ] && ! command -v redis-server >/dev/null 2>&1 && command -v valkey-server >/dev/null 2>&1; then
+    family=valkey # enough for `make test`
+  fi
+  need $family-server $family-server
+  need $family-cli $family-tools
+  need $family-benchmark $family-tools
 fi
 if wants lint; then
   need git git

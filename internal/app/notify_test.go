@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
 )
 
 // This test plays the part of systemd.
 func TestServiceManagerIsNotifiedOfStartWatchdogAndStop(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "notify")
+	socket := filepath.Join(redistest.SocketDir(t), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

@@ -36,11 +36,8 @@ func startRealServer(t *testing.T) *realServer {
 // differently.
 func startRedis70(t *testing.T) *realServer {
 	t.Helper()
-	s := startRealServer(t)
-	if v := s.version(); v/1000 != 7000 {
-		t.Fatalf("redis-server has version %d, but this test needs 7.0", v)
-	}
-	return s
+	redistest.NeedRedis70(t)
+	return startRealServer(t)
 }
 
 // do sends a request and returns the reply, byte for byte.
