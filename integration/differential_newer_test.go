@@ -68,7 +68,7 @@ func (a *testbed) differsInNewer(args []string, got, want *difftest.Reply) bool 
 func hasNUL(args []string) bool { return strings.Contains(strings.Join(args, ""), "\x00") }
 
 // laterFields matches the fields of CLUSTER INFO that Redis 7.0 does not have, and the length before them.
-var laterFields = regexp.MustCompile(`(?m)^(?:[$=]\d+|cluster_(?:nodes_|voting_|stats_\w*bytes_)\w*:.*)\r\n`)
+var laterFields = regexp.MustCompile(`(?m)^(?:[$=]\d+|cluster_(?:nodes_|voting_|slot_migration_|stats_\w*bytes_)\w*:.*)\r\n`)
 
 // shardID matches the field that Valkey 9.1 adds to the only shard in CLUSTER SHARDS.
 var shardID = regexp.MustCompile(`\$2\r\nid\r\n\$40\r\n[0-9a-f]{40}\r\n$`)
@@ -83,6 +83,17 @@ func fieldsOfRedis7(name, reply string) string {
 		return fewer.Replace(shardID.ReplaceAllString(reply, ""))
 	}
 	return reply
+}
+
+// unknownAlone matches the error of Redis 8.8 for an unknown command without arguments.
+var unknownAlone = regexp.MustCompile(`(-ERR unknown command '\w+')\r\n`)
+
+// inWordsOfRedis7 returns a server's replies with that error as Redis 7.0 words it.
+func inWordsOfRedis7(replies string) string {
+	if newer() {
+		return unknownAlone.ReplaceAllString(replies, "$1, with args beginning with: \r\n")
+	}
+	return replies
 }
 
 // losesReplies reports whether a request must not follow another one in a pipeline. Redis 8.0 and Valkey 8.1 answer

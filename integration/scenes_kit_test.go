@@ -50,7 +50,7 @@ func (st *sceneTest) play(t *testing.T, name, scene string) {
 			if line = strings.TrimSpace(line); line == "" {
 				continue
 			}
-			got, want := sides[0].runLine(line), sides[1].runLine(line)
+			got, want := sides[0].runLine(line), inWordsOfRedis7(sides[1].runLine(line))
 			switch {
 			case got == want:
 			case newer() && strings.HasPrefix(got, "-ERR ") && strings.HasSuffix(want, " not allowed inside a transaction\r\n"):

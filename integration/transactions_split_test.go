@@ -74,7 +74,7 @@ func TestSplitTransactionsGetTheRepliesOfOneRedis(t *testing.T) {
 			}
 			for range 2 {
 				for _, commands := range transactions {
-					expect(t, commands[0], strings.Join(w.transact(commands...), ""), strings.Join(reference.transact(commands...), ""))
+					expect(t, commands[0], strings.Join(w.transact(commands...), ""), inWordsOfRedis7(strings.Join(reference.transact(commands...), "")))
 					expect(t, "GET", w.do("GET", "k8"), reference.do("GET", "k8"))
 				}
 				w.do("HELLO", "3")

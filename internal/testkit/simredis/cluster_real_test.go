@@ -22,6 +22,7 @@ type twoNodes struct {
 }
 
 func startTwoNodes(t *testing.T) *twoNodes {
+	redistest.NeedRedis70(t)
 	w := sim.New(1)
 	c := &twoNodes{fixture: &fixture{T: t, world: w}}
 	for i := range c.real {

@@ -359,6 +359,7 @@ var realScripts = []string{
 }
 
 func TestModelMatchesRedis(t *testing.T) {
+	redistest.NeedRedis70(t)
 	server := redistest.Start(t)
 	for i, script := range realScripts {
 		t.Run(script, func(t *testing.T) {
@@ -372,6 +373,7 @@ func TestModelMatchesRedis(t *testing.T) {
 }
 
 func TestCommandsWhileLoadingMatchRedis(t *testing.T) {
+	redistest.NeedRedis70(t)
 	server := redistest.Start(t)
 	for name, loading := range simredis.Loading() {
 		reply, err := server.Do("COMMAND", "INFO", name)
@@ -457,6 +459,7 @@ func randomLine(rng *rand.Rand) string {
 }
 
 func TestModelMatchesRedisForRandomClients(t *testing.T) {
+	redistest.NeedRedis70(t)
 	rounds := 150
 	if os.Getenv("RINGMAIN_TORTURE") != "" {
 		rounds = 5000
