@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// FirstSeed returns the seed at which a simulation begins its search for bugs. It is 1 in `make test` and `make test-all`, so that
+// FirstSeed returns the seed at which a simulation begins its search for bugs. It is 1 in `make test` and the gate, so that
 // their results depend only on the code. A long run (RINGMAIN_TORTURE or RINGMAIN_SEEDS) begins at a random seed, which is the same
 // for all tests of the process, and prints it. RINGMAIN_FIRST_SEED chooses the seed, to repeat such a run.
 //

@@ -1,7 +1,9 @@
-// Package tier says which target of make runs a test. There are three tiers, and each includes the ones before it:
+// Package tier says which target of make runs a test, and what the test [Needs]. There are four tiers, and each includes the ones
+// before it:
 //
-//   - `make test`, like a plain `go test`, runs the tests that need only Go and redis-server.
-//   - `make test-all` sets RINGMAIN_ALL, and adds the tests that need other programs, root or much time.
+//   - `make test`, like a plain `go test`, runs the tests that need only Go and any supported server.
+//   - The gate, `.ci/run`, sets RINGMAIN_ALL, and adds the tests that need other programs, a certain server, root or much time.
+//   - `make release-check` sets RINGMAIN_RELEASE, and adds variants and overload.
 //   - `make torture` sets RINGMAIN_TORTURE, and adds long runs and whatever asserts a time.
 //
 // A test belongs to the first tier unless it, or a function that it uses, calls one of the functions below.
@@ -14,25 +16,51 @@ import (
 	"testing"
 )
 
-// IsAll reports whether the tests of `make test-all` run.
-func IsAll() bool { return os.Getenv("RINGMAIN_ALL") != "" || IsTorture() }
+// IsAll reports whether the tests of the gate run.
+func IsAll() bool { return os.Getenv("RINGMAIN_ALL") != "" || IsRelease() }
+
+// IsRelease reports whether the tests of `make release-check` run.
+func IsRelease() bool { return os.Getenv("RINGMAIN_RELEASE") != "" || IsTorture() }
 
 // IsTorture reports whether the tests of `make torture` run.
 func IsTorture() bool { return os.Getenv("RINGMAIN_TORTURE") != "" }
 
-// All leaves the test to `make test-all`. The reason says what the test does, such as "needs etcd". Like t.Skip, All must
+// All leaves the test to the gate. The reason says what the test does, such as "needs etcd". Like t.Skip, All must
 // be called on the goroutine of the test.
 func All(t testing.TB, reason string) {
 	t.Helper()
 	if !IsAll() {
-		t.Skipf("%s: run `make test-all`, or set RINGMAIN_ALL=1", reason)
+		t.Skipf("%s: run `.ci/run`, or set RINGMAIN_ALL=1", reason)
 	}
 }
 
-// Long is like All, for a test that takes too long for the four minutes of `make test`.
+// Long is like All, for a test that takes too long for `make test`.
 func Long(t testing.TB) {
 	t.Helper()
 	All(t, "takes long")
+}
+
+// Variant leaves the test to `make release-check`, because the gate has a test of the same promise or feature. The reason says what
+// differs, such as "another store". It must be called on the goroutine of the test.
+func Variant(t testing.TB, reason string) {
+	t.Helper()
+	if !IsRelease() {
+		t.Skipf("%s: run `make release-check`, or set RINGMAIN_RELEASE=1", reason)
+	}
+}
+
+// Overload is like Variant, for a test that saturates the machine on purpose.
+func Overload(t testing.TB) {
+	t.Helper()
+	Variant(t, "overloads the machine")
+}
+
+// Torture leaves the test to `make torture`. It must be called on the goroutine of the test.
+func Torture(t testing.TB, reason string) {
+	t.Helper()
+	if !IsTorture() {
+		t.Skipf("%s: run `make torture`, or set RINGMAIN_TORTURE=1", reason)
+	}
 }
 
 // Linux is for tests that read /proc, or use loopback addresses other than 127.0.0.1. On other systems, it is like All.
@@ -43,7 +71,7 @@ func Linux(t testing.TB) {
 	}
 }
 
-// Seeds returns the number of seeds for a simulation: usual in `make test-all`, and many in `make torture`. `make test` runs
+// Seeds returns the number of seeds for a simulation: usual in the gate, and many in `make torture`. `make test` runs
 // only a part of them. So does the race detector, because it makes a simulation many times slower.
 // RINGMAIN_SEEDS sets another number.
 func Seeds(usual, many int) int {
