@@ -62,6 +62,7 @@ func (r *ringmain) series(t testing.TB) map[string]float64 {
 }
 
 func TestMetricsCountClientsAndCommands(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	r := start(t, servers(startRedis(t, 2)...), loops(2), withAdmin)
 	w := dial(t, r.Addr())
 	for i := range 20 {
@@ -95,6 +96,7 @@ func TestMetricsCountClientsAndCommands(t *testing.T) {
 }
 
 func TestMetricsShowThatAServerIsDown(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), loops(2), withAdmin)
 	w := dial(t, r.Addr())
@@ -170,6 +172,7 @@ func TestProxyIsReadyAndLogsLittleWhileAllServersAreDown(t *testing.T) {
 }
 
 func TestReadinessProbeFailsWhileTheProxyIsDraining(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	server := redistest.Start(t)
 	r := startFrom(t, fmt.Sprintf(`
 listeners: [{address: '127.0.0.1:0'}]
@@ -219,6 +222,7 @@ func (r *ringmain) post(t testing.TB, path, token string) (status int, body stri
 }
 
 func TestAPIReportsTheStateOfServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 2, withAdmin, healthChecks(50*time.Millisecond))
 	var got struct{ Pools []api.PoolState }
 	read := func() []api.ServerState {
@@ -242,6 +246,7 @@ func TestAPIReportsTheStateOfServers(t *testing.T) {
 }
 
 func TestDrainAndAdoptAreRefusedForAPoolThatDoesNotReroute(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	st := newSceneTest(t, 2, withAdmin, func(c *config.Config) { c.Admin.Token = config.NewSecret("right") })
 	for _, c := range []struct {
 		path, token string

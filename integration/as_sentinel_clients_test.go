@@ -183,6 +183,7 @@ func compareSentinelClients(t *testing.T, fail func(s *sentinelSystem)) {
 }
 
 func TestSentinelClientsGoOnWhenTheirProxyIsKilled(t *testing.T) {
+	tier.Needs(t, tier.Turn, tier.Race)
 	compareSentinelClients(t, func(s *sentinelSystem) {
 		for _, process := range s.machine {
 			process.Kill()
@@ -191,6 +192,8 @@ func TestSentinelClientsGoOnWhenTheirProxyIsKilled(t *testing.T) {
 }
 
 func TestSentinelClientsGoOnWhenTheirProxyIsFrozen(t *testing.T) {
+	tier.Variant(t, "further faults")
+	tier.Needs(t, tier.Turn, tier.Race)
 	compareSentinelClients(t, func(s *sentinelSystem) {
 		for _, process := range s.machine {
 			succeed(t, process.Stop())
@@ -199,10 +202,14 @@ func TestSentinelClientsGoOnWhenTheirProxyIsFrozen(t *testing.T) {
 }
 
 func TestSentinelClientsGoOnWhenTheirProxyIsCutOff(t *testing.T) {
+	tier.Variant(t, "further faults")
+	tier.Needs(t, tier.Turn, tier.Race)
 	compareSentinelClients(t, func(s *sentinelSystem) { succeed(t, s.network.Isolate(s.machine...)) })
 }
 
 func TestSentinelClientsGoOnWhenTheirProxyIsStopped(t *testing.T) {
+	tier.Variant(t, "further faults")
+	tier.Needs(t, tier.Turn, tier.Race)
 	compareSentinelClients(t, func(s *sentinelSystem) {
 		for _, process := range s.machine {
 			succeed(t, process.Terminate(testTimeout))
@@ -214,6 +221,7 @@ func TestSentinelClientsGoOnWhenTheirProxyIsStopped(t *testing.T) {
 func TestSentinelClientsComeToRingmainUnchanged(t *testing.T) {
 	tier.All(t, "needs client libraries")
 	tier.Long(t)
+	tier.Needs(t, tier.Turn, tier.Race)
 	t.Parallel()
 	former := startRealSentinels(t)
 	former.connect(t)

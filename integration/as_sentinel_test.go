@@ -30,6 +30,7 @@ func shapeOf(reply string) string {
 
 func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	reference, f := startRealSentinels(t), startSentinelFleet(t, fleetShape{})
 	requests := []string{
@@ -71,6 +72,7 @@ func addressReply(address string) string {
 }
 
 func TestSentinelListenerNamesOneListenerForEachPool(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r := startFrom(t, `
 listeners:
@@ -89,6 +91,7 @@ pools: {cache: {embedded: 1}, jobs: {embedded: 1}}`)
 }
 
 func TestSentinelListenerHasTLSAndALoginOfItsOwn(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Parallel()
 	certs, file := newTestCerts(t), filepath.Join(t.TempDir(), "password")
 	succeed(t, os.WriteFile(file, []byte("for sentinels\n"), 0o600))
@@ -111,6 +114,7 @@ pools: {main: {embedded: 1}}`, file, certs.files().Cert, certs.files().Key))
 }
 
 func TestReloadAddsChangesAndRemovesASentinelListener(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	server, first, second := redistest.Start(t), redistest.FreeAddress(t), redistest.FreeAddress(t)
 	text := func(names, mode string) string {

@@ -24,6 +24,7 @@ func startFilled(t *testing.T, size int, options ...string) (*managedPool, []*re
 }
 
 func TestBackupHasOrdinaryFilesAlsoFromServersThatSaveThemFirst(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	p, list := startFilled(t, 2)
 	execute(t, list[0], "CONFIG", "SET", "repl-diskless-sync", "no")
@@ -133,6 +134,7 @@ func TestBackupIsNoReplicaAndBeginsAgainAfterAFailover(t *testing.T) {
 
 func TestSentinelDoesNotTakeABackupForAReplica(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	n := startWatched(t, "a")
 	sentinel := startSentinel(t, n)
@@ -218,6 +220,7 @@ func TestBackupSaysWhatToDoIfAServerForbidsIt(t *testing.T) {
 
 func TestBackupAndRestoreWorkOnEachMemberOfAFleetWithLoginsAndTLS(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Foreign)
 	certs, password := newTestCerts(t), filepath.Join(t.TempDir(), "password")
 	succeed(t, os.WriteFile(password, []byte("for-the-servers"), 0o600))
 	var nodes []string

@@ -195,8 +195,8 @@ func timeRedisCLI(t *testing.T, list []*redistest.Server) {
 }
 
 func TestBackupUnderLoadIsRestoredOntoOneNodeAndOntoFive(t *testing.T) {
-	tier.Long(t)
 	tier.Linux(t)
+	tier.Variant(t, "further backups")
 	keys := 12_000
 	if torture() {
 		keys = 1_000_000

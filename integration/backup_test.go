@@ -114,7 +114,7 @@ func TestBackupPageSavesAndRestoresAPool(t *testing.T) {
 
 // The last step leaves Ringmain, as docs/backup.md says.
 func TestDumpsThatAreCopiedByHandKeepAllKeys(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further backups")
 	t.Parallel()
 	var files, commands []string
 	for _, page := range []string{"testdata/dumps_by_hand.md", "../docs/backup.md"} {

@@ -137,6 +137,7 @@ func TestBlockingCommandsReplyAsThoseOfRedis(t *testing.T) {
 }
 
 func TestClientUnblockWorksAcrossLoops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3, loops(2), withAdmin)
 	waiting := map[string]*wire{} // by client ID; on both loops
 	for range 4 {
@@ -164,6 +165,7 @@ func TestClientUnblockWorksAcrossLoops(t *testing.T) {
 // disconnect.
 func TestEachPushedElementGoesToOneOfManyBlockedClients(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3, loops(2), withAdmin)
 	const clients, lists = 500, 10
 	delivered := make(chan delivery, 10*clients)
@@ -269,6 +271,7 @@ func expectEachOnce(t *testing.T, delivered <-chan delivery, n int) {
 
 // While a replica hangs, its server cannot confirm writes.
 func TestWaitCountsTheReplicasOfEveryServer(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	st := newSceneTest(t, 2)
 	var replicas []*redistest.Server
 	for _, primary := range st.servers {

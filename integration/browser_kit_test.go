@@ -17,7 +17,7 @@ type browser struct {
 }
 
 // openBrowser starts a browser that runs until the end of the test. Call it before starting servers: it leaves the test to
-// `make test-all`, and its start keeps the processors busy.
+// the gate, and its start keeps the processors busy.
 func openBrowser(t testing.TB) *browser {
 	t.Helper()
 	b := &browser{t: t, page: startChromium(t)}

@@ -176,7 +176,7 @@ func noHealthChecks(c *config.Config) {
 }
 
 func TestClientsThatDisconnectInAnyStateLeaveNothingBehind(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	total := 50_000
 	if torture() {
 		total = 100_000

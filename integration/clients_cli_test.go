@@ -12,6 +12,7 @@ import (
 	"github.com/creack/pty"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // terminal is a program on its own terminal.
@@ -161,6 +162,7 @@ func TestRedisCliSpeaksRESP3AndShowsMapsAsMaps(t *testing.T) {
 }
 
 func TestRedisCliMonitorsAndSubscribesOnATerminal(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	onRedisAndRingmain(t, func(t *testing.T, addr string) {
 		host, port := hostPort(addr)
 		monitor := onTerminal(t, "redis-cli", "-h", host, "-p", port, "MONITOR")

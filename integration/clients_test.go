@@ -126,7 +126,7 @@ func compile(name string, args ...string) error {
 // This shows that the programs are right. The slowest step, stepMebibytes, proves little on a plain Redis, so it only runs
 // under torture.
 func TestClientProgramsPassOnRedis(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	for name, c := range clients {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,6 +18,7 @@ func newClusterTestbed(t *testing.T) *testbed {
 
 func TestEveryCommandRepliesAsRedisDoesInACluster(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	a := newClusterTestbed(t)
 	a.compareAll(t)

@@ -86,6 +86,7 @@ func comesTo(t *testing.T, proxy *ringmain, want string, args ...string) {
 
 func TestClusterMapSurvivesNodesWithoutAnAddress(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t), startNode(t), startNode(t))
 	slot, third := tell(t, c.nodes[0], "CLUSTER", "KEYSLOT", "c"), c.id(t, 2)
@@ -109,6 +110,7 @@ func TestClusterMapSurvivesNodesWithoutAnAddress(t *testing.T) {
 }
 
 func TestClusterMapLeavesOutAFailedPrimaryOnlyIfItHasNoKeys(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t), startNode(t))
 	tell(t, c.nodes[1], "SET", "a", "1")
@@ -132,6 +134,7 @@ func TestClusterMapLeavesOutAFailedPrimaryOnlyIfItHasNoKeys(t *testing.T) {
 
 func TestClusterMapIsRenewedBeforeACommandForAllNodesMissesANewOne(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t))
 	var clients []*wire
@@ -160,6 +163,7 @@ func TestClusterMapIsRenewedBeforeACommandForAllNodesMissesANewOne(t *testing.T)
 func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
 	tier.Long(t)
 	tier.Linux(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	for _, endpoint := range []string{"hostname", "unknown-endpoint"} {
 		t.Run(endpoint, func(t *testing.T) {
@@ -191,6 +195,7 @@ func TestClusterMapFindsNodesThatRedirectsDoNotName(t *testing.T) {
 
 func TestClusterMapIsReadOnKeptConnectionsAfterARedirect(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t))
 	client := dial(t, start(t, servers(c.nodes[0]), inCluster).Addr())
@@ -211,6 +216,7 @@ func TestClusterMapIsReadOnKeptConnectionsAfterARedirect(t *testing.T) {
 }
 
 func TestClusterMapIsReadAlthoughNodesRefuseSomeCommands(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	c := joinByHand(t, startNode(t), startNode(t))
 	for _, refused := range []string{"-cluster|nodes", "-cluster|shards"} {

@@ -66,6 +66,7 @@ func compareOwnErrors(t *testing.T, proxy *ringmain, other string, inMulti bool)
 
 func TestScriptsRunOnceAndReturnTheirOwnErrors(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	t.Run("plain", func(t *testing.T) {
 		list := startRedis(t, 2)
@@ -84,6 +85,7 @@ func TestScriptsRunOnceAndReturnTheirOwnErrors(t *testing.T) {
 }
 
 func TestScriptsFollowTheirKeys(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	for i, test := range []struct {

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestSELECTInAClusterRepliesAsItsNodesDo(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	node := startNode(t)
 	if setting, _ := node.Do("CONFIG", "GET", "cluster-databases"); fmt.Sprint(setting) != "[]" {

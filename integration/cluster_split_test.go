@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // The hash slot keeps moving during the whole test. {k}moved is on the new node, and {k}stays on the old one.
 func TestSplitCommandsWorkWhileTheirHashSlotMoves(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	proxy := startFrom(t, fmt.Sprintf("listeners: [{address: '127.0.0.1:0'}]\nadmin: {address: ''}\nroutes: [{prefix: 'plain:', pool: plain}, {pool: main}]\n"+

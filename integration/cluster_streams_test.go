@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func TestXREADMissesNoEntriesOfStreamsWhileTheirHashSlotMoves(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	proxy := start(t, servers(c.nodes[0]), inCluster)

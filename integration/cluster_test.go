@@ -162,6 +162,7 @@ func TestAReplicaTakesOverWhenAPrimaryOfAClusterCrashes(t *testing.T) {
 }
 
 func TestBlockedClientsFollowTheirHashSlot(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	proxy := start(t, servers(c.nodes[0]), inCluster)

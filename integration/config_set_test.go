@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func allowConfigSet(c *config.Config) { mainPool(c).AllowConfigSet = true }
@@ -70,6 +71,7 @@ var configSetScenes = map[string]string{
 }
 
 func TestConfigSetRepliesAsRedisDoes(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	st := newSceneTest(t, 3, allowConfigSet, loops(2))
 	for name, scene := range configSetScenes {
 		st.play(t, name, scene)
@@ -78,6 +80,7 @@ func TestConfigSetRepliesAsRedisDoes(t *testing.T) {
 }
 
 func TestConfigSetOnlyChangesSettingsAboutData(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	list := startRedis(t, 2)
 	w := dial(t, start(t, servers(list...), allowConfigSet, tenants).addr)
 	w.do("AUTH", "default", "all")
@@ -94,6 +97,7 @@ func TestConfigSetOnlyChangesSettingsAboutData(t *testing.T) {
 }
 
 func TestConfigSetChangesAllServersOrNone(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	list := []*redistest.Server{redistest.Start(t, "maxmemory-samples", "3"), redistest.Start(t), redistest.Start(t)}
 	w, last := dial(t, start(t, servers(list...), allowConfigSet).addr), dial(t, list[2].Addr())
 	set := func(value string) string { return w.do("CONFIG", "SET", "maxmemory-samples", value) }
@@ -120,6 +124,7 @@ func TestConfigSetChangesAllServersOrNone(t *testing.T) {
 }
 
 func TestConfigSetFollowsAReloadAndStaysInItsPool(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	list := startRedis(t, 2)
 	text := func(allow bool) string {
 		return fmt.Sprintf(`
@@ -143,6 +148,7 @@ routes: [{pool: main}, {prefix: 'o:', pool: other}]
 }
 
 func TestConfigSetReachesAllPrimariesOfACluster(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	c := startNodes(t, 3, 0)
 	w := dial(t, start(t, servers(c.nodes[0]), inCluster, allowConfigSet).addr)
 	expect(t, "CONFIG SET", w.do("CONFIG", "SET", "maxmemory-samples", "7"), "+OK\r\n")

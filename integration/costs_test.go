@@ -170,7 +170,7 @@ func TestOtherPoolsWarnOfPartedKeysAndGoOn(t *testing.T) {
 }
 
 func TestAFleetPartsKeysOfAFollowersClientsOnlyAfterAConfirmation(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	s := startRedis(t, 3)
 	p := startManagedFleet(t, durablePool, nodesAt(s[0]))
 	execute(t, p.proxies[3].Server, "EVAL", undeclaredScript, 1, "queue")
@@ -286,6 +286,7 @@ func TestARouteTakesKeysFromADurablePoolOnlyAfterAConfirmation(t *testing.T) {
 }
 
 func TestReloadOfAPlainPoolBeginsWithItsMissingKeys(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startPlain(t, nodesAt(s[0]))
@@ -333,6 +334,7 @@ func TestReloadNamesOutsidersAndWeakerServers(t *testing.T) {
 }
 
 func TestReloadNamesProxiesThatKeepTheEarlierList(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	s := startRedis(t, 2)
 	first, second := startPlain(t, nodesAt(s[0])), startPlain(t, nodesAt(s[0]))
@@ -418,6 +420,7 @@ func TestAPlainPoolWarnsOfARetiredServerOnlyUntilAReload(t *testing.T) {
 
 func TestADrainWarnsOfPartedKeys(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	t.Parallel()
 	p := startSole(t, durablePool, nodesAt(startRedis(t, 3)...))
 	lacks(t, p.prints("drained", "drain", "a")+p.prints("back in use", "undrain", "a"), "warning")

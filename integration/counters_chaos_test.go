@@ -11,6 +11,7 @@ import (
 
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.
 func TestEveryAcknowledgedChangeOfACounterCountsOnceWhileAMinorityOfServersFails(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	seed := tier.FirstSeed(t) + 2
 	lasts, least := 6*time.Second, 200 // at least so many commands must be answered

@@ -3,6 +3,8 @@ package integration
 import (
 	"fmt"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // expectTopLine waits until the top line has a level and a text. It then checks that a phone shows the whole line without scrolling.
@@ -100,6 +102,7 @@ func TestDashboardShowsKeysOnTheirWay(t *testing.T) {
 }
 
 func TestDashboardTellsOfALostQuorum(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	b := openBrowser(t)
 	q := startQuorum(t, 3, persistAll, 1)
 	q.relaxedTimeouts = true

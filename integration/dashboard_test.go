@@ -44,6 +44,7 @@ func withLocks(c *config.Config) {
 }
 
 func TestDashboardShowsAndDrainsServers(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	b := openBrowser(t)
 	list := startRedis(t, 3)
 	r := start(t, servers(list...), loops(2), rerouting(patient), withAdminToken, logEverySlow, withLocks)

@@ -201,7 +201,7 @@ func TestDemoRunsByItselfAndLosesNothing(t *testing.T) {
 }
 
 func TestDemoFollowsEnterAndFailsIfKeysAreLost(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further faults")
 	t.Parallel()
 	d := newDemo(t, "1h", "").inTerminal()
 	d.shows("Press Enter to add a server")

@@ -72,7 +72,7 @@ func cli(t *testing.T, addr string, args ...string) string {
 func keyNumber(i int) string { return fmt.Sprintf("key:%06d", i) }
 
 func TestRedisCliScansEveryKeyOnceAndNoneThatIsMisplaced(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further clients")
 	const total = 100_000
 	list := startRedis(t, 3)
 	r := startProcess(t, servers(list...), loops(2))

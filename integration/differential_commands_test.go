@@ -34,6 +34,7 @@ type tableRunner struct {
 
 func TestEveryCommandRepliesAsRedisDoes(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	a := newTestbed(t)
 	a.compareAll(t)
 	a.expectTolerated(t)

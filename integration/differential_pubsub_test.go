@@ -57,6 +57,9 @@ func (st *clientPairs) send(i int, line string) {
 	// all messages. With Ringmain, messages can arrive after the reply.
 	for _, j := range append([]int{i}, others(len(st.reference), i)...) {
 		want := until(st.reference[j], 0)
+		for k := range want {
+			want[k] = inWordsOfRedis7(want[k])
+		}
 		got := until(st.proxy[j], len(want))
 		if g, w := sorted(line, got), sorted(line, want); !slices.Equal(g, w) {
 			st.t.Errorf("after client %d (RESP%d) said %q, client %d (RESP%d) gets\n  %q, of Redis\n  %q",
@@ -269,6 +272,7 @@ const restrictedScene = `
 `
 
 func TestSubscribersGetWhatRedisSends(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	playPubsubScenes(t, newTestbed(t, loops(2)))
 }
 

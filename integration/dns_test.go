@@ -14,6 +14,7 @@ import (
 // an old value when it gets a key back, and a stale value is always the proxy's fault.
 func TestServersComeAndGoInDNSUnderLoadWithoutAWrongReply(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	r := newDNSTest(t, 4)
 	list := []int{0, 1}
 	r.start(list...)
@@ -124,6 +125,7 @@ func TestFailedServerTriggersALookup(t *testing.T) {
 }
 
 func TestAPIAndMetricsListTheCurrentServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	r := newDNSTest(t, 3)
 	r.setRecords(0, 1)
 	r.proxy = startFrom(t, r.configuration("\nadmin: {address: '127.0.0.1:0'}\n"))

@@ -183,6 +183,7 @@ func TestASecondSignalEndsTheProcessAtOnce(t *testing.T) {
 
 // When the process stops, BLPOP returns null, as after a timeout.
 func TestBlockedClientsGetNullWhenTheProcessStops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3, loops(2))
 	var all []*wire
 	for i := range 10 {
@@ -203,6 +204,7 @@ func TestBlockedClientsGetNullWhenTheProcessStops(t *testing.T) {
 }
 
 func TestTheDrainEndsAfterItsTimeout(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	server := redistest.Start(t)
 	r := startFrom(t, fmt.Sprintf(`
 listeners: [{address: '127.0.0.1:0'}]

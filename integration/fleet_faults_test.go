@@ -63,8 +63,12 @@ func suspended(outage func(), list ...*redistest.Server) error {
 // between another one and the faulty servers are cut in one or both directions, and the store is interrupted.
 func TestNothingStaleIsReadThroughAFleet(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn, tier.Race)
 	for i, store := range fleetStores {
 		t.Run(store.name, func(t *testing.T) {
+			if store.name != "raft" {
+				tier.Variant(t, "another store")
+			}
 			t.Parallel()
 			lasts := 12 * time.Second
 			if torture() {

@@ -16,6 +16,7 @@ import (
 // foreign data, and loses its coordinator.
 func TestFleetTakesItsListFromTheFilesOfItsMembers(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	list, raft := startRedis(t, 5), newRaftMembers(t, 3)
 	old := nodesAt(list[:3]...)
@@ -87,7 +88,8 @@ func TestFleetTakesItsListFromTheFilesOfItsMembers(t *testing.T) {
 
 // New pods replace the members, with a file that has none of the present servers. In between, the store loses its data.
 func TestNewMembersReplaceAllServersAlthoughTheStoreIsLost(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further faults")
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	list, etcd := startRedis(t, 6), redistest.StartEtcd(t)
 	old, edited := nodesAt(list[:3]...), nodesAt(list[3:]...)

@@ -25,9 +25,7 @@ func servesMany(t *testing.T, r addresser) bool {
 }
 
 func TestFleetWith100ServersReroutesAndRecoversQuickly(t *testing.T) {
-	if !tier.IsTorture() {
-		t.Skip("asserts times, and needs an idle machine: set RINGMAIN_TORTURE=1")
-	}
+	tier.Torture(t, "asserts times, and needs an idle machine")
 	list, store := startRedis(t, 100, "hz", "1"), newRaftMembers(t, 3)
 	defaults := func(c *config.Config) {
 		p := mainPool(c)

@@ -70,6 +70,7 @@ func (f *fleet) keepsServing(t *testing.T, what string) {
 
 func TestFleetAgreesOnAQuorum(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Quiet, tier.Race)
 	t.Parallel()
 	list, q := startRedis(t, 3), startFleetQuorum(t)
 	f := &fleet{servers: list}
@@ -116,6 +117,7 @@ func callsOf(t *testing.T, s *quorumServer, command string) (n int) {
 
 func TestFleetLeavesItsQuorumIdle(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Quiet, tier.Race)
 	t.Parallel()
 	f, q := &fleet{servers: startRedis(t, 3)}, startFleetQuorum(t)
 	q.initialise(t)

@@ -24,6 +24,7 @@ type raftMembers struct {
 
 func newRaftMembers(t testing.TB, n int) *raftMembers {
 	t.Helper()
+	tier.Needs(t, tier.Quiet)
 	r := &raftMembers{dir: t.TempDir()}
 	for range n {
 		listen := redistest.FreeAddress(t)
@@ -136,6 +137,7 @@ func (f *raftFleet) reroutes(t *testing.T, server int, when string) {
 
 func TestFleetKeepsItsStoreItself(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	f := startRaftFleet(t)
 	f.reroutes(t, 0, "with all members")

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // serversOf returns the name, address and weight of each server of a pool, as `ringmain servers` shows them. cleaning is
@@ -42,6 +43,7 @@ func (o *operator) serversOf(pool string) (list []string, cleaning bool) {
 // servers is deleted.
 func (o *operator) change(args ...string) {
 	o.t.Helper()
+	tier.Needs(o.t, tier.Race)
 	eventually(o.t, "the servers have no leftovers", func() bool {
 		_, cleaning := o.serversOf("main")
 		return !cleaning
@@ -52,6 +54,8 @@ func (o *operator) change(args ...string) {
 // Servers are added, removed, weighted and moved, while clients write and read through three proxies. A server that was
 // removed comes back with its old data.
 func TestNothingStaleIsReadWhileTheListOfServersChanges(t *testing.T) {
+	tier.Variant(t, "the same with a fleet")
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	rounds := 1
 	if torture() {

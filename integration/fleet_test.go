@@ -40,6 +40,7 @@ func refusals(t *testing.T, address string) (n int) {
 }
 
 func TestFleetServesWhileItsStoreIsDown(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	etcd := redistest.StartEtcd(t)
@@ -118,6 +119,7 @@ func (f *fleet) serves(t *testing.T, what string) {
 }
 
 func TestAnyProxyWithTheStoreDrainsForAll(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	t.Parallel()
 	proxies := newFleet(t).proxies
 	state := func(r *ringmain) string { return r.poolState(t).Servers[1].State }
@@ -148,6 +150,7 @@ func TestAnyProxyWithTheStoreDrainsForAll(t *testing.T) {
 }
 
 func TestDrainedServerStaysOutWhenAnotherProxyDecides(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	t.Parallel()
 	proxies := newFleet(t).proxies
 	decides := func(r *ringmain) bool { return r.poolState(t).View.Decides }
@@ -195,6 +198,7 @@ func TestOneProxyAloneTakesNoServerOut(t *testing.T) {
 
 // Everything in etcd is lost, and etcd begins anew.
 func TestFleetServesWithANewStore(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	f := newFleet(t)
 	roles := func() (n int) {

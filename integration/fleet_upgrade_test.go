@@ -16,10 +16,14 @@ import (
 // another round of restarts.
 func TestReleasedFleetIsUpgradedUnderLoadAndKeepsItsList(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	released := buildRelease(t, release020)
 	for name, order := range map[string][]int{"followers last": {0, 1, 2, 3}, "followers first": {3, 2, 1, 0}, "members at once": nil} {
 		t.Run(name, func(t *testing.T) {
+			if name != "followers last" {
+				tier.Variant(t, "further upgrades")
+			}
 			t.Parallel()
 			list, raft := startRedis(t, 4), newRaftMembers(t, 3)
 			outdated, used := nodesAt(list[:3]...), nodesAt(list...)

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // withZooKeeper makes a proxy agree with others in ZooKeeper.
@@ -18,6 +19,8 @@ func withZooKeeper(servers ...*redistest.Server) option {
 }
 
 func TestFleetReroutesWithZooKeeper(t *testing.T) {
+	tier.Variant(t, "another store")
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	zooKeeper := redistest.StartZooKeeper(t)

@@ -67,7 +67,7 @@ func sendAndRead(w *wire, request string, n int) error {
 
 // Only a limited amount of data waits for a server that hangs. Its memory is free again some seconds later.
 func TestClientsThatFloodAHungServerDoNotDisturbOthers(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	const clients, perClient, value = 200, 16, 64 << 10
 	list := startRedis(t, 2)
 	r := startProcess(t, servers(list...), floodLimits, requestTimeout(2*time.Second), probeTimeout(hangProbeTimeout))

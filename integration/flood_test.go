@@ -119,7 +119,7 @@ func testFlood(t *testing.T, c *floodCase) {
 }
 
 func TestAClientThatReadsGetsAThousandMebibytesWhole(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	list := startRedis(t, 2)
 	r := startProcess(t, servers(list...))
 	value := make([]byte, mebibyte)

@@ -69,6 +69,7 @@ func TestForeignDataIsNeitherReadNorDeleted(t *testing.T) {
 }
 
 func TestForeignKeysThatComeIntoARefugeEndRerouting(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3, rerouting(soon), noticingHangs, withAdminToken)
 	onRedis(t, st.servers[1], "15", "SET key foreign")
 	eventually(t, "rerouting has ended", func() bool { return strings.Contains(st.proxy.poolState(t).Trouble, "has keys of another application") })
@@ -91,6 +92,7 @@ func TestForeignKeysThatComeIntoARefugeEndRerouting(t *testing.T) {
 }
 
 func TestServersThatRefuseClientKillAreNotRerouted(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 3)
 	for _, s := range list {
 		onRedis(t, s, "0", "SET key data", "ACL SETUSER proxy on >secret ~* &* +@all -client|kill")

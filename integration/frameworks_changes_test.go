@@ -125,7 +125,7 @@ func withEachQueue(t *testing.T, test func(t *testing.T, name string, queue jobQ
 }
 
 func TestWorkersOutlastChangesOfTheServersAndARestart(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	withEachQueue(t, func(t *testing.T, _ string, queue jobQueue) {
 		first := redistest.Start(t, "appendonly", "yes")
 		second := redistest.Start(t) // without persistence, for which a move would wait
@@ -134,11 +134,8 @@ func TestWorkersOutlastChangesOfTheServersAndARestart(t *testing.T) {
 	})
 }
 
-// Only `make torture` runs this test.
 func TestWorkersOutlastARestartOfRedis(t *testing.T) {
-	if !torture() {
-		return
-	}
+	tier.Torture(t, "takes long")
 	withEachQueue(t, func(t *testing.T, name string, queue jobQueue) {
 		redis := redistest.Start(t, "appendonly", "yes")
 		operator := func(ctx context.Context, operation string) error {

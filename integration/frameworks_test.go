@@ -126,7 +126,7 @@ func (f framework) target(t *testing.T) clientTarget {
 
 // The frameworks run in parallel: most of the time they wait for their own timers.
 func TestFrameworksRunTheirJobs(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	for name, f := range frameworks {
 		if steps := f.stepsNow(); len(steps) > 0 {
 			t.Run(name, func(t *testing.T) {
@@ -137,11 +137,8 @@ func TestFrameworksRunTheirJobs(t *testing.T) {
 	}
 }
 
-// Only `make torture` runs this test.
 func TestFrameworkProgramsPassOnRedis(t *testing.T) {
-	if !torture() {
-		return
-	}
+	tier.Torture(t, "takes long")
 	for name, f := range frameworks {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -153,7 +150,7 @@ func TestFrameworkProgramsPassOnRedis(t *testing.T) {
 
 // socket.io asks PUBSUB NUMSUB how many instances there are, and waits for that many answers.
 func TestSocketIOOnTwoProxiesWorksAsOnOneRedis(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	t.Parallel()
 	program := func(t *testing.T, second string) []string {
 		_, port := hostPort(second)

@@ -23,7 +23,7 @@ func TestEveryCommandGetsExactlyOneReplyWhateverItsArguments(t *testing.T) {
 	}{{"", ""}, {"redis-8", ""}, {"valkey-8", ""}, {"valkey-9", ""}, {"redis-8.8", "set"}, {"valkey-9.0", "hpersist"}} {
 		t.Run(cmp.Or(server.name, "installed"), func(t *testing.T) {
 			if server.name != "" {
-				tier.All(t, "needs newer servers")
+				tier.Variant(t, "further servers")
 				t.Setenv(redistest.Variable, server.name)
 			}
 			faulty := sendGeneratedCommands(t, redistest.Start(t, "hz", "500")) // hz: blocking commands time out sooner

@@ -75,6 +75,7 @@ func checkReplies(t *testing.T, list []expected, replies []string, hangs bool) {
 // hangs, which delays them by one deadline, and again when each Ringmain knows that the server hangs.
 func TestAServerThatHangsDelaysAPipelineByOneDeadlineHoweverLongItIs(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	const (
 		deadline = 2 * time.Second
 		hung     = 3

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // heldWriteTest has a server behind a relay that can hold back what Ringmain sends.
@@ -122,6 +123,7 @@ func (s *heldWriteTest) connectionOf(w *wire) (found *redistest.Link) {
 const heldWriteRounds = 2
 
 func TestWriteThatWasHeldBackIsNotExecutedAfterALaterOne(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil)
 	for range heldWriteRounds {
@@ -131,6 +133,7 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterALaterOne(t *testing.T) {
 
 // The connection for the other protocol stays in use while the closed one is not replaced.
 func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfTheOtherProtocol(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil)
 	for i := range heldWriteRounds {
@@ -144,6 +147,7 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfTheOtherProtocol(t *testing.
 
 // The other loop's connection to the same server stays in use, too.
 func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherLoop(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil, loops(2))
 	for i := range heldWriteRounds {
@@ -153,6 +157,7 @@ func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherLoop(t *testing.T) {
 
 // The second proxy knows nothing of the first one's closed connection.
 func TestWriteThatWasHeldBackIsNotExecutedAfterOneOfAnotherProxy(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil, requestTimeout(2*hangTimeout)) // the server has a quarter of it to confirm the kill
 	second := dial(t, start(t, servers(s.redis)).Addr())
@@ -184,6 +189,7 @@ func TestErrorSaysThatAWriteMayStillBeExecutedIfTheServerIsCutOff(t *testing.T) 
 
 // This shows that the tests above can fail.
 func TestWriteThatWasHeldBackIsExecutedLateWithoutTheKill(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, startKillFilter)
 	for range heldWriteRounds {

@@ -175,6 +175,7 @@ func TestStartClosesNoConnectionOfAPoolOfAnotherKind(t *testing.T) {
 }
 
 func TestForcedReloadTakesNoServerOfAnotherPool(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	ours, theirs := startRedis(t, 2), startRedis(t, 2)
 	p, other := startSole(t, durablePool, nodesAt(ours...)), startSole(t, durablePool, nodesAt(theirs...))
@@ -189,6 +190,7 @@ func TestForcedReloadTakesNoServerOfAnotherPool(t *testing.T) {
 
 func TestFollowerWithAServerOfAnotherFleetServesNeither(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	ours, theirs := startRedis(t, 3), startRedis(t, 3)
 	for _, list := range [][]*redistest.Server{ours, theirs} {

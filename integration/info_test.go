@@ -69,6 +69,7 @@ func shape(value string) string {
 }
 
 func TestInfoHasTheFieldsThatMonitoringAgentsRead(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 3, "appendonly", "yes", "maxmemory", "100mb")
 	r := start(t, servers(list...))
 	w, direct := dial(t, r.Addr()), dial(t, list[0].Addr())

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 const keylessLibrary = `#!lua name=keyless
@@ -52,6 +54,7 @@ var keylessCases = [][]string{
 }
 
 func TestScriptsWithoutKeysThatUseNoneWorkAsInRedis(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	a := newTestbed(t)
 	for _, protocol := range []string{"2", "3"} {
 		got, want := dial(t, a.proxy.Addr()), dial(t, a.reference.Addr())
@@ -89,6 +92,7 @@ var keyedCases = []struct {
 }
 
 func TestScriptsThatUseKeysWithoutDeclaringThemAreRefused(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	list := startRedis(t, 3)
 	r := start(t, servers(list...))
 	w := dial(t, r.Addr())

@@ -24,6 +24,9 @@ var binaryDir string
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "ringmain-")
+	if err == nil {
+		err = linkValkeyTools(dir)
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -37,8 +40,21 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// binary builds the program once, without the race detector, so that its memory and speed are realistic.
-// scripts/integration.sh runs each test in a process of its own, so it builds the program for all of them.
+// linkValkeyTools makes Valkey's tools stand in for those of Redis that are missing, through links in dir.
+func linkValkeyTools(dir string) error {
+	for _, tool := range []string{"cli", "benchmark"} {
+		_, missing := exec.LookPath("redis-" + tool)
+		if path, err := exec.LookPath("valkey-" + tool); missing != nil && err == nil {
+			if err := os.Symlink(path, filepath.Join(dir, "redis-"+tool)); err != nil {
+				return err
+			}
+		}
+	}
+	return os.Setenv("PATH", os.Getenv("PATH")+string(os.PathListSeparator)+dir)
+}
+
+// binary returns the program in RINGMAIN_PROGRAM, which scripts/integration.sh builds as the test's needs demand. Otherwise, it builds
+// the program once, without the race detector.
 var binary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("RINGMAIN_PROGRAM"); path != "" {
 		return path, nil

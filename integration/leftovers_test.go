@@ -87,6 +87,7 @@ func TestStartWarnsOfLeftoversOfAnEarlierList(t *testing.T) {
 
 // The other pools reach server a under another address, in another database, and through a replica.
 func TestKeysOfOtherPoolsAndOfLocksAreNoLeftovers(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	list := startRedis(t, 3, "repl-diskless-sync-delay", "0")
 	setReplicaOf(t, list[2], list[0])

@@ -14,6 +14,7 @@ import (
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.
 func TestALockNeverHasTwoHoldersWhileAMinorityOfServersFails(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer, tier.Shipped)
 	for _, persistence := range []string{persistNothing, persistAll} {
 		t.Run(persistence, func(t *testing.T) {
 			t.Parallel()
@@ -195,6 +196,7 @@ func TestLocksOfRingmainGetOneHolderWhereBrokenOnesGetTwo(t *testing.T) {
 // The test logs how long acquisitions take. Under torture, it runs longer, and with the default timeouts, so that
 // these times are realistic.
 func TestLocksAreGrantedWhileOneServerIsDown(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	q := startQuorum(t, 3, persistNothing, 2)
 	q.relaxedTimeouts = !torture()

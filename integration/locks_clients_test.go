@@ -45,7 +45,8 @@ var lockClients = map[string]lockClient{
 
 // The programs also run on Redis itself, which shows that they are right.
 func TestEveryLockClientWorksUnchangedOnAQuorum(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	quorums := []*testQuorum{startQuorum(t, 3, persistAll, 0), startQuorum(t, 3, persistNothing, 0)}
 	var proxies []*ringmain

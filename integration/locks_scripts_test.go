@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // lockText returns a script of a library.
@@ -30,6 +32,7 @@ const (
 )
 
 func TestScriptsOfLockLibrariesAreCarriedOutOnAQuorum(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	proxy := startFrom(t, `listeners: [{address: '127.0.0.1:0'}]
 pools: {main: {embedded: 2}}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // clientsOnTwoLoops connects n clients, which alternate between two loops: a new client goes to the loop with the
@@ -25,6 +27,7 @@ func (w *wire) id() string {
 }
 
 func TestClientKillWorksAcrossLoops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	_, clients := clientsOnTwoLoops(t, 6)
 	asker, rest := clients[0], clients[1:]
 	for _, w := range rest[:3] {
@@ -40,6 +43,7 @@ func TestClientKillWorksAcrossLoops(t *testing.T) {
 }
 
 func TestClientPauseAndUnpauseWorkAcrossLoops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	r, clients := clientsOnTwoLoops(t, 4)
 	expect(t, "PAUSE", clients[0].do("CLIENT", "PAUSE", "1000000", "WRITE"), "+OK\r\n")
 	for i, w := range clients {
@@ -71,6 +75,7 @@ func TestClientPauseAndUnpauseWorkAcrossLoops(t *testing.T) {
 }
 
 func TestSlowLogIsSharedByAllLoops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	_, clients := clientsOnTwoLoops(t, 4)
 	expect(t, "CONFIG SET", clients[0].do("CONFIG", "SET", "slowlog-log-slower-than", "0"), "+OK\r\n")
 	for i, w := range clients[1:] {

@@ -59,6 +59,7 @@ func (s pageStep) isPrintedIn(out string) bool {
 
 func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Quiet, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 5)
 	places := []string{"/var/lib/ringmain", filepath.Join(t.TempDir(), "data")}
@@ -112,7 +113,7 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 }
 
 func TestSingleMemberCanBeDownAndLoseItsDiskAfterOneServerHasBecomeTwo(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further faults")
 	t.Parallel()
 	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	a, b, c, replica := list[0], list[1], list[2], list[3]
@@ -186,6 +187,7 @@ func TestMemberThatIsLostWithTheOnlyServerInItsVariableBeginsNoNewPool(t *testin
 
 func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")
 	a, b, c, replica := list[0], list[1], list[2], list[3]

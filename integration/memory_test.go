@@ -42,6 +42,7 @@ func totalOf(pending map[string]int) (total int) {
 // first.
 func TestClientWithTheMostPendingRepliesIsDisconnectedFirstWhenMemoryIsShort(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	const limit = 64 << 20
 	r := start(t, servers(startRedis(t, 1)...), loops(2), func(c *config.Config) {
 		c.Limits.Memory, c.Limits.ClientOutput = limit, limit/2 // a client that does not read may use half of client_output

@@ -11,6 +11,7 @@ import (
 
 func TestCommandsOfAModuleReachTheServerOfTheirKeys(t *testing.T) {
 	tier.All(t, "needs gcc")
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	module := filepath.Join(t.TempDir(), "shelf.so")
 	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-nostdlib", "-o", module, "testdata/module.c"); err != nil {

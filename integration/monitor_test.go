@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // monitored are the commands that one client sends while another monitors.
@@ -16,6 +18,7 @@ var monitored = [][]string{
 }
 
 func TestMonitorShowsWhatRedisShows(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	a := newTestbed(t)
 	var said [2]string
 	for i, addr := range []string{a.proxy.Addr(), a.reference.Addr()} {
@@ -40,6 +43,7 @@ func TestMonitorShowsWhatRedisShows(t *testing.T) {
 const monitoring = "PING GET|a SET|a|b DBSIZE MONITOR PUBLISH|a|b CLIENT|ID EVAL|x|0 PFCOUNT|a SELECT|1 ECHO|x KEYS|* OBJECT|ENCODING|a RESET GET|a PING"
 
 func TestMonitoringClientGetsSameRepliesAsInRedis(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	a := newTestbed(t)
 	var said [2]string
 	for i, addr := range []string{a.proxy.Addr(), a.reference.Addr()} {
@@ -56,6 +60,7 @@ func TestMonitoringClientGetsSameRepliesAsInRedis(t *testing.T) {
 }
 
 func TestAMonitorSeesTheCommandsOfAllLoopsInTheOrderOfEachClient(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	const n = 2000
 	_, clients := clientsOnTwoLoops(t, 5)
 	m, rest := clients[0], clients[1:]

@@ -195,6 +195,7 @@ func TestIdleStreamsAreReadOnce(t *testing.T) {
 
 func TestBusyConsumerGroupsMoveAlthoughAllStreamsTakeLongerThanThePause(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	for name, read := range map[string]string{
 		"command": "XREADGROUP GROUP g c STREAMS s1 >",

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // managedPool is a pool whose operator changes its layout.
@@ -89,6 +90,7 @@ func (p *managedPool) write(nodes []string, settings ...string) {
 // its output.
 func (p *managedPool) change(nodes []string, settings ...string) (out string) {
 	p.t.Helper()
+	tier.Needs(p.t, tier.Race)
 	p.write(nodes, settings...)
 	for _, d := range slices.Backward(p.proxies) {
 		out = d.prints("reloaded", "reload")
@@ -117,6 +119,7 @@ func (o *operator) refuses(text string, args ...string) {
 // awaitMove waits until the status of the pool's move meets a condition.
 func (p *managedPool) awaitMove(what string, condition func(*move.Status) bool) {
 	p.t.Helper()
+	tier.Needs(p.t, tier.Race)
 	p.await(what, func() bool { s := p.http.poolState(p.t).Move; return s != nil && condition(s) })
 }
 

@@ -142,6 +142,7 @@ func TestSubscribersGetAllMessagesWhileServersChange(t *testing.T) {
 
 func TestSubscribersGetAllMessagesWhileAServerIsDrainedAndRestarted(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	inBothModes(t, func(t *testing.T, mode string) {
 		list := startRedis(t, 3)
 		nodes := []string{nodeAt("a", list[0], 1), nodeAt("b", list[1], 1), nodeAt("c", list[2], 1)}
@@ -159,7 +160,7 @@ func TestSubscribersGetAllMessagesWhileAServerIsDrainedAndRestarted(t *testing.T
 }
 
 func TestSubscribersOfAFleetGetAllMessagesWhileServersChange(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	list := startRedis(t, 2)
 	p := startManagedFleet(t, durablePool, nodesAt(list[0]))
 	expectAllMessages(t, p.addresses()[2:], func() {
@@ -238,6 +239,7 @@ func expectEachExpiryOnce(t *testing.T, writeAt, listenAt string, change func())
 
 func TestEachExpiryIsAnnouncedOnceAcrossMoves(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 3, "notify-keyspace-events", "EA")
 	settings := durablePool + ", moves: {rate: 0, " + patientPause + "}"
 	r := startReloadable(t, poolOfNodes(list, settings, "a"))
@@ -264,7 +266,7 @@ func TestEachExpiryIsAnnouncedOnceIfAMoveIsCancelled(t *testing.T) {
 }
 
 func TestEachExpiryIsAnnouncedOnceInAFleet(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	list := startRedis(t, 2, "notify-keyspace-events", "EA")
 	p := startManagedFleet(t, durablePool, nodesAt(list[0]), "moves: {rate: 0, "+patientPause+"}")
 	expectEachExpiryOnce(t, p.proxies[1].Addr(), p.proxies[3].Addr(), func() {
@@ -320,7 +322,8 @@ func TestSubscriberOfAPlainPoolLosesItsConnectionWithAMessage(t *testing.T) {
 	listener, idle := dial(t, r.Addr()), dial(t, r.Addr())
 	listener.do("SUBSCRIBE", "news")
 	idle.do("SUBSCRIBE", "other")
-	dial(t, r.Addr()).do("PUBLISH", "news", strings.Repeat("x", 200<<10)) // so the server closes the connection of the proxy
+	// This makes the server close the connection of the proxy. Valkey 9.0 would not count one large message against the limit.
+	execute(t, server, "EVAL", "for i = 1, 200 do redis.call('publish', 'news', ARGV[1]) end return 1", 0, strings.Repeat("x", 1<<10))
 	if got, err := listener.receive(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the subscriber gets %.40q, %v", got, err)
 	}

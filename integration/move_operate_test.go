@@ -342,7 +342,7 @@ func TestLeftoversStayUntilTheReplicaHasTheCopies(t *testing.T) {
 }
 
 func TestAMoveEndsUnderHeavyWritesOrSaysWhy(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	p := startSole(t, durablePool, nodesAt(s[0]))

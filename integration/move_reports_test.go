@@ -43,6 +43,7 @@ func listenTo(t *testing.T, server addresser) (reports func() string) {
 // A move relies on this. Only streams may change without a report, and only by the commands that the move looks for.
 func TestEveryWritingCommandIsReportedToAMove(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	a := newControl(t)
 	server, tried := a.reference, map[string]bool{}
@@ -98,6 +99,7 @@ func TestEveryWritingCommandIsReportedToAMove(t *testing.T) {
 }
 
 func TestEveryChangeOfAnArrayOrVectorSetIsReportedToAMove(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	server := startRelease(t, "redis-8.8")
 	c, reports, tried := dial(t, server.Addr()), listenTo(t, server), map[string]bool{}

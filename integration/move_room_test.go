@@ -83,7 +83,7 @@ func TestADurablePoolGivesUpBeforeATakerEvicts(t *testing.T) {
 }
 
 func TestACacheForgetsWhatWouldMakeATakerEvict(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves to a full server")
 	t.Parallel()
 	withBulkyData(t, func(t *testing.T, script string) {
 		p, s, staying := retireOntoLimited(t, cachePool, script, 4<<20)
@@ -96,7 +96,7 @@ func TestACacheForgetsWhatWouldMakeATakerEvict(t *testing.T) {
 }
 
 func TestAMoveThatFitsBelowMaxmemorySucceeds(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves to a full server")
 	t.Parallel()
 	withBulkyData(t, func(t *testing.T, script string) {
 		p, s, staying := retireOntoLimited(t, durablePool, script, 16<<20)

@@ -75,6 +75,7 @@ func TestScriptsOfOneProxyWorkOnANewServerThroughAnother(t *testing.T) {
 }
 
 func TestPlanAndReloadWarnOfScriptsThatNewServersWillLack(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	for name, mode := range map[string]string{"managed": durablePool, "plain": "managed: false"} {
 		t.Run(name, func(t *testing.T) {

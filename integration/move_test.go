@@ -41,6 +41,7 @@ func changeEverything(t *testing.T, p *managedPool, s []*redistest.Server, load 
 
 func TestEveryChangeKeepsAllKeysOfASoleProxy(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer, tier.Shipped)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 7)
@@ -53,7 +54,8 @@ func TestEveryChangeKeepsAllKeysOfASoleProxy(t *testing.T) {
 }
 
 func TestEveryChangeKeepsAllKeysOfAFleet(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 7)
@@ -70,6 +72,7 @@ func TestEveryChangeKeepsAllKeysOfAFleet(t *testing.T) {
 
 func TestEveryChangeKeepsAllKeysOfAFleetThatBeginsWithOneServer(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	s := startRedis(t, 3)
 	load := newMirroredLoad(t, []string{s[0].Addr()}, 0)
@@ -81,6 +84,7 @@ func TestEveryChangeKeepsAllKeysOfAFleetThatBeginsWithOneServer(t *testing.T) {
 const readingLibrary = "#!lua name=lib\nredis.register_function('read', function(keys) return redis.call('GET', keys[1]) end)"
 
 func TestKeysMoveToARedisCluster(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s, cluster := startRedis(t, 2), startNodes(t, 3, 0)
 	p := startSole(t, durablePool, nodesAt(s...))
@@ -183,7 +187,7 @@ func scanPages(c *redistest.Conn, afterPage func()) (keys []string, err error) {
 }
 
 func TestKeysMoveFromRedis7ToRedis8ToValkey9AndBack(t *testing.T) {
-	tier.All(t, "needs newer servers")
+	tier.Variant(t, "further servers")
 	t.Parallel()
 	versions := map[string][]*redistest.Server{}
 	var all []*redistest.Server
@@ -270,6 +274,7 @@ func storeOddKeys(t *testing.T, addresses ...string) {
 
 func TestBigKeysMoveInPieces(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := startRedis(t, 2)
 	p := startSole(t, durablePool, nodesAt(s[0]))

@@ -70,6 +70,7 @@ func TestAddressThatLeadsToAnotherPrimaryIsFollowed(t *testing.T) {
 // again. When the write arrives there, it must not be executed.
 func TestWriteHeldBackIsNotExecutedAfterItsAddressHasMovedBack(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	s := newHeldWriteTest(t, nil)
 	other := redistest.Start(t)

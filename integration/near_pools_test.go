@@ -45,11 +45,13 @@ func (r *ringmain) setsNearKey(t *testing.T, value string) {
 }
 
 func TestNearCacheFollowsAKeyToARefugeAndBack(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	drainWithNearCache(t, "$-1\r\n", forgetting)
 }
 
 func TestNearCacheFollowsAKeyThatMoves(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	drainWithNearCache(t, "$6\r\nrefuge\r\n")
 }
@@ -74,6 +76,7 @@ func drainWithNearCache(t *testing.T, afterwards string, options ...option) {
 }
 
 func TestNearCachesOfAFleetFollowAKeyToARefugeAndBack(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	f := newFleet(t, nearCache)
 	member, follower := f.proxies[0], f.proxies[2]
@@ -99,6 +102,7 @@ func TestNearCachesOfAFleetFollowAKeyToARefugeAndBack(t *testing.T) {
 
 func TestNearCacheFollowsAKeyWhileItsHashSlotMoves(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	c := startNodes(t, 3, 0)
 	proxy := start(t, servers(c.nodes...), loops(2), inCluster, withAdminToken, nearCache)
@@ -129,6 +133,7 @@ func TestNearCacheFollowsAKeyWhileItsHashSlotMoves(t *testing.T) {
 }
 
 func TestNearCacheWorksWithEmbeddedServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	proxy := start(t, nil, loops(2), withAdminToken, nearCache)
 	proxy.cachesValue(t, "")

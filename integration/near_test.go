@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // nearCache turns on the near cache for keys that begin with near:.
@@ -44,6 +45,7 @@ func caches(t testing.TB, server *redistest.Server, client *wire, key string) {
 }
 
 func TestNearCacheFollowsAllChangesOfAKey(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	proxy := start(t, servers(server), loops(2), nearCache)
 	direct, a, b := dial(t, server.Addr()), dial(t, proxy.Addr()), dial(t, proxy.Addr())
@@ -78,6 +80,7 @@ func TestNearCacheFollowsAllChangesOfAKey(t *testing.T) {
 }
 
 func TestNearCacheIsEmptyAfterTheTrackingConnectionIsLost(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	proxy := start(t, servers(server), nearCache)
 	direct, client := dial(t, server.Addr()), dial(t, proxy.Addr())
@@ -94,6 +97,7 @@ func TestNearCacheIsEmptyAfterTheTrackingConnectionIsLost(t *testing.T) {
 }
 
 func TestTransactionsAndTrackingClientsBypassTheNearCache(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	proxy := start(t, servers(server), nearCache)
 	client := dial(t, proxy.Addr())
@@ -116,6 +120,7 @@ func TestTransactionsAndTrackingClientsBypassTheNearCache(t *testing.T) {
 }
 
 func TestHotKeysAndExplainIncludeTheNearCache(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	proxy := start(t, servers(server), nearCache)
 	client := dial(t, proxy.Addr())

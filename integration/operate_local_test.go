@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // startWithoutToken runs the program as a user, or as that of the test if user is nil. Its folder and a copy of the program in it
@@ -47,7 +48,8 @@ func TestOnlyRootAndRingmainsUserOperateItWithoutToken(t *testing.T) {
 	probe := exec.Command("true")
 	probe.SysProcAttr = &syscall.SysProcAttr{Credential: own}
 	if err := probe.Run(); err != nil {
-		t.Skipf("only root can start programs as other users: %v", err)
+		tier.All(t, "needs root")
+		t.Fatalf("only root can start programs as other users: %v", err)
 	}
 	command := startWithoutToken(t, own, "pools: {main: {embedded: 1}}\n")
 	for user, want := range map[*syscall.Credential]string{nil: "reloaded", own: "reloaded", other: "run the command with sudo"} {
@@ -59,6 +61,7 @@ func TestOnlyRootAndRingmainsUserOperateItWithoutToken(t *testing.T) {
 
 // The operator follows the advice of each refusal, which must be enough.
 func TestServersChangeByEditAndReloadWithoutToken(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	u := startUpgradable(t, fmt.Sprintf("pools:\n  main:\n    nodes:\n      - {name: a, address: '%s'}\n      - {name: b, address: '%s'}\n", list[0].Addr(), list[1].Addr()))

@@ -34,6 +34,7 @@ func (r *ringmain) awaitTopLine(t *testing.T, level, text string) {
 }
 
 func TestAPIAndInfoShowThatADrainedServerIsRerouted(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Run("keep", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$1\r\nv\r\n") })
 	t.Run("forget", func(t *testing.T) { expectDrainInAPIAndInfo(t, "$-1\r\n", forgetting) })
 }
@@ -67,6 +68,7 @@ func expectDrainInAPIAndInfo(t *testing.T, meanwhile string, options ...option) 
 
 // The controller checks servers in turn, also while one of them hangs.
 func TestServerIsReroutedWhileAnotherOneHangs(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 5, rerouting(soon), noticingHangs, withAdminToken, requestTimeout(2*testTimeout)) // so nothing may wait for a reply
 	key := st.keyOn(t, 0)
 	began := time.Now()

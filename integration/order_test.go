@@ -94,6 +94,7 @@ func reference(t *testing.T, redis *redistest.Server, list []request) []string {
 
 func TestPipelineOfMixedCommandsIsAnsweredInOrderAndAsByRedis(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	redis, list := redistest.Start(t), startRedis(t, 3)
 	for n := 1; n <= 2; n++ {
 		r := start(t, servers(list...), loops(n))
@@ -124,6 +125,7 @@ func TestPipelineOfMixedCommandsIsAnsweredInOrderAndAsByRedis(t *testing.T) {
 
 func TestPipelinesOfSeveralConnectionsDoNotMix(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	const clients = 8
 	redis, list := redistest.Start(t), startRedis(t, 3)
 	for n := 1; n <= 2; n++ {

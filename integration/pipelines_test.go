@@ -125,6 +125,7 @@ func runPipelines(t *testing.T, addr string, n int, p bulkPipeline, patience tim
 // kernel's buffers are full, it would hang.
 func TestPipelinesSentBeforeAnyReplyIsReadGetAllReplies(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	r := start(t, servers(startRedis(t, 2)...), loops(2), func(c *config.Config) {
 		c.Limits.Memory, c.Limits.ClientOutput = 128*mebibyte, 32*mebibyte
 		c.Timeouts.ClientStall = config.Duration(5 * time.Second)
@@ -137,6 +138,7 @@ func TestPipelinesSentBeforeAnyReplyIsReadGetAllReplies(t *testing.T) {
 
 func TestTenPipelinesOfAMillionCommandsStayWithinTheMemoryLimit(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	commands := 30_000
 	if torture() {
 		commands = 1_000_000
@@ -162,6 +164,7 @@ func TestTenPipelinesOfAMillionCommandsStayWithinTheMemoryLimit(t *testing.T) {
 // A client that continues to send and never reads reaches limits.client_output. It is disconnected, as by Redis at
 // its own limit.
 func TestClientWithAPipelineBeyondTheLimitIsDisconnected(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	r := start(t, servers(startRedis(t, 1)...), func(c *config.Config) { c.Limits.ClientOutput = 4 * mebibyte })
 	expect(t, "SET", dial(t, r.Addr()).do("SET", "large", repeat(mebibyte, "x")), "+OK\r\n")
 	request := array("GET", "large")

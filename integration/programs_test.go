@@ -36,6 +36,7 @@ func hostPort(addr string) (host, port string) {
 
 func TestRedisBenchmarkRunsItsDefaultTestsWithoutAnError(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Shipped)
 	r := startProcess(t, servers(startRedis(t, 3)...), loops(2))
 	host, port := hostPort(r.Addr())
 	for _, more := range [][]string{
@@ -61,7 +62,7 @@ func TestRedisBenchmarkRunsItsDefaultTestsWithoutAnError(t *testing.T) {
 }
 
 func TestRedisCliPipesAMillionSets(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	const total = 1_000_000
 	list := startRedis(t, 3)
 	r := startProcess(t, servers(list...), loops(2))

@@ -26,6 +26,7 @@ func numSub(channel string, n int) string {
 
 func TestSubscriberCountsOfSeveralProxiesMatchOneRedis(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Run("plain", func(t *testing.T) { compareSubscriberCounts(t, startRedis(t, 3), loops(1)) })
 	t.Run("cluster", func(t *testing.T) { compareSubscriberCounts(t, startNodes(t, 3, 0).nodes, inCluster) })
 }

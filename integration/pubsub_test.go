@@ -129,6 +129,7 @@ func publish(t *testing.T, addr, name string, channels []string, each int, recei
 // in the replies to PUBLISH.
 func TestEverySubscriberGetsEachMessageOnceWhereverItIsPublished(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	const (
 		subscribers = 200
 		publishing  = 6  // clients
@@ -399,6 +400,7 @@ func TestPublishInATransactionReturnsTheNumberOfClients(t *testing.T) {
 }
 
 func TestSubscribersAreDisconnectedCleanlyAtADrain(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	r := start(t, servers(startRedis(t, 2)...))
 	w := dial(t, r.Addr())
 	w.do("SUBSCRIBE", "c")

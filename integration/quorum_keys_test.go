@@ -48,6 +48,7 @@ var quorumScenes = []string{
 
 func TestLocksCountersAndPlainKeysAreAnsweredAsByOneRedis(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	redis := redistest.Start(t)
 	cfg := parse(t, withQuorumKeys)
 	cfg.Quorums["safe"].NodeTimeout = config.Duration(testTimeout / 3) // the machine may be busy

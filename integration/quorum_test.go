@@ -70,6 +70,7 @@ func increment(t *testing.T, w *wire, key string) int {
 }
 
 func TestUninitialisedQuorumRefusesCommandsAndNamesTheInitCommand(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	text := quorumConfig(servers, "") + quorumCounters
@@ -213,6 +214,7 @@ func TestRepairedServerDoesNotVoteOnLocksThatItMayHaveLost(t *testing.T) {
 }
 
 func TestQuorumWithoutPersistenceNeedsNoInitAndWaitsUntilLostLocksExpire(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	servers := startRedis(t, 3)
 	r := startFrom(t, quorumConfig(servers, ", persistence: none"))
@@ -273,6 +275,7 @@ func TestProxiesWithOtherSettingsAreRefused(t *testing.T) {
 }
 
 func TestAPIAndMetricsShowTheStateOfAQuorum(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	text := strings.Replace(quorumConfig(servers, "")+quorumCounters, "admin: {address: ''}", "admin: {address: '127.0.0.1:0'}", 1)
@@ -310,6 +313,7 @@ func TestAPIAndMetricsShowTheStateOfAQuorum(t *testing.T) {
 }
 
 func TestServersOfAQuorumMayRequireAPassword(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("sesame\n"), 0o600); err != nil {

@@ -73,6 +73,7 @@ func checkConfig(t *testing.T, text string) (code int, said string) {
 }
 
 func TestAQuorumSpeaksTLSWithCertificatesAndPasswords(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Parallel()
 	q := startSecureQuorum(t)
 	text := q.text(q.ca, quorumPassword)
@@ -133,6 +134,7 @@ func (q *secureQuorum) awaitRefusal(t *testing.T, w *wire, command []string, why
 
 func TestUnusableServersOfAQuorumAreReportedWithTheReasonButNoPassword(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	q, strangers := startSecureQuorum(t), newTestCerts(t)
 	const wrong = "wrong-donkey-91bc"

@@ -45,7 +45,8 @@ func TestSoleProxyRebuildsAReplicaAndChangesItsFormat(t *testing.T) {
 }
 
 func TestEachMemberRebuildsAReplicaAndChangesTheFormat(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
+	tier.Needs(t, tier.Quiet, tier.Race)
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{members: 3})

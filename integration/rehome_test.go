@@ -122,7 +122,7 @@ func TestRehomeBringsStraysOfEveryKindHomeUnderLoad(t *testing.T) {
 }
 
 func TestRehomeAndCleanWorkThroughEveryMemberOfAFleet(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	t.Parallel()
 	s := startRedis(t, 4)
 	p := startManagedFleet(t, durablePool, nodesAt(s[:3]...))
@@ -477,6 +477,7 @@ func TestRehomeTakesKeysFromANewerVersion(t *testing.T) {
 
 func TestReleasedFleetRefusesRehomeWhileItsCoordinatorIsOlder(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	released := buildRelease(t, release030)
 	s := startRedis(t, 3)

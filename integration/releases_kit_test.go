@@ -6,14 +6,16 @@ import (
 	"testing"
 )
 
-// The commits of the releases that have fleets.
+// The commits of the releases that have fleets. scripts/build-tests.sh reads these lines.
 const (
 	release020 = "cd8b19c4"
 	release030 = "865fac41"
 	release040 = "a2e056a9"
+	release050 = "0c6de66c"
 )
 
-// buildRelease returns the path of a release's program, which all tests share. The first one builds it from the history of this clone.
+// buildRelease returns the path of a release's program, which all tests share. Unless scripts/build-tests.sh has done so, the first
+// one builds it from the history of this clone.
 func buildRelease(t *testing.T, release string) string {
 	t.Helper()
 	program, err := filepath.Abs(filepath.Join("..", "tmp", "releases", release))

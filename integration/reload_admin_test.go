@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // The request for the reload arrives at the address that the reload removes. The operator still gets the response.
 func TestReloadMovesTheHTTPServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	token := filepath.Join(t.TempDir(), "token")
 	succeed(t, os.WriteFile(token, []byte("a-token\n"), 0o600))

@@ -12,6 +12,7 @@ import (
 // subscriptions.
 func TestDefaultPoolChangesWhileClientsWork(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	redis := startRedis(t, 3)
 	text := func(pools ...int) string {

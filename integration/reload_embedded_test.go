@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // Embedded servers keep their data while the pool keeps them. Their number can change, and real servers can replace them.
 func TestReloadChangesEmbeddedServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	redis := startRedis(t, 2)
 	text := func(pools, routes string) string {
 		return fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {%s\nroutes: [{pool: main}%s]\n", pools, routes)

@@ -30,6 +30,7 @@ func TestServerThatCountsAsDownHasNoOldValues(t *testing.T) {
 
 // The account on the servers lacks a permission that only rerouting needs.
 func TestPoolDoesNotBeginToRerouteWithoutPermission(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r, list, rerouting := startWithoutRerouting(t)
 	for _, s := range list {
@@ -60,6 +61,7 @@ func TestFullServerKeepsItsData(t *testing.T) {
 // While a reload waits until old copies are deleted, a server becomes full.
 func TestReloadEndsWhileAServerIsFull(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(weights ...int) string { return reroutingText(list, weights, fmt.Sprintf(fastChecks, 50)) }

@@ -72,6 +72,7 @@ func reroutingPool(list []*redistest.Server) string {
 
 func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	injector := &faultInjector{faulty: newFaultyServers(list, 2, 8*soon, 7), faults: append(crashes, pauses...)}
@@ -87,6 +88,7 @@ func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
 
 func TestKeysLeaveAPoolWithSentinelWithoutOldValues(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	sentinel := sentineltest.NewFake(t)
 	sentinel.SetPrimary("one", startRedis(t, 1)[0].Addr(), 1, false)

@@ -21,6 +21,7 @@ var withoutRerouting = strings.NewReplacer("on_node_down: reroute, ", "", ", max
 // A pool begins to reroute, uses another refuge, and ceases to reroute, again and again, while two of the servers fail.
 func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	lasts := 6 * time.Second
 	if torture() {
@@ -76,6 +77,7 @@ func TestPoolBeginsAndCeasesToRerouteWithoutOldValues(t *testing.T) {
 
 // When a pool begins or ceases to reroute, clients find all their keys.
 func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
@@ -114,6 +116,7 @@ func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 
 // A server is down when the pool begins to reroute. Other servers take over its keys, and it is emptied when it returns.
 func TestPoolBeginsToRerouteWhileAServerIsDown(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
@@ -169,6 +172,7 @@ func startWithoutRerouting(t *testing.T) (r *reloadable, list []*redistest.Serve
 
 // A server returns with data that nobody has adopted. Until then, clients write its keys on other servers.
 func TestPoolDoesNotCeaseToRerouteWhileAServerIsNotAdopted(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
@@ -186,6 +190,7 @@ func TestPoolDoesNotCeaseToRerouteWhileAServerIsNotAdopted(t *testing.T) {
 
 // A server refuses its marker. Only this server must be out of use.
 func TestServerWithoutMarkerDoesNotKeepThePoolFromRerouting(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r, list, rerouting := startWithoutRerouting(t)
 	executeOn(t, list[2], []string{"ACL", "SETUSER", "default", "-set"})
@@ -202,6 +207,7 @@ func TestServerWithoutMarkerDoesNotKeepThePoolFromRerouting(t *testing.T) {
 
 // Other programs may use the servers of a pool that does not reroute. Ringmain must not delete their data.
 func TestPoolBeginsToRerouteOnlyIfItsServersHaveNoOtherKeys(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r, list, rerouting := startWithoutRerouting(t)
 	for _, s := range list {
@@ -254,6 +260,7 @@ func TestKeysMoveAgainOnlyWhenTheirOldCopiesAreDeleted(t *testing.T) {
 
 // A server leaves the pool and joins it again. In the meantime, clients have changed its former keys.
 func TestCleanEmptiesAServerThatJoinsAPoolThatReroutes(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(third int) string {

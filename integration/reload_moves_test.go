@@ -17,6 +17,7 @@ func withoutQuorum(text string) string { return text[:strings.Index(text, "quoru
 
 func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	servers := startRedis(t, 3, durable...)
 	with := strings.Replace(quorumConfig(servers, "")+quorumCounters, "{embedded: 1}", "{embedded: 1, timeouts: {request: 2s}, health: {interval: 100ms}}", 1)
 	r := startReloadable(t, withoutQuorum(with))
@@ -125,6 +126,7 @@ func TestUndoneChangeOfLocksGrantsNoLockTwice(t *testing.T) {
 // The servers of a quorum store the settings that all its proxies share, so a reload must wait until these have changed there.
 func TestReloadAddsPatternsToAQuorumOnceItsServersHaveThem(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	before := quorumConfig(servers, "") + quorumCounters
@@ -147,6 +149,7 @@ func TestReloadAddsPatternsToAQuorumOnceItsServersHaveThem(t *testing.T) {
 
 // An ordinary key stays in its pool when a quorum takes over its name. Its old value must not return when the pattern is removed.
 func TestReloadBringsBackNoOldValuesOfQuorumKeys(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	plain := fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {nodes: ['%s']}}\n", startRedis(t, 1)[0].Addr())
 	counters := plain + "quorums: {toy: {embedded: 3}}\ncounters: [{keys: 'c:*', quorum: toy}]\n"
@@ -166,6 +169,7 @@ func TestReloadBringsBackNoOldValuesOfQuorumKeys(t *testing.T) {
 // Clients send pipelines with counters, ordinary keys and locks, while quorums come and go. Each command must get its own reply.
 func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	plain := fmt.Sprintf("listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {timeouts: {request: 2s}, nodes: ['%s']}}\n", startRedis(t, 1)[0].Addr())
 	with := plain + "quorums: {toy: {embedded: 3}}\ncounters: [{keys: 'c:*', quorum: toy}]\nlocks: [{keys: 'lock:*', quorum: toy, max_ttl: 100ms, node_timeout_factor: 0.25}]\n"
@@ -214,6 +218,7 @@ func TestRepliesKeepTheirOrderWhileQuorumsComeAndGo(t *testing.T) {
 }
 
 func TestClientThatWaitsForALockGetsAnErrorWhenItsQuorumEnds(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	const plain = "listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {embedded: 1}}\n"
 	r := startReloadable(t, plain+"quorums: {toy: {embedded: 3}}\nlocks: [{keys: 'lock:*', quorum: toy}]\n")

@@ -13,6 +13,7 @@ import (
 // never read a value that is smaller than the last one that was acknowledged before.
 func TestReloadChangesTheNearCache(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	redis := startRedis(t, 2)
 	text := func(main, other, route string) string {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/testkit/tier"
 )
 
 // warnsOf reloads a configuration, and expects a single cost with a text, or none if that is "".
@@ -21,6 +22,7 @@ func (r *reloadable) warnsOf(want, text string, force bool) {
 }
 
 func TestReloadCountsTheKeysThatANewPatternHides(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	s := startRedis(t, 2)
 	pool := fmt.Sprintf("listeners: [{address: '127.0.0.1:0'}]\nadmin: {address: ''}\npools: {main: {nodes: [%s, %s]}}\n", s[0].Addr(), s[1].Addr())
@@ -34,6 +36,7 @@ func TestReloadCountsTheKeysThatANewPatternHides(t *testing.T) {
 }
 
 func TestReloadCountsTheCountersThatANewPatternTakesFromTheirQuorum(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	before := quorumConfig(startRedis(t, 3, durable...), "") + quorumCounters
 	if code, said := quorumInit(t, before, "--at-once"); code != 0 {

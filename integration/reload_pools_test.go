@@ -98,6 +98,7 @@ func (l *prefixedLoad) stop() {
 // removed pools.
 func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	redis := startRedis(t, 4)
 	r := startReloadable(t, pooled(redis, ""))
 	load := startPrefixedLoad(t, 10, func(int) *wire { return dial(t, r.addr) })
@@ -126,6 +127,7 @@ func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
 // subscriptions.
 func TestPoolsGetOtherSettingsWhileClientsWork(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	redis := startRedis(t, 4)
 	text := func(main, other string) string {
@@ -211,6 +213,7 @@ func TestKeysDoNotReturnToValuesThatOnlyAnotherListenerUses(t *testing.T) {
 
 // A pool moves from servers without TLS to servers with TLS, and back. Its old values are found in both directions.
 func TestPoolBeginsAndEndsToUseTLS(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Parallel()
 	certs := newTestCerts(t)
 	const head = "listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\n"

@@ -64,6 +64,7 @@ func expectReplies(t *testing.T, w *wire, commands ...[2]string) {
 
 func TestReloadChangesSettingsOfLocksAndCounters(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	before := strings.Replace(quorumConfig(servers, "")+quorumCounters, "max_ttl: 1s", "max_ttl: 1m", 1)

@@ -40,6 +40,7 @@ var shortTimeouts = strings.NewReplacer("timeout: 10s", "timeout: 100ms", "{requ
 // Servers join, leave and get other weights, and the pool gets other settings, while two of the servers fail.
 func TestPoolThatReroutesGetsOtherServersAndSettingsWithoutOldValues(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	lasts := 5 * time.Second
 	if torture() {
@@ -128,6 +129,7 @@ func keptKeys(t *testing.T, address string) (kept int) {
 
 // A reload contains a mistake, so that Ringmain reaches no server. When another reload corrects it, all data is still there.
 func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(more string) string { // with the mistake, handshakes hang
@@ -145,6 +147,7 @@ func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
 
 // Servers of a pool that reroutes use TLS. One of them fails.
 func TestPoolWithTLSReroutes(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Parallel()
 	certs := newTestCerts(t)
 	var list []addresser
@@ -161,6 +164,7 @@ func TestPoolWithTLSReroutes(t *testing.T) {
 
 // Ringmain gets another account for its connections. From then on, the servers no longer know the earlier one.
 func TestPoolThatReroutesGetsAnotherAccount(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(user string) string {
@@ -184,6 +188,7 @@ func TestPoolThatReroutesGetsAnotherAccount(t *testing.T) {
 // A server leaves a pool that reroutes, and another application uses it. Ringmain must not delete that data when the server joins
 // the pool again.
 func TestServerWithDataDoesNotJoinAPoolThatReroutes(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	text := func(weights ...int) string { return reroutingText(list, weights, fmt.Sprintf(fastChecks, 50)) }
@@ -205,6 +210,7 @@ func TestServerWithDataDoesNotJoinAPoolThatReroutes(t *testing.T) {
 // Several proxies share the servers of a pool. A reload changes the pool's settings without an error for clients. A new list of
 // servers in one file changes nothing.
 func TestReloadOfAProxyThatReroutesTogetherWithOthers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list, etcd := startRedis(t, 4), redistest.StartEtcd(t)
 	text := func(weights []int, settings string) string {
@@ -242,6 +248,7 @@ func TestReloadOfAProxyThatReroutesTogetherWithOthers(t *testing.T) {
 // A pool that is a Redis Cluster gets other settings. Clients get no errors, and all values are still there.
 func TestClusterGetsOtherSettingsWhileClientsWork(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	cluster := startNodes(t, 3, 1)
 	text := func(node int, settings string) string {

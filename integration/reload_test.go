@@ -186,6 +186,7 @@ func (c *steadyClient) round(n int) error {
 
 // Clients notice nothing of reloads that do not concern them, except that keys that move to another server are missing.
 func TestClientsWorkWhileTheConfigurationChanges(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	clients, duration := 20, 3*time.Second
 	if torture() {

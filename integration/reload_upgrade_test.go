@@ -155,6 +155,7 @@ func (u *upgradable) metric(t *testing.T, name string) float64 {
 // Afterwards, the process uses no more files and goroutines than at its start, and little more memory.
 func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	clients, reloads, upgrades, duration := 20, 10, 2, time.Duration(0)
 	if torture() {
 		clients, reloads, upgrades, duration = 200, 100, 10, 10*time.Minute
@@ -277,9 +278,7 @@ func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareH
 }
 
 func TestReloadsOfEveryKindLeakNothing(t *testing.T) {
-	if !torture() {
-		t.Skip("takes minutes: run `make torture`, or set RINGMAIN_TORTURE=1")
-	}
+	tier.Torture(t, "takes minutes")
 	redis := startRedis(t, 6)
 	u := startUpgradable(t, "pools: {main: {embedded: 1}}\n")
 	w := dial(t, u.Addr())
@@ -368,6 +367,7 @@ func TestUpgradeDoesNotReturnKeysToOldValues(t *testing.T) {
 }
 
 func TestUpgradeWaitsForLocksThatAReloadHasMoved(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: ['%s']}}\nquorums: {toy: {embedded: 3, node_timeout: 400ms}}\nlocks: [{keys: 'lock:*', quorum: toy}]\n", startRedis(t, 1)[0].Addr()))
 	c := dial(t, u.Addr())
 	eventually(t, "the servers vote", func() bool { return c.do("SET", "lock:1", "token", "NX", "PX", "20000") == "+OK\r\n" })

@@ -107,6 +107,7 @@ var unfitServers = []unfitServer{
 
 func TestUnfitReplicasAreRefusedByCheckReloadAndStart(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Parallel()
 	for _, unfit := range unfitServers {
 		t.Run(unfit.name, func(t *testing.T) {

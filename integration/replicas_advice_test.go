@@ -10,6 +10,7 @@ import (
 
 func TestAdviceForANodeWithoutItsPrimaryLeadsToAPoolThatServes(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	primary, replica := startRewritable(t), startRewritable(t)
 	p := startSole(t, durablePool, nodeWith(primary, replica))

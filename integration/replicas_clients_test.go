@@ -127,7 +127,8 @@ func (b *bystanders) expectMessages() {
 }
 
 func TestClientsGoOnAcrossAFailover(t *testing.T) {
-	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+	tier.Needs(t, tier.Turn, tier.Shipped)
+	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		for _, fault := range []nodeFault{primaryKilled, primarySwitched, primaryRestarted} {
 			p.undergo(p.nodes[0], nodeFault{fault.name, func(f faultScene) bool {
@@ -155,6 +156,7 @@ func TestClientsGoOnAcrossAFailover(t *testing.T) {
 
 // The primary executes a write, a pop and a read, and dies before its replica has them.
 func TestNobodySeesAWriteThatAFailoverLoses(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		p.undergo(p.nodes[0], nodeFault{"the primary dies with pending commands", func(f faultScene) bool {

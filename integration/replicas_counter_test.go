@@ -27,6 +27,7 @@ func (p *replicatedPool) expectCounted(w *wire, want string, args ...string) {
 }
 
 func TestWriteCounterReachesBothAppendOnlyFiles(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	p := startWithCounter(t, oneProxy, nil)
 	w := dial(t, p.Addr())
@@ -51,6 +52,7 @@ func TestWriteCounterReachesBothAppendOnlyFiles(t *testing.T) {
 }
 
 func TestWriteCounterIsRaisedOnAFullServer(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	p := startWithCounter(t, oneProxy, nil)
 	p.set("a", "1")
@@ -66,6 +68,7 @@ func TestWriteCounterIsRaisedOnAFullServer(t *testing.T) {
 
 func TestWriteCounterSurvivesFlushes(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	for _, command := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH"} {
 		t.Run(command, func(t *testing.T) {
@@ -88,6 +91,7 @@ func TestWriteCounterSurvivesFlushes(t *testing.T) {
 
 func TestWriteCounterOrdersCopiesAfterEvictions(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	p := startWithCounter(t, oneProxy, []string{"maxmemory", "8mb", "maxmemory-policy", "allkeys-lru"})
 	w, value := dial(t, p.Addr()), strings.Repeat("v", 16<<10)
@@ -149,6 +153,7 @@ func TestWriteCounterBeginsOnceTheAccountMayRaiseIt(t *testing.T) {
 
 func TestWriteCounterThatBecomesForbiddenHoldsWritesUntilTheRecordSaysSo(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	for _, rule := range []string{"-incr", "-exec", "-@scripting"} {
 		t.Run(rule, func(t *testing.T) {
@@ -172,6 +177,7 @@ func TestWriteCounterThatBecomesForbiddenHoldsWritesUntilTheRecordSaysSo(t *test
 }
 
 func TestWriteCounterIsHiddenFromClients(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startWithCounter(t, proxies, []string{"notify-keyspace-events", "KEA"})
 		addr := p.last().Addr()
@@ -213,6 +219,7 @@ func TestWriteCounterIsHiddenFromClients(t *testing.T) {
 }
 
 func TestWriteCounterRestsWhileClientsOnlyReadAndWait(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startWithCounter(t, proxies, nil)
 		primary, _ := p.pair(p.nodes[0])

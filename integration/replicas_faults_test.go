@@ -32,7 +32,8 @@ func (n proxyCount) hangs() []nodeFault {
 }
 
 func TestReplicatedNodeLosesNothingInCrashes(t *testing.T) {
-	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+	tier.Needs(t, tier.Turn)
+	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		for _, fault := range proxies.crashes() {
 			p.suffer(p.nodes[0], fault)
@@ -41,6 +42,7 @@ func TestReplicatedNodeLosesNothingInCrashes(t *testing.T) {
 }
 
 func TestReplicatedNodeLosesNothingInHangs(t *testing.T) {
+	tier.Needs(t, tier.Turn)
 	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2}, watchful)
 		for _, fault := range proxies.hangs() {
@@ -110,9 +112,8 @@ func (p *replicatedPool) completeMove(nodes ...*replicatedNode) {
 
 // Only `make torture` runs this test. The pool has one to three nodes, and every third fault happens while it gets or loses one.
 func TestTenMinutesOfFaultsInReplicatedNodes(t *testing.T) {
-	if !tier.IsTorture() {
-		t.Skip("takes long: run `make torture`")
-	}
+	tier.Torture(t, "takes ten minutes")
+	tier.Needs(t, tier.Turn)
 	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2}, watchful)
 		all := []*replicatedNode{p.nodes[0], p.newNode("b", 2), p.newNode("c", 3)}

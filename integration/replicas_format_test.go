@@ -88,7 +88,7 @@ func (d *deployed) expectSilent() {
 }
 
 func TestFleetOf040RaisesItsFormatPastAForgottenFollowerAndGoesBack(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	t.Parallel()
 	released := buildRelease(t, release040)
 	p := newReplicated(t, []int{2, 2}, appendOnly...).start(released, fourProxies)

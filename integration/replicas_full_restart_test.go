@@ -10,7 +10,7 @@ import (
 )
 
 func TestPoolHealsAfterAnOrderlyRestartOfEverything(t *testing.T) {
-	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startWithCounter(t, proxies, nil)
 		p.audited("the servers restart", func(func()) {
 			p.stopServers()

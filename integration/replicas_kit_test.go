@@ -100,18 +100,28 @@ const (
 	fourProxies proxyCount = 4 // three members, and then a follower
 )
 
-// withBothTopologies runs a test with a sole proxy, and then with a fleet.
-func withBothTopologies(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
+// alwaysWithBothTopologies runs a test with a sole proxy, and then with a fleet.
+func alwaysWithBothTopologies(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
 	tier.Long(t)
 	t.Run("sole proxy", func(t *testing.T) { test(t, oneProxy) })
 	t.Run("fleet", func(t *testing.T) { test(t, fourProxies) })
 }
 
-// withSoleProxyFirst is withBothTopologies, but leaves the fleet to `make torture`.
+// withBothTopologies is alwaysWithBothTopologies, but leaves the fleet to `make release-check`.
+func withBothTopologies(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
+	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		if proxies == fourProxies {
+			tier.Variant(t, "the same with a fleet")
+		}
+		test(t, proxies)
+	})
+}
+
+// withSoleProxyFirst is alwaysWithBothTopologies, but leaves the fleet to `make torture`.
 func withSoleProxyFirst(t *testing.T, test func(t *testing.T, proxies proxyCount)) {
-	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
-		if proxies == fourProxies && !tier.IsTorture() {
-			t.Skip("takes long: run `make torture`")
+	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		if proxies == fourProxies {
+			tier.Torture(t, "takes long")
 		}
 		test(t, proxies)
 	})
@@ -147,6 +157,7 @@ func newReplicated(t *testing.T, shape []int, options ...string) *replicatedPool
 func (p *replicatedPool) start(program string, proxies proxyCount, settings ...string) *replicatedPool {
 	t := p.t
 	t.Helper()
+	tier.Needs(t, tier.Race)
 	roles := []option{soleProxy}
 	if proxies == fourProxies {
 		p.raft = newRaftMembers(t, 3)

@@ -11,15 +11,20 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // starter is startSole or startManagedFleet.
 type starter func(t *testing.T, mode string, nodes []string, settings ...string) *managedPool
 
-// inBothTopologies runs a test with a sole proxy and with a fleet.
+// inBothTopologies runs a test with a sole proxy, and in `make release-check` also with a fleet.
 func inBothTopologies(t *testing.T, test func(t *testing.T, start starter)) {
+	tier.Needs(t, tier.Race)
 	t.Run("sole", func(t *testing.T) { test(t, startSole) })
-	t.Run("fleet", func(t *testing.T) { test(t, startManagedFleet) })
+	t.Run("fleet", func(t *testing.T) {
+		tier.Variant(t, "the same with a fleet")
+		test(t, startManagedFleet)
+	})
 }
 
 // awaitCopies waits until ringmain servers shows a number of replicas in sync.

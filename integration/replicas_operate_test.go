@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // undisturbed runs an event under an audited load, and expects that no client loses its connection.
@@ -198,6 +200,7 @@ func (p *replicatedPool) expectPlainOn(nodes ...*replicatedNode) {
 }
 
 func TestReplicatedNodesAreAddedDrainedAndRemoved(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2, 2})
 		a, b := p.nodes[0], p.nodes[1]

@@ -3,6 +3,8 @@ package integration
 import (
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func (p *replicatedPool) killProxies() {
@@ -72,6 +74,7 @@ func TestAFormerPrimaryIsNotServedWhileItsHeirIsOutOfReach(t *testing.T) {
 }
 
 func TestAPrimaryThatRestartsEmptyWithoutAProxyDoesNotWipeItsReplica(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		n := p.nodes[0]

@@ -42,6 +42,7 @@ func TestReplicaofAsAnArgumentIsAFindingUntilItIsRemoved(t *testing.T) {
 
 func TestReplicaofArgumentBesideARewrittenFileCopiesNothing(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	first := startCopy(t)
 	second := startRewritableWith(t, "", "replicaof", fmt.Sprint("127.0.0.1 ", first.Port()))
@@ -76,6 +77,7 @@ func (p *managedPool) rewriteFiles(primary, replica *redistest.Server) {
 
 func TestRoleThatConfigRewriteHasSavedCopiesNoOlderData(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	for _, failsOver := range []bool{true, false} {
 		t.Run(fmt.Sprint("after a failover: ", failsOver), func(t *testing.T) {
@@ -109,6 +111,7 @@ func TestRoleThatConfigRewriteHasSavedCopiesNoOlderData(t *testing.T) {
 
 func TestSavedRoleThatRingmainMayNotRewriteIsAFinding(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	const account = "user app on >secret ~* &* +@all -config|rewrite"
 	primary, replica := startRewritable(t, account), startRewritable(t, account)

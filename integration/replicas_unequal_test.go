@@ -76,6 +76,7 @@ func storeBulk(t *testing.T, s *redistest.Server) {
 }
 
 func TestReplicaThatSkipsACommandAnswersNoReadsAndGetsAFullCopy(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	primary, replica := startCopy(t), startCopy(t, "rename-command", "INCRBY other")
 	p := startSole(t, durablePool, nodeWith(primary, replica), "reads: replica")
@@ -115,6 +116,7 @@ func TestGapOfAReplicaOutlastsRestartsAndKeepsItFromTakingOver(t *testing.T) {
 
 func TestReplicaThatEvictsByItselfIsOutUntilItCanKeepItsCopy(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	primary, replica := startCopy(t), startCopy(t, "maxmemory", "5mb", "maxmemory-policy", "allkeys-lru", "replica-ignore-maxmemory", "no")
 	p := startSole(t, durablePool, nodeWith(primary, replica))
@@ -167,6 +169,7 @@ func TestReplicaWithRoomTakesOverWithoutItsHarsherPolicy(t *testing.T) {
 
 func TestEqualServersThatAreFullFailOver(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	full := []string{"maxmemory", "6mb", "maxmemory-policy", "allkeys-lru", "repl-backlog-size", "1mb"} // Valkey's default would not fit
 	first, second := startCopy(t, full...), startCopy(t, full...)
@@ -184,6 +187,7 @@ func TestEqualServersThatAreFullFailOver(t *testing.T) {
 }
 
 func TestPlannedFailoverRefusesAReplicaThatCannotSave(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	dir := t.TempDir()
 	primary, replica := startCopy(t), startCopy(t, "dir", dir, "save", "3600 1", "replica-ignore-disk-write-errors", "yes")
@@ -197,6 +201,7 @@ func TestPlannedFailoverRefusesAReplicaThatCannotSave(t *testing.T) {
 }
 
 func TestReplicaWithPriorityZeroTakesOverLast(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	primary, shy, other := startCopy(t), startCopy(t), startCopy(t)
 	if shy.Addr() > other.Addr() { // among equals, the first address wins
@@ -214,6 +219,7 @@ func TestReplicaWithPriorityZeroTakesOverLast(t *testing.T) {
 
 func TestConfigSetHoldsAfterACrashAndOnAReplicaThatJoinsLater(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	inBothTopologies(t, func(t *testing.T, start starter) {
 		first, second := startCopy(t, "lfu-log-factor", "7"), startCopy(t)

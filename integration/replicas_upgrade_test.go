@@ -43,7 +43,7 @@ func TestSoleProxyOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
 }
 
 func TestFleetOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	t.Parallel()
 	released := buildRelease(t, release040)
 	p := startReplicatedWith(t, released, fourProxies, []int{2, 2})
@@ -63,6 +63,28 @@ func TestFleetOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
 		p.failOverBeside(members[2], served) // the current program does
 		upgrade(members[2], followers[1])
 	})
+}
+
+// The pool has format 4, and its replicas work as in format 3.
+func TestPoolAndBackupOf050ServeAfterAnUpgradeAndARollback(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	released := buildRelease(t, release050)
+	p := startReplicatedWith(t, released, fourProxies, []int{2, 2}, spreadCache)
+	storePlain(t, p.Addr())
+	backup := p.backUp()
+	for _, program := range []string{currentProgram(t), released} {
+		p.audited("the proxies are replaced, and a primary fails", func(served func()) {
+			for _, d := range p.proxies {
+				d.replaceBy(program)
+				p.awaitInSync()
+			}
+			p.inject(p.nodes[0], primaryKilledAhead, served)
+		})
+		p.prints("has format 4", "format", "main")
+		expectEqual(t, "the keys from before the upgrade", countPlain(t, p.Addr()), plainKeys)
+	}
+	expectRestored(t, backup)
 }
 
 // failOverBeside kills the primary of the first node, and switches that of the second. odd is the only member with its release. It asks for

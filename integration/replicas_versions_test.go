@@ -113,6 +113,8 @@ func withNewerServers(t *testing.T, test func(t *testing.T, path string)) {
 
 // The steps are those of "Upgrade Redis" in docs/replicas.md, with each stop and start as a step. Each run ends with a crash of the primary.
 func TestUpgradeOfRedisFailsNoCommandAndLosesNothingInACrash(t *testing.T) {
+	tier.Variant(t, "further servers")
+	tier.Needs(t, tier.Race)
 	withNewerServers(t, func(t *testing.T, newer string) {
 		for steps := 1; steps <= 5; steps++ {
 			t.Run(fmt.Sprint("crash after step ", steps), func(t *testing.T) { upgradeAndCrash(t, newer, steps) })
@@ -200,6 +202,7 @@ func TestKeysMoveInAFormThatAnOlderReplicaAccepts(t *testing.T) {
 }
 
 func TestOlderReplicaKeepsItsDataWhenItNeedsAFullCopy(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	withNewerServers(t, func(t *testing.T, path string) {
 		p, older, newer := startHalfUpgraded(t, path)
 		execute(t, p.Server, "SET", "k", "v")
@@ -231,7 +234,7 @@ func TestOlderReplicaThatWasOnlyResetRejoinsForMinCopies(t *testing.T) {
 }
 
 func TestUnequalPoolOf040ServesAsBeforeAndCanGoBack(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further upgrades")
 	t.Parallel()
 	released := buildRelease(t, release040)
 	inBothTopologies(t, func(t *testing.T, start starter) {

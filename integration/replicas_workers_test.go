@@ -13,7 +13,7 @@ var workerFailovers = map[string]nodeFault{
 }
 
 func TestWorkersRunTheirJobsAcrossTenFailovers(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	withSoleProxyFirst(t, func(t *testing.T, proxies proxyCount) {
 		for _, name := range []string{"celery", "bullmq"} {
 			t.Run(name, func(t *testing.T) {

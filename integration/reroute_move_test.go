@@ -99,6 +99,7 @@ func sizeOf(t *testing.T, s *redistest.Server) int64 {
 
 func TestServerAtANewAddressKeepsItsData(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	// Each way starts a pool. Its function move gives node b a new address, and returns the proxy that serves from then on.
 	type mover func(address string, current bool) *ringmain
@@ -211,6 +212,7 @@ func TestServersWithSwappedAddressesExchangeTheirKeys(t *testing.T) {
 // A server is out during a forced reload that also moves keys, so nothing shows which of its values are current.
 func TestForcedReloadKeepsTheDataOfAServerThatIsOut(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	r := startReloadable(t, operatedText(list, "health: {interval: 200ms, timeout: 200ms, hold: 200ms, fall: 10}"))
@@ -227,6 +229,7 @@ func TestForcedReloadKeepsTheDataOfAServerThatIsOut(t *testing.T) {
 }
 
 func TestForcedReloadToReroutingKeepsTheKeysOfOtherPrograms(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r, list, rerouting := startWithoutRerouting(t)
 	for _, s := range list {

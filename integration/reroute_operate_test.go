@@ -70,6 +70,7 @@ func (o *operator) must(args ...string) {
 
 func TestDrainingAndUndrainingAServerFailsNoCommand(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	t.Parallel()
 	rounds := 3
 	if torture() {
@@ -189,6 +190,7 @@ func expectUnserved(t *testing.T, w *wire, keys [][]string) {
 
 // Two proxies that reroute on the same servers would corrupt each other's data.
 func TestPoolStopsReroutingIfAnotherProxyUsesItsServers(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
 	first := startProcess(t, servers(list...), rerouting(soon))

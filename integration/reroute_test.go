@@ -19,6 +19,7 @@ const soon = 100 * time.Millisecond
 // Two of five servers are killed, paused, and restarted empty or with an old dump, in turn.
 func TestNothingStaleIsReadWhereServersAreReroutedAndReturn(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	for i, d := range []string{"ring", "ketama", "jump", "maglev"} {
 		for n := 1; n <= 2; n++ {
 			lasts := 2500 * time.Millisecond

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 const (
@@ -132,6 +133,7 @@ func TestLocksDoNotDependOnAPoolAgainAfterAnUpgrade(t *testing.T) {
 }
 
 func TestKeyThatTheAccountCannotAccessHasNoHolderInThePool(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	list := startRedis(t, 1)
 	mustDo(t, list[0], "ACL", "SETUSER", "default", "resetkeys", "~cache:*", "-client|list")
@@ -151,6 +153,7 @@ func locksOn(server *redistest.Server) string {
 }
 
 func TestLockThatLeavesItsQuorumInARestartKeepsItsHolder(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	before := sharedBy(startRedis(t, 1), 1) + locksOn(startRedis(t, 1, durable...)[0])
 	if code, said := quorumInit(t, before, "--at-once"); code != 0 {

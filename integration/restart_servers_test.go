@@ -9,6 +9,7 @@ import (
 
 func TestLogSaysWithWhichDataAServerIsBack(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	const dump = "server has restarted with data from a dump"
 	for name, c := range map[string]struct {

@@ -51,6 +51,7 @@ func TestRestorePreviewsAndNeverOverwritesAKey(t *testing.T) {
 
 func TestBadFilesLeaveThePoolUnchanged(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	t.Parallel()
 	p, list := startFilled(t, 2)
 	good := p.backUp()
@@ -123,6 +124,7 @@ func TestRestoreChecksTheRoomForAllFilesFirst(t *testing.T) {
 
 func TestRestoreCountsTheMemoryOfTTLs(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	sessions := redistest.Start(t)
 	empty := serverinfo.Info(execute(t, sessions, "INFO", "memory").(string)).Number("used_memory")
@@ -292,6 +294,7 @@ func TestRestoreSaysHowToReadTheFileOfANewerServer(t *testing.T) {
 
 func TestReleasedFleetIsBackedUpButRefusesARestoreWhileItsCoordinatorIsOlder(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	released, raft, list := buildRelease(t, release040), newRaftMembers(t, 3), startRedis(t, 2, noSyncDelay...)
 	p := startManagedWith(t, released, durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(list...), nil)

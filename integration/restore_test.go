@@ -59,8 +59,8 @@ func numberedKeys(n int, f func(keys []string)) {
 }
 
 func TestDumpsOfThreeServersAreRestoredOntoTwoAndOntoFive(t *testing.T) {
-	tier.Long(t)
 	tier.Linux(t)
+	tier.Variant(t, "further backups")
 	keys := 20_000
 	if tier.IsTorture() {
 		keys = 1_000_000

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // restricted has Ringmain in front of two servers. The tests make the first one refuse some commands.
@@ -57,6 +58,7 @@ func TestServerThatCannotSaveAnswersReads(t *testing.T) {
 }
 
 func TestServerWithoutMemoryAnswersReads(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	r := newRestricted(t)
 	mustDo(t, r.server, "CONFIG", "SET", "maxmemory", "1")
 	r.probedAgain(10)

@@ -143,6 +143,7 @@ const maxRotationOutage = time.Second
 
 func TestClientsWorkWhileThePasswordOfServersChanges(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 2, "requirepass", "first")
 	file, write := passwordFile(t)
 	write("first")
@@ -209,6 +210,7 @@ func TestBothPasswordsOfAnAccountAreValidDuringARotation(t *testing.T) {
 }
 
 func TestReloadAddsAndRemovesThePreviousPassword(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	with := func(passwords string) string {
 		return "listeners: [{address: '127.0.0.1:0'}]\npools: {main: {embedded: 1}}\nusers: [{name: default, access: write, " + passwords + "}]\n"
 	}
@@ -270,6 +272,7 @@ func TestPasswordOfAnAccountChangesWithoutARestart(t *testing.T) {
 }
 
 func TestPasswordOfAQuorumChangesWithoutARestart(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	file, write := passwordFile(t)
 	write("sesame")

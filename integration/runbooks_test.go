@@ -24,6 +24,7 @@ func pageText(t *testing.T, name string) string {
 
 func TestTutorialPrintsWhatItsPageShows(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Shipped)
 	t.Parallel()
 	newRehearsal(t).follow(pageText(t, "tutorial.md"))
 }
@@ -106,6 +107,7 @@ func TestEveryRunbookHasAnIncident(t *testing.T) {
 
 func TestRunbooksMendTheirIncidents(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
 	t.Parallel()
 	introduction, sections := runbooks(t)
 	for heading, text := range sections {

@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -29,6 +30,7 @@ func digestOf(t *testing.T, addr, body string) string {
 // Ringmain must load the script again and still execute all commands in order.
 func TestServerThatLostItsScriptsGetsThemInTheMiddleOfAPipeline(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer, tier.Foreign)
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), loops(2))
 	sha := digestOf(t, r.Addr(), "return redis.call('append', KEYS[1], ARGV[1])")
@@ -182,6 +184,7 @@ func TestScriptsFlushedDirectlyOnAServerAreMissingOnce(t *testing.T) {
 }
 
 func TestScriptFlushAppliesToAllLoops(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), loops(3))
 	var clients []*wire
@@ -271,6 +274,11 @@ func TestRedisCliRunsAScriptFromAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "unlock.lua")
 	if err := os.WriteFile(path, []byte(unlock), 0o600); err != nil {
 		t.Fatal(err)
+	}
+	_, port := hostPort(redistest.Start(t).Addr())
+	if out, err := exec.Command("redis-cli", "-p", port, "--eval", path, "lock", ",", "me").CombinedOutput(); err != nil {
+		tier.All(t, "needs a redis-cli whose --eval does not crash, unlike that of Valkey 9.0.3")
+		t.Fatalf("redis-cli --eval fails on a plain server: %v\n%s", err, out)
 	}
 	for i := range 10 {
 		key := fmt.Sprint("lock:", i)

@@ -258,7 +258,8 @@ func TestCopiesStayForAGiverThatLosesItsKeysInAFailover(t *testing.T) {
 }
 
 func TestFleetWithSentinelGetsANodeThatNoFileHas(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	s := newSentinelScene(t, "a", "b")
 	p := startManagedFleet(t, durablePool, nil, bySentinel(s, s.nodes[0])...)

@@ -7,10 +7,12 @@ import (
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
+	"ringmain/internal/testkit/tier"
 )
 
 // Each replica gets a value of its own, so a reply shows which server has answered.
 func TestReplicasOfSentinelAnswerReadsOnlyWhileTheyFollowThePrimary(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	sentinel := sentineltest.NewFake(t)
 	primaries := startRedis(t, 2, noSyncDelay...)
@@ -47,6 +49,7 @@ func TestReplicasOfSentinelAnswerReadsOnlyWhileTheyFollowThePrimary(t *testing.T
 }
 
 func TestReplicasOfRealSentinelsAnswerReads(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel() // sentinels are slow
 	g := newSentinelTest(t)
 	key := g.keys[1][0]

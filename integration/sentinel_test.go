@@ -122,6 +122,7 @@ func TestAPlannedFailoverIsFollowedUnderLoad(t *testing.T) {
 // At first, all sentinels and one of the two primaries are down. Then a sentinel returns, and later the primary. After
 // each step, Ringmain serves the keys that it can serve.
 func TestAPoolComesUpWithoutSentinelsAndWithSomeOfThem(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 2)
 	sentinels := sentineltest.Start(t, 3, map[string]*redistest.Server{"one": list[0], "two": list[1]})
 	var addresses []string
@@ -227,6 +228,7 @@ func TestServerAnnouncedAsPrimaryIsUsedOnceItIsOne(t *testing.T) {
 // A sentinel announces another primary. A client that is blocked on the former one goes on there, a client with tracking
 // is told to forget all keys, and subscriptions move to the new primary.
 func TestBlockedSubscribedAndTrackingClientsMoveWithThePrimary(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 3)
 	f, proxy := startWithFakeSentinel(t, list[0].Addr(), list[2])
 	key := keyOnServer(t, proxy, list[0])

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // selfSigned returns the files of a certificate without any name, which has signed itself.
@@ -58,6 +59,7 @@ func TestASelfSignedCertificateIsPinnedOrNotChecked(t *testing.T) {
 }
 
 func TestSentinelsWithTLSNameAPrimaryWithoutRole(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	t.Parallel()
 	files, primary := selfSigned(t), redistest.Start(t)
 	_, port := hostPort(imitate(t, primary, "ROLE").Addr())

@@ -72,6 +72,7 @@ func TestSetupCacheForgetsTheKeysOfADeadServerAndGoesOn(t *testing.T) {
 
 func TestSetupDurableKeepsItsKeysThroughGrowthAndADeadPrimary(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	s := startRedis(t, 4, noSyncDelay...)
 	p := startSetup(t, generated(t, "durable", "127.0.0.1:7001", s[0].Addr(), "127.0.0.1:7002", s[1].Addr(),

@@ -71,12 +71,13 @@ func TestSpreadChangesWithAMoveAndOtherKeysStayOnTheirNode(t *testing.T) {
 }
 
 func TestFleetChangesItsSpreadAndOtherKeysStayOnTheirNode(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	s := startRedis(t, 4)
 	changeSpreadAndNodes(t, startManagedFleet(t, durablePool, nodesAt(s...)[1:2]), s)
 }
 
 func TestKeysThatAreNotSpreadAreReroutedTogether(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	s := startRedis(t, 3)
 	p := startSole(t, cachePool, nodesAt(s...), spreadCache)
 	w := dial(t, p.Addr())
@@ -187,7 +188,7 @@ func TestACacheKeepsItsAnchorAsAFleetAndWithoutManagement(t *testing.T) {
 }
 
 func TestAFleetOnlySpreadsKeysThatAreUsedTogetherByForce(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "the same with a fleet")
 	s := startRedis(t, 3)
 	p := startManagedFleet(t, durablePool, nodesAt(s...), spreadCache)
 	useJobsTogether(dial(t, p.proxies[3].Addr())) // the follower

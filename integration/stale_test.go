@@ -67,6 +67,7 @@ func TestTwemproxyThatEjectsServersServesStaleValues(t *testing.T) {
 // does.
 func TestPoolThatDoesNotRerouteLosesNothingIfServersPauseOrTheNetworkFails(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	lasts := 3 * time.Second
 	if torture() {

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 const clusterDisabled = "-ERR This instance has cluster support disabled\r\n"
@@ -51,6 +52,7 @@ func TestStandaloneListenerAnswersCommandsForClustersLikeAPlainRedis(t *testing.
 }
 
 func TestReloadChangesWhetherConnectedClientsSeeACluster(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	r := startReloadable(t, listenerIn(""))
 	w := dial(t, r.addr)

@@ -101,6 +101,7 @@ func TestAdviceForADeadServerOfAPassThroughPoolLeadsToItsSuccessor(t *testing.T)
 
 func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		s := startRedis(t, 3, noSyncDelay...)
@@ -119,6 +120,7 @@ func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
 
 func TestAdviceForANodeWhoseServersAllStayDeadLeadsToAPoolThatServes(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		s := startRedis(t, 6, noSyncDelay...)
@@ -223,6 +225,7 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 
 func TestNodeWhoseServersAllComeBackEmptyIsAFinding(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		s := startRedis(t, 2, noSyncDelay...)
@@ -242,6 +245,7 @@ func TestNodeWhoseServersAllComeBackEmptyIsAFinding(t *testing.T) {
 
 func TestNodeThatComesBackFromAnOldDumpIsAFinding(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		s := startRedis(t, 2, noSyncDelay...)

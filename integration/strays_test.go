@@ -53,7 +53,7 @@ func restore(t *testing.T, s *redistest.Server, dump []byte) {
 	succeed(t, s.Restart())
 }
 
-// withOneOrMany runs a test with a sole proxy, and in make test-all also with a fleet.
+// withOneOrMany runs a test with a sole proxy, and in `make release-check` also with a fleet.
 func withOneOrMany(t *testing.T, test func(t *testing.T, start func(nodes []string, settings ...string) *managedPool)) {
 	t.Run("sole", func(t *testing.T) {
 		t.Parallel()
@@ -62,7 +62,7 @@ func withOneOrMany(t *testing.T, test func(t *testing.T, start func(nodes []stri
 		})
 	})
 	t.Run("fleet", func(t *testing.T) {
-		tier.Long(t)
+		tier.Variant(t, "the same with a fleet")
 		t.Parallel()
 		test(t, func(nodes []string, settings ...string) *managedPool {
 			return startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodes, settings)

@@ -40,6 +40,7 @@ redis.register_function('calls', function(keys) calls = calls + 1 redis.call('ge
 
 // The first node of the cluster has the keys b and f, in different slots, and lacks a.
 func TestStrictKeysRefusesWhatARedisClusterRefuses(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	cluster := startNodes(t, 3, 0)
 	requests := [][]string{
 		{"RENAME", "b", "f"}, {"SUNIONSTORE", "{b}1", "b", "{b}2"}, {"MSETNX", "b", "1", "f", "2"}, {"BLPOP", "b", "f", "0"},
@@ -86,6 +87,7 @@ func TestStrictKeysRefusesWhatARedisClusterRefuses(t *testing.T) {
 }
 
 func TestStrictKeysInScriptsAndTransactions(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	list := startRedis(t, 1)
 	config := keysConfig(list, "strict_keys: true, hash_tag: '<>'")
 	w := dial(t, startFrom(t, config).Addr())
@@ -130,6 +132,7 @@ func TestStrictKeysInScriptsAndTransactions(t *testing.T) {
 }
 
 func TestStrictKeysWithRoutesAccountsAndEmbeddedServers(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	r := startFrom(t, keysConfig(nil, "strict_keys: true")+"  other: {embedded: 1}\nroutes: [{prefix: 'other:', pool: other}, {prefix: '', pool: main}]\n"+
 		"users: [{name: default, password: secret-one, access: admin}, {name: shop, password: secret-two, access: write, key_prefix: '{shop}:'}]")
 	w := dial(t, r.Addr())
@@ -151,6 +154,7 @@ func TestStrictKeysWithRoutesAccountsAndEmbeddedServers(t *testing.T) {
 // Each script uses a key with another hash tag, so it runs with a guard that reports this.
 func TestReportedScriptsReplyAsInRedis(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	const use = "redis.call('exists', ARGV[1]) "
 	bodies := []string{
 		use, use + "return nil", use + "return false", use + "return true", use + "return 3.7, 2", use + "return {1, {2, 'x'}, nil, 3}",
@@ -184,7 +188,9 @@ func TestReportedScriptsReplyAsInRedis(t *testing.T) {
 }
 
 func TestMixedKeysAreCountedLoggedOnceAndShownUntilAReloadRefusesThem(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 1)
+	_, _ = list[0].Do("ACL", "SETUSER", "default", "-script|show") // Valkey would show Ringmain the unseen script; Redis lacks the command
 	r := startReloadable(t, keysConfig(list, ""))
 	unseen := digestOf(t, list[0].Addr(), "return 'unseen'")
 	var w *wire

@@ -232,6 +232,7 @@ func listNodes(list []*redistest.Server) string {
 
 func TestUpgradesLoseNoConnectionAndNoReply(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Shipped)
 	for name, settings := range map[string]func(t *testing.T) string{
 		"both processes serve":        func(*testing.T) string { return "}}" },
 		"the old process ends before": func(*testing.T) string { return ", on_node_down: reroute}}\ntopology: {sole_proxy: true}" },
@@ -343,7 +344,7 @@ func TestOldProcessServesAgainIfTheNewOneFailsLate(t *testing.T) {
 }
 
 func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "notify")
+	socket := filepath.Join(redistest.SocketDir(t), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	succeed(t, err)
 	defer manager.Close()
@@ -379,6 +380,7 @@ func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
 // these commands are executed.
 func TestPipelinesEndInAnOrderlyWayWhenANewProcessTakesOver(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Foreign)
 	list := startRedis(t, 3)
 	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\n", listNodes(list)))
 	clients := make([]*loadedClient, 10)

@@ -16,7 +16,7 @@ import (
 // nothing more that the connection had sent. Servers that read and parse requests in threads could already have
 // parsed some of them.
 func TestKilledConnectionExecutesNothingMoreOnServersWithIOThreads(t *testing.T) {
-	tier.All(t, "needs newer servers")
+	tier.Variant(t, "further servers")
 	for name, choice := range map[string]string{"redis-7": "", "redis-8": "redis-8", "valkey-8": "valkey-8", "valkey-9": "valkey-9"} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(redistest.Variable, choice)

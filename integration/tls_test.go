@@ -17,6 +17,7 @@ import (
 )
 
 func TestClientsAndServersSpeakTLSAndAskForCertificates(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	a, b := redistest.StartTLS(t, s.files()), redistest.StartTLS(t, s.files())
 	r := startFrom(t, s.listener(true)+s.pool(a, b))
@@ -39,7 +40,8 @@ func TestClientsAndServersSpeakTLSAndAskForCertificates(t *testing.T) {
 }
 
 func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further clients")
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(true)+plainPool(servers(startRedis(t, 2)...)...))
 	host, port := hostPort(r.addr)
@@ -60,6 +62,7 @@ func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
 
 func TestManyLargeValuesPassThroughTLSOnBothSidesUnchanged(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Foreign)
 	const values = 100
 	s := newTestCerts(t)
 	a, b := redistest.StartTLS(t, s.files()), redistest.StartTLS(t, s.files())
@@ -93,6 +96,7 @@ func TestManyLargeValuesPassThroughTLSOnBothSidesUnchanged(t *testing.T) {
 }
 
 func TestClientWithTLSThatDoesNotReadIsDisconnected(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	a := redistest.StartTLS(t, s.files())
 	cfg := parse(t, s.listener(false)+s.pool(a))
@@ -109,6 +113,7 @@ func TestClientWithTLSThatDoesNotReadIsDisconnected(t *testing.T) {
 }
 
 func TestPipelineIsAnsweredAfterTheClientClosesItsStream(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
@@ -124,6 +129,7 @@ func TestPipelineIsAnsweredAfterTheClientClosesItsStream(t *testing.T) {
 }
 
 func TestTLSOlderThan12IsRefused(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	cfg := s.client(t, "", "")
@@ -166,6 +172,7 @@ func TestClientsWithoutAValidCertificateAreRefusedWithAReason(t *testing.T) {
 }
 
 func TestPlainTextOnATLSPortIsAnsweredInPlainTextAndLoggedSeldom(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	for range 20 {
@@ -251,6 +258,7 @@ func TestAServersNameIsCheckedAsConfigured(t *testing.T) {
 }
 
 func TestAServerThatComesBackWithTLSIsUsedAgain(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	server := redistest.StartTLS(t, s.files())
 	r := startFrom(t, s.listener(false)+s.pool(server))
@@ -301,6 +309,7 @@ func TestCertificatesAreReadAgainWithoutDroppingAConnection(t *testing.T) {
 }
 
 func TestClientsWithTLSGetPendingRepliesWhenTheProxyStops(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	server := redistest.StartTLS(t, s.files())
 	r := startFrom(t, s.listener(false)+s.pool(server))
@@ -325,6 +334,7 @@ func TestClientsWithTLSGetPendingRepliesWhenTheProxyStops(t *testing.T) {
 }
 
 func TestClientsBeyondTheLimitGetAnErrorOverTLS(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	cfg := parse(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	cfg.Limits.Clients = 1
@@ -347,6 +357,7 @@ func TestACertificateThatHasExpiredDoesNotStopTheStart(t *testing.T) {
 
 // Requests are cut into two TLS records, at every position.
 func TestTLSPassesBytesThatCrossEveryBoundary(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	w := dialTLS(t, r.addr, s.client(t, "", ""))
@@ -359,6 +370,7 @@ func TestTLSPassesBytesThatCrossEveryBoundary(t *testing.T) {
 }
 
 func TestInvalidTLSRecordClosesTheConnection(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	s := newTestCerts(t)
 	r := startFrom(t, s.listener(false)+plainPool(servers(startRedis(t, 1)...)...))
 	w, other := dialTLS(t, r.addr, s.client(t, "", "")), dialTLS(t, r.addr, s.client(t, "", ""))

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // collector is an OpenTelemetry collector that keeps the attributes of all commands.
@@ -87,6 +88,7 @@ func tracedConfig(server *redistest.Server, tracing, slowlog string) string {
 }
 
 func TestCollectorGetsTracesOfSlowAndSampledCommands(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	collector, server := startCollector(t), redistest.Start(t)
 	host, port, err := net.SplitHostPort(server.Addr())
 	if err != nil {

@@ -170,6 +170,7 @@ func playRedirectScenes(t *testing.T, st *sceneTest) {
 
 func TestRedirectedTrackingSendsWhatRedisSends(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
 	t.Run("one loop", func(t *testing.T) { playRedirectScenes(t, newSceneTest(t, 3)) })
 	t.Run("four loops", func(t *testing.T) { playRedirectScenes(t, newSceneTest(t, 3, loops(4))) })
 	t.Run("key_prefix", func(t *testing.T) { playRedirectScenes(t, newTenantSceneTest(t)) })
@@ -204,6 +205,7 @@ func awaitInvalidation(t *testing.T, target *wire, key string) {
 }
 
 func TestRedirectedTrackingReportsAFlushAsRedisDoes(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	st := newSceneTest(t, 3, loops(2))
 	for _, protocol := range []string{"2", "3"} {
 		messages := func(addr string) string {
@@ -222,6 +224,7 @@ func TestRedirectedTrackingReportsAFlushAsRedisDoes(t *testing.T) {
 }
 
 func TestRedirectedTrackingDropsAllKeysWhenAConnectionIsLost(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	server := redistest.Start(t)
 	r := start(t, servers(server), loops(2))
 	direct := dial(t, server.Addr())
@@ -248,6 +251,7 @@ func TestRedirectedTrackingDropsAllKeysWhenAConnectionIsLost(t *testing.T) {
 
 // Other connections can read from a server before the broadcasting one has connected again.
 func TestRedirectedTrackingDropsAllKeysWhenABroadcastResumes(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	server := redistest.Start(t)
 	r := start(t, servers(server))
 	_, target := redirected(t, r.addr, "2", "BCAST")
@@ -261,6 +265,7 @@ func TestRedirectedTrackingDropsAllKeysWhenABroadcastResumes(t *testing.T) {
 
 // Reads race with writes, and with the loss of connections. Each value that was read before its write must be invalidated.
 func TestRedirectedTrackingInvalidatesEveryOldValue(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	list := startRedis(t, 3)
 	r := start(t, servers(list...), loops(3))
 	writer, direct := dial(t, r.addr), dial(t, list[0].Addr())
@@ -304,6 +309,7 @@ func TestRedirectedTrackingInvalidatesEveryOldValue(t *testing.T) {
 }
 
 func TestRedirectedTrackingContinuesAfterSELECTAndHELLO(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	r := start(t, servers(startRedis(t, 2)...), loops(2))
 	source, target := redirected(t, r.addr, "2")
 	for i, change := range []string{"SELECT 1", "HELLO 3", "HELLO 2"} {
@@ -316,6 +322,7 @@ func TestRedirectedTrackingContinuesAfterSELECTAndHELLO(t *testing.T) {
 }
 
 func TestRedirectedTrackingStaysWithinAnAccount(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	r := start(t, servers(startRedis(t, 1)...), tenants, loops(2))
 	login := func(words ...string) (*wire, string) {
 		w := dial(t, r.addr)
@@ -345,6 +352,7 @@ func TestRedirectedTrackingStaysWithinAnAccount(t *testing.T) {
 }
 
 func TestRedirectedTrackingFollowsAKeyInACluster(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Newer)
 	c := startNodes(t, 3, 0)
 	r := start(t, servers(c.nodes...), inCluster, loops(2))
 	source, target := redirected(t, r.addr, "2")

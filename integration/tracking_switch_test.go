@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // switchAndRead makes a tracking client read a key after each change of its database or protocol. Only these keys are invalidated.
@@ -42,6 +43,7 @@ func TestTrackedKeysOutliveSELECTAndHELLOAsOnRedis(t *testing.T) {
 }
 
 func TestSELECTKeepsTheCacheAndTheWatchOfATrackingClient(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	server := redistest.Start(t)
 	w := dial(t, start(t, servers(server)).Addr())
@@ -60,6 +62,7 @@ func TestSELECTKeepsTheCacheAndTheWatchOfATrackingClient(t *testing.T) {
 }
 
 func TestTrackingClientWritesNothingOnAServerThatRefusesItsDatabase(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	server := redistest.Start(t)
 	source, target := redirected(t, start(t, servers(server)).Addr(), "2")

@@ -3,6 +3,8 @@ package integration
 import (
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // trackingScenes are run on Ringmain and on a reference Redis.
@@ -138,6 +140,7 @@ var trackingScenes = map[string]string{
 }
 
 func TestTrackingSendsTheInvalidationsOfRedis(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3, loops(2))
 	for name, scene := range trackingScenes {
 		st.play(t, name, scene)
@@ -146,6 +149,7 @@ func TestTrackingSendsTheInvalidationsOfRedis(t *testing.T) {
 
 // If Ringmain cannot know which keys have changed, the client must forget them all.
 func TestATrackingClientIsToldToForgetWhenAServerIsLost(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	st := newSceneTest(t, 3)
 	w := dial(t, st.proxy.addr)
 	w.do("HELLO", "3")

@@ -12,7 +12,8 @@ import (
 // The proxies are upgraded one at a time while 0.3.0 is copying keys. In a durable pool, the upgraded ones use on_node_down: wait,
 // so a fleet mixes it with fail.
 func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further upgrades")
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	released := buildRelease(t, release030)
 	for _, kind := range []string{"sole", "fleet"} {

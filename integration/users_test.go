@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/difftest"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // knownUsers configures two users: default with the password "secret", who may do everything, and reader with the
@@ -88,6 +89,7 @@ func TestAuthenticationRepliesAsRedisDoes(t *testing.T) {
 }
 
 func TestAUTHInPipelineAppliesToLaterCommands(t *testing.T) {
+	tier.Needs(t, tier.Foreign)
 	reference := redistest.Start(t)
 	r := start(t, servers(startRedis(t, 2)...), knownUsers)
 	sameUsers(t, reference)
@@ -195,6 +197,7 @@ func TestNoCommandShowsPasswords(t *testing.T) {
 // A write is on its way to the server while a reload takes away the permission to write. When the reload is complete, the write can no
 // longer change anything.
 func TestReloadWaitsForCommandsThatItForbids(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	redis := redistest.Start(t)
 	text := func(access string) string {

@@ -61,6 +61,7 @@ func startWithReplica(t *testing.T, options ...string) (primary, replica *redist
 }
 
 func TestWaitCountsRightWhateverTheAccountMayDo(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	primary, replica := startWithReplica(t)
 	for name, rules := range map[string]string{
 		"everything":           "~* &* +@all",
@@ -78,6 +79,7 @@ func TestWaitCountsRightWhateverTheAccountMayDo(t *testing.T) {
 
 func TestWaitCountsRightOnEachNodeOfACluster(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Newer)
 	c := startNodes(t, 3, 0)
 	replica := startNode(t)
 	mustDo(t, c.nodes[0], "CONFIG", "SET", "repl-diskless-sync-delay", "0")
@@ -92,6 +94,7 @@ func TestWaitCountsRightOnEachNodeOfACluster(t *testing.T) {
 }
 
 func TestWaitCountsNoReplicaForWritesThatARestartHasLost(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	primary, _ := startWithReplica(t, "save", "")
 	r := start(t, servers(primary), loops(1))
 	w, other := dial(t, r.Addr()), dial(t, r.Addr())
@@ -111,6 +114,7 @@ func TestWaitCountsNoReplicaForWritesThatARestartHasLost(t *testing.T) {
 
 // Redis 7.0 has no WAITAOF, so there the test compares the errors.
 func TestWaitCountsNoFsyncThatHasNotHappened(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	server := redistest.Start(t, "appendonly", "yes", "appendfsync", "always", "save", "")
 	w, direct := dial(t, start(t, servers(server), loops(1)).Addr()), dial(t, server.Addr())
 	same := func(what string, request ...string) {

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func TestWaitCountsTheReplicasOfTheServersWrittenTo(t *testing.T) {
+	tier.Needs(t, tier.Newer)
 	list := startRedis(t, 3) // the first one has a replica
 	mustDo(t, list[0], "CONFIG", "SET", "repl-diskless-sync-delay", "0")
 	setReplicaOf(t, startRedis(t, 1)[0], list[0])

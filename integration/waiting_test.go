@@ -152,6 +152,7 @@ func TestBlockedClientsFollowTheirKeysInAMove(t *testing.T) {
 }
 
 func TestBlockedClientsGoOnWhenTheirServerIsDrainedAndReturns(t *testing.T) {
+	tier.Needs(t, tier.Race, tier.Foreign)
 	list := startRedis(t, 3)
 	p := startSole(t, cachePool, []string{nodeAt("a", list[0], 1), nodeAt("b", list[1], 1), nodeAt("c", list[2], 1)})
 	workers := startWorkers(t, p.Addr(), 2)
@@ -196,6 +197,7 @@ func TestBlockingCommandsWaitForAServerThatIsDown(t *testing.T) {
 }
 
 func TestCrashClosesOnlyTheBlockedClientsThatMayHaveLostAnElement(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	proxy := start(t, servers(server), healthChecks(50*time.Millisecond))
 	popping, reading, late := dial(t, proxy.addr), dial(t, proxy.addr), dial(t, proxy.addr)
@@ -217,6 +219,7 @@ func TestCrashClosesOnlyTheBlockedClientsThatMayHaveLostAnElement(t *testing.T) 
 }
 
 func TestBlockedClientOutlastsTheDemotionOfItsServer(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 2)
 	proxy := start(t, servers(list[0]))
 	w := dial(t, proxy.addr)
@@ -308,6 +311,7 @@ func TestReadUnderWayIsSentAgainButAWriteClosesTheConnection(t *testing.T) {
 }
 
 func TestReloadChangesBetweenFailAndWait(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1, "appendonly", "yes", "appendfsync", "always")[0]
 	file := func(rule string) string {
 		return fmt.Sprintf(soleFile+"pools: {main: {managed: true, on_node_down: %s, "+
@@ -495,6 +499,7 @@ func TestNoKindOfCommandReportsAnOutageInAPoolThatWaits(t *testing.T) {
 
 func TestWaitingCommandsStayWithinTheMemoryLimit(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	server := startRedis(t, 1)[0]
 	small := func(c *config.Config) {
 		c.Limits.Memory = 64 << 20

@@ -96,6 +96,7 @@ func TestShortTransactionsFinishBeforeAPlannedChange(t *testing.T) {
 }
 
 func TestShortTransactionsFinishBeforeAReloadOfAPassThroughPool(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	redis := startRedis(t, 2)
 	main := "nodes: ['" + redis[0].Addr() + "']"
 	r := startReloadable(t, leaving(main, redis[1:]))

@@ -20,6 +20,7 @@ func limitedTo(clients int) string {
 // With --watch, Ringmain notices a change however the file is replaced, and never uses a part of it.
 func TestWatchedConfigurationIsReloadedHoweverItIsReplaced(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "config.yaml")

@@ -236,7 +236,7 @@ func TestMissedGoalsAreBold(t *testing.T) {
 
 // This test runs the whole program, with Ringmain.
 func TestTLSComparisonReportsAllTargets(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	out := t.TempDir()
 	if err := run(t.Context(), strings.Fields("-tls -rounds 1 -slice 100ms -out "+out)); err != nil {
 		t.Fatal(err)
@@ -254,14 +254,14 @@ func TestTLSComparisonReportsAllTargets(t *testing.T) {
 }
 
 func TestEverySetUpOfTheFeaturesServesALoad(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	if err := run(t.Context(), []string{"-features", "-rounds", "1", "-slice", "100ms", "-only", "P=16 c=50 32 B"}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	o, err := parse(strings.Fields("-slice 100ms -only replica"))
 	if err != nil {
 		t.Fatal(err)
@@ -361,7 +361,7 @@ func TestAClosedLoopStopsAtTheFirstError(t *testing.T) {
 // This test runs the whole program, with Ringmain. The servers' files are in memory, because a busy disk can exceed the longest
 // node_timeout.
 func TestQuorumComparisonReportsAllSides(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	out := t.TempDir()
 	if err := run(t.Context(), strings.Fields("-quorum -quick -rounds 1 -slice 100ms -out "+out+" -data "+memoryFolder)); err != nil {
 		t.Fatal(err)

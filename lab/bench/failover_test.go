@@ -80,7 +80,7 @@ func TestClientsTurnAwayFromADeadSentinel(t *testing.T) {
 }
 
 func TestDeathOfTheCoordinatorsMachineIsReportedForEachNode(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	o, err := parse(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestDeathOfTheCoordinatorsMachineIsReportedForEachNode(t *testing.T) {
 }
 
 func TestFullRestartOfSentinelIsReportedWithBothTimes(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Variant(t, "further benchmarks")
 	var report strings.Builder
 	if err := reportMachineFault(t.Context(), &report, "", failoverSystems[2:3], machineFaults[2]); err != nil {
 		t.Fatal(err)

@@ -55,6 +55,7 @@ func copyTree(t *testing.T, from, to string) {
 
 // The image has the program as scripts/build.sh makes it.
 func TestBuildsOfProgramAndImageInDifferentFoldersAreIdentical(t *testing.T) {
+	tier.Variant(t, "further packages")
 	first := mustImage(t)
 	elsewhere, archive := filepath.Join(t.TempDir(), "another", "place"), filepath.Join(t.TempDir(), "again.tar")
 	copyTree(t, root, elsewhere)

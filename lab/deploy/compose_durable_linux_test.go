@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // durableProject is the Compose file for data at work: Ringmain as a container, and this machine's Redis with the file's arguments.
@@ -117,6 +118,7 @@ func (p *durableProject) write(t *testing.T, when string) {
 }
 
 func TestComposeFileForDataKeepsAllWritesWhenThePrimaryIsKilled(t *testing.T) {
+	tier.Variant(t, "further deployments")
 	succeed := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // host is a container with a loopback address of its own.
@@ -85,6 +86,7 @@ func (h *host) serves(t *testing.T, when, password string) {
 }
 
 func TestSidecarInTheManifestsServesAllKeysWithoutOneServer(t *testing.T) {
+	tier.Variant(t, "further deployments")
 	ports := newPorts(t)
 	secrets := kubernetesFleet(t, asShipped)
 	servers, env := startRedis(t, "requirepass", secrets.application.secret.StringData["redis-password"])
@@ -128,6 +130,7 @@ func TestSidecarInTheManifestsServesAllKeysWithoutOneServer(t *testing.T) {
 }
 
 func TestProxiesInTheComposeFileServeAllKeysWithoutOneServer(t *testing.T) {
+	tier.Variant(t, "further deployments")
 	ports := newPorts(t)
 	project := compose(t, filepath.Join("fleet", "compose"))
 	var servers []*redistest.Server

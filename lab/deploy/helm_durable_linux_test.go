@@ -241,6 +241,7 @@ func (r *durableRelease) awaitReplaced(pods []*runningPod, ask func(*runningPod)
 }
 
 func TestDurableChartLosesNoWriteInAnUpgradeAFailureAndGrowth(t *testing.T) {
+	tier.Variant(t, "further deployments")
 	r := startDurable(t, `{servers: {count: 2}}`)
 	r.settle(2)
 	r.forgets = true
@@ -250,9 +251,7 @@ func TestDurableChartLosesNoWriteInAnUpgradeAFailureAndGrowth(t *testing.T) {
 }
 
 func TestDurableChartFailsNoCommandInDrainsAndUpgrades(t *testing.T) {
-	if !tier.IsTorture() {
-		t.Skip("takes minutes, and a stall of the machine fails commands: run `make torture`, or set RINGMAIN_TORTURE=1")
-	}
+	tier.Torture(t, "takes minutes, and a stall of the machine fails commands")
 	t.Run("with volumes", func(t *testing.T) {
 		r := startDurable(t, `{servers: {count: 3}}`)
 		r.settle(3)

@@ -247,9 +247,7 @@ func (a *apiServer) testCommandsAndScaler(t *testing.T) {
 }
 
 func TestChartGrowsAndShrinksUnderLoadWithoutLosingAKey(t *testing.T) {
-	if !tier.IsTorture() {
-		t.Skip("takes minutes, and a cache forgets keys if the machine stalls: run `make torture`, or set RINGMAIN_TORTURE=1")
-	}
+	tier.Torture(t, "takes minutes, and a cache forgets keys if the machine stalls")
 	const fourth = release + "-redis-3"
 	k := startKubelet(t, startAPIServer(t).newNamespace(t, "cache"))
 	k.stopping = func(pod string) {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // isolated runs a bash script in namespaces of its own: its mounts and processes end with it, and it has a loopback
@@ -128,6 +130,7 @@ grep -q '^loops: 1' $config.rpmsave
 // Ordinary runs install the packages on a copy of this system. RINGMAIN_TORTURE also installs them on a new Debian,
 // which takes longer to create.
 func TestPackagesInstallUpgradeAndRemove(t *testing.T) {
+	tier.Variant(t, "further packages")
 	first, second := mustPackages(t), t.TempDir()
 	tree := filepath.Join(t.TempDir(), "tree")
 	copyTree(t, root, tree)
@@ -162,6 +165,7 @@ func TestUnpackedArchiveServes(t *testing.T) {
 }
 
 func TestSourceArchiveInstallsWithMake(t *testing.T) {
+	tier.Variant(t, "further packages")
 	dir := t.TempDir()
 	copyTree(t, root, filepath.Join(dir, "origin"))
 	for _, name := range []string{".gitattributes", ".gitignore"} {

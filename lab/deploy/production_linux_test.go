@@ -17,9 +17,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
+
+	"ringmain/internal/testkit/tier"
 )
 
 func TestProductionPageLosesNoWrite(t *testing.T) {
+	tier.Needs(t, tier.Quiet)
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		t, scripts := s.t, scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
 		replaceFirst := strings.ReplaceAll(scripts["Replace a machine"], "db2", "db1")

@@ -18,7 +18,7 @@ import (
 // difference between two leases, and far more than a busy machine delays a command.
 const ttlSlack = 30_000
 
-// steps returns the length of a random walk on real servers: full in `make test-all`, and a quarter of it in `make test`.
+// steps returns the length of a random walk on real servers: full in the gate, and a quarter of it in `make test`.
 func steps(full int) int {
 	if tier.IsAll() {
 		return full

@@ -15,6 +15,7 @@ import (
 func StartEtcd(t testing.TB, flags ...string) *Server {
 	t.Helper()
 	tier.All(t, "needs etcd")
+	tier.Needs(t, tier.Quiet) // for the fleet that uses it
 	peer := "http://127.0.0.1:0"
 	scheme := "http://"
 	if slices.Contains(flags, "--cert-file") {

@@ -29,6 +29,7 @@ const (
 func StartZooKeeper(t testing.TB, options ...string) *Server {
 	t.Helper()
 	tier.All(t, "needs ZooKeeper")
+	tier.Needs(t, tier.Quiet) // for the fleet that uses it
 	s, err := Launch(zooKeeper(1, options))
 	if err != nil {
 		t.Fatal(err)
