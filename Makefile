@@ -3,23 +3,12 @@
 GO ?= go
 FUZZTIME ?= 10m
 
-# The newer servers that scripts/servers.sh fetches, and parts of the names of the tests whose results may depend on
-# the server.
+# The newer servers that scripts/servers.sh fetches.
 NEWER = redis-8 valkey-8 valkey-9
-ON_NEWER = ClusterMap|WithWhichDataAServerIsBack|ANewAddress|AreNoLeftovers|AccountCannotAccess|$\
-	EveryCommandReplies|HeldBack|CommandsOfAModule|WaitCounts|SubscriberCounts|LocksCountersAndPlainKeys|LocksAreGranted|ScriptsOfLockLibraries|$\
-	EveryAcknowledgedChange|ALockNeverHasTwoHolders|NothingStaleIsReadWhereServers|ScriptsThatUseKeys|ScriptsWithoutKeys|StrictKeys|ReportedScripts|LostItsScripts|$\
-	OwnErrors|ScriptsFollowTheirKeys|WhileTheirHashSlotMoves|SELECTInACluster|RedirectedTracking|ConfigSet|$\
-	KeepsAllKeysOfASoleProxy|IsReportedToAMove|BigKeysMove|BusyConsumerGroups|KeysMoveToARedisCluster|NobodySeesAWrite|DoesNotWipeItsReplica|$\
-	BadFilesLeave|BackupHasOrdinary|UnfitReplicas|WriteCounter(Reaches|IsRaised|Survives|Orders|ThatBecomes|IsHidden|Rests)
 
-# Parts of the names of the integration tests in which the proxy's goroutines meet: event loops, reloads, discovery, stores and the API.
-# The race detector doubles a test's CPU time, and sees nothing of a proxy in another process. `make torture` uses it for all tests.
-WITH_RACE = Reload|Loops|Metrics|API|Monitor|NearCache|Tracking|EverySubscriber|SubscribersGetWhat|Sentinel|DNS|Quorum|TLS|Trace|ClientsWork|$\
-	Rerout|Blocked|Memory|FleetServes|FleetKeepsItsStore|ClusterMap|AnnouncedOnceAcrossMoves|GoOnAcrossAFailover
-
-# The parts of test-all. Like test and lint, each is a stage of .ci/run.
-LONG = test-simulations test-units test-integration test-servers test-lab
+# The stages that .ci/run schedules, besides test and lint. Those of the gate come first, then those of release-check.
+GATE = test-build test-simulations test-units test-integration test-quiet test-shipped test-lab test-production
+RELEASE = release-variants release-servers release-valkey release-lab release-overload
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
@@ -27,19 +16,22 @@ UNOPTIMISED = github.com/redis/go-redis/v9 k8s.io/... sigs.k8s.io/... go.etcd.io
 	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... ringmain/integration
 TESTFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' -ldflags=-w -gcflags=all=-dwarf=false $\
 	$(foreach package,$(UNOPTIMISED),'-gcflags=$(package)=-dwarf=false -N -l')
-deps test lint $(LONG): export CGO_ENABLED = 0
-deps test lint $(LONG): export GOFLAGS = $(TESTFLAGS)
-$(LONG): export RINGMAIN_ALL = 1
+COMPILING = deps test lint $(GATE) $(filter-out release-valkey,$(RELEASE))
+$(COMPILING): export CGO_ENABLED = 0
+$(COMPILING): export GOFLAGS = $(TESTFLAGS)
+$(GATE): export RINGMAIN_ALL = 1
+$(filter-out release-valkey,$(RELEASE)): export RINGMAIN_RELEASE = 1
 
 UNITS = GO="$(GO)" "$(CURDIR)/scripts/units.sh"
 INTEGRATION = GO="$(GO)" scripts/integration.sh
+LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
 SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|quorums/(lock|counter|voting)|testkit/simredis))
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
-.PHONY: test.units test.integration $(LONG)
+.PHONY: all help build install uninstall packages image deps test test-all release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
+.PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
 	@echo "built ./ringmain. The targets of make:"
@@ -69,44 +61,69 @@ image: ## builds the container image as the archive ringmain.tar: make image IMA
 deps: ## installs what all tests and linters need: redis, twemproxy, gcc, buildah, …
 	@GO="$(GO)" scripts/deps.sh $(PART)
 
-test: ## runs the tests that need only Go and redis-server, in about four minutes
+test: ## runs the tests that need only Go and Redis or Valkey
 	@scripts/deps.sh redis
-	$(GO) build ./internal/app ./internal/testkit/redistest # once, for both of the next parts
+	@echo "Building. The first time, this takes some minutes."
+	@GO="$(GO)" scripts/build-tests.sh plain
 	@$(MAKE) --no-print-directory -k -j2 test.units test.integration
+	@$(INTEGRATION) +Quiet
 	@echo "Passed. \`make test-all\` also runs the tests that take long, or need other programs."
 
 test.units:
-	@$(UNITS) units -p 3 $$($(PACKAGES))
+	@$(UNITS) units -count=1 -p 3 $$($(PACKAGES))
 
 test.integration:
-	@$(INTEGRATION)
+	@$(INTEGRATION) -Quiet
 
-test-all: ## runs the next five targets side by side; they need Debian and root
-	@.ci/run $(LONG)
+test-all: ## runs the gate, .ci/run: test, lint and the next eight targets; it needs Debian and root
+	@.ci/run
 
-# .ci/run gives the simulations a low priority, so they last about as long as all other stages.
+test-build: deps ## builds what the gate's tests start
+	@GO="$(GO)" scripts/build-tests.sh plain race shipped others
+
+# Simulations depend only on their seeds, so Go may reuse the results, unless the seeds are random. .ci/run gives them a low priority.
 test-simulations: export TESTTIMEOUT ?= 70m
 test-simulations: deps ## runs the simulations of whole proxies with more seeds, and all their mutants
-	@$(UNITS) simulations ./proxy/simtest
+	@$(UNITS) simulations $(if $(RINGMAIN_SEEDS)$(RINGMAIN_TORTURE),-count=1) ./proxy/simtest
 
 test-units: deps ## runs all unit tests, and those of concurrent code with the race detector
-	@$(UNITS) sequential -p 3 $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
-	@CGO_ENABLED=1 $(UNITS) race -race -p 4 $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
+	@$(UNITS) sequential -count=1 -p 3 $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
+	@CGO_ENABLED=1 $(UNITS) race -count=1 -race -p 4 $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
 # .ci/run sets PASSED to the list of the tests that have just passed in `make test`.
-test-integration: deps ## runs all integration tests, and those in WITH_RACE with the race detector
-	@$(INTEGRATION) '$(WITH_RACE)' -race
-	@EXCEPT='tmp/logs/integration-race-all/passed $(PASSED)' $(INTEGRATION)
+test-integration: deps ## runs the integration tests that bear a busy machine
+	@EXCEPT='$(PASSED)' $(INTEGRATION) -Quiet
 
-test-servers: deps ## repeats some of them on newer servers, and with the event loop for other platforms
-	@for server in $(NEWER); do RINGMAIN_REDIS=$$server $(INTEGRATION) '$(ON_NEWER)' || exit 1; done
-	@$(INTEGRATION) 'TLS|Pipeline|Drain' -tags foreign
+test-quiet: deps ## runs those that need a quiet one, such as all fleets
+	@EXCEPT='$(PASSED)' $(INTEGRATION) +Quiet
 
-# The layers of containers need a disk.
-test-lab: export TMPDIR ?= /tmp
+test-shipped: deps ## repeats some of them with the program that `make build` makes
+	@BUILD=shipped $(INTEGRATION) +Shipped
+
 test-lab: deps ## tests the packages, the image, the chart and the benchmarks
-	@$(GO) build -o tmp/bin/lab/ringmain .
-	@cd lab && RINGMAIN_PROGRAM="$(CURDIR)/tmp/bin/lab/ringmain" $(UNITS) lab ./...
+	@$(LAB) -Quiet
+
+test-production: deps ## follows docs/production.md on three simulated machines, which need a quiet one
+	@$(LAB) +Quiet
+
+release-check: ## runs what the gate leaves out: the next five targets, in turn
+	@.ci/run $(RELEASE)
+
+release-variants: deps ## runs the integration tests with further clients, servers, stores and topologies
+	@BUILD=plain $(INTEGRATION) +Variant -Overload
+
+release-servers: deps ## repeats some integration tests on newer servers, and with the event loop for other systems
+	@status=0; for server in $(NEWER); do BUILD=plain RINGMAIN_REDIS=$$server $(INTEGRATION) +Newer || status=1; done; \
+	  BUILD=foreign $(INTEGRATION) +Foreign && exit $$status
+
+release-valkey: ## runs `make test` with only Valkey in PATH, and without root
+	@scripts/contributor.sh valkey-9.0 $(MAKE) --no-print-directory test
+
+release-lab: deps ## tests further packages, deployments and benchmarks
+	@$(LAB) +Variant
+
+release-overload: deps ## floods proxies, and runs so many fleets at once that they starve each other
+	@status=0; $(INTEGRATION) +Overload || status=1; BUILD=plain JOBS=6 $(INTEGRATION) +Turn && exit $$status
 
 # go vet does not have the check scannererr yet.
 CROSSVET = crossvet -scannererr=false
@@ -127,11 +144,11 @@ torture: deps ## runs the tests with large budgets, the integration tests on new
 	  ./internal/quorums/counter
 	RINGMAIN_TORTURE=1 $(GO) test -C lab -vet=off -count=1 -timeout 3h ./...
 	for server in $(NEWER); do \
-	  RINGMAIN_ALL=1 RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
+	  BUILD=plain RINGMAIN_RELEASE=1 RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done
 	for server in redis-8 valkey-9; do \
-	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) TenMinutesOfFaults || exit 1; done
+	  BUILD=plain RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) TenMinutesOfFaults || exit 1; done
 	for server in redis-8.8 valkey-9; do \
-	  RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) BackupUnderLoad || exit 1; done
+	  BUILD=plain RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) BackupUnderLoad || exit 1; done
 	@$(MAKE) fuzz
 
 fuzz: ## fuzzes every target for FUZZTIME

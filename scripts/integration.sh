@@ -1,72 +1,86 @@
 #!/usr/bin/env bash
-# integration.sh [PATTERN [BUILD FLAGS]]: runs the tests of package integration, or those whose names match PATTERN. Each
-# test has a process of its own, so that it sees only its own goroutines, files and memory. Tests mostly wait, so JOBS of
-# them run at a time. Other settings are as for go test: TESTTIMEOUT, RINGMAIN_REDIS, RINGMAIN_ALL, RINGMAIN_TORTURE.
-# A folder in tmp/logs gets the logs of failed tests, the file times, and the file passed, which lists the tests that have passed
-# without a skip. EXCEPT names such files of earlier runs, whose tests are left out.
+# integration.sh [+NEED|-NEED]... [PATTERN]: runs the tests of package integration: all, or those with and without some needs (see
+# package tier) whose names match PATTERN. It builds first, then runs the tests that need no quiet, and then the others. Each test has a
+# process of its own, so that it sees only its own goroutines, files and memory. Tests mostly wait, so several run at a time.
+#
+#   BUILD   plain, race, foreign or shipped for all tests. By default, it is plain, and race for tests with that need after `make test`.
+#   JOBS    How many tests run at a time.
+#   EXCEPT  A file with the names of tests that have passed on another server. Of these, only those that need Race or Newer run.
+#
+# Other settings are as for go test: TESTTIMEOUT, RINGMAIN_REDIS and the variables of package tier. A folder in tmp/logs gets the logs of
+# failed tests, the file times, and the file passed, which lists the tests that have passed without a skip.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-pattern=${1:-.}
-shift || true
-go=${GO:-go}
+filters=() pattern=.
+for argument in "$@"; do
+  case $argument in
+    [+-]*) filters+=("$argument") ;;
+    *) pattern=$argument ;;
+  esac
+done
+tier=${RINGMAIN_TORTURE:+torture}
+tier=${tier:-${RINGMAIN_RELEASE:+release}}
+tier=${tier:-${RINGMAIN_ALL:+all}}
 TMPDIR=$(scripts/tmpdir.sh)
-export TMPDIR
+export TMPDIR bin=$PWD/tmp/bin
 
-# The programs stay in tmp/bin, so that go links them again only after a change.
-build=integration$(printf %s "$*" | tr -cs '[:alnum:]' -)
-export tests=$PWD/tmp/bin/$build.test RINGMAIN_PROGRAM=$PWD/tmp/bin/ringmain GORACE="atexit_sleep_ms=0 ${GORACE:-}"
-cgo=${CGO_ENABLED:-}
-if [[ " $* " == *" -race "* ]]; then cgo=1; fi
-CGO_ENABLED=$cgo "$go" test -vet=off -c -o "$tests" "$@" ./integration
-"$go" build -o "$RINGMAIN_PROGRAM" .
-if [ -n "${RINGMAIN_ALL:-}${RINGMAIN_TORTURE:-}" ]; then
-  export RINGMAIN_CLIENTS=$PWD/tmp/bin/clients
-  "$go" build -C lab -o "$RINGMAIN_CLIENTS" ./clients
+# Each line of the plan has a test's build, its name and its needs.
+plan=$("${GO:-go}" run ./internal/testkit/tier/list ./integration ${filters[@]+"${filters[@]}"} |
+  awk -v pattern="$pattern" -v build="${BUILD:-}" -v tier="$tier" -v except="${EXCEPT:-/dev/null}" '
+    BEGIN { while ((getline name <except) > 0) passed[name] }
+    $1 ~ pattern && (!($1 in passed) || / (Race|Newer)/) { print (build ? build : tier && / Race/ ? "race" : "plain"), $0 }')
+if [ -z "$plan" ]; then
+  echo "integration: no test matches $*" >&2
+  exit 1
 fi
+# shellcheck disable=SC2046 # each build is a word
+scripts/build-tests.sh $(cut -d ' ' -f 1 <<<"$plan" | sort -u) ${tier:+others}
+if [ -n "$tier" ]; then export RINGMAIN_CLIENTS=$bin/clients; fi
 
-export run=$build${RINGMAIN_ALL:+-all}${RINGMAIN_REDIS:+-${RINGMAIN_REDIS##*/}}
-export logs=$PWD/tmp/logs/$run
+run=integration${tier:+-$tier}${BUILD:+-$BUILD}${RINGMAIN_REDIS:+-${RINGMAIN_REDIS##*/}}
+run+=$(printf %s ${filters[@]+"${filters[@]}"})
+export run logs=$PWD/tmp/logs/$run
 rm -rf "$logs"
 mkdir -p "$logs"
 trap 'rm -f "$logs"/*.ok' EXIT
 
-# These tests run fleets under load. Several at once would starve each other until their permits expire, so they take turns.
-fleets='^Test(NothingStaleIsRead(ThroughAFleet|WhileTheListOfServersChanges)|ReleasedFleet|FleetTakesItsList|NewMembersReplace|EveryChangeKeepsAllKeysOfAFleet)'
-fleets+='|^Test(ReplicatedNodeLosesNothingIn|ClientsGoOnAcrossAFailover|TenMinutesOfFaults|SentinelClients(GoOn|ComeTo))'
-
-# one TEST [FLAGS]: runs a test. The name of its log says whether it has failed. Its CPU time includes that of its servers.
+# one BUILD TEST [NEED]...: runs a test. The name of its log says whether it has failed. Its CPU time includes that of its servers.
 # shellcheck disable=SC2317 # xargs calls it
 one() {
-  local result=ok times TIMEFORMAT='%1R %2U %2S'
-  times=$({ time "$tests" -test.run "^$1\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" "${@:2}" >"$logs/$1" 2>&1; } 2>&1) || result=failed
-  mv "$logs/$1" "$logs/$1.$result"
-  awk -v test="$1 $run" 'END { printf "%s %.1f %s\n", $1, $2 + $3, test }' <<<"$times" >>"$logs/times"
-  if [ $result = ok ] && ! grep -q '^ *--- SKIP' "$logs/$1.ok"; then echo "$1" >>"$logs/passed"; fi
+  local log=$logs/$2 result=ok flags=() times report TIMEFORMAT='%1R %2U %2S'
+  # Tests kill proxies and discard their output, so each process writes its reports of races to a file.
+  export RINGMAIN_PROGRAM=$bin/$1/ringmain RINGMAIN_NEEDS=${*:3} GORACE="atexit_sleep_ms=0 log_path='$log.race' ${GORACE:-}"
+  if [[ $RINGMAIN_NEEDS == *Turn* ]]; then flags=(-test.parallel 1); fi
+  times=$({ time "$bin/$1/integration.test" -test.run "^$2\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" \
+    ${flags[@]+"${flags[@]}"} >"$log" 2>&1; } 2>&1) || result=failed
+  for report in "$log".race.*; do
+    [ -e "$report" ] || continue
+    result=failed
+    { echo "--- FAIL: $2: process ${report##*.} has a data race" && cat "$report" && rm "$report"; } >>"$log"
+  done
+  mv "$log" "$log.$result"
+  awk -v test="$2 $run" 'END { printf "%s %.1f %s\n", $1, $2 + $3, test }' <<<"$times" >>"$logs/times"
+  if [ "$result" = ok ] && ! grep -q '^ *--- SKIP' "$log.ok"; then echo "$2" >>"$logs/passed"; fi
 }
 export -f one
 
+# lane JOBS CONDITION: runs the tests whose lines in the plan meet a condition of awk.
+lane() {
+  # shellcheck disable=SC2016 # the inner shell expands $@
+  awk "$2" <<<"$plan" | xargs -r -L 1 -P "$1" bash -c 'one "$@"' one
+}
+
 cd integration
-names=$("$tests" -test.list "$pattern")
-for passed in ${EXCEPT:-}; do
-  names=$(grep -vxFf "../$passed" <<<"$names" || true)
-done
-if [ -z "$names" ]; then
-  echo "integration: no test matches $pattern" >&2
-  exit 1
-fi
 SECONDS=0
-# shellcheck disable=SC2016 # the inner shell expands $1
-{ grep -Ev "$fleets" <<<"$names" || true; } | xargs -r -n 1 -P "${JOBS:-5}" bash -c 'one "$1"' one &
-for name in $names; do
-  if [[ $name =~ $fleets ]]; then one "$name" -test.parallel 1; fi
-done
+lane "${JOBS:-5}" '!/ Quiet/'
+lane "${JOBS:-4}" '/ Quiet/ && !/ Turn/' &
+lane "${JOBS:-1}" '/ Turn/'
 wait $!
 
-what="ringmain/integration${*:+ $*}${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
+what="ringmain/integration${*:+ $*}${BUILD:+, $BUILD}${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
 if ! compgen -G "$logs/*.failed" >/dev/null; then
-  awk -v what="$what" -v seconds=$SECONDS '/^--- PASS/ { passed++ } /^ *--- SKIP/ { left++ }
-    END { printf "ok  \t%s\t%ds: %d tests passed, %d tests and subtests are left to a later tier\n", what, seconds, passed, left
-      if (!passed) print "To run them, set RINGMAIN_ALL=1 or RINGMAIN_TORTURE=1." }' "$logs"/*.ok
+  printf 'ok  \t%s\t%ds: %d tests passed\n' "$what" $SECONDS "$(cat "$logs"/*.ok | grep -c '^--- PASS')"
+  ../scripts/skipped.sh "$logs"/*.ok
   exit 0
 fi
 cat "$logs"/*.failed

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# units.sh NAME ARGUMENTS...: runs go test with the arguments in the current folder. It prints a line for each package, and the output
-# of failed tests. The folder tmp/logs/NAME gets the time of each test, and after a failure the whole output.
+# units.sh NAME ARGUMENTS...: runs go test with the arguments in the current folder. It prints a line for each package, the output
+# of failed tests, and the reasons for skips.
+# The folder tmp/logs/NAME gets the time of each test, the names of those that have passed, and after a failure the whole output.
 set -euo pipefail
 name=${1:?usage: units.sh NAME ARGUMENTS...}
 logs=$(cd "$(dirname "$0")/.." && pwd)/tmp/logs/$name
@@ -14,22 +15,23 @@ export TMPDIR GORACE="atexit_sleep_ms=0 ${GORACE:-}"
 summary='
   /^=== (RUN|PAUSE|CONT|NAME) / { test = $3; sub("/.*", "", test); next }
   /^--- / { test = $3; seconds[test] = substr($4, 2) + 0 }
-  /^ *--- SKIP/ { left++ }
   /^--- (PASS|SKIP)/ { delete text[test]; test = "" }
   /^ *--- (PASS|SKIP)/ || /^\? .*no test files/ || /^(PASS|FAIL)$/ { next }
   /^(ok  |FAIL)\t/ {
     for (test in text) { if ($1 == "FAIL") printf "%s", text[test]; delete text[test] }
     for (test in seconds) { printf "%.1f - %s %s\n", seconds[test], test, $2 >times; delete seconds[test] }
-    print $0 (left ? ", " left " left to a later tier" : "")
+    print
     fflush()
-    test = left = ""
+    test = ""
     next
   }
   { text[test] = text[test] $0 "\n" }
   END { for (test in text) printf "%s", text[test] }'
 
-if ! "${GO:-go}" test -v -vet=off -count=1 -timeout "${TESTTIMEOUT:-40m}" "${@:2}" | tee "$logs/output" | awk -v times="$logs/times" "$summary"; then
+if ! "${GO:-go}" test -v -vet=off -timeout "${TESTTIMEOUT:-40m}" "${@:2}" | tee "$logs/output" | awk -v times="$logs/times" "$summary"; then
   echo "FAIL	the whole output is in tmp/logs/$name/output"
   exit 1
 fi
+"$(dirname "$0")/skipped.sh" "$logs/output"
+awk '/^--- PASS/ { print $3 }' "$logs/output" >"$logs/passed"
 rm "$logs/output"

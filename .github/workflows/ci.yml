@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -20,7 +23,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, test-simulations, test-units, test-integration, test-servers, test-lab]
+        # A change must pass the gate. The parts of `make release-check` run each night, and on request.
+        stage: >-
+          ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+          && '["release-variants", "release-servers", "release-valkey", "release-lab", "release-overload"]'
+          || '["test", "lint", "test-simulations", "test-units", "test-integration", "test-lab", "test-quiet", "test-shipped",
+          "test-production"]') }}
     steps:
       - uses: actions/checkout@v5
         with:
