@@ -12,7 +12,7 @@ import (
 
 // A command that moves begin to use must also get into the check.
 func TestCheckNoticesTheLackOfEachCommandThatAMoveSends(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves")
 	t.Parallel()
 	s := startRedis(t, 2, "save", "3600 1")
 	p := startSole(t, durablePool, nodesAt(s[0]))

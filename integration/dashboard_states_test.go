@@ -118,6 +118,7 @@ func TestDashboardTellsOfALostQuorum(t *testing.T) {
 }
 
 func TestDashboardShowsTheMembersOfAFleet(t *testing.T) {
+	tier.Variant(t, "the same with a fleet")
 	b := openBrowser(t)
 	p := startManagedFleet(t, cachePool, nodesAt(startRedis(t, 3)...))
 	b.visit(p.http)

@@ -181,6 +181,7 @@ func (d *demoRun) exits(code int) {
 
 func TestDemoRunsByItselfAndLosesNothing(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	d := newDemo(t, "200ms", "").inPipe()
 	d.exits(0)

@@ -43,6 +43,9 @@ func TestManagedPoolsGoBackTo030WithAllKeys(t *testing.T) {
 	for kind, start := range map[string]func(*testing.T, string, []string, ...string) *managedPool{"sole": startSole, "fleet": startManagedFleet} {
 		for _, mode := range []string{cachePool, durablePool} {
 			t.Run(kind+" "+mode, func(t *testing.T) {
+				if kind == "fleet" && mode == cachePool {
+					tier.Variant(t, "further upgrades")
+				}
 				list := startRedis(t, 4)
 				p := start(t, mode, nodesAt(list[:3]...))
 				p.uses(nodesAt(list[:3]...))

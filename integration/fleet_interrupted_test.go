@@ -95,6 +95,7 @@ func (w *failedWrites) end() []string {
 }
 
 func TestRemovalOfAServerSurvivesItsCoordinator(t *testing.T) {
+	tier.Variant(t, "further faults")
 	tier.Needs(t, tier.Race)
 	// Each step but the first may already be over when the test looks.
 	for killedWhen, reached := range map[string]func(p sharedPlan) bool{

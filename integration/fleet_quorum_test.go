@@ -15,6 +15,7 @@ import (
 
 // startFleetQuorum starts a quorum without locks and counters, which is not initialised yet.
 func startFleetQuorum(t *testing.T) *testQuorum {
+	tier.Needs(t, tier.Quiet)
 	q := startQuorum(t, 3, persistAll, 0)
 	q.onlyStore, q.relaxedTimeouts = true, true
 	return q
@@ -70,7 +71,7 @@ func (f *fleet) keepsServing(t *testing.T, what string) {
 
 func TestFleetAgreesOnAQuorum(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Quiet, tier.Race)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list, q := startRedis(t, 3), startFleetQuorum(t)
 	f := &fleet{servers: list}
@@ -117,7 +118,7 @@ func callsOf(t *testing.T, s *quorumServer, command string) (n int) {
 
 func TestFleetLeavesItsQuorumIdle(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Quiet, tier.Race)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	f, q := &fleet{servers: startRedis(t, 3)}, startFleetQuorum(t)
 	q.initialise(t)

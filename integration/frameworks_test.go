@@ -126,7 +126,7 @@ func (f framework) target(t *testing.T) clientTarget {
 
 // The frameworks run in parallel: most of the time they wait for their own timers.
 func TestFrameworksRunTheirJobs(t *testing.T) {
-	tier.Variant(t, "further clients")
+	tier.All(t, "needs other languages")
 	for name, f := range frameworks {
 		if steps := f.stepsNow(); len(steps) > 0 {
 			t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestJobSystemsShareAPoolWithASpreadCacheThroughChangesAndCrashes(t *testing.T) {
-	tier.All(t, "needs other languages")
+	tier.Variant(t, "further clients")
 	control := sync.OnceValue(func() (found survivors) {
 		t.Run("one Redis", func(t *testing.T) { found = survivorsOnOneRedis(t) })
 		return found

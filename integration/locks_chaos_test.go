@@ -14,7 +14,7 @@ import (
 // Clients use two proxies. One server at a time is faulty, and all links lose messages.
 func TestALockNeverHasTwoHoldersWhileAMinorityOfServersFails(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Newer, tier.Shipped)
+	tier.Needs(t, tier.Newer)
 	for _, persistence := range []string{persistNothing, persistAll} {
 		t.Run(persistence, func(t *testing.T) {
 			t.Parallel()

@@ -186,7 +186,7 @@ func TestMemberThatIsLostWithTheOnlyServerInItsVariableBeginsNoNewPool(t *testin
 }
 
 func TestSingleMemberGetsServersFromItsVariableAndGrowsToThree(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves")
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 4, "repl-diskless-sync-delay", "0")

@@ -80,6 +80,7 @@ func (p *managedPool) addresses() (list []string) {
 // write changes the files of all proxies.
 func (p *managedPool) write(nodes []string, settings ...string) {
 	p.t.Helper()
+	tier.Needs(p.t, tier.Race)
 	for _, d := range p.proxies {
 		d.settings = p.lines(settings)
 		d.edit(nodes)
@@ -90,7 +91,6 @@ func (p *managedPool) write(nodes []string, settings ...string) {
 // its output.
 func (p *managedPool) change(nodes []string, settings ...string) (out string) {
 	p.t.Helper()
-	tier.Needs(p.t, tier.Race)
 	p.write(nodes, settings...)
 	for _, d := range slices.Backward(p.proxies) {
 		out = d.prints("reloaded", "reload")

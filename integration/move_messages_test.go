@@ -252,7 +252,7 @@ func TestEachExpiryIsAnnouncedOnceAcrossMoves(t *testing.T) {
 }
 
 func TestEachExpiryIsAnnouncedOnceIfAMoveIsCancelled(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves")
 	list := startRedis(t, 2, "notify-keyspace-events", "EA")
 	p := startSole(t, durablePool, nodesAt(list[0]))
 	expectEachExpiryOnce(t, p.Addr(), p.Addr(), func() {

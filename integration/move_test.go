@@ -100,6 +100,7 @@ func TestKeysMoveToARedisCluster(t *testing.T) {
 }
 
 func TestKeysMoveWhenTheNumberOfEmbeddedServersChanges(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	d := deployWith(t, currentProgram(t), soleProxy, nil, "embedded: 3")
 	storePlain(t, d.Addr())

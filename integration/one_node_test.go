@@ -265,7 +265,7 @@ func countInTransactions(t *testing.T, addr string, inFleet bool) (stop func()) 
 }
 
 func TestTransactionForAWholePoolFollowsItsOnlyNodeToAnotherServer(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further moves")
 	t.Parallel()
 	for name, startPool := range map[string]func(*testing.T, string, []string, ...string) *managedPool{"sole": startSole, "fleet": startManagedFleet} {
 		t.Run(name, func(t *testing.T) {

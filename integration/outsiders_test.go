@@ -33,7 +33,7 @@ func (p *managedPool) awaitOutsider(name string) {
 }
 
 func TestReleasedSidecarFromURLsStopsAMoveUntilItIsUpgraded(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further upgrades")
 	t.Parallel()
 	released := buildRelease(t, release030)
 	inBothModes(t, func(t *testing.T, mode string) {

@@ -37,6 +37,7 @@ func (s *runbookSite) awaitInSync(flags string) {
 
 func TestSoleProxyRebuildsAReplicaAndChangesItsFormat(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{})

@@ -60,7 +60,7 @@ func TestFullServerKeepsItsData(t *testing.T) {
 
 // While a reload waits until old copies are deleted, a server becomes full.
 func TestReloadEndsWhileAServerIsFull(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)

@@ -87,7 +87,7 @@ func TestKeysLeaveAPoolThatReroutesWithoutOldValues(t *testing.T) {
 }
 
 func TestKeysLeaveAPoolWithSentinelWithoutOldValues(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further reloads")
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	sentinel := sentineltest.NewFake(t)

@@ -97,7 +97,7 @@ func (l *prefixedLoad) stop() {
 // Pools come and go while clients send pipelines. Clients get all replies in order and no old values, and nothing is left of
 // removed pools.
 func TestPoolsAreAddedAndRemovedWhileClientsWork(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further reloads")
 	tier.Needs(t, tier.Race)
 	redis := startRedis(t, 4)
 	r := startReloadable(t, pooled(redis, ""))

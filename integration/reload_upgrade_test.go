@@ -155,7 +155,6 @@ func (u *upgradable) metric(t *testing.T, name string) float64 {
 // Afterwards, the process uses no more files and goroutines than at its start, and little more memory.
 func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Race)
 	clients, reloads, upgrades, duration := 20, 10, 2, time.Duration(0)
 	if torture() {
 		clients, reloads, upgrades, duration = 200, 100, 10, 10*time.Minute

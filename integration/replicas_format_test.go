@@ -168,7 +168,7 @@ func TestRelease040RefusesFormat3AndDeletesNothing(t *testing.T) {
 }
 
 func TestNewPoolBeginsWithFormat2WhileAProxyOf040IsConnected(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further upgrades")
 	t.Parallel()
 	p := newReplicated(t, []int{2})
 	earlier := deployWith(t, buildRelease(t, release040), inFleet(nil), linesOf(p.nodes...), durablePool)

@@ -157,6 +157,7 @@ func TestSmallReplicaIsNamedRefusedAndPromotedWithoutEviction(t *testing.T) {
 }
 
 func TestReplicaWithRoomTakesOverWithoutItsHarsherPolicy(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	first := startCopy(t, "maxmemory", "1gb", "maxmemory-policy", "volatile-lru")
 	second := startCopy(t, "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")

@@ -123,7 +123,7 @@ func TestRestoreChecksTheRoomForAllFilesFirst(t *testing.T) {
 }
 
 func TestRestoreCountsTheMemoryOfTTLs(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further backups")
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	sessions := redistest.Start(t)

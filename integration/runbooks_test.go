@@ -107,7 +107,7 @@ func TestEveryRunbookHasAnIncident(t *testing.T) {
 
 func TestRunbooksMendTheirIncidents(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Quiet)
+	tier.Needs(t, tier.Race)
 	t.Parallel()
 	introduction, sections := runbooks(t)
 	for heading, text := range sections {
@@ -154,6 +154,7 @@ const runbookServer = "redis-server --port %s --dir %s --bind 127.0.0.1 --append
 
 // startMembers starts up to three Raft members. The operator works on the first.
 func (s *runbookSite) startMembers(n int) {
+	tier.Needs(s.t, tier.Quiet)
 	s.addresses[rehearsalProxy] = s.address("proxy-1:6380")
 	s.addresses["admin of "+rehearsalProxy] = s.address("admin of proxy-1:6380")
 	hosts := []string{"proxy-1", "proxy-2", "proxy-3"}[:n]

@@ -51,7 +51,7 @@ func (p *managedPool) replaces(f verdictFinding, empty *redistest.Server, nodes 
 }
 
 func TestAdviceForAServerThatStaysDeadLeadsToAHealthyPool(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further faults")
 	t.Parallel()
 	for _, c := range []struct {
 		name, mode, kind string
@@ -119,7 +119,7 @@ func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
 }
 
 func TestAdviceForANodeWhoseServersAllStayDeadLeadsToAPoolThatServes(t *testing.T) {
-	tier.Long(t)
+	tier.Variant(t, "further faults")
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {

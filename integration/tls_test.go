@@ -61,7 +61,7 @@ func TestRedisCliAndRedisBenchmarkWorkOverTLS(t *testing.T) {
 }
 
 func TestManyLargeValuesPassThroughTLSOnBothSidesUnchanged(t *testing.T) {
-	tier.Long(t)
+	tier.Overload(t)
 	tier.Needs(t, tier.Race, tier.Foreign)
 	const values = 100
 	s := newTestCerts(t)

@@ -11,9 +11,11 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 func TestUpgradeKeepsTheKeysOfAPromotedReplica(t *testing.T) {
+	tier.Needs(t, tier.Race)
 	list := startRedis(t, 3)
 	u := startUpgradable(t, fmt.Sprintf("topology: {sole_proxy: true}\npools: {main: {on_node_down: reroute, %s, nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}, {name: c, address: '%s'}]}}\n",
 		slowChecks, list[0].Addr(), list[1].Addr(), list[2].Addr()))

@@ -12,7 +12,7 @@ import (
 // The proxies are upgraded one at a time while 0.3.0 is copying keys. In a durable pool, the upgraded ones use on_node_down: wait,
 // so a fleet mixes it with fail.
 func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testing.T) {
-	tier.Variant(t, "further upgrades")
+	tier.Long(t)
 	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	released := buildRelease(t, release030)
@@ -21,6 +21,7 @@ func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testin
 			inBothModes(t, func(t *testing.T, mode string) {
 				roles := []option{soleProxy}
 				if kind == "fleet" {
+					tier.Variant(t, "the same with a fleet")
 					raft := newRaftMembers(t, 3)
 					roles = []option{raft.inFleet, raft.inFleet, raft.inFleet, inFleet(nil)}
 				}
