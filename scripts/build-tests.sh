@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # build-tests.sh BUILD...: builds the integration tests and the program that they start into tmp/bin/BUILD. The files stay there, so
-# that Go links them again only after a change.
+# that Go links them again only after a change. It would always link the shipped program, so BUILT names builds that are known to be current.
 #
 #   plain    With the flags in GOFLAGS
 #   race     With the race detector
@@ -18,6 +18,7 @@ build() {
 }
 
 for name in "$@"; do
+  [[ " ${BUILT:-} " != *" $name "* ]] || continue
   dir=$PWD/tmp/bin/$name
   case $name in
     plain) build "$dir" ;;
@@ -34,7 +35,7 @@ for name in "$@"; do
       done
       ;;
     *)
-      echo "build-tests: there is no build '$name': use plain, race, foreign or shipped" >&2
+      echo "build-tests: there is no build '$name': use plain, race, foreign, shipped or others" >&2
       exit 2
       ;;
   esac
