@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -49,6 +50,8 @@ func (o *operator) runWithin(limit time.Duration, args ...string) (string, error
 	o.t.Helper()
 	path, err := binary()
 	succeed(o.t, err)
+	// Tests poll with commands, and the race detector triples the time of each start. So it only watches the proxies.
+	path = cmp.Or(os.Getenv("RINGMAIN_OPERATOR"), path)
 	ctx, cancel := context.WithTimeout(o.t.Context(), limit)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, append(args, "--config", o.file)...).CombinedOutput()

@@ -34,7 +34,7 @@ if [ -z "$plan" ]; then
   exit 1
 fi
 # shellcheck disable=SC2046 # each build is a word
-scripts/build-tests.sh $(cut -d ' ' -f 1 <<<"$plan" | sort -u) ${tier:+others}
+scripts/build-tests.sh $(awk '{ print $1 } $1 == "race" { print "plain" }' <<<"$plan" | sort -u) ${tier:+others}
 if [ -n "$tier" ]; then export RINGMAIN_CLIENTS=$bin/clients; fi
 
 run=integration${tier:+-$tier}${BUILD:+-$BUILD}${RINGMAIN_REDIS:+-${RINGMAIN_REDIS##*/}}
@@ -50,6 +50,7 @@ one() {
   local log=$logs/$2 result=ok flags=() times report TIMEFORMAT='%1R %2U %2S'
   # Tests kill proxies and discard their output, so each process writes its reports of races to a file.
   export RINGMAIN_PROGRAM=$bin/$1/ringmain RINGMAIN_NEEDS=${*:3} GORACE="atexit_sleep_ms=0 log_path='$log.race' ${GORACE:-}"
+  export RINGMAIN_OPERATOR=$bin/${1/race/plain}/ringmain
   if [[ $RINGMAIN_NEEDS == *Turn* ]]; then flags=(-test.parallel 1); fi
   times=$({ time "$bin/$1/integration.test" -test.run "^$2\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" \
     ${flags[@]+"${flags[@]}"} >"$log" 2>&1; } 2>&1) || result=failed
