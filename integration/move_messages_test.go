@@ -318,12 +318,13 @@ func TestNotificationsAboutFieldsComeOnceFromClustersAndMoves(t *testing.T) {
 func TestSubscriberOfAPlainPoolLosesItsConnectionWithAMessage(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, "client-output-buffer-limit", "pubsub 64kb 0 0")
+	// Valkey 9.0 does not count a message that it sends without a copy. Earlier servers lack the setting.
+	_, _ = server.Do("CONFIG", "SET", "min-string-size-avoid-copy-reply", 0)
 	r := start(t, servers(server))
 	listener, idle := dial(t, r.Addr()), dial(t, r.Addr())
 	listener.do("SUBSCRIBE", "news")
 	idle.do("SUBSCRIBE", "other")
-	// This makes the server close the connection of the proxy. Valkey 9.0 would not count one large message against the limit.
-	execute(t, server, "EVAL", "for i = 1, 200 do redis.call('publish', 'news', ARGV[1]) end return 1", 0, strings.Repeat("x", 1<<10))
+	dial(t, r.Addr()).do("PUBLISH", "news", strings.Repeat("x", 200<<10)) // so the server closes the connection of the proxy
 	if got, err := listener.receive(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the subscriber gets %.40q, %v", got, err)
 	}
