@@ -361,6 +361,9 @@ func (w *monitorLog) check(t *testing.T) {
 		if strings.Contains(line, `"SPUBLISH" "__ringmain:mark" ""`) {
 			continue // Ringmain sends this itself, before WAIT
 		}
+		if strings.HasSuffix(line, `"SET" "__ringmain:mark" "" "PX" "1"`+"\r\n") || strings.HasSuffix(line, `"DEL" "__ringmain:mark"`+"\r\n") {
+			continue // and these before WAITAOF, which Redis 7.0 lacks
+		}
 		if strings.HasSuffix(line, `"scan" "0" "match" "__ringmain:marker" "count" "1000"`+"\r\n") {
 			continue // and this after its start, to look for the record of a managed pool
 		}
