@@ -380,7 +380,6 @@ func TestServiceManagerFollowsTheNewProcess(t *testing.T) {
 // these commands are executed.
 func TestPipelinesEndInAnOrderlyWayWhenANewProcessTakesOver(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Foreign)
 	list := startRedis(t, 3)
 	u := startUpgradable(t, fmt.Sprintf("pools: {main: {"+unhurriedInline+", nodes: %s}}\n", listNodes(list)))
 	clients := make([]*loadedClient, 10)
