@@ -34,14 +34,29 @@ func retireOntoLimited(t *testing.T, mode, script string, room int64) (p *manage
 	patient, err := redistest.Dial(s[0].Addr(), time.Minute) // on a busy machine, the script runs for many seconds
 	succeed(t, err)
 	defer patient.Close()
-	_, err = patient.Do("EVAL", script, 1, "{"+keysOnServers(t, s[:1], 0)[0]+"}")
+	_, err = patient.Do("EVAL", script, 1, tagScannedLast(t, s[0]))
 	succeed(t, err)
 	limit := usedMemory(t, s[1]) + room
 	p.write([]string{nodeAt("b", s[1], 1)}, "moves: {rate: 20, "+patientPause+"}")
 	p.hangUp()
 	p.awaitMove("the estimate is over", func(s *move.Status) bool { return s.Phase == move.Copying })
 	execute(t, s[1], "CONFIG", "SET", "maxmemory", limit)
+	time.Sleep(300 * time.Millisecond) // a move trusts for 250 ms that a server has no limit, and could copy everything meanwhile
 	return p, s, staying
+}
+
+// tagScannedLast returns an unused name with a hash tag of this server, which SCAN reaches late. So a slow move does not get to
+// the bulky key before it knows the limit.
+func tagScannedLast(t *testing.T, s *redistest.Server) string {
+	t.Helper()
+	set, del := []any{"MSET"}, []any{"DEL"}
+	for _, key := range keysOnServers(t, []*redistest.Server{s}, 0)[:100] {
+		set, del = append(set, "{"+key+"}", ""), append(del, "{"+key+"}")
+	}
+	execute(t, s, set...)
+	found := execute(t, s, "SCAN", 0, "MATCH", "{*", "COUNT", 1_000_000).([]any)[1].([]any)
+	execute(t, s, del...)
+	return found[len(found)-1].(string)
 }
 
 func expectNoEviction(t *testing.T, s *redistest.Server, staying []string) {
