@@ -160,6 +160,7 @@ func TestClientsWorkDuringReloadsAndUpgrades(t *testing.T) {
 		clients, reloads, upgrades, duration = 200, 100, 10, 10*time.Minute
 	}
 	redis := startRedis(t, 5)
+	collectExactly(t)
 	u := startUpgradable(t, fmt.Sprintf("pools: {main: {nodes: %s}}\n", listNodes(redis[:2])))
 	now := newReloadedConfig(u.Addr(), fmt.Sprintf("{address: '%s', token_file: token}", u.admin), redis)
 	apply := func() {
@@ -279,6 +280,7 @@ func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareH
 func TestReloadsOfEveryKindLeakNothing(t *testing.T) {
 	tier.Torture(t, "takes minutes")
 	redis := startRedis(t, 6)
+	collectExactly(t)
 	u := startUpgradable(t, "pools: {main: {embedded: 1}}\n")
 	w := dial(t, u.Addr())
 	use := func() (ok bool) { // only reads, so that no reload finds old copies
@@ -332,8 +334,13 @@ func (u *upgradable) everyKindOfChange(step int, redis []*redistest.Server) stri
 		fmt.Sprintf("counters: [{keys: 'counter%d:*', quorum: q%d%s}]\n", patterns, patterns/2, sometimes(quorums, ", max_batch: 9"))
 }
 
-// liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The client w makes
-// the garbage that causes them. A request for metrics needs more than 2 MiB, which would count if a collection ran meanwhile.
+// collectExactly makes the processes that start from now on pause for each garbage collection. A concurrent collection keeps all that
+// is allocated while it runs, which is several MiB on a busy machine.
+func collectExactly(t *testing.T) { t.Setenv("GODEBUG", "gcstoptheworld=1") }
+
+// liveHeap returns the lowest size of the heap that one of the next garbage collections leaves, in bytes. The process must have
+// started after collectExactly. The client w makes the garbage that causes the collections. A request for metrics needs more than
+// 2 MiB, which would count if a collection ran meanwhile.
 func (u *upgradable) liveHeap(t *testing.T, w *wire) float64 {
 	t.Helper()
 	lowest := math.Inf(1)
