@@ -144,12 +144,7 @@ func TestCheckDoesNotWaitForSilentServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = silent.Close() }()
-	gone, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = gone.Close()
-	text := quorumOf("none", silent.Addr().String(), gone.Addr().String(), "127.0.0.1:2")
+	text := quorumOf("none", silent.Addr().String(), redistest.FreeAddress(t), "127.0.0.1:2")
 	lines, took := checkOutput(t, text)
 	if len(lines) != 3 || !strings.Contains(lines[0], "nodes[0]: cannot be checked: ") || !strings.Contains(lines[1], "refused") {
 		t.Errorf("it prints %q", lines)

@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/testkit/redistest"
 )
 
 const token = "0123456789abcdef"
@@ -224,13 +225,9 @@ func TestOperatorCommandsExplainTokenErrors(t *testing.T) {
 }
 
 func TestOperatorCommandsExplainWhyTheyCannotConnect(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = l.Close()
+	nobody := redistest.FreeAddress(t)
 	for address, want := range map[string]string{
-		l.Addr().String(): "cannot connect to a running Ringmain at admin.address: dial tcp " + l.Addr().String() + // nothing listens there
+		nobody: "cannot connect to a running Ringmain at admin.address: dial tcp " + nobody +
 			": connect: connection refused. Start Ringmain, or send it SIGHUP ",
 		"":              "has no admin.address",
 		"localhost:0":   "leaves the port to the system (localhost:0): give admin.address a port",

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -83,14 +84,8 @@ func TestProbePrintsTheReasonInOneLine(t *testing.T) {
 		w.WriteHeader(http.StatusTeapot)
 		_, _ = fmt.Fprint(w, "\x1b[31m\nline two "+strings.Repeat("x", 10_000))
 	}
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = closed.Close()
-	_, closedPort, _ := net.SplitHostPort(closed.Addr().String())
 	for what, c := range map[string]struct{ text, want string }{
-		"nobody there":      {"admin: {address: 127.0.0.1:" + closedPort + "}", "connection refused"},
+		"nobody there":      {"admin: {address: " + redistest.FreeAddress(t) + "}", "connection refused"},
 		"a redirect":        {"admin: {address: 127.0.0.1:" + startHTTPServer(t, redirect) + "}", "302 Found"},
 		"something else":    {"admin: {address: 127.0.0.1:" + startHTTPServer(t, garbage) + "}", `418 I'm a teapot: \x1b[31m\nline two xxx`},
 		"no address":        {"admin: {address: ''}", "neither admin.probe_address nor admin.address"},

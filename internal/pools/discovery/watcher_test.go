@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
 )
 
@@ -44,23 +44,13 @@ func (b *safeBuffer) String() string {
 	return b.buf.String()
 }
 
-// closedPort returns an address without a listener.
-func closedPort(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = listener.Close() }()
-	return listener.Addr().String()
-}
-
 // newRig has three sentinels, of which only the first n can be reached.
 func newRig(t *testing.T, n int) *rig {
 	r := &rig{T: t, moves: make(chan string, 100), log: &safeBuffer{}}
 	s := Settings{Masters: []string{"one", "two"}, Timeout: testTimeout, Log: slog.New(slog.NewTextHandler(r.log, nil))}
 	for i := range 3 {
 		if i >= n {
-			s.Sentinels = append(s.Sentinels, closedPort(t))
+			s.Sentinels = append(s.Sentinels, redistest.FreeAddress(t))
 			continue
 		}
 		f := sentineltest.NewFake(t)

@@ -26,12 +26,7 @@ func startTwoNodes(t *testing.T) *twoNodes {
 	w := sim.New(1)
 	c := &twoNodes{fixture: &fixture{T: t, world: w}}
 	for i := range c.real {
-		bus, err := net.Listen("tcp", "127.0.0.1:0") // finds a free port for the connections between the nodes
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, port, _ := net.SplitHostPort(bus.Addr().String())
-		_ = bus.Close()
+		_, port, _ := net.SplitHostPort(redistest.FreeAddress(t)) // for the connections between the nodes
 		c.real[i] = redistest.Start(t, "cluster-enabled", "yes", "cluster-port", port, "cluster-require-full-coverage", "no",
 			"cluster-allow-replica-migration", "no") // otherwise, a node without hash slots becomes a replica
 		c.model[i] = simredis.Start(w, c.real[i].Addr(), simredis.Options{})

@@ -143,10 +143,7 @@ func startWithTLS(t *testing.T, authority *certtest.Authority, issued *certtest.
 	succeed(t, os.WriteFile(both, append(issued.Key, issued.Cert...), 0o600))
 	ca, err := authority.Write(dir, "ca")
 	succeed(t, err)
-	free, err := net.Listen("tcp4", "127.0.0.1:0")
-	succeed(t, err)
-	address = free.Addr().String()
-	succeed(t, free.Close())
+	address = redistest.FreeAddress(t)
 	redistest.StartZooKeeper(t, "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "secureClientPortAddress=127.0.0.1",
 		"secureClientPort="+address[strings.LastIndex(address, ":")+1:], "ssl.keyStore.location="+both, "ssl.trustStore.location="+ca, "ssl.trustStore.type=PEM")
 	for deadline := time.Now().Add(patient); ; { // the port for TLS opens after the other one
