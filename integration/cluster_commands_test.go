@@ -12,7 +12,9 @@ import (
 // newClusterTestbed returns a testbed in which Ringmain uses a Redis Cluster of three primaries.
 func newClusterTestbed(t *testing.T) *testbed {
 	t.Helper()
-	a := &testbed{nodes: startNodes(t, 3, 0).nodes, reference: redistest.Start(t), known: map[string]bool{}, results: newResults(), cluster: true}
+	c := startNodes(t, 3, 0)
+	c.linked(t)
+	a := &testbed{nodes: c.nodes, reference: redistest.Start(t), known: map[string]bool{}, results: newResults(), cluster: true}
 	return a.begin(t, inCluster)
 }
 

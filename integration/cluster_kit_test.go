@@ -98,6 +98,17 @@ func (c *redisCluster) settled(t *testing.T) {
 	})
 }
 
+// linked waits until each node has a link to and from each other node, which can be some seconds after they agree. Until then,
+// Valkey 8.1 drops messages that are published on another node.
+func (c *redisCluster) linked(t *testing.T) {
+	t.Helper()
+	for _, n := range c.nodes {
+		eventually(t, "the nodes of the cluster are linked", func() bool {
+			return len(execute(t, n, "CLUSTER", "LINKS").([]any)) == 2*(len(c.nodes)-1)
+		})
+	}
+}
+
 // id returns the id of a node.
 func (c *redisCluster) id(t *testing.T, node int) string {
 	t.Helper()

@@ -231,6 +231,7 @@ func TestCommandsFollowTheirKeysDuringALongMigration(t *testing.T) {
 func TestSubscribersGetEachMessageOfAClusterOnce(t *testing.T) {
 	t.Parallel()
 	c := startNodes(t, 3, 0)
+	c.linked(t)
 	for _, n := range c.nodes {
 		_, err := n.Do("CONFIG", "SET", "notify-keyspace-events", "K$")
 		succeed(t, err)
