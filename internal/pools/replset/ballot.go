@@ -296,23 +296,6 @@ func waitsFor(silent, choice *Status) outcome {
 	return outcome{waits: state.AwaitsServer, about: silent, choice: choice}
 }
 
-// condition returns why the node waits after an election without a winner.
-func (o outcome) condition() state.Condition {
-	c := state.Condition{Code: o.waits}
-	if o.about != nil {
-		c.Address = o.about.Address
-		c.Detail = o.about.trouble().Detail
-	}
-	if o.other != nil {
-		c.Other = o.other.Address
-	}
-	if o.choice != nil {
-		c.Choice = o.choice.Address
-		c.Keys = o.choice.Keys
-	}
-	return c
-}
-
 // mayBeAhead reports whether the server at an address may have acknowledged writes that a restarted winner lacks.
 func (b *ballot) mayBeAhead(address string, winner *Status) bool {
 	if winner.record() != nil && winner.record().Replica(address).Diverged {

@@ -69,28 +69,6 @@ func (n *Node) awaitElection() {
 	n.resumeOrder()
 }
 
-// notInUse returns the refusal of a node that is not in use.
-func (n *Node) notInUse() error {
-	why := n.view.Out
-	if !n.waits.IsZero() {
-		why = n.waits
-	}
-	return n.refusal("is not in use: it %s", n.clause(why))
-}
-
-// explainWait tells operators why an election has found no primary.
-func (n *Node) explainWait(found outcome) {
-	n.waits = found.condition()
-	if entry, has := n.record.OnlyCopyWithGap(); has {
-		n.waits.GapAt = entry.Address
-		n.waits.Gap = entry.Audit.Gap
-	}
-	if n.waits = n.waits.Bounded(); n.waits != n.view.Out {
-		n.published.Waits = state.Condition{} // the pool may have replaced it by a reason of its own
-		n.log(slog.LevelError, "the node is not in use: it "+n.clause(n.waits))
-	}
-}
-
 // elect asks all servers of the node, and decides. If their markers know more than the node's record, it takes the record from there.
 func (n *Node) elect(then func(outcome, *ballot)) {
 	n.survey(n.ask, func(servers []Status) {
