@@ -71,6 +71,9 @@ func (a *attachment) reviewed(err error) {
 	if a.isRebuild() && yieldsToRebuild(why) {
 		why = state.Condition{}
 	}
+	if yieldsToRebuild(why) && a.found.proofIn(n.record) == unproven { // 0.5.0 must keep it, too
+		a.entry.Diverged, a.entry.Fork = true, state.Progress{}
+	}
 	switch why = cmp.Or(why, a.objectionToServing()); {
 	case !why.IsZero():
 		a.staysOut(why)
@@ -220,6 +223,7 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		}
 		return state.Condition{Code: code, Address: found.Address, Other: primary.Address, Keys: found.Keys}
 	}
+	mayHaveOnlyCopy := found.mayHaveOnlyCopy(n.record, entry)
 	switch {
 	case found.RunID == primary.RunID:
 		return state.Condition{Code: state.SameAsPrimary}
@@ -231,11 +235,9 @@ func (n *Node) objectionToOverwriting(entry state.Replica, found, primary *Statu
 		return state.Condition{}
 	case found.record() != nil && found.record().Term > n.record.Term:
 		return choice(state.HasLaterTerm)
-	case entry.Diverged && !entry.New && found.progress().IsWithin(entry.Fork):
-		return state.Condition{}
-	case entry.Diverged && entry.Audit.Gap.IsProven():
+	case mayHaveOnlyCopy && entry.Audit.Gap.IsProven():
 		return state.Condition{Code: state.DivergedWithGap, Address: found.Address, Keys: found.Keys, Other: primary.Address, Gap: entry.Audit.Gap}
-	case entry.Diverged, entry.New && found.Marker != nil && !n.record.HasAllWritesOf(found.Marker.RunID):
+	case mayHaveOnlyCopy, entry.New && found.Marker != nil && !n.record.HasAllWritesOf(found.Marker.RunID):
 		return choice(state.Diverged)
 	}
 	return found.UnrelatedTo(primary)

@@ -141,6 +141,10 @@ func (s *Status) isCoveredBy(other *Status) bool {
 		return true
 	case s.Marker == nil || other.Marker == nil, s.Marker.IsLaterThan(other.Marker):
 		return false
+	case other.progress().Term > s.progress().Term:
+		return s.proofIn(other.record()) != unproven
+	case s.record() != nil && other.record() != nil && s.record().Primary != other.record().Primary: // a term was used twice
+		return false
 	case other.Marker.IsLaterThan(s.Marker), s.progress().IsWithin(other.progress()):
 		return true
 	}
@@ -193,9 +197,15 @@ func (b *ballot) furthestBeyond(best *Status) *Status {
 		isWhole := entry.State == "" || s.hasWrittenItsData() || entry.Audit.RunID != "" && !entry.Audit.MaySkip && !hasGap(b.record, s)
 		order, _ := s.progress().Compare(best.progress())
 		hasOurStream := s.progress().Primary == best.progress().Primary || s.progress().Primary == b.record.Primary
-		return b.counts() && order > 0 && hasOurStream && isWhole && !entry.Diverged && !entry.New
+		isLatest := hasOurStream && !entry.Diverged
+		return b.counts() && order > 0 && (isLatest || s.continues(best)) && isWhole && !entry.New
 	}
 	return cmp.Or(b.furthest(leads), best)
+}
+
+// continues reports whether a server with later progress than another one has all acknowledged writes of that, by its history.
+func (s *Status) continues(other *Status) bool {
+	return s.record().History != nil && other.proofIn(s.record()) == proven
 }
 
 // hasWrittenItsData reports whether the server was the primary when it got its marker, so that it cannot have skipped anything since.
@@ -254,13 +264,22 @@ func (b *ballot) electRestarted() outcome {
 	return outcome{winner: best}
 }
 
-// hasOutlivedFile reports whether the server at an address had all writes by the file that a restarted server has loaded, and has gone
-// out since, as a replica or as the primary. So it may have acknowledged writes that the file lacks.
+// hasOutlivedFile reports whether the server at an address has had all writes at some time after the file that a restarted server has
+// loaded, as a replica or as the primary. So it may have acknowledged writes that the file lacks.
 func (b *ballot) hasOutlivedFile(address string, restarted *Status) bool {
 	loaded, entry := restarted.record(), b.record.Replica(address)
-	if !b.counts() || loaded == nil || entry.State != state.ReplicaOut || entry.Diverged || entry.New {
+	drop, wasDropped := b.record.Past().Drop(address)
+	switch {
+	case !b.counts():
+		return false
+	case entry.IsAwaited():
+		return true
+	case wasDropped:
+		return drop.IsAfter(loaded)
+	case loaded == nil || entry.State != state.ReplicaOut || entry.Diverged || entry.New:
 		return false
 	}
+	// The record is from 0.5.0, or from a forced failover, so only the file can tell.
 	wasPrimary := restarted.Marker.Node().Address == address
 	return wasPrimary || loaded.Replica(address).IsAwaited()
 }

@@ -77,8 +77,10 @@ func (n *Node) joinWith(found outcome, b *ballot, listed state.Listed) error {
 	}
 	n.use(nil)
 	n.beginTerm(found.winner, false, b)
+	// The replicas may have copies from an earlier attempt, in which no client's write was acknowledged.
+	n.record.History = nil
 	for k := range n.record.Replicas {
-		n.record.Replicas[k].New = false // they may have copies from an earlier attempt
+		n.record.Replicas[k].New = false
 	}
 	return nil
 }

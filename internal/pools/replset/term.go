@@ -36,11 +36,14 @@ func (n *Node) install(promoted *Status) {
 
 // beginTerm makes the winner the primary in a new record. b is the ballot that has elected a server which has not been a replica, or nil.
 func (n *Node) beginTerm(winner *Status, lossless bool, b *ballot) {
-	before := n.record
+	before, former := n.record, n.entry.Address
 	forced := n.forced == winner.Address
 	n.entry = n.entry.WithPrimary(winner.Address)
 	r := n.newRecord(winner.RunID)
 	r.Guarded = before == nil && winner.Marker == nil // no proxy has used it yet
+	if !forced {                                      // otherwise, the operator has given up the data of all earlier terms
+		r.History = historyAfter(before, former, winner, n.entry.Replicas.List())
+	}
 	if before != nil {
 		r.Guarded = before.Guarded
 		r.Held = before.Held

@@ -18,6 +18,7 @@ type nodeAnnex struct {
 	BusyAfter  time.Duration        `json:"busy_after,omitempty"`
 	Setups     []Setup              `json:"setups,omitempty"`
 	Settings   []string             `json:"settings,omitempty"`
+	History    *History             `json:"past,omitempty"`
 }
 
 // splitAnnex returns a copy of a record without these fields, and the fields as a word, or "" if all are zero. r may be nil.
@@ -30,9 +31,10 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 	rest.BusyAfter = 0
 	rest.Setups = nil
 	rest.Settings = nil
+	rest.History = nil
 	a := nodeAnnex{
 		Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Setbacks: map[string]Setbacks{},
-		Memory: r.Memory, BusyAfter: r.BusyAfter, Setups: r.Setups, Settings: r.Settings,
+		Memory: r.Memory, BusyAfter: r.BusyAfter, Setups: r.Setups, Settings: r.Settings, History: r.History,
 	}
 	for k, entry := range r.Replicas {
 		if entry.Audit != (Audit{}) {
@@ -65,13 +67,14 @@ func (r *Replication) joinAnnex(word string) bool {
 	}
 	var a nodeAnnex
 	text, err := base64.RawURLEncoding.DecodeString(word)
-	if err != nil || json.Unmarshal(text, &a) != nil || len(a.Setups) > MaxRecordedReplicas {
+	if err != nil || json.Unmarshal(text, &a) != nil || len(a.Setups) > MaxRecordedReplicas || !a.History.isBounded() {
 		return false
 	}
 	r.Memory = a.Memory
 	r.BusyAfter = a.BusyAfter
 	r.Setups = a.Setups
 	r.Settings = a.Settings
+	r.History = a.History
 	for k, entry := range r.Replicas {
 		r.Replicas[k].Audit = a.Audits[entry.Address]
 		r.Replicas[k].Condition = a.Conditions[entry.Address]

@@ -116,6 +116,8 @@ type Replication struct {
 	Setups []Setup `json:"setups,omitempty"`
 	// Settings has the names of those that clients have changed on the primary, because SCRIPT FLUSH deletes their notes.
 	Settings []string `json:"settings,omitempty"`
+	// History is nil if there is nothing to tell yet, or if 0.5.0 has written the record. Past covers that case.
+	History *History `json:"past,omitempty"`
 }
 
 // Replica is a server of a node that is not its primary.
@@ -127,7 +129,8 @@ type Replica struct {
 	// Condition says why it is out. Reason is its clause from package advice, which is all that 0.4.0 knows.
 	Condition Condition `json:"condition,omitzero"`
 	Reason    string    `json:"reason,omitempty"`
-	// Diverged is set if it is out, and may have writes that the primary has lost in a restart.
+	// Diverged is set if it is out, and may have writes that the primary has lost in a restart. It only decides about data that is older
+	// than the History, and in 0.5.0.
 	Diverged bool `json:"kept,omitempty"`
 	// Fork is the progress with which the primary has gone on then, or zero. If the replica turns out to be within it, it has no such writes.
 	Fork Progress `json:"fork,omitzero"`
