@@ -39,6 +39,8 @@ type failoverAudit struct {
 	moves     bool // keys may have moved
 	moveEnded bool // see watchMove
 	readsLast bool // the pool has always had reads: primary
+	// hasOutdatedStore is set from a restore of the store until the pool is whole again.
+	hasOutdatedStore bool
 }
 
 // appended is a client's write. It appends a token that no other write has.
@@ -146,7 +148,8 @@ func (r *failoverRun) checkCopies(w *appended, record *state.Replication) {
 		return
 	}
 	g := w.on.group
-	if s := g.process(record.Primary); s != nil && (!w.forgiven || record.Former == w.by) && !w.isOn(s) {
+	isInherited := record.Former == w.by && !outdatedStore.when(r.hasOutdatedStore)
+	if s := g.process(record.Primary); s != nil && (!w.forgiven || isInherited) && !w.isOn(s) {
 		r.fail(errLostWrite, "the primary at %s lacks write %s from %v: %+v", s.Address(), w.token, w.kept, *record)
 	}
 	for _, entry := range record.InSync() {
@@ -266,7 +269,7 @@ func (r *failoverRun) appends(s *groupServer, w *appended) {
 	w.by = s.RunID()
 	w.counter = s.counter()
 	w.givenUp = forcedPrimary.when(g.forced)
-	w.forgiven = w.givenUp
+	w.forgiven = w.givenUp || outdatedStore.when(r.hasOutdatedStore)
 }
 
 // checkController checks that a server takes no command from a controller after one from its successor.
@@ -304,7 +307,8 @@ func (r *failoverRun) marks(s *groupServer, text []byte) {
 		m.Replication = &state.Replication{Term: g.term(), Primary: s.RunID()}
 	}
 	before := g.marked
-	if before != nil && m.Replication.Term < before.Term { // a start has only reached a former primary
+	isForgotten := before != nil && r.hasOutdatedStore && g.process(before.Primary) == nil
+	if before != nil && m.Replication.Term < before.Term && !isForgotten { // a start has only reached a former primary
 		return
 	}
 	g.marked = m.Replication

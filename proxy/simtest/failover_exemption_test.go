@@ -26,6 +26,8 @@ var (
 		"docs/replicas.md", "The node's other servers then get a copy of that server's data, in place of theirs.")
 	rebuiltReplica = exempt("an operator has rebuilt a replica, and the primary has lost the write in a crash",
 		"docs/replicas.md", "It deletes the replica's data, and never changes the primary's.")
+	outdatedStore = exempt("the fleet's store has gone back, and the pool has not been whole since",
+		"docs/guarantees.md", "The store of a fleet is restored from a backup | **old**")
 	savedReplicaLogin = exempt("the node's primary has crashed right after ACL SAVE, and a replica has copied it",
 		"docs/replicas.md", "If it restarts before that, they copy whatever it has loaded.")
 )
@@ -241,6 +243,16 @@ func (r *failoverRun) forget() {
 	}
 }
 
+// trustOutdatedStore notes that the next coordinator may act on an outdated record. That excuses lost writes, but no deleted one.
+func (r *failoverRun) trustOutdatedStore() {
+	r.hasOutdatedStore = true
+	r.forget()
+	for _, g := range r.groups {
+		r.allowWait(g, outdatedStore, true)
+		r.forgive(g)
+	}
+}
+
 // endExemptions is called when the pool is whole again. Earlier events then excuse no further wait, and no loss of later writes.
 func (r *failoverRun) endExemptions() {
 	for _, g := range r.groups {
@@ -250,6 +262,7 @@ func (r *failoverRun) endExemptions() {
 		g.mayWait = nil
 		g.orphaned, g.forced, g.lostPrimary = false, false, false
 	}
+	r.hasOutdatedStore = false
 }
 
 // isWholeButForLosses reports whether a node has lost all its copies around a move, and all other nodes in use are whole. The move need

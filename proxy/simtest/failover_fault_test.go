@@ -288,6 +288,9 @@ func (r *failoverRun) crashTo(s *groupServer, data simredis.Snapshot, loses bool
 		if _, hasData := s.Get(0, state.MarkerKey); !hasData {
 			s.ForgetSkips()
 		}
+		if r.hasSlowDisks {
+			s.Load(r.between(0, oneOf(r, 0, 100*time.Millisecond, 2*time.Second)))
+		}
 		s.saved = data
 		s.down = false
 		s.promoted = false

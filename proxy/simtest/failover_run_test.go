@@ -34,6 +34,8 @@ type failoverRun struct {
 	busyUntil time.Duration // clients pause less until then
 	onlyReads *process      // whose clients do not write, or nil
 	counts    map[string]int
+
+	storeBackups []modelStore
 }
 
 // failoverCase says what a run is like.
@@ -47,6 +49,7 @@ type failoverCase struct {
 	savesUsers       bool          // somebody runs ACL SAVE before a server crashes
 	handsOver        bool          // hand_over
 	unequal          bool          // some servers have fewer databases, and can skip commands
+	hasSlowDisks     bool          // servers have append-only files, and take time to load and to rewrite them
 	// play has the faults of the run.
 	play   func(*failoverRun) error
 	mutant failoverMutant
@@ -80,6 +83,7 @@ type groupServer struct {
 	wasReset bool
 	// savedInMove is set if a move has ended since it has last saved its data.
 	savedInMove bool
+	disks
 }
 
 func newFailoverRun(seed uint64, trace io.Writer, c failoverCase) *failoverRun {
@@ -141,6 +145,9 @@ func (r *failoverRun) startGroupServer(g *replicaGroup, address string, seed uin
 	s.OnFullSync = func() { r.getsFullCopy(s) }
 	if r.unequal {
 		s.Databases = []int{16, 4, oneOf(r, 16, 2), 4}[len(g.servers)]
+	}
+	if r.hasSlowDisks {
+		r.useSlowDisk(s)
 	}
 	if r.w.Rand().IntN(3) == 0 {
 		s.SyncDelay = r.between(0, 300*time.Millisecond)

@@ -175,9 +175,9 @@ func runInfo(c *client, args [][]byte) {
 			version, c.s.mode(), c.s.runID, uptime, uptime/86400)
 		text.WriteString("config_file:\r\n")
 	}
-	if c.s.DiskFull && wanted("persistence") {
+	if c.s.tellsOfDisk() && wanted("persistence") {
 		begin("Persistence")
-		text.WriteString(fullDiskInfo)
+		c.s.writePersistence(&text)
 	}
 	if len(args) > 1 && wanted("stats") {
 		begin("Stats")

@@ -55,12 +55,15 @@ type Server struct {
 	// DiskFull makes the server answer writes and PING with MISCONF. A real replica would also exit at the next write in its stream,
 	// which is left to the test.
 	DiskFull bool
+	// RewriteTime, if set, gives the server an append-only file, and is how long a rewrite takes. See OnDisk.
+	RewriteTime time.Duration
 
 	replication
 	settings
 	saved   settings        // for the next process
 	calls   map[string]int  // of this process, by the command's name
 	skipped map[string]bool // by key
+	file    appendOnlyFile
 
 	loop     ioloop.Loop
 	options  Options
@@ -129,6 +132,7 @@ func (s *Server) Restart(from Snapshot) {
 	s.started, s.loadedAt = s.loop.Now(), time.Time{}
 	s.runID = fmt.Sprintf("%016x%016x%08x", s.rng.Uint64(), s.rng.Uint64(), s.rng.Uint32())
 	s.calls = map[string]int{}
+	s.file = appendOnlyFile{}
 	s.settings = s.saved.clone()
 	s.restartReplication(from)
 }

@@ -164,6 +164,7 @@ func (u *upstream) load(keys [][]byte) {
 	if s.OnFullSync != nil {
 		s.OnFullSync()
 	}
+	s.beginFirstFile()
 	s.dropReplicas()
 	for db := range s.dbs {
 		s.flush(db)
