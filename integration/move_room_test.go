@@ -41,7 +41,6 @@ func retireOntoLimited(t *testing.T, mode, script string, room int64) (p *manage
 	p.hangUp()
 	p.awaitMove("the estimate is over", func(s *move.Status) bool { return s.Phase == move.Copying })
 	execute(t, s[1], "CONFIG", "SET", "maxmemory", limit)
-	time.Sleep(300 * time.Millisecond) // a move trusts for 250 ms that a server has no limit, and could copy everything meanwhile
 	return p, s, staying
 }
 

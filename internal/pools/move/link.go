@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,8 +37,10 @@ type link struct {
 	asksAhead bool
 	early     reply
 	sentAt    time.Duration // of the latest batch
-	database  int
-	password  string // of the latest AUTH
+	// unsent is how many bytes of a long batch had not left when that was last looked at.
+	unsent   int
+	database int
+	password string // of the latest AUTH
 	// about is the section server of INFO.
 	about serverinfo.Info
 }
@@ -59,6 +62,8 @@ const (
 	maxInbox = 16 << 20
 	// maxReply limits a reply. Only a single huge element of a key makes it longer than a piece.
 	maxReply = 600 << 20
+	// longBatch is the size from which it may take longer than Way.Reply to send a batch.
+	longBatch = 2 << 20
 	// maxIdle is well below the shortest timeout after which a server closes an idle connection.
 	maxIdle = 400 * time.Millisecond
 )
@@ -114,7 +119,9 @@ func dial(ctx context.Context, host Host, to Server) *link {
 // logIn completes the connection.
 func (l *link) logIn() {
 	for opened := false; !opened && l.err == nil; {
-		l.await(l.host.World.Clock() + 2*l.Way.Connect)
+		if !l.await(l.host.World.Clock() + 2*l.Way.Connect) {
+			l.stopForSilence()
+		}
 		l.socket.mu.Lock()
 		opened = l.socket.opened
 		l.socket.mu.Unlock()
@@ -187,6 +194,9 @@ func (l *link) flush() {
 		out := resp.AppendCommand(l.out, "PING", endOfBatch)
 		l.batches = append(l.batches, l.queued)
 		l.sentAt = l.host.World.Clock()
+		if len(out) >= longBatch {
+			l.unsent = len(out)
+		}
 		l.post(func() { l.socket.conn.WritePieces([][]byte{out}) })
 	}
 	l.out = nil
@@ -225,7 +235,9 @@ func (l *link) next() reply {
 	if l.batches[0] > 0 {
 		return r
 	}
-	l.batches = l.batches[1:]
+	if l.batches = l.batches[1:]; len(l.batches) == 0 {
+		l.unsent = 0
+	}
 	if echo := l.receive(); echo.text() != endOfBatch && echo.refusal() == "" { // after a surplus error, the next batch fails
 		l.stop(fmt.Errorf("node %q has not answered each command with exactly one complete reply", l.Name))
 	}
@@ -235,11 +247,16 @@ func (l *link) next() reply {
 	return r
 }
 
-// receive waits for a reply.
+// receive waits for a reply. Way.Reply begins again whenever a part of the reply arrives, or a part of a long batch has left.
 func (l *link) receive() (r reply) {
 	if len(l.replies) == 0 { // the clock can cost a system call
 		for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
-			l.await(until)
+			had := len(l.in)
+			if hasInput := l.await(until); hasInput && len(l.in) > had && l.in[0] != '>' || !hasInput && l.hasSentMore() {
+				until = l.host.World.Clock() + l.Way.Reply
+			} else if !hasInput {
+				l.stopForSilence()
+			}
 		}
 	}
 	if l.err != nil {
@@ -302,16 +319,30 @@ func (l *link) mustUse(database int) {
 	}
 }
 
-// await waits for input, and reads it.
-func (l *link) await(until time.Duration) {
-	switch {
-	case l.host.World.Wait(l.ctx, until, l.socket.arrived):
-		l.read()
-	case l.ctx.Err() != nil:
-		l.stop(l.ctx.Err())
-	default:
-		l.stop(fmt.Errorf("node %q does not answer", l.Name))
+// await waits for input, and reads it. It returns false if none has arrived in time.
+func (l *link) await(until time.Duration) bool {
+	if !l.host.World.Wait(l.ctx, until, l.socket.arrived) {
+		return false
 	}
+	l.read()
+	return true
+}
+
+func (l *link) stopForSilence() {
+	l.stop(cmp.Or(l.ctx.Err(), fmt.Errorf("node %q does not answer", l.Name)))
+}
+
+// hasSentMore reports whether a part of a long batch has left since the previous call.
+func (l *link) hasSentMore() bool {
+	if l.unsent == 0 {
+		return false
+	}
+	before, buffered := l.unsent, make(chan int, 1)
+	pace.OnLoop(l.ctx, l.host.World, l.host.Loop, func() { buffered <- l.socket.conn.Buffered() })
+	if len(buffered) > 0 {
+		l.unsent = <-buffered
+	}
+	return l.unsent < before
 }
 
 // read takes the input that has arrived, and passes the reports on.

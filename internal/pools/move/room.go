@@ -20,8 +20,9 @@ type room struct {
 	keys, expiring int64
 	// buckets is set if the server's hash tables have buckets of seven entries, as in Valkey 8.1 and later.
 	buckets bool
-	// seen is the time of the latest reply to INFO.
+	// seen is the time of the latest reply to INFO. used is set once copies have been written since.
 	seen time.Duration
+	used bool
 }
 
 // demand is the memory that the writes of an item take on its taker, in bytes.
@@ -43,9 +44,9 @@ const (
 	expansion = 32
 	// greedyBytes is the most that APPEND allocates in advance.
 	greedyBytes = 1 << 20
-	// limitAge is how long a taker is trusted to have no maxmemory.
+	// limitAge is how long a taker is trusted to have no maxmemory: for one turn of writes, or for all while clients wait.
 	limitAge = 250 * time.Millisecond
-	// freeTime is how long a lossless job waits for a taker to free the earlier copies.
+	// freeTime is how long a lossless job waits for a taker that makes no progress in freeing the earlier copies.
 	freeTime = 2 * time.Second
 )
 
@@ -206,7 +207,7 @@ func pieceDemand(it *item) demand {
 // readMemory takes the reply to INFO memory.
 func (c *Copier) readMemory(t *party) {
 	t.room.readMemory(serverinfo.Info(t.expect("INFO").text()), t.Gives)
-	t.room.seen = c.host.World.Clock()
+	t.room.seen, t.room.used = c.host.World.Clock(), false
 }
 
 // look measures the room of the items' takers, unless they have just had no limit. No reply may be pending.
@@ -214,7 +215,7 @@ func (c *Copier) look(items []*item) {
 	now := c.host.World.Clock()
 	asked := map[*party]bool{}
 	for _, it := range items {
-		if t := it.to; !asked[t] && (t.room.limited || now-t.room.seen > limitAge) {
+		if t := it.to; !asked[t] && (t.room.limited || t.room.used && !c.eager || now-t.room.seen > limitAge) {
 			asked[t] = true
 			t.send("INFO", "memory")
 			t.send("INFO", "keyspace")
@@ -237,15 +238,24 @@ func (c *Copier) writeWithinRoom(items []*item, write func([]*item)) (unfit []*i
 	if c.job.Lossless {
 		patience += freeTime
 	}
+	most := map[*party]int64{} // the most room that each taker has had
 	for len(items) > 0 && c.failure() == nil {
 		c.look(items)
+		for _, t := range c.takers {
+			if had, known := most[t]; !known || t.room.spare > had {
+				most[t] = t.room.spare
+				if known && t.room.freeing && c.job.Lossless {
+					patience = w.Clock() + freeTime
+				}
+			}
+		}
 		var turn, later []*item
 		written := map[*party]bool{}
 		for _, it := range items {
 			t := it.to
 			switch {
 			case t.room.take(it.demand, !written[t]):
-				written[t] = true
+				written[t], t.room.used = true, true
 				turn = append(turn, it)
 			case written[t] || t.room.freeing && w.Clock() < patience:
 				later = append(later, it)

@@ -104,7 +104,7 @@ func (c *Controller) awaitWholeCopy(i int, securing *Securing) (waits state.Cond
 	if !found {
 		return state.Condition{}
 	}
-	if c.world.Now().Sub(securing.began) >= securePatience {
+	if c.world.Now().Sub(securing.copying) >= securePatience {
 		securing.warn("a move no longer waits for a replica that needs a full copy", "replica", entry.Address)
 		return state.Condition{}
 	}

@@ -38,6 +38,8 @@ type Securing struct {
 	// replicas says by address whether a replica has the keys. mostReplicas were connected at once.
 	replicas     map[string]bool
 	mostReplicas int
+	// copying is the latest time at which a connected replica had yet to get the keys, or else began.
+	copying time.Time
 }
 
 // snapshot follows the attempts to get a snapshot that begins after the keys have arrived.
@@ -53,6 +55,9 @@ type snapshot struct {
 	pause time.Duration
 	// waits is the result of Step until then.
 	waits state.Condition
+	// keysSaved is how far the snapshot of a giver has got, and advanced when that has last grown.
+	keysSaved int64
+	advanced  time.Time
 }
 
 // ErrRestarted is the error of Securing.Step if the server may have lost the keys.
@@ -88,7 +93,7 @@ func (s *Securing) Step(now time.Time, call wordsCall) (waits state.Condition, e
 		return state.Condition{Code: state.AwaitsLoading}, nil
 	}
 	if s.began.IsZero() {
-		s.began = now
+		s.began, s.copying = now, now
 		s.synced = now.Add(fsyncTime)
 		s.offset = info.Number("master_repl_offset")
 		s.replicas = map[string]bool{}
@@ -109,7 +114,7 @@ func (s *Securing) Step(now time.Time, call wordsCall) (waits state.Condition, e
 	return cmp.Or(waits, forReplicas), nil
 }
 
-// recordPatience limits how long the sweep waits for the snapshot of a giver.
+// recordPatience limits how long the sweep waits for a giver whose snapshot makes no progress.
 const recordPatience = time.Minute
 
 // isSavingRecord is Step for a server that has given keys. If it restarted with a snapshot from before the move, its leftovers would be
@@ -123,8 +128,14 @@ func (s *Securing) isSavingRecord(now time.Time, call wordsCall) bool {
 	if err != nil || info.Number("aof_enabled") == 1 || info.Text("rdb_bgsave_in_progress") == "" {
 		return false
 	}
+	p := &s.snapshot
+	keys := info.Number("current_save_keys_processed")
+	if keys > p.keysSaved || p.advanced.IsZero() {
+		p.advanced = now
+	}
+	p.keysSaved = keys
 	waits, err := s.awaitSnapshot(now, info, call)
-	return err == nil && waits.Code == state.AwaitsSnapshot && now.Sub(s.began) < recordPatience
+	return err == nil && waits.Code == state.AwaitsSnapshot && now.Sub(p.advanced) < recordPatience
 }
 
 func (s *Securing) warn(message string, args ...any) {
@@ -144,7 +155,7 @@ func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits sta
 		// The offset is 0 until a replica has loaded its first copy, and so is the server's until it has had a replica.
 		hasKeys := r.Online && r.Offset >= max(1, s.offset)
 		if !hasKeys {
-			waits = state.Condition{Code: state.AwaitsReplicas}
+			waits, s.copying = state.Condition{Code: state.AwaitsReplicas}, now
 		}
 		connected[r.Address()] = true
 		s.replicas[r.Address()] = hasKeys
@@ -154,7 +165,7 @@ func (s *Securing) awaitReplicas(now time.Time, info serverinfo.Info) (waits sta
 	if !waits.IsZero() || len(s.replicas)-len(lacking) >= s.mostReplicas {
 		return waits
 	}
-	if now.Sub(s.began) >= securePatience {
+	if now.Sub(s.copying) >= securePatience {
 		s.warn("a move no longer waits for a replica that has disconnected", "replica", lacking[0])
 		return state.Condition{}
 	}

@@ -258,3 +258,26 @@ func TestAReplicaThatLeavesWithTheKeysIsNotWaitedFor(t *testing.T) {
 	s.completeSnapshot()
 	s.isSecureAfter(0)
 }
+
+func TestTheSweepWaitsForTheSnapshotOfAGiverWhileItAdvances(t *testing.T) {
+	s := newSavingServer(t)
+	for keys := range 10 {
+		s.set(fmt.Sprint("current_save_keys_processed:", keys))
+		if !s.securing.isSavingRecord(s.now, s.call) {
+			t.Fatalf("the wait ends after %d steps", keys)
+		}
+		s.now = s.now.Add(recordPatience / 2)
+	}
+	if s.securing.isSavingRecord(s.now.Add(recordPatience), s.call) {
+		t.Error("it waits for a snapshot that stands still")
+	}
+}
+
+func TestAReplicaThatDisconnectsAfterALongCopyIsWaitedFor(t *testing.T) {
+	s := newSavingServer(t, "master_repl_offset:90", "slave0:ip=a,port=1,state=send_bulk,offset=0,lag=0")
+	s.points = ""
+	s.waits(2*securePatience, "its replicas")
+	delete(s.info, "slave0")
+	s.waits(time.Minute, "which has disconnected")
+	s.isSecureAfter(securePatience)
+}
