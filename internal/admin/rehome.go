@@ -33,6 +33,12 @@ func readRehome(query string) (request api.Rehome, _ error) {
 	if err != nil {
 		return request, err
 	}
+	if values.Has("withdraw") {
+		if request.Withdraw, err = onlyParameter(query, []string{"withdraw"}); err == nil && !request.Withdraw {
+			err = errors.New("withdraw: leave it out, or set it to true")
+		}
+		return request, err
+	}
 	request.From = values["from"]
 	delete(values, "from")
 	request.ScriptKeys, err = onlyParameter(url.Values{"script_keys": values["script_keys"]}.Encode(), []string{"script_keys"})

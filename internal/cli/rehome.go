@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,7 +19,7 @@ import (
 )
 
 var rehomeCommand = Command{
-	Name: "rehome", Arguments: "[POOL] [--from ADDRESS]... [--script-keys] [--yes] [--json] [--config FILE]",
+	Name: "rehome", Arguments: "[POOL] [--from ADDRESS]... [--script-keys] [--yes | --withdraw] [--json] [--config FILE]",
 	Summary: "Bring the strays of a durable pool to their servers",
 	Details: `A stray is a key on a server where the pool does not look for it, for example after a restore.
 Clients do not see it. The command prints how many strays each server has, and where they belong.
@@ -33,6 +34,9 @@ a node stay if such a script may have run there, unless you add --script-keys.
 --from also copies all keys of a server that is not in the pool. Ringmain logs in there as on the
 pool's servers, and changes nothing. Stop the clients that write to it first.
 
+ringmain clean spares the strays that this command could not bring home, until it is run again.
+--withdraw takes the request back instead.
+
 Ctrl-C leaves the work running, and ringmain move steers it. After a failure, run the command again.
 It exits with 1 if a server is out, and so has kept or not got its keys, or if strays stay for a script.` + poolDetails + operatorDetails,
 }
@@ -43,6 +47,7 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	file := flags.Config()
 	yes := flags.Bool("yes", false, "move the keys")
 	scriptKeys := flags.Bool("script-keys", false, "also move the strays that a script may use where they are")
+	withdraw := flags.Bool("withdraw", false, "let ringmain clean delete the strays that could not be brought home")
 	asJSON := flags.Bool("json", false, "print JSON")
 	query := url.Values{}
 	flags.Func("from", "also copy the keys of the server at `ADDRESS`; can be repeated", func(address string) error {
@@ -55,6 +60,8 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return code
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q: write --from before each address", rest[1])
+	case *withdraw && (*yes || *scriptKeys || query.Has("from")):
+		return flags.UsageError("--withdraw moves no keys: leave out --yes, --from and --script-keys")
 	}
 	for _, address := range query["from"] {
 		if err := config.CheckServer("from", address); err != nil || address == "" {
@@ -73,9 +80,15 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if *scriptKeys {
 		query.Set("script_keys", "true")
 	}
+	if *withdraw {
+		query = url.Values{"withdraw": {"true"}}
+	}
 	result := api.Rehomed{Strays: &move.Strays{}}
 	if err := o.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(pool)+"/rehome?"+query.Encode(), &result); err != nil {
 		return flags.Fail(err)
+	}
+	if *withdraw && !result.Withdrawn {
+		return flags.Fail(errors.New("nothing is withdrawn, because the coordinator runs an earlier release: upgrade all members"))
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)
@@ -93,6 +106,9 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // describeRehomed returns the output of ringmain rehome.
 func describeRehomed(pool string, r api.Rehomed) string {
+	if r.Withdrawn {
+		return fmt.Sprintf("pool %s: ringmain clean no longer spares any strays\n", pool)
+	}
 	var b strings.Builder
 	total := r.Total()
 	if total.Keys == 0 {
@@ -190,7 +206,7 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 			out += fmt.Sprintf("A script or function may use undeclared keys on node %s, and miss these strays.\n", printable(s.Node))
 		}
 		if s.Waiting > 0 {
-			out += fmt.Sprintf(sparedStrays, printable(s.Node), config.Count(s.Waiting, "stray"))
+			out += fmt.Sprintf(sparedStrays, printable(s.Node), config.Count(s.Waiting, "stray"), printable(pool))
 		}
 	}
 	notYet := fmt.Sprintf(beforeCleaningStrays, printable(pool), config.Count(total, "key"))
@@ -201,7 +217,7 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 	return err
 }
 
-const sparedStrays = "Node %s keeps %s that ringmain rehome has sent to a node that is out.\n"
+const sparedStrays = "Node %s keeps %s that ringmain rehome has yet to bring home: run it again, or give up with ringmain rehome %s --withdraw.\n"
 
 const beforeCleaningStrays = `
 Nothing is deleted yet. These are strays, and may be the only copies of their keys.

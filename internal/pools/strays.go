@@ -43,7 +43,9 @@ func (o *operator) Rehome(ctx context.Context, pool string, request api.Rehome) 
 		}
 	}
 	order := topology.StrayOrder{From: request.From, Files: request.Files, Rate: min(request.Rate, config.MaxRate), Preview: request.Preview}
-	if !request.ScriptKeys && request.Files == nil {
+	if request.Withdraw {
+		order = topology.StrayOrder{Withdraw: true, Preview: true}
+	} else if !request.ScriptKeys && request.Files == nil {
 		o.pools.awaitNotes(ctx)
 		order.Spare = p.scriptSites(ctx)
 	}

@@ -233,7 +233,7 @@ func (r *carelessRun) hasOnlyConflicts() bool {
 		r.tended.Conflicts > 0 && r.tended.Conflicts+r.tended.Waiting == r.tended.Keys && (r.tended.Waiting == 0 || r.homesStayOut())
 }
 
-// homesStayOut reports whether a server is out, and none is about to return. Clean only spares strays while their home is out.
+// homesStayOut reports whether a server is out, and none is about to return.
 func (r *carelessRun) homesStayOut() bool {
 	anyOut := false
 	for _, p := range r.deployed() {

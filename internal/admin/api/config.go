@@ -44,7 +44,7 @@ type Copies struct {
 	// Strays is set in a durable pool, where these keys may be the only copies. Out is set if its server could not be searched.
 	Strays bool `json:"strays,omitempty"`
 	Out    bool `json:"out,omitempty"`
-	// Waiting is the number of strays that stay, because rehome has sent them to a node that is out. They do not count in Keys.
+	// Waiting is the number of strays that stay, because rehome has yet to bring them home. They do not count in Keys.
 	Waiting int `json:"waiting,omitempty"`
 	// Scripts is set if a script may use the strays where they are.
 	Scripts bool `json:"scripts,omitempty"`

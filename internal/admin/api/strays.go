@@ -16,6 +16,8 @@ type Rehome struct {
 	Preview bool
 	// ScriptKeys includes the strays that a script may use where they are.
 	ScriptKeys bool
+	// Withdraw only takes back the earlier requests, so that clean no longer spares their strays.
+	Withdraw bool
 }
 
 // Rehomed is the result of Operator.Rehome. Done is false for a preview.

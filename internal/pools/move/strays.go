@@ -30,6 +30,8 @@ type Strays struct {
 	Homes   []StrayHome   `json:"homes,omitempty"`
 	// Unsearched has the nodes that are out.
 	Unsearched []string `json:"unsearched,omitempty"`
+	// Withdrawn is the whole answer if an operator has taken back the earlier orders.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 
 // StraySource counts the strays of one server.

@@ -28,6 +28,11 @@ type Annex struct {
 	Allowed int
 	// Awaited has hashes of the names of the nodes that are out, and whose strays an operator has released.
 	Awaited []string
+	// Pending has the strays that clean spares.
+	Pending Pending
+	// Copied is set while the server has whole copies of all keys that a move brings, and gets no others. It names the keys that the
+	// server has after the switch.
+	Copied string
 	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
 	node string
 }
@@ -48,6 +53,9 @@ func (a Annex) String() string {
 	add(a.EmptiedAt != 0, "emptied="+strconv.FormatInt(a.EmptiedAt, 10))
 	add(a.RestartedAt != 0, "restarted="+strconv.FormatInt(a.RestartedAt, 10))
 	add(len(a.Awaited) > 0, "awaited="+strings.Join(a.Awaited, ","))
+	add(len(a.Pending.Sources) > 0, "from="+strings.Join(a.Pending.Sources, ","))
+	add(len(a.Pending.Homes) > 0, "to="+strings.Join(a.Pending.Homes, ","))
+	add(a.Copied != "", "copied="+a.Copied)
 	add(a.Allowed != 0, "allowed="+strconv.Itoa(a.Allowed))
 	add(a.node != "", "node="+a.node)
 	return text.String()
@@ -70,6 +78,12 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Moves = slices.Clone(names[:min(len(names), MaxMoveNames)])
 		case "awaited":
 			a.Awaited = strings.Split(value, ",")
+		case "from":
+			a.Pending.Sources = strings.Split(value, ",")
+		case "to":
+			a.Pending.Homes = strings.Split(value, ",")
+		case "copied":
+			a.Copied = value
 		case "allowed":
 			a.Allowed, _ = strconv.Atoi(value) // 0 allows no later format
 		case "lacks":

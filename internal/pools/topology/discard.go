@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/serverinfo"
 )
 
-// discard counts the strays on all servers in use, and deletes them unless this is a preview. It spares those that an operator has sent to
-// a home that is out, or the conflicts of the same rehome could not be deleted without them.
+// discard counts the strays on all servers in use, and deletes them unless this is a preview. It spares the pending ones, or the conflicts
+// of the same rehome could not be deleted without them.
 func (e *errand) discard() (*move.Strays, error) {
 	c := e.c
 	found := &move.Strays{Unsearched: e.unsearched()}
@@ -62,7 +62,7 @@ func (e *errand) discardOn(i int, found *move.Strays) error {
 		work = float64(len(keys)) * move.ExamineCost
 		keys = slices.DeleteFunc(keys, func(key string) bool { return move.Belongs(key, i, e.owner) })
 		strays := len(keys)
-		keys = slices.DeleteFunc(keys, func(key string) bool { return c.isAwaited(e.owner([]byte(key))) })
+		keys = slices.DeleteFunc(keys, func(key string) bool { return c.isPending(i, e.owner([]byte(key))) })
 		found.Sources[source].Keys += int64(strays)
 		found.Sources[source].Waiting += int64(strays - len(keys))
 		if len(keys) == 0 {

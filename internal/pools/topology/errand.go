@@ -26,7 +26,13 @@ type StrayOrder struct {
 	Spare []string `json:"spare,omitempty"`
 	// Preview is set if the strays are only counted.
 	Preview bool `json:"preview,omitempty"`
+	// Withdraw takes back the earlier orders to bring strays home, and does nothing else. Preview must be set, too, so that a
+	// coordinator of 0.5.0 changes nothing.
+	Withdraw bool `json:"withdraw,omitempty"`
 }
+
+// sendsHome reports whether the order is that of ringmain rehome --yes.
+func (o *StrayOrder) sendsHome() bool { return !o.Delete && !o.Preview && o.Files == nil }
 
 // TendStrays carries an order out. After an error that is no Refusal, it may be done in part, and can be given again. Only a preview
 // and a restore end with ctx.
@@ -68,9 +74,16 @@ func (e *errand) run() (*move.Strays, error) {
 	if !c.isDurable() || c.set.Moves == nil {
 		return nil, state.Refused("only a durable pool keeps strays")
 	}
+	if e.order.Withdraw {
+		return &move.Strays{Withdrawn: true}, c.withdrawRehome()
+	}
 	outside, err := e.examineOutside()
 	if err != nil {
 		return nil, err
+	}
+	pending := c.sweeper.pending
+	if e.order.sendsHome() {
+		c.sweeper.pending = c.allPending()
 	}
 	what, phase := e.describe()
 	board := c.set.Moves.Board
@@ -89,6 +102,9 @@ func (e *errand) run() (*move.Strays, error) {
 		} else {
 			found, err = e.rehome(outside)
 		}
+	}
+	if errors.Is(err, ErrCancelled) {
+		c.sweeper.pending = pending
 	}
 	err = e.conclude(found, err)
 	return found, err
@@ -209,6 +225,9 @@ func (e *errand) unsearched() (nodes []string) {
 func (e *errand) recount(found *move.Strays, err error) {
 	c := e.c
 	stale := e.touched
+	if e.order.sendsHome() && !c.sweeper.pending.IsZero() { // settlePending relies on the numbers
+		stale = c.inUse()
+	}
 	if err == nil {
 		for _, s := range found.Sources {
 			for _, i := range c.inUse() { // a server without a weight can have the name of another

@@ -87,7 +87,7 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.saving = nil
 	s.strays = 0
 	s.strayHomes = nil
-	s.unsearched = g.data && !s.leftovers && (searches || g.marker.Strays || g.marker.Leftovers)
+	s.unsearched = g.data && !s.leftovers && (searches || g.marker.Strays || g.marker.Leftovers || !c.sweeper.pending.IsZero())
 	s.origin = originOf(g)
 	if g.hasValidMarker() {
 		s.emptiedAt = g.marker.EmptiedAt

@@ -18,6 +18,9 @@ import (
 // kill at any moment leaves at most equal copies, which the next run deletes.
 func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	c := e.c
+	if e.order.sendsHome() {
+		_ = c.storePending() // the strays that arrive do not depend on it
+	}
 	job, sources := e.homeJob(outside)
 	passes := c.passes(sources)
 	var plain []move.Source
@@ -45,8 +48,10 @@ func (e *errand) rehome(outside []source) (*move.Strays, error) {
 	}
 	found := homing.Report()
 	found.Unsearched = e.unsearched()
-	if err == nil && !e.order.Preview && e.order.Files == nil {
-		err = c.releaseStrays(found.Homes)
+	if err == nil && e.order.sendsHome() {
+		c.releaseStrays(found.Homes)
+		c.sweeper.pending = pendingAfter(found)
+		err = c.storePending()
 	}
 	return found, err
 }

@@ -90,43 +90,35 @@ func (c *Controller) recountStrays(i int) {
 	}
 }
 
-// releaseStrays notes in the markers that an operator wants strays to go to those of the homes that are out. They may then become
-// visible in the change that gives such a server up.
-func (c *Controller) releaseStrays(homes []move.StrayHome) error {
-	anyOut := false
+// releaseStrays notes that an operator wants strays to go to those of the homes that are out. They may then become visible in the change
+// that gives such a server up.
+func (c *Controller) releaseStrays(homes []move.StrayHome) {
 	for _, home := range homes {
 		if home.Out {
 			c.servers[state.Find(c.list(), home.Node)].released = true
-			anyOut = true
 		}
 	}
-	if !anyOut {
-		return nil
-	}
-	if err := c.confirmMarkers(c.inUse()); err != nil { // a new marker would hide a loss
-		return err
-	}
-	return c.markOthers(-1, c.epoch)
 }
 
-// awaited returns the nodes for which isAwaited holds, as hashes, because a name can contain the separators of the annex.
+// awaited returns the nodes for which isAwaited holds, as results of nameHash.
 func (c *Controller) awaited() (hashes []string) {
 	for i := range c.servers {
 		if s := &c.servers[i]; s.hasKeys() && c.isAwaited(i) {
-			hashes = append(hashes, state.ShortHash(s.Name))
+			hashes = append(hashes, c.nameHash(i))
 		}
 	}
 	return hashes
 }
 
-// learnAwaited takes from the newest marker whose strays an earlier process or coordinator has released.
+// learnAwaited takes from the newest marker whose strays an earlier process or coordinator has released, and which are pending.
 func (c *Controller) learnAwaited(seen []*findings) {
 	m := c.newestMarker(seen)
 	if m == nil || !c.isDurable() {
 		return
 	}
+	c.learnPending(seen, m)
 	for i := range c.servers {
-		if s := &c.servers[i]; s.hasKeys() && slices.Contains(m.Awaited, state.ShortHash(s.Name)) {
+		if s := &c.servers[i]; s.hasKeys() && slices.Contains(m.Awaited, c.nameHash(i)) {
 			s.released = true
 		}
 	}

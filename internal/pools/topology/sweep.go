@@ -29,6 +29,7 @@ type sweeper struct {
 	c         *Controller
 	unsecured map[int]*Securing // by slot, see secureLater
 	securing  state.Condition   // what the sweep waits for
+	pending   state.Pending     // the strays that clean spares
 	// swept is finished when no leftovers remain, and is nil from then on. The outcome of the move is then published.
 	swept  *request
 	logged string // the latest outcome in the log
@@ -205,9 +206,12 @@ func (w *sweeper) report() {
 	if m == nil {
 		return
 	}
+	if c.move == nil {
+		c.settlePending()
+	}
 	leaves := func(s server) bool { return s.mustLeave() || s.Weight == 0 && s.needsSweep() }
 	waits := w.checkUnsecured()
-	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, leaves); {
+	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, leaves) || w.expectsGiver(); {
 	case sweeps && w.swept == nil:
 		w.swept = newRequest(nil, false)
 		if !m.Board.Status().Active() {

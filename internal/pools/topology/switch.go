@@ -156,6 +156,9 @@ func (a *attempt) completeSwitch() {
 			s.leftovers = false
 			s.unsearched = true
 			s.strayHomes = nil
+			if p := &c.sweeper.pending; len(p.Homes) > 0 {
+				*p = p.With(state.Pending{Sources: []string{c.nameHash(i)}})
+			}
 		}
 		if s.state != up && s.recordLost == "" && !c.isDurable() {
 			s.record, s.recordLost = nil, otherList
