@@ -1,6 +1,8 @@
 package integration
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -129,10 +131,16 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 			execute(t, slow, "ACL", "SETUSER", "default", "-bgsave")
 			p.write(nil, clusterAt(nodes[0])...)
 			p.hangUp()
+			p.awaitNote(switchWaits)
+			w := dial(t, slow.Addr())
+			w.send(array("SAVE") + array("FUNCTION", "FLUSH")) // a change, so that another snapshot is due after the switch
+			expect(t, "the snapshot", strings.Join(w.replies(2), ""), "+OK\r\n+OK\r\n")
 			p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
 			p.Kill()
 			if saves {
 				execute(t, slow, "SAVE")
+			} else {
+				succeed(t, os.Remove(filepath.Join(slow.Dir(), "dump.rdb")))
 			}
 			succeed(t, slow.Restart())
 			eventually(t, "the cluster works", func() bool {
@@ -158,7 +166,7 @@ func TestFormerServersAreEmptiedOnlyIfARestartedPrimaryHasItsKeys(t *testing.T) 
 	}
 }
 
-// switchToSlowCluster moves plain keys to a cluster whose node does not save them, so that the move stays in the phase securing.
+// switchToSlowCluster moves plain keys to a cluster whose node does not save after the switch, so that the move stays in the phase securing.
 func switchToSlowCluster(t *testing.T) (p *managedPool, former []*redistest.Server, node *redistest.Server) {
 	former = startRedis(t, 1)
 	node = startNodes(t, 3, 0).nodes[0]
@@ -168,6 +176,7 @@ func switchToSlowCluster(t *testing.T) (p *managedPool, former []*redistest.Serv
 	execute(t, node, "ACL", "SETUSER", "default", "-bgsave")
 	p.write(nil, clusterAt(node)...)
 	p.hangUp()
+	p.saveForSwitch(node)
 	p.awaitMove("the move has switched", func(s *move.Status) bool { return s.Phase == move.Securing && s.Note != "" })
 	return p, former, node
 }

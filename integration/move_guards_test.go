@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -67,16 +68,19 @@ func TestARestartStaysWithAClusterThatWasForcedAfterAFailedMove(t *testing.T) {
 func TestLeftoversStayIfTheirNewServerRestartsWithoutTheCopies(t *testing.T) {
 	t.Parallel()
 	for _, restartsToo := range []bool{false, true} {
-		s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1", "rdb-key-save-delay", "100000")}
+		s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1")}
+		execute(t, s[1], "ACL", "SETUSER", "default", "-bgsave")
 		p := startSole(t, durablePool, nodesAt(s[0]))
 		storePlain(t, p.Addr())
 		p.write(nodesAt(s...))
 		p.hangUp()
-		p.awaitMove("the move waits for the snapshot", func(s *move.Status) bool { return strings.Contains(s.Note, "its snapshot") })
+		p.saveForSwitch(s[1])
+		p.awaitSecuring()
+		succeed(t, os.Remove(filepath.Join(s[1].Dir(), "dump.rdb")))
 		if restartsToo {
 			p.Kill()
 		}
-		_, _ = s[1].Do("SHUTDOWN", "NOSAVE") // unlike a signal, this also ends the process that saves
+		_, _ = s[1].Do("SHUTDOWN", "NOSAVE")
 		if succeed(t, s[1].Restart()); restartsToo {
 			succeed(t, p.Restart())
 		}
@@ -88,7 +92,6 @@ func TestLeftoversStayIfTheirNewServerRestartsWithoutTheCopies(t *testing.T) {
 			t.Fatalf("the former server has %d keys", n)
 		}
 		p.uses(nodesAt(s...))
-		execute(t, s[1], "CONFIG", "SET", "rdb-key-save-delay", "0")
 		p.must("rehome", "main", "--yes")
 		expectPlain(t, p.Addr(), s...)
 	}

@@ -52,6 +52,8 @@ func TestWithoutBGSAVELeftoversStayUntilTheServerSavesByItself(t *testing.T) {
 	storePlain(t, p.Addr())
 	p.write(nodesAt(s[1]))
 	p.hangUp()
+	p.saveForSwitch(s[1])
+	p.awaitSecuring()
 	p.awaitNote("permit BGSAVE")
 	if n := len(keysOnServers(t, s[:1], 0)); n != plainKeys {
 		t.Fatalf("the former server has %d keys", n)

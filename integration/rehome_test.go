@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -392,6 +394,7 @@ func TestRehomeLeavesOutTheLeftoversOfAServerThatHasMissedItsSweep(t *testing.T)
 	storePlain(t, p.Addr())
 	p.write(nodesAt(taker))
 	p.hangUp()
+	p.saveForSwitch(taker)
 	p.awaitMove("the move waits for the snapshot", func(s *move.Status) bool { return s.Phase == move.Securing })
 	dump := dumpOf(t, giver)
 	giver.Kill()
@@ -408,6 +411,7 @@ func TestRehomeLeavesOutTheLeftoversOfAServerThatHasMissedItsSweep(t *testing.T)
 
 	// Now the leftovers may be the only copies.
 	execute(t, p.Server, "SET", "key", "lost")
+	succeed(t, os.Remove(filepath.Join(taker.Dir(), "dump.rdb")))
 	succeed(t, taker.Restart())
 	p.finds("keys are lost")
 	p.awaitServing()

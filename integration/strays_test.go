@@ -223,17 +223,19 @@ func TestPoolWithStraysStaysDurable(t *testing.T) {
 	expectEqual(t, "the keys on the first server", len(keysOnServers(t, s[:1], 0)), plainKeys)
 }
 
-// The new server dies after the switch, before it has saved its keys. So the former server has their only copies.
+// The new server dies for good after the switch, before the sweep. So the former server has their only copies.
 func TestTheWayBackKeepsTheKeysThatOnlyTheFormerServerHas(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1", "rdb-key-save-delay", "100000")}
+	s := []*redistest.Server{redistest.Start(t), redistest.Start(t, "save", "3600 1")}
+	execute(t, s[1], "ACL", "SETUSER", "default", "-bgsave")
 	p := startSole(t, durablePool, nodesAt(s[0]))
 	storePlain(t, p.Addr())
 	p.write(nodesAt(s...))
 	p.hangUp()
-	p.awaitMove("the move waits for the snapshot", func(s *move.Status) bool { return strings.Contains(s.Note, "its snapshot") })
-	_, _ = s[1].Do("SHUTDOWN", "NOSAVE") // unlike a signal, this also ends the process that saves
+	p.saveForSwitch(s[1])
+	p.awaitSecuring()
+	s[1].Kill()
 	p.await("the new server is down", func() bool { return p.http.poolState(t).Servers[1].State != "up" })
 
 	p.write(nodesAt(s[0]))

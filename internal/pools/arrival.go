@@ -15,6 +15,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
@@ -44,6 +45,8 @@ type arrival struct {
 	Primaries map[string]string `json:"primaries,omitempty"`
 	// Proxy is the incarnation of the process that has moved the keys. Earlier releases leave it out.
 	Proxy string `json:"proxy,omitempty"`
+	// Unsaved is set if the snapshots from before the switch lack changes. A primary may have loaded one, although it has all keys.
+	Unsaved bool `json:"unsaved,omitempty"`
 
 	// mayBeOld is set if the cluster may have loaded this value from a snapshot, so that clients may have used it after all.
 	mayBeOld bool
@@ -112,7 +115,17 @@ func readArrival(ctx context.Context, a *direct.Access, pool string) (*arrival, 
 	if json.Unmarshal([]byte(text), found) != nil || found.Pool != pool || !found.Layout.IsValid() || len(found.Layout.WithKeys()) == 0 {
 		return nil, err
 	}
+	if found.Stage == stageCopying && found.hasLeftFormer(ctx, a) { // the node has loaded its snapshot from before the switch
+		found.Stage, found.Unsaved = stageSwitched, true
+	}
 	return found, nil
+}
+
+// hasLeftFormer reports whether the former servers know that the move has switched.
+func (r *arrival) hasLeftFormer(ctx context.Context, a *direct.Access) bool {
+	addresses := slices.Sorted(maps.Keys(r.RunIDs))
+	noted, _ := cost.SwitchedToCluster(r.Pool).Read(ctx, a, addresses, a.World.Now(), noteDays) // a silent server knows nothing
+	return noted && lackMarkers(ctx, a, addresses)
 }
 
 // deleteArrival deletes arrivalKey.
@@ -253,6 +266,7 @@ func (h *handover) toCluster(ctx context.Context) error {
 		err = h.copy(ctx, h.fence)
 	}
 	if err == nil {
+		r.Unsaved = h.unsaved
 		// A restart believes the cluster, so no command may continue while it is unknown whether the cluster has stored this.
 		for tick := pace.Every(a.World, handoverPause); r.enter(ctx, a, stageSwitched) != nil; {
 			if !tick.Wait(ctx, nil) {

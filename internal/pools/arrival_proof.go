@@ -264,6 +264,9 @@ func (p *pool) checkArrived(ctx context.Context, report func(move.Phase, string,
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case failure == nil && len(absent) == 0 && r.Unsaved && len(restarted) > 0:
+			return onlyCopies(kept + fmt.Sprintf("node %s has been restarted or replaced since the switch, and may have older values. "+
+				"Compare them before you empty the former servers", strings.Join(restarted, ", ")))
 		case failure == nil && len(absent) == 0:
 			return nil
 		case failure == nil:

@@ -35,6 +35,8 @@ type handover struct {
 	job      move.Job
 	// held has the numbers of the servers whose commands wait, or is nil.
 	held []int32
+	// unsaved is set if keys were copied again after the takers had saved them.
+	unsaved bool
 }
 
 const (
@@ -223,7 +225,27 @@ func (h *handover) copy(ctx context.Context, fence func(context.Context) error) 
 		limit = embeddedSeal
 		sw.Try = func() error { return copier.Seal(embeddedSeal) }
 	}
-	return copier.SwitchOver(sw)
+	if h.job.Cluster && h.job.Lossless {
+		saving := topology.Saving{Copier: copier, Board: h.board, Disks: h.disks(ctx), Now: w.Now, Await: await}
+		if err := saving.Run(); err != nil {
+			return err
+		}
+	}
+	err = copier.SwitchOver(sw)
+	h.unsaved = copier.HasCopiedSinceRest()
+	return err
+}
+
+// disks returns the servers that get the keys.
+func (h *handover) disks(ctx context.Context) (disks []*topology.Disk) {
+	a := h.to.access.Load()
+	for _, s := range h.job.Servers {
+		if address := s.Way.Address; s.Takes {
+			call := func(args ...string) (string, error) { return a.Words(ctx, address, args...) }
+			disks = append(disks, &topology.Disk{Node: address, Call: call, Log: h.from.log.With("address", address)})
+		}
+	}
+	return disks
 }
 
 // hold makes the commands for the pool wait, and waits until none is pending.

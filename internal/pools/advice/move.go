@@ -21,6 +21,18 @@ func MoveWaits(c state.Condition) string {
 	return keysStay + whileSecuring(c)
 }
 
+// SwitchWaits is MoveWaits before the switch. An Address is that of the node's replica which has yet to save its copies.
+func SwitchWaits(c state.Condition) string {
+	if c.IsZero() {
+		return ""
+	}
+	where := ""
+	if c.Address != "" {
+		where = " on the replica at " + c.Address
+	}
+	return fmt.Sprintf("the switch waits until the copies are saved%s: node %q %s", where, c.Node, Clause(Subject{}, c))
+}
+
 // ArrivalWaits is MoveWaits for a move to a Redis Cluster, whose nodes have addresses for names.
 func ArrivalWaits(c state.Condition) string {
 	if c.Node == "" {

@@ -42,6 +42,7 @@ type Copier struct {
 	pass    *pass         // the one that is due, or nil
 	hurries bool          // a seal is about to begin
 	burden  string        // see State.Burden
+	rest    rest
 }
 
 // party is a server with its connection.
@@ -57,6 +58,8 @@ type party struct {
 	queue     []string
 	databases []int
 	heavy     map[string]heavyKey
+	// pieced has the large keys that were copied in pieces.
+	pieced map[string]struct{}
 	// streams and modules have its silent keys.
 	streams, modules map[place]silentKey
 	// epoch grows with each Copier.watch that cannot rule out a silent change of a stream, most recently at epochAt. compared is the
@@ -120,7 +123,7 @@ func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
 		if !s.Gives && !s.Takes {
 			continue
 		}
-		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, heavy: map[string]heavyKey{},
+		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, heavy: map[string]heavyKey{}, pieced: map[string]struct{}{},
 			streams: map[place]silentKey{}, modules: map[place]silentKey{}, foreign: map[*party]bool{}, loaded: map[string]bool{}}
 		c.parties[i], c.all = p, append(c.all, p)
 		if s.Gives {
@@ -157,6 +160,8 @@ func (c *Copier) Start() {
 type State struct {
 	// Ready is set once it is worth calling Seal.
 	Ready bool
+	// Resting is set while it writes nothing, after Rest. Crowded is set if so many keys have changed meanwhile that it must Resume.
+	Resting, Crowded bool
 	// Err is set if the attempt has failed.
 	Err error
 	// Burden says why a Seal takes long.
@@ -167,7 +172,7 @@ type State struct {
 func (c *Copier) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return State{c.ready, c.err, cmp.Or(c.burden, tooManyWrites)}
+	return State{Ready: c.ready, Resting: c.rest.begun, Crowded: c.rest.crowded, Err: c.err, Burden: cmp.Or(c.burden, tooManyWrites)}
 }
 
 // Seal completes the copies. No write of a moving key may reach a giver any more. If Seal returns nil, each moving key on its taker
@@ -272,6 +277,10 @@ func (c *Copier) run() error {
 	c.scan()
 	w := c.host.World
 	for round := 0; c.failure() == nil; round++ {
+		if c.takeRest() {
+			round = 0
+			continue
+		}
 		c.mu.Lock()
 		sealed, p, hurries := c.seal, c.pass, c.hurries
 		c.pass = nil
@@ -446,6 +455,7 @@ func (c *Copier) copyDirty(keep int) {
 			if len(keys) == 0 {
 				continue
 			}
+			c.noteCopy()
 			c.findDatabases(g) // reports name no database, and until now, those of these keys were dropped as known
 			var items []*item
 			for _, database := range g.databases {

@@ -49,6 +49,7 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) []*item {
 			c.blame(largeBurden(g, it.key))
 		}
 		if it.size > pieceBytes && kinds[it.kind] != nil && !c.dumpsLarge(g, it) {
+			g.pieced[it.key] = struct{}{}
 			c.copyByType(g, c.dumpExtras(g, []*item{it}))
 			continue
 		}

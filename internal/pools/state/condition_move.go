@@ -1,6 +1,7 @@
 package state
 
-// What a move waits for before it deletes keys on their former servers. Node is the node that has got them.
+// What a move waits for before it switches, or deletes keys on their former servers. Node is the node that has got them. Before the
+// switch, Address is set if the wait is for the disk of a replica.
 const (
 	SecuringFails     Code = "securing_fails" // Detail is the error
 	AwaitsAnswer      Code = "awaits_answer"  // likewise, in a Redis Cluster

@@ -3,7 +3,6 @@ package topology
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/serverinfo"
@@ -49,18 +48,7 @@ func (c *caller) callInteger(server, database int, args ...string) (int64, error
 
 // callWords sends a command to database 0, and returns the strings in its reply, separated by spaces.
 func (c *caller) callWords(server int, args ...string) (string, error) {
-	reply, err := c.call(server, homeDatabase, args...)
-	if _, elements, isArray := resp.Array(reply); isArray {
-		reply = elements
-	}
-	var words []string
-	for len(reply) > 0 && err == nil {
-		var element []byte
-		element, reply, err = resp.Element(reply)
-		text, _ := resp.Bulk(element)
-		words = append(words, string(text))
-	}
-	return strings.Join(words, " "), err
+	return wordsIn(c.call(server, homeDatabase, args...))
 }
 
 // runID asks a server for its run id.

@@ -49,7 +49,9 @@ func (a *attempt) keepKeys() error {
 		return err
 	}
 	a.copier.Start()
-	err = a.switchOver()
+	if err = a.awaitSave(); err == nil {
+		err = a.switchOver()
+	}
 	if errors.Is(err, move.ErrStrays) { // the next attempt finds them counted
 		for i, j := range job.Servers {
 			c.servers[i].unsearched = c.servers[i].unsearched || j.Gives && !j.Takes
@@ -243,7 +245,7 @@ func (a *attempt) endCopies() {
 	c := a.c
 	for i := range c.servers {
 		if s := &c.servers[i]; s.receives {
-			s.receives, s.retry = false, c.world.Now()
+			s.receives, s.copied, s.retry = false, "", c.world.Now()
 		}
 	}
 	if a.move.phase != state.Settled {

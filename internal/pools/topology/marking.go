@@ -102,6 +102,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	m.Moves = c.moves
 	m.Allowed = c.allowed
 	m.Awaited = c.awaited()
+	m.Pending = c.sweeper.pending
 	m.MaxOut = max(c.maxOut(), c.limits.highest)
 	for i := range c.servers {
 		if name := c.member(i); c.known[name] {
@@ -128,6 +129,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.RunID = s.runID
 	m.Leftovers = s.leftovers
 	m.Lacks = s.lacks
+	m.Copied = s.copied
 	m.EmptiedAt = s.emptiedAt
 	m.RestartedAt = s.restartedAt
 	m.Strays = s.mayHaveStrays()

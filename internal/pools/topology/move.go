@@ -73,6 +73,8 @@ type plannedMove struct {
 	keeps bool // it tries to copy the keys, and is on the Board
 	// takesAll is set once a key has moved to a server for which the sample had none.
 	takesAll bool
+	// admitted is set if admitStops has let a primary hand over during the present attempt, which then does not count.
+	admitted bool
 	// denied is what the servers have refused in the middle of the previous attempt, or nil.
 	denied error
 	// outsiders is what allFollow has found. If there are any, it does not search again before searchOutsiders.
@@ -144,6 +146,7 @@ func (m *plannedMove) persist() error {
 	c := m.c
 	for attempts := 1; ; attempts++ {
 		answering := c.countUp()
+		m.admitted = false
 		err := m.awaitSweep()
 		if err == nil {
 			err = m.try()
@@ -155,6 +158,9 @@ func (m *plannedMove) persist() error {
 			attempts--
 			c.set.Moves.Board.Update(func(s *move.Status) { s.Phase = move.Preparing })
 			continue
+		}
+		if m.admitted {
+			attempts--
 		}
 		if err == nil || !isPassing(err) || attempts == maxAttempts {
 			return err
@@ -266,6 +272,9 @@ func (m *plannedMove) awaitSweep() error {
 	err := m.await(func() bool {
 		if !c.needsSweep() {
 			return true
+		}
+		if c.hasLeftovers() && !c.sweeper.securing.IsZero() {
+			m.admitStops()
 		}
 		out = c.sweeper.checkUnsecured()
 		return out != nil

@@ -71,9 +71,14 @@ func (c *Controller) standingOf(i int, g *findings) standing {
 	// A server without keys can be out while others move.
 	stillRetired := earlier && !s.hasKeys() && (m.HasOnlyCopies() || m.Phase == state.Switching) && !c.anyLacks()
 	found.leftovers = ownData && m.Leftovers && !m.Strays && (current || stillRetired)
-	found.exposes = s.hasKeys() && (m.Leftovers || m.Strays) && !sameShare && !revoked
+	// Such copies are what a snapshot from just before the switch would have of these keys.
+	savedCopies := latest && ownData && !m.Strays && m.Copied == shareName(c.placement(), s.Name)
+	found.exposes = s.hasKeys() && (m.Leftovers || m.Strays) && !sameShare && !revoked && !savedCopies
 	return found
 }
+
+// shareName identifies the keys of a node in a placement.
+func shareName(placement, node string) string { return state.ShortHash(placement + " " + node) }
 
 // takeStanding notes what the marker of a server proves that is about to be used. searches is set if it can have misplaced keys
 // although its marker does not say so.

@@ -174,6 +174,9 @@ func (e *errand) secure(homes []int) error {
 			note = advice.RestoreWaits(awaited)
 		}
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Note, s.Condition = note, awaited })
+		if len(securing) > 0 && e.order.Files == nil { // a restore would have to begin again
+			e.move.admitStops()
+		}
 		return len(securing) == 0
 	})
 	return cmp.Or(err, failed)

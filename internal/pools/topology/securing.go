@@ -24,6 +24,9 @@ type Securing struct {
 	// Log gets each warning once. It should name the server, and can be nil.
 	Log *slog.Logger
 
+	// onlyDisk is set if the replicas are not waited for.
+	onlyDisk bool
+
 	began  time.Time
 	warned map[string]bool
 
@@ -99,7 +102,10 @@ func (s *Securing) Step(now time.Time, call wordsCall) (waits state.Condition, e
 		s.replicas = map[string]bool{}
 		s.warned = map[string]bool{}
 	}
-	forReplicas := s.awaitReplicas(now, info)
+	var forReplicas state.Condition
+	if !s.onlyDisk {
+		forReplicas = s.awaitReplicas(now, info)
+	}
 	switch {
 	case s.onDisk:
 	case info.Number("aof_enabled") == 1:
@@ -184,7 +190,7 @@ func (s *Securing) awaitAppendOnlyFile(now time.Time, info serverinfo.Info) (wai
 	pending := info.Number("aof_pending_bio_fsync")
 	switch {
 	case info.Text("aof_last_write_status") != "ok" || rewrites && info.Text("aof_last_bgrewrite_status") == "err":
-		s.warn("a server cannot write its append-only file, so the keys that have moved there also stay on their former servers")
+		s.warn("a server cannot write its append-only file, so the keys that move there also stay on their former servers")
 		return state.Condition{Code: state.AOFUnwritable}
 	case now.Before(s.synced), pending > 1, pending == 1 && now.Sub(s.synced) < busyDiskTime:
 		return state.Condition{Code: state.AwaitsAOF}
@@ -263,7 +269,7 @@ func (s *Securing) awaitSnapshot(now time.Time, info serverinfo.Info, call words
 }
 
 func (s *Securing) snapshotFails(cause string) {
-	s.warn("a server cannot save a snapshot, so the keys that have moved there also stay on their former servers", "cause", cause)
+	s.warn("a server cannot save a snapshot, so the keys that move there also stay on their former servers", "cause", cause)
 	s.snapshot.waits = state.Condition{Code: state.SnapshotFails, Detail: cause}
 }
 

@@ -102,6 +102,8 @@ type server struct {
 	cleaning *cleaning
 	// receives is set while the server gets copies, which the sweep must not delete. It implies leftovers.
 	receives bool
+	// copied is as in Annex.
+	copied string
 	// saving follows the snapshot that has the server's proof, from the switch until the sweep begins there.
 	saving *Securing
 	// hadKeys is set if the server is leaving, rather than has failed to join.

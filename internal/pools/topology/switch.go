@@ -15,7 +15,10 @@ import (
 func (a *attempt) switchOver() (err error) {
 	c := a.c
 	terms := c.agreement.terms()
-	mayBegin := func() bool { return !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted() }
+	handsOver := func(s server) bool { return a.move.admitted && s.node != nil && s.node.machine.IsBusy() }
+	mayBegin := func() bool {
+		return !slices.ContainsFunc(c.servers, handsOver) && !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted()
+	}
 	await := func(ready func() bool) error {
 		c.mon.Lock()
 		defer c.mon.Unlock()
