@@ -211,8 +211,6 @@ func TestFailoverBySentinelInASweepNeedsNoOperator(t *testing.T) {
 	s.failOver(b)
 	p.awaitPrimary(a)
 	p.awaitPrimary(b)
-	// A move also counts as done while its giver is out. The sweep goes on when the giver is back.
-	p.await("the sweep ends", func() bool { return len(keysOnServers(t, []*redistest.Server{a.primary, b.primary}, 0)) <= plainKeys })
 	p.awaitMove("the move ends", func(s *move.Status) bool { return s.Phase == move.Done })
 	expectPlain(t, p.Addr(), a.primary, b.primary)
 }

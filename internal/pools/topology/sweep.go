@@ -226,7 +226,10 @@ func (w *sweeper) report() {
 	case !sweeps:
 		clear(w.unsecured)
 		if s := m.Board.Status(); s.Active() {
-			m.Board.Update(func(s *move.Status) { s.Phase = c.lastMove.outcome })
+			if i := slices.IndexFunc(c.servers, w.isUnswept); i >= 0 && s.Note == "" {
+				s.Note = fmt.Sprintf("node %q is out, and loses its leftovers when it is back", c.servers[i].Name)
+			}
+			m.Board.Update(func(st *move.Status) { st.Phase, st.Note = c.lastMove.outcome, s.Note })
 			if text := s.Change + s.Note; c.lastMove.outcome != move.Failed || text != w.logged {
 				w.logged = text
 				c.set.Log.Info("the move has ended", "pool", c.set.Pool, "change", s.Change, "outcome", c.lastMove.outcome, "copied", s.Copied, "forgotten", s.Forgotten, "note", s.Note)
@@ -237,4 +240,17 @@ func (w *sweeper) report() {
 			w.swept = nil
 		}
 	}
+}
+
+// isUnswept reports whether a server that stays in a durable pool has gone out with leftovers.
+func (w *sweeper) isUnswept(s server) bool {
+	return w.c.isDurable() && s.Weight > 0 && s.state != up && s.leftovers
+}
+
+// expectsGiver reports whether a move that has switched waits for such a server, which may only be restarting or failing over. It does
+// not wait longer, because the operator's next requests may be needed to bring the server back.
+func (w *sweeper) expectsGiver() bool {
+	c := w.c
+	isExpected := func(s server) bool { return w.isUnswept(s) && !s.unknownData && c.world.Now().Sub(s.since) < recovery }
+	return w.swept != nil && c.lastMove.outcome == move.Done && slices.ContainsFunc(c.servers, isExpected)
 }
