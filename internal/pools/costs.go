@@ -108,7 +108,7 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 	change.Departures = c.departures(ctx, p)
 	change.Hidden = c.hidden(ctx, p)
 	costs := cost.Of(change)
-	if waits(costs, api.CostParted) && p.isConfirmed(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
+	if waits(costs, api.CostParted) && p.hasConsent(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
 		costs = confirmed(costs, api.CostParted)
 	}
 	return costs
@@ -202,7 +202,7 @@ func (all *Pools) reviewForced(ctx context.Context, costs *Costs) (c *Change, to
 	}
 	for _, one := range costs.All() {
 		if one.Kind == api.CostParted && one.Confirm != "" {
-			all.pool(one.Pool).confirm(ctx, rerouting.LayoutOf(costs.next.Pools[one.Pool]))
+			all.pool(one.Pool).giveConsent(ctx, rerouting.LayoutOf(costs.next.Pools[one.Pool]))
 		}
 		if one.Confirm == forceReload {
 			one.Confirm = ""

@@ -158,8 +158,13 @@ func (p *pool) knownScripts(ctx context.Context, to state.Layout) (known []strin
 		for _, note := range p.familyNotes(ctx) {
 			known = append(known, note.Digests(now, noteDays)...)
 		}
-		known = append(known, cost.Confirmed(p.name, state.Fingerprint(p.rerouter.Layout())).Digests(now, noteDays)...)
-		known = append(known, cost.Confirmed(p.name, state.Fingerprint(to)).Digests(now, cost.RecentDays)...)
+		inUse := state.Fingerprint(p.rerouter.Layout())
+		for _, note := range cost.ConfirmationNotes(p.name, 1, inUse) {
+			known = append(known, note.Digests(now, noteDays)...)
+		}
+		for _, note := range cost.ConfirmationNotes(p.name, cost.MaxConfirmations, inUse, state.Fingerprint(to)) {
+			known = append(known, note.Digests(now, cost.RecentDays)...)
+		}
 		known = append(known, cost.LeftForCluster(p.name).Digests(now, noteDays)...)
 		known = append(known, cost.SwitchedToCluster(p.name).Digests(now, noteDays)...)
 		for _, node := range p.rerouter.Layout().Servers {
@@ -170,8 +175,10 @@ func (p *pool) knownScripts(ctx context.Context, to state.Layout) (known []strin
 			known = append(known, cost.ScriptSite(p.name, node.Name).Digests(now, days)...)
 		}
 		for _, placement := range append(p.all.together.placements(), follow.PlacementOf(p.all.cfg())) {
-			known = append(known, cost.Refused(placement).Digests(now, refusalDays)...)
-			known = append(known, cost.Accepted(placement).Digests(now, refusalDays)...)
+			for _, round := range cost.Rounds(placement) {
+				known = append(known, cost.Refused(round).Digests(now, refusalDays)...)
+				known = append(known, cost.Accepted(round).Digests(now, refusalDays)...)
+			}
 		}
 	}
 	slices.Sort(known)

@@ -58,8 +58,8 @@ func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 			found, _ := n.Read(ctx, a, mayHaveNotes, w.Now(), days)
 			return found
 		}
-		switch {
-		case has(cost.Refused(placement), refusalDays) && !has(cost.Accepted(placement), refusalDays):
+		switch refused, _ := cost.ReadRounds(ctx, a, mayHaveNotes, w.Now(), refusalDays, placement); {
+		case len(refused) > 0:
 			refusal = fmt.Errorf("pool %s: a reload of this file was refused, because keys would be missing. "+
 				"To keep them, start with the earlier file. %s", name, nevertheless)
 		case empty && has(cost.LeftForCluster(name), noteDays):
@@ -92,16 +92,22 @@ func lackMarkers(ctx context.Context, a *direct.Access, addresses []string) bool
 func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
 	all, placement := c.all, follow.PlacementOf(c.Next)
 	misses := waits(costs.Refusing, api.CostMissing)
-	note := cost.Refused(placement)
 	switch {
 	case accepted && (misses || slices.Contains(all.together.placements(), placement) || c.wasRefused(ctx)):
-		note = cost.Accepted(placement)
 	case accepted, !misses, placement == follow.PlacementOf(c.from.Config): // the file in force must always start
 		return
 	}
 	all.together.addPlacement(placement)
 	eachDurable(c.Next, func(name string, addresses []string) {
-		if err := note.Write(ctx, c.Access[name], addresses, all.world.Now()); err != nil {
+		refused, next := cost.ReadRounds(ctx, c.Access[name], addresses, all.world.Now(), refusalDays, placement)
+		notes := []cost.Note{cost.Refused(next)}
+		if accepted {
+			notes[0] = cost.Accepted(placement)
+			for _, round := range refused {
+				notes = append(notes, cost.Accepted(round))
+			}
+		}
+		if err := cost.WriteNotes(ctx, c.Access[name], addresses, all.world.Now(), notes); err != nil {
 			all.log.Warn("a restart may not know the outcome of this reload", "pool", name, "cause", err)
 		}
 	})
@@ -116,8 +122,8 @@ func (c *Change) wasRefused(ctx context.Context) (refused bool) {
 	ctx, cancel := c.all.world.WithTimeout(ctx, startNotesTimeout)
 	defer cancel()
 	eachDurable(c.Next, func(name string, addresses []string) {
-		found, _ := cost.Refused(placement).Read(ctx, c.Access[name], addresses, c.all.world.Now(), refusalDays) // as in CheckStart
-		refused = refused || found
+		rounds, _ := cost.ReadRounds(ctx, c.Access[name], addresses, c.all.world.Now(), refusalDays, placement)
+		refused = refused || len(rounds) > 0
 	})
 	return refused
 }

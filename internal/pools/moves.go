@@ -124,6 +124,9 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 	case order.Cancel && s.Switched():
 		return api.Refused("it is too late to cancel: pool %q only has leftovers to delete. To go back, change the nodes again", pool)
 	}
+	if order.Cancel && !s.IsAboutStrays() {
+		p.endConsent(ctx)
+	}
 	// The order is repeated, because the coordinator of a fleet can change.
 	for tick := pace.Every(o.pools.world, 250*time.Millisecond); s.Active(); s = p.move() {
 		if b := p.handovers.Load(); b != nil {

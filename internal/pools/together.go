@@ -41,8 +41,9 @@ const (
 
 // together is what a process knows about keys that are used together. It outlives the versions of a pool.
 type together struct {
-	memory cost.Memory
-	sites  siteMemory
+	memory   cost.Memory
+	sites    siteMemory
+	consents consents
 
 	mu    sync.Mutex // guards the next fields, and is never held while a server is asked
 	notes map[string]noted
@@ -74,9 +75,6 @@ type noted struct {
 	due     time.Time
 	// inherited is when the servers had such notes before this process wrote any, or zero.
 	inherited time.Time
-	// confirmed is the state.Fingerprint of the latest layout that an operator has confirmed here, and confirmedAt when.
-	confirmed   string
-	confirmedAt time.Time
 }
 
 func (t *together) get(pool string) noted {
@@ -120,6 +118,7 @@ func (all *Pools) takePairs() {
 func (all *Pools) leaveNotes(ctx context.Context) {
 	all.takePairs()
 	for name, p := range all.current.Load().pools {
+		p.reviewConsent(ctx)
 		if !p.Config().IsManaged() || !isDurable(p.Config()) {
 			continue
 		}
@@ -241,34 +240,9 @@ func (p *pool) usedTogether(ctx context.Context) (uses []cost.Use, err error) {
 
 func hasUnknownKeys(u cost.Use) bool { return !u.HasKeys() }
 
-// confirm records that an operator accepts that a layout parts keys.
-func (p *pool) confirm(ctx context.Context, to state.Layout) {
-	layout, now := state.Fingerprint(to), p.all.world.Now()
-	p.all.together.update(p.name, func(n *noted) {
-		n.confirmed = layout
-		n.confirmedAt = now
-	})
-	if !p.Config().IsManaged() {
-		return
-	}
-	if err := cost.Confirmed(p.name, layout).Write(ctx, p.access.Load(), p.addressesInUse(), now); err != nil {
-		p.log.Warn("the confirmation may only count on this proxy, until it restarts", "cause", err)
-	}
-}
-
-// isConfirmed reports whether confirm was recently called for a layout, in any process.
-func (p *pool) isConfirmed(ctx context.Context, to state.Layout) bool {
-	layout, now := state.Fingerprint(to), p.all.world.Now()
-	if own := p.all.together.get(p.name); own.confirmed == layout && now.Sub(own.confirmedAt) < cost.Recent {
-		return true
-	}
-	// After an error, the operator is asked again.
-	found, _ := cost.Confirmed(p.name, layout).Read(ctx, p.access.Load(), p.addressesInUse(), now, cost.RecentDays)
-	return found
-}
-
 // Permit implements rerouting.Pool.
 func (h host) Permit(ctx context.Context, to state.Layout) error {
+	h.headFor(ctx, to)
 	if !isDurable(h.Config()) || h.rerouter.Layout().Reaches(to) {
 		return nil
 	}
@@ -283,7 +257,7 @@ func (h host) Permit(ctx context.Context, to state.Layout) error {
 		change.Via = stepsBetween(h.rerouter, to)
 	}
 	for _, c := range cost.Of(change) {
-		if c.Kind == api.CostParted && c.Confirm != "" && !h.isConfirmed(ctx, to) {
+		if c.Kind == api.CostParted && c.Confirm != "" && !h.hasConsent(ctx, to) {
 			return state.Forcible(move.Impossible("%s", cause(c)))
 		}
 	}
