@@ -44,7 +44,7 @@ var mayImport = map[string][]string{
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 
-	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "state"},
+	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
 	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits"},
 	"replset":      {"advice", "state", "traits"},
 	"remote":       {"resp", "serverinfo"},

@@ -34,6 +34,7 @@ type Coordinator struct {
 	fences
 	renaming
 	electorate
+	standIns standInSearch
 }
 
 // CoordinatorSettings are the parameters of a Coordinator.
@@ -91,6 +92,7 @@ func (c *Coordinator) Run() {
 		if c.serves {
 			c.renewNotices()
 			c.tendVoters()
+			c.tendStandIns()
 		}
 	}
 	c.stop()

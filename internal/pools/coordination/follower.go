@@ -21,8 +21,9 @@ type Follower struct {
 	refuge  int
 	permit  time.Duration
 	plan    *state.Plan
-	foreign *state.Plan       // the result of the method Foreign
-	answers map[string]answer // the last answer of each server, by its address
+	foreign *state.Plan          // the result of the method Foreign
+	answers map[string]answer    // the last answer of each server, by its address
+	heads   map[string]shownHead // likewise, including the notices that are not valid
 	// decoded is the plan in text, or nil if text is invalid. Most servers return the same text, so it is decoded only once.
 	text    string
 	decoded *state.Plan
@@ -42,7 +43,7 @@ const maxAnswers = (state.MaxRecordedReplicas + 4) * state.MaxSlots
 // NewFollower makes the Follower of a pool. own and refuge are the settings of this proxy. permit is how long the proxy may use
 // a plan after it has asked the servers for it.
 func NewFollower(own state.Hashing, refuge int, permit time.Duration) *Follower {
-	return &Follower{own: own, refuge: refuge, permit: permit, answers: map[string]answer{}}
+	return &Follower{own: own, refuge: refuge, permit: permit, answers: map[string]answer{}, heads: map[string]shownHead{}}
 }
 
 // Observe must be called with each notice that the proxy has read. address is the address of the server, and notice is
@@ -50,6 +51,7 @@ func NewFollower(own state.Hashing, refuge int, permit time.Duration) *Follower 
 // asked is the time of the request, on a clock that also runs while the machine sleeps. Observe reports whether there
 // is a new plan.
 func (f *Follower) Observe(address string, asked time.Duration, runID, notice string) (changed bool) {
+	f.noteHead(address, asked, runID, notice)
 	p := f.read(notice, runID)
 	if p == nil {
 		return false // keep the server's previous answer, because this one has no valid notice

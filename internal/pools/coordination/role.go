@@ -62,6 +62,7 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	c.ctx, c.resign = context.WithCancel(ctx)
 	c.fencedAt = map[string]bool{}
 	c.electorate = electorate{readBack: map[string]uint64{}, reading: map[string]bool{}}
+	c.standIns = standInSearch{asking: map[string]bool{}, found: map[string]string{}}
 	c.declared = c.declarationOf(&next)
 	c.renaming = renaming{closable: next.Moved}
 	c.mon.Lock()

@@ -42,16 +42,16 @@ func voterSets(p *state.Plan) []state.Addresses {
 	return []state.Addresses{p.Voters, *p.NextVoters}
 }
 
-// votersAsked returns the latest time at or after which enough voters have confirmed the plan p, or unanswered. Only primaries and awaited
-// replicas do so.
+// votersAsked returns the latest time at or after which enough voters have confirmed the plan p, or unanswered. Only primaries, awaited
+// replicas and stand-ins do so.
 func (f *Follower) votersAsked(p *state.Plan) time.Duration {
 	if p.Voters == "" {
 		return unanswered
 	}
-	confirmed := map[string]time.Duration{}
+	confirmed := f.standInsAsked(p)
 	note := func(address, runID string) {
 		if a, ok := f.answers[address]; ok && a.plan.Fleet == p.Fleet && a.runID == runID {
-			confirmed[address] = a.asked
+			confirmed[address] = max(confirmed[address], a.asked)
 		}
 	}
 	for i := range p.Servers {

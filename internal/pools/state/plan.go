@@ -61,6 +61,9 @@ type Plan struct {
 	// and a permit needs a majority of both. See package coordination.
 	Voters     Addresses  `json:"voters,omitempty"`
 	NextVoters *Addresses `json:"next_voters,omitempty"`
+	// StandIns has the run ids of voters whose processes no record names, by address. They confirm the plan, too. A coordinator of 0.5.0
+	// leaves it out.
+	StandIns map[string]string `json:"stand_ins,omitempty"`
 	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
 	Moved uint64 `json:"moved,omitempty"`
 	// Change is the change that is being prepared, or nil.
