@@ -338,7 +338,12 @@ func (p *pool) dropArrival(ctx context.Context, skipsMove bool) error {
 // findArrival lets a starting pool finish a move to its cluster that has switched.
 func (p *pool) findArrival(ctx context.Context) {
 	if a := p.access.Load(); a.Config.ByCluster() && a.Config.Managed {
-		if r, _ := readArrival(ctx, a, p.name); r != nil && r.Stage == stageSwitched { // otherwise, the next start finds it
+		var r *arrival
+		_ = askAgain(ctx, a.World, func() (err error) { // after an error, the next start finds it
+			r, err = readArrival(ctx, a, p.name)
+			return err
+		})
+		if r != nil && r.Stage == stageSwitched {
 			r.former, r.swept, p.arrival = a, make(chan struct{}), r
 		}
 	}
@@ -364,16 +369,29 @@ func (p *pool) finishArrival(ctx context.Context) {
 		return
 	}
 	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
-		if err := r.former.Do(ctx, address, func(client *redis.Client) error { return r.emptyFormer(ctx, client, address) }); err != nil {
+		err := askAgain(ctx, a.World, func() error {
+			return r.former.Do(ctx, address, func(client *redis.Client) error { return r.emptyFormer(ctx, client, address) })
+		})
+		if err != nil {
 			note = fmt.Sprintf("the former server at %s has not been emptied (%v): check that nobody needs its keys. "+
 				"Before it is used again, delete them all with FLUSHALL", address, err)
 			p.log.Warn(note)
 		}
 	}
-	if err := deleteArrival(ctx, a); err == nil {
+	if err := askAgain(ctx, a.World, func() error { return deleteArrival(ctx, a) }); err == nil {
 		p.log.Info("the keys have moved to the Redis Cluster: managed: true is no longer needed")
 	}
 	report(move.Done, note, state.Condition{})
+}
+
+// askAgain calls ask a few times, until it succeeds or ctx ends, and returns the last error. It is for steps that nothing else repeats.
+func askAgain(ctx context.Context, w pace.World, ask func() error) error {
+	const repeats = 2
+	err := ask()
+	for tick, n := pace.Every(w, handoverPause), 0; err != nil && n < repeats && tick.Wait(ctx, nil); n++ {
+		err = ask()
+	}
+	return err
 }
 
 // emptyFormer empties the former server at an address if it still is the same process, and no other proxy has managed it since, as after

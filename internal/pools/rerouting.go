@@ -131,19 +131,19 @@ func (h host) MayHaveOwnStore() bool {
 	return cfg.Topology.InRaft() && (cfg.Topology.Raft.Address == "" || len(cfg.URLs) > 0)
 }
 
-func (h host) FindCoordinator(ctx context.Context, list []state.Listed) string {
+func (h host) FindCoordinator(ctx context.Context, list []state.Listed) (address string, answered bool) {
 	var addresses []string
 	for _, s := range list {
 		if s.Name != "" {
 			addresses = append(addresses, s.Servers()...)
 		}
 	}
-	found := make([]string, len(addresses))
+	found, answers := make([]string, len(addresses)), make([]bool, len(addresses))
 	direct.Each(h.all.world, addresses, func(i int) {
-		clients, _ := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
-		found[i] = coordination.RunningCoordinatorIn(clients)
+		clients, err := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
+		found[i], answers[i] = coordination.RunningCoordinatorIn(clients), err == nil || isFinalRefusal(err)
 	})
-	return cmp.Or(found...)
+	return cmp.Or(found...), slices.Contains(answers, true)
 }
 
 func (h host) AddressToward(ctx context.Context, list []state.Listed) string {

@@ -157,9 +157,12 @@ func (p *pool) leaveNote(ctx context.Context, used time.Time) {
 		return
 	}
 	due := now.Add(noteInterval)
-	if direct.IsUnsupported(err) {
+	switch {
+	case direct.IsUnsupported(err):
 		due = now.Add(cost.Recent)
 		p.log.Warn("after a restart, and on other proxies, it is not known that clients use keys together", "cause", err)
+	case err != nil: // until the servers have the notes, another proxy would part the keys unasked
+		due = now
 	}
 	t.update(p.name, func(n *noted) {
 		n.written = written

@@ -67,6 +67,7 @@ func sourceMutants() []sourceMutant {
 		faults    = "pools/replset/faults.go"
 		progress  = "pools/state/progress.go"
 		voters    = "pools/coordination/voters.go"
+		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
 	return []sourceMutant{
@@ -103,6 +104,13 @@ func sourceMutants() []sourceMutant {
 		{"a voter confirms after its restart", "pools/coordination/follower.go", "if «run != runID» &&", "false", nil, nil},
 		{"new voters need not overlap with the old ones", voters, "p.NextVoters == nil && «p.Voters == \"\"»:", "true",
 			replacedVotersScene.run, errOldValue},
+		{"no restarted voter stands in", standIns, "if «needsStandIns(p)» &&", "false", powerCutScene(threeMachines).run, errStalled},
+		{"an empty voter gets no notice", standIns, "if «info.IsReplica()» ||", "true", emptyVoterScene.run, errStalled},
+		{"a stand-in confirms after its restart", standIns, "«shown.runID == named»", "true", strandedStandInsScene(true).run, errOldValue},
+		{"a stand-in confirms despite a later notice", standIns, "«head.Epoch <= p.Epoch»", "true", strandedStandInsScene(false).run, errOldValue},
+		{"silence counts as an earlier proxy", "pools/topology/format.go", "(slots)\n\tif «len(hosts) > 0» {", "err != nil",
+			runFoundingInDoubt, errEarlierFormat},
+		{"silence counts as an earlier proxy", "pools/topology/format.go", "(reached); «err != nil» {", "false", nil, nil},
 
 		{"a replica without echoes stays", faults, "«e.missedFor >= missTime»", "false", muteReplicaScene.run, errStalled},
 		{"a hung primary counts against its replica", faults, "«w.missed.Before(n.answersSince)»", "false", muteAndHungScene.run, errNeedlessChange},

@@ -51,11 +51,10 @@ type membership struct {
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
 func (f *Fleet) coordinate(ctx context.Context) {
 	var watch heartbeatWatch
-	yielding := false
+	warned := false
 	for ctx.Err() == nil {
 		missing := f.coordinatorIsMissing(ctx, &watch)
-		yielding = missing && f.yields(ctx, yielding)
-		if missing && !yielding && f.knowsLatestPlan() && f.claimHeartbeat(ctx, watch.revision) {
+		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.claimHeartbeat(ctx, watch.revision) {
 			if hasResigned := f.lead(ctx); hasResigned || ctx.Err() != nil {
 				f.endHeartbeat(ctx)
 			}

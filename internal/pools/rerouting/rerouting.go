@@ -112,7 +112,8 @@ type Pool interface {
 	// Raft member, or has no file.
 	MayHaveOwnStore() bool
 	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.
-	FindCoordinator(ctx context.Context, servers []state.Listed) string
+	// answered is false if no server has answered.
+	FindCoordinator(ctx context.Context, servers []state.Listed) (address string, answered bool)
 	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
 	AddressToward(ctx context.Context, servers []state.Listed) string
 }

@@ -62,16 +62,29 @@ func (c *Controller) setRecord(g *findings, database int, text string) {
 // peek reads only the run ids and the markers of all servers, at the same time. The findings are nil for servers
 // that it could not reach.
 func (u *startup) peek() []*findings {
+	seen := make([]*findings, len(u.c.servers))
+	u.peekAt(u.locatedSlots(), seen)
+	return seen
+}
+
+// locatedSlots returns the slots that have a server, except for nodes whose primary is not known.
+func (u *startup) locatedSlots() (slots []int) {
+	for i := range u.c.servers {
+		if s := &u.c.servers[i]; s.Name != "" && (s.node == nil || s.replication != nil) {
+			slots = append(slots, i)
+		}
+	}
+	return slots
+}
+
+// peekAt is peek for some slots, whose elements of seen must be nil.
+func (u *startup) peekAt(slots []int, seen []*findings) {
 	c := u.c
-	seen := make([]*findings, len(c.servers))
 	var infos, markers []remote.Call
-	for i := range c.servers {
-		switch {
-		case c.servers[i].Name == "":
-		case c.servers[i].node != nil && c.servers[i].replication == nil: // its primary is not known
-		case c.set.Seed == "":
+	for _, i := range slots {
+		if c.set.Seed == "" {
 			seen[i] = &findings{}
-		default:
+		} else {
 			infos = append(infos, remote.Call{Server: i, Database: homeDatabase, Args: []string{"INFO", "server"}})
 		}
 	}
@@ -96,7 +109,6 @@ func (u *startup) peek() []*findings {
 		c.setRecord(seen[k.Server], c.set.Refuge, text)
 		c.traceOrigin(k.Server, seen[k.Server])
 	}
-	return seen
 }
 
 // examine collects what a starting process must know about a server.

@@ -28,8 +28,9 @@ func (c *Controller) markerText(server int) (string, error) {
 	return text, nil
 }
 
-// findFormat finds out at a start which format the pool may use. A new durable pool may use the latest. Call it before ensureID.
-func (u *startup) findFormat(seen []*findings) {
+// findFormat finds out at a start which format the pool may use. A new durable pool may use the latest. Call it before ensureID. If it
+// returns false, the start must try again.
+func (u *startup) findFormat(seen []*findings) bool {
 	c := u.c
 	m := c.newestMarker(seen)
 	switch isNew := c.id == "" && (c.set.Fleet == nil || c.set.Fleet.Coordinator.Resumed().ID == ""); {
@@ -45,10 +46,15 @@ func (u *startup) findFormat(seen []*findings) {
 				reached = append(reached, i)
 			}
 		}
-		if c.hasReplicas() {
-			c.spareEarlierProxies(reached)
+		if !c.hasReplicas() {
+			break
+		}
+		if err := c.spareEarlierProxies(reached); err != nil {
+			c.set.Log.Info("the pool does not start yet, because its format depends on which proxies are connected", "pool", c.set.Pool, "cause", err)
+			return false
 		}
 	}
+	return true
 }
 
 // hasReplicas reports whether any node has some.
@@ -57,16 +63,18 @@ func (c *Controller) hasReplicas() bool {
 }
 
 // spareEarlierProxies is called before a pool gets its first replicas. It keeps the pool from a format that a proxy on the servers in some
-// slots cannot follow.
-func (c *Controller) spareEarlierProxies(slots []int) {
+// slots cannot follow. After an error, nothing is decided, and the pool must not get the replicas yet.
+func (c *Controller) spareEarlierProxies(slots []int) error {
 	if c.allowed < state.CountingFormat {
-		return
+		return nil
 	}
-	if hosts, err := c.agreement.earlierProxies(slots); len(hosts) > 0 || err != nil {
+	hosts, err := c.agreement.earlierProxies(slots)
+	if len(hosts) > 0 {
 		c.allowed = 0
 		c.set.Log.Warn("the pool keeps format 2, because proxies of an earlier release may use it: upgrade them, then run ringmain format",
-			"pool", c.set.Pool, "proxies", hosts, "cause", err)
+			"pool", c.set.Pool, "proxies", hosts)
 	}
+	return err
 }
 
 // mayBeginSpread returns an error while proxies are connected that would stop serving the pool in state.SpreadFormat.

@@ -221,7 +221,11 @@ func (c *Controller) retire(slot int) bool {
 	if c.set.Moves == nil || s.state != up {
 		return false
 	}
-	g, err := c.examine(slot)
+	var g *findings
+	err := c.askAgain(func() (err error) {
+		g, err = c.examine(slot)
+		return err
+	})
 	if err != nil || g.data || g.runID != s.runID {
 		return false
 	}

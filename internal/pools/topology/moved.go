@@ -61,10 +61,12 @@ func (c *Controller) continues(address, own, former, runID string) bool {
 	return p.RunID == own && p.Continues(runID, func() Process { return c.askProcess(former) })
 }
 
-// askProcess is Settings.Ask. In an interrupted turn, the result proves nothing.
+// askProcess is Settings.Ask, but asks again if the server does not answer. In an interrupted turn, the result proves nothing.
 func (c *Controller) askProcess(address string) (p Process) {
 	ctx := c.context()
-	c.mon.Unlocked(func() { p = c.set.Ask(ctx, address) })
+	ask := func() { c.mon.Unlocked(func() { p = c.set.Ask(ctx, address) }) }
+	ask()
+	c.repeatWhile(func() bool { return p.RunID == "" }, ask)
 	return p
 }
 
@@ -102,7 +104,11 @@ func (c *Controller) holdsOwnKeys(i int) bool {
 	if err != nil {
 		return false
 	}
-	_, keys, err := c.scan(i, homeDatabase, "0", scanCount)
+	var keys []string
+	err = c.askAgain(func() (err error) {
+		_, keys, err = c.scan(i, homeDatabase, "0", scanCount)
+		return err
+	})
 	own := 0
 	for _, key := range keys {
 		if owner([]byte(key)) == i {

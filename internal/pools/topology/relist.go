@@ -31,7 +31,9 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 		return c.setReplicas(step)
 	}
 	if step.Replicas != "" && !c.hasReplicas() { // the format has meant nothing until now
-		c.spareEarlierProxies(c.inUse())
+		if err := c.spareEarlierProxies(c.inUse()); err != nil {
+			return err
+		}
 	}
 	if step.Hashing.Spread != "" && c.hashing.Spread == "" {
 		if err := c.mayBeginSpread(); err != nil {

@@ -16,20 +16,17 @@ import (
 func (a *fleet) readRecords() (seen []*findings, current bool) {
 	c := a.c
 	seen = c.startup.peek()
-	kept := false // a server has a marker that this fleet has written to its present process
+	if !slices.ContainsFunc(seen, isKept) { // a silent server may have the only newer record
+		c.startup.peekAgain(seen)
+	}
 	for i, g := range seen {
 		if g != nil {
 			c.setForeign(c.servers[i].Address, g)
-			kept = kept || g.hasValidMarker() && isCoordinator(g.marker.Incarnation)
 		}
 	}
 	all := slices.Clone(seen)
-	for _, s := range a.set.File {
-		if !kept && !state.HasAddress(c.list(), s.Address) {
-			if g, err := c.examineAt(s, nil); err == nil && g.isOriginal(s.Address) {
-				all = append(all, g)
-			}
-		}
+	if !slices.ContainsFunc(seen, isKept) {
+		all = append(all, a.examineUnlisted()...)
 	}
 	newest := c.newestMarker(all)
 	begunAnew := false
@@ -56,6 +53,30 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 	layout := c.layout()
 	c.mon.Unlocked(func() { a.set.Coordinator.Restart(layout) })
 	return nil, false
+}
+
+// isKept reports whether a server has a marker that a coordinator has written to its present process. g may be nil.
+func isKept(g *findings) bool {
+	return g != nil && g.hasValidMarker() && isCoordinator(g.marker.Incarnation)
+}
+
+// examineUnlisted returns the findings of the servers that only the configuration lists, if they have a record of their own.
+func (a *fleet) examineUnlisted() (found []*findings) {
+	c := a.c
+	for _, s := range a.set.File {
+		if state.HasAddress(c.list(), s.Address) {
+			continue
+		}
+		var g *findings
+		err := c.askAgain(func() (err error) {
+			g, err = c.examineAt(s, nil)
+			return err
+		})
+		if err == nil && g.isOriginal(s.Address) {
+			found = append(found, g)
+		}
+	}
+	return found
 }
 
 // newestNote returns the note of this pool with the highest epoch, or nil. If a sole proxy has retired all servers of the plan, only

@@ -124,7 +124,9 @@ func (c *Controller) listServers(slot int, addresses []string) (err error) {
 func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error {
 	s := &c.servers[slot]
 	if !c.hasReplicas() { // the format has meant nothing until now
-		c.spareEarlierProxies([]int{slot})
+		if err := c.spareEarlierProxies([]int{slot}); err != nil {
+			return err
+		}
 	}
 	c.epoch++
 	var policy replset.View

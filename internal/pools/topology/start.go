@@ -52,7 +52,9 @@ func (u *startup) run() bool {
 	u.findAnchor(seen)
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
-	u.findFormat(seen)
+	if !u.findFormat(seen) {
+		return false
+	}
 	c.ensureID()
 	last := lastView(seen, c.enough)
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
@@ -150,6 +152,9 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 	}
 	c.locateAll()
 	seen = u.peek()
+	if !c.isDurable() { // a durable pool waits for a silent server if that matters, and takes it back with its data
+		u.peekAgain(seen)
+	}
 	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil }) {
 		u.founds = u.founds || !slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.record != nil })
 	}
@@ -170,6 +175,10 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 			continue
 		}
 		g, err := u.examineAlone(i, peeked)
+		hasAnswered := peeked.runID != ""
+		c.repeatWhile(func() bool { return err != nil && !remote.IsRefusal(err) && hasAnswered && !c.isDurable() }, func() {
+			g, err = u.examineAlone(i, peeked)
+		})
 		if err != nil {
 			u.notReached(i, err)
 			g = nil

@@ -1,0 +1,134 @@
+package topology
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+)
+
+// hinderedScene is a scene in which hinder sees each command first. If it returns a reply or an error, that is the result.
+type hinderedScene struct {
+	*scene
+	hinder func(server int, args []string) ([]byte, error)
+}
+
+// run makes the scene's Controller, and lets it try to take over the servers.
+func (s hinderedScene) run() {
+	if s.previous != nil {
+		s.previous.end()
+	}
+	s.made = New(s.set, s)
+	s.end = runBeside(s.t, s.pace, s.made.Run)
+}
+
+func (s hinderedScene) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	if reply, err := s.hinder(server, args); reply != nil || err != nil {
+		return reply, err
+	}
+	return s.scene.Call(ctx, server, database, args...)
+}
+
+func (s hinderedScene) CallAll(ctx context.Context, calls []remote.Call) {
+	for i := range calls {
+		k := &calls[i]
+		k.Reply, k.Err = s.Call(ctx, k.Server, k.Database, k.Args...)
+	}
+}
+
+// startsInDoubt lets the Controller start, while the first server leaves its nth question unanswered. It reports whether there are so many.
+func (s *scene) startsInDoubt(nth int) bool {
+	asked := 0
+	s.set.Seed = "seed"
+	hinderedScene{s, func(server int, args []string) ([]byte, error) {
+		if server != 0 || s.uses != nil || !slices.Contains([]string{"INFO", "GET", "CLIENT", "SCAN"}, args[0]) {
+			return nil, nil
+		}
+		if asked++; asked == nth {
+			return nil, errors.New("closed the connection")
+		}
+		return nil, nil
+	}}.run()
+	s.pace.Advance(3 * s.set.Interval)
+	return asked >= nth
+}
+
+func TestServerOfACacheKeepsItsKeysIfItMissesAQuestionAtAStart(t *testing.T) {
+	for what, address := range map[string]string{"at its address": "host:0", "at a new address": "elsewhere:0"} {
+		t.Run(what, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				for nth := 1; ; nth++ {
+					s := newScene(t)
+					s.set.Seed = "seed"
+					s.begin()
+					s.servers[0].data.home["kept"] = 1
+					next := s.restarted(address)
+					if !next.startsInDoubt(nth) {
+						if nth < 5 {
+							t.Fatalf("a start asks only %d questions", nth-1)
+						}
+						return
+					}
+					if !next.status[0].InUse || len(s.servers[0].data.home) == 0 {
+						t.Errorf("question %d: the server has %v, and its status is %+v", nth, s.servers[0].data.home, next.status[0])
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestPromotedReplicaKeepsItsKeysIfAQuestionAboutItsOriginFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for failing := 1; failing <= 2; failing++ {
+			s := newScene(t)
+			s.begin()
+			former := s.servers[0].runID
+			s.servers[0].runID, s.servers[0].data.home["kept"] = "heir", 1
+			next, asked := s.restarted("elsewhere:0"), 0
+			next.set.Ask = func(_ context.Context, address string) Process {
+				if asked++; asked == failing {
+					return Process{}
+				}
+				if address == "host:0" {
+					return Process{RunID: former, Replica: true, history: "new", fork: "old 7"}
+				}
+				return Process{RunID: "heir", history: "new", fork: "old 7"}
+			}
+			next.starts()
+			if next.goesOn(); !next.status[0].InUse || len(s.servers[0].data.home) == 0 {
+				t.Errorf("question %d: the server has %v, and its status is %+v", failing, s.servers[0].data.home, next.status[0])
+			}
+		}
+	})
+}
+
+func TestRetiredServerGetsItsNoteAlthoughItMissesAQuestion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, misses := newScene(t), false
+		s.set.Moves = &Moves{Board: &move.Board{}}
+		hinderedScene{s, func(int, []string) ([]byte, error) {
+			if !misses {
+				return nil, nil
+			}
+			misses = false
+			return nil, errors.New("closed the connection")
+		}}.run()
+		noted := false
+		s.pace.Begin(func() error {
+			return s.made.request(t.Context(), func(c *Controller) error {
+				misses = true
+				noted = c.retire(0) && state.IsNote(s.servers[0].data.marker)
+				return nil
+			})
+		})
+		if s.goesOn(); !noted {
+			t.Error("the server has no note")
+		}
+	})
+}
