@@ -152,11 +152,33 @@ func (c *Controller) markOthers(skipped int, epoch uint64) error {
 		if i == skipped || c.servers[i].state != up {
 			continue
 		}
-		if err := c.writeMarkers(markers, []int{i})[0]; err != nil {
+		err := c.checkAfterFailedMarker(i)
+		if err == nil {
+			err = c.writeMarkers(markers, []int{i})[0]
+		}
+		if err != nil {
 			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
 	}
 	return nil
+}
+
+// errOtherProcess is the error for a server in use that has been restarted. The next call of takeOutFailed takes it out.
+var errOtherProcess = errors.New("it has been restarted or replaced")
+
+// checkAfterFailedMarker returns an error if a server of a durable pool has not confirmed its latest marker, and is another process now.
+// Each pinned write to that process would close its connection, so that no inspection could notice the restart.
+func (c *Controller) checkAfterFailedMarker(i int) error {
+	s := &c.servers[i]
+	if !c.isDurable() || s.marker != unknownMarker {
+		return nil
+	}
+	runID, err := c.runID(i)
+	if err == nil && runID != s.runID {
+		c.latest[i].changed = true
+		return errOtherProcess
+	}
+	return err
 }
 
 // records reports whether the markers have the layout. In a cache of a fleet, earlier releases must be able to read them, and the notices
