@@ -25,6 +25,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkStates()
 	d.checkStalls()
 	d.checkCopies()
+	d.checkFirstFiles()
 	d.checkFailovers(r.at)
 	d.checkMemory(before, r)
 	d.checkSaving(r)

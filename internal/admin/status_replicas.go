@@ -46,6 +46,30 @@ func (d *poolFindings) checkCopies() {
 	})
 }
 
+// checkFirstFiles reports the nodes with a server that has yet to write its full copy to disk. That is a warning if the attempt fails,
+// or if no other disk has the node's writes.
+func (d *poolFindings) checkFirstFiles() {
+	const maxShown = 6
+	var nodes, sentences []string
+	l := levelNotice
+	for _, s := range d.Servers {
+		for _, u := range s.Unsaved() {
+			nodes = append(nodes, s.Node)
+			sentences = append(sentences, sentence("server "+u.Address+" "+u.Reason))
+			hasSavedCopy := !s.Replication.Unsaved || slices.ContainsFunc(s.Replication.Replicas, func(r api.Replica) bool {
+				return r.State == api.ReplicaInSync && !r.Unsaved
+			})
+			if u.Condition.Code == state.FirstFileFails || !hasSavedCopy {
+				l = levelWarning
+			}
+		}
+	}
+	if len(nodes) > 0 {
+		d.addAbout(slices.Compact(nodes), l, "first_file", "a copy that is not on disk yet", strings.Join(sentences[:min(len(sentences), maxShown)], " ")+
+			" A restart would lose that copy, so wait before you stop any server of the node: `ringmain status --wait 1h` does.")
+	}
+}
+
 // joinLevel returns the level for replicas that are catching up: a warning once one keeps failing, or has needed longJoin.
 func (d *poolFindings) joinLevel() level {
 	for _, s := range d.Servers {

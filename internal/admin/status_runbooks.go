@@ -10,6 +10,9 @@ import (
 	"ringmain/internal/pools/state"
 )
 
+// busyRunbook is the section for a server that only needs time.
+const busyRunbook = "A server loads, copies or saves"
+
 // durableRunbooks has the section for each kind of finding about a durable pool whose action names none.
 var durableRunbooks = map[string]string{
 	"down": "A server is down", "rerouted": "A server is down", "replica_down": "A server is down", "starting": "A server is down",
@@ -20,6 +23,8 @@ var durableRunbooks = map[string]string{
 
 	api.RiskEvictionOff: "A server is a risk", api.RiskSavedRole: "A server is a risk", api.RiskWeaker: "A server is a risk",
 	api.RiskAllClients: "A server is a risk", "one_machine": "A server is a risk", "unsaved": "A disk is full",
+
+	"first_file": busyRunbook,
 
 	"earlier_format": "A node does not count its writes", "uncounted": "A node does not count its writes",
 

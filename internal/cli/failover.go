@@ -28,11 +28,18 @@ the primaries evenly over the machines, with as few switches as possible. Both c
 replicas, unless you name one. They wait for replicas that are not in sync, do what they can, and
 exit with 1 if that is not all.
 
+A server that has had a full copy must write it to disk before it takes over, or before the node's
+other copy may stop. The command waits for that. Without --wait, it gives up after a minute in which
+no server has made progress.
+
 With --to and --force, the node goes on with the data of that server, even if it lacks acknowledged
 writes. These are lost: the other servers get a copy of its data in place of theirs. Use it if a
 node waits for you, because no server is known to have all writes. For a replica that stays out
 beside a primary that serves, use ringmain rebuild instead.` + operatorDetails,
 }
+
+// usualPatience is how long a failover without --wait waits for a server that makes no progress.
+const usualPatience = time.Minute
 
 // failOver runs `ringmain failover`.
 func failOver(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -42,7 +49,7 @@ func failOver(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	to := flags.String("to", "", "the server at `ADDRESS` must become the primary")
 	force := flags.Bool("force", false, "with --to: also if that server may lack acknowledged writes")
 	balance := flags.Bool("balance", false, "spread the primaries evenly over the machines")
-	patience := flags.Duration("wait", time.Minute, "with --from HOST or --balance: wait this `DURATION` for replicas")
+	patience := flags.Duration("wait", usualPatience, "with --from HOST or --balance: wait this `DURATION` for replicas")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
@@ -148,6 +155,9 @@ func (o *operator) failOver(ctx context.Context, pool, node string, f api.Failov
 		if f.From, err = o.serverOn(ctx, pool, node, from); err != nil {
 			return err
 		}
+	}
+	if !f.Force {
+		o.newSwitcher(pool, node, usualPatience, w).awaitDisks(ctx, f)
 	}
 	o.printCosts(w, false)
 	result, err := o.requestFailover(ctx, pool, node, f)

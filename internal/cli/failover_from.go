@@ -50,12 +50,31 @@ func (f origin) checkKnown(pools []api.PoolState) error {
 type departure struct {
 	// heirs has the replicas that can take over now, if the primary must leave.
 	heirs []string
-	// stuck says why the primary is, or may be, one of these servers, and stays. mayPass is set if waiting can change this.
+	// stuck says why the node cannot do without these servers, as when its primary stays there.
+	// mayPass is set if waiting can change this.
 	stuck   string
 	mayPass bool
 	// left is how many copies in sync the node has without these servers, and lacking says why there are not more.
 	left    int
 	lacking []string
+}
+
+// needsDiskOf returns a clause if the node's primary has yet to write its first file, and only these servers have its writes on disk.
+func (n replicatedNode) needsDiskOf(from origin) string {
+	if !n.Replication.Unsaved {
+		return ""
+	}
+	why := ""
+	for _, r := range n.Replication.Replicas {
+		switch {
+		case r.State != api.ReplicaInSync:
+		case from.has(r.Address):
+			why = "its primary " + n.Address + " " + n.Replication.Reason
+		case !r.Unsaved:
+			return ""
+		}
+	}
+	return why
 }
 
 func (s *switcher) departureOf(n replicatedNode, from origin) (d departure) {
@@ -85,7 +104,7 @@ func (s *switcher) departureOf(n replicatedNode, from origin) (d departure) {
 	switch {
 	case !from.has(n.Address):
 		d.left++
-		d.heirs, d.stuck, d.mayPass = nil, n.unsettled(), true
+		d.heirs, d.stuck, d.mayPass = nil, cmp.Or(n.unsettled(), n.needsDiskOf(from)), true
 	case len(d.heirs) > 0:
 	case len(obstacles) > 0:
 		d.stuck = joinReasons(obstacles)

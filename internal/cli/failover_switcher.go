@@ -52,7 +52,7 @@ func (n replicatedNode) unsettled() string {
 
 // unfit returns a clause that says why a replica cannot take over now, or "".
 func (n replicatedNode) unfit(r api.Replica) string {
-	if r.State != api.ReplicaInSync {
+	if r.State != api.ReplicaInSync || r.Unsaved && !n.Replication.CannotSave { // no client waits for a disk
 		return "replica " + r.Address + " " + cmp.Or(r.Reason, "is "+r.State)
 	}
 	for _, risk := range n.Replication.Risks {
@@ -84,6 +84,9 @@ type switcher struct {
 	// patience is how long it waits for replicas in all, and deadline when that ends.
 	patience time.Duration
 	deadline time.Time
+	// extends is set if the deadline moves on while a copy or a save makes progress. progress has that of the latest reading.
+	extends  bool
+	progress string
 
 	// known and nodes are the latest reading. nodes has those within the limit that have keys.
 	known    []api.PoolState
@@ -104,7 +107,7 @@ type attempt struct {
 
 func (o *operator) newSwitcher(pool, node string, patience time.Duration, w io.Writer) *switcher {
 	return &switcher{operator: o, w: w, pool: pool, node: node, patience: patience, deadline: time.Now().Add(patience),
-		attempts: map[serverOfNode]attempt{}}
+		extends: !o.flags.Given("wait"), attempts: map[serverOfNode]attempt{}}
 }
 
 func (s *switcher) say(format string, args ...any) {
@@ -127,6 +130,7 @@ func (s *switcher) read(ctx context.Context) error {
 			}
 		}
 	}
+	s.noteProgress()
 	switch {
 	case len(s.nodes) > 0:
 		return nil
@@ -138,6 +142,23 @@ func (s *switcher) read(ctx context.Context) error {
 		return fmt.Errorf("pool %q has no node %q with replicas: ringmain servers %[1]s lists its nodes", s.pool, s.node)
 	}
 	return fmt.Errorf("pool %q has no replicas that Ringmain could promote: see docs/replicas.md", s.pool)
+}
+
+// noteProgress begins the patience anew if a server has got further since the previous reading. One that keeps failing does not count.
+func (s *switcher) noteProgress() {
+	var now strings.Builder
+	for _, n := range s.nodes {
+		now.WriteString(n.Replication.Condition.Progress)
+		for _, r := range n.Replication.Replicas {
+			if !r.KeepsFailing() && !r.SaveFailed {
+				now.WriteString(r.Condition.Progress)
+			}
+		}
+	}
+	if s.extends && now.Len() > 0 && now.String() != s.progress {
+		s.deadline = time.Now().Add(s.patience)
+	}
+	s.progress = now.String()
 }
 
 func (s *switcher) covers(pool, node string) bool {

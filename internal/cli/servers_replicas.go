@@ -67,6 +67,9 @@ func printShortage(w io.Writer, s api.ListedServer) {
 	} else if shortage := r.Shortage(); shortage != "" && s.State == "up" {
 		lines = append(lines, fmt.Sprintf("Node %s %s", s.Name, shortage))
 	}
+	if r.Reason != "" {
+		lines = append(lines, fmt.Sprintf("Primary %s of node %s %s", s.Address, s.Name, r.Reason))
+	}
 	for _, replica := range r.Replicas {
 		line := fmt.Sprintf("Replica %s of node %s %s", replica.Address, s.Name, cmp.Or(replica.Reason, "is "+replica.State))
 		if history := replica.History(); history != "" {

@@ -24,10 +24,10 @@ servers and the members of their fleet, and then the quorums. The exit status is
   3  warning: clients are served, but somebody should look
   4  critical: commands fail
 
-With --wait, it first waits until all servers are up, all replicas are in sync, and nothing is
-critical. On a member of a fleet, it also waits for the other members and a coordinator. It then
-exits with 0, even if there are other warnings, or with 1 if the time is up. Use this after a start,
-and before you stop the next machine.
+With --wait, it first waits until all servers are up, all replicas are in sync, each full copy
+is on disk, and nothing is critical. On a member of a fleet, it also waits for the other members and
+a coordinator. It then exits with 0, even if there are other warnings, or with 1 if the time is up.
+Use this after a start, and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
 address if there is no config.yaml here. It needs no token.`,

@@ -73,6 +73,8 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 				state = "was " + state
 			} else if r.Stalls {
 				state += ", failed"
+			} else if r.Unsaved {
+				state += ", " + notOnDisk
 			} else if r.KeepsFailing() {
 				state += ", dropped " + config.Count(r.Setbacks.Count, "time")
 			}
@@ -86,6 +88,9 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 	}
 	return rows
 }
+
+// notOnDisk is the note on a server that has yet to write its first file.
+const notOnDisk = "not on disk yet"
 
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
 var stateNotes = map[string]string{
@@ -101,6 +106,9 @@ func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
 		if note := stateNotes[f.Kind]; note != "" && f.Pool == p.Name && slices.Contains(f.Nodes, s.Node) {
 			words = append(words, note)
 		}
+	}
+	if s.Replication != nil && s.Replication.Unsaved {
+		words = append(words, notOnDisk)
 	}
 	if len(s.Waits) > 0 {
 		commands := 0

@@ -91,6 +91,9 @@ func missingInPool(p api.PoolState) string {
 				return fmt.Sprintf("replica %s of %s/%s to be in sync", r.Address, p.Name, s.Node)
 			}
 		}
+		if unsaved := s.Unsaved(); len(unsaved) > 0 {
+			return fmt.Sprintf("server %s of %s/%s, which %s", unsaved[0].Address, p.Name, s.Node, unsaved[0].Reason)
+		}
 	}
 	return ""
 }

@@ -48,6 +48,8 @@ type streamReading struct {
 	lag         *int64
 	persistence api.Persistence
 	traits      traits.Traits
+	// saved is the progress of a save, or "".
+	saved string
 }
 
 func newReplicaWatch() *replicaWatch {
@@ -120,9 +122,31 @@ func (p *pool) watchReplicas(ctx context.Context) {
 		p.readStreams(ctx, nodes, clients)
 		due = pace.Never
 		if len(nodes) > 0 {
-			due = p.all.world.Clock() + usageInterval
+			due = p.all.world.Clock() + p.readingInterval()
 		}
 	}
+}
+
+// progressInterval replaces usageInterval while operators may be waiting for a server.
+const progressInterval = time.Second
+
+// readingInterval returns the pause until the next readings.
+func (p *pool) readingInterval() time.Duration {
+	for _, r := range p.replication() {
+		if r.Unsaved || slices.ContainsFunc(r.Replicas, func(replica api.Replica) bool { return replica.Unsaved }) {
+			return progressInterval
+		}
+	}
+	return usageInterval
+}
+
+// firstFile returns the condition of a server that has yet to write its first file, with its clause.
+func (r streamReading) firstFile() (state.Condition, string) {
+	c := state.Condition{Code: state.WritesFirstFile, Progress: r.saved}
+	if r.persistence.SaveFailed && r.saved == "" {
+		c.Code = state.FirstFileFails
+	}
+	return c, advice.Clause(advice.Subject{}, c)
 }
 
 // readStreams replaces the readings of the pool. It asks each primary before its replicas, so that writes in between are no lag.
@@ -144,6 +168,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			}
 			reading := streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
 			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
+			reading.saved = info.SaveProgress()
 			if info != "" {
 				reading.traits, _ = traits.ReadAll(direct.AskerOf(ctx, clients[address]), earlier[address].traits) // unknown after an error
 			}
@@ -215,6 +240,9 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 				replica.Setbacks = setbacksOf(entry.Setbacks)
 			}
 		}
+		if replica.Unsaved = record.IsUnsaved(address) && replica.Condition.IsZero(); replica.Unsaved {
+			replica.Condition, replica.Reason = w.readings[address].firstFile()
+		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag
 		} else if s.label() == "down" { // nobody tends it meanwhile, so its reason may be outdated
@@ -228,6 +256,9 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 	var servers []traits.Server
 	for _, address := range node.Servers() {
 		servers = append(servers, traits.Server{Address: address, Traits: w.readings[address].traits})
+	}
+	if shown.Unsaved = record.IsUnsaved(node.Address) && s.label() == "up"; shown.Unsaved {
+		shown.Condition, shown.Reason = w.readings[node.Address].firstFile()
 	}
 	shown.CannotSave = w.readings[node.Address].traits.StopsWrites
 	shown.Risks = risksOf(servers, record)

@@ -20,6 +20,10 @@ type Replication struct {
 	CountsWrites bool `json:"counts_writes"`
 	// CannotSave is set if the primary answers writes with MISCONF.
 	CannotSave bool `json:"cannot_save,omitempty"`
+	// Unsaved is set while the primary has yet to write its latest full copy to disk. Reason and Condition then say so.
+	Unsaved   bool            `json:"unsaved,omitempty"`
+	Reason    string          `json:"reason,omitempty"`
+	Condition state.Condition `json:"condition,omitzero"`
 	// Heir is the address of the replica that is being promoted, or "".
 	Heir string `json:"heir,omitempty"`
 	// Configured is the address that this proxy's file gives the node, or "". It need not be that of the primary.
@@ -57,13 +61,16 @@ const AspectVersion = "version"
 // Replica is a server of a node that is not its primary.
 type Replica struct {
 	Address string `json:"address"`
-	// State is one of ReplicaStates. Reason says why the replica is out or stalls, with a clause such as "does not answer".
+	// State is one of ReplicaStates. Reason says why the replica is out or stalls, or what it is busy with, in a clause such as
+	// "does not answer".
 	State     string          `json:"state"`
 	Reason    string          `json:"reason,omitempty"`
 	Condition state.Condition `json:"condition,omitzero"`
 	Zone      string          `json:"zone,omitempty"`
 	// Stalls is set if it is awaited although it has failed, so that the node's commands wait.
 	Stalls bool `json:"stalls,omitempty"`
+	// Unsaved is set while it has yet to write its full copy to disk. It can be in sync all the same.
+	Unsaved bool `json:"unsaved,omitempty"`
 	// LastResort is set if its replica-priority is 0.
 	LastResort bool `json:"last_resort,omitempty"`
 	// Setbacks is nil if it is in sync, or has not been dropped.
@@ -124,6 +131,29 @@ func ReplicaStates() []string {
 // IsStalled reports whether the node's commands wait for a replica that has failed.
 func (r *Replication) IsStalled() bool {
 	return slices.ContainsFunc(r.Replicas, func(replica Replica) bool { return replica.Stalls })
+}
+
+// UnsavedServer is a server that has yet to write its full copy to disk. Reason is the clause for its Condition.
+type UnsavedServer struct {
+	Address, Reason string
+	Condition       state.Condition
+}
+
+// Unsaved returns those servers of a node in use, the primary first.
+func (s ServerState) Unsaved() (list []UnsavedServer) {
+	r := s.Replication
+	if r == nil || s.State != "up" {
+		return nil
+	}
+	if r.Unsaved {
+		list = append(list, UnsavedServer{s.Address, r.Reason, r.Condition})
+	}
+	for _, replica := range r.Replicas {
+		if replica.Unsaved {
+			list = append(list, UnsavedServer{replica.Address, replica.Reason, replica.Condition})
+		}
+	}
+	return list
 }
 
 // Shortage returns a clause about a node that has too few copies, or "". r can be nil.

@@ -44,7 +44,8 @@ type Attendant struct {
 }
 
 // Run keeps the result of Ready up to date until ctx ends. Ready returns nil while the server's node is in use, and the server is its
-// primary or in sync. It also does if the pool has no such server, so that a change of the list which is stuck blocks no eviction.
+// primary or in sync, with its copy on disk. It also does if the pool has no such server, so that a change of the list which is stuck
+// blocks no eviction.
 func (a *Attendant) Run(ctx context.Context) {
 	a.member = rand.IntN(len(a.Members))
 	for reset := false; ; {
@@ -83,6 +84,8 @@ func (a *Attendant) check(ctx context.Context) error {
 		return fmt.Errorf("node %s is not in use: run ringmain servers %s on a member", own.node, r.pool)
 	case !own.hasCopy():
 		return fmt.Errorf("the replica is %s: run ringmain servers %s on a member", own.role, r.pool)
+	case own.unsaved:
+		return errors.New("the server is still writing its full copy to disk")
 	case own.role != primary && serverinfo.Info(text).Text("master_link_status") != "up": // the report may be about an earlier process
 		return errors.New("the replica has no link to its primary")
 	}

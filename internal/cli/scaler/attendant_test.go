@@ -50,7 +50,10 @@ func expectReason(t *testing.T, what string, got error, want string) {
 func TestServerIsReadyWithAFullCopyAndStopsOnceItIsOut(t *testing.T) {
 	a, w, _ := newAttendant(t)
 	down := strings.Replace(withRoles("out", primary), `"main"} 1`, `"main"} 0`, 1)
+	const unsaved = "# TYPE ringmain_node_unsaved gauge\n" + `ringmain_node_unsaved{address="redis-a-0.redis:6379",node="redis-0",pool="main"} 1` + "\n"
 	for name, c := range map[string]struct{ metrics, ready, stop string }{
+		"primary, not on disk":   {withRoles(primary, "in_sync") + unsaved, "to disk", "it is the primary"},
+		"replica, not on disk":   {withRoles("in_sync", primary) + unsaved, "to disk", "yet to drop"},
 		"primary":                {withRoles(primary, "in_sync"), "<nil>", "it is the primary"},
 		"only copy":              {withRoles(primary, "out"), "<nil>", "it is the primary"},
 		"restarted since":        {withRoles("in_sync", primary), "no link", "yet to drop"},

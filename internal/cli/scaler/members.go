@@ -39,6 +39,8 @@ type server struct {
 	node string
 	// role is primary, or the state of a replica, such as api.ReplicaInSync.
 	role string
+	// unsaved is set while it has yet to write its full copy to disk.
+	unsaved bool
 }
 
 const primary = "primary"
@@ -109,11 +111,16 @@ func (r *report) read(ctx context.Context, pool string) error {
 	}
 	each("ringmain_replica_state", func(labels map[string]string, value float64) {
 		if value > 0 {
-			r.servers[labels["address"]] = server{labels["node"], labels["state"]}
+			r.servers[labels["address"]] = server{node: labels["node"], role: labels["state"]}
 		}
 	})
 	each("ringmain_node_primary", func(labels map[string]string, _ float64) {
-		r.servers[labels["address"]] = server{labels["node"], primary}
+		r.servers[labels["address"]] = server{node: labels["node"], role: primary}
+	})
+	each("ringmain_node_unsaved", func(labels map[string]string, value float64) {
+		s := r.servers[labels["address"]]
+		s.unsaved = value > 0
+		r.servers[labels["address"]] = s
 	})
 	for node, up := range gauges("ringmain_server_up") {
 		r.up[node] = up > 0

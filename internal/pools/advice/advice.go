@@ -23,7 +23,7 @@ func Clause(about Subject, c state.Condition) string {
 		return "has been restarted"
 	}
 	groups := []func(Subject, state.Condition) string{
-		ofHealth, ofFleet, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofAttachment, ofUnfit,
+		ofHealth, ofFleet, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofFirstFile, ofAttachment, ofUnfit,
 	}
 	for _, clause := range groups {
 		if text := clause(about, c); text != "" {
@@ -31,4 +31,12 @@ func Clause(about Subject, c state.Condition) string {
 		}
 	}
 	return "has the condition " + string(c.Code) + ", which this release does not know"
+}
+
+// withProgress adds the Progress of a condition to a clause, if it has any.
+func withProgress(clause string, c state.Condition) string {
+	if c.Progress == "" {
+		return clause
+	}
+	return clause + " (" + c.Progress + ")"
 }

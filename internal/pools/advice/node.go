@@ -112,6 +112,16 @@ func ofDrop(about Subject, c state.Condition) string {
 	return ""
 }
 
+func ofFirstFile(_ Subject, c state.Condition) string {
+	switch c.Code {
+	case state.WritesFirstFile:
+		return withProgress("is still writing its full copy to disk", c)
+	case state.FirstFileFails:
+		return "fails to write its full copy to disk: free the disk, or mend what its log names"
+	}
+	return ""
+}
+
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
 	choice := fmt.Sprintf("Save its %s with redis-cli --rdb if you need them. Then replace them by a copy of the primary's: %s", keys, rebuildCommand(about, c.Address))

@@ -65,6 +65,8 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 		if r.Skipped = s.announcesStop(ask); !r.Skipped {
 			r.Err = s.disarm(ask, op)
 		}
+	case replset.SaveCopy:
+		r.Skipped, r.Err = saveCopy(ask)
 	case replset.RenewLogin:
 		r.Err = s.renewLogin(ctx, op.Replica, op.Primary)
 	case replset.RevokeLogin:

@@ -23,7 +23,7 @@ func failed(address string, err error) replset.Status {
 
 // poll asks a server for all of its status that one command tells.
 func poll(ask remote.Asker, address string) replset.Status {
-	text, err := ask.Text("INFO", "server", "replication", "stats")
+	text, err := ask.Text("INFO", "server", "replication", "stats", "persistence")
 	if err != nil {
 		return failed(address, err)
 	}
@@ -42,6 +42,7 @@ func poll(ask remote.Asker, address string) replset.Status {
 		Offset:         info.Number("master_repl_offset"),
 		ForkedAt:       info.Number("second_repl_offset") - 1, // negative if it has left none
 		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
+		Saves:          info.Saves(),
 		Counters: state.Counters{
 			Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
 		},

@@ -27,6 +27,7 @@ func bestCandidates(r *state.Replication, candidates []traits.Server, primary tr
 			penalty(priority == 0),
 			int(traits.HarmOf(s.Traits, primary)),
 			priority,
+			penalty(r.IsUnsaved(s.Address)),
 			penalty(r.Setup(s.Address).Role.Danger() != ""),
 			len(traits.Compare(s, candidates...)),
 		}

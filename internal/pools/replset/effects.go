@@ -134,6 +134,9 @@ type (
 	// Disarm rewrites a server's file with a login that no server accepts. It sets Result.Skipped instead if the server announces its
 	// stop, which must not be saved.
 	Disarm struct{ Address, RunID string }
+	// SaveCopy begins a snapshot on a server that loads full copies without its disk. It sets Result.Skipped instead if the server
+	// loads them from a file, which is then its dump, or if it permits no snapshot.
+	SaveCopy struct{ Address string }
 	// RenewLogin gives a replica a password that only this process of the primary accepts. An open link stays.
 	RenewLogin struct{ Replica, Primary Status }
 	// RevokeLogin deletes the account of a replica on the primary.
@@ -198,6 +201,7 @@ func (o Review) Server() string        { return o.Address }
 func (o Vet) Server() string           { return o.Replica.Address }
 func (o Configure) Server() string     { return o.Address }
 func (o Disarm) Server() string        { return o.Address }
+func (o SaveCopy) Server() string      { return o.Address }
 func (o RenewLogin) Server() string    { return o.Replica.Address }
 func (o RevokeLogin) Server() string   { return o.Replica }
 func (o Attach) Server() string        { return o.Replica.Address }

@@ -70,7 +70,7 @@ type Result struct {
 	Settings []string
 	// Effective is the time from which no proxy has a permit from an earlier plan.
 	Effective time.Time
-	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm and CheckCounter.
+	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm or SaveCopy, and CheckCounter.
 	UsesModules, Shielded, Skipped, Counts bool
 }
 

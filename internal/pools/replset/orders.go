@@ -50,6 +50,8 @@ func (n *Node) takeOrder(o Order) {
 		n.askInAnyPhase(Inspect{Address: o.To}, n.checkChosen)
 	case n.phase != Serving:
 		reply(n.notInUse())
+	case isReplaced && !o.Force:
+		reply(n.mayStopReplica(o.From))
 	case o.To == n.entry.Address, isReplaced:
 		reply(nil)
 	default:
@@ -154,6 +156,8 @@ func (n *Node) bestCandidate() (string, error) {
 		own := n.Traits(address)
 		if harm := traits.HarmOf(own, primary); harm != traits.NoHarm {
 			harms = append(harms, "the server at "+address+" "+harm.Explain(own))
+		} else if n.awaitsDisks() && n.record.IsUnsaved(address) {
+			harms = append(harms, n.explainUnsaved(address))
 		} else {
 			candidates = append(candidates, traits.Server{Address: address, Traits: own})
 		}

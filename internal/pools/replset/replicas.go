@@ -63,7 +63,10 @@ func (n *Node) tendReplica(entry state.Replica, l look) {
 	default:
 		n.poll(entry.Address, func(found *Status) {
 			polled := n.now
-			n.audit(entry, found, l.primary, func(entry state.Replica) { n.judge(entry, n.gatherEvidence(entry, found, l, polled)) })
+			n.audit(entry, found, l.primary, func(entry state.Replica) {
+				n.noteCopy(entry, found, l.primary) // first, so that no record has it in sync without that
+				n.judge(entry, n.gatherEvidence(entry, found, l, polled))
+			})
 		})
 	}
 }

@@ -39,6 +39,9 @@ type profile struct {
 	replaced replacements
 	// keepsNameOf is the run id of the primary for which DropName was tried, until the server follows an IP address.
 	keepsNameOf string
+	// rewrite is the latest one that noteRewrite has seen, and saveFrom the earliest time for the next SaveCopy.
+	rewrite  rewrite
+	saveFrom time.Time
 }
 
 func (n *Node) profileOf(address string) *profile {
@@ -84,7 +87,7 @@ func (n *Node) notePast(address string, p Past, memory traits.Memory) {
 	if memory.Policy != traits.NoEviction || memory.Limit != setup.Suspended.Limit {
 		setup.Suspended = traits.Memory{}
 	}
-	if p.File == "" && setup.Role == state.NoSavedRole && !setup.IsSuspended() { // nothing is worth storing
+	if p.File == "" && setup.Role == state.NoSavedRole && !setup.IsSuspended() && setup.Copy == (state.Copy{}) { // nothing is worth storing
 		setup = state.Setup{Address: address}
 	}
 	if setup.Role != before.Role && setup.Role.Danger() != "" && roleAfterRewrite(setup.Role, p.IsReplica) == setup.Role {

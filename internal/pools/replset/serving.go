@@ -117,6 +117,7 @@ func (n *Node) tend(l look) {
 	if !n.isBusyWith(l.primary.Address) {
 		n.reviewPrimary(l.primary) // also if it does not store what prepare asks for
 	}
+	n.notePrimaryCopy(l.primary)
 	if !isPrepared {
 		return
 	}

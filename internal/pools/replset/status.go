@@ -1,6 +1,9 @@
 package replset
 
-import "ringmain/internal/pools/state"
+import (
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
+)
 
 // Status is what a server of a node says about its role and its data. It does not change once it is in a Result.
 type Status struct {
@@ -25,6 +28,7 @@ type Status struct {
 	// BacklogFrom is the first offset that it can still send to a replica.
 	BacklogFrom int64
 	Counters    state.Counters
+	Saves       serverinfo.Saves
 	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.
 	AnnouncesStop bool
 

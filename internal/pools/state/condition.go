@@ -36,6 +36,8 @@ type Condition struct {
 	OfPrimary bool `json:"of_primary,omitempty"`
 	// Detail is a text from elsewhere, such as the error of a server. It is only ever shown.
 	Detail string `json:"detail,omitempty"`
+	// Progress says how far the server has got, such as "42 %". It keeps changing, so only the API has it, and nothing stores it.
+	Progress string `json:"progress,omitempty"`
 	// Text is the clause of another release, if this one cannot make it from the other fields. It is only ever shown.
 	Text string `json:"text,omitempty"`
 }

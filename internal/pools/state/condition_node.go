@@ -39,6 +39,12 @@ const (
 	Rebuilt         Code = "rebuilt"        // on an operator's order
 )
 
+// Why planned steps wait for a server in use. Only the API has these codes: the record has Copy.Unsaved.
+const (
+	WritesFirstFile Code = "writes_first_file" // it can have a Progress
+	FirstFileFails  Code = "first_file_fails"
+)
+
 // Why a replica is still awaited in spite of its Cause.
 const (
 	DropUnstored Code = "drop_unstored" // the primary at Other refuses the record of its drop; Detail is the error

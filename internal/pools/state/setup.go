@@ -18,6 +18,26 @@ type Setup struct {
 	Rewrites int64 `json:"rewrites,omitempty"`
 	// Suspended has the settings that the server had when Ringmain switched its eviction off, until somebody changes one.
 	Suspended traits.Memory `json:"suspended,omitzero"`
+	// Copy is zero unless the server saves its data, and has been a replica.
+	Copy Copy `json:"copy,omitzero"`
+}
+
+// Copy says whether a server's disk has its latest full copy. The server does not tell: its *first file* looks like any other rewrite.
+// 0.5.0 ignores this, and drops it.
+type Copy struct {
+	// Source is the run id of the primary that the server was last seen to follow, which had been asked for Count full copies by then.
+	Source string `json:"source"`
+	Count  int64  `json:"count,omitempty"`
+	// Unsaved is set until the first file is complete. That takes the rewrite or the snapshot with the number Save, or a later one.
+	Unsaved bool  `json:"unsaved,omitempty"`
+	Save    int64 `json:"save,omitempty"`
+}
+
+// IsUnsaved reports whether the server at an address is the primary or an attached replica, and has yet to write its first file. r may
+// be nil.
+func (r *Replication) IsUnsaved(address string) bool {
+	s := r.Setup(address)
+	return s.Copy.Unsaved && (s.RunID == r.Primary || s.RunID == r.Replica(address).RunID)
 }
 
 // IsSuspended reports whether Ringmain has switched the server's eviction off.

@@ -1,0 +1,19 @@
+package replio
+
+import (
+	"strings"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/replset"
+)
+
+// saveCopy carries out replset.SaveCopy.
+func saveCopy(ask remote.Asker) (skipped bool, _ error) {
+	mode, err := ask.Setting(replset.ShieldSetting)
+	if err != nil || mode == "" || mode == "disabled" {
+		return err == nil || remote.IsRefusal(err), err
+	}
+	err = ask.Do("BGSAVE")
+	forkFails := err != nil && strings.HasSuffix(strings.TrimSpace(err.Error()), ": ERR") // that reply has no text
+	return remote.IsRefusal(err) && !forkFails, err
+}
