@@ -89,6 +89,9 @@ func isFull(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), tooMany)
 }
 
+// ReasonOf returns the Reason of a probe that fails with an error of a client from NewClient, or "" if that error fails no probe.
+func ReasonOf(err error) string { return judgeError(err).Reason }
+
 // judgeError returns the outcome of a probe that has failed with the error err.
 func judgeError(err error) Outcome {
 	if isReply(err) {

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 
 // linkValkeyTools makes Valkey's tools stand in for those of Redis that are missing, through links in dir.
 func linkValkeyTools(dir string) error {
-	for _, tool := range []string{"cli", "benchmark"} {
+	for _, tool := range []string{"cli", "benchmark", "check-aof"} {
 		_, missing := exec.LookPath("redis-" + tool)
 		if path, err := exec.LookPath("valkey-" + tool); missing != nil && err == nil {
 			if err := os.Symlink(path, filepath.Join(dir, "redis-"+tool)); err != nil {

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -44,7 +45,8 @@ var incidents = map[string]incident{
 		s.run("ringmain format 2", "…")
 		s.cutPower()
 	}},
-	"Another server has taken over": {spares: "b3", cause: func(s *runbookSite) { s.server("b1").Kill() }},
+	"An append-only file is damaged": {cause: (*runbookSite).damageFile},
+	"Another server has taken over":  {spares: "b3", cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"Only an outdated replica is left": {cause: func(s *runbookSite) {
 		s.dropReplica()
 		s.server("b1").Kill()
@@ -191,6 +193,22 @@ func (s *runbookSite) cutPower() {
 	s.killNode()
 	s.run("ringmain status", "CRITICAL: …\n…\nb redis-b1:6379 primary down\n…")
 	succeed(s.t, s.server("b1").Restart())
+	succeed(s.t, s.server("b2").Restart())
+}
+
+// damageFile cuts the power, and overwrites the beginning of the write of all keys in the file of redis-b1, which then does not start.
+func (s *runbookSite) damageFile() {
+	s.killNode()
+	files, _ := filepath.Glob(filepath.Join(s.dir, "redis-b1", "appendonlydir", "*.incr.aof")) // the pattern is valid
+	expectEqual(s.t, "the incremental files", len(files), 1)
+	data, err := os.ReadFile(files[0])
+	succeed(s.t, err)
+	at := bytes.LastIndexByte(data[:bytes.Index(data, []byte("session:"))], '*')
+	copy(data[at:], "garbage")
+	succeed(s.t, os.WriteFile(files[0], data, 0o600))
+	if s.server("b1").Restart() == nil {
+		s.t.Fatal("the server starts with a damaged file")
+	}
 	succeed(s.t, s.server("b2").Restart())
 }
 

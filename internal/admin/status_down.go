@@ -31,7 +31,12 @@ func (d *poolFindings) repair(s api.ServerState) string {
 		name = s.Node
 	}
 	cause := sentence(subject+name+" "+cmp.Or(s.Reason, "is down")) + " "
+	life, aboutReplica := signOfLife(s)
 	switch {
+	case life.Code == state.Loading || life.Code == state.StillCopying:
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life), runbook(busyRunbook))
+	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life))
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
 		return cause + "The fleet cannot react without its store, even if the server is back: restore the store first."
 	case s.Replication != nil && s.Replication.Heir != "":
@@ -40,16 +45,37 @@ func (d *poolFindings) repair(s api.ServerState) string {
 		return cause + "If it runs, check this proxy's connection to it. " + d.comeback(s)
 	case s.Unusable != nil:
 		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
-	case s.Condition.Code == state.Loading:
-		return cause + "Ringmain uses it when it has finished. If `INFO persistence` shows no progress there, read its log."
 	case s.Condition.Code == state.CannotSave: // it has all its data
 		return cause + runbook("A disk is full")
-	case s.Condition.Code == state.NeedsPassword, s.Condition.Code == state.WrongPassword:
-		return cause + "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
+	case !life.IsZero() && d.Setup == api.SetupDurable:
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life))
 	case s.Replica:
 		return cause + "Bring it back as a replica: Ringmain then reads from it again by itself."
 	}
 	return cause + d.comeback(s)
+}
+
+// signOfLife returns the condition of a server of a node that is down if that server runs, and otherwise zero. aboutReplica is a sentence
+// that names the server, unless the node's reason does.
+func signOfLife(s api.ServerState) (life state.Condition, aboutReplica string) {
+	if trouble := advice.TroubleOf(s.Condition); s.Condition.Code == state.AwaitsServer && trouble.ShowsLife() {
+		return trouble, ""
+	}
+	if s.Condition.ShowsLife() {
+		return s.Condition, ""
+	}
+	for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+		if r.Condition.ShowsLife() {
+			return r.Condition, sentence("its server " + r.Address + " " + r.Reason)
+		}
+	}
+	return state.Condition{}, ""
+}
+
+// mayReturn reports whether it is too early to give up the keys of a node that is down.
+func mayReturn(s api.ServerState) bool {
+	life, _ := signOfLife(s)
+	return s.Condition.MayReturn || !life.IsZero()
 }
 
 // comeback returns what to do about a dead server, by the kind of its pool.
@@ -66,6 +92,9 @@ func (d *poolFindings) comeback(s api.ServerState) string {
 		return "Bring it back: " + byItself + "If it stays dead, take its address out of the DNS name. Other servers then get its keys, empty."
 	case d.Setup == api.SetupCache:
 		return "Bring it back: " + byItself + "If it stays dead, " + d.replacement(s) + ". " + staysDead
+	case d.Setup == api.SetupDurable && slices.ContainsFunc(d.Servers, func(s api.ServerState) bool { return isDead(s) && mayReturn(s) }):
+		// A replacement gives up all nodes that are down.
+		return "Bring it back with its data: " + byItself + "If it does not start, read its log. If it runs, try `ringmain check --servers`."
 	case d.Setup == api.SetupDurable && hasReplicas(s):
 		return "Bring back one of its servers with its data. If all stay dead, make sure that they are stopped. Then give up the node's keys: " +
 			d.replacement(s) + ". " + staysDead

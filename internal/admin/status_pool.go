@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 	"ringmain/router"
@@ -164,6 +165,9 @@ func (d *poolFindings) checkFleet() {
 	case d.View != nil && d.View.PermitSeconds <= 0:
 		d.add(levelCritical, "not_served", "This proxy does not serve pool "+d.Name+".",
 			sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
+	case d.Condition.Code == state.LayoutUndecided && slices.ContainsFunc(d.Servers, mayReturn):
+		early := state.Condition{Code: state.LayoutUndecided, MayReturn: true}
+		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for its servers.", sentence(advice.PoolWaits(advice.Subject{}, early)))
 	case !d.Condition.IsZero():
 		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(d.Trouble))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:

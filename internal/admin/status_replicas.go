@@ -193,11 +193,15 @@ func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
 	text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Address, s.Node, cmp.Or(r.Reason, "is out")))
 	var step string
 	switch remedy := advice.RemedyOf(r.Condition); {
+	case r.Condition.Trouble != "":
+		step = advice.Revival(advice.TroubleOf(r.Condition))
 	case remedy == advice.Command:
 		step = strings.TrimSpace(d.onMember())
 	case remedy != advice.NoRemedy:
 	case r.Condition.Code == state.TooManyClients:
 		step = "Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself."
+	case r.Condition.ShowsLife():
+		step = advice.Revival(r.Condition)
 	case r.Condition.Code == state.Rebuilt:
 		step = "It gets a full copy of the primary's data next."
 	case s.Replication.CannotSave:
@@ -231,6 +235,9 @@ func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
 	}
 	if worst.KeepsFailing() {
 		return joinSentences(text+".", worst.History(), replicaRunbook(worst.Setbacks.Condition))
+	}
+	if worst.Condition.Progress != "" {
+		return joinSentences(text+".", sentence("it "+worst.Reason), worst.History(), "Wait, and do not restart it.", runbook(busyRunbook))
 	}
 	return joinSentences(text+".", worst.History(), "If it does not catch up, look in the primary's log for copies that begin again and again, "+
 		"as when `client-output-buffer-limit replica` is too low.")

@@ -33,6 +33,7 @@ var durableRunbooks = map[string]string{
 
 // replicaRunbooks has the section for each condition of a replica that "A node has one copy" does not cover.
 var replicaRunbooks = map[state.Code]string{
+	state.Loading: busyRunbook, state.StillCopying: busyRunbook,
 	state.CannotSave: "A disk is full", state.DropUnstored: "A disk is full",
 	state.CopyFails: "A replica keeps failing", state.EchoesMissing: "A replica keeps failing", state.TooManyClients: "A replica keeps failing",
 	state.Rebuilt: "Rebuild a replica", state.Diverged: "Rebuild a replica", state.DivergedWithGap: "Rebuild a replica",

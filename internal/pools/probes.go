@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -14,6 +15,8 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -35,6 +38,8 @@ type prober struct {
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
+
+	sight atomic.Pointer[sight] // nil before the first probe
 
 	outsiders atomic.Pointer[outsiderSearch] // nil before the first search
 }
@@ -106,6 +111,7 @@ func (h *checks) configure(ctx context.Context) {
 		if old := h.probers[slot].Load(); old != nil {
 			made := h.newProber(slot, old.server)
 			made.usage.Store(old.usage.Load())
+			made.sight.Store(old.sight.Load())
 			if h.probers[slot].CompareAndSwap(old, made) {
 				_ = old.Close()
 			} else {
@@ -135,6 +141,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
 	p.publishUsage()
+	p.publishSight(ctx, outcome)
 	h.unanswered[slot].Store(outcome.Kind == health.Failed && health.Silent(outcome.Reason))
 	switch {
 	case ctx.Err() != nil:
@@ -162,6 +169,21 @@ func (p *prober) publishUsage() {
 	} else if old := p.usage.Load(); old == nil || !old.At.Equal(u.At) {
 		p.usage.Store(new(u))
 		p.keys.Store(u.Keys)
+	}
+}
+
+// publishSight updates p.sight after a probe. p.mu must be locked.
+func (p *prober) publishSight(ctx context.Context, outcome health.Outcome) {
+	if ctx.Err() != nil {
+		return
+	}
+	var info string
+	if code, _ := health.CodeOf(outcome.Reason); code == string(state.Loading) || code == string(state.StillCopying) {
+		info, _ = p.Info(ctx) // after an error, the condition has no progress
+	}
+	before := cmp.Or(p.sight.Load(), &sight{})
+	if next := before.after(outcome.Reason, serverinfo.Info(info), time.Now()); next != *before {
+		p.sight.Store(new(next))
 	}
 }
 

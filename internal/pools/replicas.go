@@ -50,6 +50,7 @@ type streamReading struct {
 	traits      traits.Traits
 	// saved is the progress of a save, or "".
 	saved string
+	sight sight
 }
 
 func newReplicaWatch() *replicaWatch {
@@ -102,7 +103,7 @@ func (p *pool) watchReplicas(ctx context.Context) {
 		})
 	}
 	defer keep(nil)
-	for due := pace.Never; ; {
+	for due := p.all.world.Clock() + progressInterval; ; { // a pool that cannot start has no records
 		changed := p.all.world.Wait(ctx, due, p.replicas.changed)
 		if ctx.Err() != nil {
 			return
@@ -132,12 +133,36 @@ const progressInterval = time.Second
 
 // readingInterval returns the pause until the next readings.
 func (p *pool) readingInterval() time.Duration {
-	for _, r := range p.replication() {
-		if r.Unsaved || slices.ContainsFunc(r.Replicas, func(replica api.Replica) bool { return replica.Unsaved }) {
+	isBusy := func(r api.Replica) bool { return r.Unsaved || r.State != api.ReplicaInSync }
+	for slot, r := range p.replication() {
+		if r.Unsaved || slices.ContainsFunc(r.Replicas, isBusy) || p.checks.status(slot).label() != "up" {
 			return progressInterval
 		}
 	}
 	return usageInterval
+}
+
+// addSights adds those of the servers at some addresses. w may be nil.
+func (w *replicaWatch) addSights(sights map[string]sight, addresses []string) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, address := range addresses {
+		sights[address] = w.readings[address].sight
+	}
+}
+
+// addSight gives a replica that is not in sync what this proxy sees of it, unless its own condition says more.
+func addSight(replica *api.Replica, s sight) {
+	c := s.refresh(replica.Condition)
+	if s.isHindered() && (c.IsZero() || c.Code == state.NotAttached) {
+		c = s.condition
+	}
+	if c != replica.Condition {
+		replica.Condition, replica.Reason = c, advice.Clause(advice.Subject{}, c) // it names no command
+	}
 }
 
 // firstFile returns the condition of a server that has yet to write its first file, with its clause.
@@ -159,7 +184,11 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 	direct.Each(p.all.world, nodes, func(i int) {
 		var primary serverinfo.Info
 		for k, address := range nodes[i].Servers() {
-			info := serverinfo.Info(clients[address].Info(ctx, "server", "replication", "persistence").Val()) // empty after an error
+			text, err := clients[address].Info(ctx, "server", "replication", "persistence").Result()
+			info, reason := serverinfo.Info(text), "" // empty after an error
+			if err != nil {
+				reason = health.ReasonOf(err)
+			}
 			var settings map[string]string
 			if k == 0 {
 				primary = info
@@ -168,6 +197,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			}
 			reading := streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
 			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
+			reading.sight = earlier[address].sight.after(reason, info, time.Now())
 			reading.saved = info.SaveProgress()
 			if info != "" {
 				reading.traits, _ = traits.ReadAll(direct.AskerOf(ctx, clients[address]), earlier[address].traits) // unknown after an error
@@ -247,6 +277,9 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 			replica.LagBytes = w.readings[address].lag
 		} else if s.label() == "down" { // nobody tends it meanwhile, so its reason may be outdated
 			replica.Reason, replica.Condition = "", state.Condition{}
+		}
+		if replica.State != api.ReplicaInSync || s.label() == "down" {
+			addSight(&replica, w.readings[address].sight)
 		}
 		if replica.State == api.ReplicaInSync {
 			shown.Copies++

@@ -31,6 +31,7 @@ func (p *pool) members() (list []member) {
 	for slot, server := range l.Slots {
 		list = append(list, member{server, p.checks.status(slot), p, l.IsReplica(slot), p.Options[slot].Facts})
 	}
+	p.refreshMembers(list)
 	return list
 }
 
@@ -55,6 +56,16 @@ func (p *pool) stateOf(node string) string {
 func (p *pool) adviceFor(node string) string {
 	for _, m := range p.members() {
 		if m.Name == node && advice.RemedyOf(m.condition) >= advice.Restart {
+			return m.Reason
+		}
+	}
+	return ""
+}
+
+// reasonToKeep returns the reason why a node is down if it is too early to give up its keys, and otherwise "".
+func (p *pool) reasonToKeep(node string) string {
+	for _, m := range p.members() {
+		if m.Name == node && (m.condition.MayReturn || m.condition.ShowsLife()) && advice.RemedyOf(m.condition) < advice.Restart {
 			return m.Reason
 		}
 	}

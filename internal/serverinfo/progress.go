@@ -33,3 +33,18 @@ func (i Info) SaveProgress() string {
 	}
 	return fmt.Sprintf("%d of %d keys", i.Number("current_save_keys_processed"), total)
 }
+
+// LoadProgress returns a text such as "42 %" from the section persistence, or "" unless the server loads data of a known size.
+func (i Info) LoadProgress() string {
+	total := i.Number("loading_total_bytes")
+	if total <= 1 { // 1 stands for an unknown size
+		return ""
+	}
+	return fmt.Sprintf("%.1f %%", min(100, 100*float64(i.Number("loading_loaded_bytes"))/float64(total)))
+}
+
+// Copied returns how many bytes of a full copy a replica has received, plus those that it has loaded. It reads the sections replication
+// and persistence.
+func (i Info) Copied() int64 {
+	return i.Number("master_sync_read_bytes") + i.Number("loading_loaded_bytes")
+}

@@ -35,15 +35,36 @@ func ofPrimary(_ Subject, c state.Condition) string {
 	return ""
 }
 
+// TroubleOf returns the condition of the server that a node or an unconfirmed replica waits for.
+func TroubleOf(c state.Condition) state.Condition {
+	trouble := state.Condition{Code: c.Trouble, Detail: c.Detail, Progress: c.Progress}
+	switch {
+	case c.Trouble != "":
+	case c.Detail != "": // from 0.5.0
+		trouble.Code = state.RefusesCommand
+	default:
+		trouble.Code = state.NoAnswer
+	}
+	return trouble
+}
+
+// unconfirmed returns the clause about a replica that may have replaced the primary. subject says which server is missing.
+func unconfirmed(about Subject, c state.Condition, subject string) string {
+	text := subject + " may have replaced the primary, so commands wait"
+	switch {
+	case c.Trouble != "":
+		return text
+	case c.MayReturn:
+		return text + ". Bring it back"
+	}
+	return text + ". Bring it back. If it is stopped and has not done so, run: " + forceCommand(about, c.Other)
+}
+
 func ofElection(about Subject, c state.Condition) string {
 	var text string
 	switch c.Code {
 	case state.AwaitsServer:
-		trouble := state.Condition{Code: state.NoAnswer}
-		if c.Detail != "" {
-			trouble = state.Condition{Code: state.RefusesCommand, Detail: c.Detail}
-		}
-		text = fmt.Sprintf("waits for its server at %s, which %s and may have the latest writes", c.Address, Clause(about, trouble))
+		text = fmt.Sprintf("waits for its server at %s, which %s and may have the latest writes", c.Address, Clause(about, TroubleOf(c)))
 	case state.UnprovenReplica:
 		text = "has lost its primary, and cannot tell whether its replica had all writes"
 	case state.NoPrimary:
@@ -71,7 +92,6 @@ func ofElection(about Subject, c state.Condition) string {
 }
 
 func ofDrop(about Subject, c state.Condition) string {
-	const unconfirmed = "%s may have replaced the primary, so commands wait. Bring it back. If it is stopped and has not done so, run: %s"
 	switch c.Code {
 	case state.NotAttached:
 		return "is not attached yet"
@@ -105,9 +125,9 @@ func ofDrop(about Subject, c state.Condition) string {
 		return fmt.Sprintf("has failed, and commands wait for it, because its primary at %s cannot record that (%s). "+
 			"Let the primary save again, or bring the replica back", c.Other, cause)
 	case state.UnconfirmedSilent:
-		return fmt.Sprintf(unconfirmed, "does not answer, and", forceCommand(about, c.Other))
+		return unconfirmed(about, c, Clause(about, TroubleOf(c))+", and")
 	case state.UnconfirmedRestarted:
-		return fmt.Sprintf(unconfirmed, "has been restarted, and the server at "+c.Address+" does not answer, which", forceCommand(about, c.Other))
+		return unconfirmed(about, c, "has been restarted, and the server at "+c.Address+" "+Clause(about, TroubleOf(c))+", which")
 	}
 	return ""
 }

@@ -28,6 +28,9 @@ func PoolWaits(about Subject, c state.Condition) string {
 // ofPool returns the clause about a server of a pool that does not start.
 func ofPool(about Subject, c state.Condition) string {
 	switch {
+	case c.Code == state.LayoutUndecided && c.MayReturn:
+		return "is not in use, because the servers that do not answer may know better where the keys are. " +
+			"Wait for them, or bring them back"
 	case c.Code == state.LayoutUndecided:
 		return "is not in use, because the servers that do not answer may know better where the keys are. " +
 			"Bring them back, or accept old values and lost keys with: " + adoptCommand(about)

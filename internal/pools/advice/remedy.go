@@ -18,6 +18,9 @@ func RemedyOf(c state.Condition) Remedy {
 	if c.Choice != "" {
 		return Command
 	}
+	if c.MayReturn && (c.Code == state.UnconfirmedSilent || c.Code == state.UnconfirmedRestarted || c.Code == state.LayoutUndecided) {
+		return Hint
+	}
 	switch c.Code {
 	case state.NodeWaits:
 		return RemedyOf(c.Underlying())
@@ -37,4 +40,26 @@ func RemedyOf(c state.Condition) Remedy {
 		return Command
 	}
 	return NoRemedy
+}
+
+// Revival returns a sentence on what brings a server into use whose condition shows life, and otherwise "". No such step loses data.
+func Revival(c state.Condition) string {
+	switch c.Code {
+	case state.Loading, state.StillCopying:
+		return "Wait, and do not restart it: Ringmain uses it when it has finished."
+	case state.NeedsPassword, state.WrongPassword:
+		return "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
+	case state.TLSFails:
+		return "Correct its certificate, or the pool's `tls`: Ringmain then uses it again by itself."
+	case state.BusyWithScript:
+		return "Wait for the script, or end it with `SCRIPT KILL` there."
+	case state.TooManyClients:
+		return "Raise its `maxclients`, or close connections there: Ringmain then uses it again by itself."
+	case state.AnswersAgain:
+		return "If this lasts, Ringmain's log says why."
+	}
+	if c.ShowsLife() {
+		return "It runs, so correct that error: Ringmain then uses it again by itself."
+	}
+	return ""
 }

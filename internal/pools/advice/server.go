@@ -15,7 +15,7 @@ func ofHealth(_ Subject, c state.Condition) string {
 	case state.Unreachable:
 		return "cannot be reached (" + c.Detail + ")"
 	case state.Loading:
-		return "is loading its data"
+		return withProgress("is loading its data", c)
 	case state.BusyWithScript:
 		return "is busy with a script"
 	case state.TooManyClients:
@@ -24,6 +24,11 @@ func ofHealth(_ Subject, c state.Condition) string {
 		return "refuses the proxy's login (it asks for a password)"
 	case state.WrongPassword:
 		return "refuses the proxy's login (wrong user or password)"
+	case state.TLSFails:
+		if c.Detail == "" {
+			return "fails the TLS handshake with the proxy"
+		}
+		return "fails the TLS handshake with the proxy (" + c.Detail + ")"
 	case state.AnswersWithError:
 		return "answers with an error (" + c.Detail + ")"
 	case state.IsSentinel:
@@ -39,7 +44,7 @@ func ofHealth(_ Subject, c state.Condition) string {
 	case state.IsPrimary:
 		return "is a primary, where a replica is expected"
 	case state.StillCopying:
-		return "is still copying its primary's data"
+		return withProgress("is still copying its primary's data", c)
 	case state.LostItsPrimary:
 		return "has lost its primary"
 	}
@@ -68,6 +73,8 @@ func ofUse(_ Subject, c state.Condition) string {
 		return "is back"
 	case state.NotInUseYet:
 		return "is not in use yet"
+	case state.AnswersAgain:
+		return "answers again, but is not in use yet"
 	case state.Drained:
 		return "is drained"
 	case state.Undrained:

@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 
+	"ringmain/health"
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
@@ -18,7 +19,39 @@ import (
 
 // failed returns the status of a server that has not told its own.
 func failed(address string, err error) replset.Status {
-	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err)}
+	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err), Life: lifeIn(err)}
+}
+
+// signsOfLife has the words of a server's errors, which the error of a call quotes. It also does for a handshake that has failed.
+var signsOfLife = []struct {
+	words string
+	code  state.Code
+}{
+	{"LOADING ", state.Loading},
+	{"BUSY ", state.BusyWithScript},
+	{"NOAUTH ", state.NeedsPassword},
+	{"WRONGPASS ", state.WrongPassword},
+	{"ERR max number of clients", state.TooManyClients},
+	{"refused the handshake (", state.AnswersWithError},
+}
+
+// lifeIn returns Status.Life for the error of a call.
+func lifeIn(err error) state.Code {
+	for _, sign := range signsOfLife {
+		if strings.Contains(err.Error(), sign.words) {
+			return sign.code
+		}
+	}
+	if hidden, ok := errors.AsType[hiddenCause](err); ok && hidden.Cause() != nil && health.IsTLSFailure(hidden.Cause().Error()) {
+		return state.TLSFails
+	}
+	return ""
+}
+
+// hiddenCause is an error whose text leaves its cause out, because clients must not see details of certificates.
+type hiddenCause interface {
+	error
+	Cause() error
 }
 
 // poll asks a server for all of its status that one command tells.

@@ -31,7 +31,7 @@ var dropRules = []struct {
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
-	{state.RefusesCommand, func(e *evidence) bool { return e.found.Refuses }},
+	{state.RefusesCommand, func(e *evidence) bool { return e.found.Refuses || e.found.Life != "" }},
 	{state.NoAnswer, func(e *evidence) bool { return !e.found.answers() }},
 	{state.Restarted, func(e *evidence) bool { return e.found.RunID != e.entry.RunID }},
 	{state.NotAttached, func(e *evidence) bool { return !e.found.IsReplica && e.entry.RunID == e.record.Former }},

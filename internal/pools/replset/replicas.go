@@ -283,9 +283,10 @@ func (n *Node) concludeConfirmation(entry state.Replica, asked []Status) {
 	switch silent := b.silent(anyServer); {
 	case silent == nil:
 	case silent.Address == entry.Address:
-		why = state.Condition{Code: state.UnconfirmedSilent, Other: n.entry.Address}
+		why = withTrouble(state.Condition{Code: state.UnconfirmedSilent, Other: n.entry.Address, MayReturn: n.mayReturn()}, silent)
 	default:
-		why = state.Condition{Code: state.UnconfirmedRestarted, Address: silent.Address, Other: n.entry.Address}
+		why = state.Condition{Code: state.UnconfirmedRestarted, Address: silent.Address, Other: n.entry.Address, MayReturn: n.mayReturn()}
+		why = withTrouble(why, silent)
 	}
 	next := n.because(entry, why)
 	next.Unconfirmed = !why.IsZero()

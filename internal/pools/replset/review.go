@@ -42,6 +42,7 @@ type profile struct {
 	// rewrite is the latest one that noteRewrite has seen, and saveFrom the earliest time for the next SaveCopy.
 	rewrite  rewrite
 	saveFrom time.Time
+	pulse    pulse
 }
 
 func (n *Node) profileOf(address string) *profile {

@@ -8,9 +8,11 @@ import (
 // Status is what a server of a node says about its role and its data. It does not change once it is in a Result.
 type Status struct {
 	Address string
-	// Err is why the server has not said it. Refuses is set if Err is its reply. The other fields are zero then.
+	// Err is why the server has not said it. Refuses is set if Err is its reply. Life is the code for an Err that only a running server
+	// causes, such as state.Loading, or "". The other fields are zero then.
 	Err     error
 	Refuses bool
+	Life    state.Code
 	RunID   string
 
 	IsReplica   bool
@@ -81,7 +83,12 @@ func (s *Status) canResume(primary *Status) bool {
 
 // trouble returns why a server has not answered.
 func (s *Status) trouble() state.Condition {
-	if s.Refuses {
+	switch {
+	case s.Life == state.TLSFails:
+		return state.Condition{Code: s.Life}
+	case s.Life != "":
+		return state.Condition{Code: s.Life, Detail: s.Err.Error()}
+	case s.Refuses:
 		return state.Condition{Code: state.RefusesCommand, Detail: s.Err.Error()}
 	}
 	return state.Condition{Code: state.NoAnswer}

@@ -2,11 +2,51 @@ package replset
 
 import (
 	"log/slog"
+	"slices"
+	"time"
 
 	"ringmain/internal/pools/state"
 )
 
 // This file tells operators why a node has no primary.
+
+// pulse is what the latest question to a server has shown.
+type pulse struct {
+	// isHindered is set if it runs, but cannot be asked. silentSince is zero unless it shows no life.
+	isHindered  bool
+	silentSince time.Time
+}
+
+// notePulse is called with the result of each op.
+func (n *Node) notePulse(op Op, found *Status) {
+	switch op.(type) {
+	case Poll, Inspect:
+	default:
+		return
+	}
+	switch p := &n.profileOf(op.Server()).pulse; {
+	case found.answers() || found.trouble().ShowsLife():
+		*p = pulse{isHindered: !found.answers()}
+	case p.silentSince.IsZero():
+		*p = pulse{silentSince: n.now}
+	}
+}
+
+// mayReturn reports whether it is too early to give up the data of the servers that cannot be asked.
+func (n *Node) mayReturn() bool {
+	return slices.ContainsFunc(n.entry.Servers(), func(address string) bool {
+		p := n.profileOf(address).pulse
+		return p.isHindered || !p.silentSince.IsZero() && n.now.Sub(p.silentSince) < state.LastingSilence
+	})
+}
+
+// withTrouble returns a condition with the reason why the server that it waits for cannot be asked, unless that is silence.
+func withTrouble(c state.Condition, awaited *Status) state.Condition {
+	if trouble := awaited.trouble(); trouble.ShowsLife() {
+		c.Trouble, c.Detail = trouble.Code, trouble.Detail
+	}
+	return c
+}
 
 // notInUse returns the refusal of a node that is not in use.
 func (n *Node) notInUse() error {
@@ -20,6 +60,10 @@ func (n *Node) notInUse() error {
 // explainWait tells operators why an election has found no primary.
 func (n *Node) explainWait(found outcome) {
 	n.waits = found.condition()
+	if n.mayReturn() {
+		n.waits.MayReturn = true
+		n.waits.Choice, n.waits.Keys = "", 0
+	}
 	if entry, has := n.record.OnlyCopyWithGap(); has {
 		n.waits.GapAt = entry.Address
 		n.waits.Gap = entry.Audit.Gap
@@ -35,7 +79,7 @@ func (o outcome) condition() state.Condition {
 	c := state.Condition{Code: o.waits}
 	if o.about != nil {
 		c.Address = o.about.Address
-		c.Detail = o.about.trouble().Detail
+		c = withTrouble(c, o.about)
 	}
 	if o.other != nil {
 		c.Other = o.other.Address

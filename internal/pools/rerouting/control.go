@@ -228,9 +228,21 @@ func (a *receiver) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (a *receiver) Failed(_ uint64, f *backend.Failure) {
-	a.err = errors.New(f.Reason)
+	a.err = callError{f.Reason, f.Cause}
 	close(a.done)
 }
+
+// callError has the fields Reason and Cause of a backend.Failure.
+type callError struct {
+	reason string
+	cause  error
+}
+
+// Error implements error. Clients may see the result.
+func (e callError) Error() string { return e.reason }
+
+// Cause returns why the connection has failed, or nil.
+func (e callError) Cause() error { return e.cause }
 
 // ControlOptions returns the options for the connections of a control. These connections do not report errors to the
 // health checks, do not need a permit, and follow a host name to its new address.

@@ -1,5 +1,7 @@
 package state
 
+import "time"
+
 // Code names a kind of Condition. Codes are stored, and shown by the API, so they never change.
 type Code string
 
@@ -21,6 +23,10 @@ type Condition struct {
 	Cause Code `json:"cause,omitempty"`
 	// Choice is the server that an operator would probably make the primary.
 	Choice string `json:"choice,omitempty"`
+	// Trouble is why the server that a node waits for cannot be asked, if that shows life.
+	Trouble Code `json:"trouble,omitempty"`
+	// MayReturn is set while advice that loses data is withheld, because a server shows life, or has not been silent for LastingSilence.
+	MayReturn bool `json:"may_return,omitempty"`
 	// Keys is the number of keys that are at stake.
 	Keys int64 `json:"keys,omitempty"`
 	// Refuge is the pool's refuge database, or 0 in a durable pool.
@@ -48,6 +54,19 @@ func (c Condition) IsZero() bool { return c.Code == "" }
 // AwaitsAdoption reports whether the server stays out until an operator decides about its data. These are the servers that ringmain
 // adopt acts on, and that --empty deletes. It does not depend on the code, so it also holds for those of later releases.
 func (c Condition) AwaitsAdoption() bool { return c.Unadopted }
+
+// LastingSilence is how long a server must show no life before any advice gives its data up. A restart of its process takes less.
+const LastingSilence = 15 * time.Second
+
+// ShowsLife reports whether a server with the condition runs although it cannot be used, so that it probably still has its data.
+func (c Condition) ShowsLife() bool {
+	switch c.Code {
+	case Loading, StillCopying, BusyWithScript, TooManyClients, NeedsPassword, WrongPassword, TLSFails, AnswersWithError, RefusesCommand,
+		TakeoverRefused, AnswersAgain:
+		return true
+	}
+	return false
+}
 
 // Untyped returns the condition for a clause without a code, or none for "".
 func Untyped(text string) Condition {

@@ -10,6 +10,7 @@ var codes = []Code{
 	NoAnswer, RefusesCommand, Restarted, Unclassified,
 
 	RefusesConnections, Unreachable, Loading, BusyWithScript, TooManyClients, NeedsPassword, WrongPassword, AnswersWithError,
+	TLSFails, AnswersAgain,
 	IsSentinel, IsReplica, OrphanedReplica, RoleUnchecked, RoleUnknown, IsPrimary, StillCopying, LostItsPrimary, NoPermit,
 	PlanUnconfirmed, ChangeUnfinished, ListUnfinished, InUse, Back, NotInUseYet, Drained, Undrained, Refilling, TakeoverRefused,
 	MarkerUnconfirmed, LoadedOtherData, TakenByOtherPool, OtherLayout, OtherPool, ReusedByOtherPool, ForeignData, ForeignRefuge,
@@ -38,7 +39,8 @@ func Codes() []Code { return slices.Clone(codes) }
 // Decoded completes a condition from outside with the clause that came with it. An earlier release sends only the clause, and a later
 // one may send a code for which this one has no words.
 func (c Condition) Decoded(clause string) Condition {
-	isKnown := slices.Contains(codes, c.Code) && (c.Cause == "" || slices.Contains(codes, c.Cause))
+	isKnown := slices.Contains(codes, c.Code) && (c.Cause == "" || slices.Contains(codes, c.Cause)) &&
+		(c.Trouble == "" || slices.Contains(codes, c.Trouble))
 	switch {
 	case c.IsZero():
 		return translate(clause)

@@ -12,7 +12,8 @@ const (
 
 // Why a node has no primary. Each can also have a Choice with its Keys, and a replica at GapAt with its Gap.
 const (
-	// AwaitsServer is for the server at Address, which may have the latest writes. Detail is its error, unless it is silent.
+	// AwaitsServer is for the server at Address, which may have the latest writes. Unless it is silent, it has a Trouble, and
+	// Detail is its error.
 	AwaitsServer    Code = "awaits_server"
 	UnprovenReplica Code = "unproven_replica" // it may have been dropped before the primary failed
 	NoPrimary       Code = "no_primary"       // all servers are replicas

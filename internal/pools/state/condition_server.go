@@ -9,6 +9,7 @@ const (
 	TooManyClients     Code = "too_many_clients"
 	NeedsPassword      Code = "needs_password"
 	WrongPassword      Code = "wrong_password"
+	TLSFails           Code = "tls_fails"          // one side refuses the other's certificate or protocol; Detail can be the error
 	AnswersWithError   Code = "answers_with_error" // Detail is the error
 	IsSentinel         Code = "is_sentinel"
 	IsReplica          Code = "is_replica"
@@ -42,6 +43,7 @@ const (
 	InUse             Code = "in_use"
 	Back              Code = "back"
 	NotInUseYet       Code = "not_in_use_yet"
+	AnswersAgain      Code = "answers_again" // but is not in use yet
 	Drained           Code = "drained"
 	Undrained         Code = "undrained"        // and not in use yet
 	Refilling         Code = "refilling"        // it is undrained, and its keys move back

@@ -215,7 +215,8 @@ func (u *startup) setUndecided(undecided bool, seen []*findings) {
 	if undecided && c.isDurable() {
 		why := state.Condition{Code: state.LayoutUndecided}
 		if !u.undecided.Load() {
-			c.set.Log.Error(advice.PoolWaits(advice.Subject{Pool: c.set.Pool}, why), "pool", c.set.Pool)
+			first := state.Condition{Code: why.Code, MayReturn: true} // the silence has only begun
+			c.set.Log.Error(advice.PoolWaits(advice.Subject{Pool: c.set.Pool}, first), "pool", c.set.Pool)
 		}
 		for i, g := range seen {
 			if g != nil {

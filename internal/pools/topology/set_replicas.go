@@ -145,15 +145,16 @@ func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error
 // copyTime limits how long a change waits for a replica to catch up. It is tried again later.
 const copyTime = 10 * time.Minute
 
-// awaitCopy waits until each replica in a slot that counts is in sync or cannot be attached. It returns a Refusal if none is in sync
-// then. A move must be in progress.
+// awaitCopy waits until each replica in a slot that counts is in sync and on disk, or cannot be attached. It returns a Refusal if
+// none is in sync then. A move must be in progress.
 func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error {
 	s := &c.servers[slot]
 	n, name := s.node, s.Name
 	inUse := func() bool { return s.node == n && s.state == up }
 	catchesUp := func(entry state.Replica) bool {
 		isTried := entry.State == state.ReplicaOut && entry.Condition.Code != state.NotAttached
-		return counts(entry.Address) && entry.State != state.ReplicaInSync && !isTried
+		isReady := entry.State == state.ReplicaInSync && !s.replication.IsUnsaved(entry.Address)
+		return counts(entry.Address) && !isReady && !isTried
 	}
 	giveUp := c.world.Now().Add(copyTime)
 	err := c.move.await(func() bool {

@@ -1,0 +1,158 @@
+package pools
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
+)
+
+// The condition of a server that is out dates from its fall, and in a fleet from another proxy. This file adds what this proxy sees
+// now, so that operators are not told to give up a server that is loading, or refuses a login. No decision depends on it.
+
+// sight is the result of this proxy's latest look at a server. The zero value stands for none.
+type sight struct {
+	// condition is state.AnswersAgain if nothing is wrong.
+	condition state.Condition
+	// silentSince is zero if the condition shows life.
+	silentSince time.Time
+}
+
+// after returns the sight after a look that has failed for a reason of package health, or has succeeded if that is "". info may be "".
+func (s sight) after(reason string, info serverinfo.Info, now time.Time) sight {
+	c := direct.ConditionOf(reason)
+	switch {
+	case info.Number("master_sync_in_progress") == 1:
+		c = state.Condition{Code: state.StillCopying, Progress: copyProgress(info)}
+	case info.Number("loading") == 1:
+		c = state.Condition{Code: state.Loading, Progress: info.LoadProgress()}
+	case c.IsZero():
+		c.Code = state.AnswersAgain
+	case c.Code == state.Unreachable && health.IsTLSFailure(c.Detail):
+		c.Code = state.TLSFails
+	}
+	switch {
+	case !isSilence(c):
+		return sight{condition: c}
+	case s.silentSince.IsZero():
+		return sight{c, now}
+	}
+	return sight{c, s.silentSince}
+}
+
+// copyProgress says how far a replica has got with its full copy, whose size it does not always know.
+func copyProgress(info serverinfo.Info) string {
+	if loaded := info.LoadProgress(); loaded != "" {
+		return "loading, " + loaded
+	}
+	if bytes := info.Copied(); bytes > 0 {
+		return move.Size(bytes)
+	}
+	return ""
+}
+
+func isSilence(c state.Condition) bool {
+	return c.Code == state.NoAnswer || c.Code == state.RefusesConnections || c.Code == state.Unreachable || c.Code == state.PrimaryLost
+}
+
+// isHindered reports whether the server runs, but this proxy cannot use it.
+func (s sight) isHindered() bool {
+	return s.condition.ShowsLife() && s.condition.Code != state.AnswersAgain
+}
+
+// mayReturn reports whether it is too early to give up a server that cannot be used.
+func (s sight) mayReturn() bool {
+	return s.isHindered() || !s.silentSince.IsZero() && time.Since(s.silentSince) < state.LastingSilence
+}
+
+// refresh returns the condition of a server that is out, with what the sight adds to it.
+func (s sight) refresh(c state.Condition) state.Condition {
+	isAboutHealth := isSilence(c) || c.ShowsLife() || c.Code == state.NotInUseYet || c.Code == state.Restarted || c.IsOfFleet()
+	switch {
+	case isAboutHealth && s.isHindered(), c.Code == state.Loading && isSilence(s.condition):
+		return s.condition
+	case c.Code == state.UnconfirmedSilent && s.isHindered():
+		return s.asTroubleOf(c)
+	}
+	return c
+}
+
+// asTroubleOf returns a condition that waits for the server, which is hindered.
+func (s sight) asTroubleOf(c state.Condition) state.Condition {
+	c.Trouble, c.Detail, c.Progress, c.MayReturn = s.condition.Code, s.condition.Detail, s.condition.Progress, true
+	return c
+}
+
+// sightsOf returns the sights of all servers of the node in a slot, by address.
+func (p *pool) sightsOf(slot int, address string) map[string]sight {
+	sights := map[string]sight{}
+	if p.rerouter != nil {
+		p.replicas.addSights(sights, nodeIn(p.rerouter, slot).Servers())
+	}
+	if prober := p.checks.probers[slot].Load(); prober != nil && prober.server.Address == address {
+		if latest := prober.sight.Load(); latest != nil {
+			sights[address] = *latest
+		}
+	}
+	return sights
+}
+
+// refreshMembers brings the conditions of the members that are out up to date.
+func (p *pool) refreshMembers(list []member) {
+	isDurable, anyMayReturn := p.Config().Setup() == api.SetupDurable, false
+	for slot := range list {
+		m := &list[slot]
+		if m.Name == "" || m.label() == "up" {
+			continue
+		}
+		sights := p.sightsOf(slot, m.Address)
+		own := sights[m.Address]
+		c := own.refresh(m.condition)
+		if isDurable && c.Code != state.LayoutUndecided {
+			if isSilence(c) && own.condition.Code == state.AnswersAgain && p.all.cfg().Topology.SoleProxy {
+				c = own.condition
+			}
+			c = withSights(c, sights)
+		}
+		anyMayReturn = anyMayReturn || slices.ContainsFunc(slices.Collect(maps.Values(sights)), sight.mayReturn)
+		p.setCondition(m, c)
+	}
+	for slot := range list {
+		if c := list[slot].condition; c.Code == state.LayoutUndecided {
+			c.MayReturn = anyMayReturn
+			p.setCondition(&list[slot], c)
+		}
+	}
+}
+
+// withSights withholds the advice to give up a durable node, or some of its writes, while one of its servers may still have them.
+func withSights(c state.Condition, sights map[string]sight) state.Condition {
+	if awaited := sights[c.Address]; c.Code == state.AwaitsServer && awaited.isHindered() {
+		c = awaited.asTroubleOf(c)
+	}
+	for _, s := range sights {
+		switch {
+		case s.isHindered():
+			c.MayReturn, c.Choice = true, ""
+		case c.Choice == "" && (s.mayReturn() || s.condition.Code == state.AnswersAgain):
+			c.MayReturn = true
+		}
+	}
+	return c
+}
+
+// setCondition gives a member another condition, and keeps its reason unless that changes the words.
+func (p *pool) setCondition(m *member, c state.Condition) {
+	about := advice.Subject{Pool: p.name, Node: m.Name}
+	if clause := advice.Clause(about, c); clause != advice.Clause(about, m.condition) {
+		m.Reason = clause
+	}
+	m.condition = c
+}
