@@ -75,6 +75,7 @@ func poll(ask remote.Asker, address string) replset.Status {
 		Offset:         info.Number("master_repl_offset"),
 		ForkedAt:       info.Number("second_repl_offset") - 1, // negative if it has left none
 		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
+		Copied:         info.Copied(),
 		Saves:          info.Saves(),
 		Counters: state.Counters{
 			Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
@@ -82,6 +83,13 @@ func poll(ask remote.Asker, address string) replset.Status {
 	}
 	if s.RunID == "" || s.ReplID == "" {
 		return failed(address, fmt.Errorf("INFO: %w", remote.ReplyError("the server does not tell its run_id and master_replid")))
+	}
+	for _, replica := range info.Replicas() {
+		if replica.IsTool() {
+			s.Tools++
+		} else if !replica.Online || replica.Offset == 0 { // it confirms no offset before it has loaded its copy
+			s.Receivers++
+		}
 	}
 	if s.IsReplica {
 		s.Offset = info.Number("slave_repl_offset")

@@ -11,7 +11,8 @@ import (
 const (
 	// maxLag is how long replies may wait for a replica, before it is dropped.
 	maxLag = 2 * time.Second
-	// linkTime is how long a replica may need to connect, including the delay before a full copy.
+	// linkTime is how long a replica may need to connect. The wait for its full copy and the copy itself have no limit: the primary
+	// closes the link of a replica that falls silent.
 	linkTime = 20 * time.Second
 	// missTime is how long proxies may report that they miss a replica, while its primary answers.
 	missTime = time.Second
@@ -31,6 +32,9 @@ var dropRules = []struct {
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
+	{"", func(e *evidence) bool { // deleting its earlier data, or loading a large key, keeps it silent
+		return !e.found.answers() && !e.found.trouble().ShowsLife() && !e.entry.IsAwaited() && e.primary.Receivers > 0
+	}},
 	{state.RefusesCommand, func(e *evidence) bool { return e.found.Refuses || e.found.Life != "" }},
 	{state.NoAnswer, func(e *evidence) bool { return !e.found.answers() }},
 	{state.Restarted, func(e *evidence) bool { return e.found.RunID != e.entry.RunID }},
@@ -40,7 +44,7 @@ var dropRules = []struct {
 	{state.LinkLost, func(e *evidence) bool { return e.entry.IsAwaited() && !e.found.follows(e.primary) }},
 	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor > maxLag }},
 	{state.EchoesMissing, func(e *evidence) bool { return e.entry.IsAwaited() && e.missedFor >= missTime }},
-	{state.CopyFails, func(e *evidence) bool { // the primary does not tell which replica has asked
+	{state.CopyFails, func(e *evidence) bool {
 		return !e.entry.IsAwaited() && !e.found.follows(e.primary) && e.fullCopies > int64(copiesPerAttempt*len(e.record.Replicas))
 	}},
 	{state.CannotLoadCopy, func(e *evidence) bool {
@@ -70,11 +74,11 @@ type evidence struct {
 	reached   bool
 	since     time.Time
 	behindFor time.Duration
-	// failingFor is how long it has neither followed the primary, nor got the full copy that it needs to join.
+	// failingFor is how long it has neither followed the primary, nor waited for or got the full copy that it needs to join.
 	failingFor time.Duration
 	// missedFor is how long it has been in View.Missed while the primary has answered. A primary that hangs stops the echoes, too.
 	missedFor time.Duration
-	// fullCopies counts those that the primary has been asked for since the replica was attached.
+	// fullCopies counts those that the primary has been asked for since the replica was attached, and that may be its own.
 	fullCopies int64
 }
 
@@ -97,7 +101,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		e.behindFor = polled.Sub(w.since)
 	}
 	switch {
-	case found.follows(l.primary) || found.Syncing && !entry.IsAwaited():
+	case found.follows(l.primary) || !entry.IsAwaited() && (found.Syncing || found.answers() && l.primary.Receivers > 0):
 		w.failing = time.Time{}
 	case w.failing.IsZero():
 		w.failing = polled
@@ -115,8 +119,23 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	if w.retry.IsZero() && w.fullCopies == 0 { // it was attached in another phase, or by another controller
 		w.fullCopies = l.primary.FullCopies
 	}
-	e.fullCopies = l.primary.FullCopies - w.fullCopies
+	e.fullCopies = w.countCopies(found, l.primary)
 	return e
+}
+
+// countCopies returns evidence.fullCopies. The primary does not tell who has asked. But a copy that goes on has not begun again, and a
+// backup is no replica's.
+func (w *watch) countCopies(found, primary *Status) int64 {
+	if found.answers() {
+		fresh := max(0, primary.FullCopies-max(w.counted, w.fullCopies))
+		if found.Syncing && w.copied > 0 && found.Copied >= w.copied {
+			w.fullCopies += fresh
+		} else {
+			w.fullCopies += min(fresh, int64(primary.Tools))
+		}
+		w.counted, w.copied = primary.FullCopies, found.Copied
+	}
+	return primary.FullCopies - w.fullCopies
 }
 
 // fault returns why the replica must be dropped now, or zero.

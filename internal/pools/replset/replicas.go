@@ -19,8 +19,9 @@ type watch struct {
 	failing time.Time
 	// missed is since when it has been in View.Missed, or zero.
 	missed time.Time
-	// fullCopies is Status.FullCopies of the primary when it was attached.
-	fullCopies int64
+	// fullCopies is Status.FullCopies of the primary when it was attached, plus those that were not its own. counted is that field,
+	// and copied its own Status.Copied, at the latest poll that it has answered.
+	fullCopies, counted, copied int64
 	// drop is the reason for a drop that has begun, or zero. unstored is since when the primary has failed to store that, or zero.
 	drop     state.Condition
 	unstored time.Time

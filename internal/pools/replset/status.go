@@ -23,6 +23,10 @@ type Status struct {
 	FollowsName bool   // Upstream has a host name, which the replica must resolve whenever it has lost its link
 	Followers   int    // the number of its own replicas that have lately confirmed their offsets
 	FullCopies  int64  // how many full copies it has been asked for
+	// Receivers counts its replicas that wait for a full copy, get it or load it, and Tools the backups that fetch one.
+	Receivers, Tools int
+	// Copied is how far a replica has got with its full copy, in bytes. It only falls when a copy ends.
+	Copied int64
 	// ReplID is the replication ID of its stream, and Offset how much of it the server has executed. It has left the stream
 	// PreviousReplID at the offset ForkedAt.
 	ReplID, PreviousReplID string
