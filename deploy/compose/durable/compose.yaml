@@ -15,6 +15,9 @@ x-redis: &redis
   # 1.25 * (2 * maxmemory + the replica's buffer). While the replica gets a full copy, writes can duplicate all data that the server
   # shares with its fork, and also wait in that buffer.
   mem_limit: 960m
+  # A server that has just got its copy refuses to stop before it has written its file. Docker would kill it after 10 s, and cannot
+  # tell whether it makes progress. This is ample for 256mb: raise it with maxmemory.
+  stop_grace_period: 5m
   networks: [servers]
   healthcheck:
     test: [CMD, redis-cli, ping]
