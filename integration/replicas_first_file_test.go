@@ -87,7 +87,7 @@ func TestPlannedStepsWaitForTheFirstFileAcrossRestartsOfTheProxy(t *testing.T) {
 		p.prints("is still writing its full copy to disk", "servers", "main")
 		p.refuses("full copy to disk", "failover", "--from", primary.Addr(), "--wait", "0s")
 		_, metrics := p.http.get(t, "/metrics")
-		expectEqual(t, "the metric", strings.Contains(metrics, `ringmain_node_unsaved{address="`+replica.Addr()), true)
+		expectEqual(t, "the metric", strings.Contains(metrics, `ringmain_node_unsaved{address="`+replica.Addr()+`",node="a",pool="main"} 1`), true)
 
 		// Redis tries again by itself, and the command waits for that.
 		breakSave(t, replica)

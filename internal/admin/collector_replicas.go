@@ -20,14 +20,13 @@ func (e emitter) replication(p *api.PoolState, pool string) {
 		e.gauge(descs.minCopies, float64(r.MinCopies), pool, node)
 		e.counter(descs.failovers, r.Failovers, pool, node)
 		e.gauge(descs.primary, 1, pool, node, strings.ToValidUTF8(s.Address, "?"))
-		for _, u := range s.Unsaved() {
-			e.gauge(descs.unsaved, 1, pool, node, strings.ToValidUTF8(u.Address, "?"))
-		}
+		e.gauge(descs.unsaved, oneIf(r.Unsaved), pool, node, strings.ToValidUTF8(s.Address, "?"))
 		for _, replica := range r.Replicas {
 			address := strings.ToValidUTF8(replica.Address, "?")
 			for _, state := range api.ReplicaStates() {
 				e.gauge(descs.replicaState, oneIf(replica.State == state), pool, node, address, state)
 			}
+			e.gauge(descs.unsaved, oneIf(replica.Unsaved), pool, node, address)
 			if replica.LagBytes != nil {
 				e.gauge(descs.replicaLag, float64(*replica.LagBytes), pool, node, address)
 			}
