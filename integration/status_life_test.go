@@ -58,7 +58,8 @@ func TestServerThatComesBackAndLoadsIsAwaitedWithItsProgress(t *testing.T) {
 			replica.Kill()
 			p.advises("one_copy", "")
 		}
-		execute(t, s[0], "CONFIG", "SET", "key-load-delay", "15000")
+		execute(t, s[0], "DEBUG", "POPULATE", 100_000)
+		execute(t, s[0], "CONFIG", "SET", "key-load-delay", "1000")
 		conn, err := s[0].Dial()
 		succeed(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
