@@ -22,7 +22,8 @@ const (
 )
 
 // reportProgress tells the client what its request costs and waits for, if it has asked for that (progress.Header). The work must use the
-// returned context, and must call done before it writes to w. The context ends when no keys have moved for changeTimeout.
+// returned context, and must call done before it writes to w. The context ends when no keys have moved, and no server has got
+// further with a copy or a save, for changeTimeout.
 func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ context.Context, done func()) {
 	pool, first := "", "the change to be applied"
 	if path, _ := segments(r.URL.EscapedPath()); len(path) > 2 { // pools/POOL/…
@@ -48,8 +49,13 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 		text, _ := json.Marshal(c) // cannot fail: it has only strings
 		inform(api.CostHeader, string(text))
 	})
+	reached := ""
 	ctx, stop := progress.Watch(ctx, first, func(what string) {
 		pools := a.opt.Operator.Pools()
+		if now := api.ProgressOfCopies(pools); now != reached {
+			reached = now
+			timeout.Reset(changeTimeout)
+		}
 		if moving := activeMove(pools, pool); moving != nil {
 			what = progress.Bar(moving.Name, moving.Move)
 			timeout.Reset(changeTimeout)

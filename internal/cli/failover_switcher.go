@@ -144,21 +144,13 @@ func (s *switcher) read(ctx context.Context) error {
 	return fmt.Errorf("pool %q has no replicas that Ringmain could promote: see docs/replicas.md", s.pool)
 }
 
-// noteProgress begins the patience anew if a server has got further since the previous reading. One that keeps failing does not count.
+// noteProgress begins the patience anew if a server has got further since the previous reading.
 func (s *switcher) noteProgress() {
-	var now strings.Builder
-	for _, n := range s.nodes {
-		now.WriteString(n.Replication.Condition.Progress)
-		for _, r := range n.Replication.Replicas {
-			if !r.KeepsFailing() && !r.SaveFailed {
-				now.WriteString(r.Condition.Progress)
-			}
-		}
-	}
-	if s.extends && now.Len() > 0 && now.String() != s.progress {
+	now := api.ProgressOfCopies(s.known)
+	if s.extends && now != "" && now != s.progress {
 		s.deadline = time.Now().Add(s.patience)
 	}
-	s.progress = now.String()
+	s.progress = now
 }
 
 func (s *switcher) covers(pool, node string) bool {

@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -154,6 +155,27 @@ func (s ServerState) Unsaved() (list []UnsavedServer) {
 		}
 	}
 	return list
+}
+
+// ProgressOfCopies returns a text that changes whenever a server gets further with a load, a full copy or its first file. It is "" if none
+// is under way. One that keeps failing does not count.
+func ProgressOfCopies(pools []PoolState) string {
+	var text strings.Builder
+	for _, p := range pools {
+		for _, s := range p.Servers {
+			text.WriteString(s.Condition.Progress)
+			if s.Replication == nil {
+				continue
+			}
+			text.WriteString(s.Replication.Condition.Progress)
+			for _, r := range s.Replication.Replicas {
+				if !r.KeepsFailing() && !r.SaveFailed {
+					text.WriteString(r.Condition.Progress)
+				}
+			}
+		}
+	}
+	return text.String()
 }
 
 // Shortage returns a clause about a node that has too few copies, or "". r can be nil.
