@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -100,4 +101,39 @@ func TestServerThatRefusesTheLoginIsNotGivenUp(t *testing.T) {
 		p.awaitServing()
 		expectEqual(t, "the keys", countPlain(t, p.Addr()), plainKeys)
 	})
+}
+
+func TestServerWhoseTLSDoesNotFitIsNotGivenUp(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	own, other := newTestCerts(t), newTestCerts(t)
+	with := func(ca, client *testCerts) string {
+		return fmt.Sprintf("tls: {ca_file: '%s', cert_file: '%s', key_file: '%s'}", ca.ca, client.cert, client.key)
+	}
+	for name, c := range map[string]struct {
+		setting    string
+		isPlain    bool
+		hasReplica bool
+	}{
+		"its certificate":        {setting: with(other, own), hasReplica: true},
+		"the proxy's":            {setting: with(own, other)},
+		"only the server has it": {setting: "min_copies: 1"},
+		"only the proxy has it":  {setting: with(own, own), isPlain: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := redistest.StartTLS(t, own.files())
+			node := "a " + server.Addr() + " 1"
+			if c.isPlain {
+				node = nodeAt("a", server.Server, 1)
+			}
+			if c.hasReplica {
+				node += " " + redistest.StartTLS(t, other.files(), "tls-auth-clients", "no").Addr()
+			}
+			p := &managedPool{t: t}
+			p.deployed = deployWith(t, currentProgram(t), soleProxy, []string{node}, durablePool, c.setting,
+				"timeouts: {request: 3s, connect: 3s, slow: 3s}\n    health: {interval: 100ms, timeout: 2s}")
+			p.keepsAdvising("down", "the pool's `tls`")
+		})
+	}
 }

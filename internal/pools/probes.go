@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/direct"
@@ -40,6 +41,7 @@ type prober struct {
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
 
 	sight atomic.Pointer[sight] // nil before the first probe
+	trial tlsTrial
 
 	outsiders atomic.Pointer[outsiderSearch] // nil before the first search
 }
@@ -141,7 +143,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
 	p.publishUsage()
-	p.publishSight(ctx, outcome)
+	h.publishSight(ctx, p, outcome)
 	h.unanswered[slot].Store(outcome.Kind == health.Failed && health.Silent(outcome.Reason))
 	switch {
 	case ctx.Err() != nil:
@@ -173,7 +175,7 @@ func (p *prober) publishUsage() {
 }
 
 // publishSight updates p.sight after a probe. p.mu must be locked.
-func (p *prober) publishSight(ctx context.Context, outcome health.Outcome) {
+func (h *checks) publishSight(ctx context.Context, p *prober, outcome health.Outcome) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -182,7 +184,11 @@ func (p *prober) publishSight(ctx context.Context, outcome health.Outcome) {
 		info, _ = p.Info(ctx) // after an error, the condition has no progress
 	}
 	before := cmp.Or(p.sight.Load(), &sight{})
-	if next := before.after(outcome.Reason, serverinfo.Info(info), time.Now()); next != *before {
+	next := before.after(outcome.Reason, serverinfo.Info(info), time.Now())
+	if h.pool.Config().Setup() == api.SetupDurable {
+		next = p.trial.explain(ctx, next, h.pool.access.Load().Target(p.server.Address))
+	}
+	if next != *before {
 		p.sight.Store(new(next))
 	}
 }
