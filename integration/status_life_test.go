@@ -75,6 +75,8 @@ func TestServerThatComesBackAndLoadsIsAwaitedWithItsProgress(t *testing.T) {
 		}
 		p.keepsAdvising("down", " %)")
 		expectEqual(t, "the advice", strings.Contains(p.advises("down", "is loading its data").Action, "Wait, and do not restart it"), true)
+		p.write(nodesAt(redistest.Start(t)))
+		p.refuses("although its server at "+s[0].Addr()+" is loading its data", "reload")
 
 		lastSeen := time.Now()
 		s[0].Kill()

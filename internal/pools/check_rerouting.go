@@ -110,9 +110,9 @@ func (c *Change) checkAllUp(p *pool) error {
 				pool, n.Name, p.adviceFor(n.Name)))
 		case stays:
 			return fmt.Errorf("pool %s: no key moves while node %s is down: bring it back, then reload again", pool, n.Name)
-		case p.reasonToKeep(n.Name) != "":
-			return state.Forcible(fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down: it %s. "+
-				"It may still return, so see ringmain status, then reload again", pool, n.Name, p.reasonToKeep(n.Name)))
+		case p.signOfLife(n.Name) != "":
+			return state.Forcible(fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down, although %s. "+
+				"Bring it back as ringmain status says, then reload again", pool, n.Name, p.signOfLife(n.Name)))
 		default:
 			return state.Forcible(fmt.Errorf("pool %s: the keys of node %s would be lost, because it is down. "+
 				"Bring it back, or give them up with ringmain reload --force", pool, n.Name))

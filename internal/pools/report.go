@@ -3,6 +3,7 @@ package pools
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"golang.org/x/mod/semver"
@@ -62,11 +63,17 @@ func (p *pool) adviceFor(node string) string {
 	return ""
 }
 
-// reasonToKeep returns the reason why a node is down if it is too early to give up its keys, and otherwise "".
-func (p *pool) reasonToKeep(node string) string {
-	for _, m := range p.members() {
-		if m.Name == node && (m.condition.MayReturn || m.condition.ShowsLife()) && advice.RemedyOf(m.condition) < advice.Restart {
-			return m.Reason
+// signOfLife returns a clause about a server of a node that is down if this server runs, and otherwise "".
+func (p *pool) signOfLife(node string) string {
+	for slot, m := range p.members() {
+		if m.Name != node {
+			continue
+		}
+		sights := p.sightsOf(slot, m.Address)
+		for _, address := range slices.Sorted(maps.Keys(sights)) {
+			if s := sights[address]; s.isHindered() {
+				return "its server at " + address + " " + advice.Clause(advice.Subject{}, s.condition)
+			}
 		}
 	}
 	return ""
