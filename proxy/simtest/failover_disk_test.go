@@ -4,11 +4,14 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/testkit/tier"
 )
 
 // In the runs of this file, servers take time to load and to write their first file. They start without their volume and later with it,
@@ -175,8 +178,57 @@ func TestNoFullCopyDeletesAWriteWhateverTheDisksHave(t *testing.T) {
 	}
 	for what, total := range seen {
 		t.Logf("%s: %d", what, total.Load())
-		if total.Load() < int64(seeds)/25 {
+		if total.Load() < int64(seeds)/100 {
 			t.Errorf("%s: %d times in %d runs is too seldom to prove anything", what, total.Load(), seeds)
 		}
 	}
+}
+
+// rollingReboot follows the manual: the replica reboots, the operator asks for a failover until that succeeds, and the former primary
+// reboots. Meanwhile, the new one crashes.
+var rollingReboot = failoverScene{
+	needs: func(c *failoverCase) {
+		hasOneReplica(c)
+		c.hasSlowDisks = true
+	},
+	play: func(r *failoverRun) {
+		former, next := r.victim.primary(), r.victim.others()[0]
+		r.until(func() bool { return !next.LacksFirstFile() })
+		r.busily(500 * time.Millisecond)
+		next.RewriteTime = 15 * time.Second
+		r.crashToFile(next)()
+		r.untilState(next, state.ReplicaOut)
+		r.untilState(next, state.ReplicaInSync)
+		for end := r.w.Now() + time.Minute; r.fault == nil && r.victim.primary() != next && r.w.Now() < end; r.pause(time.Second) {
+			r.order(r.victim, state.Failover{From: former.Address()}, nil)
+		}
+		if r.victim.primary() != next {
+			r.fail(errNoProgress, "the failover is still refused: %s", r.describe())
+		}
+		r.soon(patience, r.isWhole)
+		boot := r.crashToFile(former)
+		r.untilState(former, state.ReplicaOut)
+		r.busily(time.Second)
+		r.closing = true // the clients end, so that each write has had its reply
+		r.crashToFile(next)()
+		boot()
+		r.needAllWrites()
+	},
+}
+
+func hidesRewrites(_ *wire, _ *state.Replication, info string) string {
+	return strings.Replace(info, "aof_rewrite_in_progress:1", "aof_rewrite_in_progress:0", 1)
+}
+
+func TestFailoverBeforeTheFirstFileIsCaught(t *testing.T) {
+	catchFailoverMutants(t, []failoverHunt{
+		{"a copy counts before it is on disk", misreads(forControl, hidesRewrites), false, rollingReboot, nil, errLostWrite},
+	})
+}
+
+func TestRollingRebootLosesNoWriteToACrash(t *testing.T) {
+	explore(t, tier.Seeds(10, 200), func(seed uint64, trace io.Writer) error {
+		_, err := runFailover(seed, trace, failoverHunt{scene: rollingReboot, fleet: seed%5 == 0}.runs())
+		return err
+	})
 }

@@ -21,7 +21,7 @@ func (r *failoverRun) needAllWrites() {
 	}
 	r.eachWrite(r.victim, func(w *appended) {
 		if w.kept != 0 && !w.isOn(r.victim.primary()) {
-			r.fail(errLostWrite, "a file had write %s, but the primary lacks it", w.token)
+			r.fail(errLostWrite, "the primary lacks the acknowledged write %s", w.token)
 		}
 	})
 }

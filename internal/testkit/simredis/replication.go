@@ -30,6 +30,7 @@ type replication struct {
 	reconnect                ioloop.Timer // or nil
 	lagsUntil                time.Time
 	unexpectedErrors, resets int
+	fullCopies               int // that it has been asked for
 }
 
 // downstream is what a server knows about a client that is a replica.
@@ -157,6 +158,7 @@ func runPSync(c *client, args [][]byte) {
 		c.replica.online = true
 		return
 	}
+	s.fullCopies++
 	if s.backlog == nil {
 		s.begin(s.newHistory())
 		s.backlog = []byte{}

@@ -23,7 +23,7 @@ func (s *Server) ForgetSkips() { clear(s.skipped) }
 
 // ResetStats is CONFIG RESETSTAT.
 func (s *Server) ResetStats() {
-	s.unexpectedErrors = 0
+	s.unexpectedErrors, s.fullCopies = 0, 0
 	s.resets++
 	s.calls = map[string]int{"config|resetstat": s.resets} // in Redis, the durations tell resets apart
 }
@@ -34,5 +34,5 @@ func (s *Server) writeStats(text *strings.Builder) {
 	for _, calls := range s.calls {
 		total += calls
 	}
-	fmt.Fprintf(text, "total_commands_processed:%d\r\nunexpected_error_replies:%d\r\n", total, s.unexpectedErrors)
+	fmt.Fprintf(text, "total_commands_processed:%d\r\nsync_full:%d\r\nunexpected_error_replies:%d\r\n", total, s.fullCopies, s.unexpectedErrors)
 }
