@@ -142,7 +142,7 @@ func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error
 	return nil
 }
 
-// copyTime limits how long a change waits for a replica to catch up. It is tried again later.
+// copyTime limits how long a change waits for a replica that neither gets a full copy nor saves it. It is tried again later.
 const copyTime = 10 * time.Minute
 
 // awaitCopy waits until each replica in a slot that counts is in sync and on disk, or cannot be attached. It returns a Refusal if
@@ -157,7 +157,13 @@ func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error
 		return counts(entry.Address) && !isReady && !isTried
 	}
 	giveUp := c.world.Now().Add(copyTime)
+	copies := func(entry state.Replica) bool {
+		return counts(entry.Address) && (entry.State == state.ReplicaJoining || s.replication.IsUnsaved(entry.Address))
+	}
 	err := c.move.await(func() bool {
+		if len(s.replication.ReplicasThat(copies)) > 0 {
+			giveUp = c.world.Now().Add(copyTime)
+		}
 		return !inUse() || len(s.replication.ReplicasThat(catchesUp)) == 0 || c.world.Now().After(giveUp)
 	})
 	if err != nil {
