@@ -144,7 +144,8 @@ func ofFirstFile(_ Subject, c state.Condition) string {
 
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
-	choice := fmt.Sprintf("Save its %s with redis-cli --rdb if you need them. Then replace them by a copy of the primary's: %s", keys, rebuildCommand(about, c.Address))
+	choice := fmt.Sprintf("If you need its %s, save them with redis-cli --rdb FILE, and add those that the pool lacks: ringmain restore FILE. "+
+		"Then replace them by a copy of the primary's: %s", keys, rebuildCommand(about, c.Address))
 	switch c.Code {
 	case state.AttachFailed:
 		return "cannot be attached: " + c.Detail
