@@ -45,7 +45,28 @@ func TestSoleProxyOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
 func TestFleetOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
 	tier.Variant(t, "the same with a fleet")
 	t.Parallel()
-	released := buildRelease(t, release040)
+	upgradeFleetWhilePrimariesFail(t, buildRelease(t, release040))
+}
+
+func TestFleetOf050IsUpgradedUnderLoadWhilePrimariesFailAndGoesBack(t *testing.T) {
+	tier.Variant(t, "the same with failovers while the releases are mixed")
+	t.Parallel()
+	released := buildRelease(t, release050)
+	p := upgradeFleetWhilePrimariesFail(t, released)
+	p.audited("primaries fail on the way back", func(served func()) {
+		for i, d := range slices.Clone(p.proxies) {
+			d.replaceBy(released)
+			p.awaitInSync()
+			if i == 1 || i == len(p.proxies)-1 {
+				p.inject(p.nodes[0], primaryKilledAhead, served)
+			}
+		}
+	})
+}
+
+// upgradeFleetWhilePrimariesFail starts a fleet with a released program, and upgrades it under load. Each release coordinates failovers.
+func upgradeFleetWhilePrimariesFail(t *testing.T, released string) *replicatedPool {
+	t.Helper()
 	p := startReplicatedWith(t, released, fourProxies, []int{2, 2})
 	p.proxies = append(p.proxies, deployWith(t, released, inFleet(nil), linesOf(p.nodes...), p.settings...))
 	p.awaitInSync()
@@ -58,11 +79,12 @@ func TestFleetOf040IsUpgradedUnderLoadWhilePrimariesFail(t *testing.T) {
 	}
 	p.audited("primaries fail during an upgrade", func(served func()) {
 		upgrade(members[0], followers[0])
-		p.failOverBeside(members[0], served) // 0.4.0 coordinates
+		p.failOverBeside(members[0], served) // the release coordinates
 		upgrade(members[1])
 		p.failOverBeside(members[2], served) // the current program does
 		upgrade(members[2], followers[1])
 	})
+	return p
 }
 
 // The pool has format 4, and its replicas work as in format 3.
