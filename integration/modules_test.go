@@ -9,15 +9,21 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-func TestCommandsOfAModuleReachTheServerOfTheirKeys(t *testing.T) {
-	tier.All(t, "needs gcc")
-	tier.Needs(t, tier.Newer)
-	t.Parallel()
+// buildModule returns the file of the module in testdata/module.c.
+func buildModule(t *testing.T) string {
+	t.Helper()
 	module := filepath.Join(t.TempDir(), "shelf.so")
 	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-nostdlib", "-o", module, "testdata/module.c"); err != nil {
 		t.Fatal(err)
 	}
-	redis := startRedis(t, 3, "loadmodule", module)
+	return module
+}
+
+func TestCommandsOfAModuleReachTheServerOfTheirKeys(t *testing.T) {
+	tier.All(t, "needs gcc")
+	tier.Needs(t, tier.Newer)
+	t.Parallel()
+	redis := startRedis(t, 3, "loadmodule", buildModule(t))
 	w := dial(t, start(t, servers(redis...), loops(2)).Addr())
 	for i := range 30 {
 		key, value := fmt.Sprint("key", i), fmt.Sprint(i)

@@ -125,6 +125,7 @@ func (c *Conn) submit(e *entry, request []byte, pieces [][]byte) {
 	if c.server.gate != nil && form != formExec && c.refusesWrite(e, request) {
 		return
 	}
+	e.module = form == formUnusual && e.mayWrite && c.server.gate != nil && callsModule(request)
 	if !c.enqueue(e, request) {
 		return
 	}
@@ -391,6 +392,9 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 		}
 		if e.barrier {
 			c.barrierRefused()
+		}
+		if e.module {
+			c.server.opt.Facts.moduleRefusals.Add(1)
 		}
 	}
 	if beginsError && (c.server.opt.Cluster && !e.script || e.blocking) || len(c.errorStart) > 0 { // only the whole error shows whether it is a redirect or an interruption

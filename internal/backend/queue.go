@@ -23,6 +23,7 @@ type entry struct {
 	barrier     bool // see echo.go
 	tookNothing bool // see Failure.TookNothing
 	keyless     bool // it needs no copies, although mayWrite is set
+	module      bool // see refusals.go
 }
 
 // queue has the pending requests in the order in which they were sent. The position of a request is the number of requests

@@ -140,6 +140,7 @@ type Facts struct {
 	idle           idleTimeout
 	processes      processes
 	role           role
+	moduleRefusals atomic.Int64
 }
 
 // Version returns the server's version from INFO, or "" before the first handshake.

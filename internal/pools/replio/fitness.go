@@ -1,7 +1,6 @@
 package replio
 
 import (
-	"slices"
 	"strings"
 
 	"ringmain/internal/pools/remote"
@@ -127,11 +126,7 @@ func vet(replica, primary remote.Asker, op replset.Vet) (r replset.Result) {
 	if r.Traits, r.Err = readTraits(primary, op.Known); r.Err != nil || len(op.Own.MissingModules(r.Traits)) == 0 {
 		return r
 	}
-	var text string
-	text, r.Err = primary.Text("INFO", "commandstats", "persistence")
-	info := serverinfo.Info(text)
-	isUsed := func(command string) bool { return info.Calls(command) > 0 }
-	hasUncountedKeys := info.Number("rdb_last_load_keys_loaded") > 0 || info.Calls("restore")+info.Calls("config|resetstat") > 0
-	r.UsesModules = hasUncountedKeys && op.Replica.Keys > 0 || slices.ContainsFunc(op.Own.MissingCommands(r.Traits), isUsed)
+	found := vetModules(primary, op, r.Traits)
+	r.UsesModules, r.Search, r.Err = found.UsesModules, found.Search, found.Err
 	return r
 }

@@ -43,7 +43,7 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 	ask := s.at(ctx, op.Server())
 	switch op := op.(type) {
 	case replset.Poll:
-		r.Status = s.withStop(ask, poll(ask, op.Address))
+		r.Status = s.withStop(ask, pollWith(ask, op.Address, op.WithFailures))
 	case replset.Inspect:
 		r.Status = s.inspectAfter(ask, op.Address, func() error { return s.closeEarlierIf(op.Fences, ask) })
 	case replset.Promote:

@@ -55,8 +55,15 @@ type hiddenCause interface {
 }
 
 // poll asks a server for all of its status that one command tells.
-func poll(ask remote.Asker, address string) replset.Status {
-	text, err := ask.Text("INFO", "server", "replication", "stats", "persistence")
+func poll(ask remote.Asker, address string) replset.Status { return pollWith(ask, address, false) }
+
+// pollWith is poll, and can also set Status.Failures.
+func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
+	request := []string{"INFO", "server", "replication", "stats", "persistence"}
+	if failures {
+		request = append(request, "commandstats")
+	}
+	text, err := ask.Text(request...)
 	if err != nil {
 		return failed(address, err)
 	}
@@ -83,6 +90,9 @@ func poll(ask remote.Asker, address string) replset.Status {
 	}
 	if s.RunID == "" || s.ReplID == "" {
 		return failed(address, fmt.Errorf("INFO: %w", remote.ReplyError("the server does not tell its run_id and master_replid")))
+	}
+	if failures {
+		s.Failures = failuresIn(info)
 	}
 	for _, replica := range info.Replicas() {
 		if replica.IsTool() {
@@ -115,7 +125,7 @@ func countFollowers(info serverinfo.Info) (n int) {
 
 // inspect asks a server for its whole status, except whether it announces its stop.
 func inspect(ask remote.Asker, address string) replset.Status {
-	s := poll(ask, address)
+	s := pollWith(ask, address, true)
 	if s.Err != nil {
 		return s
 	}

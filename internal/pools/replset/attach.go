@@ -80,7 +80,7 @@ func (a *attachment) reviewed(err error) {
 	case a.mayGetEarlierCopy():
 		n.ask(Promote{Address: a.found.Address, RunID: a.found.RunID}, a.inspected)
 	default:
-		n.ask(Vet{Replica: *a.found, Own: n.Traits(a.found.Address), Primary: a.primary.Address, Known: n.Traits(a.primary.Address)}, a.vetted)
+		a.vet()
 	}
 }
 
@@ -115,6 +115,17 @@ func (a *attachment) mayGetEarlierCopy() bool {
 	return a.entry.Diverged && a.found.IsReplica && !a.found.follows(a.primary) && !a.isRebuild()
 }
 
+func (a *attachment) vet() {
+	n, p := a.n, a.n.profileOf(a.found.Address)
+	if p.searched != a.primary.RunID {
+		p.search, p.searched = KeySearch{}, a.primary.RunID
+	}
+	n.ask(Vet{
+		Replica: *a.found, Own: p.traits, Primary: a.primary.Address, Known: n.Traits(a.primary.Address), Search: p.search,
+		NeedsCopy: !a.found.canResume(a.primary) || hasGap(n.record, a.found) || a.isRebuild(),
+	}, a.vetted)
+}
+
 // vetted brings the server's audit up to date, and decides whether it needs a full copy.
 func (a *attachment) vetted(r Result) {
 	n, audit := a.n, &a.entry.Audit
@@ -127,6 +138,7 @@ func (a *attachment) vetted(r Result) {
 		return
 	}
 	n.profileOf(a.primary.Address).traits = r.Traits
+	n.profileOf(a.found.Address).search = r.Search
 	own, source := n.Traits(a.found.Address), r.Traits
 	if a.found.IsReplica { // any other server gets a full copy, or has been the source of the stream
 		*audit = auditAfterComparing(*audit, a.found, own, source)
@@ -146,6 +158,8 @@ func (a *attachment) vetted(r Result) {
 	switch harm := traits.CannotLoad(own, source, r.UsesModules || audit.Gap == state.GapSkipped); {
 	case harm != "":
 		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: harm})
+	case r.Search != KeySearch{}:
+		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: traits.AwaitsSearch(own, source)})
 	case audit.Gap != state.NoGap && a.mustPause():
 		a.staysOut(state.Condition{Code: state.GapAgain, Gap: audit.Gap})
 	default:

@@ -67,6 +67,12 @@ type State struct {
 	Waits state.Condition
 }
 
+// KeySearch is a position in a search through all keys of a server. The zero value is the beginning.
+type KeySearch struct {
+	Database int
+	Cursor   string
+}
+
 // The ops for the pool. Publish, Keep, TakeOut and Install are never cancelled, and do not fail.
 type (
 	// Publish passes a state on to all proxies, in a plan.
@@ -105,8 +111,11 @@ type (
 
 // The ops for servers. One with a RunID or a Status fails if it reaches another process.
 type (
-	// Poll sets Result.Status with one command.
-	Poll struct{ Address string }
+	// Poll sets Result.Status with one command, and Status.Failures only WithFailures.
+	Poll struct {
+		Address      string
+		WithFailures bool
+	}
 	// Inspect sets all of Result.Status. If Fences is set, it first closes the connections of earlier proxies.
 	Inspect struct {
 		Address string
@@ -124,10 +133,13 @@ type (
 	}
 	// Vet sets Result.Unfit for a server and its future primary. If both are fit, it also sets Result.Traits for the primary, of which
 	// Known has the earlier ones, and Result.UsesModules if the primary's data may need a module that the server lacks.
+	// If the server NeedsCopy, it goes on with a Search for such keys, and sets Result.Search unless it has found that there are none.
 	Vet struct {
 		Replica    Status
 		Own, Known traits.Traits
 		Primary    string
+		NeedsCopy  bool
+		Search     KeySearch
 	}
 	// Configure changes a setting.
 	Configure struct{ Address, Name, Value string }

@@ -36,6 +36,8 @@ type View struct {
 	Reached []string
 	// Missed has the replicas whose echoes or notices most proxies do not get.
 	Missed []string
+	// ModuleRefusals counts the writing commands of modules that this proxy has seen the node's primaries refuse.
+	ModuleRefusals int64
 
 	// MinCopies and Readable are the settings for the fields of state.Replication with these names.
 	MinCopies int
@@ -68,6 +70,8 @@ type Result struct {
 	Unfit state.Condition
 	// Settings has the names of the settings that clients have changed on the primary.
 	Settings []string
+	// Search is where the next Vet must go on, or zero.
+	Search KeySearch
 	// Effective is the time from which no proxy has a permit from an earlier plan.
 	Effective time.Time
 	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm or SaveCopy, and CheckCounter.

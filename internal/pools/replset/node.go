@@ -45,6 +45,7 @@ type Node struct {
 	profiles   map[string]*profile // by address
 	// primaryCounters has those of the primary at the latest poll, for its audit as a replica.
 	primaryCounters state.Counters
+	lastLook        lastLook
 
 	// order is nil unless a switchover or a forced failover has been asked for, and has no answer yet.
 	order *order

@@ -36,6 +36,7 @@ type watch struct {
 	// saves is profile.saves of the primary when the replica got its password. needsLogin is set if it must get another one.
 	saves      int64
 	needsLogin bool
+	tally      tally
 }
 
 // joinLag is the longest lag with which a replica becomes awaited.
@@ -64,10 +65,11 @@ func (n *Node) tendReplica(entry state.Replica, l look) {
 	default:
 		n.poll(entry.Address, func(found *Status) {
 			polled := n.now
-			n.audit(entry, found, l.primary, func(entry state.Replica) {
+			judge := func(entry state.Replica) {
 				n.noteCopy(entry, found, l.primary) // first, so that no record has it in sync without that
 				n.judge(entry, n.gatherEvidence(entry, found, l, polled))
-			})
+			}
+			n.tallyErrors(entry, found, l.primary, func(entry state.Replica) { n.audit(entry, found, l.primary, judge) })
 		})
 	}
 }

@@ -137,7 +137,7 @@ func (n *Node) Due() (due time.Time, ok bool) {
 
 // poll asks the server at an address for its status.
 func (n *Node) poll(address string, then func(*Status)) {
-	n.ask(Poll{Address: address}, func(r Result) { then(&r.Status) })
+	n.ask(Poll{Address: address, WithFailures: n.hasModules()}, func(r Result) { then(&r.Status) })
 }
 
 // forAll begins a step for each element at once, and calls then when each step has called done.

@@ -43,6 +43,9 @@ type profile struct {
 	rewrite  rewrite
 	saveFrom time.Time
 	pulse    pulse
+	// search is how far the keys of the primary with the run id searched have been found to need no module that the server lacks.
+	search   KeySearch
+	searched string
 }
 
 func (n *Node) profileOf(address string) *profile {
@@ -271,6 +274,7 @@ func (n *Node) noteSettings(r Result) {
 
 // noteGap adds the gap that a server shows to the record, without the primary. The caller must publish the record.
 func (n *Node) noteGap(found *Status) {
+	n.excuseWithoutPrimary(found)
 	entry := n.record.Replica(found.Address)
 	if audit := auditAfter(entry.Audit, found); entry.IsAwaited() && audit.Gap != entry.Audit.Gap {
 		n.note(func(r *state.Replication) { r.Set(entry.WithAudit(audit)) })

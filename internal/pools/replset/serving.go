@@ -54,7 +54,7 @@ func (n *Node) releaseCommands() {
 
 // watchPrimary polls the primary until the phase ends, and calls tend whenever it is well.
 func (n *Node) watchPrimary(tend func(look)) {
-	asked := n.now
+	asked, refusals := n.now, n.view.ModuleRefusals
 	n.poll(n.entry.Address, func(primary *Status) {
 		n.at(asked.Add(n.view.PollInterval), func() { n.watchPrimary(tend) })
 		if !primary.answers() || n.now.Sub(asked) > missTime/2 {
@@ -69,6 +69,7 @@ func (n *Node) watchPrimary(tend func(look)) {
 			n.primaryFails(state.Condition{Code: state.PrimaryDemoted})
 		default:
 			n.primaryCounters = primary.Counters
+			n.lastLook = lastLook{failures: primary.Failures, seen: refusals}
 			tend(look{primary, asked})
 		}
 	})

@@ -35,6 +35,8 @@ type Status struct {
 	BacklogFrom int64
 	Counters    state.Counters
 	Saves       serverinfo.Saves
+	// Failures is nil unless it was asked for. It is from the same moment as the Counters.
+	Failures Failures
 	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.
 	AnnouncesStop bool
 

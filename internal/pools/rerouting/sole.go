@@ -81,14 +81,15 @@ func NewSole(s Settings, from Handover) *Sole {
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Pace: s.World, Log: s.Log,
-		Copies:        CopiesOf(s.Pool),
-		Misses:        func(slot int, address string) bool { return r.options[slot].Facts.IsMute(address) },
-		Seed:          s.Incarnation,
-		Pin:           func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
-		PinAt:         func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
-		StatusChanged: s.Pool.SetStatus,
-		Ended:         func(reason string) { r.ended.Store(&reason) },
-		Ask:           s.Pool.Ask,
+		Copies:         CopiesOf(s.Pool),
+		Misses:         func(slot int, address string) bool { return r.options[slot].Facts.IsMute(address) },
+		ModuleRefusals: func(slot int) int64 { return r.options[slot].Facts.ModuleRefusals() },
+		Seed:           s.Incarnation,
+		Pin:            func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
+		PinAt:          func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
+		StatusChanged:  s.Pool.SetStatus,
+		Ended:          func(reason string) { r.ended.Store(&reason) },
+		Ask:            s.Pool.Ask,
 	}, r)
 	return r
 }

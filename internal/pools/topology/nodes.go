@@ -145,6 +145,9 @@ func (c *Controller) tickNode(n *node) {
 	v.Down = c.primaryDown(n)
 	v.MinCopies, v.Readable = c.set.Copies.Policy()
 	v.Counts = c.allowed >= state.CountingFormat
+	if c.set.ModuleRefusals != nil {
+		v.ModuleRefusals = c.set.ModuleRefusals(n.slot)
+	}
 	v.Reached, v.Missed = nil, nil
 	for _, address := range n.machine.State().Replicas.List() {
 		if c.agreement.othersReach(address) {

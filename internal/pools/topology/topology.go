@@ -66,6 +66,8 @@ type Settings struct {
 	// Misses reports whether most proxies do not get the echoes or notices of the replica at an address, which belongs to the node in a
 	// slot. It must not wait, and may be nil.
 	Misses func(slot int, address string) bool
+	// ModuleRefusals returns backend.Facts.ModuleRefusals for the server in a slot. It must not wait, and may be nil.
+	ModuleRefusals func(slot int) int64
 	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
 	// Ended is called when rerouting ends. It must not wait, and may be nil.

@@ -39,6 +39,7 @@ func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 	for database := range info.Databases() {
 		t.LastDatabase = max(t.LastDatabase, database.Number)
 	}
+	t.ModuleVersions = moduleVersionsIn(info)
 	t.Databases, _ = strconv.Atoi(settings["databases"]) // 0 is unknown
 	t.HasAllClients = info.Number("maxclients") > 0 && info.Number("connected_clients") >= info.Number("maxclients")
 	if milliseconds, err := strconv.ParseUint(settings["busy-reply-threshold"], 10, 32); err == nil {
@@ -177,6 +178,17 @@ func modulesIn(info serverinfo.Info) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+func moduleVersionsIn(info serverinfo.Info) string {
+	var modules []string
+	for field, value := range info.Fields() {
+		if nameAndVersion, _, _ := strings.Cut(value, ",api="); field == "module" {
+			modules = append(modules, short(nameAndVersion))
+		}
+	}
+	slices.Sort(modules)
+	return strings.Join(modules, " ")
 }
 
 func savingOf(info serverinfo.Info, settings map[string]string) Saving {

@@ -15,6 +15,12 @@ func MaySkip(replica, primary Traits) bool {
 		len(replica.MissingModules(primary)) > 0 || len(replica.MissingCommands(primary)) > 0
 }
 
+// ExecutesAlike reports whether a replica is known to run the same programs as its primary, and to lack nothing for its commands.
+func ExecutesAlike(replica, primary Traits) bool {
+	isSame := replica.Release != "" && replica.Release == primary.Release && replica.ModuleVersions == primary.ModuleVersions
+	return isSame && !MaySkip(replica, primary)
+}
+
 const (
 	// lastSharedFormat is the last format that Redis and Valkey have in common. Valkey continues at firstValkeyFormat.
 	lastSharedFormat  = 11
@@ -67,6 +73,12 @@ func CannotLoad(replica, primary Traits, usesModules bool) string {
 		return fmt.Sprintf("cannot keep a copy of %s within its maxmemory: raise that, and set replica-ignore-maxmemory yes", mebibytes(primary.Used))
 	}
 	return ""
+}
+
+// AwaitsSearch is the result of CannotLoad for as long as it is not known whether the primary has data of modules.
+func AwaitsSearch(replica, primary Traits) string {
+	return fmt.Sprintf("lacks the primary's modules (%s), so its copy waits until all keys are found not to need them: wait, or load them",
+		some(replica.MissingModules(primary)))
 }
 
 // Harm is what a replica would do as the primary, although the present one does not. Larger values are worse.

@@ -22,6 +22,8 @@ type Traits struct {
 	Commands []string
 	// Modules has the sorted names. It is known if Release is.
 	Modules []string
+	// ModuleVersions has the names with the versions, as a text that is only compared.
+	ModuleVersions string
 	// Databases is its number of databases, and LastDatabase the highest one that has keys.
 	Databases, LastDatabase int
 
