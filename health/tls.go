@@ -3,7 +3,6 @@ package health
 import (
 	"errors"
 	"net"
-	"strings"
 	"time"
 )
 
@@ -35,9 +34,4 @@ func (r alertConn) Write(b []byte) (int, error) {
 func IsTLSAlert(err error) bool {
 	var opError *net.OpError
 	return errors.As(err, &opError) && opError.Op == "remote error" // crypto/tls sets this text for alerts
-}
-
-// IsTLSFailure reports whether the text of an error says that one side has refused the other's certificate or protocol.
-func IsTLSFailure(text string) bool {
-	return strings.Contains(text, "tls: ") || strings.Contains(text, "x509: ")
 }

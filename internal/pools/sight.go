@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
@@ -35,7 +35,7 @@ func (s sight) after(reason string, info serverinfo.Info, now time.Time) sight {
 		c = state.Condition{Code: state.Loading, Progress: info.LoadProgress()}
 	case c.IsZero():
 		c.Code = state.AnswersAgain
-	case c.Code == state.Unreachable && health.IsTLSFailure(c.Detail):
+	case c.Code == state.Unreachable && remote.IsTLSFailure(c.Detail):
 		c.Code = state.TLSFails
 	}
 	switch {

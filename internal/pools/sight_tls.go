@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 )
 
@@ -49,7 +50,7 @@ func tlsMismatch(ctx context.Context, target health.Target) string {
 		conn, err := target.Connect(ctx)
 		if err == nil {
 			_ = conn.Close()
-		} else if !health.IsTLSFailure(err.Error()) || strings.Contains(err.Error(), "does not look like a TLS handshake") {
+		} else if !remote.IsTLSFailure(err.Error()) || strings.Contains(err.Error(), "does not look like a TLS handshake") {
 			return ""
 		}
 		return "it expects TLS, which the pool does not use"

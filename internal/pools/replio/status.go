@@ -7,11 +7,11 @@ import (
 	"net"
 	"strings"
 
-	"ringmain/health"
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
@@ -42,7 +42,7 @@ func lifeIn(err error) state.Code {
 			return sign.code
 		}
 	}
-	if hidden, ok := errors.AsType[hiddenCause](err); ok && hidden.Cause() != nil && health.IsTLSFailure(hidden.Cause().Error()) {
+	if hidden, ok := errors.AsType[hiddenCause](err); ok && hidden.Cause() != nil && remote.IsTLSFailure(hidden.Cause().Error()) {
 		return state.TLSFails
 	}
 	return ""
@@ -83,7 +83,7 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 		ForkedAt:       info.Number("second_repl_offset") - 1, // negative if it has left none
 		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
 		Copied:         info.Copied(),
-		Saves:          info.Saves(),
+		Saves:          traits.SavesOf(info),
 		Counters: state.Counters{
 			Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
 		},

@@ -6,7 +6,6 @@ import (
 
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
-	"ringmain/internal/serverinfo"
 )
 
 // This file follows a full copy to the disk. Until a server has written its first file, a restart brings back its data from before the
@@ -65,7 +64,7 @@ func (n *Node) mayFollowCopy(entry state.Replica, found *Status) bool {
 }
 
 // firstSave returns the number of the first save that has a copy which the server has just loaded. A snapshot that runs may be older.
-func firstSave(s serverinfo.Saves) int64 {
+func firstSave(s traits.Saves) int64 {
 	if s.AppendOnly && s.Running {
 		return s.Begun
 	}
@@ -73,7 +72,7 @@ func firstSave(s serverinfo.Saves) int64 {
 }
 
 // hasSaved reports whether the save with a number, or a later one, has succeeded. A server tries again until it has an append-only file.
-func hasSaved(s serverinfo.Saves, number int64) bool {
+func hasSaved(s traits.Saves, number int64) bool {
 	ended := s.Begun
 	if s.Running {
 		ended--

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/serverinfo"
+	"ringmain/internal/pools/traits"
 )
 
 // copyTo lets a server of a serving world look as if it had just loaded a full copy.
 func (w *world) copyTo(address string) {
 	w.server(w.plan.Primary).FullCopies++
 	s := &w.server(address).Saves
-	*s = serverinfo.Saves{AppendOnly: true, Begun: s.Begun + 1, Running: true}
+	*s = traits.Saves{AppendOnly: true, Begun: s.Begun + 1, Running: true}
 	w.run(time.Second)
 }
 
@@ -27,13 +27,13 @@ func TestFirstFileEndsWithTheFirstRewriteThatSucceeds(t *testing.T) {
 	w.copyTo("b")
 	for _, step := range []struct {
 		what    string
-		saves   serverinfo.Saves
+		saves   traits.Saves
 		unsaved bool
 	}{
-		{"it runs", serverinfo.Saves{Begun: 1, Running: true}, true},
-		{"it has failed", serverinfo.Saves{Begun: 1, Scheduled: true, Failed: true}, true},
-		{"the second attempt runs", serverinfo.Saves{Begun: 2, Running: true, Failed: true}, true},
-		{"a later rewrite has begun between two polls", serverinfo.Saves{Begun: 3, Running: true}, false},
+		{"it runs", traits.Saves{Begun: 1, Running: true}, true},
+		{"it has failed", traits.Saves{Begun: 1, Scheduled: true, Failed: true}, true},
+		{"the second attempt runs", traits.Saves{Begun: 2, Running: true, Failed: true}, true},
+		{"a later rewrite has begun between two polls", traits.Saves{Begun: 3, Running: true}, false},
 	} {
 		step.saves.AppendOnly = true
 		w.server("b").Saves = step.saves

@@ -2,7 +2,7 @@ package replset
 
 import (
 	"ringmain/internal/pools/state"
-	"ringmain/internal/serverinfo"
+	"ringmain/internal/pools/traits"
 )
 
 // Status is what a server of a node says about its role and its data. It does not change once it is in a Result.
@@ -34,7 +34,7 @@ type Status struct {
 	// BacklogFrom is the first offset that it can still send to a replica.
 	BacklogFrom int64
 	Counters    state.Counters
-	Saves       serverinfo.Saves
+	Saves       traits.Saves
 	// Failures is nil unless it was asked for. It is from the same moment as the Counters.
 	Failures Failures
 	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.
