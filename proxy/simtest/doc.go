@@ -25,6 +25,9 @@
 // The failover tests give the nodes of such a pool replicas. An audit compares each reply, each record of a node and each full copy with the
 // servers' data, while servers, links, proxies and the store fail at random, within a step of the controller, or in scripted scenes.
 //
+// The disk tests give these servers files that take time to load and to write. They start without their volumes or with older disks, and
+// the store goes back. That loses writes, but no full copy may delete one.
+//
 // The progress tests put such a pool on machines, with the default timeouts. After a storm, they repair only what one node needs, and demand
 // that it serves without an operator. Then they repair the rest, and demand all copies back.
 //
