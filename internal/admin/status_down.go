@@ -30,7 +30,11 @@ func (d *poolFindings) repair(s api.ServerState) string {
 	if strings.Contains(s.Reason, s.Address) && s.Address != "" {
 		name = s.Node
 	}
-	cause := sentence(subject+name+" "+cmp.Or(s.Reason, "is down")) + " "
+	reason := cmp.Or(s.Reason, "is down")
+	if s.Condition.Code == state.Loading { // with its progress
+		reason = advice.Clause(advice.Subject{}, s.Condition)
+	}
+	cause := sentence(subject+name+" "+reason) + " "
 	life, aboutReplica := signOfLife(s)
 	switch {
 	case life.Code == state.Loading || life.Code == state.StillCopying:

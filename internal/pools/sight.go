@@ -151,7 +151,11 @@ func withSights(c state.Condition, sights map[string]sight) state.Condition {
 // setCondition gives a member another condition, and keeps its reason unless that changes the words.
 func (p *pool) setCondition(m *member, c state.Condition) {
 	about := advice.Subject{Pool: p.name, Node: m.Name}
-	if clause := advice.Clause(about, c); clause != advice.Clause(about, m.condition) {
+	worded := c
+	if c.Code == state.Loading { // scripts compare this reason, so only the condition has the progress
+		worded.Progress = ""
+	}
+	if clause := advice.Clause(about, worded); clause != advice.Clause(about, m.condition) {
 		m.Reason = clause
 	}
 	m.condition = c
