@@ -158,7 +158,16 @@ func (a *attempt) join(i int) error {
 	new = located.Listed
 	c.world.Connect(i, new)
 	mayBeOut := a.move.insists && !a.move.keeps
-	g, err := c.examine(i)
+	var g *findings
+	examine := func() (err error) {
+		g, err = c.examine(i)
+		return err
+	}
+	if mayBeOut {
+		err = examine()
+	} else { // a broken connection must not refuse the change
+		err = c.askAgain(examine)
+	}
 	switch {
 	case err == nil:
 		err = a.mayJoin(g, new)
