@@ -58,20 +58,19 @@ func (r *reloader) tapSearch(loop ioloop.Loop, address string, h ioloop.Handler)
 	})(loop, address, h)
 }
 
-// rewriteCommands is a tap that changes each command. The commands must be written whole.
+// rewriteCommands is a tap that changes each command, once it has been written whole.
 func rewriteCommands(change func(args []string) []string) tap {
-	return rewrite(func(b []byte) (changed []byte) {
-		for len(b) > 0 {
-			n, _ := element(b)
-			var args []string
-			for _, word := range history.Parse(b[:n]).([]any) {
-				args = append(args, word.(string))
+	return func(loop ioloop.Loop, address string, h ioloop.Handler) ioloop.Handler {
+		var written []byte
+		return rewrite(func(b []byte) (changed []byte) {
+			written = append(written, b...)
+			for n, _ := element(written); n > 0; n, _ = element(written) {
+				changed = resp.AppendCommand(changed, change(stringsIn(history.Parse(written[:n])))...)
+				written = written[n:]
 			}
-			changed = resp.AppendCommand(changed, change(args)...)
-			b = b[n:]
-		}
-		return changed
-	})
+			return changed
+		})(loop, address, h)
+	}
 }
 
 func TestMistakesInAReloadAreCaught(t *testing.T) {
