@@ -17,12 +17,17 @@ func (i Info) Saving(settings map[string]string) Saving {
 	switch {
 	case appendOnly == "1":
 		return SavesAppendOnly
-	case appendOnly != "0" || !told:
+	case !i.LacksAppendOnlyFile() || !told:
 		return ""
 	case rules == "":
 		return SavesNothing
 	}
 	return SavesSnapshots
+}
+
+// LacksAppendOnlyFile reports whether the section persistence shows that the server has none. It switches the file off while it loads.
+func (i Info) LacksAppendOnlyFile() bool {
+	return i.Text("aof_enabled") == "0" && i.Number("loading") == 0
 }
 
 // SaveFailed reports whether the section persistence shows that the latest snapshot has failed, or the latest write or rewrite of

@@ -197,7 +197,7 @@ func savingOf(info serverinfo.Info, settings map[string]string) Saving {
 		return SavesNothing
 	case how == serverinfo.SavesSnapshots:
 		return SavesSnapshots
-	case info.Text("aof_enabled") == "0":
+	case info.LacksAppendOnlyFile():
 		return SavesNoLog
 	case how != serverinfo.SavesAppendOnly:
 		return 0
