@@ -2,7 +2,9 @@ package integration
 
 import (
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
@@ -52,6 +54,26 @@ func TestCommandOfAModuleThatBothServersRefuseIsNoSkippedWrite(t *testing.T) {
 	primary.Kill() // before its next poll
 	p.awaitServedBy(replica)
 	expectFrom(t, p.Server, "no number", "GET", "word")
+}
+
+func TestPlannedFailoverSucceedsWhileAModuleRefusesCommands(t *testing.T) {
+	p, _, replica := startWithModule(t)
+	stop := make(chan struct{})
+	var client sync.WaitGroup
+	client.Go(func() {
+		for {
+			select {
+			case <-stop:
+				return
+			case <-time.After(5 * time.Millisecond):
+				_, _ = p.Do("SHELF.COUNT", "word") // each is refused
+			}
+		}
+	})
+	defer client.Wait()
+	defer close(stop)
+	p.await("the replica has repeated a refusal", func() bool { return figureOf(t, replica, "unexpected_error_replies") > 0 })
+	p.prints("the primary is "+replica.Addr(), "failover", "a")
 }
 
 func TestOtherErrorsOfAReplicaAreSkippedWritesBesideARefusedCommand(t *testing.T) {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -132,6 +133,12 @@ func overlooks(fields string) func() failoverMutant {
 	return misreads(forControl, func(_ *wire, _ *state.Replication, info string) string { return line.ReplaceAllString(info, "") })
 }
 
+// blamesAModule lets each skipped command pass for one of a module that all servers have, and that the primary has refused, too.
+func blamesAModule(c *wire, _ *state.Replication, info string) string {
+	const lines = "module:name=m,ver=1,api=1\r\ncmdstat_m.add:calls=%d,rejected_calls=0,failed_calls=%[1]d\r\n"
+	return info + fmt.Sprintf(lines, c.r.counts[skippedCommands])
+}
+
 func skipHunts() []failoverHunt {
 	const sole, fleet = false, true
 	comparesNothing := omits("CONFIG", "GET")
@@ -141,6 +148,7 @@ func skipHunts() []failoverHunt {
 		{"only a lower count shows a reset", overlooks("cmdstat_config.resetstat"), sole, skipThenUnseenReset, nil, errNoProgress},
 		{"a partial resync closes a gap", omits("REPLICAOF", "NO"), sole, skipAlone, nil, errNoProgress},
 		{"a restart closes a gap", comparesNothing, sole, skipThenResume, nil, errNoProgress},
+		{"any error is a refused command of a module", misreads(forControl, blamesAModule), sole, skipAlone, nil, errNoProgress},
 		{"a weaker replica answers reads", comparesNothing, sole, skipOnAReader, nil, errOldValue},
 	}
 }

@@ -139,6 +139,10 @@ func (a *attachment) vetted(r Result) {
 	}
 	n.profileOf(a.primary.Address).traits = r.Traits
 	n.profileOf(a.found.Address).search = r.Search
+	if r.Search != (KeySearch{}) && !r.UsesModules && n.phase == Serving { // otherwise, the node would wait for the search
+		a.vet()
+		return
+	}
 	own, source := n.Traits(a.found.Address), r.Traits
 	if a.found.IsReplica { // any other server gets a full copy, or has been the source of the stream
 		*audit = auditAfterComparing(*audit, a.found, own, source)

@@ -87,6 +87,18 @@ func (n *Node) excuseWithoutPrimary(found *Status) {
 	n.excuse(found, n.lastLook.failures, n.view.ModuleRefusals-n.lastLook.seen)
 }
 
+// excuseHeld is excuse for the replica at an address in a switchover. The primary has said its status after its last command.
+func (n *Node) excuseHeld(address string, primary *Status, then func()) {
+	if primary.Failures == nil {
+		then()
+		return
+	}
+	n.poll(address, func(found *Status) {
+		n.excuse(found, primary.Failures, 0)
+		then()
+	})
+}
+
 // tallyErrors is called before the audit of a replica that is not out, and calls then with its entry. primary is what the primary has said
 // just before. If that no longer answers, tallyErrors leaves the decision to the next poll or to the election.
 func (n *Node) tallyErrors(entry state.Replica, found, primary *Status, then func(state.Replica)) {

@@ -68,13 +68,18 @@ func (n *Node) catchUpAll() {
 		}
 		n.primaryCounters = primary.Counters
 		forAll(n.record.InSync(), func(_ int, entry state.Replica, done func()) {
-			n.ask(CatchUp{Replica: entry, Primary: *primary, Within: CatchUpTime}, func(r Result) {
-				if r.Err != nil {
-					n.abandonCandidate(r.Err)
-				} else {
-					done()
-				}
-			})
+			n.excuseHeld(entry.Address, primary, func() { n.catchUp(entry.Address, primary, done) })
 		}, n.promote)
+	})
+}
+
+// catchUp calls then once the replica at an address has got as far as a status of the primary. Otherwise, it ends the switchover.
+func (n *Node) catchUp(address string, primary *Status, then func()) {
+	n.ask(CatchUp{Replica: n.record.Replica(address), Primary: *primary, Within: CatchUpTime}, func(r Result) {
+		if r.Err != nil {
+			n.abandonCandidate(r.Err)
+		} else {
+			then()
+		}
 	})
 }
