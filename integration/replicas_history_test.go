@@ -86,6 +86,7 @@ func TestAdviceForAServerThatStaysOutBringsItsKeysBack(t *testing.T) {
 	mount[0]()
 	succeed(t, late.Restart())
 	p.awaitOut(late, keepsItsWrites)
+	p.advises("emptied", "Restore no backup yet")
 	succeed(t, p.Restart()) // only the markers know the history then
 	p.awaitServing()
 	p.awaitOut(late, "ringmain restore FILE")

@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/state"
 )
 
 // emptiedSpan is how long the loss of a server's keys stays a finding.
@@ -13,9 +15,13 @@ const emptiedSpan = 24 * time.Hour
 // checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
-		return fmt.Sprintf("Node %s came back empty at %s UTC. Let it save its data (`appendonly yes`). If you have a backup, "+
-			"run %s with the node's file. This warning ends after a day. %s", s.Node, s.EmptiedAt.UTC().Format(time.DateTime),
-			d.command("restore FILE --pool %s --yes", d.Name), runbook("Restore a backup"))
+		event := fmt.Sprintf("Node %s came back empty at %s UTC. If it has started without its volume, restart it with that. ", s.Node,
+			s.EmptiedAt.UTC().Format(time.DateTime))
+		if address := replicaWithLostWrites(s); address != "" { // a backup would put older values in their way
+			return event + "Restore no backup yet: its server " + address + " may still have the keys. " + runbook("Rebuild a replica")
+		}
+		return event + fmt.Sprintf("Otherwise, let it save its data (`appendonly yes`), and if you have a backup, run %s with the node's file. "+
+			"This warning ends after a day. %s", d.command("restore FILE --pool %s --yes", d.Name), runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
 		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan
@@ -34,6 +40,16 @@ func (d *poolFindings) checkData(now time.Time) {
 		text = "holding a stray: a key of another node, which clients cannot see."
 	}
 	d.addFor(levelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
+}
+
+// replicaWithLostWrites returns the address of a replica that is kept out with writes that its primary may lack, or "".
+func replicaWithLostWrites(s api.ServerState) string {
+	for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+		if code := r.Condition.Code; code == state.Diverged || code == state.DivergedWithGap || code == state.HasLaterTerm {
+			return r.Address
+		}
+	}
+	return ""
 }
 
 // checkRestarts reports the servers of a durable pool that have come back with a dump. Nothing tells whether that was saved at a

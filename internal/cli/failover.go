@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -158,6 +159,9 @@ func (o *operator) failOver(ctx context.Context, pool, node string, f api.Failov
 	}
 	if !f.Force {
 		o.newSwitcher(pool, node, usualPatience, w).awaitDisks(ctx, f)
+		if ctx.Err() != nil {
+			return errors.New("interrupted: no failover has begun")
+		}
 	}
 	o.printCosts(w, false)
 	result, err := o.requestFailover(ctx, pool, node, f)

@@ -112,8 +112,11 @@ func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s sta
 		holdings[i] = servers[i] + " does not answer"
 		_ = p.access.Load().Do(ctx, servers[i], func(client *redis.Client) error { // after an error, the text above stays
 			keys, err := countClientKeys(ctx, client)
-			if err == nil {
+			switch {
+			case err == nil:
 				holdings[i] = servers[i] + " has " + config.Count(int(keys), "key")
+			case redis.HasErrorPrefix(err, "LOADING"):
+				holdings[i] = servers[i] + " is still loading its data"
 			}
 			return err
 		})

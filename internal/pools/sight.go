@@ -78,6 +78,8 @@ func (s sight) refresh(c state.Condition) state.Condition {
 	switch {
 	case isAboutHealth && s.isHindered(), c.Code == state.Loading && isSilence(s.condition):
 		return s.condition
+	case c.Code == state.RefusesConnections && s.condition.Code == state.NoAnswer: // it may have been started since
+		return s.condition
 	case c.Code == state.UnconfirmedSilent && s.isHindered():
 		return s.asTroubleOf(c)
 	}

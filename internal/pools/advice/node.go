@@ -137,7 +137,7 @@ func ofFirstFile(_ Subject, c state.Condition) string {
 	case state.WritesFirstFile:
 		return withProgress("is still writing its full copy to disk", c)
 	case state.FirstFileFails:
-		return "fails to write its full copy to disk: free the disk, or mend what its log names"
+		return "fails to write its full copy to disk: free the disk, or mend what its log names, then run BGREWRITEAOF or BGSAVE there"
 	}
 	return ""
 }
