@@ -307,7 +307,7 @@ func (r *failoverRun) marks(s *groupServer, text []byte) {
 		m.Replication = &state.Replication{Term: g.term(), Primary: s.RunID()}
 	}
 	before := g.marked
-	isForgotten := before != nil && r.hasOutdatedStore && g.process(before.Primary) == nil
+	isForgotten := before != nil && r.forgotten && (r.hasOutdatedStore || r.hasSlowDisks) && g.process(before.Primary) == nil
 	if before != nil && m.Replication.Term < before.Term && !isForgotten { // a start has only reached a former primary
 		return
 	}

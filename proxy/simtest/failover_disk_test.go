@@ -57,6 +57,7 @@ func (r *failoverRun) remount(s *groupServer) (restart func()) {
 	data := *s.volume
 	s.volume = nil
 	r.counts["returning volumes"]++
+	r.returnVolume(s.group)
 	return r.crashTo(s, data, true)
 }
 

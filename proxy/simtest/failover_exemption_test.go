@@ -28,6 +28,8 @@ var (
 		"docs/replicas.md", "It deletes the replica's data, and never changes the primary's.")
 	outdatedStore = exempt("the fleet's store has gone back, and the pool has not been whole since",
 		"docs/guarantees.md", "The store of a fleet is restored from a backup | **old**")
+	missedVolume = exempt("a server of the node has run without its volume, and has restarted with it",
+		"docs/replicas.md", "Writes in between are then lost, unless you [back them up](backup.md) first")
 	savedReplicaLogin = exempt("the node's primary has crashed right after ACL SAVE, and a replica has copied it",
 		"docs/replicas.md", "If it restarts before that, they copy whatever it has loaded.")
 )
@@ -249,6 +251,14 @@ func (r *failoverRun) trustOutdatedStore() {
 	r.forget()
 	for _, g := range r.groups {
 		r.allowWait(g, outdatedStore, true)
+		r.forgive(g)
+	}
+}
+
+// returnVolume notes that a server is about to get its volume back. A start without a record then prefers its later term to the writes
+// that its node has got meanwhile.
+func (r *failoverRun) returnVolume(g *replicaGroup) {
+	if missedVolume.when(g.orphaned && r.forgotten) {
 		r.forgive(g)
 	}
 }

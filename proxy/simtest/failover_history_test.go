@@ -76,15 +76,71 @@ var promotionByAnOldStore = failoverScene{needs: hasOneReplica, play: func(r *fa
 var dumpFromManyFailoversAgo = failoverScene{needs: hasOneReplica, play: func(r *failoverRun) {
 	r.busily(500 * time.Millisecond)
 	dump := r.victim.primary().Snapshot()
-	for range state.MaxTermEnds + 2 {
+	r.switchMoreOftenThanListed()
+	r.crashTo(r.victim.others()[0], dump, true)()
+	r.needAllWrites()
+}}
+
+// switchMoreOftenThanListed gives the victim more terms than a history lists.
+func (r *failoverRun) switchMoreOftenThanListed() {
+	for range state.MaxTermEnds + 4 {
 		former := r.victim.primary()
 		r.order(r.victim, state.Failover{}, nil)
 		r.until(func() bool { return r.victim.primary() != former })
 		r.soon(patience, r.isWhole)
 	}
-	r.crashTo(r.victim.others()[0], dump, true)()
+}
+
+// unacknowledgedTail lets the primary die with writes that its replica never gets. It must rejoin by itself.
+var unacknowledgedTail = failoverScene{needs: hasOneReplica, play: func(r *failoverRun) {
+	former := r.victim.primary()
+	r.busily(500 * time.Millisecond)
+	heal := r.begin(cutLink, former)
+	r.busily(300 * time.Millisecond)
+	boot := r.crashTo(former, former.Snapshot().AppendOnly(), false)
+	r.until(func() bool { return r.victim.primary() != former })
+	heal()
+	boot()
 	r.needAllWrites()
 }}
+
+// reusedTermsScene reboots the sole proxy and its servers without their volumes, so that writes go to a term with an old number. Then
+// one volume returns, and the proxy restarts. If isOf050 is set, the volumes have no history.
+func reusedTermsScene(isOf050 bool) failoverScene {
+	needs := func(c *failoverCase) {
+		hasOneReplica(c)
+		c.hasSlowDisks = true
+	}
+	return failoverScene{needs: needs, play: func(r *failoverRun) {
+		first := r.victim.primary()
+		r.switchMoreOftenThanListed()
+		r.pause(3 * time.Second) // for the first files
+		start := r.begin(killDecider, first)
+		if isOf050 {
+			dropHistory(r.victim.listed)
+		}
+		everyServer(missingVolume).begin(r, first)()
+		start()
+		r.soon(patience, r.isWhole)
+		r.busily(time.Second)
+		r.closing = true // the clients end, so that no further term begins
+		r.pause(time.Second)
+		start = r.begin(killDecider, first)
+		r.remount(first)()
+		start()
+		r.pause(5 * time.Second)
+	}}
+}
+
+// dropHistory gives servers the marker that 0.5.0 would have written.
+func dropHistory(servers []*groupServer) {
+	for _, s := range servers {
+		text, _ := s.Get(0, state.MarkerKey)
+		m, _ := state.ParseMarker(text)
+		m.Replication.History = nil
+		s.Set(0, state.MarkerKey, m.Encode())
+	}
+}
 
 // hasOneReplica makes the case one in which a node has two servers, and goes on with one.
 func hasOneReplica(c *failoverCase) { c.nodes, c.replicas, c.minCopies = 1, 1, 1 }
@@ -140,7 +196,7 @@ func TestMistakesWithTheHistoryAreCaught(t *testing.T) { catchFailoverMutants(t,
 
 func TestHistoryKeepsTheLastCopyAndLetsOthersRejoin(t *testing.T) {
 	var cases []failoverCase
-	for _, scene := range []failoverScene{lateVolumes, dumpFromBeforeARejoin, dumpFromManyFailoversAgo} {
+	for _, scene := range []failoverScene{lateVolumes, dumpFromBeforeARejoin, dumpFromManyFailoversAgo, unacknowledgedTail} {
 		cases = append(cases, failoverHunt{scene: scene}.runs(), failoverHunt{scene: scene, fleet: true}.runs())
 	}
 	cases = append(cases, failoverHunt{scene: promotionByAnOldStore, fleet: true}.runs())

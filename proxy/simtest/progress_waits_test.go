@@ -34,7 +34,7 @@ func (r *progressRun) timeToNextDial() (longest time.Duration) {
 
 // keptCopy is for a replica that keeps writes which exist nowhere else.
 var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
-	"docs/replicas.md", "A replica turns out to have writes that its restarted primary has lost")
+	"docs/replicas.md", "A replica turns out to have writes that its primary has lost")
 
 // unorderedCopy is for a replica that may have such writes, and may also have skipped others.
 var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a server that has never been a replica has the later term",

@@ -65,6 +65,7 @@ func sourceMutants() []sourceMutant {
 		ballot    = "pools/replset/ballot.go"
 		disk      = "pools/replset/disk.go"
 		faults    = "pools/replset/faults.go"
+		history   = "pools/replset/history.go"
 		progress  = "pools/state/progress.go"
 		voters    = "pools/coordination/voters.go"
 		standIns  = "pools/coordination/standins.go"
@@ -86,13 +87,18 @@ func sourceMutants() []sourceMutant {
 			"best != nil && s.Writes > best.Writes", deposedAheadScene.run, errLostWrite},
 		{"a file from before a drop is enough", ballot, "«b.hasOutlivedFile(s.Address, best)»", "false", staggeredPowerCutScene.run, errLostWrite},
 		{"a file from before a promotion is enough", ballot, "return «wasPrimary» ||", "false", lostPromotionScene.run, errLostWrite},
+		{"a file from before a promotion is enough", ballot, "case «wasDropped»:", "false", nil, nil},
 		{"at a tie, the first server leads", ballot, "if «former != nil && !best.isAhead(former)» {", "false", tieScene.run, errNeedlessChange},
 		{"a restart keeps the term", "pools/replset/term.go", "n.use(«r»)\n\tif before != nil {",
 			"func() *state.Replication { kept := *r; kept.Term = cmp.Or(before, r).Term; return &kept }()", tieScene.run, errSameTerm},
-		{"a replica that may have skipped wins by its counter", ballot, "hasOurStream && «isWhole» &&", "true", runSkipperAhead, errLostWrite},
+		{"a replica that may have skipped wins by its counter", ballot, "s.continues(best)) && «isWhole» &&", "true", runSkipperAhead, errLostWrite},
 		{"a former primary never wins by its counter", ballot, "|| «s.hasWrittenItsData()» ||", "false", lostPromotionScene.run, errLostWrite},
 		{"a counter that began again counts", progress, "&& «counter >= CounterBase» {", "true", evictedCounterScene.run, errOverwritten},
-		{"a replica is compared with later writes", attach, "IsWithin(«entry.Fork»)", "state.Progress{Term: n.record.Term}", rebuildScene.run, errOverwritten},
+		{"a replica is compared with later writes", history, "own.IsWithin(«end.Progress»)", "state.Progress{Term: end.Term + 1}", rebuildScene.run, errOverwritten},
+		{"the number of a term proves its line", "pools/state/history.go", "«end.Line == line»", "true", reusedTermsScene(false).run, errOverwritten},
+		{"a low term is from before the history", history, "&& «s.mayPrecede(r)»:", "true", reusedTermsScene(true).run, errOverwritten},
+		{"a failover leaves no proof", history, "«s.hasAwaited(end.Heir)»", "false", unacknowledgedTail.run, errNoProgress},
+		{"old failovers leave no proof", history, "«past.HasPassedOn(s.line(), own.Term)»", "false", dumpFromManyFailoversAgo.run, errNoProgress},
 		{"a write is acknowledged although the raise has failed", "backend/passage.go", "|| «needsRaise» && echo.raised", "false",
 			refusedRaiseScene.run, errUncounted},
 		{"the counter counts before all proxies raise it", "pools/replset/counter.go", "state.CountRaised && «n.isEffective()»:", "true",

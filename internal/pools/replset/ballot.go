@@ -198,7 +198,7 @@ func (b *ballot) furthestBeyond(best *Status) *Status {
 		order, _ := s.progress().Compare(best.progress())
 		hasOurStream := s.progress().Primary == best.progress().Primary || s.progress().Primary == b.record.Primary
 		isLatest := hasOurStream && !entry.Diverged
-		return b.counts() && order > 0 && (isLatest || s.continues(best)) && isWhole && !entry.New
+		return order > 0 && (isLatest || s.continues(best)) && isWhole && !entry.New
 	}
 	return cmp.Or(b.furthest(leads), best)
 }
@@ -270,13 +270,11 @@ func (b *ballot) hasOutlivedFile(address string, restarted *Status) bool {
 	loaded, entry := restarted.record(), b.record.Replica(address)
 	drop, wasDropped := b.record.Past().Drop(address)
 	switch {
-	case !b.counts():
-		return false
-	case entry.IsAwaited():
+	case b.counts() && entry.IsAwaited():
 		return true
 	case wasDropped:
 		return drop.IsAfter(loaded)
-	case loaded == nil || entry.State != state.ReplicaOut || entry.Diverged || entry.New:
+	case !b.counts() || loaded == nil || entry.State != state.ReplicaOut || entry.Diverged || entry.New:
 		return false
 	}
 	// The record is from 0.5.0, or from a forced failover, so only the file can tell.

@@ -21,9 +21,12 @@ const (
 	unproven
 )
 
-// mayHaveOnlyCopy reports whether the server may have acknowledged writes that the running primary of a record lacks. entry is the
-// server's in that record.
+// mayHaveOnlyCopy reports whether the server may have acknowledged writes that the running primary of a record lacks, and that no operator
+// has given up. entry is the server's in that record.
 func (s *Status) mayHaveOnlyCopy(r *state.Replication, entry state.Replica) bool {
+	if slices.Contains(r.Past().GivenUp, s.Address) {
+		return false
+	}
 	if found := s.proofIn(r); found != untold {
 		return found == unproven
 	}
@@ -36,14 +39,31 @@ func (s *Status) proofIn(r *state.Replication) proof {
 	own, past := s.progress(), r.Past()
 	end, isAncestor := past.End(own)
 	switch {
-	case s.Marker == nil, own.Term < past.Since:
+	case s.Marker == nil, own.Term < past.Since && s.mayPrecede(r):
 		return untold
 	case own.Term == r.Term && own.Primary == r.Primary:
 		return proven
-	case isAncestor && (s.endsBy(end) || s.hasAwaited(end.Heir)), past.HasPassedOn(own.Term):
+	case isAncestor && (s.endsBy(end) || s.hasAwaited(end.Heir)):
+		return proven
+	case past.HasPassedOn(s.line(), own.Term) && !r.Replica(s.Address).Diverged:
 		return proven
 	}
 	return unproven
+}
+
+// line returns History.Line of the server's marker, or "".
+func (s *Status) line() string {
+	if s.record() == nil {
+		return ""
+	}
+	return s.record().Past().Line
+}
+
+// mayPrecede reports whether the server's term, whose number is from before the history of a record, may be from before that time, too.
+// One with a line is not, unless 0.5.0 has continued it, and has dropped its history.
+func (s *Status) mayPrecede(r *state.Replication) bool {
+	primary := s.progress().Primary
+	return s.line() == "" || primary == r.Former || primary == r.Replica(s.Address).Fork.Primary
 }
 
 // endsBy reports whether the server has no more of a term than the next primary has had.
@@ -82,10 +102,20 @@ func historyAfter(before *state.Replication, former string, winner *Status, othe
 	case winner.Marker != nil: // it is from the time when the node had no replicas
 		past.Since = winner.Marker.Epoch
 	}
+	end.Line = past.Line
+	if end.Heir == "" {
+		past.Line = state.ShortHash(winner.RunID)
+	}
 	past.Drops = dropsAtEndOf(before, former, others)
 	if end.Term != 0 {
 		past = past.WithEnd(end)
 	}
+	return &past
+}
+
+// givingUp returns a history in which the servers at some addresses may be overwritten, whatever they have.
+func givingUp(past state.History, addresses []string) *state.History {
+	past.GivenUp, past.Drops = addresses, nil
 	return &past
 }
 
@@ -119,8 +149,8 @@ func dropsAtEndOf(r *state.Replication, primary string, addresses []string) (dro
 	return drops
 }
 
-// noteDrops brings History.Drops up to date in a record that follows another one of its term.
-func noteDrops(next, before *state.Replication) {
+// updateHistory brings History.Drops and History.GivenUp up to date in a record that follows another one of its term.
+func updateHistory(next, before *state.Replication) {
 	past := next.Past()
 	var drops []state.Drop
 	for _, entry := range next.Replicas {
@@ -132,8 +162,12 @@ func noteDrops(next, before *state.Replication) {
 			drops = append(drops, drop)
 		}
 	}
-	if !slices.Equal(drops, past.Drops) {
-		past.Drops = drops
+	givenUp := slices.DeleteFunc(slices.Clone(past.GivenUp), func(address string) bool {
+		trust := next.Replica(address).State
+		return trust == "" || trust == state.ReplicaInSync && !next.IsUnsaved(address)
+	})
+	if !slices.Equal(drops, past.Drops) || !slices.Equal(givenUp, past.GivenUp) {
+		past.Drops, past.GivenUp = drops, givenUp
 		next.History = &past
 	}
 }

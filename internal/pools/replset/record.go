@@ -76,7 +76,7 @@ func (n *Node) edited(apply func(*state.Replication)) *state.Replication {
 	next := n.record.Clone()
 	apply(next)
 	next.Serial = max(n.record.Serial, n.drafted) + 1
-	noteDrops(next, n.record)
+	updateHistory(next, n.record)
 	return next
 }
 

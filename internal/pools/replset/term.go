@@ -41,8 +41,9 @@ func (n *Node) beginTerm(winner *Status, lossless bool, b *ballot) {
 	n.entry = n.entry.WithPrimary(winner.Address)
 	r := n.newRecord(winner.RunID)
 	r.Guarded = before == nil && winner.Marker == nil // no proxy has used it yet
-	if !forced {                                      // otherwise, the operator has given up the data of all earlier terms
-		r.History = historyAfter(before, former, winner, n.entry.Replicas.List())
+	r.History = historyAfter(before, former, winner, n.entry.Replicas.List())
+	if forced {
+		r.History = givingUp(r.Past(), n.entry.Replicas.List())
 	}
 	if before != nil {
 		r.Guarded = before.Guarded

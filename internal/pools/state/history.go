@@ -7,13 +7,18 @@ import "slices"
 
 // History says which acknowledged writes of earlier terms a node's data has. It must not change once it is in a record.
 type History struct {
-	// Since is the first term that it tells about. Earlier ones were before 0.6.0, or before the node had replicas, or an operator has
-	// given their data up. If it is 0, the node has begun without any such data.
+	// Since is the first term that it tells about. Earlier ones were before 0.6.0, or before the node had replicas. If it is 0, the node
+	// has begun without any such data.
 	Since uint64 `json:"since,omitempty"`
+	// Line names the latest term that has begun without an heir, or is "" if that was before the history. A pool that has lost all
+	// records uses the numbers of terms again, but never a line.
+	Line string `json:"line,omitempty"`
 	// Ends has the terms from which the data descends, with the latest last.
 	Ends []TermEnd `json:"ends,omitempty"`
 	// Drops has an element for each server that has had all writes, and is not in sync again yet.
 	Drops []Drop `json:"drops,omitempty"`
+	// GivenUp has the addresses of the servers whose data an operator has given up, until a copy of the primary's is on their disk.
+	GivenUp []string `json:"given_up,omitempty"`
 }
 
 // TermEnd says how much of a term the primary of the next one has had.
@@ -26,6 +31,8 @@ type TermEnd struct {
 	Heir string `json:"heir,omitempty"`
 	// From is 0, or an earlier term. All from that one up to this have ended with an heir, and are no longer listed.
 	From uint64 `json:"from,omitempty"`
+	// Line is History.Line in all these terms.
+	Line string `json:"line,omitempty"`
 }
 
 // Drop says until when the server at an address has had all acknowledged writes: up to the record with the Serial in the Term, or to the
@@ -70,9 +77,11 @@ func (h History) End(p Progress) (end TermEnd, found bool) {
 	return h.Ends[k], true
 }
 
-// HasPassedOn reports whether a term is no longer listed, but is known to have ended with an heir.
-func (h History) HasPassedOn(term uint64) bool {
-	return slices.ContainsFunc(h.Ends, func(end TermEnd) bool { return end.From != 0 && end.From <= term && term < end.Term })
+// HasPassedOn reports whether a term of a line is no longer listed, but is known to have ended with an heir.
+func (h History) HasPassedOn(line string, term uint64) bool {
+	return slices.ContainsFunc(h.Ends, func(end TermEnd) bool {
+		return end.Line == line && end.From != 0 && end.From <= term && term < end.Term
+	})
 }
 
 // WithEnd returns the history with a further term. To stay within MaxTermEnds, it joins terms that have had an heir, so any number of
@@ -105,5 +114,5 @@ func (e TermEnd) firstTerm() uint64 {
 
 // isBounded reports whether a history from outside has no more elements than Ringmain writes. h may be nil.
 func (h *History) isBounded() bool {
-	return h == nil || len(h.Drops) <= MaxRecordedReplicas && len(h.Ends) <= MaxTermEnds+MaxRecordedReplicas
+	return h == nil || max(len(h.Drops), len(h.GivenUp)) <= MaxRecordedReplicas && len(h.Ends) <= MaxTermEnds+MaxRecordedReplicas
 }

@@ -17,7 +17,7 @@ func TestHistoryStaysSmallAndKeepsWhatAbsentServersNeed(t *testing.T) {
 		}
 		_, hasFirst := h.End(endOf(1, "").Progress)
 		_, hasLast := h.End(endOf(100, "").Progress)
-		if len(h.Ends) != MaxTermEnds || !hasFirst || !hasLast || h.HasPassedOn(1) || h.HasPassedOn(2) != test.provesSecond {
+		if len(h.Ends) != MaxTermEnds || !hasFirst || !hasLast || h.HasPassedOn("", 1) || h.HasPassedOn("", 2) != test.provesSecond {
 			t.Errorf("%s: %+v", name, h.Ends)
 		}
 	}
@@ -29,7 +29,7 @@ func TestHistoryDoesNotPassOnATermThatHasEndedInARestart(t *testing.T) {
 		h = h.WithEnd(endOf(5+term, "heir")) // 3 and 4 were lost
 	}
 	for term, want := range map[uint64]bool{1: true, 2: false, 3: false, 4: false, 5: true} {
-		if h.HasPassedOn(term) != want {
+		if h.HasPassedOn("", term) != want {
 			t.Errorf("term %d: %+v", term, h.Ends)
 		}
 	}
