@@ -30,7 +30,8 @@ func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 // approachIfPermitted is topology.Controller.Approach, unless the pool does not permit the goal.
 func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal state.Goal) (*state.Goal, error) {
 	err := f.host.Permit(ctx, goal.Layout())
-	if err == nil {
+	// A consent ends with the switch, which the controller knows of before this proxy's plan shows it.
+	if err == nil || c.HasReached(ctx, goal.Layout()) {
 		return c.Approach(ctx, goal)
 	}
 	topology.StopGoal(&goal, err)

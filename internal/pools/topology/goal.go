@@ -30,6 +30,13 @@ func (c *Controller) Approach(ctx context.Context, g state.Goal) (*state.Goal, e
 	return r.rest, r.err
 }
 
+// HasReached reports whether the layout in force is that of a configuration. It is false if ctx or the Controller ends first.
+func (c *Controller) HasReached(ctx context.Context, file state.Layout) bool {
+	var has bool
+	err := c.request(ctx, func(c *Controller) error { has = c.layout().Reaches(file); return nil })
+	return err == nil && has
+}
+
 // approach does the work of Approach in a task's turn.
 func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	if !g.LeadsThrough(c.list()) {
