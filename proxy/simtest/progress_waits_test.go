@@ -36,6 +36,10 @@ func (r *progressRun) timeToNextDial() (longest time.Duration) {
 var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
 	"docs/replicas.md", "A replica turns out to have writes that its primary has lost")
 
+// A move can have brought keys with such a marker, and it raises no write counter.
+var laterMarker = exempt("the server has a later marker than the file from which the node's primary has restarted",
+	"docs/replicas.md", "the replica has a later marker than the primary's file had")
+
 // unorderedCopy is for a replica that may have such writes, and may also have skipped others.
 var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a server that has never been a replica has the later term",
 	"docs/replicas.md", "or the primary has lost its promotion while its first replica was joining")
@@ -52,6 +56,9 @@ func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 		text, _ := r.serverAt(entry.Address).Get(0, state.MarkerKey)
 		m, ok := state.ParseMarker(text)
 		hasLaterTerm := ok && m.Replication != nil && entry.Fork.Term != 0 && m.Replication.Term > entry.Fork.Term
-		return entry.Diverged && (keptCopy.when(hasMore) || unorderedCopy.when(hasLaterTerm && entry.Audit.RunID == ""))
+		own := state.ProgressOf(&m, 0)
+		hasLaterMarker := own.Term == entry.Fork.Term && (own.Epoch > entry.Fork.Epoch || own.Serial > entry.Fork.Serial)
+		return entry.Diverged && (keptCopy.when(hasMore) || laterMarker.when(ok && entry.Fork.Term != 0 && hasLaterMarker) ||
+			unorderedCopy.when(hasLaterTerm && entry.Audit.RunID == ""))
 	})
 }

@@ -72,7 +72,10 @@ func (a *attachment) reviewed(err error) {
 		why = state.Condition{}
 	}
 	if yieldsToRebuild(why) && a.found.proofIn(n.record) == unproven { // 0.5.0 must keep it, too
-		a.entry.Diverged, a.entry.Fork = true, state.Progress{}
+		a.entry.Diverged = true
+		if a.found.progress().IsWithin(a.entry.Fork) {
+			a.entry.Fork = state.Progress{}
+		}
 	}
 	switch why = cmp.Or(why, a.objectionToServing()); {
 	case !why.IsZero():

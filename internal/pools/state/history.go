@@ -1,6 +1,9 @@
 package state
 
-import "slices"
+import (
+	"encoding/json"
+	"slices"
+)
 
 // A later term need not have later data: its primary may have started empty, or with an older file. So each record says from which
 // data its term descends. The record is in the marker, so a file brings its own history along.
@@ -57,6 +60,12 @@ func (r *Replication) Past() History {
 		return History{Since: r.Term}
 	}
 	return *r.History
+}
+
+// String returns the history as it is stored, so that a printed record shows no address of memory. h may be nil.
+func (h *History) String() string {
+	text, _ := json.Marshal(h) // cannot fail: it has only strings and numbers
+	return string(text)
 }
 
 // Drop returns the element of Drops for the server at an address.
