@@ -7,6 +7,17 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
+// countAtOnce returns how many of some keys exist, with one command.
+func countAtOnce(t *testing.T, d *deployed, keys []string) int {
+	t.Helper()
+	args := []any{"EXISTS"}
+	for _, key := range keys {
+		args = append(args, key)
+	}
+	n, _ := execute(t, d.Server, args...).(int64)
+	return int(n)
+}
+
 // Each machine has a member, a primary, and the replica of the machine before. One has the coordinator, and stays down.
 func TestCompleteNodeServesAfterAPowerCutThatCostsAMachine(t *testing.T) {
 	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
@@ -16,8 +27,7 @@ func TestCompleteNodeServesAfterAPowerCutThatCostsAMachine(t *testing.T) {
 		primary, _ := p.pair(p.nodes[1])
 		keys := keysOnServers(t, []*redistest.Server{primary.Server}, 0)
 		lostPrimary, _ := p.pair(p.nodes[0])
-		third, lostReplica := p.pair(p.nodes[2])
-		all := keysOnServers(t, []*redistest.Server{lostPrimary.Server, primary.Server, third.Server}, 0)
+		_, lostReplica := p.pair(p.nodes[2])
 		lost := []*nodeServer{lostPrimary, lostReplica}
 		var lostMember *deployed
 		if proxies == fourProxies {
@@ -37,9 +47,9 @@ func TestCompleteNodeServesAfterAPowerCutThatCostsAMachine(t *testing.T) {
 				succeed(t, d.Restart())
 			}
 		}
-		for i, d := range p.present() {
-			d.await("node b acknowledges a write", func() bool { _, err := d.Do("SET", keys[0], i); return err == nil })
-			expectEqual(t, "the keys of node b", countEach(t, d.Addr(), keys), len(keys))
+		for _, d := range p.present() {
+			d.await("node b acknowledges a write", func() bool { _, err := d.Do("SET", keys[0], keys[0]); return err == nil })
+			expectEqual(t, "the keys of node b", countAtOnce(t, d, keys), len(keys))
 		}
 
 		for _, s := range lost {
@@ -47,6 +57,6 @@ func TestCompleteNodeServesAfterAPowerCutThatCostsAMachine(t *testing.T) {
 			succeed(t, s.relay.Up())
 		}
 		p.awaitInSync()
-		expectEqual(t, "all keys", countEach(t, p.last().Addr(), all), plainKeys)
+		expectEqual(t, "all keys", countPlain(t, p.last().Addr()), plainKeys)
 	})
 }
