@@ -120,6 +120,15 @@ func (r *failoverRun) restoreStore(backup modelStore) {
 	r.store.texts, r.store.revisions = maps.Clone(backup.texts), maps.Clone(backup.revisions)
 }
 
+// restartProxiesWithLaterPlans plays the operator of a fleet whose store has gone back unnoticed, because its servers have restarted, too.
+func (r *failoverRun) restartProxiesWithLaterPlans() {
+	for _, p := range r.processes {
+		if laterPlan.when(r.hasOutdatedStore && p.rerouter != nil && p.rerouter.Trouble() != "") {
+			r.restart(p, 0)
+		}
+	}
+}
+
 // anyDiskMishap returns a mishap of a disk or the store, or one that changes the roles.
 func (r *failoverRun) anyDiskMishap() mishap {
 	all := []mishap{

@@ -72,6 +72,8 @@ var (
 		"docs/moves.md", "A server stays out if it has another node's data, or old copies that clients would see.")
 	forgottenEdit = exempt("the fleet has lost its store during an edit",
 		"docs/fleet.md", "If no member stayed up, an unfinished edit ends where it is.")
+	laterPlan = exempt("the fleet's store has gone back, and a proxy has had no permit for long",
+		"docs/fleet.md", "never a backup: a proxy that knows a later plan may then serve nothing until it restarts")
 	tooFewCopies = exempt("the node needs two copies, and one of its servers has failed or changed its role",
 		"docs/replicas.md", "With 2, it answers writes with `NOREPLICAS` until a replica is in sync.")
 	failedPop = exempt("a pop of the queue's worker has failed since its last job",

@@ -478,6 +478,9 @@ func (r *failoverRun) recover() error {
 		}
 		r.followAdvice()
 		r.replaceOutdatedFiles()
+		if tries == 10 {
+			r.restartProxiesWithLaterPlans()
+		}
 		r.operate(func(ctx context.Context, to rerouting.Rerouter) error {
 			to.TakeUp(ctx)
 			return nil
