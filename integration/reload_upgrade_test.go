@@ -270,7 +270,11 @@ func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareH
 	files, goroutines := u.uses(t)
 	reloadTimes(more)
 	u.expectUsesAtMost(t, files+spare, goroutines+spare)
-	after := u.liveHeap(t, w)
+	var after float64
+	happens(testTimeout, func() bool { // the replaced pools may still be stopping, while a leak stays
+		after = u.liveHeap(t, w)
+		return after <= heap+spareHeap
+	})
 	t.Logf("live heap: %.0f KiB after %d reloads, %.0f KiB after %d", heap/1024, few, after/1024, step)
 	if after > heap+spareHeap {
 		t.Error("reloads leak memory")
