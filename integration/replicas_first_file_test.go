@@ -44,9 +44,10 @@ func hasPersistence(t *testing.T, s *redistest.Server, line string) bool {
 // breakSave ends the save that a server is making, which counts as a failure. The next ones are quick.
 func breakSave(t *testing.T, s *redistest.Server) {
 	t.Helper()
+	tier.Linux(t)
 	execute(t, s, "CONFIG", "SET", "rdb-key-save-delay", "0")
 	if !killChildren(s) {
-		t.Skip("the system does not list a server's children")
+		t.Fatal("the system does not list a server's children in /proc")
 	}
 }
 
