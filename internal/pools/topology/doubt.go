@@ -20,6 +20,15 @@ func (c *Controller) askAgain(ask func() error) error {
 	return err
 }
 
+// examineAgain is askAgain for the examination of a server.
+func (c *Controller) examineAgain(examine func() (*findings, error)) (g *findings, err error) {
+	err = c.askAgain(func() (err error) {
+		g, err = examine()
+		return err
+	})
+	return g, err
+}
+
 // repeatWhile calls ask after each pause while a doubt lasts, for at most askAgainTime.
 func (c *Controller) repeatWhile(isInDoubt func() bool, ask func()) {
 	giveUp := c.world.Now().Add(askAgainTime)

@@ -221,11 +221,7 @@ func (c *Controller) retire(slot int) bool {
 	if c.set.Moves == nil || s.state != up {
 		return false
 	}
-	var g *findings
-	err := c.askAgain(func() (err error) {
-		g, err = c.examine(slot)
-		return err
-	})
+	g, err := c.examineAgain(func() (*findings, error) { return c.examine(slot) })
 	if err != nil || g.data || g.runID != s.runID {
 		return false
 	}

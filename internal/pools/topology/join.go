@@ -159,14 +159,10 @@ func (a *attempt) join(i int) error {
 	c.world.Connect(i, new)
 	mayBeOut := a.move.insists && !a.move.keeps
 	var g *findings
-	examine := func() (err error) {
-		g, err = c.examine(i)
-		return err
-	}
 	if mayBeOut {
-		err = examine()
+		g, err = c.examine(i)
 	} else { // a broken connection must not refuse the change
-		err = c.askAgain(examine)
+		g, err = c.examineAgain(func() (*findings, error) { return c.examine(i) })
 	}
 	switch {
 	case err == nil:

@@ -67,11 +67,7 @@ func (a *fleet) examineUnlisted() (found []*findings) {
 		if state.HasAddress(c.list(), s.Address) {
 			continue
 		}
-		var g *findings
-		err := c.askAgain(func() (err error) {
-			g, err = c.examineAt(s, nil)
-			return err
-		})
+		g, err := c.examineAgain(func() (*findings, error) { return c.examineAt(s, nil) })
 		if err == nil && g.isOriginal(s.Address) {
 			found = append(found, g)
 		}
