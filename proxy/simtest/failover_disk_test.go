@@ -197,10 +197,7 @@ func TestNoFullCopyDeletesAWriteWhateverTheDisksHave(t *testing.T) {
 // rollingReboot follows the manual: the replica reboots, the operator asks for a failover until that succeeds, and the former primary
 // reboots. Meanwhile, the new one crashes.
 var rollingReboot = failoverScene{
-	needs: func(c *failoverCase) {
-		hasOneReplica(c)
-		c.hasSlowDisks = true
-	},
+	needs: hasTwoSlowDisks,
 	play: func(r *failoverRun) {
 		former, next := r.victim.primary(), r.victim.others()[0]
 		r.until(func() bool { return !next.LacksFirstFile() })

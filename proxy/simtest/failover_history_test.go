@@ -82,8 +82,11 @@ var dumpFromManyFailoversAgo = failoverScene{needs: hasOneReplica, play: func(r 
 }}
 
 // switchMoreOftenThanListed gives the victim more terms than a history lists.
-func (r *failoverRun) switchMoreOftenThanListed() {
-	for range state.MaxTermEnds + 4 {
+func (r *failoverRun) switchMoreOftenThanListed() { r.switchOften(state.MaxTermEnds + 4) }
+
+// switchOften has the victim make a number of planned failovers.
+func (r *failoverRun) switchOften(failovers int) {
+	for range failovers {
 		former := r.victim.primary()
 		r.order(r.victim, state.Failover{}, nil)
 		r.until(func() bool { return r.victim.primary() != former })
@@ -104,33 +107,83 @@ var unacknowledgedTail = failoverScene{needs: hasOneReplica, play: func(r *failo
 	r.needAllWrites()
 }}
 
-// reusedTermsScene reboots the sole proxy and its servers without their volumes, so that writes go to a term with an old number. Then
-// one volume returns, and the proxy restarts. If isOf050 is set, the volumes have no history.
-func reusedTermsScene(isOf050 bool) failoverScene {
-	needs := func(c *failoverCase) {
-		hasOneReplica(c)
-		c.hasSlowDisks = true
+// rebootWithoutVolumes reboots the sole proxy and its servers without their volumes, so that writes go to a term with an old number.
+// If isOf050 is set, the volumes have no history.
+func (r *failoverRun) rebootWithoutVolumes(isOf050 bool) {
+	r.pause(3 * time.Second) // for the first files
+	start := r.begin(killDecider, r.victim.primary())
+	if isOf050 {
+		dropHistory(r.victim.listed)
 	}
-	return failoverScene{needs: needs, play: func(r *failoverRun) {
+	everyServer(missingVolume).begin(r, r.victim.primary())()
+	start()
+	r.soon(patience, r.isWhole)
+	r.busily(time.Second)
+}
+
+// reusedTermsScene begins with rebootWithoutVolumes. Then one volume returns, and the proxy restarts.
+func reusedTermsScene(isOf050 bool) failoverScene {
+	return failoverScene{needs: hasTwoSlowDisks, play: func(r *failoverRun) {
 		first := r.victim.primary()
 		r.switchMoreOftenThanListed()
-		r.pause(3 * time.Second) // for the first files
-		start := r.begin(killDecider, first)
-		if isOf050 {
-			dropHistory(r.victim.listed)
-		}
-		everyServer(missingVolume).begin(r, first)()
-		start()
-		r.soon(patience, r.isWhole)
-		r.busily(time.Second)
+		r.rebootWithoutVolumes(isOf050)
 		r.closing = true // the clients end, so that no further term begins
 		r.pause(time.Second)
-		start = r.begin(killDecider, first)
+		start := r.begin(killDecider, first)
 		r.remount(first)()
 		start()
 		r.pause(5 * time.Second)
 	}}
 }
+
+// rivalScene begins with some failovers and rebootWithoutVolumes. Then the primary gets its volume back while the proxy runs. The node
+// must go on with the replica, which has what clients have last seen.
+func rivalScene(failovers int) failoverScene {
+	return failoverScene{needs: hasTwoSlowDisks, play: func(r *failoverRun) {
+		r.switchOften(failovers)
+		for range 2 { // each gives the volumes a later record in their term
+			r.untilState(r.dropReplica(), state.ReplicaInSync)
+		}
+		r.rebootWithoutVolumes(false)
+		primary, replica := r.victim.primary(), r.victim.others()[0]
+		r.victim.orphaned = false // so that the volume excuses no lost write
+		r.remount(primary)()
+		if !r.soon(patience, func() bool { return r.victim.primary() == replica }) {
+			r.fail(errLostWrite, "the replica has not taken over: %s", r.describe())
+		}
+		r.busily(time.Second)
+	}}
+}
+
+// diskFromAForcedFailover restarts the primary with a disk from the time when an operator had just given up the data of the replica.
+// That has the only copy of the writes since, on a volume that returns late.
+var diskFromAForcedFailover = failoverScene{needs: hasTwoSlowDisks, play: func(r *failoverRun) {
+	g, former, chosen := r.victim, r.victim.primary(), r.victim.others()[0]
+	r.busily(3 * time.Second) // for the first file
+	boot := r.crashToFile(former)
+	r.crashToFile(chosen)()
+	r.pause(r.slowness() * time.Second)
+	g.forced = true
+	r.forgive(g)
+	r.order(g, state.Failover{To: chosen.Address(), Force: true}, nil)
+	r.until(func() bool { return g.primary() == chosen })
+	r.busily(time.Second)
+	older := chosen.OnDisk()
+	boot()
+	r.soon(patience, r.isWhole)
+	r.endExemptions()
+	r.busily(3 * time.Second)
+
+	former.RewriteTime = time.Minute // the consent lasts until its copy is saved
+	boot = r.unmount(former)
+	r.crashTo(chosen, older, true)()
+	boot()
+	r.until(former.Linked)
+	r.pause(time.Second)
+	former.RewriteTime = time.Millisecond
+	r.remount(former)()
+	r.pause(5 * time.Second)
+}}
 
 // dropHistory gives servers the marker that 0.5.0 would have written.
 func dropHistory(servers []*groupServer) {
@@ -144,6 +197,12 @@ func dropHistory(servers []*groupServer) {
 
 // hasOneReplica makes the case one in which a node has two servers, and goes on with one.
 func hasOneReplica(c *failoverCase) { c.nodes, c.replicas, c.minCopies = 1, 1, 1 }
+
+// hasTwoSlowDisks is hasOneReplica for servers with append-only files.
+func hasTwoSlowDisks(c *failoverCase) {
+	hasOneReplica(c)
+	c.hasSlowDisks = true
+}
 
 // misreadsMarker changes the markers that the controller reads on servers that have been restarted.
 func misreadsMarker(change func(s *groupServer, r *state.Replication)) func() failoverMutant {

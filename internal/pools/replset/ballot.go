@@ -104,6 +104,11 @@ func (b *ballot) silent(meets func(*Status) bool) *Status {
 	return nil
 }
 
+// hasProcess reports whether the process with a run id answers.
+func (b *ballot) hasProcess(runID string) bool {
+	return b.find(func(s *Status) bool { return s.RunID == runID }) != nil
+}
+
 func anyServer(*Status) bool { return true }
 
 // furthest returns the server with the latest data among those that answer and meet a condition, or nil.

@@ -78,6 +78,7 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 			return
 		}
 		n.noteEpochs(servers)
+		n.disownRivals(servers)
 		latest := latestRecord(servers)
 		if n.isUnpublished(latest, servers) {
 			n.use(n.recordIn(latest))
@@ -94,6 +95,25 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 		b.record = n.record
 		n.findPreferred(b, func() { then(n.decide(b), b) })
 	})
+}
+
+// disownRivals makes the markers of rivals count as mere data, as long as a server may have the data that the clients have last seen.
+// Only a record with which the node has served shows which data that is: one from the store may be outdated.
+func (n *Node) disownRivals(servers []Status) {
+	if n.servesFrom.IsZero() || n.record == nil || n.forced != "" {
+		return
+	}
+	b := ballot{servers: slices.Clone(servers), record: n.record, proven: true}
+	for k := range b.servers {
+		if s := &b.servers[k]; s.isRivalOf(n.record) && !b.hasProcess(s.record().Primary) {
+			s.dropMarker()
+		}
+	}
+	found := b.elect()
+	goesOn := found.winner != nil && found.winner.record() != nil && n.record.HasAllWritesOf(found.winner.record().Primary)
+	if goesOn || found.waits == state.AwaitsServer {
+		copy(servers, b.servers)
+	}
 }
 
 // isUnpublished reports whether a marker has a change that the previous coordinator has committed, but not published. No proxy has acted on
@@ -262,8 +282,7 @@ func (n *Node) disown(servers []Status) outcome {
 		switch {
 		case found.Marker == nil:
 		case !n.mayOwn(found.Marker):
-			found.Marker = nil
-			found.Keys++
+			found.dropMarker()
 		case first == nil:
 			first = found
 		case n.view.HasID:

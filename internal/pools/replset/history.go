@@ -24,7 +24,7 @@ const (
 // mayHaveOnlyCopy reports whether the server may have acknowledged writes that the running primary of a record lacks, and that no operator
 // has given up. entry is the server's in that record.
 func (s *Status) mayHaveOnlyCopy(r *state.Replication, entry state.Replica) bool {
-	if slices.Contains(r.Past().GivenUp, s.Address) {
+	if r.Past().GivesUp(s.Address, s.progress().Term) {
 		return false
 	}
 	if found := s.proofIn(r); found != untold {
@@ -64,6 +64,17 @@ func (s *Status) line() string {
 func (s *Status) mayPrecede(r *state.Replication) bool {
 	primary := s.progress().Primary
 	return s.line() == "" || r.HasAllWritesOf(primary) || primary == r.Replica(s.Address).Fork.Primary
+}
+
+// isRivalOf reports whether the server's marker would pass for a later record than one from which it does not descend. Its data is then
+// from before a start that has used the numbers of terms again.
+func (s *Status) isRivalOf(r *state.Replication) bool {
+	own := s.record()
+	if own == nil || own.Term < r.Term || own.HasAllWritesOf(r.Primary) {
+		return false
+	}
+	_, descends := own.Past().End(state.Progress{Term: r.Term, Primary: r.Primary})
+	return !descends
 }
 
 // endsBy reports whether the server has no more of a term than the next primary has had.
@@ -113,9 +124,11 @@ func historyAfter(before *state.Replication, former string, winner *Status, othe
 	return &past
 }
 
-// givingUp returns a history in which the servers at some addresses may be overwritten, whatever they have.
-func givingUp(past state.History, addresses []string) *state.History {
-	past.GivenUp, past.Drops = addresses, nil
+// givingUp returns the history for the first record of a forced term. The servers at some addresses may be overwritten, whatever they have
+// from earlier terms.
+func givingUp(r *state.Replication, addresses []string) *state.History {
+	past := r.Past()
+	past.GivenUp, past.Forced, past.Drops = addresses, r.Term, nil
 	return &past
 }
 
@@ -168,6 +181,9 @@ func updateHistory(next, before *state.Replication) {
 	})
 	if !slices.Equal(drops, past.Drops) || !slices.Equal(givenUp, past.GivenUp) {
 		past.Drops, past.GivenUp = drops, givenUp
+		if len(givenUp) == 0 {
+			past.Forced = 0
+		}
 		next.History = &past
 	}
 }

@@ -78,7 +78,7 @@ func (n *Node) joinWith(found outcome, b *ballot, listed state.Listed) error {
 	n.use(nil)
 	n.beginTerm(found.winner, false, b)
 	// The replicas may have copies from an earlier attempt, in which no client's write was acknowledged.
-	n.record.History = givingUp(n.record.Past(), n.entry.Replicas.List())
+	n.record.History = givingUp(n.record, n.entry.Replicas.List())
 	for k := range n.record.Replicas {
 		n.record.Replicas[k].New = false
 	}

@@ -64,6 +64,12 @@ func (s *Status) record() *state.Replication {
 
 func (s *Status) progress() state.Progress { return state.ProgressOf(s.Marker, s.Writes) }
 
+// dropMarker makes the server's marker count as a mere key.
+func (s *Status) dropMarker() {
+	s.Marker = nil
+	s.Keys++
+}
+
 // position returns how much of a replication stream the server has, or -1 if that is not known.
 func (s *Status) position(id string) int64 {
 	switch id {

@@ -43,7 +43,7 @@ func (n *Node) beginTerm(winner *Status, lossless bool, b *ballot) {
 	r.Guarded = before == nil && winner.Marker == nil // no proxy has used it yet
 	r.History = historyAfter(before, former, winner, n.entry.Replicas.List())
 	if forced {
-		r.History = givingUp(r.Past(), n.entry.Replicas.List())
+		r.History = givingUp(r, n.entry.Replicas.List())
 	}
 	if before != nil {
 		r.Guarded = before.Guarded

@@ -22,6 +22,8 @@ type History struct {
 	Drops []Drop `json:"drops,omitempty"`
 	// GivenUp has the addresses of the servers whose data an operator has given up, until a copy of the primary's is on their disk.
 	GivenUp []string `json:"given_up,omitempty"`
+	// Forced is the term that has begun with this decision, or 0 if GivenUp is empty. Only data from earlier terms is given up.
+	Forced uint64 `json:"forced,omitempty"`
 }
 
 // TermEnd says how much of a term the primary of the next one has had.
@@ -75,6 +77,12 @@ func (h History) Drop(address string) (d Drop, found bool) {
 		return Drop{}, false
 	}
 	return h.Drops[k], true
+}
+
+// GivesUp reports whether an operator has given up the data of a term on the server at an address. A file from just after the decision
+// still lists that server, which may have had the only copy of later writes since.
+func (h History) GivesUp(address string, term uint64) bool {
+	return slices.Contains(h.GivenUp, address) && term < h.Forced
 }
 
 // End returns the element of Ends for the term of some data.
