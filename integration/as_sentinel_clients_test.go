@@ -35,10 +35,11 @@ func countingProgram(interpreter, file string) func(context.Context, string, []s
 	}
 }
 
-// countWithGoRedis is told only the first sentinel, because it would take the fastest. It learns the others from this one.
+// countWithGoRedis is told only the first sentinel, because it would take the fastest. It learns the others from this one. It only
+// leaves a silent sentinel if a question times out before the dial that has asked it, and it asks twice.
 func countWithGoRedis(ctx context.Context, name string, sentinels []string) string {
 	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: sentinels[:1], ClientName: name,
-		DialTimeout: 2 * time.Second, ReadTimeout: 2 * time.Second, MaxRetries: -1, DialerRetries: 1})
+		DialTimeout: 5 * time.Second, ReadTimeout: 2 * time.Second, MaxRetries: -1, DialerRetries: 1})
 	defer client.Close()
 	var output strings.Builder
 	for pace := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-pace {
