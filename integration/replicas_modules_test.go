@@ -105,3 +105,15 @@ func TestReplicaWithoutAModuleGetsNoCopyWithItsData(t *testing.T) {
 	execute(t, p.Server, "DEL", "crate")
 	p.awaitCopies(1)
 }
+
+func TestLongSearchForKeysOfAModuleIsShown(t *testing.T) {
+	tier.All(t, "needs gcc")
+	t.Parallel()
+	primary, replica := startCopy(t, "loadmodule", buildModule(t), "enable-debug-command", "yes"), startCopy(t)
+	execute(t, primary, "DEBUG", "POPULATE", 70_000) // more than one attempt searches
+	p := startSole(t, durablePool, nodeWith(primary, replica))
+	p.awaitCopies(1)
+	if !strings.Contains(p.Log(), "its copy waits until all keys are found not to need them") {
+		t.Error("the log does not say why the replica has been out")
+	}
+}

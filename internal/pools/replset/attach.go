@@ -142,11 +142,13 @@ func (a *attachment) vetted(r Result) {
 	}
 	n.profileOf(a.primary.Address).traits = r.Traits
 	n.profileOf(a.found.Address).search = r.Search
-	if r.Search != (KeySearch{}) && !r.UsesModules && n.phase == Serving { // otherwise, the node would wait for the search
+	own, source := n.Traits(a.found.Address), r.Traits
+	searches := state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: traits.AwaitsSearch(own, source)}
+	// A long search only goes on at once if the node does not wait for it, and the status shows it.
+	if r.Search != (KeySearch{}) && !r.UsesModules && n.phase == Serving && a.entry.Condition == searches.Bounded() {
 		a.vet()
 		return
 	}
-	own, source := n.Traits(a.found.Address), r.Traits
 	if a.found.IsReplica { // any other server gets a full copy, or has been the source of the stream
 		*audit = auditAfterComparing(*audit, a.found, own, source)
 	}
@@ -166,7 +168,7 @@ func (a *attachment) vetted(r Result) {
 	case harm != "":
 		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: harm})
 	case r.Search != KeySearch{}:
-		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Gap: audit.Gap, Detail: traits.AwaitsSearch(own, source)})
+		a.forbidCopy(searches)
 	case audit.Gap != state.NoGap && a.mustPause():
 		a.staysOut(state.Condition{Code: state.GapAgain, Gap: audit.Gap})
 	default:
