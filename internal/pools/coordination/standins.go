@@ -162,8 +162,11 @@ func (c *Coordinator) enlist(address string) (runID string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if head, ok := state.HeadOf(notice); ok && allows(head, c.plan) {
+	switch head, ok := state.HeadOf(notice); {
+	case ok && allows(head, c.plan):
 		return info.RunID(), nil
+	case ok && head.Fleet == c.plan.Fleet: // the store has gone back, and this notice may be the only sign of that
+		return "", nil
 	}
 	marker, err := ask.Text("GET", state.MarkerKey)
 	if err != nil {
