@@ -109,9 +109,11 @@ func (n *Node) disownRivals(servers []Status) {
 			s.dropMarker()
 		}
 	}
+	hasSeenData := func(s *Status) bool { return s.record() != nil && n.record.HasAllWritesOf(s.record().Primary) }
 	found := b.elect()
-	goesOn := found.winner != nil && found.winner.record() != nil && n.record.HasAllWritesOf(found.winner.record().Primary)
-	if goesOn || found.waits == state.AwaitsServer {
+	goesOn := found.winner != nil && (found.lossless || hasSeenData(found.winner))
+	waits := found.winner == nil && (found.waits == state.AwaitsServer || b.find(hasSeenData) != nil)
+	if goesOn || waits {
 		copy(servers, b.servers)
 	}
 }
