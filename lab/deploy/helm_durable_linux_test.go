@@ -224,6 +224,28 @@ func (r *durableRelease) killPrimary(nodes int) {
 	})
 }
 
+// deleteBeforeFirstFile deletes the Pod of a replica that is writing its first file, as after a large copy.
+func (r *durableRelease) deleteBeforeFirstFile(nodes int) {
+	r.t.Helper()
+	r.step("a Pod is deleted during its first file", nodes, false, func() {
+		p := r.pod(release + "-redis-a-0")
+		if r.role(0, p.Name) == "primary" {
+			p = r.pod(otherCopy(p.Name))
+		}
+		server := r.connect(r.t, p.Name, "6379", "redis-password")
+		keys, err := server.DBSize(r.t.Context()).Result()
+		const saveTime = 15 * time.Second
+		delay := fmt.Sprint(saveTime.Microseconds() / max(keys, 1))
+		for _, setting := range [][2]string{{"rdb-key-save-delay", delay}, {"appendonly", "no"}, {"appendonly", "yes"}} {
+			err = errors.Join(err, server.ConfigSet(r.t.Context(), setting[0], setting[1]).Err())
+		}
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.awaitReplaced([]*runningPod{p}, func(p *runningPod) error { return r.try(http.MethodDelete, r.core+"pods/"+p.Name, nil, nil) })
+	})
+}
+
 // awaitReplaced runs the Pods until these have ended. It calls ask for each that is not stopping yet, again and again.
 func (r *durableRelease) awaitReplaced(pods []*runningPod, ask func(*runningPod) error) {
 	r.t.Helper()
@@ -247,6 +269,7 @@ func TestDurableChartLosesNoWriteInAnUpgradeAFailureAndGrowth(t *testing.T) {
 	r.forgets = true
 	r.replaceServers(2, "redis-8", "redis-server", "redis_version:8.")
 	r.killPrimary(2)
+	r.deleteBeforeFirstFile(2)
 	r.resize(3)
 }
 

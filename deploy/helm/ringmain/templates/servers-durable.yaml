@@ -71,7 +71,13 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [sh, -c, "while [ -e /run/ringmain/hold ]; do sleep 1; done"]
+                # A server that is writing its first file refuses the kubelet's one SIGTERM, so the hook leaves a loop that repeats it.
+                command:
+                  - sh
+                  - -c
+                  - |
+                    while [ -e /run/ringmain/hold ]; do sleep 1; done
+                    while sleep 5; do kill 1; done </dev/null >/dev/null 2>&1 &
           resources: {{ include "ringmain.serverResources" $ }}
           volumeMounts:
             - {name: data, mountPath: /data}
