@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -137,7 +138,8 @@ func (s *site) run(script string) string {
 	s.t.Helper()
 	out, err := s.try(script)
 	if err != nil {
-		s.t.Fatalf("%s\n%v, after this output:\n%s", script, err, out[max(0, len(out)-8000):])
+		lines := strings.Split(strings.TrimSpace(out), "\n") // a summary of failed tests has only the first line of each message
+		s.t.Fatalf("%v: %s\n%s\nhas this output:\n%s", err, lines[len(lines)-1], script, out[max(0, len(out)-8000):])
 	}
 	return out
 }
