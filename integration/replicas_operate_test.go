@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -174,6 +175,25 @@ func TestAServerWithOtherDataDoesNotBecomeAReplica(t *testing.T) {
 			t.Errorf("the server has become a replica, or its key is %v", got)
 		}
 	})
+}
+
+func TestNewNodeJoinsAlthoughItsReplicaIsAwayForAMoment(t *testing.T) {
+	t.Parallel()
+	p := startReplicated(t, oneProxy, []int{2})
+	added := p.newNode("b", 2)
+	primary, replica := added.servers[0], added.servers[1]
+	execute(t, primary.Server, "CONFIG", "SET", "repl-diskless-sync-delay", "1000") // so that the replica is still joining
+	p.write(linesOf(p.nodes[0], added))
+	reload := p.begin("reload")
+	is := func(wanted state.ReplicaState) func() bool {
+		return func() bool { return len(primary.record().ReplicasThat(func(r state.Replica) bool { return r.State == wanted })) > 0 }
+	}
+	p.await("the replica is attached", is(state.ReplicaJoining))
+	replica.Kill()
+	p.await("the replica is dropped", is(state.ReplicaOut))
+	succeed(t, replica.Restart())
+	execute(t, primary.Server, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	reload.ends(0, "reloaded")
 }
 
 // expectPlainOn is expectPlain for the primaries of nodes. Their replicas must have the same keys.

@@ -145,6 +145,14 @@ func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error
 // copyTime limits how long a change waits for a replica that neither gets a full copy nor saves it. It is tried again later.
 const copyTime = 10 * time.Minute
 
+// setbackTime is how long a change waits for further attempts to attach the only replicas, after the first has failed.
+const setbackTime = 5 * time.Second
+
+// mayPass reports whether a replica is out for a reason that one slow answer or broken connection can have caused.
+func mayPass(why state.Condition) bool {
+	return slices.Contains([]state.Code{state.NoAnswer, state.AttachFailed, state.LinkLost, state.Lagging, state.Loading}, why.Code)
+}
+
 // awaitCopy waits until each replica in a slot that counts is in sync and on disk, or cannot be attached. It returns a Refusal if
 // none is in sync then. A move must be in progress.
 func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error {
@@ -160,11 +168,22 @@ func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error
 	copies := func(entry state.Replica) bool {
 		return counts(entry.Address) && (entry.State == state.ReplicaJoining || s.replication.IsUnsaved(entry.Address))
 	}
+	var firstSetback time.Time
+	awaitsAttempt := func() bool {
+		isInDoubt := func(entry state.Replica) bool { return counts(entry.Address) && mayPass(entry.Condition) }
+		if ready, _ := replset.Promotable(s.replication, counts); len(ready) > 0 || len(s.replication.ReplicasThat(isInDoubt)) == 0 {
+			return false
+		}
+		if firstSetback.IsZero() {
+			firstSetback = c.world.Now()
+		}
+		return c.world.Now().Sub(firstSetback) < setbackTime
+	}
 	err := c.move.await(func() bool {
 		if len(s.replication.ReplicasThat(copies)) > 0 {
 			giveUp = c.world.Now().Add(copyTime)
 		}
-		return !inUse() || len(s.replication.ReplicasThat(catchesUp)) == 0 || c.world.Now().After(giveUp)
+		return !inUse() || len(s.replication.ReplicasThat(catchesUp)) == 0 && !awaitsAttempt() || c.world.Now().After(giveUp)
 	})
 	if err != nil {
 		return err
