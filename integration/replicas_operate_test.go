@@ -186,7 +186,9 @@ func TestNewNodeJoinsAlthoughItsReplicaIsAwayForAMoment(t *testing.T) {
 	p.write(linesOf(p.nodes[0], added))
 	reload := p.begin("reload")
 	is := func(wanted state.ReplicaState) func() bool {
-		return func() bool { return len(primary.record().ReplicasThat(func(r state.Replica) bool { return r.State == wanted })) > 0 }
+		return func() bool {
+			return len(primary.record().ReplicasThat(func(r state.Replica) bool { return r.State == wanted })) > 0
+		}
 	}
 	p.await("the replica is attached", is(state.ReplicaJoining))
 	replica.Kill()
