@@ -41,6 +41,8 @@ type failoverAudit struct {
 	readsLast bool // the pool has always had reads: primary
 	// hasOutdatedStore is set from a restore of the store until the pool is whole again.
 	hasOutdatedStore bool
+	// coordinators has the plan with which each has taken its role, in their order. Terms can begin again with the store.
+	coordinators []state.Plan
 }
 
 // appended is a client's write. It appends a token that no other write has.
@@ -283,10 +285,23 @@ func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
 	if err != nil { // a reload tries whether the server allows the command
 		return
 	}
+	if isCoordinator {
+		number = r.placeOfCoordinator(uint64(number))
+	}
 	if number < s.controller {
 		r.fail(errLateWrite, "the server at %s executes %.40q of controller %d after a command of %d", s.Address(), args, number, s.controller)
 	}
 	s.controller = number
+}
+
+// placeOfCoordinator returns how many coordinators there have been up to the latest one with a term.
+func (r *failoverRun) placeOfCoordinator(term uint64) int {
+	for k, first := range slices.Backward(r.coordinators) {
+		if first.Term == term {
+			return k + 1
+		}
+	}
+	return 0
 }
 
 // marks is called before a server stores a marker.
@@ -324,6 +339,9 @@ func (r *failoverRun) stores(_ *process, text string) {
 	var plan state.Plan
 	if err := json.Unmarshal([]byte(strings.Trim(text, "[]")), &plan); err != nil {
 		panic(err)
+	}
+	if n := len(r.coordinators); n == 0 || r.coordinators[n-1].Term != plan.Term || r.coordinators[n-1].By != plan.By {
+		r.coordinators = append(r.coordinators, plan)
 	}
 	for _, node := range plan.Servers {
 		if node.Name == "" {

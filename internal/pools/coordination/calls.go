@@ -116,11 +116,12 @@ func (c *Coordinator) inSlot(ctx context.Context, server, database int) remote.A
 	}
 }
 
-// isEarlierControl reports whether a connection is from an earlier coordinator.
+// isEarlierControl reports whether a connection is from an earlier coordinator. Its term can be higher: terms begin again if the store
+// is lost while no member knows a plan. A later coordinator only connects after this one has lost its role, and so can close nothing.
 func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
 	term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.Name, remote.CopierSuffix), remote.NamePrefix+remote.ControlPrefix)
 	n, err := strconv.ParseUint(term, 10, 64)
-	return isControl && err == nil && n < c.plan.Term
+	return isControl && err == nil && n != c.plan.Term
 }
 
 // kill closes those connections to a server for which mustClose returns true.
