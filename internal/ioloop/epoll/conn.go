@@ -170,6 +170,8 @@ func (c *conn) CloseNow() {
 		// Send a reset, so that the peer knows that it has not received everything.
 		_ = unix.SetsockoptLinger(c.fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	}
+	// Close alone does not end the events while a child has a copy of the descriptor, and the next connection would get them.
+	_ = c.l.control(unix.EPOLL_CTL_DEL, c.fd, 0) // fails during a TLS handshake, for which it has been removed
 	_ = unix.Close(c.fd)
 	c.l.conns[c.fd] = nil
 	for i, e := range c.l.unserved {

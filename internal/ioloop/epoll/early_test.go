@@ -90,3 +90,40 @@ func TestEventOfAClosedConnectionDoesNotReachItsSuccessor(t *testing.T) {
 		}
 	})
 }
+
+// In an upgrade, the child has a copy of each descriptor until it executes its program. epoll would go on reporting a closed one for so
+// long, under a number that the next connection gets.
+func TestClosedConnectionHasNoEventsWhileItsSocketHasACopy(t *testing.T) {
+	h, s := newHarness(), &scripted{}
+	l := h.newLoop(t)
+	peer := h.DialPeer(t, h.Listen(t, l, func() ioloop.Handler { return s }))
+	if !h.Wait(l, func() bool { return s.conn != nil }) {
+		t.Fatal("the client is not accepted")
+	}
+	h.Do(l, func() {
+		copied, err := unix.Dup(s.conn.fd)
+		if err == nil {
+			t.Cleanup(func() { _ = unix.Close(copied) })
+			_, err = peer.Write([]byte{1})
+		}
+		for ready := 0; ready <= 0 && err == nil; {
+			ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(copied), Events: unix.POLLIN}}, -1)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+		s.conn.Abort()
+	})
+	if !h.Wait(l, func() bool { return s.conn.state == closed }) {
+		t.Fatal("the connection is not closed")
+	}
+	h.Do(l, func() {
+		events := make([]unix.EpollEvent, 2)
+		n, _ := unix.EpollWait(l.epfd, events, 0)
+		for _, e := range events[:max(n, 0)] {
+			if int(e.Fd) == s.conn.fd {
+				t.Error("epoll still reports the connection")
+			}
+		}
+	})
+}
