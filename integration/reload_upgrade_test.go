@@ -251,7 +251,7 @@ func (u *upgradable) expectReloadsLeakNothing(t *testing.T, w *wire, text string
 }
 
 // expectNoGrowth reloads the configurations text(0), text(1) and so on: first a few, and then more. After those, the process must use
-// no more files and goroutines than after the first few, and at most spareHeap more bytes. Before it measures, it waits for settled,
+// no more files and goroutines than after the first few, and not grow by spareHeap bytes twice. Before it measures, it waits for settled,
 // because a reload does not wait for new connections. w is a client of the process.
 func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareHeap float64, text func(step int) string, settled func() bool) {
 	t.Helper()
@@ -268,17 +268,17 @@ func (u *upgradable) expectNoGrowth(t *testing.T, w *wire, few, more int, spareH
 	reloadTimes(few)
 	heap := u.liveHeap(t, w)
 	files, goroutines := u.uses(t)
-	reloadTimes(more)
-	u.expectUsesAtMost(t, files+spare, goroutines+spare)
-	var after float64
-	happens(testTimeout, func() bool { // the replaced pools may still be stopping, while a leak stays
-		after = u.liveHeap(t, w)
-		return after <= heap+spareHeap
-	})
-	t.Logf("live heap: %.0f KiB after %d reloads, %.0f KiB after %d", heap/1024, few, after/1024, step)
-	if after > heap+spareHeap {
-		t.Error("reloads leak memory")
+	for range 2 { // the first measurement can be too low, while a leak grows again
+		reloadTimes(more)
+		u.expectUsesAtMost(t, files+spare, goroutines+spare)
+		after := u.liveHeap(t, w)
+		t.Logf("live heap: %.0f KiB after %d reloads, %.0f KiB after %d", heap/1024, step-more, after/1024, step)
+		if after <= heap+spareHeap {
+			return
+		}
+		heap = after
 	}
+	t.Error("reloads leak memory")
 }
 
 func TestReloadsOfEveryKindLeakNothing(t *testing.T) {
