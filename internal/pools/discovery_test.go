@@ -42,6 +42,12 @@ func run(t *testing.T, text string) []Loop {
 // runPools is like run, but returns the pools.
 func runPools(t *testing.T, text string) *Pools {
 	t.Helper()
+	return runPoolsFor(t, text, nil)
+}
+
+// runPoolsFor is runPools with Settings.Clients.
+func runPoolsFor(t *testing.T, text string, clients Clients) *Pools {
+	t.Helper()
 	cfg, log := parsed(t, text), slog.New(slog.DiscardHandler)
 	workCtx, stopWork := context.WithCancel(context.Background())
 	var work sync.WaitGroup
@@ -53,7 +59,7 @@ func runPools(t *testing.T, text string) *Pools {
 		})
 	}
 	all, err := New(Settings{World: Real{}, Config: cfg, Passwords: credentials.NewPasswords(log), Incarnation: "test", Background: background, Log: log,
-		QuorumKeys: func(*config.Config) func([]byte) bool { return func([]byte) bool { return false } }})
+		Clients: clients, QuorumKeys: func(*config.Config) func([]byte) bool { return func([]byte) bool { return false } }})
 	if err != nil {
 		t.Fatal(err)
 	}
