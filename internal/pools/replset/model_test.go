@@ -31,6 +31,8 @@ type server struct {
 	data   *write
 	// login is the run id of the primary that accepts it as a replica.
 	login string
+	// moduleData has the UsesModules and Search that a Vet finds on it before a full copy.
+	moduleData Result
 	faults
 }
 
@@ -145,6 +147,9 @@ func (w *world) execute(op Op) (r Result) {
 		r.Traits, r.Past = s.traits, Past{RunID: s.RunID, IsReplica: s.IsReplica, Orders: 1, Reset: s.Counters.Reset}
 	case Vet:
 		r.Traits, r.Err = w.server(op.Primary).traits, w.server(op.Primary).err()
+		if found := w.server(op.Primary).moduleData; op.NeedsCopy {
+			r.UsesModules, r.Search = found.UsesModules, found.Search
+		}
 	case RevokeLogin:
 		s.login = ""
 	case Attach:
