@@ -68,3 +68,23 @@ func TestOnlyPlannedFailoversWaitForTheFirstFile(t *testing.T) {
 	w.happen("switchover from a")
 	w.expect("the same stop", "answer: ok")
 }
+
+func TestAnnouncedStopDoesNotWaitForTheFirstFile(t *testing.T) {
+	w := servingWorld(t)
+	w.happen("c crashes")
+	w.expect("the drop", "c: out (no_answer)")
+	w.copyTo("b")
+	w.expectUnsaved("the only replica", "b", true)
+	w.happen("a announces its stop")
+	w.expect("the handover", "primary: b; writes: pass")
+}
+
+func TestServerThatSavesNothingIsNotWaitedFor(t *testing.T) {
+	w := servingWorld(t)
+	w.copyTo("b")
+	w.expectUnsaved("it has had a copy", "b", true)
+	b := w.server("b")
+	b.Saves, b.traits.Saving = traits.Saves{}, traits.SavesNothing
+	w.run(2 * reviewInterval)
+	w.expectUnsaved("it saves nothing", "b", false)
+}
