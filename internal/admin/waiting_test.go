@@ -1,7 +1,11 @@
 package admin
 
 import (
+	"log/slog"
+	"net/http"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ringmain/internal/admin/api"
 )
@@ -27,4 +31,24 @@ func TestObstaclesNameAFewServersThatAreNotUp(t *testing.T) {
 			t.Errorf("pool %q: %q, want %q", pool, got, want)
 		}
 	}
+}
+
+// copyingOperator has a server whose load or copy keeps advancing.
+type copyingOperator struct{ *fakeOperator }
+
+func (o copyingOperator) Pools() []api.PoolState {
+	pools := o.fakeOperator.Pools()
+	pools[0].Servers[0].Condition.Progress = time.Now().String()
+	return pools
+}
+
+func TestChangeHasNoTimeLimitWhileACopyAdvances(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		operator := copyingOperator{&fakeOperator{wait: 3 * changeTimeout}}
+		p, stop := startServing(t, New(Options{Operator: operator, Token: rightToken, Log: slog.New(slog.DiscardHandler)}))
+		defer stop()
+		if got := postOn(t, p); got != http.StatusOK {
+			t.Errorf("a change while a copy advances: %d", got)
+		}
+	})
 }
