@@ -19,6 +19,7 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 	for _, c := range []struct{ from, to, want string }{
 		{`"in_sync"`, `"joining"`, "replica db2:1 of main/a"},
 		{`"in_sync"`, `"in_sync", "stalls": true`, "replica db2:1 of main/a"},
+		{`"in_sync"`, `"in_sync", "unsaved": true`, "server db2:1 of main/a"},
 		{`"up"`, `"down"`, "main/a, which is down"},
 		{`"unequal"`, `"members"`, "to fail over (Versions differ)"},
 		{`"unequal"`, `"store_silent"`, "to fail over (Versions differ)"},
