@@ -172,7 +172,15 @@ func rewordedFiles(t *testing.T) map[string]string {
 
 // buildWith builds the tests of this package with other texts for some files, by absolute path.
 func buildWith(t *testing.T, files map[string]string) (program string) {
-	dir := t.TempDir()
+	return testProgram(buildTestsWith(t, files, "."), "simtest")
+}
+
+// testProgram returns the path of the tests of the package in a folder. dir is the result of buildTestsWith.
+func testProgram(dir, folder string) string { return filepath.Join(dir, filepath.Base(folder)+".test") }
+
+// buildTestsWith is buildWith for the packages in some folders, whose last elements must differ.
+func buildTestsWith(t *testing.T, files map[string]string, folders ...string) (dir string) {
+	dir = t.TempDir()
 	write := func(name string, text []byte) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, text, 0o600); err != nil {
@@ -188,12 +196,12 @@ func buildWith(t *testing.T, files map[string]string) (program string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program = filepath.Join(dir, "simtest")
-	build := osexec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", program, "-overlay", write("overlay.json", overlay), ".")
+	build := osexec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", dir+"/", "-overlay", write("overlay.json", overlay))
+	build.Args = append(build.Args, folders...)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return program
+	return dir
 }
 
 // rewordedRuns has the simulations to compare.

@@ -164,8 +164,11 @@ func sourceHunts() []sourceMutant {
 
 // mutatedFiles returns the texts for the overlay, by absolute path.
 func mutatedFiles(t *testing.T) map[string]string {
-	files := map[string]string{}
-	for _, m := range sourceMutants() {
+	files, mutants := map[string]string{}, sourceMutants()
+	for _, m := range unitMutants() {
+		mutants = append(mutants, sourceMutant{name: m.name, file: m.file, code: m.code, wrong: m.wrong})
+	}
+	for _, m := range mutants {
 		path, err := filepath.Abs(filepath.Join("../../internal", m.file))
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,212 @@
+package simtest
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	osexec "os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"ringmain/internal/testkit/tier"
+)
+
+// unitMutant is a sourceMutant for a rule that no simulation reaches. A test of another package must catch it.
+type unitMutant struct {
+	name, file, code, wrong string
+	// test is in the package of file, unless a folder in internal precedes its name. says is a part of the message with which it must fail.
+	test, says string
+}
+
+func (m unitMutant) testName() string { return path.Base(m.test) }
+
+// folder returns that of the test.
+func (m unitMutant) folder() string {
+	folder, _ := path.Split(m.test)
+	return path.Join("../../internal", cmp.Or(folder, path.Dir(m.file)))
+}
+
+func unitMutants() []unitMutant {
+	const (
+		attach      = "pools/replset/attach.go"
+		consent     = "pools/consent.go"
+		faults      = "pools/replset/faults.go"
+		firstFile   = "pools/replset/first_file.go"
+		link        = "pools/move/link.go"
+		modules     = "pools/replio/modules.go"
+		refusals    = "pools/replset/refusals.go"
+		securing    = "pools/topology/securing.go"
+		setReplicas = "pools/topology/set_replicas.go"
+		sight       = "pools/sight.go"
+		waits       = "pools/replset/waits.go"
+	)
+	return []unitMutant{
+		// A server is only overwritten with proof.
+		{"only the history keeps a server", attach, "&& «a.found.proofIn(n.record) == unproven» {", "false",
+			"TestServerWithoutProofIsMarkedAsDiverged", "0.5.0 would overwrite the server"},
+
+		// Planned steps wait for the disk.
+		{"status --wait ignores a first file", "cli/status_wait.go", "s.Unsaved(); «len(unsaved) > 0» {", "false",
+			"TestStatusWaitsForEachMissingPartButNotForWarnings", `"unsaved": true, it waits for ""`},
+		{"a Pod is ready before its first file", "cli/scaler/attendant.go", "case «own.unsaved»:", "false",
+			"TestServerIsReadyWithAFullCopyAndStopsOnceItIsOut", "replica, not on disk: "},
+		{"a later rewrite counts as the first file", firstFile, "return «ended >= number && !s.Failed» ||", "false",
+			"TestFirstFileEndsWithTheFirstRewriteThatSucceeds", "a later rewrite has begun between two polls: "},
+		{"the only copy on a disk may stop", firstFile, "if «!n.record.IsUnsaved(n.entry.Address)» ||", "true",
+			"TestOnlyPlannedFailoversWaitForTheFirstFile", "the stop of the only copy on a disk:"},
+		{"an announced stop waits for a disk", firstFile, "return «n.order.Ticket != 0» &&", "true",
+			"TestAnnouncedStopDoesNotWaitForTheFirstFile", "the handover:"},
+		{"a server that saves nothing is waited for", firstFile, "|| «hasStoppedSaving» {", "false",
+			"TestServerThatSavesNothingIsNotWaitedFor", "it saves nothing: "},
+
+		// Advice that loses data only follows lasting silence.
+		{"a node advises force after a short silence", waits, "«n.now.Sub(p.silentSince) < state.LastingSilence»", "false",
+			"TestForcedFailoverIsOnlyAdvisedAfterLastingSilenceOfAllMissingServers", "a short silence: "},
+		{"a node takes a refusal for silence", waits, "found.answers() || «found.trouble().ShowsLife()»:", "false",
+			"TestForcedFailoverIsOnlyAdvisedAfterLastingSilenceOfAllMissingServers", "a third server shows life: "},
+		{"a proxy gives up after a short silence", sight, "«time.Since(s.silentSince) < state.LastingSilence»", "false",
+			"TestOwnLookWithholdsAdviceThatLosesData", "does not begin the silence anew"},
+		{"a server that loads is dead", sight, "«s.condition.Code != state.AnswersAgain»",
+			"s.condition.Code != state.AnswersAgain && s.condition.Code != state.Loading",
+			"TestOwnLookWithholdsAdviceThatLosesData", "loading: "},
+		{"a server that refuses the login is dead", sight, "«s.condition.ShowsLife()» &&",
+			"s.condition.ShowsLife() && s.condition.Code != state.WrongPassword", "TestOwnLookWithholdsAdviceThatLosesData", "its password: "},
+		{"a server that fails the handshake is dead", sight, "«remote.IsTLSFailure(c.Detail)»", "false",
+			"TestOwnLookWithholdsAdviceThatLosesData", "its certificate: "},
+		{"a server is dead if only one side uses TLS", "pools/sight_tls.go", `if «t.mismatch == ""» {`, "true",
+			"TestServerIsNotDeadIfOnlyOneSideUsesTLS", "a server that expects TLS counts as"},
+		{"status gives up keys that may return", "admin/status_down.go", "return «s.Condition.MayReturn» ||", "false",
+			"TestKeysAreOnlyGivenUpAfterLastingSilence", "after a short silence, the advice is"},
+
+		// No time limit ends a copy or a save that makes progress.
+		{"the wait for a full copy has a limit", faults, "found.answers() && «l.primary.Receivers > 0»)", "false",
+			"TestNoLimitEndsAFullCopyThatGoesOn", "b was: joining, out"},
+		{"a replica must answer while it loads its copy", faults, "&& «e.primary.Receivers > 0»\n", "false",
+			"TestNoLimitEndsAFullCopyThatGoesOn", "b was: joining, out"},
+		{"backups count as failed copies", faults, "«min(fresh, int64(primary.Tools))»", "0",
+			"TestNoLimitEndsAFullCopyThatGoesOn", "b was: joining, out"},
+		{"others' copies end one that goes on", faults, "«found.Copied >= w.copied»", "false",
+			"TestNoLimitEndsAFullCopyThatGoesOn", "b was: joining, out"},
+		{"a slow reply ends a move", link, "«len(l.in) > had»", "false",
+			"TestOnlyAServerThatMakesNoProgressTimesOut", "a reply arrives slowly: "},
+		{"a slow batch ends a move", link, "return «l.unsent < before»", "false",
+			"TestOnlyAServerThatMakesNoProgressTimesOut", "a batch leaves slowly: "},
+		{"the wait for a giver's snapshot has a limit", securing, "if «keys > p.keysSaved» ||", "false",
+			"TestTheSweepWaitsForTheSnapshotOfAGiverWhileItAdvances", "the wait ends after"},
+		{"a long copy uses up the wait for a replica", securing, "now.Sub(«s.copying») >=", "s.began",
+			"TestAReplicaThatDisconnectsAfterALongCopyIsWaitedFor", `does not wait for "which has disconnected"`},
+		{"a change gives up a long copy", setReplicas, "if «len(s.replication.ReplicasThat(copies)) > 0» {", "false",
+			"TestChangeWaitsForAFullCopyWithoutALimit", "does not wait for its replica"},
+		{"a request gives up a long copy", "admin/waiting.go", "; «now != reached» {", "false",
+			"TestChangeHasNoTimeLimitWhileACopyAdvances", "while a copy advances: 504"},
+		{"ringmain failover gives up a long copy", "cli/failover_switcher.go", "&& «now != s.progress» {", "false",
+			"TestUsualPatienceOfAFailoverBeginsAnewWithEachProgress", "goesOn:true}: overdue is true"},
+		{"a server's unit limits its last save", "cli/production/production.go", `«render("server.service", "@PROGRAM@", o.Server)»`,
+			`render("server.service", "@PROGRAM@", o.Server, "TimeoutStopSec=infinity", "TimeoutStopSec=90")`,
+			"TestStopOnlyKillsAServerWhoseSaveHasStalled", "the unit limits a stop"},
+
+		// reload --force confirms one change.
+		{"a consent outlasts its change", consent, "return «isFor(c.inUse)» ||", "false",
+			"TestConsentEndsWithItsChange", "outlasts a change that is made"},
+		{"a consent outlasts another goal", consent, "|| «c.goal != earlier.goal» &&", "false",
+			"TestConsentEndsWithItsChange", "outlasts a change that is given up"},
+		{"an ended confirmation counts", "pools/cost/confirmation.go", "return «c.Open» &&", "true",
+			"pools/TestConsentEndsWithItsChange", "outlasts a change that is cancelled"},
+		{"a second confirmation leaves the first open", consent, "if «!found.IsOpenFor(layout)» {", "!found.Open",
+			"TestConsentEndsWithItsChange", "outlasts a change that is replaced"},
+
+		// Doubt decides nothing.
+		{"a question is asked only once", "pools/topology/doubt.go", "&& «c.world.Now().Before(giveUp)» &&", "false",
+			"TestServerOfACacheKeepsItsKeysIfItMissesAQuestionAtAStart", "the server has map[]"},
+		{"one failed attempt to attach ends a change", setReplicas, "«c.world.Now().Sub(firstSetback) < setbackTime»", "false",
+			"TestChangeOutlastsOneFailedAttemptToAttachItsReplica", "does not wait for its replica"},
+		{"no refusal of a module is excused", refusals, `«strings.Contains(command, ".")»`, "false",
+			"TestOnlyCommandsOfModulesThatThePrimaryHasRefusedAreExcused", "both have refused it: got false"},
+		{"any error of a module is excused", refusals, "«unmatched <= unnamed»", "true",
+			"TestOnlyCommandsOfModulesThatThePrimaryHasRefusedAreExcused", "the replica has refused more: got true"},
+		{"unequal servers are excused", refusals, "«traits.ExecutesAlike(n.Traits(found.Address), n.Traits(n.entry.Address))»", "true",
+			"TestRefusedCommandOfAModuleIsOnlyExcusedBetweenEqualServers", "m 2, the error is excused: true"},
+		{"a module's keys are not searched", modules, "|| «!op.NeedsCopy» {", "true",
+			"TestDataOfModulesIsFoundBeforeAFullCopy", "an early key: UsesModules is false"},
+		{"a search ends after its first pages", modules, "return false, «next», nil", "replset.KeySearch{}",
+			"TestDataOfModulesIsFoundBeforeAFullCopy", "a late key: UsesModules is false"},
+		{"an index is no data of a module", modules, `«slices.Contains(op.Own.MissingModules(source), "search")»`, "false",
+			"TestDataOfModulesIsFoundBeforeAFullCopy", "an index: UsesModules is false"},
+		{"a full copy takes a module's data along", attach, "source, «r.UsesModules» ||", "false",
+			"TestNoFullCopyTakesDataOfAModuleToAServerWithoutIt", "the primary has such data:"},
+		{"a full copy does not wait for the search", attach, "case «r.Search != KeySearch{}»:", "false",
+			"TestNoFullCopyTakesDataOfAModuleToAServerWithoutIt", "the search goes on:"},
+
+		// A store can go back.
+		{"connections of a higher term stay", "pools/coordination/calls.go", "«n != c.plan.Term»", "n < c.plan.Term",
+			"TestCoordinatorClosesTheConnectionsOfEveryOtherTerm", "closes the connections [1]"},
+		{"a restarted server loses a later notice", "pools/coordination/standins.go", "case ok && «head.Fleet == c.plan.Fleet»:", "false",
+			"TestServerWithALaterNoticeKeepsItAndDoesNotStandIn", `"former f 99 {}", the stand-in is "restarted"`},
+	}
+}
+
+// Reading the tests also keeps Go from reusing a result of this package after one of them has changed.
+func TestUnitMutantsNameTestsThatExist(t *testing.T) {
+	tests := map[string]string{} // by folder
+	for _, m := range unitMutants() {
+		if tests[m.folder()] == "" {
+			files, _ := filepath.Glob(m.folder() + "/*_test.go") // the pattern is valid
+			for _, file := range files {
+				text, err := os.ReadFile(file)
+				if err != nil {
+					t.Fatal(err)
+				}
+				tests[m.folder()] += string(text)
+			}
+		}
+		if !strings.Contains(tests[m.folder()], "\nfunc "+m.testName()+"(") {
+			t.Errorf("%s: %s has no %s", m.name, m.folder(), m.test)
+		}
+	}
+}
+
+func TestUnitTestsCatchMistakesInTheSource(t *testing.T) {
+	tier.Long(t)
+	var folders []string
+	for _, m := range unitMutants() {
+		folders = append(folders, m.folder())
+	}
+	slices.Sort(folders)
+	programs := buildTestsWith(t, mutatedFiles(t), slices.Compact(folders)...)
+	isSound := map[string]bool{} // by folder and test
+	for _, m := range unitMutants() {
+		t.Run(m.name, func(t *testing.T) {
+			if key := m.folder() + m.test; !isSound[key] {
+				out, err := m.runTest(programs, "")
+				if runtime.GOOS != "linux" && strings.Contains(out, "no tests to run") {
+					t.Skipf("%s needs Linux", m.test)
+				}
+				if err != nil || !strings.Contains(out, "--- PASS: "+m.testName()+" ") {
+					t.Fatalf("%s does not pass without the mistake: %v\n%s", m.test, err, out)
+				}
+				isSound[key] = true
+			}
+			out, err := m.runTest(programs, m.name)
+			var exit *osexec.ExitError // a panic or a timeout has the code 2
+			if !errors.As(err, &exit) || exit.ExitCode() != 1 || !strings.Contains(out, m.says) {
+				t.Errorf("%s does not fail with %q: %v\n%s", m.test, m.says, err, out)
+			}
+		})
+	}
+}
+
+// runTest runs the test with the mistake of a name, or with none. programs is the result of buildTestsWith.
+func (m unitMutant) runTest(programs, mistake string) (string, error) {
+	run := osexec.Command(testProgram(programs, m.folder()), "-test.run", "^"+m.testName()+"$", "-test.timeout", "5m")
+	if mistake == "" { // only then, because the log of a test that passes could contain m.says
+		run.Args = append(run.Args, "-test.v")
+	}
+	run.Dir = m.folder()
+	run.Env = append(run.Environ(), mutantVariable+"="+mistake)
+	out, err := run.CombinedOutput()
+	return string(out), err
+}
