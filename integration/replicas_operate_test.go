@@ -198,6 +198,30 @@ func TestNewNodeJoinsAlthoughItsReplicaIsAwayForAMoment(t *testing.T) {
 	reload.ends(0, "reloaded")
 }
 
+// The stall ends the first attempt of the move, and the second finds the server silent.
+func TestNewNodeJoinsAlthoughItsPrimaryStallsForAWhile(t *testing.T) {
+	t.Parallel()
+	withBothTopologies(t, func(t *testing.T, proxies proxyCount) {
+		p := startReplicated(t, proxies, []int{2}, watchful)
+		added := p.newNode("b", 2)
+		primary := added.servers[0]
+		execute(t, primary.Server, "CONFIG", "SET", "repl-diskless-sync-delay", "1000") // so that the replica cannot take over
+		p.write(linesOf(p.nodes[0], added), watchful)
+		for _, d := range p.proxies[1:] {
+			d.prints("reloaded", "reload")
+		}
+		reload := p.proxies[0].begin("reload")
+		isJoining := func(r state.Replica) bool { return r.State == state.ReplicaJoining }
+		p.await("the replica is attached", func() bool { return len(primary.record().ReplicasThat(isJoining)) > 0 })
+		succeed(t, primary.Stop())
+		findsSilence := func(d *deployed) bool { return strings.Contains(d.Log(), "the new node") }
+		p.await("an attempt finds the new node silent", func() bool { return slices.ContainsFunc(p.proxies, findsSilence) })
+		succeed(t, primary.Continue())
+		execute(t, primary.Server, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+		reload.ends(0, "reloaded")
+	})
+}
+
 // expectPlainOn is expectPlain for the primaries of nodes. Their replicas must have the same keys.
 func (p *replicatedPool) expectPlainOn(nodes ...*replicatedNode) {
 	t := p.t

@@ -124,6 +124,8 @@ func unitMutants() []unitMutant {
 			"TestServerOfACacheKeepsItsKeysIfItMissesAQuestionAtAStart", "the server has map[]"},
 		{"one failed attempt to attach ends a change", setReplicas, "«c.world.Now().Sub(firstSetback) < setbackTime»", "false",
 			"TestChangeOutlastsOneFailedAttemptToAttachItsReplica", "does not wait for its replica"},
+		{"a silent new server ends a change", "pools/topology/move.go", "&& «!restsOnSilence(err)» ||", "true",
+			"TestMoveBeginsAgainIfOnlySilenceHasRefusedIt", "did not answer within 1s: the move makes 1 attempts"},
 		{"no refusal of a module is excused", refusals, `«strings.Contains(command, ".")»`, "false",
 			"TestOnlyCommandsOfModulesThatThePrimaryHasRefusedAreExcused", "both have refused it: got false"},
 		{"any error of a module is excused", refusals, "«unmatched <= unnamed»", "true",

@@ -59,6 +59,20 @@ func IsRefusal(err error) bool {
 	return errors.As(err, &reply) && resp.IsUnsupported(string(reply))
 }
 
+// rebuff is an error that tells whether the server or its machine has turned a connection away.
+type rebuff interface {
+	error
+	IsRebuff() bool
+}
+
+// IsSilence reports whether a call has got neither a reply nor a rebuff. A stall of the server, the network or this process can cause that.
+func IsSilence(err error) bool {
+	if r, ok := errors.AsType[rebuff](err); ok && r.IsRebuff() {
+		return false
+	}
+	return err != nil && !IsReplyError(err) && !errors.Is(err, ErrReply)
+}
+
 // Asker sends a command to database 0 of one server, like topology.Nodes.CallAt.
 type Asker func(args ...string) (reply []byte, err error)
 

@@ -73,7 +73,11 @@ func (n *Node) joinWith(found outcome, b *ballot, listed state.Listed) error {
 			found.choice = nil // nobody can force a failover in a node that is not in the list
 			problem = n.clause(found.condition())
 		}
-		return state.Refused(fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", n.view.Name, problem))
+		refusal := state.Refusal{Reason: fmt.Sprintf("the new node %q %s. Check its servers with ringmain check --servers", n.view.Name, problem)}
+		if found.waits == state.AwaitsServer {
+			refusal.Unanswered = found.about.Err
+		}
+		return refusal
 	}
 	n.use(nil)
 	n.beginTerm(found.winner, false, b)

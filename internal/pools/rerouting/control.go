@@ -228,14 +228,15 @@ func (a *receiver) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (a *receiver) Failed(_ uint64, f *backend.Failure) {
-	a.err = callError{f.Reason, f.Cause}
+	a.err = callError{f.Reason, f.Cause, f.Rebuffed}
 	close(a.done)
 }
 
-// callError has the fields Reason and Cause of a backend.Failure.
+// callError has the fields Reason, Cause and Rebuffed of a backend.Failure.
 type callError struct {
-	reason string
-	cause  error
+	reason   string
+	cause    error
+	rebuffed bool
 }
 
 // Error implements error. Clients may see the result.
@@ -243,6 +244,9 @@ func (e callError) Error() string { return e.reason }
 
 // Cause returns why the connection has failed, or nil.
 func (e callError) Cause() error { return e.cause }
+
+// IsRebuff is for remote.IsSilence.
+func (e callError) IsRebuff() bool { return e.rebuffed }
 
 // ControlOptions returns the options for the connections of a control. These connections do not report errors to the
 // health checks, do not need a permit, and follow a host name to its new address.

@@ -128,16 +128,16 @@ func (c *ListChange) Apply(list []Listed) (next []Listed, joining, leaving int, 
 func (c *ListChange) conflict(list []Listed, slot int) error {
 	switch {
 	case c.Action == AddServer && slot >= 0:
-		return Refusal{fmt.Sprintf("node %q is in the list already, at %s: choose another name", c.Name, list[slot].Address), list[slot].Address == c.Address}
+		return Refusal{Reason: fmt.Sprintf("node %q is in the list already, at %s: choose another name", c.Name, list[slot].Address), Done: list[slot].Address == c.Address}
 	case c.Action != AddServer && slot < 0:
-		return Refusal{fmt.Sprintf("no server is called %q: ringmain servers lists the names", c.Name), c.Action == RemoveServer}
+		return Refusal{Reason: fmt.Sprintf("no server is called %q: ringmain servers lists the names", c.Name), Done: c.Action == RemoveServer}
 	case c.Action != AddServer && c.Action != MoveServer:
 		return nil
 	}
 	if i := slices.IndexFunc(list, func(s Listed) bool {
 		return s.Name != "" && s.Overlaps(Listed{Address: c.Address, Replicas: c.Replicas})
 	}); i >= 0 {
-		return Refusal{fmt.Sprintf("%s is the address of node %q already: choose another address", c.Address, list[i].Name), i == slot}
+		return Refusal{Reason: fmt.Sprintf("%s is the address of node %q already: choose another address", c.Address, list[i].Name), Done: i == slot}
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ type Refusal struct {
 	Reason string
 	// Done is set if there is nothing to do, because the servers are already used as requested.
 	Done bool
+	// Unanswered is the error of a call, if the reason is that a server has not answered it.
+	Unanswered error
 }
 
 func (r Refusal) Error() string { return r.Reason }

@@ -1,9 +1,11 @@
 package topology
 
 import (
+	"errors"
 	"time"
 
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
 )
 
 // Most questions are repeated anyway, by the next attempt or inspection. This file is for those that are asked once, and whose failure
@@ -28,6 +30,24 @@ func (c *Controller) examineAgain(examine func() (*findings, error)) (g *finding
 	})
 	return g, err
 }
+
+// locateAgain is askAgain for locateNew. It leaves a silence, which has already cost a timeout, to the next attempt of the move.
+func (c *Controller) locateAgain(slot int, new state.Listed) (server, error) {
+	located, err := c.locateNew(slot, new)
+	isInDoubt := func() bool { return unansweredIn(err) != nil && !restsOnSilence(err) }
+	c.repeatWhile(isInDoubt, func() { located, err = c.locateNew(slot, new) })
+	return located, err
+}
+
+// unansweredIn returns the error of the call that has led to a Refusal, or nil.
+func unansweredIn(err error) error {
+	refusal, _ := errors.AsType[state.Refusal](err)
+	return refusal.Unanswered
+}
+
+// restsOnSilence reports whether a Refusal may be due to a stall, which can outlast askAgainTime. A move then begins again, so that the
+// others have their turns meanwhile.
+func restsOnSilence(err error) bool { return remote.IsSilence(unansweredIn(err)) }
 
 // repeatWhile calls ask after each pause while a doubt lasts, for at most askAgainTime.
 func (c *Controller) repeatWhile(isInDoubt func() bool, ask func()) {

@@ -132,3 +132,36 @@ func TestRetiredServerGetsItsNoteAlthoughItMissesAQuestion(t *testing.T) {
 		}
 	})
 }
+
+// turnedAway is the error of a call whose connection was refused.
+type turnedAway struct{ error }
+
+func (turnedAway) IsRebuff() bool { return true }
+
+func TestMoveBeginsAgainIfOnlySilenceHasRefusedIt(t *testing.T) {
+	for _, c := range []struct {
+		unanswered error
+		attempts   int
+	}{
+		{errors.New("did not answer within 1s"), maxAttempts},
+		{turnedAway{errors.New("refuses connections")}, 1},
+		{remote.ReplyError("NOPERM"), 1},
+		{nil, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, attempts := newScene(t), 0
+			s.set.Moves = &Moves{Board: &move.Board{}}
+			s.begin()
+			refusal := state.Refusal{Reason: "the new server cannot be used", Unanswered: c.unanswered}
+			m := &plannedMove{c: s.made, plan: func() (*change, error) {
+				attempts++
+				return nil, refusal
+			}}
+			call := s.pace.Begin(func() error { return s.made.request(t.Context(), func(*Controller) error { return m.persist() }) })
+			s.pace.Advance(maxAttempts * recovery)
+			if !call.HasEnded() || !errors.Is(call.Err, refusal) || attempts != c.attempts {
+				t.Errorf("%v: the move makes %d attempts, want %d, and ends with %v", c.unanswered, attempts, c.attempts, call.Err)
+			}
+		})
+	}
+}

@@ -151,7 +151,7 @@ func (a *attempt) join(i int) error {
 	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
-	located, err := c.locateNew(i, new)
+	located, err := c.locateAgain(i, new)
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,8 @@ func (a *attempt) join(i int) error {
 	case mayBeOut: // it is judged when it has a weight, like a server that was down at the start
 		err = nil
 	default:
-		err = state.Refused(fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err))
+		reason := fmt.Sprintf("the server at %s cannot be used: %v. Check that it runs and accepts Ringmain's login", new.Address, err)
+		err = state.Refusal{Reason: reason, Unanswered: err}
 	}
 	if err != nil {
 		c.world.Connect(i, state.Listed{})

@@ -162,7 +162,7 @@ func (m *plannedMove) persist() error {
 		if m.admitted {
 			attempts--
 		}
-		if err == nil || !isPassing(err) || attempts == maxAttempts {
+		if err == nil || !isPassing(err) && !restsOnSilence(err) || attempts == maxAttempts {
 			return err
 		}
 		m.takesAll = m.takesAll || errors.Is(err, move.ErrUnexpected)
