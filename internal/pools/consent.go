@@ -152,7 +152,7 @@ func (p *pool) reviewConsent(ctx context.Context) {
 		return
 	}
 	now := p.course()
-	earlier := p.all.together.consents.update(p.name, func(c *consent) {
+	before := p.all.together.consents.update(p.name, func(c *consent) {
 		if c.reviewed.file == "" { // the first look
 			c.reviewed, c.reviewed.goal = now, ""
 		}
@@ -161,12 +161,16 @@ func (p *pool) reviewConsent(ctx context.Context) {
 		} else if now.ends(c.reviewed, func(layout string) bool { return layout == c.layout }) {
 			c.layout = ""
 		}
-	}).reviewed
+	})
+	earlier := before.reviewed
 	if now.equal(earlier) {
 		return
 	}
 	found, addresses, err := p.readConfirmations(ctx, now, now.inUse, now.goal, earlier.file)
 	if err != nil { // the next call tries again
+		return
+	}
+	if !p.all.together.consents.get(p.name).given.Equal(before.given) { // a consent that was given meanwhile is for the way from here
 		return
 	}
 	if found.Open && now.ends(earlier, found.IsOpenFor) {
