@@ -88,6 +88,8 @@ ip -n $host link set eth0 up`, host, i+1))
 		if t.Failed() {
 			out, _ := s.try(`tail -n 40 $SITE/*/upper/var/log/units/*`)
 			t.Log(out)
+			out, _ = s.try(`grep -hE 'level=(WARN|ERROR)' $SITE/*/upper/var/log/units/ringmain | sort | tail -n 6`)
+			t.Log("the latest warnings of all proxies:\n" + out)
 		}
 		for host := range s.machines {
 			s.destroy(host)
