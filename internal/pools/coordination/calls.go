@@ -91,10 +91,10 @@ func (c *Coordinator) callAt(ctx context.Context, address string, args []string)
 	if err := c.checkRole(ctx); err != nil {
 		return nil, err
 	}
-	ask := func(args ...string) (reply []byte, err error) {
+	ask := c.withRenewal(ctx, func(args ...string) (reply []byte, err error) {
 		c.mon.Unlocked(func() { reply, err = c.world.CallAt(ctx, address, args...) })
 		return reply, err
-	}
+	})
 	if !c.fencedAt[address] {
 		if err := kill(ask, c.isEarlierControl); err != nil {
 			return nil, err
@@ -107,11 +107,33 @@ func (c *Coordinator) callAt(ctx context.Context, address string, args []string)
 // inSlot returns the means to send commands to a database of the server that a slot has now, without a fence.
 func (c *Coordinator) inSlot(ctx context.Context, server, database int) remote.Asker {
 	connects := c.connects[server]
-	return func(args ...string) (reply []byte, err error) {
+	return c.withRenewal(ctx, func(args ...string) (reply []byte, err error) {
 		if c.connects[server] != connects {
 			return nil, errOtherServer
 		}
 		c.mon.Unlocked(func() { reply, err = c.world.Call(ctx, server, database, args...) })
+		return reply, err
+	})
+}
+
+// maxRenewals limits how often one command waits for the store.
+const maxRenewals = 3
+
+// withRenewal returns an Asker that repeats a command which was not executed because the role had run out, once the store has confirmed
+// the role again. Otherwise, a stall of this process would count against the server.
+func (c *Coordinator) withRenewal(ctx context.Context, ask remote.Asker) remote.Asker {
+	return func(args ...string) ([]byte, error) {
+		reply, err := ask(args...)
+		for range maxRenewals {
+			// The pause lets a connection that the expiry has cost be replaced.
+			if !errors.Is(err, remote.ErrNoPermit) || !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
+				break
+			}
+			if c.checkRole(ctx) != nil || c.clock()-c.confirmed >= c.set.Permit {
+				break
+			}
+			reply, err = ask(args...)
+		}
 		return reply, err
 	}
 }

@@ -1,9 +1,13 @@
 package coordination
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"ringmain/internal/pools/remote"
 )
 
 // After the loss of the store, the former coordinator can have had a higher term.
@@ -21,4 +25,62 @@ func TestCoordinatorClosesTheConnectionsOfEveryOtherTerm(t *testing.T) {
 			t.Errorf("the coordinator of term 2 closes the connections %v", w.killed)
 		}
 	})
+}
+
+// lapsingWorld is a fakeWorld in which the first PING fails. lapse is called then.
+type lapsingWorld struct {
+	*fakeWorld
+	lapse func() error
+	pings int
+}
+
+func (w *lapsingWorld) Call(ctx context.Context, server, database int, args ...string) ([]byte, error) {
+	if args[0] == "PING" {
+		if w.pings++; w.pings == 1 {
+			return nil, w.lapse()
+		}
+	}
+	return w.fakeWorld.Call(ctx, server, database, args...)
+}
+
+func (w *lapsingWorld) CallAt(ctx context.Context, _ string, args ...string) ([]byte, error) {
+	return w.Call(ctx, 0, 0, args...)
+}
+
+func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
+	for name, c := range map[string]struct {
+		err       error
+		meanwhile func(*fakeWorld)
+		pings     int
+	}{
+		"the store confirms the role": {remote.ErrNoPermit, func(*fakeWorld) {}, 2},
+		"the store fails":             {remote.ErrNoPermit, func(w *fakeWorld) { w.storeFails = true }, 1},
+		"another proxy has the role":  {remote.ErrNoPermit, func(w *fakeWorld) { w.value, w.revision = "", w.revision+1 }, 1},
+		"it may have been executed":   {errors.New("closed the connection"), func(*fakeWorld) {}, 1},
+	} {
+		for _, byAddress := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				w, p := &lapsingWorld{fakeWorld: newFakeWorld(t)}, durablePlan("abc")
+				w.value = p.Encode()
+				w.lapse = func() error {
+					w.Wait(t.Context(), w.Clock()+testPermit, nil)
+					c.meanwhile(w.fakeWorld)
+					return c.err
+				}
+				call := w.Begin(func() (err error) {
+					set := CoordinatorSettings{Pace: w, Last: &p, Permit: testPermit, Margin: testMargin, Retry: testRetry}
+					if coordinator := TakeRole(t.Context(), set, w, "next"); byAddress {
+						_, err = coordinator.CallAt(t.Context(), "a", "PING")
+					} else {
+						_, err = coordinator.Call(t.Context(), 0, 0, "PING")
+					}
+					return err
+				})
+				w.Advance(5 * testPermit)
+				if !call.HasEnded() || call.HasSucceeded() != (c.pings == 2) || w.pings != c.pings {
+					t.Errorf("%s: the command is sent %d times, want %d, and ends with %v", name, w.pings, c.pings, call.Err)
+				}
+			})
+		}
+	}
 }

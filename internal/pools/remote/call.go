@@ -50,6 +50,9 @@ func (e ReplyError) Error() string { return string(e) }
 
 var ErrReply = errors.New("the server does not reply like Redis")
 
+// ErrNoPermit matches the error of a call that was not executed, because the caller's own permit had expired.
+var ErrNoPermit = errors.New("the permit has expired")
+
 // IsReplyError reports whether err is an error that a server has returned.
 func IsReplyError(err error) bool { return errors.As(err, new(ReplyError)) }
 

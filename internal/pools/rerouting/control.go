@@ -228,25 +228,26 @@ func (a *receiver) Reply(_ uint64, b []byte, last bool) {
 
 // Failed implements backend.Receiver.
 func (a *receiver) Failed(_ uint64, f *backend.Failure) {
-	a.err = callError{f.Reason, f.Cause, f.Rebuffed}
+	a.err = callError{f}
 	close(a.done)
 }
 
-// callError has the fields Reason, Cause and Rebuffed of a backend.Failure.
-type callError struct {
-	reason   string
-	cause    error
-	rebuffed bool
-}
+// callError is the error of a call that has got no reply.
+type callError struct{ failure *backend.Failure }
 
 // Error implements error. Clients may see the result.
-func (e callError) Error() string { return e.reason }
+func (e callError) Error() string { return e.failure.Reason }
 
 // Cause returns why the connection has failed, or nil.
-func (e callError) Cause() error { return e.cause }
+func (e callError) Cause() error { return e.failure.Cause }
 
 // IsRebuff is for remote.IsSilence.
-func (e callError) IsRebuff() bool { return e.rebuffed }
+func (e callError) IsRebuff() bool { return e.failure.Rebuffed }
+
+// Is lets errors.Is find remote.ErrNoPermit.
+func (e callError) Is(target error) bool {
+	return target == remote.ErrNoPermit && e.failure.Reason == backend.ReasonNoPermit && !e.failure.Uncertain
+}
 
 // ControlOptions returns the options for the connections of a control. These connections do not report errors to the
 // health checks, do not need a permit, and follow a host name to its new address.
