@@ -23,7 +23,8 @@ import (
 const (
 	// filesInterval is how often a member reads coordination.Files, and the coordinator reviews it.
 	filesInterval = 2 * askInterval
-	// The pauses before a step is tried again. A refused step costs nothing, but a failed one may have made commands wait.
+	// The pauses before a step is tried again. A refused step costs nothing, but a failed one may have made commands wait,
+	// and one with a silent server has kept other requests waiting.
 	retryRefused, retryFailed = 3 * time.Second, 15 * time.Second
 )
 
@@ -219,7 +220,7 @@ func (f *Fleet) approach(ctx context.Context, c *topology.Controller, goal *stat
 		f.log.Warn("the list of servers no longer changes to the nodes in the members' files", "pool", f.pool, "cause", err)
 	case err != nil && rest == nil: // this proxy is no longer the coordinator
 		return 0
-	case errors.As(err, new(state.Refusal)):
+	case errors.As(err, new(state.Refusal)) && !topology.RestsOnSilence(err):
 		pause = retryRefused
 	case err != nil:
 		pause = retryFailed

@@ -31,23 +31,24 @@ func (c *Controller) examineAgain(examine func() (*findings, error)) (g *finding
 	return g, err
 }
 
-// locateAgain is askAgain for locateNew. It leaves a silence, which has already cost a timeout, to the next attempt of the move.
-func (c *Controller) locateAgain(slot int, new state.Listed) (server, error) {
-	located, err := c.locateNew(slot, new)
-	isInDoubt := func() bool { return unansweredIn(err) != nil && !restsOnSilence(err) }
-	c.repeatWhile(isInDoubt, func() { located, err = c.locateNew(slot, new) })
-	return located, err
-}
-
-// unansweredIn returns the error of the call that has led to a Refusal, or nil.
-func unansweredIn(err error) error {
+// RestsOnSilence reports whether err is a Refusal that may be due to a stall of a new server, or of this process. A stall can outlast
+// askAgainTime, so the move begins again, and the others have their turns meanwhile.
+func RestsOnSilence(err error) bool {
 	refusal, _ := errors.AsType[state.Refusal](err)
-	return refusal.Unanswered
+	return remote.IsSilence(refusal.Unanswered)
 }
 
-// restsOnSilence reports whether a Refusal may be due to a stall, which can outlast askAgainTime. A move then begins again, so that the
-// others have their turns meanwhile.
-func restsOnSilence(err error) bool { return remote.IsSilence(unansweredIn(err)) }
+// silencePause is the pause before such an attempt. Without it, all would fail within one stall, because calls to a silent server fail at once.
+const silencePause = time.Second
+
+// sitOutSilence waits for silencePause. Primaries that have announced their stop hand over meanwhile.
+func (m *plannedMove) sitOutSilence() error {
+	until := m.c.world.Now().Add(silencePause)
+	return m.await(func() bool {
+		m.admitStops()
+		return !m.c.world.Now().Before(until)
+	})
+}
 
 // repeatWhile calls ask after each pause while a doubt lasts, for at most askAgainTime.
 func (c *Controller) repeatWhile(isInDoubt func() bool, ask func()) {

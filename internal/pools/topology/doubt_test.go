@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
@@ -150,7 +151,7 @@ func TestMoveBeginsAgainIfOnlySilenceHasRefusedIt(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, attempts := newScene(t), 0
-			s.set.Moves = &Moves{Board: &move.Board{}}
+			s.set.Moves, s.set.Interval = &Moves{Board: &move.Board{}}, 50*time.Millisecond
 			s.begin()
 			refusal := state.Refusal{Reason: "the new server cannot be used", Unanswered: c.unanswered}
 			m := &plannedMove{c: s.made, plan: func() (*change, error) {
@@ -158,7 +159,10 @@ func TestMoveBeginsAgainIfOnlySilenceHasRefusedIt(t *testing.T) {
 				return nil, refusal
 			}}
 			call := s.pace.Begin(func() error { return s.made.request(t.Context(), func(*Controller) error { return m.persist() }) })
-			s.pace.Advance(maxAttempts * recovery)
+			if s.pace.Advance(silencePause / 2); attempts != 1 {
+				t.Errorf("%v: the move makes %d attempts without a pause", c.unanswered, attempts)
+			}
+			s.pace.Advance(maxAttempts * silencePause)
 			if !call.HasEnded() || !errors.Is(call.Err, refusal) || attempts != c.attempts {
 				t.Errorf("%v: the move makes %d attempts, want %d, and ends with %v", c.unanswered, attempts, c.attempts, call.Err)
 			}

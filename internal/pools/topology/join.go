@@ -151,7 +151,7 @@ func (a *attempt) join(i int) error {
 	c.makeSlot(i)
 	new.Weight = 0
 	c.latest[i] = report{}
-	located, err := c.locateAgain(i, new)
+	located, err := c.locateNew(i, new)
 	if err != nil {
 		return err
 	}

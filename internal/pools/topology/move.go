@@ -162,7 +162,7 @@ func (m *plannedMove) persist() error {
 		if m.admitted {
 			attempts--
 		}
-		if err == nil || !isPassing(err) && !restsOnSilence(err) || attempts == maxAttempts {
+		if err == nil || !isPassing(err) && !RestsOnSilence(err) || attempts == maxAttempts {
 			return err
 		}
 		m.takesAll = m.takesAll || errors.Is(err, move.ErrUnexpected)
@@ -171,7 +171,12 @@ func (m *plannedMove) persist() error {
 			s.Phase = move.Preparing
 			s.Note = "it has begun again: " + err.Error()
 		})
-		if err := m.awaitRecovery(answering); err != nil {
+		if RestsOnSilence(err) {
+			err = m.sitOutSilence()
+		} else {
+			err = m.awaitRecovery(answering)
+		}
+		if err != nil {
 			return err
 		}
 	}
