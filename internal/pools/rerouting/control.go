@@ -244,7 +244,7 @@ func (e callError) Cause() error { return e.failure.Cause }
 // IsRebuff is for remote.IsSilence.
 func (e callError) IsRebuff() bool { return e.failure.Rebuffed }
 
-// Is lets errors.Is find remote.ErrNoPermit.
+// Is lets errors.Is find remote.ErrNoPermit. Each call counts as a write, so one that may have reached the server is Uncertain.
 func (e callError) Is(target error) bool {
 	return target == remote.ErrNoPermit && e.failure.Reason == backend.ReasonNoPermit && !e.failure.Uncertain
 }
