@@ -170,13 +170,17 @@ func (p *pool) reviewConsent(ctx context.Context) {
 	if err != nil { // the next call tries again
 		return
 	}
-	if !p.all.together.consents.get(p.name).given.Equal(before.given) { // a consent that was given meanwhile is for the way from here
+	isOvertaken := func(c consent) bool { return !c.given.Equal(before.given) } // by a consent that is for the way from here
+	if isOvertaken(p.all.together.consents.get(p.name)) {
 		return
 	}
 	if found.Open && now.ends(earlier, found.IsOpenFor) {
 		p.noteEnd(ctx, addresses, found.Latest)
 	}
 	p.all.together.consents.update(p.name, func(c *consent) {
+		if isOvertaken(*c) {
+			return
+		}
 		if c.reviewed = now; c.layout == "" {
 			c.addresses = nil
 		}

@@ -2,6 +2,7 @@ package pools
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,5 +87,29 @@ func TestConsentEndsWithItsChange(t *testing.T) {
 				t.Errorf("the consent outlasts a change that is %s", name)
 			}
 		})
+	}
+}
+
+func TestReviewSparesAConsentThatOvertakesIt(t *testing.T) {
+	s := newConsentScene(t)
+	p, consents := s.pool(), &s.all.together.consents
+	p.headFor(t.Context(), s.layout(2))
+	given := consents.get("main")
+	if err := s.servers[0].Stop(); err != nil {
+		t.Fatal(err)
+	}
+	var review sync.WaitGroup
+	review.Go(func() { p.headFor(t.Context(), s.layout(1)) })
+	for consents.get("main").layout != "" { // the review then waits for the server
+		time.Sleep(time.Millisecond)
+	}
+	given.given, given.reviewed = given.given.Add(time.Second), p.course() // as giveConsent does before it writes its notes
+	given.goal = given.reviewed.goal
+	consents.update("main", func(c *consent) { *c = given })
+	if err := s.servers[0].Continue(); err != nil {
+		t.Error(err)
+	}
+	if review.Wait(); !p.hasConsent(t.Context(), s.layout(2)) {
+		t.Error("an earlier review has ended the consent")
 	}
 }
