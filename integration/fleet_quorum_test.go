@@ -78,7 +78,14 @@ func TestFleetAgreesOnAQuorum(t *testing.T) {
 	join := func(store option) {
 		f.proxies = append(f.proxies, start(t, servers(list...), rerouting(soon), store, withAdminToken))
 	}
+	for _, s := range q.servers { // so that the first cause in the log is another one
+		succeed(t, s.Stop())
+	}
 	join(inFleetOn(q))
+	eventually(t, "the log has a first cause", func() bool { return f.proxies[0].log.contains("the topology.store does not answer") })
+	for _, s := range q.servers {
+		succeed(t, s.Continue())
+	}
 	eventually(t, "the log says what to do", func() bool {
 		return f.proxies[0].log.contains("the topology.store does not answer", "run: ringmain quorum init safe")
 	})

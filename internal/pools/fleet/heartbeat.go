@@ -40,8 +40,8 @@ type heartbeatWatch struct {
 	since time.Duration
 	// due is when it should look next, and late when it last did so too late.
 	due, late time.Duration
-	// storeFails is set if the store did not answer the latest request.
-	storeFails bool
+	// outage is zero if the store has answered the latest request.
+	outage outage
 }
 
 // nextLook returns when to look again.
@@ -60,13 +60,12 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) boo
 		w.late = now
 	}
 	text, revision, err := f.beats.Load(ctx)
-	if fails := err != nil && ctx.Err() == nil; fails != w.storeFails {
-		w.storeFails = fails
-		if fails {
-			f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
-		} else {
-			f.log.Info("the topology.store answers again", "pool", f.pool)
-		}
+	switch fails := err != nil && ctx.Err() == nil; {
+	case fails && w.outage.isNews(err.Error()):
+		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
+	case !fails && w.outage.hasBegun():
+		w.outage = outage{}
+		f.log.Info("the topology.store answers again", "pool", f.pool)
 	}
 	now := f.world.Clock()
 	if err != nil {
