@@ -128,6 +128,8 @@ func unitMutants() []unitMutant {
 			"TestChangeOutlastsOneFailedAttemptToAttachItsReplica", "does not wait for its replica"},
 		{"a silent new server ends a change", "pools/topology/move.go", "&& «!RestsOnSilence(err)» ||", "true",
 			"TestMoveBeginsAgainIfOnlySilenceHasRefusedIt", "did not answer within 1s: the move makes 1 attempts"},
+		{"the next attempt begins during a handover", "pools/topology/doubt.go", "&& «!m.isHandingOver()»", "true",
+			"TestPauseAfterASilenceOutlastsAHandoverThatItHasAdmitted", "begins during the handover"},
 		{"a role that has run out counts against a server", "pools/coordination/calls.go", "if «!errors.Is(err, remote.ErrNoPermit)» ||", "true",
 			"TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal", "the store confirms the role: the command is sent 1 times"},
 		{"a command is repeated without the role", "pools/coordination/calls.go", "|| «c.clock()-c.confirmed >= c.set.Permit» {", "false",

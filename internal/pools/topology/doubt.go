@@ -41,12 +41,13 @@ func RestsOnSilence(err error) bool {
 // silencePause is the pause before such an attempt. Without it, all would fail within one stall, because calls to a silent server fail at once.
 const silencePause = time.Second
 
-// sitOutSilence waits for silencePause. Primaries that have announced their stop hand over meanwhile.
+// sitOutSilence waits for silencePause. Primaries that have announced their stop hand over meanwhile. It also waits for them,
+// because the next attempt does not know of their handovers, and could switch in the middle of one.
 func (m *plannedMove) sitOutSilence() error {
 	until := m.c.world.Now().Add(silencePause)
 	return m.await(func() bool {
 		m.admitStops()
-		return !m.c.world.Now().Before(until)
+		return !m.c.world.Now().Before(until) && !m.isHandingOver()
 	})
 }
 

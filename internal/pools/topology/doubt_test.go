@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
 )
 
@@ -168,4 +169,32 @@ func TestMoveBeginsAgainIfOnlySilenceHasRefusedIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPauseAfterASilenceOutlastsAHandoverThatItHasAdmitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t)
+		c := New(s.set, s)
+		c.ctx, c.move = t.Context(), &plannedMove{c: c, admitted: true}
+		busy := replset.New(c.servers[0].Listed)
+		busy.Step(s.Now(), replset.Tick{View: replset.View{HasWeight: true}})
+		busy.Step(s.Now(), replset.Begin{Entry: c.servers[0].Listed})
+		c.servers[0].node = &node{machine: busy}
+		pause := s.pace.Begin(func() error {
+			c.mon.Lock()
+			defer c.mon.Unlock()
+			c.beginTurn()
+			defer c.endTurn()
+			return c.move.sitOutSilence()
+		})
+		if s.pace.Advance(3 * silencePause); pause.HasEnded() {
+			t.Fatal("the next attempt begins during the handover")
+		}
+		c.mon.Lock()
+		c.servers[0].node = nil
+		c.mon.Unlock()
+		if s.goesOn(); !pause.HasSucceeded() {
+			t.Errorf("the pause does not end with the handover: %v", pause.Err)
+		}
+	})
 }

@@ -112,3 +112,8 @@ func (m *plannedMove) admitStops() {
 		}
 	}
 }
+
+// isHandingOver reports whether a handover that admitStops has let begin may still be in progress.
+func (m *plannedMove) isHandingOver() bool {
+	return m.admitted && slices.ContainsFunc(m.c.servers, func(s server) bool { return s.node != nil && s.node.machine.IsBusy() })
+}

@@ -15,9 +15,8 @@ import (
 func (a *attempt) switchOver() (err error) {
 	c := a.c
 	terms := c.agreement.terms()
-	handsOver := func(s server) bool { return a.move.admitted && s.node != nil && s.node.machine.IsBusy() }
 	mayBegin := func() bool {
-		return !slices.ContainsFunc(c.servers, handsOver) && !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted()
+		return !a.move.isHandingOver() && !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted()
 	}
 	await := func(ready func() bool) error {
 		c.mon.Lock()
