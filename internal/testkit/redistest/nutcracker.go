@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -53,8 +54,8 @@ func (s *Server) TwemproxySocket(pool string) string {
 	return "unix:" + filepath.Join(s.dir, pool+".sock")
 }
 
-// TwemproxyOf returns a Program that runs twemproxy with several pools. The last pool listens on the server's port, and starts
-// after the others. The other pools listen on Unix sockets. TwemproxyOf ignores the field Listen of the pools.
+// TwemproxyOf returns a Program that runs twemproxy with several pools. The last pool listens on the server's port, and the
+// other pools listen on Unix sockets. TwemproxyOf ignores the field Listen of the pools.
 func TwemproxyOf(pools ...TwemproxyPool) (Program, error) {
 	if err := checkTwemproxyPools(pools); err != nil {
 		return Program{}, err
@@ -78,8 +79,23 @@ func TwemproxyOf(pools ...TwemproxyPool) (Program, error) {
 	return Program{
 		Name: "nutcracker", Path: "nutcracker",
 		Missing: "nutcracker (twemproxy) not found: run `make deps`",
-		Args:    args,
+		Args:    args, Ready: twemproxyAnswers,
 	}, nil
+}
+
+// twemproxyAnswers returns nil once the twemproxy at addr replies to PING, if only to ask for a password. An open port is not
+// enough: twemproxy opens its pools one by one, sorted by their names, and only replies when all are open.
+func twemproxyAnswers(_ context.Context, addr string) error {
+	c, err := Dial(addr, doTimeout)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Do("PING")
+	if errors.As(err, new(Error)) {
+		return nil
+	}
+	return err
 }
 
 // checkTwemproxyPools returns an error if a pool has no servers, or a setting without a value.
