@@ -6,10 +6,14 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/proxy/clients"
+	"ringmain/proxy/local"
 )
 
 // activity implements api.Activity.
-type activity struct{ app *App }
+type activity struct {
+	app     *App
+	records *local.Records // the same for all configurations
+}
 
 const (
 	// Operators see up to shownSlow slow commands, and up to shownClients clients of each event loop.
@@ -17,12 +21,14 @@ const (
 	shownClients = 50
 )
 
-// Public implements api.Activity. The activity contains names of keys. If no listener requires a login or a client
-// certificate, everybody can read all keys anyway. So in this case, everybody can also see the activity without the
-// operators' token. But if there is a listener on a Unix socket, Public returns false, because the permissions of the
-// socket's file decide who can connect.
-func (a activity) Public() bool {
-	cfg := a.app.cfg()
+// Public implements api.Activity. The activity contains names of keys.
+func (a activity) Public() bool { return a.app.keysArePublic() }
+
+// keysArePublic reports whether everybody may see names of keys, without the operators' token. If no listener requires a
+// login or a client certificate, everybody can read all keys anyway. But if there is a listener on a Unix socket, the result
+// is false, because the permissions of the socket's file decide who can connect.
+func (a *App) keysArePublic() bool {
+	cfg := a.cfg()
 	for _, l := range cfg.KeyListeners() {
 		if cfg.RequiresLogin(l) || l.Secure.ClientCAFile != "" || strings.HasPrefix(l.Address, "unix:") {
 			return false
@@ -34,7 +40,7 @@ func (a activity) Public() bool {
 // SlowCommands implements api.Activity.
 func (a activity) SlowCommands() []api.SlowCommand {
 	list := []api.SlowCommand{}
-	for _, c := range a.app.proxy.Local.Records.Slow(shownSlow) {
+	for _, c := range a.records.Slow(shownSlow) {
 		list = append(list, api.SlowCommand{At: c.At.UTC(), Seconds: c.Took.Seconds(), Args: c.Args, Address: c.Client, Name: c.Name})
 	}
 	return list

@@ -53,7 +53,7 @@ type App struct {
 	handshakes *handshakes
 	passwords  *credentials.Passwords
 	users      map[string]*users.Set // the accounts for the listeners, by accountsKey
-	proxy      *proxy.Config         // the settings that the event loops use
+	proxy      *proxy.Config         // the settings that the event loops use; once the App is ready, only reloads may use this field
 	peers      proxy.Peers
 	reloading  reloading
 	tracer     tracer

@@ -19,7 +19,8 @@ import (
 func (a *App) buildAdmin() error {
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
-		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Activity: activity{a}, Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
+		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
+		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved,
 	})

@@ -22,10 +22,10 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
-	p.AddCosts(a.costs(next), activity{a}.Public())
+	p.AddCosts(a.costs(next), a.keysArePublic())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
-	if !(activity{a}).Public() { // a preview needs no token, so it must not have names of keys
+	if !a.keysArePublic() { // a preview needs no token, so it must not have names of keys
 		for i := range p.MixedKeys {
 			p.MixedKeys[i].Detail = "(the log names the keys)"
 		}
