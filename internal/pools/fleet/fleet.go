@@ -94,9 +94,6 @@ type Fleet struct {
 // maxHold is the maximum time for which commands wait while their server is drained or returns to service.
 const maxHold = 5 * time.Second
 
-// StoreTimeout limits each operation of the store.
-const StoreTimeout = fleetPermit / 2
-
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
 // others, shared is nil. member is the result of MemberName, and release the version of the program.
 func New(set rerouting.Settings, shared store.Store, member, release string) *Fleet {
@@ -123,10 +120,8 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 		opt.Changed = func() { f.processChanged(i) }
 	}
 	if shared != nil {
-		f.plans, f.beats = shared.Register("plan/"+name), shared.Register("coordinator/"+name)
-		f.reports, f.orders = shared.Register("reports/"+name), shared.Register("orders/"+name)
-		f.files.register, f.files.member, f.files.began = shared.Register("files/"+name), member, file
-		f.formats.register = shared.Register("formats/" + name)
+		f.openRegisters(shared)
+		f.files.member, f.files.began = member, file
 		f.formats.release = release
 	}
 	return f
