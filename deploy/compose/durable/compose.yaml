@@ -8,9 +8,10 @@ name: ringmain-durable
 
 x-redis: &redis
   image: docker.io/library/redis:7.2-alpine
-  # No replicaof: Ringmain gives the servers their roles. A full server refuses writes.
+  # No replicaof: Ringmain gives the servers their roles. A full server refuses writes. Large keys are freed in the background.
   command: [redis-server, --save, "", --appendonly, "yes", --maxmemory, 256mb, --maxmemory-policy, noeviction,
-    --client-output-buffer-limit, replica, 256mb, "0", "0"]
+    --client-output-buffer-limit, replica, 256mb, "0", "0", --lazyfree-lazy-expire, "yes", --lazyfree-lazy-server-del, "yes",
+    --lazyfree-lazy-user-del, "yes", --lazyfree-lazy-user-flush, "yes", --replica-lazy-flush, "yes"]
   restart: unless-stopped
   # 1.25 * (2 * maxmemory + the replica's buffer). While the replica gets a full copy, writes can duplicate all data that the server
   # shares with its fork, and also wait in that buffer.

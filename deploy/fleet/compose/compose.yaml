@@ -8,8 +8,10 @@ name: ringmain-fleet
 
 x-redis: &redis
   image: docker.io/library/redis:7.2-alpine
-  # A cache: it evicts keys when it is full, and loses all data when it stops.
-  command: [redis-server, --save, "", --appendonly, "no", --maxmemory, 64mb, --maxmemory-policy, allkeys-lru]
+  # A cache: it evicts keys when it is full, and loses all data when it stops. It frees large keys in the background.
+  command: [redis-server, --save, "", --appendonly, "no", --maxmemory, 64mb, --maxmemory-policy, allkeys-lru,
+    --lazyfree-lazy-eviction, "yes", --lazyfree-lazy-expire, "yes", --lazyfree-lazy-server-del, "yes",
+    --lazyfree-lazy-user-del, "yes", --lazyfree-lazy-user-flush, "yes"]
   restart: unless-stopped
   mem_limit: 128m
   networks: [servers]

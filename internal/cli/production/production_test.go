@@ -152,6 +152,15 @@ func TestOptionsAreCheckedAndStayText(t *testing.T) {
 	}
 }
 
+func TestServersFreeLargeKeysInTheBackground(t *testing.T) {
+	text := mustNew(t, three, usual).folders["db1"]["server.conf"].text
+	for _, cause := range []string{"expire", "server-del", "user-del", "user-flush"} {
+		if !strings.Contains(text, "\nlazyfree-lazy-"+cause+" yes\n") {
+			t.Errorf("server.conf lacks lazyfree-lazy-%s", cause)
+		}
+	}
+}
+
 func TestWriteOverwritesNothingAndLeavesNothingAfterAnError(t *testing.T) {
 	s, dir := mustNew(t, three, usual), t.TempDir()
 	if err := s.Write(dir); err == nil || !strings.Contains(err.Error(), "exists") {

@@ -61,7 +61,12 @@ command:
     PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
     exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
   - {{ include "ringmain.serverProgram" . }}
-args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory) $own $values.args | toJson }}
+{{- /* Freeing a large key in the foreground can take longer than a failover. */}}
+{{- $lazy := list }}
+{{- range list "lazyfree-lazy-eviction" "lazyfree-lazy-expire" "lazyfree-lazy-server-del" "lazyfree-lazy-user-del" "lazyfree-lazy-user-flush" "replica-lazy-flush" }}
+{{- $lazy = concat $lazy (list (print "--" .) "yes") }}
+{{- end }}
+args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory) $lazy $own $values.args | toJson }}
 env:
   - name: PASSWORD
     valueFrom:
