@@ -126,5 +126,5 @@ func (l *Loop) Crash() {
 	l.closeListeners()
 	l.ready, l.sending, l.closed, l.posted, l.atEnd = nil, nil, nil, nil, nil
 	l.timers.heap = nil
-	l.paused = false
+	l.paused, l.stall = false, stall{}
 }

@@ -24,6 +24,7 @@ type Loop struct {
 	scheduled bool          // an iteration is in the world's queue
 	busyUntil time.Duration // the end of the last iteration
 	paused    bool
+	stall     stall
 	stopping  bool
 	stopped   bool
 
@@ -126,7 +127,7 @@ func (l *Loop) Dial(address string, timeout time.Duration, h ioloop.Handler) {
 
 // wakeUp schedules an iteration.
 func (l *Loop) wakeUp() {
-	if l.running || l.scheduled || l.paused || l.stopped {
+	if l.running || l.scheduled || l.standsStill() || l.stopped {
 		return
 	}
 	l.scheduled = true
@@ -134,18 +135,23 @@ func (l *Loop) wakeUp() {
 }
 
 // iterate runs one iteration: posted functions, timers, events of connections, AtEnd functions, and
-// finally output. It stops early if a handler pauses the loop or makes it crash.
+// finally output. It stops early if a handler pauses or stalls the loop, or makes it crash.
 func (l *Loop) iterate() {
 	l.scheduled = false
-	if l.paused || l.stopped {
+	if l.standsStill() || l.stopped {
 		return
 	}
 	l.now = epoch.Add(l.w.now)
 	l.iteration++
 	l.running = true
 	l.runPosted()
-	l.runTimers()
-	l.serve()
+	if l.readsFirst() {
+		l.serve()
+		l.runTimers()
+	} else {
+		l.runTimers()
+		l.serve()
+	}
 	l.end()
 	l.flush()
 	l.running = false
@@ -161,7 +167,7 @@ func (l *Loop) iterate() {
 // runPosted calls the posted functions. If these functions post new ones, the new ones wait for the next
 // iteration.
 func (l *Loop) runPosted() {
-	for n := len(l.posted); n > 0 && len(l.posted) > 0 && !l.paused; n-- {
+	for n := len(l.posted); n > 0 && len(l.posted) > 0 && !l.standsStill(); n-- {
 		f := l.posted[0]
 		l.posted[0] = nil
 		l.posted = dropFirst(l.posted)
@@ -180,7 +186,7 @@ func dropFirst[T any](queue []T) []T {
 // runTimers runs the timers that are due. If these timers create new ones, the new ones wait for the
 // next iteration.
 func (l *Loop) runTimers() {
-	for youngest := l.timers.seq; !l.paused; {
+	for youngest := l.timers.seq; !l.standsStill(); {
 		f := l.timers.due(l.now.Sub(epoch), youngest)
 		if f == nil {
 			return
@@ -205,7 +211,7 @@ func (l *Loop) serve() {
 	}
 	l.ready = nil
 	for i, c := range batch[:n] {
-		if l.paused {
+		if l.standsStill() {
 			n = i
 			break
 		}
@@ -222,7 +228,7 @@ func (l *Loop) serve() {
 // end calls the AtEnd functions and notifies the handlers of closed connections. If these calls add more functions or
 // close more connections, these are handled as well.
 func (l *Loop) end() {
-	for !l.paused {
+	for !l.standsStill() {
 		switch {
 		case len(l.atEnd) > 0:
 			f := l.atEnd[0]
@@ -242,7 +248,7 @@ func (l *Loop) end() {
 
 // flush sends the output of the connections that have called sendLater.
 func (l *Loop) flush() {
-	if l.paused {
+	if l.standsStill() {
 		return
 	}
 	batch := l.sending
@@ -276,7 +282,7 @@ func (l *Loop) Stop() {
 	if l.stopped {
 		return
 	}
-	l.stopping, l.paused = true, false
+	l.stopping, l.paused, l.stall = true, false, stall{}
 	if !l.running {
 		l.shutdown()
 	}

@@ -52,11 +52,16 @@ func (c *client) Opened(conn ioloop.Conn, err error) {
 	c.id, c.conn, c.since = c.s.nextID, conn, c.s.loop.Now()
 	c.authed = c.s.options.Password == ""
 	c.s.clients = append(c.s.clients, c)
+	c.s.spend(c.s.HandshakeTime)
 }
 
 // Data implements ioloop.Handler.
 func (c *client) Data(b []byte) (used int) {
 	for used < len(b) && !c.gone && c.waits == nil {
+		if c.s.isBusy() {
+			c.conn.Resume() // the rest is delivered again
+			return used
+		}
 		args, n, fault := readRequest(b[used:])
 		if fault != "" {
 			c.fail("ERR Protocol error: " + string(fault))
@@ -172,6 +177,9 @@ func (c *client) call(cmd command, args [][]byte) bool {
 	}
 	c.s.executed[strings.ToLower(string(args[0]))]++
 	c.s.calls[cmd.name]++
+	if c.s.Cost != nil {
+		c.s.spend(c.s.Cost(args))
+	}
 	cmd.run(c, args)
 	c.recordReads(cmd, args)
 	return true

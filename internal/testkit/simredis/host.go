@@ -15,6 +15,7 @@ type Host struct {
 func Start(w *sim.World, address string, options Options) *Host {
 	loop := w.NewLoop(address)
 	h := &Host{Server: New(loop, options), Loop: loop, address: address}
+	h.stall = loop.Stall
 	w.Listen(address, loop, h.Accept)
 	return h
 }

@@ -57,6 +57,11 @@ type Server struct {
 	DiskFull bool
 	// RewriteTime, if set, gives the server an append-only file, and is how long a rewrite takes. See OnDisk.
 	RewriteTime time.Duration
+	// HandshakeTime is how long each new connection keeps the server of a Host busy.
+	HandshakeTime time.Duration
+	// Cost, if set, is called before each command is executed, and returns how long it keeps the server of a Host busy. args is only
+	// valid during the call.
+	Cost func(args [][]byte) time.Duration
 
 	replication
 	settings
@@ -64,6 +69,11 @@ type Server struct {
 	calls   map[string]int  // of this process, by the command's name
 	skipped map[string]bool // by key
 	file    appendOnlyFile
+
+	// stall makes the process stand still. It is nil without a Host.
+	stall func(time.Duration)
+	// busyUntil is the end of the latest work that has taken time.
+	busyUntil time.Time
 
 	loop     ioloop.Loop
 	options  Options
@@ -129,7 +139,7 @@ func (s *Server) Restart(from Snapshot) {
 	s.dbs = copyAll(from.dbs)
 	s.nextID = 0
 	s.scripts = map[string]string{}
-	s.started, s.loadedAt = s.loop.Now(), time.Time{}
+	s.started, s.loadedAt, s.busyUntil = s.loop.Now(), time.Time{}, time.Time{}
 	s.runID = fmt.Sprintf("%016x%016x%08x", s.rng.Uint64(), s.rng.Uint64(), s.rng.Uint32())
 	s.calls = map[string]int{}
 	s.file = appendOnlyFile{}
@@ -140,6 +150,18 @@ func (s *Server) Restart(from Snapshot) {
 // Load makes the server refuse all commands that need its data, for the time d. The error is LOADING. Redis does the same
 // after a restart, while it reads its data from the disk.
 func (s *Server) Load(d time.Duration) { s.loadedAt = s.loop.Now().Add(d) }
+
+// spend keeps the server busy for d longer. Meanwhile, it executes nothing else, and sends no reply.
+func (s *Server) spend(d time.Duration) {
+	if d > 0 && s.stall != nil {
+		now := s.loop.Now()
+		s.busyUntil = now.Add(max(0, s.busyUntil.Sub(now)) + d)
+		s.stall(s.busyUntil.Sub(now))
+	}
+}
+
+// isBusy reports whether the server is within the time that it has spent.
+func (s *Server) isBusy() bool { return s.loop.Now().Before(s.busyUntil) }
 
 // StepClock moves the server's own clock forward by d, or back if d is negative. This clock decides when keys expire.
 func (s *Server) StepClock(d time.Duration) { s.clock += d }
