@@ -31,6 +31,9 @@
 // The progress tests put such a pool on machines, with the default timeouts. After a storm, they repair only what one node needs, and demand
 // that it serves without an operator. Then they repair the rest, and demand all copies back.
 //
+// The slowness tests make such machines stand still, and give them slow disks, handshakes and commands. Their store takes the round trips
+// and syncs of Raft. While nothing fails, no command may fail, and no replica may be promoted.
+//
 // The pause tests measure how long the failover of a node takes there: alone, together with others, and while the controller has other work.
 //
 // The job tests add queues to such a pool, and lose the replies to pops. Each missing job needs a failed pop of its worker.

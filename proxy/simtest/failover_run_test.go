@@ -28,6 +28,7 @@ type failoverRun struct {
 	victim *replicaGroup   // the node that gets most commands and faults
 
 	wires     []*wire
+	dials     int // how many wires the processes have tried to open
 	stalls    []stall
 	snares    []*snare
 	faults    int           // that are in progress

@@ -49,6 +49,7 @@ type stall struct {
 // tapOf returns the tap for the connections of a process's event loops, or for those of its rerouter.
 func (r *failoverRun) tapOf(p *process, own bool) tap {
 	return func(loop ioloop.Loop, address string, h ioloop.Handler) ioloop.Handler {
+		r.dials++
 		c := &wire{Handler: h, r: r, p: p, to: r.serverAt(address), loop: loop}
 		if own {
 			c.kind = forControl

@@ -18,6 +18,8 @@ type modelStore struct {
 	stored func(by *process, plan string)
 	// ordered, if set, is called once when the orders have changed, before the writer has the reply.
 	ordered func()
+	// raft, if set, makes each operation take its way through the members. Otherwise, the store is quick whenever it works.
+	raft *modelRaft
 }
 
 // storeClient is the store as one process sees it. It implements store.Store.
@@ -45,16 +47,43 @@ func (m modelRegister) reach(ctx context.Context) error {
 
 func (m modelRegister) Load(ctx context.Context) (string, uint64, error) {
 	s := &m.p.r.store
+	var text string
+	var revision uint64
+	load := func() { text, revision = s.texts[m.name], s.revisions[m.name] }
+	if s.raft != nil {
+		if err := s.raft.do(ctx, m.p, raftRead, load); err != nil {
+			return "", 0, err
+		}
+		return text, revision, nil
+	}
 	if err := m.reach(ctx); err != nil {
 		return "", 0, err
 	}
-	return s.texts[m.name], s.revisions[m.name], nil
+	load()
+	return text, revision, nil
 }
 
 func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
-	s := &m.p.r.store
-	if err := m.reach(ctx); err != nil || s.revisions[m.name] != revision {
+	var swapped bool
+	var err error
+	if raft := m.p.r.store.raft; raft != nil {
+		err = raft.do(ctx, m.p, raftWrite, func() { swapped = m.replace(revision, text) })
+	} else if err = m.reach(ctx); err == nil {
+		if swapped = m.replace(revision, text); swapped {
+			err = m.reach(ctx)
+		}
+	}
+	if err != nil || !swapped {
 		return 0, false, err
+	}
+	return revision + 1, true, nil
+}
+
+// replace is the effect of Swap.
+func (m modelRegister) replace(revision uint64, text string) (swapped bool) {
+	s := &m.p.r.store
+	if s.revisions[m.name] != revision {
+		return false
 	}
 	s.texts[m.name], s.revisions[m.name] = text, revision+1
 	if s.stored != nil && m.name == "plan/main" {
@@ -63,8 +92,5 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 	if m.name == "orders/main" {
 		callOnce(&s.ordered)
 	}
-	if err := m.reach(ctx); err != nil {
-		return 0, false, err
-	}
-	return revision + 1, true, nil
+	return true
 }

@@ -1,0 +1,176 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/pools/state"
+)
+
+// This file has the kinds of slowness, and the events that happen during them. Each kind lasts until calmDown.
+
+const (
+	// shortStall is the longest stall of a starving machine that must go unnoticed, and longStall that of one which may cost commands.
+	shortStall, longStall = 800 * time.Millisecond, 3 * time.Second
+	// slowSync is the least time for a sync on a slow disk.
+	slowSync = 700 * time.Millisecond
+)
+
+// standStill stalls all processes of a machine.
+func (r *slowRun) standStill(m *machine, d time.Duration) {
+	if m.state != machineRuns {
+		return
+	}
+	for _, s := range m.servers {
+		s.Loop.Stall(d)
+	}
+	if m.proxy != nil {
+		r.stallProcess(m.proxy, d)
+	}
+}
+
+// stallProcess stalls all loops and tasks of a proxy.
+func (r *slowRun) stallProcess(p *process, d time.Duration) {
+	for _, loop := range p.allLoops() {
+		loop.Stall(d)
+	}
+	if r.store.raft != nil {
+		r.store.raft.misses(p, d)
+	}
+}
+
+// stutter lets a machine stand still for a time from shortest to longest, then run for the time runs, and so on.
+func (r *slowRun) stutter(m *machine, shortest, longest, runs time.Duration) {
+	if !r.isCalm {
+		d := r.between(shortest, longest)
+		r.standStill(m, d)
+		r.chaos.After(d+runs, func() { r.stutter(m, shortest, longest, runs) })
+	}
+}
+
+// starve lets each machine run for 0.1 s at a time, between stalls of up to longest.
+func (r *slowRun) starve(longest time.Duration) {
+	r.note("all machines starve, with stalls of up to %v", longest)
+	if longest > shortStall {
+		r.allowFailures()
+	}
+	for _, m := range r.machines {
+		r.stutter(m, 0, longest, 100*time.Millisecond)
+	}
+}
+
+// hiccup lets a machine stand still for 1.3 s every 5 s.
+func (r *slowRun) hiccup(m *machine) {
+	const lasts, every = 1300 * time.Millisecond, 5 * time.Second
+	r.note("%s has hiccups", m.name)
+	r.stutter(m, lasts, lasts, every-lasts)
+}
+
+// slowDownSyncs gives each leader of the store a slow disk. A sole proxy has no store.
+func (r *slowRun) slowDownSyncs() {
+	if raft := r.store.raft; raft != nil {
+		raft.syncTime = r.between(slowSync, time.Second)
+		r.note("a sync of the store takes %v", raft.syncTime)
+	}
+}
+
+// slowDownHandshakes makes each new connection cost its server time.
+func (r *slowRun) slowDownHandshakes() {
+	d := r.between(5*time.Millisecond, 100*time.Millisecond)
+	r.note("a handshake takes %v", d)
+	for _, s := range r.servers {
+		s.HandshakeTime = d
+	}
+}
+
+// calmDown ends all slowness. Stalls that have begun last until their end.
+func (r *slowRun) calmDown() {
+	r.note("the slowness ends")
+	r.isCalm = true
+	for _, s := range r.servers {
+		s.HandshakeTime = 0
+	}
+	if r.store.raft != nil {
+		r.store.raft.syncTime = 0
+	}
+}
+
+func (r *slowRun) allowFailures() { r.mayFail, r.mayPromote = true, true }
+
+// coordinatorsMachine returns the machine of the coordinator, or of the sole proxy.
+func (r *slowRun) coordinatorsMachine() *machine { return r.homes[r.decider().host] }
+
+// otherMachine returns the machine of a primary. It is not the coordinator's, unless that has them all.
+func (r *slowRun) otherMachine() *machine {
+	var machines []*machine
+	for _, g := range r.listedGroups() {
+		machines = append(machines, r.machineOf(g.primary()))
+	}
+	if others := slices.DeleteFunc(slices.Clone(machines), func(m *machine) bool { return m == r.coordinatorsMachine() }); len(others) > 0 {
+		machines = others
+	}
+	return oneOf(r.failoverRun, machines...)
+}
+
+// loseMachine lets a machine die, and measures how long it takes until all nodes accept writes through all other proxies.
+func (r *slowRun) loseMachine(m *machine) {
+	r.allowFailures()
+	r.strike(m, machineDead)
+	if r.store.raft != nil && m.proxy != nil {
+		r.store.raft.misses(m.proxy, time.Hour)
+	}
+	r.failover = r.awaitWrites()
+}
+
+// planFailover asks for a planned failover of the victim, and waits for the answer. It may be refused.
+func (r *slowRun) planFailover() {
+	r.note("an operator asks for a failover of node %s", r.victim.name)
+	r.mayPromote = true
+	answered := false
+	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(err error) {
+		r.note("the answer is %v", err)
+		answered = true
+	})
+	r.soon(time.Minute, func() bool { return answered })
+}
+
+// readAtACost sends the victim one read that keeps a server busy for d, and waits for its reply, which may be an error.
+func (r *slowRun) readAtACost(d time.Duration) {
+	const mostExecutions = 2
+	r.note("a read of node %s takes %v", r.victim.name, d)
+	r.allowFailures()
+	executions := 0
+	for _, s := range r.servers {
+		s.Cost = func(args [][]byte) time.Duration {
+			if string(args[0]) != "LRANGE" {
+				return 0
+			}
+			if executions++; executions > mostExecutions {
+				r.fail(errRepeatedRead, "%s executes it as number %d", s.Address(), executions)
+			}
+			return d
+		}
+	}
+	read := []string{"LRANGE", r.unusedKeyOf(r.victim), "0", "-1"}
+	c := &client{s: &r.scene, address: r.witness.address(0), think: func() time.Duration { return 0 }}
+	c.next = func() []string { return read }
+	c.done = func(_ []string, reply []byte) {
+		r.note("the read gets %q", reply)
+		read = nil
+	}
+	c.start()
+	if !r.soon(2*time.Minute, func() bool { return read == nil }) {
+		r.fail(errStalled, "a costly read gets no reply")
+	}
+}
+
+// unusedKeyOf returns a key of a node that no client writes.
+func (r *slowRun) unusedKeyOf(g *replicaGroup) string {
+	placed := placeOf(r.listedGroups())
+	for i := 0; ; i++ {
+		if key := fmt.Sprint("unused", i); int(placed.Home(0, []byte(key)).Server) == g.key {
+			return key
+		}
+	}
+}

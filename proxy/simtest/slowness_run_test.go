@@ -1,0 +1,162 @@
+package simtest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ringmain/resp"
+)
+
+var (
+	errFailedCommand = errors.New("a command fails although machines are only slow")
+	errRepeatedRead  = errors.New("a costly read is repeated")
+	errRedialling    = errors.New("connections are dialled over and over")
+)
+
+const (
+	// slowFailoverTime is the longest pause of a node whose primary dies among slow machines.
+	slowFailoverTime = 15 * time.Second
+	// maxDials is how many connections a proxy may open to one server, on average, while machines are only slow.
+	maxDials = 4
+)
+
+// slowCase says what a slowRun is like.
+type slowCase struct {
+	pool progressCase
+	// play has the slowness and the faults. What it leaves running ends when it returns.
+	play func(*slowRun)
+}
+
+// slowRun is a progressRun whose machines can be slow. Each proxy has a client for each node.
+type slowRun struct {
+	*progressRun
+	slowFigures
+	users []*slowUser
+	// isCalm is set once all slowness has ended.
+	isCalm bool
+	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
+	mayFail, mayPromote bool
+}
+
+// slowFigures are the results of a slowRun.
+type slowFigures struct {
+	answered int
+	failed   map[string]int // commands by their error, without numbers
+	// longestWait is that of a command for its reply, and failover that of a node for a write after a machine has died, or 0.
+	longestWait, failover time.Duration
+	// These count from the first slowness on.
+	promotions, drops, takeovers, redials int
+}
+
+// slowUser is a client that writes and reads the key of one node through one proxy.
+type slowUser struct {
+	p       *process
+	sent    time.Duration // the time of the latest command
+	waits   bool          // that has no reply yet
+	written time.Duration // when the latest acknowledged write was sent
+}
+
+// runSlow plays a case, and then demands that the pool becomes whole by itself.
+func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
+	r := &slowRun{progressRun: newProgressRun(seed, trace, c.pool), slowFigures: slowFigures{failed: map[string]int{}}}
+	defer func() {
+		for _, p := range r.processes {
+			p.kill()
+		}
+	}()
+	if r.shared {
+		r.store.raft = newModelRaft(r.progressRun)
+	}
+	if !r.soon(time.Minute, r.isWhole) {
+		return r.slowFigures, cmp.Or(r.fault, errors.New("the pool does not start: "+r.describe()))
+	}
+	for _, p := range r.processes {
+		for _, g := range r.listedGroups() {
+			r.startUser(p, g)
+		}
+	}
+	r.pause(r.between(time.Second, 2*time.Second))
+	err := r.playAndCheck(c.play)
+	if err = cmp.Or(r.fault, err); err != nil {
+		err = fmt.Errorf("%w\n%s%s", err, strings.Join(r.story, "\n"), r.describe())
+	}
+	return r.slowFigures, err
+}
+
+func (r *slowRun) playAndCheck(play func(*slowRun)) error {
+	clear(r.counts)
+	coordinators, dials := len(r.coordinators), r.dials
+	play(r)
+	r.calmDown()
+	calmed := r.w.Now()
+	err := r.checkAllCopies()
+	isWaiting := func(u *slowUser) bool { return u.waits && u.sent <= calmed }
+	if err == nil && !r.soon(rejoinTime, func() bool { return !slices.ContainsFunc(r.users, isWaiting) }) {
+		err = fmt.Errorf("%w: a command never gets its reply", errStalled)
+	}
+	r.promotions, r.drops = r.counts["failovers"], r.counts["drops"]
+	r.takeovers, r.redials = len(r.coordinators)-coordinators, r.dials-dials
+	switch {
+	case err != nil:
+		return err
+	case !r.mayFail && len(r.failed) > 0:
+		return fmt.Errorf("%w: %v", errFailedCommand, r.failed)
+	case !r.mayPromote && r.promotions > 0:
+		return fmt.Errorf("%w: %d replicas are promoted although machines are only slow", errNeedlessChange, r.promotions)
+	case !r.mayPromote && r.redials > maxDials*len(r.processes)*len(r.allServers()):
+		return fmt.Errorf("%w: %d times", errRedialling, r.redials)
+	case r.failover > slowFailoverTime:
+		return fmt.Errorf("%w: the failover takes %v", errStalled, r.failover)
+	}
+	return nil
+}
+
+// digits matches what differs between two errors of the same kind.
+var digits = regexp.MustCompile(`[0-9][0-9.:]*|"[a-z]"|\bnode [a-z]\b`)
+
+func (r *slowRun) startUser(p *process, g *replicaGroup) {
+	u := &slowUser{p: p}
+	r.users = append(r.users, u)
+	var done func(reply []byte)
+	writes := false
+	c := &client{s: &r.scene, address: p.address(g.key), think: func() time.Duration { return r.between(0, 400*time.Millisecond) }}
+	c.next = func() (args []string) {
+		u.sent, u.waits = r.w.Now(), true
+		writes = r.w.Rand().IntN(3) > 0
+		args, done = r.command(p, g.key, writes)
+		return args
+	}
+	c.done = func(args []string, reply []byte) {
+		done(reply)
+		u.waits = false
+		switch {
+		case reply == nil:
+			r.failed["the connection ends during "+args[0]]++
+		case resp.IsError(reply):
+			r.failed[digits.ReplaceAllString(strings.TrimSpace(string(reply[1:])), "_")]++
+		default:
+			r.answered++
+			r.longestWait = max(r.longestWait, r.w.Now()-u.sent)
+			if writes {
+				u.written = u.sent
+			}
+		}
+	}
+	c.start()
+}
+
+// awaitWrites lets time pass until each client of a running proxy has had a new write acknowledged, and returns how long that has taken.
+// It gives up after a minute.
+func (r *slowRun) awaitWrites() time.Duration {
+	began := r.w.Now()
+	r.soon(time.Minute, func() bool {
+		return !slices.ContainsFunc(r.users, func(u *slowUser) bool { return u.p.runs && u.written <= began })
+	})
+	return r.w.Now() - began
+}
