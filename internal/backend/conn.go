@@ -298,6 +298,7 @@ func (c *Conn) forgetPartialReply() {
 func (c *Conn) Data(b []byte) int {
 	c.lastByte = c.server.loop.Elapsed()
 	c.server.stats.Received += uint64(len(b))
+	c.passage.delays.received += int64(len(b))
 	c.consume(b)
 	return len(b)
 }
@@ -432,9 +433,7 @@ func (c *Conn) endRequest(e *entry) {
 	if e.overdue {
 		c.overdueReplied()
 	}
-	if !e.blocking && !e.barrier { // the duration of a blocking command says nothing about the server's speed
-		c.server.stats.Duration.Observe(c.lastByte - e.sent)
-	}
+	c.countDuration(e)
 	*c.server.latest = Exchange{Server: c.server, Sent: e.sent, Begun: max(e.sent, c.lastReply), Ended: c.lastByte}
 	c.lastReply = c.lastByte
 	c.uncountSlow(e)

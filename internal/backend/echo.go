@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/resp"
 )
 
@@ -33,6 +34,7 @@ type echoLink struct {
 	// mute is set while the link counts in Facts.mute. muteTimer runs while it has not subscribed.
 	mute      bool
 	muteTimer ioloop.Timer
+	delay     metric.Histogram // see countEchoes
 }
 
 func (g *gate) openLink(replica Replica) *echoLink {

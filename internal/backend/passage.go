@@ -38,6 +38,8 @@ type passage struct {
 	permitted    bool // the permit was valid after the input arrived that is being passed on
 
 	wants, watched bool // the connection is in gate.wanting, or in gate.holding
+
+	delays delays
 }
 
 // echoPosition says up to which position a replica has executed the requests of a connection.
@@ -146,6 +148,8 @@ func (c *Conn) holdsReplies(b []byte, last uint64) bool {
 	passes, lacking := c.passes(b, last)
 	if !passes && c.state == ready {
 		c.holdAtGate(b, last+1, lacking)
+	} else if passes {
+		c.notePass(len(b))
 	}
 	return !passes
 }
@@ -213,6 +217,7 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 		}
 	}
 	c.keep(b)
+	c.noteHold(lacking)
 	p.holds = true
 	p.tried = now
 	c.deadlines.clock(now)

@@ -404,6 +404,7 @@ func (s *Server) Down() bool {
 // Stats returns the server's metrics.
 func (s *Server) Stats() metric.Server {
 	stats := s.stats
+	stats.Replicas = s.replicaDelays()
 	for _, reader := range s.Readers() {
 		if reader != s {
 			addReads(&stats, reader)

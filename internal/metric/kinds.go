@@ -156,6 +156,9 @@ type Server struct {
 	Received, Sent uint64
 	// Duration is the time from sending a request until its complete reply has arrived.
 	Duration Histogram
+	// Replies is the server's own part of Duration: without the time for which replies were held, and without reads from its Replicas.
+	Replies  Histogram
+	Replicas Replicas
 	Hedges   Hedges
 	// Failed counts commands, whereas Errors counts events of connections.
 	Failed [Failures]uint64
@@ -169,6 +172,10 @@ func (s *Server) Add(o *Server) {
 	s.Received += o.Received
 	s.Sent += o.Sent
 	s.Duration.Add(&o.Duration)
+	s.Replies.Add(&o.Replies)
+	for i := range o.Replicas {
+		s.Replicas.Add(o.Replicas[i].Address, &o.Replicas[i].Delay)
+	}
 	s.Hedges.Add(&o.Hedges)
 }
 
