@@ -27,7 +27,7 @@ import (
 
 const (
 	// joinTimeout is the maximum time for a change of the cluster's members.
-	joinTimeout = 3 * time.Second
+	joinTimeout = longestWait
 	// run usually pauses for usualPause after each step. While something remains to be done, it pauses only for
 	// shortPause.
 	usualPause = time.Second
@@ -136,7 +136,7 @@ func (m *member) admit(ctx context.Context, q *joinRequest) (*joinReply, error) 
 	m.changing.Lock()
 	defer m.changing.Unlock()
 	// The request may have been delayed. Only the member that sent it knows whether its folder is still empty.
-	if a := <-m.ask([]string{q.Address}); a.err != nil || a.status.Cluster != 0 {
+	if a := <-m.ask([]string{q.Address}, nil); a.err != nil || a.status.Cluster != 0 {
 		return nil, errTryAgain
 	}
 	var err error
@@ -149,10 +149,7 @@ func (m *member) admit(ctx context.Context, q *joinRequest) (*joinReply, error) 
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case m.changed <- struct{}{}:
-	default:
-	}
+	signal(m.changed)
 	return &joinReply{m.cluster.Load()}, nil
 }
 
@@ -160,7 +157,7 @@ func (m *member) admit(ctx context.Context, q *joinRequest) (*joinReply, error) 
 func (m *member) waitForChange(ctx context.Context, f raft.Future) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	return m.wait(ctx, f)
+	return m.wait(ctx, func() raft.Future { return f })
 }
 
 // suffrageOf reports whether a member belongs to the cluster, and whether it has a vote.
@@ -176,22 +173,18 @@ func suffrageOf(r *raft.Raft, address string) (s raft.ServerSuffrage, known bool
 // tend does the regular work of a member: it takes snapshots and looks for problems. On the leader, it also gives votes to
 // new members, and removes former ones. It returns the pause before the next call.
 func (m *member) tend(ctx context.Context, r *raft.Raft) time.Duration {
-	m.watch.update()
 	// If one of these steps fails, the next call tries again. Raft itself shrinks the file only if it deletes entries.
-	if m.journal.isBloated() && m.wait(ctx, r.Snapshot()) == nil && m.journal.isBloated() {
+	if m.journal.isBloated() && m.wait(ctx, func() raft.Future { return r.Snapshot() }) == nil && m.journal.isBloated() {
 		_ = m.journal.compact()
 	}
-	if address, _ := r.LeaderWithID(); address == "" {
+	leader := m.knownLeader()
+	m.logLead(r, leader == m.set.Address)
+	if leader == "" {
 		m.diagnose()
 		return usualPause
 	}
 	m.report("")
-	leads := r.State() == raft.Leader
-	if leads && !m.watch.leads {
-		m.set.Log.Info("this proxy leads the Raft cluster", "members", len(m.set.Members))
-	}
-	m.watch.leads = leads
-	if !leads {
+	if leader != m.set.Address {
 		return usualPause
 	}
 	m.changing.Lock()
@@ -213,7 +206,7 @@ func (m *member) giveVotes(ctx context.Context, r *raft.Raft) bool {
 			continue
 		}
 		all = false
-		a := <-m.ask([]string{address})
+		a := <-m.ask([]string{address}, nil)
 		id, at := raft.ServerID(address), raft.ServerAddress(address)
 		switch {
 		case a.err != nil || a.status.Cluster != m.cluster.Load(): // a member without data joins by itself
@@ -258,7 +251,7 @@ type findings struct {
 // survey asks all other members for their status.
 func (m *member) survey() *findings {
 	f := &findings{}
-	replies := m.ask(m.others)
+	replies := m.ask(m.others, nil)
 	for range m.others {
 		a := <-replies
 		if a.err != nil {

@@ -19,7 +19,8 @@ func openJournal(folder, address string, log *slog.Logger) (*journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the folder cannot be used: %w; Ringmain's user must own it", err)
 	}
-	j := &journal{folder: folder, lock: lock, log: log, contents: contents{values: map[string][]byte{}}, stopped: make(chan struct{})}
+	j := &journal{folder: folder, lock: lock, log: log, disk: disk{folder: folder},
+		contents: contents{values: map[string][]byte{}}, stopped: make(chan struct{})}
 	if err = lockFile(lock); err != nil {
 		err = fmt.Errorf("the folder %s is in use by another process: each proxy needs its own (%w)", folder, err)
 	} else {
@@ -71,17 +72,11 @@ func (j *journal) load(address string) error {
 // takeAddress gives an address to a member that was alone, so that others can join it. Nobody else has ever had a vote or an entry,
 // so the member can change the cluster by itself.
 func (j *journal) takeAddress(address string) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	r := &record{Identity: &identity{address, j.who.Cluster}}
 	if j.who.Cluster != 0 {
-		var index, term uint64
-		if j.snapshot != nil {
-			index, term = j.snapshot.Meta.Index, j.snapshot.Meta.Term
-		}
-		if n := len(j.entries); n > 0 && j.entries[n-1].Index > index {
-			index, term = j.entries[n-1].Index, j.entries[n-1].Term
-		}
+		index, term := j.last()
 		r.Entries = append(r.Entries, onlyMember(address, index+1, term))
 	}
 	return j.write(r)
@@ -89,8 +84,8 @@ func (j *journal) takeAddress(address string) error {
 
 // stop makes all later writes fail.
 func (j *journal) stop() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	close(j.stopped)
 }
 
@@ -104,11 +99,11 @@ func (j *journal) close() error {
 }
 
 // syncFolder makes the names of new files durable.
-func syncFolder(name string) error {
-	d, err := os.Open(name)
+func (j *journal) syncFolder() error {
+	d, err := os.Open(j.folder)
 	if err != nil {
 		return err
 	}
-	err = d.Sync()
+	err = j.disk.sync(d)
 	return errors.Join(err, d.Close())
 }

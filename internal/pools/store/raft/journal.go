@@ -28,8 +28,13 @@ type journal struct {
 	lock   *os.File
 	log    *slog.Logger
 
-	mu sync.Mutex
+	disk disk
+
+	// A change of the contents needs both locks, so either is enough to read them. mu is never held while the disk works.
+	mu sync.RWMutex
 	contents
+
+	writing       sync.Mutex // for the fields below
 	file          *os.File
 	sequence      uint64        // number of the last record
 	size          int64         // size of the file in bytes
@@ -83,6 +88,17 @@ func (c *contents) apply(r *record) {
 		c.entries = slices.DeleteFunc(c.entries, func(e *raft.Log) bool { return e.Index >= r.Delete[0] && e.Index <= r.Delete[1] })
 	}
 	c.entries = append(c.entries, r.Entries...)
+}
+
+// last returns the index and the term of the last entry, which may only be left in the snapshot.
+func (c *contents) last() (index, term uint64) {
+	if c.snapshot != nil {
+		index, term = c.snapshot.Meta.Index, c.snapshot.Meta.Term
+	}
+	if n := len(c.entries); n > 0 && c.entries[n-1].Index > index {
+		index, term = c.entries[n-1].Index, c.entries[n-1].Term
+	}
+	return index, term
 }
 
 const (
@@ -166,7 +182,7 @@ func (j *journal) isStopped() bool {
 	}
 }
 
-// write stores a change in the file, and then applies it. The caller must hold mu.
+// write stores a change in the file, and then applies it. The caller must hold writing.
 func (j *journal) write(r *record) error {
 	if j.isStopped() {
 		return os.ErrClosed
@@ -174,13 +190,15 @@ func (j *journal) write(r *record) error {
 	err := j.add(r)
 	j.noteWrite(err)
 	if err == nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
 		j.apply(r)
 	}
 	return err
 }
 
 // noteWrite must be called after each write. It stores in j.failing whether this write has failed, and logs each change
-// of j.failing. The caller must hold mu.
+// of j.failing. The caller must hold writing.
 func (j *journal) noteWrite(err error) {
 	failing := err != nil
 	if failing == j.failing {
@@ -195,7 +213,7 @@ func (j *journal) noteWrite(err error) {
 }
 
 // add appends a record to the file. If the previous write has failed, it first writes the file anew. The caller must
-// hold mu.
+// hold writing.
 func (j *journal) add(r *record) error {
 	if j.failing {
 		if err := j.rewrite(); err != nil {
@@ -207,7 +225,7 @@ func (j *journal) add(r *record) error {
 		return err
 	}
 	if _, err = j.file.Write(b); err == nil {
-		err = j.file.Sync()
+		err = j.disk.sync(j.file)
 	}
 	if err == nil {
 		j.sequence++
@@ -216,7 +234,7 @@ func (j *journal) add(r *record) error {
 	return err
 }
 
-// rewrite writes the current contents to a new file, and replaces the old file with it. The caller must hold mu.
+// rewrite writes the current contents to a new file, and replaces the old file with it. The caller must hold writing.
 func (j *journal) rewrite() error {
 	name := filepath.Join(j.folder, journalName)
 	f, err := os.OpenFile(name+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -225,7 +243,7 @@ func (j *journal) rewrite() error {
 	}
 	size, sequence, err := j.writeAll(f)
 	if err == nil {
-		err = f.Sync()
+		err = j.disk.sync(f)
 	}
 	if err == nil {
 		err = os.Rename(f.Name(), name)
@@ -237,7 +255,7 @@ func (j *journal) rewrite() error {
 		_ = j.file.Close() // the old file, which the new one has replaced
 	}
 	j.file, j.size, j.rewrittenSize, j.sequence = f, size, size, sequence
-	return syncFolder(j.folder)
+	return j.syncFolder()
 }
 
 // writeAll writes the current contents as records. It returns the size of all records in bytes, and the sequence number of

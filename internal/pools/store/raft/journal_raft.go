@@ -13,16 +13,23 @@ import (
 )
 
 func (j *journal) identity() identity {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	return j.who
+}
+
+// lastEntry returns the index and the term of the last entry.
+func (j *journal) lastEntry() (index, term uint64) {
+	j.mu.RLock()
+	defer j.mu.RUnlock()
+	return j.last()
 }
 
 // join stores the ID of the cluster to which this member belongs from now on. If this member has founded the cluster,
 // first is the cluster's first entry, and join stores it, too. Otherwise, first is nil.
 func (j *journal) join(cluster uint64, first *raft.Log) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	r := &record{Identity: &identity{j.who.Address, cluster}}
 	if first != nil {
 		r.Entries = []*raft.Log{first}
@@ -33,15 +40,15 @@ func (j *journal) join(cluster uint64, first *raft.Log) error {
 
 // isBloated reports whether the file has grown so much since it was last written anew that a snapshot is due.
 func (j *journal) isBloated() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	return j.size-j.rewrittenSize > j.rewrittenSize+mostGrowth
 }
 
 // compact writes the file anew, without deleted entries and earlier snapshots.
 func (j *journal) compact() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	if j.isStopped() {
 		return os.ErrClosed
 	}
@@ -52,8 +59,8 @@ func (j *journal) compact() error {
 
 // FirstIndex implements raft.LogStore.
 func (j *journal) FirstIndex() (uint64, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	if len(j.entries) == 0 {
 		return 0, nil
 	}
@@ -62,8 +69,8 @@ func (j *journal) FirstIndex() (uint64, error) {
 
 // LastIndex implements raft.LogStore.
 func (j *journal) LastIndex() (uint64, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	if len(j.entries) == 0 {
 		return 0, nil
 	}
@@ -72,8 +79,8 @@ func (j *journal) LastIndex() (uint64, error) {
 
 // GetLog implements raft.LogStore.
 func (j *journal) GetLog(index uint64, to *raft.Log) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	i, found := slices.BinarySearchFunc(j.entries, index, func(e *raft.Log, index uint64) int {
 		return int(int64(e.Index - index))
 	})
@@ -89,8 +96,8 @@ func (j *journal) StoreLog(l *raft.Log) error { return j.StoreLogs([]*raft.Log{l
 
 // StoreLogs implements raft.LogStore.
 func (j *journal) StoreLogs(logs []*raft.Log) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	r := &record{Entries: slices.Clone(logs)}
 	if j.replaceFrom > 0 {
 		r.Delete = &[2]uint64{j.replaceFrom, 1<<64 - 1}
@@ -104,8 +111,8 @@ func (j *journal) StoreLogs(logs []*raft.Log) error {
 // DeleteRange wrote the deletion at once, a crash could leave the journal without these entries, and Raft does not expect
 // that.
 func (j *journal) DeleteRange(first, last uint64) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	if n := len(j.entries); n > 0 && first > j.entries[0].Index && last >= j.entries[n-1].Index {
 		j.replaceFrom = first
 		return nil
@@ -128,8 +135,8 @@ const (
 
 // Set implements raft.StableStore.
 func (j *journal) Set(key, v []byte) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	values := map[string][]byte{string(key): bytes.Clone(v)}
 	if string(key) == keyVote {
 		values[keyVoteTerm] = binary.BigEndian.AppendUint64(nil, j.voteTerm)
@@ -139,8 +146,8 @@ func (j *journal) Set(key, v []byte) error {
 
 // Get implements raft.StableStore.
 func (j *journal) Get(key []byte) ([]byte, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	return j.values[string(key)], nil
 }
 
@@ -153,17 +160,17 @@ func (j *journal) Get(key []byte) ([]byte, error) {
 func (j *journal) SetUint64(key []byte, n uint64) error {
 	v := binary.BigEndian.AppendUint64(nil, n)
 	for {
-		j.mu.Lock()
+		j.writing.Lock()
 		if string(key) == keyVoteTerm {
 			j.voteTerm = n
-			j.mu.Unlock()
+			j.writing.Unlock()
 			return nil
 		}
 		var err error
 		if !bytes.Equal(j.values[string(key)], v) {
 			err = j.write(&record{Values: map[string][]byte{string(key): v}})
 		}
-		j.mu.Unlock()
+		j.writing.Unlock()
 		if err == nil || string(key) != keyTerm {
 			return err
 		}
@@ -214,15 +221,15 @@ func (s *sink) Cancel() error { return nil }
 // Close implements io.Closer. It stores the snapshot in the journal, in place of the previous one.
 func (s *sink) Close() error {
 	s.meta.Size = int64(s.data.Len())
-	s.journal.mu.Lock()
-	defer s.journal.mu.Unlock()
+	s.journal.writing.Lock()
+	defer s.journal.writing.Unlock()
 	return s.journal.write(&record{Snapshot: &savedSnapshot{s.meta, s.data.Bytes()}})
 }
 
 // List implements raft.SnapshotStore. The journal has one snapshot at most.
 func (j *journal) List() ([]*raft.SnapshotMeta, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	if j.snapshot == nil {
 		return nil, nil
 	}
@@ -232,8 +239,8 @@ func (j *journal) List() ([]*raft.SnapshotMeta, error) {
 
 // Open implements raft.SnapshotStore.
 func (j *journal) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.mu.RLock()
+	defer j.mu.RUnlock()
 	if j.snapshot == nil || j.snapshot.Meta.ID != id {
 		return nil, nil, fmt.Errorf("there is no snapshot %q", id)
 	}

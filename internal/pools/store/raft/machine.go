@@ -54,14 +54,12 @@ const (
 	commandHeader  = 1 + 8 + 2
 )
 
-func encodeCommand(q *request) ([]byte, error) {
-	if len(q.Name) > maxName || len(q.Text) > maxText {
-		return nil, fmt.Errorf("a text of %d bytes for a name of %d bytes is too long", len(q.Text), len(q.Name))
-	}
-	b := append(make([]byte, 0, commandHeader+len(q.Name)+len(q.Text)), commandVersion)
-	b = binary.BigEndian.AppendUint64(b, q.Revision)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(q.Name)))
-	return append(append(b, q.Name...), q.Text...), nil
+// encodeCommand returns a command. The name must not be longer than maxName.
+func encodeCommand(name, text []byte, revision uint64) []byte {
+	b := append(make([]byte, 0, commandHeader+len(name)+len(text)), commandVersion)
+	b = binary.BigEndian.AppendUint64(b, revision)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(name)))
+	return append(append(b, name...), text...)
 }
 
 func decodeCommand(b []byte) (name string, text []byte, revision uint64, err error) {

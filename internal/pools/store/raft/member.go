@@ -8,7 +8,6 @@
 package raftstore
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -33,7 +32,7 @@ type Settings struct {
 	Members []string
 	// Data is the folder for the journal. If it does not exist, Open creates it. The folder above it must exist.
 	Data string
-	// Timeout is the maximum time that an operation may take.
+	// Timeout is how long an operation waits for a leader that reaches a majority. While there is one, it waits much longer for the answer.
 	Timeout time.Duration
 	// ServerTLS and ClientTLS return the configurations for connections from and to other members; nil means no TLS.
 	ServerTLS func() *tls.Config
@@ -44,16 +43,6 @@ type Settings struct {
 	silence time.Duration
 }
 
-const (
-	// If a follower gets no message from its leader for this long, it starts an election. If a leader gets no answers from a
-	// majority for this long, it gives up its role.
-	silence = 500 * time.Millisecond
-	// aloneSilence takes its place if no other member can be the leader, so that the store answers right after the start.
-	aloneSilence = 50 * time.Millisecond
-	// askTimeout is the maximum time to connect to another member, and also the maximum time to get its status.
-	askTimeout = time.Second
-)
-
 // alone stands for the address of a single member that has none.
 const alone = "alone"
 
@@ -63,19 +52,28 @@ type member struct {
 	others  []string // all members but this one
 	journal *journal
 	wire    *wire
+	peers   *peers
 	machine *machine
+	memory  *memory
 	stop    context.CancelFunc
-	running sync.WaitGroup // the goroutine that executes the method run
-	work    sync.WaitGroup // goroutines of the methods ask and wait; each of them ends by itself
+	running sync.WaitGroup // the goroutines that execute the methods run and attend
+	work    sync.WaitGroup // all other goroutines; each of them ends by itself
+	errands sync.Map       // has a key for each errand that is running
 
 	raft     atomic.Pointer[raft.Raft] // nil until this member belongs to a cluster
 	cluster  atomic.Uint64             // the cluster's ID, or 0 until this member belongs to a cluster
 	barrier  atomic.Uint64             // latest term in which this member, as the leader, has applied all earlier changes
-	hint     atomic.Pointer[string]    // the leader according to other members, "" if unknown
+	office   atomic.Pointer[office]    // the latest one, unless it has failed
+	yielding atomic.Int32              // above 0 while this member hands over the lead, and adds no entries
+	contact  atomic.Pointer[contact]   // never nil
+	hint     atomic.Pointer[string]    // the leader according to other members, nil or "" if unknown
 	trouble  atomic.Pointer[string]    // why there is no leader, "" if unknown
 	changing sync.Mutex                // held while this member, as the leader, changes the list of members
 	changed  chan struct{}             // a value in this channel ends the pause of the method run
-	watch    watch                     // only run uses it
+	news     chan struct{}             // likewise for the method attend
+	election election
+	disks    disks
+	watch    watch // only run uses it
 }
 
 // Open makes this process a member, and returns the Store. The other members need not be reachable yet.
@@ -88,13 +86,17 @@ func Open(set Settings) (store.Store, error) {
 		return nil, fmt.Errorf("topology.raft.data: %w", err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	m := &member{set: set, journal: j, machine: &machine{}, stop: stop, changed: make(chan struct{}, 1), watch: newWatch(set.Log)}
+	m := &member{set: set, journal: j, machine: &machine{}, stop: stop, changed: make(chan struct{}, 1), news: make(chan struct{}, 1),
+		election: election{asked: map[string]time.Duration{}, granted: map[string]bool{}}, watch: newWatch(set.Log)}
+	m.memory = newMemory(m.machine)
+	m.contact.Store(&contact{})
 	for _, address := range set.Members {
 		if address != set.Address {
 			m.others = append(m.others, address)
 		}
 	}
 	m.wire = newWire(&set, &m.cluster, m.answer)
+	m.peers, m.wire.receive = m.wire.peers, m.receive
 	if j.identity().Cluster != 0 {
 		err = m.begin()
 	}
@@ -106,6 +108,7 @@ func Open(set Settings) (store.Store, error) {
 		return nil, err
 	}
 	m.running.Go(func() { m.run(ctx) })
+	m.running.Go(func() { m.attend(ctx) })
 	return m, nil
 }
 
@@ -115,11 +118,7 @@ func (m *member) begin() error {
 	m.machine.begin(m.cluster.Load())
 	cfg := raft.DefaultConfig()
 	cfg.LocalID, cfg.Logger, cfg.ShutdownOnRemove, cfg.NoLegacyTelemetry = raft.ServerID(m.set.Address), libraryLog(m.set.Log), false, true
-	limit := cmp.Or(m.set.silence, silence)
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = limit, limit, limit
-	if m.set.Address == alone {
-		cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = aloneSilence, aloneSilence
-	}
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = libraryTimeout, libraryTimeout, libraryTimeout
 	cfg.MaxAppendEntries = maxEntries
 	cfg.CommitTimeout = silence // only the leader's registers are read, so the others need not learn quickly what is committed
 	// Raft takes no snapshots by itself. tend makes Raft take a snapshot when the journal has grown enough. If a member
@@ -130,8 +129,8 @@ func (m *member) begin() error {
 	if err != nil {
 		return fmt.Errorf("topology.raft.data: %w", m.journal.damaged(err))
 	}
-	r.RegisterObserver(raft.NewObserver(m.watch.events, false, m.watch.wants))
 	m.raft.Store(r)
+	m.wake()
 	return nil
 }
 
@@ -139,17 +138,24 @@ func (m *member) begin() error {
 // operations on this member's registers must have ended.
 func (m *member) Close() error {
 	r := m.raft.Load()
-	if r != nil && r.State() == raft.Leader && len(m.others) > 0 {
-		_ = r.LeadershipTransfer().Error() // if this fails, the others elect a new leader a little later
+	if m.knownLeader() == m.set.Address {
+		voters, _ := m.otherVoters(r)
+		voters = slices.DeleteFunc(voters, m.peers.isSilent)
+		if quick := slices.DeleteFunc(slices.Clone(voters), func(address string) bool { return m.peers.diskOf(address).isSlow() }); len(quick) > 0 {
+			voters = quick
+		}
+		m.handOver(context.Background(), r, voters)
 	}
 	m.stop()
 	// When the journal has stopped, Raft may believe that a new term is stored, although it is not. Other members must not
 	// rely on a term that this member will forget. So Close closes the connections first.
 	m.wire.close()
 	m.journal.stop()
+	// If Raft ended now, some pending requests might never get an answer. A leader answers them all when it becomes a follower.
+	if r != nil {
+		m.followNobody(context.Background(), r.CurrentTerm())
+	}
 	m.running.Wait()
-	// If Raft ended now, some pending requests might never get an answer. So Close first waits until all requests have
-	// their answers. This takes only a short time, because Raft notices that it no longer reaches the other members.
 	m.work.Wait()
 	if r = m.raft.Load(); r != nil {
 		_ = r.Shutdown().Error() // is always nil
@@ -159,10 +165,8 @@ func (m *member) Close() error {
 
 // leader returns the address of the leader, or "" if it is unknown.
 func (m *member) leader() string {
-	if r := m.raft.Load(); r != nil {
-		if address, _ := r.LeaderWithID(); address != "" {
-			return string(address)
-		}
+	if address := m.knownLeader(); address != "" {
+		return address
 	}
 	if hint := m.hint.Load(); hint != nil && *hint != m.set.Address {
 		return *hint
@@ -177,15 +181,27 @@ type status struct {
 	Leader  string
 	Term    uint64
 	Last    uint64 // index of the last entry in the journal
+	Memos   []memo `json:",omitempty"`
 }
 
-func (m *member) status() *status {
+// statusRequest is the body of a request for the status, which may also be null.
+type statusRequest struct {
+	// Memos is set by a new leader.
+	Memos bool
+	// Cluster is the ID of its cluster, because members of other clusters may ask for the status, too.
+	Cluster uint64
+}
+
+func (m *member) status(q *statusRequest) (*status, error) {
 	s := &status{Members: m.set.Members}
 	if r := m.raft.Load(); r != nil {
-		leader, _ := r.LeaderWithID() // not m.leader(), because its result may come from another member
-		s.Leader, s.Cluster, s.Term, s.Last = string(leader), m.cluster.Load(), r.CurrentTerm(), r.LastIndex()
+		// Not m.leader(), because its result may come from another member.
+		s.Leader, s.Cluster, s.Term, s.Last = m.knownLeader(), m.cluster.Load(), r.CurrentTerm(), r.LastIndex()
 	}
-	return s
+	if q.Memos && q.Cluster == s.Cluster {
+		s.Memos = m.memory.all()
+	}
+	return s, nil
 }
 
 // sameMembers reports whether another member has the same list of members in its configuration, in any order.
@@ -200,15 +216,13 @@ type reply struct {
 	err     error
 }
 
-// ask asks members for their status. Within askTimeout, the channel gets one reply for each member.
-func (m *member) ask(addresses []string) <-chan reply {
+// ask asks members for their status. q may be nil. The channel gets one reply for each member, which is an error if it stays silent.
+func (m *member) ask(addresses []string, q *statusRequest) <-chan reply {
 	replies := make(chan reply, len(addresses))
 	for _, address := range addresses {
 		m.work.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
-			defer cancel()
 			r := reply{address: address, status: &status{}}
-			r.err = m.wire.call(ctx, address, askStatus, nil, r.status)
+			r.err = m.wire.call(context.Background(), address, askStatus, q, r.status)
 			replies <- r
 		})
 	}
@@ -219,11 +233,13 @@ func (m *member) ask(addresses []string) <-chan reply {
 func (m *member) answer(ctx context.Context, kind byte, body []byte) (any, error) {
 	switch kind {
 	case askStatus:
-		return m.status(), nil
+		return decoded(body, m.status)
+	case askPulse:
+		return decoded(body, m.answerPulse)
 	case askJoin:
 		return decoded(body, func(r *joinRequest) (any, error) { return m.admit(ctx, r) })
 	case askRegister:
 		return decoded(body, func(r *request) (any, error) { return m.execute(ctx, r) })
 	}
-	return nil, fmt.Errorf("unknown request %q: the members run different versions", kind)
+	return nil, unknownKind(kind)
 }

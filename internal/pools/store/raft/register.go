@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"ringmain/internal/pools/store"
 )
 
@@ -23,6 +21,20 @@ type request struct {
 	Text     []byte
 	// Within is how much longer the caller waits for the answer.
 	Within time.Duration
+
+	// Members up to 0.5.0 neither send nor read the other fields.
+
+	// InMemory and Lease say which method of store.Memory has returned the register. Lease implies InMemory.
+	InMemory bool `json:",omitempty"`
+	Lease    bool `json:",omitempty"`
+	// Witness saves the leader the question to the sender whether it still leads.
+	Witness *witness `json:",omitempty"`
+}
+
+// witness is the state of the member that has begun an operation, at a moment after it began.
+type witness struct {
+	Address       string
+	Cluster, Term uint64
 }
 
 // outcome is the answer to a request. For Load, it has the text and its revision. For Swap, it has the new revision.
@@ -32,199 +44,157 @@ type outcome struct {
 	Swapped  bool
 	// Refused is the reason why the text cannot be stored.
 	Refused string
+	// Memo is set if the text is only in memory.
+	Memo *origin `json:",omitempty"`
 }
 
 // errTryAgain means that a request has certainly not been executed. The caller may send it again.
 var errTryAgain = errors.New("the Raft cluster has no leader")
 
-// retryAfter is the pause between two attempts.
-const retryAfter = 20 * time.Millisecond
+// errNoMajority means that this member has given up a request, because it has lost touch with the cluster.
+var errNoMajority = errors.New("the Raft cluster has no leader that reaches a majority")
+
+const (
+	// retryAfter is the pause between two attempts.
+	retryAfter = 20 * time.Millisecond
+	// longestWait limits each operation and each request, even if the other members are alive.
+	longestWait = 20 * time.Second
+)
+
+// pause waits for retryAfter. It returns false if ctx has ended.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(retryAfter):
+		return true
+	}
+}
 
 // register implements store.Register.
 type register struct {
 	*member
-	name string
+	name            string
+	inMemory, lease bool
 }
 
 // Register implements store.Store.
-func (m *member) Register(name string) store.Register { return &register{m, name} }
+func (m *member) Register(name string) store.Register { return &register{member: m, name: name} }
+
+// InMemory implements store.Memory.
+func (m *member) InMemory(name string) store.Register {
+	return &register{member: m, name: name, inMemory: true}
+}
+
+// Lease implements store.Memory.
+func (m *member) Lease(name string) store.Register {
+	return &register{member: m, name: name, inMemory: true, lease: true}
+}
 
 // Load implements store.Register.
 func (r *register) Load(ctx context.Context) (string, uint64, error) {
-	o, err := r.do(ctx, &request{Name: []byte(r.name)})
+	o, err := r.do(ctx, &request{Name: []byte(r.name), Lease: r.lease})
 	if err != nil {
 		return "", 0, err
 	}
+	r.remember(o, o.Text)
 	return string(o.Text), o.Revision, nil
 }
 
-// Swap implements store.Register. After the timeout, the leader no longer proposes the change to the other members. But
-// if it has already proposed the change and then loses its majority, the next leader can still complete the change
-// after the timeout, unless the text has changed in the meantime.
+// Swap implements store.Register. After an error, the cluster can still complete the change, unless the text has changed in the meantime.
 func (r *register) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
 	if len(text) > maxText || len(r.name) > maxName {
 		return 0, false, fmt.Errorf("a text of %d bytes is too long: the Raft cluster stores at most %d", len(text), maxText)
 	}
-	o, err := r.do(ctx, &request{Name: []byte(r.name), Swap: true, Revision: revision, Text: []byte(text)})
+	q := &request{Name: []byte(r.name), Swap: true, Revision: revision, Text: []byte(text), InMemory: r.inMemory, Lease: r.lease}
+	o, err := r.do(ctx, q)
 	switch {
 	case err != nil:
 		return 0, false, err
 	case o.Refused != "":
 		return 0, false, errors.New(o.Refused)
 	}
+	r.remember(o, q.Text)
 	return o.Revision, o.Swapped, nil
 }
 
-// do lets the leader execute a request. While there is no leader, it tries again until the timeout.
-func (m *member) do(ctx context.Context, r *request) (*outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, m.set.Timeout)
+// remember keeps the text of an outcome for the next leader, if it is only in memory.
+func (r *register) remember(o *outcome, text []byte) {
+	if o.Memo != nil {
+		r.memory.remember(memo{Name: []byte(r.name), Text: text, Revision: o.Revision, origin: *o.Memo})
+	}
+}
+
+// do lets the leader execute a request. It waits for an attempt as long as this member is in touch with the cluster. If attempts fail, it
+// tries again until the pauses between them add up to Settings.Timeout.
+//
+// A Swap that may have been executed is sent again, too, because at most one attempt finds its revision. But if that is not the last
+// attempt, the outcome stays unknown.
+func (m *member) do(ctx context.Context, q *request) (*outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, longestWait)
 	defer cancel()
-	for {
-		o, err := m.try(ctx, r)
-		if err == nil || r.Swap && !errors.Is(err, errTryAgain) { // a Swap that may have been executed is not sent again
-			return o, err
+	var unknown error // of the first attempt of a Swap that may have been executed
+	for paused := time.Duration(0); ; paused += retryAfter {
+		o, err := m.try(ctx, q)
+		switch {
+		case err == nil && (unknown == nil || o.Swapped):
+			return o, nil
+		case err == nil:
+			return nil, unknown
+		case q.Swap && unknown == nil && !errors.Is(err, errTryAgain):
+			unknown = err
 		}
-		select {
-		case <-ctx.Done():
+		if errors.Is(err, errNoMajority) || paused >= m.set.Timeout || !pause(ctx) {
 			if why := m.trouble.Load(); why != nil && *why != "" {
 				err = fmt.Errorf("%w (%s)", err, *why)
 			}
 			return nil, err
-		case <-time.After(retryAfter):
 		}
 	}
 }
 
-func (m *member) try(ctx context.Context, r *request) (*outcome, error) {
-	end, _ := ctx.Deadline()
-	r.Within = time.Until(end)
-	switch leader := m.leader(); leader {
-	case "":
+// try makes one attempt.
+func (m *member) try(ctx context.Context, q *request) (o *outcome, err error) {
+	leader := m.leader()
+	if leader == "" {
 		return nil, errTryAgain
-	case m.set.Address:
-		return m.execute(ctx, r)
-	default:
-		return m.forward(ctx, leader, r)
 	}
-}
-
-// forward lets another member execute a request. It gives up as soon as a third one leads, because a leader whose machine has died
-// would keep it waiting for the whole timeout.
-func (m *member) forward(ctx context.Context, leader string, r *request) (*outcome, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	end, _ := ctx.Deadline()
+	q.Within, q.Witness = time.Until(end), nil
+	ctx, cancel := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	defer cancel()
-	watching.Go(func() {
-		tick := time.NewTicker(retryAfter)
-		defer tick.Stop()
-		for ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-				if now := m.leader(); now != "" && now != leader {
-					cancel()
-				}
-			}
+	defer cancel(nil)
+	watching.Go(func() { cancel(m.awaitFutility(ctx, leader)) })
+	if leader == m.set.Address {
+		o, err = m.execute(ctx, q)
+	} else {
+		if r := m.raft.Load(); r != nil {
+			q.Witness = &witness{m.set.Address, m.cluster.Load(), r.CurrentTerm()}
 		}
-	})
-	o := &outcome{}
-	return o, m.wire.call(ctx, leader, askRegister, r, o)
+		o = &outcome{}
+		err = m.wire.call(ctx, leader, askRegister, q, o)
+	}
+	if err != nil && errors.Is(context.Cause(ctx), errNoMajority) {
+		err = errNoMajority
+	}
+	return o, err
 }
 
-// execute executes a request if this member is the leader.
-func (m *member) execute(ctx context.Context, q *request) (*outcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(q.Within, m.set.Timeout))
-	defer cancel()
-	r := m.raft.Load()
-	if r == nil || r.State() != raft.Leader || !m.hasMajority(r) {
-		return nil, errTryAgain
-	}
-	if !q.Swap {
-		if err := m.confirm(ctx, r); err != nil {
-			return nil, err
+// awaitFutility returns when it is pointless to wait for a leader's answer: nil if another member leads or ctx has ended, and errNoMajority if this
+// member has been out of touch for Settings.Timeout.
+func (m *member) awaitFutility(ctx context.Context, leader string) error {
+	for outOfTouch := time.Duration(0); pause(ctx); {
+		switch now := m.knownLeader(); {
+		case now != "" && now != leader:
+			return nil
+		case m.isInTouch():
+			outOfTouch = 0
+		case outOfTouch >= m.set.Timeout:
+			return errNoMajority
+		default:
+			outOfTouch += retryAfter
 		}
-		text, revision := m.machine.load(string(q.Name))
-		return &outcome{Text: text, Revision: revision}, nil
-	}
-	command, err := encodeCommand(q)
-	if err != nil {
-		return nil, err
-	}
-	end, _ := ctx.Deadline()
-	left := time.Until(end)
-	if left <= 0 { // do not call r.Apply, for which 0 means that there is no limit
-		return nil, errTryAgain
-	}
-	f := r.Apply(command, left)
-	if err := m.wait(ctx, f); err != nil {
-		return nil, err
-	}
-	return f.Response().(*outcome), nil
-}
-
-// hasMajority reports whether a majority of the configured members has a vote. Until this is the case, the cluster must
-// not acknowledge changes, because it could lose them.
-func (m *member) hasMajority(r *raft.Raft) bool {
-	voters := 0
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
-	return voters > len(m.set.Members)/2
-}
-
-// confirm checks that a read on this member returns the latest text. It returns nil if this member was still the leader
-// at some moment during the call, and has applied all changes that were acknowledged before that moment.
-func (m *member) confirm(ctx context.Context, r *raft.Raft) error {
-	term := r.CurrentTerm()
-	if m.barrier.Load() != term {
-		if err := m.wait(ctx, r.Barrier(m.set.Timeout)); err != nil {
-			return err
-		}
-		m.barrier.Store(term)
-	}
-	// Another leader would have a later term, and a majority of the voters would know this term. So if a majority still
-	// has the same term as this member, this member is still the leader.
-	var voters []string
-	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter && string(s.Address) != m.set.Address {
-			voters = append(voters, string(s.Address))
-		}
-	}
-	replies := m.ask(voters)
-	missing := (len(voters) + 1) / 2 // answers needed from others, because this member is part of the majority
-	for range voters {
-		if missing <= 0 {
-			break
-		}
-		select {
-		case a := <-replies:
-			if a.err == nil && a.status.Cluster == m.cluster.Load() && a.status.Term == term {
-				missing--
-			}
-		case <-ctx.Done():
-			return errTryAgain
-		}
-	}
-	if missing > 0 || r.State() != raft.Leader || r.CurrentTerm() != term {
-		return errTryAgain
 	}
 	return nil
-}
-
-// wait waits until f has a result or ctx has ended.
-func (m *member) wait(ctx context.Context, f raft.Future) error {
-	ended := make(chan error, 1)
-	m.work.Go(func() { ended <- f.Error() })
-	select {
-	case err := <-ended:
-		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrEnqueueTimeout) {
-			return errTryAgain // Raft has not proposed the change
-		}
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("the Raft cluster did not answer in time: %w", ctx.Err())
-	}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -23,15 +22,10 @@ const (
 
 func isRaft(kind byte) bool { return kind >= 'A' && kind <= 'Z' }
 
-const (
-	// raftTimeout is the maximum time for a request of Raft without entries or a snapshot.
-	raftTimeout = 2 * time.Second
-	// A member gets more time to decode and store entries: a second for each slowestRate bytes, up to bulkTimeout. After a
-	// timeout, Raft sends the same entries again, which only adds to the work of a slow member.
-	slowestRate = 64 << 10
-	// bulkTimeout is the maximum time for a request with entries or a snapshot.
-	bulkTimeout = 2 * transferTime
-)
+// headerOf returns the header for a request or a reply of the member at an address.
+func headerOf(address string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(address), Addr: []byte(address)}
+}
 
 // snapshotRequest has a whole snapshot.
 type snapshotRequest struct {
@@ -51,35 +45,29 @@ func (w *wire) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-func (w *wire) send(to raft.ServerAddress, kind byte, within time.Duration, request, reply any) error {
-	ctx, cancel := context.WithTimeout(w.ctx, within)
-	defer cancel()
-	return w.call(ctx, string(to), kind, request, reply)
+func (w *wire) send(to raft.ServerAddress, kind byte, request, reply any) error {
+	return w.call(w.ctx, string(to), kind, request, reply)
 }
 
 // AppendEntries implements raft.Transport.
 func (w *wire) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	*a = raft.AppendEntriesResponse{} // *a may still contain an earlier reply
-	within := raftTimeout
-	for _, e := range q.Entries {
-		within += time.Duration(len(e.Data)) * time.Second / slowestRate
-	}
-	return w.send(to, raftAppend, min(within, bulkTimeout), q, a)
+	return w.send(to, raftAppend, q, a)
 }
 
 // RequestVote implements raft.Transport.
 func (w *wire) RequestVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return w.send(to, raftVote, raftTimeout, q, a)
+	return w.send(to, raftVote, q, a)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (w *wire) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return w.send(to, raftPreVote, raftTimeout, q, a)
+	return w.send(to, raftPreVote, q, a)
 }
 
 // TimeoutNow implements raft.Transport.
 func (w *wire) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return w.send(to, raftTimeoutNow, raftTimeout, q, a)
+	return w.send(to, raftTimeoutNow, q, a)
 }
 
 // InstallSnapshot implements raft.Transport.
@@ -88,7 +76,7 @@ func (w *wire) InstallSnapshot(_ raft.ServerID, to raft.ServerAddress, q *raft.I
 	if err != nil {
 		return err
 	}
-	return w.send(to, raftSnapshot, bulkTimeout, &snapshotRequest{*q, b}, a)
+	return w.send(to, raftSnapshot, &snapshotRequest{*q, b}, a)
 }
 
 // EncodePeer implements raft.Transport.
@@ -100,37 +88,42 @@ func (w *wire) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddre
 // SetHeartbeatHandler implements raft.Transport.
 func (w *wire) SetHeartbeatHandler(f func(raft.RPC)) { w.heartbeat.Store(&f) }
 
-// receive passes a request to Raft, and waits for the reply.
-func (w *wire) receive(kind byte, body []byte) (any, error) {
-	rpc, err := decodeRPC(kind, body)
-	if err != nil {
-		return nil, err
-	}
+// deliver passes a request to Raft's main goroutine, and waits for the reply. That goroutine hangs if the disk does.
+func (w *wire) deliver(ctx context.Context, rpc raft.RPC) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, longestWait)
+	defer cancel()
 	replies := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = replies
-	if isHeartbeat(&rpc) { // Raft's main goroutine may be writing to the disk, so heartbeats do not wait for it
-		if f := w.heartbeat.Load(); f != nil {
-			(*f)(rpc)
-		}
-	} else {
-		select {
-		case w.consumer <- rpc:
-		case <-w.ctx.Done():
-			return nil, w.ctx.Err()
-		}
+	select {
+	case w.consumer <- rpc:
+		return awaitReply(ctx, replies)
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
+}
+
+// deliverHeartbeat is like deliver, but does not wait for the main goroutine. So the heartbeat must not change the term or the role.
+func (w *wire) deliverHeartbeat(ctx context.Context, rpc raft.RPC) (any, error) {
+	replies := make(chan raft.RPCResponse, 1)
+	rpc.RespChan = replies
+	if f := w.heartbeat.Load(); f != nil {
+		(*f)(rpc)
+	}
+	return awaitReply(ctx, replies)
+}
+
+func awaitReply(ctx context.Context, replies <-chan raft.RPCResponse) (any, error) {
 	select {
 	case a := <-replies:
 		return a.Response, a.Error
-	case <-w.ctx.Done():
-		return nil, w.ctx.Err()
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
 // isHeartbeat reports whether a request has no other purpose than to show that the leader is alive.
-func isHeartbeat(rpc *raft.RPC) bool {
-	q, isAppend := rpc.Command.(*raft.AppendEntriesRequest)
-	return isAppend && q.PrevLogEntry == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0
+func isHeartbeat(q *raft.AppendEntriesRequest) bool {
+	return q.PrevLogEntry == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0
 }
 
 // decodeRPC decodes a request for Raft. If the request would make Raft panic, it returns an error.
@@ -153,7 +146,7 @@ func decodeRPC(kind byte, body []byte) (rpc raft.RPC, err error) {
 			return checkConfiguration(q.Configuration)
 		}
 	default:
-		return rpc, fmt.Errorf("unknown request %q: the members run different versions", kind)
+		return rpc, unknownKind(kind)
 	}
 	if err := json.Unmarshal(body, rpc.Command); err != nil {
 		return rpc, fmt.Errorf("the request is invalid: %w", err)

@@ -22,50 +22,39 @@ const repeat = time.Minute
 // The type watch logs what operators need to know about the cluster: a message when there is a problem, and another
 // one when the problem is solved.
 type watch struct {
-	log    *slog.Logger
-	events chan raft.Observation
-	away   map[raft.ServerID]bool // members that do not answer this leader
+	log  *slog.Logger
+	away map[string]bool // members that do not answer this leader
 
-	leads      bool      // this member was the leader at the last check
+	leadsSince time.Time // zero unless this member was the leader at the last check
 	since      time.Time // when the current problem began
 	logged     string    // the problem that was logged last, or "" if it is solved
 	quietUntil time.Time // before this time, no other message about the current problem is logged
 }
 
 func newWatch(log *slog.Logger) watch {
-	return watch{log: log, events: make(chan raft.Observation, 64), away: map[raft.ServerID]bool{}}
+	return watch{log: log, away: map[string]bool{}}
 }
 
-// wants reports whether the method update must get the event o. Raft calls wants on its own goroutines.
-func (w *watch) wants(o *raft.Observation) bool {
-	switch e := o.Data.(type) {
-	case raft.FailedHeartbeatObservation:
-		return time.Since(e.LastContact) > patience
-	case raft.ResumedHeartbeatObservation:
-		return true
+// logLead logs that this member has become the leader, which members no longer answer it, and which ones answer again.
+func (m *member) logLead(r *raft.Raft, leads bool) {
+	w := &m.watch
+	if !leads {
+		w.leadsSince = time.Time{}
+		return
 	}
-	return false
-}
-
-// update logs which members no longer answer this leader, and which ones answer again.
-func (w *watch) update() {
-	for {
-		select {
-		case o := <-w.events:
-			switch e := o.Data.(type) {
-			case raft.FailedHeartbeatObservation:
-				if !w.away[e.PeerID] {
-					w.away[e.PeerID] = true
-					w.log.Warn("a member of the Raft cluster does not answer", "member", string(e.PeerID))
-				}
-			case raft.ResumedHeartbeatObservation:
-				if w.away[e.PeerID] {
-					delete(w.away, e.PeerID)
-					w.log.Info("a member of the Raft cluster answers again", "member", string(e.PeerID))
-				}
-			}
-		default:
-			return
+	if w.leadsSince.IsZero() {
+		w.leadsSince = time.Now()
+		w.log.Info("this proxy leads the Raft cluster", "members", len(m.set.Members))
+	}
+	for _, s := range r.GetConfiguration().Configuration().Servers {
+		address := string(s.Address)
+		switch isAway := address != m.set.Address && m.peers.silentFor(address) > patience; {
+		case isAway && !w.away[address] && time.Since(w.leadsSince) > patience:
+			w.away[address] = true
+			w.log.Warn("a member of the Raft cluster does not answer", "member", address)
+		case !isAway && w.away[address]:
+			delete(w.away, address)
+			w.log.Info("a member of the Raft cluster answers again", "member", address)
 		}
 	}
 }

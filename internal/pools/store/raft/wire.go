@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"ringmain/internal/hostname"
 )
 
 // Members send each other requests. Each member receives all requests of the other members on one port. A request has
@@ -29,6 +27,7 @@ import (
 const (
 	askStatus   = 'i'
 	askJoin     = 'j'
+	askPulse    = 'p' // unknown up to 0.5.0
 	askRegister = 'r'
 )
 
@@ -47,7 +46,7 @@ const (
 	maxFrame   = 32 << 20
 	maxEntries = 16
 
-	maxConnections = 64
+	maxConnections = 256
 	// If no request arrives on a connection for idleTime, the receiving member closes the connection. The sending member
 	// only uses the connection again if less than half of idleTime has passed.
 	idleTime     = 2 * time.Minute
@@ -59,6 +58,8 @@ type wire struct {
 	set     *Settings
 	cluster *atomic.Uint64
 	answer  func(ctx context.Context, kind byte, body []byte) (any, error)
+	receive func(context.Context, raft.RPC) (any, error) // like answer, for the requests of Raft itself
+	peers   *peers
 	ctx     context.Context // ends when close is called
 	cancel  context.CancelFunc
 	work    sync.WaitGroup
@@ -78,7 +79,8 @@ type idleConn struct {
 }
 
 func newWire(set *Settings, cluster *atomic.Uint64, answer func(context.Context, byte, []byte) (any, error)) *wire {
-	w := &wire{set: set, cluster: cluster, answer: answer, consumer: make(chan raft.RPC), serving: map[net.Conn]struct{}{}, idle: map[string][]idleConn{}}
+	w := &wire{set: set, cluster: cluster, answer: answer, peers: newPeers(set),
+		consumer: make(chan raft.RPC), serving: map[net.Conn]struct{}{}, idle: map[string][]idleConn{}}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -194,7 +196,10 @@ func (w *wire) execute(kind byte, cluster uint64, body []byte) (result byte, rep
 	case isRaft(kind) && !sameCluster, otherCluster && kind != askStatus:
 		err = fmt.Errorf("%s has data of another Raft cluster, or none", w.set.Address)
 	case isRaft(kind):
-		answer, err = w.receive(kind, body)
+		var rpc raft.RPC
+		if rpc, err = decodeRPC(kind, body); err == nil {
+			answer, err = w.receive(w.ctx, rpc)
+		}
 	default:
 		answer, err = w.answer(w.ctx, kind, body)
 	}
@@ -213,7 +218,7 @@ func (w *wire) execute(kind byte, cluster uint64, body []byte) (result byte, rep
 // limitOf returns the maximum size in bytes for the body of a request of the given kind.
 func limitOf(kind byte) int {
 	switch kind {
-	case askStatus, askJoin, raftVote, raftPreVote, raftTimeoutNow:
+	case askStatus, askJoin, askPulse, raftVote, raftPreVote, raftTimeoutNow:
 		return 64 << 10
 	case askRegister:
 		return 2 * (maxText + maxName)
@@ -253,104 +258,7 @@ func decoded[R, A any](body []byte, f func(*R) (A, error)) (any, error) {
 	return f(r)
 }
 
-// unsent is the error if a request was not sent. It contains the reason. For errors.Is, it is equal to errTryAgain.
-type unsent struct{ error }
+// errUnknownKind means that the receiver does not know the kind of a request. All releases send this text.
+var errUnknownKind = errors.New("the members run different versions")
 
-func (unsent) Is(target error) bool { return target == errTryAgain }
-func (u unsent) Unwrap() error      { return u.error }
-
-// call sends a request to another member, and decodes the reply. If the request has certainly not been executed, the
-// error is errTryAgain. ctx must have a deadline.
-func (w *wire) call(ctx context.Context, address string, kind byte, request, reply any) error {
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	c, err := w.connect(ctx, address)
-	if err != nil {
-		return unsent{err}
-	}
-	deadline, _ := ctx.Deadline()
-	_ = c.SetDeadline(deadline)
-	interrupt := func() { _ = c.SetDeadline(time.Unix(1, 0)) }
-	stopWatchingWire, stopWatchingCall := context.AfterFunc(w.ctx, interrupt), context.AfterFunc(ctx, interrupt)
-	result, text, err := exchange(c, binary.BigEndian.AppendUint64([]byte{kind}, w.cluster.Load()), body)
-	// If interrupt was called, the connection cannot be used again, even if the reply has arrived.
-	if undisturbed := stopWatchingWire() && stopWatchingCall(); err == nil && !undisturbed {
-		err = context.Canceled
-	}
-	if err != nil {
-		_ = c.Close()
-		w.forget(address) // the idle connections to this member are probably broken, too
-		return fmt.Errorf("%s: %w", address, err)
-	}
-	w.keep(address, c)
-	switch result {
-	case resultOK:
-		return json.Unmarshal(text, reply)
-	case resultTryAgain:
-		return errTryAgain
-	}
-	return fmt.Errorf("%s: %.300s", address, text)
-}
-
-// exchange sends a request, and reads the reply.
-func exchange(c net.Conn, header, body []byte) (result byte, text []byte, err error) {
-	if err = writeFrame(c, header, body); err != nil {
-		return 0, nil, err
-	}
-	var reply [replyHeader]byte
-	if _, err = io.ReadFull(c, reply[:]); err != nil {
-		return 0, nil, err
-	}
-	text, err = readBody(c, reply[1:], maxFrame)
-	return reply[0], text, err
-}
-
-// connect returns an idle connection to another member, or a new one.
-func (w *wire) connect(ctx context.Context, address string) (net.Conn, error) {
-	w.mu.Lock()
-	if w.ctx.Err() != nil {
-		w.mu.Unlock()
-		return nil, net.ErrClosed
-	}
-	if list := w.idle[address]; len(list) > 0 {
-		last := list[len(list)-1]
-		w.idle[address] = list[:len(list)-1]
-		if time.Since(last.since) < idleTime/2 {
-			w.mu.Unlock()
-			return last.Conn, nil
-		}
-		_ = last.Close()
-	}
-	w.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	defer context.AfterFunc(w.ctx, cancel)()
-	var secure *tls.Config
-	if w.set.ClientTLS != nil {
-		secure = w.set.ClientTLS(address)
-	}
-	return hostname.System.Connect(ctx, address, 0, secure)
-}
-
-// keep makes a connection available to later calls.
-func (w *wire) keep(address string, c net.Conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if list := w.idle[address]; w.ctx.Err() == nil && len(list) < 4 {
-		w.idle[address] = append(list, idleConn{c, time.Now()})
-		return
-	}
-	_ = c.Close()
-}
-
-// forget closes the idle connections to another member.
-func (w *wire) forget(address string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range w.idle[address] {
-		_ = c.Close()
-	}
-	delete(w.idle, address)
-}
+func unknownKind(kind byte) error { return fmt.Errorf("unknown request %q: %w", kind, errUnknownKind) }

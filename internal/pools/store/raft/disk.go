@@ -1,0 +1,107 @@
+package raftstore
+
+import (
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"ringmain/internal/pools/store/delay"
+)
+
+// slowSync is the time of a sync from which a disk counts as slow.
+const slowSync = 300 * time.Millisecond
+
+// disk measures the syncs in a member's folder, without the time in which the process stood still. report must be called at each
+// delay.Tick. Any goroutine may use it.
+type disk struct {
+	folder string
+	clock  delay.Clock
+
+	mu       sync.Mutex
+	slowDown func()           // if it is not nil, each sync calls it first; for tests
+	recent   [3]time.Duration // the latest syncs
+	writing  stopwatch        // the journal's latest sync
+	probing  stopwatch        // the latest probe
+	round    uint64           // of the latest probe, or 0 if it has failed
+}
+
+// stopwatch times one sync.
+type stopwatch struct {
+	runs        bool
+	began, took time.Duration
+}
+
+// pending returns for how long the sync has run, or 0 if it has ended.
+func (s *stopwatch) pending(now time.Duration) time.Duration {
+	if s.runs {
+		return now - s.began
+	}
+	return 0
+}
+
+// diskReport is what a member tells the leader about its disk.
+type diskReport struct {
+	// Sync is as in store.SlowDisk, and Folder is only set if the disk is slow.
+	Sync   time.Duration
+	Folder string `json:",omitempty"`
+	// Probe is the time of the latest probe, so far. Round is its round if it has succeeded, and otherwise 0.
+	Probe time.Duration `json:",omitempty"`
+	Round uint64        `json:",omitempty"`
+
+	isWriting bool // the journal waits for a sync
+}
+
+func (r diskReport) isSlow() bool { return r.Sync >= slowSync }
+
+func (d *disk) report() diskReport {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := d.clock.Now()
+	r := diskReport{
+		Sync:  max(slices.Max(d.recent[:]), d.writing.pending(now), d.probing.pending(now)),
+		Probe: max(d.probing.took, d.probing.pending(now)), Round: d.round, isWriting: d.writing.runs,
+	}
+	if r.isSlow() {
+		r.Folder = d.folder
+	}
+	return r
+}
+
+// sync syncs a file of the journal. Only one call may run at a time.
+func (d *disk) sync(f *os.File) error { return d.measure(&d.writing, f.Sync) }
+
+// probe writes a byte to a file, and syncs it, only to measure this. Only one call may run at a time.
+func (d *disk) probe(f *os.File, round uint64) {
+	d.mu.Lock()
+	d.round = 0
+	d.mu.Unlock()
+	err := d.measure(&d.probing, func() error {
+		if _, err := f.WriteAt([]byte{'\n'}, 0); err != nil {
+			return err
+		}
+		return f.Sync()
+	})
+	if err == nil { // the journal logs what is wrong with the disk when it needs it
+		d.mu.Lock()
+		d.round = round
+		d.mu.Unlock()
+	}
+}
+
+func (d *disk) measure(s *stopwatch, sync func() error) error {
+	d.mu.Lock()
+	*s = stopwatch{runs: true, began: d.clock.Now()}
+	slowDown := d.slowDown
+	d.mu.Unlock()
+	if slowDown != nil {
+		slowDown()
+	}
+	err := sync()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	*s = stopwatch{took: s.pending(d.clock.Now())}
+	copy(d.recent[1:], d.recent[:])
+	d.recent[0] = s.took
+	return err
+}
