@@ -18,6 +18,8 @@ type modelStore struct {
 	stored func(by *process, plan string)
 	// ordered, if set, is called once when the orders have changed, before the writer has the reply.
 	ordered func()
+	// loaded, if set, is called when a process reads a register, before it has the reply.
+	loaded func(by *process, name string)
 	// raft, if set, makes each operation take its way through the members. Otherwise, the store is quick whenever it works.
 	raft *modelRaft
 }
@@ -49,7 +51,11 @@ func (m modelRegister) Load(ctx context.Context) (string, uint64, error) {
 	s := &m.p.r.store
 	var text string
 	var revision uint64
-	load := func() { text, revision = s.texts[m.name], s.revisions[m.name] }
+	load := func() {
+		if text, revision = s.texts[m.name], s.revisions[m.name]; s.loaded != nil {
+			s.loaded(m.p, m.name)
+		}
+	}
 	if s.raft != nil {
 		if err := s.raft.do(ctx, m.p, raftRead, load); err != nil {
 			return "", 0, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -282,8 +283,12 @@ func (r *progressRun) checkAllCopies() error {
 // isInSync reports whether all proxies use a node, with all its replicas in sync.
 func (r *progressRun) isInSync(g *replicaGroup) bool {
 	return !slices.ContainsFunc(r.processes, func(p *process) bool {
-		status := p.statuses[g.key]
-		return !p.serves || !status.InUse || !g.isWhole(p.rerouter.Layout().Servers[g.key], status.Replication)
+		if !p.serves {
+			return true
+		}
+		nodes := p.rerouter.Layout().Servers
+		slot := slices.IndexFunc(nodes, func(node state.Listed) bool { return node.Name == g.name })
+		return slot < 0 || !p.statuses[slot].InUse || !g.isWhole(nodes[slot], p.statuses[slot].Replication)
 	})
 }
 

@@ -31,7 +31,7 @@ func (r *slowRun) standStill(m *machine, d time.Duration) {
 }
 
 // stallProcess stalls all loops and tasks of a proxy.
-func (r *slowRun) stallProcess(p *process, d time.Duration) {
+func (r *progressRun) stallProcess(p *process, d time.Duration) {
 	for _, loop := range p.allLoops() {
 		loop.Stall(d)
 	}
@@ -53,7 +53,7 @@ func (r *slowRun) stutter(m *machine, shortest, longest, runs time.Duration) {
 func (r *slowRun) starve(longest time.Duration) {
 	r.note("all machines starve, with stalls of up to %v", longest)
 	if longest > shortStall {
-		r.allowFailures()
+		r.allowLongStalls()
 	}
 	for _, m := range r.machines {
 		r.stutter(m, 0, longest, 100*time.Millisecond)
@@ -65,6 +65,23 @@ func (r *slowRun) hiccup(m *machine) {
 	const lasts, every = 1300 * time.Millisecond, 5 * time.Second
 	r.note("%s has hiccups", m.name)
 	r.stutter(m, lasts, lasts, every-lasts)
+}
+
+// stallAnyProcess lets one proxy or server after the other stand still for up to longStall. The stalls can overlap.
+func (r *slowRun) stallAnyProcess() {
+	if r.isCalm {
+		return
+	}
+	r.allowLongStalls()
+	d := r.between(0, longStall)
+	if s := r.anyServer(); r.w.Rand().IntN(2) == 0 {
+		r.note("%s stands still for %v", s.Address(), d)
+		s.Loop.Stall(d)
+	} else if p := oneOf(r.failoverRun, r.decider(), oneOf(r.failoverRun, r.processes...)); p.runs {
+		r.note("%s stands still for %v", p.host, d)
+		r.stallProcess(p, d)
+	}
+	r.chaos.After(r.between(0, longStall), r.stallAnyProcess)
 }
 
 // slowDownSyncs gives each leader of the store a slow disk. A sole proxy has no store.
@@ -98,6 +115,20 @@ func (r *slowRun) calmDown() {
 
 func (r *slowRun) allowFailures() { r.mayFail, r.mayPromote = true, true }
 
+// allowLongStalls gives up all demands for the time until calmDown.
+func (r *slowRun) allowLongStalls() {
+	r.allowFailures()
+	r.hasLongStalls = true
+}
+
+// patience returns how long an event waits for something that must happen unless there are long stalls.
+func (r *slowRun) patience() time.Duration {
+	if r.hasLongStalls {
+		return slowSpan
+	}
+	return time.Minute
+}
+
 // coordinatorsMachine returns the machine of the coordinator, or of the sole proxy.
 func (r *slowRun) coordinatorsMachine() *machine { return r.homes[r.decider().host] }
 
@@ -120,7 +151,9 @@ func (r *slowRun) loseMachine(m *machine) {
 	if r.store.raft != nil && m.proxy != nil {
 		r.store.raft.misses(m.proxy, time.Hour)
 	}
-	r.failover = r.awaitWrites()
+	if took := r.awaitWrites(); !r.hasLongStalls {
+		r.failover = took
+	}
 }
 
 // planFailover asks for a planned failover of the victim, and waits for the answer. It may be refused.
@@ -132,7 +165,21 @@ func (r *slowRun) planFailover() {
 		r.note("the answer is %v", err)
 		answered = true
 	})
-	r.soon(time.Minute, func() bool { return answered })
+	r.soon(r.patience(), func() bool { return answered })
+}
+
+// addNode adds a node to all files, unless that has been done. The move takes some time, but need not end before the slowness does.
+func (r *slowRun) addNode() {
+	if r.moves {
+		return
+	}
+	g := r.groups[r.nodes]
+	r.note("node %s joins", g.name)
+	r.moves = true
+	g.listed = g.servers[:r.replicas+1]
+	r.reloadAll()
+	r.watchMove()
+	r.soon(r.between(0, slowSpan), func() bool { return r.moveEnded })
 }
 
 // readAtACost sends the victim one read that keeps a server busy for d, and waits for its reply, which may be an error.
@@ -160,7 +207,7 @@ func (r *slowRun) readAtACost(d time.Duration) {
 		read = nil
 	}
 	c.start()
-	if !r.soon(2*time.Minute, func() bool { return read == nil }) {
+	if !r.soon(r.patience(), func() bool { return read == nil }) && !r.hasLongStalls {
 		r.fail(errStalled, "a costly read gets no reply")
 	}
 }

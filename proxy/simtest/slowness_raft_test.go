@@ -41,7 +41,7 @@ func (m *modelRaft) do(ctx context.Context, p *process, kind raftOperation, effe
 	const retryAfter = 20 * time.Millisecond
 	answered, sentIn := make(chan struct{}, 1), -1
 	for end := p.pace.Clock() + realfleet.StoreTimeout; ctx.Err() == nil && p.pace.Clock() < end; {
-		if m.leader != nil && sentIn != m.term {
+		if m.leader != nil && sentIn != m.term && p.storeCuts == 0 {
 			if kind == raftWrite && sentIn >= 0 {
 				break
 			}

@@ -42,6 +42,10 @@ type slowRun struct {
 	isCalm bool
 	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
 	mayFail, mayPromote bool
+	// hasLongStalls is set if the pool need not get anything done until the slowness ends.
+	hasLongStalls bool
+	// failoverLimit is the longest time that the field failover may have.
+	failoverLimit time.Duration
 }
 
 // slowFigures are the results of a slowRun.
@@ -65,6 +69,8 @@ type slowUser struct {
 // runSlow plays a case, and then demands that the pool becomes whole by itself.
 func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
 	r := &slowRun{progressRun: newProgressRun(seed, trace, c.pool), slowFigures: slowFigures{failed: map[string]int{}}}
+	r.failoverLimit = slowFailoverTime
+	r.prepareSpare()
 	defer func() {
 		for _, p := range r.processes {
 			p.kill()
@@ -77,7 +83,7 @@ func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
 		return r.slowFigures, cmp.Or(r.fault, errors.New("the pool does not start: "+r.describe()))
 	}
 	for _, p := range r.processes {
-		for _, g := range r.listedGroups() {
+		for _, g := range r.groups {
 			r.startUser(p, g)
 		}
 	}
@@ -89,13 +95,27 @@ func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
 	return r.slowFigures, err
 }
 
+// prepareSpare gives the node that may join a key, which another node has until then, and machines.
+func (r *slowRun) prepareSpare() {
+	r.keys = keyOfEachNode(r.groups)
+	r.writes = make([][]*appended, len(r.keys))
+	for k, s := range r.groups[r.nodes].servers[:r.replicas+1] {
+		m := r.machineOf(r.groups[0].listed[k])
+		m.servers = append(m.servers, s)
+		r.homes[s.Address()] = m
+	}
+}
+
 func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	clear(r.counts)
 	coordinators, dials := len(r.coordinators), r.dials
 	play(r)
 	r.calmDown()
 	calmed := r.w.Now()
-	err := r.checkAllCopies()
+	err := r.checkMove()
+	if err == nil {
+		err = r.checkAllCopies()
+	}
 	isWaiting := func(u *slowUser) bool { return u.waits && u.sent <= calmed }
 	if err == nil && !r.soon(rejoinTime, func() bool { return !slices.ContainsFunc(r.users, isWaiting) }) {
 		err = fmt.Errorf("%w: a command never gets its reply", errStalled)
@@ -109,10 +129,22 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 		return fmt.Errorf("%w: %v", errFailedCommand, r.failed)
 	case !r.mayPromote && r.promotions > 0:
 		return fmt.Errorf("%w: %d replicas are promoted although machines are only slow", errNeedlessChange, r.promotions)
-	case !r.mayPromote && r.redials > maxDials*len(r.processes)*len(r.allServers()):
+	case !r.mayPromote && !r.moves && r.redials > maxDials*len(r.processes)*len(r.allServers()):
 		return fmt.Errorf("%w: %d times", errRedialling, r.redials)
-	case r.failover > slowFailoverTime:
+	case r.failover > r.failoverLimit:
 		return fmt.Errorf("%w: the failover takes %v", errStalled, r.failover)
+	}
+	return nil
+}
+
+// checkMove repairs all machines if a node joins, and demands that the move ends.
+func (r *slowRun) checkMove() error {
+	if !r.moves {
+		return nil
+	}
+	r.healTogether(r.machines)
+	if !r.soon(time.Minute, r.isWhole) {
+		return fmt.Errorf("%w: the move does not end", errNoProgress)
 	}
 	return nil
 }
@@ -152,10 +184,10 @@ func (r *slowRun) startUser(p *process, g *replicaGroup) {
 }
 
 // awaitWrites lets time pass until each client of a running proxy has had a new write acknowledged, and returns how long that has taken.
-// It gives up after a minute.
+// It gives up when its patience ends.
 func (r *slowRun) awaitWrites() time.Duration {
 	began := r.w.Now()
-	r.soon(time.Minute, func() bool {
+	r.soon(r.patience(), func() bool {
 		return !slices.ContainsFunc(r.users, func(u *slowUser) bool { return u.p.runs && u.written <= began })
 	})
 	return r.w.Now() - began

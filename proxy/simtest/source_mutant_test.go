@@ -71,7 +71,7 @@ func sourceMutants() []sourceMutant {
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
-	return []sourceMutant{
+	return slices.Concat(leaseMutants(), []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
@@ -154,7 +154,7 @@ func sourceMutants() []sourceMutant {
 			hiddenCandidateScene.run, errStalled},
 		{"a member without a plan reaches no server", "pools/fleet/reach.go", "FirstPlan(«f.files.storedLayout().Servers»)", "nil",
 			planlessMembersScene.run, errStalled},
-	}
+	})
 }
 
 // sourceHunts returns the rows with a run.
