@@ -1,18 +1,13 @@
 package simtest
 
 import (
-	"bufio"
 	"context"
-	"errors"
-	"strings"
-	"syscall"
 	"time"
 
 	"ringmain/health"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
-	"ringmain/resp"
 )
 
 // This file starts proxies whose probes take as long as real ones, because the check of progress measures time. The probes of simMonitor give
@@ -27,7 +22,7 @@ func startTimed(p *process) {
 	timeout := time.Duration(file.Pools["main"].Health.Timeout)
 	p.begin()
 	p.world.monitor = func(c pools.Checked) pools.Monitor {
-		return &timedMonitor{Checked: c, world: p.world, timeout: timeout, generations: map[int]int{}, news: make(chan struct{}, 1)}
+		return &timedMonitor{Checked: c, world: p.world, timeout: timeout, probers: map[int]*timedProber{}, news: make(chan struct{}, 1)}
 	}
 	p.pace.stepped = p.watch
 	p.rerouter, p.layout = nil, nil
@@ -45,17 +40,20 @@ func startTimed(p *process) {
 // timedMonitor is health.Monitor for a durable pool, with tasks of the process in place of goroutines. It implements pools.Monitor.
 type timedMonitor struct {
 	pools.Checked
-	world       *simWorld
-	timeout     time.Duration // health.timeout
-	generations map[int]int   // how often each slot has got another server
-	news        chan struct{} // has an element if the time of the next probe may have changed
+	world   *simWorld
+	timeout time.Duration        // health.timeout
+	probers map[int]*timedProber // by slot, from the first probe of its present server on
+	news    chan struct{}        // has an element if the time of the next probe may have changed
 }
 
 func (m *timedMonitor) Run(ctx context.Context) error {
 	for w := m.world; ctx.Err() == nil; {
 		for _, slot := range m.Detector.Due(w.Now()) {
-			generation := m.generations[slot]
-			w.Go(func() { m.probed(slot, generation, m.probe(m.Address(slot))) })
+			if m.probers[slot] == nil {
+				m.probers[slot] = &timedProber{world: w, target: health.Target{Address: m.Address(slot), Timeout: m.timeout}}
+			}
+			prober := m.probers[slot]
+			w.Go(func() { m.probed(slot, prober, prober.probe()) })
 		}
 		until := time.Duration(pace.Never)
 		if at, ok := m.Detector.Next(); ok {
@@ -66,33 +64,22 @@ func (m *timedMonitor) Run(ctx context.Context) error {
 	return nil
 }
 
-// probe asks a server for its role. It sends no PING, whose MISCONF a durable pool ignores.
-func (m *timedMonitor) probe(address string) health.Outcome {
-	conn, _ := m.world.Dialer(health.Target{Address: address, Timeout: m.timeout})(context.Background()) // it dials in Write
-	defer conn.Close()
-	_, err := conn.Write(resp.AppendCommand(nil, "ROLE"))
-	line := ""
-	if err == nil {
-		line, err = bufio.NewReaderSize(conn, 16).ReadString('\n')
-	}
-	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return health.Outcome{Kind: health.Failed, Reason: "refuses connections"}
-	case err != nil:
-		return health.Outcome{Kind: health.Failed, Reason: "does not answer"} // see health.Silent
-	case !strings.HasPrefix(line, "*3"):
-		return health.Outcome{Kind: health.Failed, Reason: "is a replica, where a primary is expected"}
-	}
-	return health.Outcome{Kind: health.OK}
-}
-
-func (m *timedMonitor) probed(slot, generation int, o health.Outcome) {
-	if generation != m.generations[slot] {
+func (m *timedMonitor) probed(slot int, by *timedProber, o health.Outcome) {
+	if by != m.probers[slot] {
+		by.close()
 		return
 	}
 	m.notify()
 	if change, changed := m.Detector.Probed(m.world.Now(), slot, o, m.Slow(slot)); changed {
 		m.Changed(change)
+	}
+}
+
+// dropProber is called when a slot loses its server.
+func (m *timedMonitor) dropProber(slot int) {
+	if prober := m.probers[slot]; prober != nil {
+		prober.close()
+		delete(m.probers, slot)
 	}
 }
 
@@ -114,18 +101,18 @@ func (m *timedMonitor) Configure(_ context.Context, s health.Settings) {
 }
 
 func (m *timedMonitor) Retire(_ context.Context, slot int) {
-	m.generations[slot]++
+	m.dropProber(slot)
 	m.Detector.Retire(slot)
 }
 
 func (m *timedMonitor) Replace(_ context.Context, slot int, reason string, apply func(health.Verdict)) {
-	m.generations[slot]++
+	m.dropProber(slot)
 	m.notify()
 	apply(m.Detector.Replaced(m.world.Now(), slot, reason))
 }
 
 func (m *timedMonitor) ReplaceUnproven(_ context.Context, slot int, reason string, apply func(health.Verdict)) {
-	m.generations[slot]++
+	m.dropProber(slot)
 	m.notify()
 	apply(m.Detector.ReplacedByUnproven(m.world.Now(), slot, reason))
 }

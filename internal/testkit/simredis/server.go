@@ -8,6 +8,8 @@
 //
 // Servers replicate each other over the simulated network, with the ids, offsets and partial resynchronisations of Redis (ReplicaOf).
 //
+// On a Host, commands and new connections can cost time (Server.Cost and Server.HandshakeTime).
+//
 // If the server crashes, a test can restart it with the data of an earlier Snapshot. After a connection was closed, some of
 // its requests may still be in the buffers of the network or of a paused host. The server executes these requests when the
 // loop reads them, unless a CLIENT KILL for this connection arrives first.

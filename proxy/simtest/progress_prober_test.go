@@ -1,0 +1,96 @@
+package simtest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+
+	"ringmain/health"
+	"ringmain/resp"
+)
+
+// proberMaxAge is the constant maxAge of package health.
+const proberMaxAge = 2 * time.Second
+
+// timedProber has the connections and round trips of health.Prober, which reads the real clock. It only asks for a server's role, because a
+// durable pool ignores the MISCONF of PING. Only tasks of its process may use it.
+type timedProber struct {
+	world   *simWorld
+	target  health.Target
+	conn    net.Conn      // or nil
+	dialled time.Duration // when it has last tried to open a connection
+}
+
+// probe is health.Prober.Probe.
+func (p *timedProber) probe() health.Outcome {
+	end := p.world.Clock() + p.target.Timeout
+	former := health.Outcome{Kind: health.Failed}
+	if p.conn != nil {
+		former = judgeRole(roundTrip(p.conn, "ROLE"))
+		if former.Kind == health.Failed {
+			p.close()
+		}
+		if now := p.world.Clock(); now >= end || former.Kind != health.Failed && now-p.dialled < proberMaxAge {
+			return former
+		}
+	}
+	fresh, outcome := p.connect()
+	p.dialled = p.world.Clock()
+	if outcome.Kind == health.Failed {
+		_ = fresh.Close()
+		if former.Kind != health.Failed {
+			return former
+		}
+		return outcome
+	}
+	p.close()
+	p.conn = fresh
+	return outcome
+}
+
+// connect probes on a new connection, which the caller must close. As in package health, two round trips come first.
+func (p *timedProber) connect() (net.Conn, health.Outcome) {
+	conn, _ := p.world.Dialer(p.target)(context.Background()) // it dials in Write
+	for _, greeting := range [][]string{{"HELLO", "2"}, {"CLIENT", "GETNAME"}} {
+		if _, err := roundTrip(conn, greeting...); err != nil {
+			return conn, judgeRole(nil, err)
+		}
+	}
+	return conn, judgeRole(roundTrip(conn, "ROLE"))
+}
+
+func (p *timedProber) close() {
+	if p.conn != nil {
+		_ = p.conn.Close()
+		p.conn = nil
+	}
+}
+
+// roundTrip sends a command, and returns its reply.
+func roundTrip(conn net.Conn, args ...string) (reply []byte, err error) {
+	_, err = conn.Write(resp.AppendCommand(nil, args...))
+	for buffer, size := make([]byte, 256), 0; err == nil && size == 0; {
+		var n int
+		if n, err = conn.Read(buffer); err == nil {
+			reply = append(reply, buffer[:n]...)
+			size, err = element(reply)
+		}
+	}
+	return reply, err
+}
+
+// judgeRole returns the outcome for the result of ROLE.
+func judgeRole(reply []byte, err error) health.Outcome {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return health.Outcome{Kind: health.Failed, Reason: "refuses connections"}
+	case err != nil:
+		return health.Outcome{Kind: health.Failed, Reason: "does not answer"} // see health.Silent
+	case !bytes.HasPrefix(reply, []byte("*3")):
+		return health.Outcome{Kind: health.Failed, Reason: "is a replica, where a primary is expected"}
+	}
+	return health.Outcome{Kind: health.OK}
+}
