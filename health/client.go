@@ -55,6 +55,9 @@ type Target struct {
 	Writable bool
 	// UsageInterval is the least time between two probes that also read the server's Usage. If it is 0, none does.
 	UsageInterval time.Duration
+
+	// grace is as in patientConn. It is nil except in the copy that a Prober has.
+	grace func() time.Duration
 }
 
 // Quiet stops the client library from writing messages to standard error. These messages are not needed, because the
@@ -99,6 +102,9 @@ func (t *Target) dial(ctx context.Context) (net.Conn, error) {
 	conn, err := t.connect(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if t.grace != nil {
+		conn = &patientConn{Conn: conn, grace: t.grace}
 	}
 	if t.TLS == nil {
 		return &refusedConn{Conn: conn}, nil

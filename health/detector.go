@@ -18,6 +18,8 @@ type server struct {
 	// probe is in progress.
 	next, started time.Time
 	probing       bool
+	// regular is zero, or the time of the next regular probe while the server is asked once more, see askOnceMore.
+	regular time.Time
 	// failures is the number of failed probes since the last successful one. successes is the number of successful
 	// probes since the last failed one. So one of these two numbers is always 0.
 	failures, successes int
@@ -138,6 +140,7 @@ func (d *Detector) Replaced(now time.Time, server int, reason string) Verdict {
 	s.verdict = Verdict{Since: now, Reason: reason}
 	s.next, s.probing, s.refused, s.unproven, s.retired = now, false, false, false, false
 	s.failures, s.successes, s.busy, s.heard = 0, 0, time.Time{}, now
+	s.regular = time.Time{}
 	return s.verdict
 }
 
@@ -158,6 +161,12 @@ func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Chan
 	if o.Kind != Failed {
 		s.heard = now
 	}
+	regular := s.regular
+	s.regular = time.Time{}
+	if !regular.IsZero() && isSilence(o) && !s.refused {
+		s.next = regular
+		return Change{}, false
+	}
 	// The interval begins at the start of a probe, not at its end. So a probe that ends with a timeout does not delay
 	// the next one.
 	s.next = d.nextProbe(s.started)
@@ -176,10 +185,24 @@ func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Chan
 	default: // Busy: this probe does not show whether the server works
 		return Change{}, false
 	}
-	if !d.decide(now, s, o.Reason) {
-		return Change{}, false
+	if d.decide(now, s, o.Reason) {
+		return Change{server, s.verdict}, true
 	}
-	return Change{server, s.verdict}, true
+	if isSilence(o) && s.failures == 1 && s.verdict.State == Up {
+		d.askOnceMore(now, s)
+	}
+	return Change{}, false
+}
+
+func isSilence(o Outcome) bool { return o.Kind == Failed && Silent(o.Reason) }
+
+// askOnceMore follows the first probe without an answer by another one at once, if that ends about when the next is due. Otherwise, a
+// server that stalls again and again could miss each probe, and answer in between. The silence of this probe does not count.
+func (d *Detector) askOnceMore(now time.Time, s *server) {
+	took := now.Sub(s.started)
+	if took > 0 && s.next.Sub(now) >= took*3/4 {
+		s.regular, s.next = s.next, now
+	}
 }
 
 // decide changes the state of a server if the results of its latest probes require it. changed says whether the state

@@ -73,6 +73,8 @@ type Prober struct {
 	noConfig bool
 	// noRole is set while the server refuses ROLE. Probes then read INFO replication, too.
 	noRole bool
+	// hasFailed is set if the latest probe has failed.
+	hasFailed bool
 
 	usage         Usage
 	usageAnswered time.Time // when the server last replied to askUsage, even with an error
@@ -80,7 +82,20 @@ type Prober struct {
 
 // NewProber returns a Prober. It opens no connection before the first call of Probe. The caller must
 // close the Prober.
-func NewProber(t Target) *Prober { return &Prober{target: t} }
+func NewProber(t Target) *Prober {
+	p := &Prober{target: t}
+	p.target.grace = p.grace
+	return p
+}
+
+// grace returns how much longer a probe waits after this process has stood still. Only the first probe that may fail gets its whole time
+// again, so that a starved process still notices a dead server soon.
+func (p *Prober) grace() time.Duration {
+	if p.hasFailed {
+		return readingTime
+	}
+	return p.target.Timeout
+}
 
 // Close closes the connection. After that, the Prober opens no new connection.
 func (p *Prober) Close() error { return p.use(nil, true) }
@@ -104,8 +119,15 @@ func (p *Prober) use(client *redis.Client, final bool) error {
 // Found returns the facts from the latest successful probe. It must not be called during a probe.
 func (p *Prober) Found() Found { return p.found }
 
-// Probe checks the server. It takes at most the target's Timeout, and returns at once if ctx is cancelled.
+// Probe checks the server. It takes at most the target's Timeout, unless this process stands still meanwhile. It returns at once if ctx
+// is cancelled.
 func (p *Prober) Probe(ctx context.Context) Outcome {
+	outcome := p.probe(ctx)
+	p.hasFailed = outcome.Kind == Failed
+	return outcome
+}
+
+func (p *Prober) probe(ctx context.Context) Outcome {
 	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
 	client := p.current()
