@@ -22,21 +22,21 @@ import (
 type Control struct {
 	World   pace.World
 	Loop    ioloop.Loop
-	servers []*backend.Server // used on the loop only; empty before open and after close
+	servers []*line // used on the loop only; empty before open and after close
 
 	// For CallAt, and used on the loop only: template has the options for each address.
 	template  *backend.Options
-	addressed map[string]*backend.Server
+	addressed map[string]*line
 }
 
 // Open connects to the servers. It returns false if ctx ends first.
 func (c *Control) Open(ctx context.Context, options []*backend.Options) bool {
 	return pace.OnLoop(ctx, c.World, c.Loop, func() {
 		for _, opt := range options {
-			c.servers = append(c.servers, backend.NewServer(c.Loop, opt))
+			c.servers = append(c.servers, c.newLine(*opt))
 		}
 		c.template = options[0]
-		c.addressed = map[string]*backend.Server{}
+		c.addressed = map[string]*line{}
 	})
 }
 
@@ -59,7 +59,7 @@ func (c *Control) Close() {
 func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Server)) {
 	ioloop.PostWithRetry(ctx, c.Loop, func() {
 		if c.servers != nil {
-			f(c.servers[server])
+			f(c.servers[server].Server)
 		}
 	})
 }
@@ -73,8 +73,8 @@ func (c *Control) Connect(ctx context.Context, server int, to state.Listed) {
 		}
 		s.ReplaceWith(to.Name, to.Address)
 		for _, other := range c.servers { // the server may have had another slot before, which still has its pending kills
-			if other != s {
-				s.CopyPendingKills(other)
+			if other.Server != s {
+				s.CopyPendingKills(other.Server)
 			}
 		}
 	})
@@ -110,11 +110,11 @@ func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
 
 func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
 	a := &receiver{done: make(chan struct{}), database: database}
-	c.OnServer(ctx, server, func(s *backend.Server) { a.send(s, args) })
+	c.OnServer(ctx, server, func(*backend.Server) { a.send(c.servers[server], args) })
 	return a
 }
 
-// addressedTimeout limits each call of CallAt, because an election waits for the servers that hang.
+// addressedTimeout limits each call of CallAt on a calm machine, because an election waits for the servers that hang.
 const addressedTimeout = time.Second
 
 // CallAt sends a command to database 0 of the server at an address, and returns the reply. All calls to an address share one
@@ -150,7 +150,7 @@ func (c *Control) PinAt(ctx context.Context, address, runID string) {
 }
 
 // serverAt returns the connections for CallAt. It must be called on the loop.
-func (c *Control) serverAt(address string) *backend.Server {
+func (c *Control) serverAt(address string) *line {
 	s := c.addressed[address]
 	if s == nil {
 		opt := *c.template
@@ -162,7 +162,7 @@ func (c *Control) serverAt(address string) *backend.Server {
 		opt.Wait = 0 // a replica that loads its copy must answer INFO
 		opt.Backoff = backend.Backoff{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond}
 		opt.Log = slog.New(slog.DiscardHandler) // the controller says which servers fail
-		s = backend.NewServer(c.Loop, &opt)
+		s = c.newLine(opt)
 		c.addressed[address] = s
 	}
 	return s
@@ -204,13 +204,14 @@ type receiver struct {
 	err      error
 	done     chan struct{}
 	database int
-	to       *backend.Server // where the command has gone; used on the loop only
+	to       *line // where the command has gone; used on the loop only
 }
 
 // send sends the command. It must be called on the loop.
-func (a *receiver) send(to *backend.Server, args []string) {
+func (a *receiver) send(to *line, args []string) {
 	const protocol, mayWrite, slow = 2, true, false
 	a.to = to
+	to.sending()
 	to.Conn(protocol, a.database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 }
 
@@ -222,12 +223,14 @@ func (a *receiver) Reply(_ uint64, b []byte, last bool) {
 		a.reply = append(a.reply, b...)
 	}
 	if last {
+		a.to.ended(nil)
 		close(a.done)
 	}
 }
 
 // Failed implements backend.Receiver.
 func (a *receiver) Failed(_ uint64, f *backend.Failure) {
+	a.to.ended(f)
 	a.err = callError{f}
 	close(a.done)
 }

@@ -19,7 +19,7 @@ func TestErrorOfACallTellsWhetherItMayBeRepeated(t *testing.T) {
 		"timed out":                 {backend.Failure{Reason: "did not answer within 1s"}, false, true},
 		"refused":                   {backend.Failure{Reason: "is unreachable", Rebuffed: true}, false, false},
 	} {
-		a := &receiver{done: make(chan struct{})}
+		a := &receiver{done: make(chan struct{}), to: &line{clock: backend.Clock}}
 		a.Failed(0, &c.failure)
 		err := fmt.Errorf("INFO: %w", a.err)
 		if isUnsent, isQuiet := errors.Is(err, remote.ErrNoPermit), remote.IsSilence(err); isUnsent != c.isUnsent || isQuiet != c.isQuiet {

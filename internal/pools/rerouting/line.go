@@ -1,0 +1,56 @@
+package rerouting
+
+import (
+	"time"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/pools/pace"
+)
+
+// line has a Control's connections to one server. Their time limit follows how long the server has recently kept calls waiting, so that
+// a slow one is not given up again and again. It is used on the loop only.
+type line struct {
+	*backend.Server
+	clock func() time.Duration
+	// opt belongs to Server. calm is its Request without any delay.
+	opt  *backend.Options
+	calm time.Duration
+
+	delays pace.Delays
+	// pending counts the calls that have not ended. since is when the server's present silence began, or 0 if no call has asked it.
+	pending int
+	since   time.Duration
+}
+
+// longestStall is the longest silence that counts as a delay. After a longer one, the server is back from a failure.
+const longestStall = 5 * time.Second
+
+func (c *Control) newLine(opt backend.Options) *line {
+	return &line{Server: backend.NewServer(c.Loop, &opt), clock: c.World.Clock, opt: &opt, calm: opt.Request}
+}
+
+// sending must be called before each call.
+func (l *line) sending() {
+	now := l.clock()
+	if l.pending == 0 { // no deadline may come before an earlier one
+		l.opt.Request = l.calm + l.delays.Slack(now)
+	}
+	if l.pending++; l.since == 0 {
+		l.since = now
+	}
+}
+
+// ended must be called after each call, with its failure or nil.
+func (l *line) ended(f *backend.Failure) {
+	now := l.clock()
+	l.pending--
+	switch {
+	case f != nil && !f.Rebuffed && f.Reason != backend.ReasonNoPermit: // the silence goes on
+		return
+	case f == nil && now-l.since <= longestStall:
+		l.delays.Note(now, now-l.since)
+	}
+	if l.since = 0; l.pending > 0 {
+		l.since = now
+	}
+}
