@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
@@ -20,6 +21,8 @@ const (
 	copiesPerAttempt = 2
 	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
 	reconnectTime = 50 * time.Millisecond
+	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled.
+	askAgainTime = 500 * time.Millisecond
 )
 
 // dropRules has the reasons for which a replica that is not out is dropped. The first row that applies decides, and one without a code
@@ -29,6 +32,7 @@ var dropRules = []struct {
 	applies func(*evidence) bool
 }{
 	{"", func(e *evidence) bool { return !e.found.answers() && e.failingFor < reconnectTime }},
+	{"", func(e *evidence) bool { return e.isSilent() && e.failingFor < askAgainTime }},
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
@@ -70,7 +74,8 @@ type evidence struct {
 	own, source    traits.Traits
 	othersReachIt  bool
 
-	// reached is set if the replica has all that the primary had at the time since. Otherwise, behindFor has passed since then.
+	// reached is set if the replica has all that the primary had at the time since. Otherwise, it has been behind for at least behindFor,
+	// which leaves out the time in which the primary or this process has kept the polls waiting.
 	reached   bool
 	since     time.Time
 	behindFor time.Duration
@@ -92,13 +97,14 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	if w.since.IsZero() {
 		w.target = l.primary.Offset
 		w.since = l.asked
+		w.known = l.answered
 	}
 	e.since = w.since
 	e.reached = found.follows(l.primary) && found.Offset >= w.target
 	if e.reached {
 		w.since = time.Time{}
 	} else {
-		e.behindFor = polled.Sub(w.since)
+		e.behindFor = l.answered.Sub(w.known)
 	}
 	switch {
 	case found.follows(l.primary) || !entry.IsAwaited() && (found.Syncing || found.answers() && l.primary.Receivers > 0):
@@ -112,9 +118,9 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	case !slices.Contains(n.view.Missed, entry.Address):
 		w.missed = time.Time{}
 	case w.missed.IsZero() || w.missed.Before(n.answersSince):
-		w.missed = l.asked
+		w.missed = polled
 	default:
-		e.missedFor = l.asked.Sub(w.missed)
+		e.missedFor = l.answered.Sub(w.missed)
 	}
 	if w.retry.IsZero() && w.fullCopies == 0 { // it was attached in another phase, or by another controller
 		w.fullCopies = l.primary.FullCopies
@@ -136,6 +142,11 @@ func (w *watch) countCopies(found, primary *Status) int64 {
 		w.counted, w.copied = primary.FullCopies, found.Copied
 	}
 	return primary.FullCopies - w.fullCopies
+}
+
+// isSilent reports whether the replica has given neither an answer nor a refusal.
+func (e *evidence) isSilent() bool {
+	return remote.IsSilence(e.found.Err) && !e.found.Refuses && e.found.Life == ""
 }
 
 // fault returns why the replica must be dropped now, or zero.

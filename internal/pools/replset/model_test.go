@@ -50,6 +50,11 @@ func (w *world) newServer(address string) *server {
 	return &server{Status: Status{Address: address, RunID: id, ReplID: id, Counters: neverReset}, traits: traits.Traits{RunID: id}}
 }
 
+// rebuff is the error for a server whose machine refuses connections.
+type rebuff struct{ error }
+
+func (rebuff) IsRebuff() bool { return true }
+
 func (w *world) newID() string {
 	w.ids++
 	return fmt.Sprint("id", w.ids)
@@ -57,7 +62,9 @@ func (w *world) newID() string {
 
 func (s *server) err() error {
 	switch {
-	case s.crashed, s.hung:
+	case s.crashed:
+		return rebuff{errSilent}
+	case s.hung:
 		return errSilent
 	case s.refuses:
 		return errRefused

@@ -12,9 +12,9 @@ import (
 // watch is what a node remembers about a server from one poll to the next, within one term.
 type watch struct {
 	// target is an offset that the primary had at the time since or later, and that the replica has not reached yet. since is zero if
-	// there is none.
-	target int64
-	since  time.Time
+	// there is none. known is when the primary's answer with it has arrived.
+	target       int64
+	since, known time.Time
 	// failing is when the replica began to fail, or zero.
 	failing time.Time
 	// missed is since when it has been in View.Missed, or zero.

@@ -9,10 +9,10 @@ import (
 
 // This file watches a primary in use.
 
-// look is a poll that the primary has answered. It was asked at the time asked.
+// look is a poll that the primary has answered. The polls of the replicas follow it.
 type look struct {
-	primary *Status
-	asked   time.Time
+	primary         *Status
+	asked, answered time.Time
 }
 
 // serve enters the phase Serving.
@@ -70,7 +70,7 @@ func (n *Node) watchPrimary(tend func(look)) {
 		default:
 			n.primaryCounters = primary.Counters
 			n.lastLook = lastLook{failures: primary.Failures, seen: refusals}
-			tend(look{primary, asked})
+			tend(look{primary, asked, n.now})
 		}
 	})
 }
