@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/pace"
@@ -116,20 +117,20 @@ func (c *Coordinator) inSlot(ctx context.Context, server, database int) remote.A
 	})
 }
 
-// maxRenewals limits how often one command waits for the store.
-const maxRenewals = 3
+// maxRepeats limits how often one command is kept back for lack of the role.
+const maxRepeats = 10
 
 // withRenewal returns an Asker that repeats a command which was not executed because the role had run out, once the store has confirmed
 // the role again. Otherwise, a stall of this process would count against the server.
 func (c *Coordinator) withRenewal(ctx context.Context, ask remote.Asker) remote.Asker {
 	return func(args ...string) ([]byte, error) {
 		reply, err := ask(args...)
-		for range maxRenewals {
+		for repeats := range time.Duration(maxRepeats) {
 			// The pause lets a connection that the expiry has cost be replaced.
-			if !errors.Is(err, remote.ErrNoPermit) || !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
+			if !errors.Is(err, remote.ErrNoPermit) || !c.mon.Sleep(ctx, c.clock()+repeats*c.set.Retry/maxRepeats) {
 				break
 			}
-			if c.checkRole(ctx) != nil || c.clock()-c.confirmed >= c.set.Permit {
+			if c.checkRole(ctx) != nil {
 				break
 			}
 			reply, err = ask(args...)

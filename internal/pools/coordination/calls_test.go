@@ -54,7 +54,7 @@ func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
 		pings     int
 	}{
 		"the store confirms the role": {remote.ErrNoPermit, func(*fakeWorld) {}, 2},
-		"the store fails":             {remote.ErrNoPermit, func(w *fakeWorld) { w.storeFails = true }, 1},
+		"the store fails for a while": {remote.ErrNoPermit, func(w *fakeWorld) { w.storeFails = true }, 2},
 		"another proxy has the role":  {remote.ErrNoPermit, func(w *fakeWorld) { w.value, w.revision = "", w.revision+1 }, 1},
 		"it may have been executed":   {errors.New("closed the connection"), func(*fakeWorld) {}, 1},
 	} {
@@ -76,7 +76,11 @@ func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
 					}
 					return err
 				})
-				w.Advance(5 * testPermit)
+				if w.Advance(5 * testPermit); w.storeFails && w.pings != 1 {
+					t.Errorf("%s: the command is sent %d times without the role", name, w.pings)
+				}
+				w.storeFails = false
+				w.Advance(testPermit)
 				if !call.HasEnded() || call.HasSucceeded() != (c.pings == 2) || w.pings != c.pings {
 					t.Errorf("%s: the command is sent %d times, want %d, and ends with %v", name, w.pings, c.pings, call.Err)
 				}

@@ -88,7 +88,7 @@ func (c *Coordinator) Run() {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	for c.mon.Sleep(c.ctx, c.clock()+c.set.Retry) {
-		c.keepRole(c.ctx, c.set.Permit/3)
+		c.renewRole()
 		if c.serves {
 			c.renewNotices()
 			c.tendVoters()

@@ -18,9 +18,12 @@ type role struct {
 	// confirmed is the time at which the Coordinator sent its latest successful request to the store. With the reply, the
 	// store has confirmed that this proxy is still the coordinator.
 	confirmed time.Duration
-	// loading and storing are set while keepRole and storePlan use the store. storeRequests counts the requests that have ended.
-	loading, storing bool
-	storeRequests    int
+	// storing is set while storePlan uses the store, and proposed is the text that it is writing.
+	storing  bool
+	proposed string
+	// renewals counts the requests of renewRole that are under way. It has sent the latest at the time asked, and sends none before retry.
+	renewals     int
+	asked, retry time.Duration
 }
 
 // TakeRole makes the caller the coordinator of a fleet. It begins a new fleet if the store has no plan, if the plan
@@ -54,7 +57,7 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	next.Term++
 	next.Epoch++
 	value = next.Encode()
-	revision, swapped, err := world.Swap(revision, value)
+	revision, swapped, err := swapOrLearn(world, revision, value)
 	if err != nil || !swapped {
 		return nil
 	}
@@ -72,9 +75,12 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	if set.Prepare != nil {
 		c.mon.Unlocked(func() { set.Prepare(&next) })
 	}
-	c.mon.Sleep(c.ctx, expired)
-	if c.keepRole(c.ctx, 0); c.Lost() {
+	for c.clock() < expired && c.mon.Sleep(c.ctx, min(expired, c.clock()+set.Retry)) {
+		c.renewRole()
+	}
+	if c.checkRole(c.ctx) != nil {
 		c.stop()
+		c.mon.Join()
 		return nil
 	}
 	return c
@@ -120,32 +126,63 @@ func (c *Coordinator) stop() {
 	c.mon.Changed()
 }
 
-// checkRole returns an error if this proxy is no longer the coordinator. If Run is late with the renewal, it first asks the store.
+// checkRole waits until enough of the role is left to send a command, however long the store needs. It returns an error if this proxy is
+// no longer the coordinator, or ctx ends first.
 func (c *Coordinator) checkRole(ctx context.Context) error {
-	if c.keepRole(ctx, c.set.Permit*5/6); c.Lost() {
+	isSettled := func() bool { return c.Lost() || c.clock()-c.confirmed < c.set.Permit*5/6 }
+	for !isSettled() && ctx.Err() == nil {
+		c.renewRole()
+		c.mon.Await(ctx, c.clock()+c.set.Retry, func() bool { return isSettled() || c.isRenewalDue() })
+	}
+	if c.Lost() {
 		return errNotCoordinator
 	}
 	return context.Cause(ctx)
 }
 
-// keepRole asks the store whether this proxy is still the coordinator, unless the latest confirmation is younger than maxAge. If a
-// request to the store is under way, it waits for that instead, or until ctx ends.
-func (c *Coordinator) keepRole(ctx context.Context, maxAge time.Duration) {
-	if c.clock()-c.confirmed < maxAge || c.Lost() {
+// maxRenewals limits the requests of renewRole that are under way.
+const maxRenewals = 4
+
+// isRenewalDue reports whether to ask the store now. The role counts from the request, so a late answer brings little of it, and the next
+// request must not wait for that.
+func (c *Coordinator) isRenewalDue() bool {
+	now, interval := c.clock(), c.set.Permit/3
+	if c.Lost() || now-c.confirmed < interval || now < c.retry {
+		return false
+	}
+	return c.renewals == 0 || c.renewals < maxRenewals && now-c.asked >= interval
+}
+
+// renewRole begins to ask the store whether this proxy is still the coordinator, if that is due.
+func (c *Coordinator) renewRole() {
+	if !c.isRenewalDue() {
 		return
 	}
-	if ended := c.storeRequests; c.loading || c.storing {
-		c.mon.Await(ctx, pace.Never, func() bool { return c.storeRequests != ended || !c.loading && !c.storing })
-		return
-	}
-	c.loading = true
-	asked, known := c.clock(), c.revision
-	value, revision, err := c.load()
-	c.loading = false
+	c.renewals++
+	c.asked = c.clock()
+	c.mon.Go(func() {
+		if !c.askStore() {
+			c.retry = c.clock() + c.set.Retry
+		}
+		c.renewals--
+		c.mon.Changed()
+	})
+}
+
+// askStore reads the plan, and reports whether it is this coordinator's. It also works while a plan is being stored, which can take
+// longer than the role lasts.
+func (c *Coordinator) askStore() bool {
+	asked, knownValue, known := c.clock(), c.value, c.revision
+	var value string
+	var revision uint64
+	var err error
+	c.mon.Unlocked(func() { value, revision, err = c.world.Load() })
 	switch {
-	case err != nil, c.storing, c.revision != known: // a Swap that has begun meanwhile has the later news
-	case revision == c.revision && value == c.value:
+	case err != nil:
+	case revision == known && value == knownValue, revision == c.revision && value == c.value, c.storing && value == c.proposed:
 		c.confirm(asked)
+		return true
+	case c.storing, c.revision != known: // a Swap that has begun meanwhile has the later news
 	default:
 		// A later plan of the same fleet and term is from this coordinator, which has missed the reply. An earlier one is from a
 		// backup. The store would then never confirm the role again, so it must be taken anew.
@@ -153,18 +190,7 @@ func (c *Coordinator) keepRole(ctx context.Context, maxAge time.Duration) {
 			c.stop()
 		}
 	}
-}
-
-// useStore makes a request to the store.
-func (c *Coordinator) useStore(request func()) {
-	c.mon.Unlocked(request)
-	c.storeRequests++
-	c.mon.Changed()
-}
-
-func (c *Coordinator) load() (value string, revision uint64, err error) {
-	c.useStore(func() { value, revision, err = c.world.Load() })
-	return value, revision, err
+	return false
 }
 
 // storePlan writes the next plan to the store, after those of earlier calls. edit gets a copy of the latest one, with the next epoch.
@@ -182,9 +208,12 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	next.Epoch++
 	edit(&next)
 	text := next.Encode()
+	c.proposed = text
 	for !c.Lost() {
-		asked := c.clock()
-		revision, swapped, err := c.swap(text)
+		asked, revision := c.clock(), c.revision
+		var swapped bool
+		var err error
+		c.mon.Unlocked(func() { revision, swapped, err = swapOrLearn(c.world, revision, text) })
 		switch {
 		case err != nil:
 			c.mon.Sleep(c.ctx, c.clock()+c.set.Retry)
@@ -200,15 +229,14 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	return nil
 }
 
-// swap replaces the value in the store, like FleetWorld.Swap. A request that has failed can still replace the value, even after it has been
-// repeated. So unless it succeeds, swap reads the store to find out.
-func (c *Coordinator) swap(text string) (revision uint64, swapped bool, err error) {
-	known := c.revision
-	c.useStore(func() { revision, swapped, err = c.world.Swap(known, text) })
+// swapOrLearn is FleetWorld.Swap. A request that has failed can still replace the value, even after it has been repeated. So unless it
+// succeeds, swapOrLearn reads the store to find out.
+func swapOrLearn(world FleetWorld, known uint64, text string) (revision uint64, swapped bool, err error) {
+	revision, swapped, err = world.Swap(known, text)
 	if err == nil && swapped {
 		return revision, true, nil
 	}
-	value, latest, failed := c.load()
+	value, latest, failed := world.Load()
 	switch {
 	case failed == nil && value == text:
 		return latest, true, nil

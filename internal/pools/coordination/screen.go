@@ -3,13 +3,18 @@ package coordination
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
 // Sighting has the values of NoticeKey and MarkerKey that the process RunID at an address has returned.
-type Sighting struct{ Address, RunID, Notice, Marker string }
+type Sighting struct {
+	Address, RunID, Notice, Marker string
+	// Asked is the time of the request, as for Follower.Observe.
+	Asked time.Duration
+}
 
 // Screen decides which notices a proxy may believe that has no plan yet, because any address can be mistyped. file has the servers in
 // its configuration, and stored those in its store, if any. If problem is not "", it says why the proxy must wait for an operator.

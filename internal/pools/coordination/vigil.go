@@ -99,6 +99,23 @@ func (v *Vigil) Heard(address string, rebuffed bool, now time.Duration) {
 	}
 }
 
+// Unasked is called for a server that has answered all requests. It has had none since, so the time up to the last round is no silence.
+// That only matters if this process has stood still.
+func (v *Vigil) Unasked(address string, now time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	lastRound := now - v.permit/4
+	for i := range v.servers {
+		s := &v.servers[i]
+		if s.deputy == address {
+			s.deputyHeard = max(s.deputyHeard, lastRound)
+		}
+		if s.address == address {
+			s.heard = max(s.heard, lastRound)
+		}
+	}
+}
+
 // HeardBusy is called when a server has answered that it runs a long script. It still counts as silent.
 func (v *Vigil) HeardBusy(address string, now time.Duration) {
 	v.mu.Lock()
