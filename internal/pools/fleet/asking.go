@@ -32,6 +32,8 @@ type planConns struct {
 	servers map[string]*backend.Server
 	named   map[string]bool // the name of the connection may have claims
 	known   map[string]*knownNotice
+
+	inbox inbox
 }
 
 // knownNotice is the latest notice of a server. While its head stays the same, the rest need not be read again.
@@ -52,6 +54,7 @@ func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigi
 	return &planConns{
 		world: world, loop: loop, template: &own, vigil: vigil,
 		servers: map[string]*backend.Server{}, named: map[string]bool{}, known: map[string]*knownNotice{},
+		inbox: inbox{arrived: make(chan struct{}, 1)},
 	}
 }
 
@@ -93,6 +96,9 @@ type notice struct {
 	answered             bool
 	rebuffed             bool   // see backend.Failure.Rebuffed
 	marker               string // is only read with planConns.readsMarkers
+	// asked is the time of the request. isPrompt is set if the answer has counted for the vigil.
+	asked    time.Duration
+	isPrompt bool
 }
 
 // request collects the reply to a command. It implements backend.Receiver.
@@ -123,14 +129,14 @@ func (q *request) Reply(_ uint64, b []byte, last bool) {
 // Failed implements backend.Receiver.
 func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 
-// ask asks the servers at these addresses for the plan, and calls f with each answer. It waits for at most askInterval.
-// It also closes the connections to all other servers. Answers count for the vigil if they take no longer than prompt.
-func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, prompt time.Duration, f func(notice)) {
-	answers, arrived, name := make(chan notice, len(addresses)), make(chan struct{}, len(addresses)), a.vigil.ConnName()
-	readsMarkers := a.readsMarkers
+// ask begins a round of requests for the plan, to the servers at these addresses. asked is the present time. The answers go to the
+// inbox, however late they are, and count for the vigil if they take no longer than prompt. ask also closes the connections to all other
+// servers.
+func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, asked, prompt time.Duration) {
+	name, readsMarkers := a.vigil.ConnName(), a.readsMarkers
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
-		asked := a.world.Clock()
+		due := a.world.Clock() + prompt
 		for _, address := range slices.Sorted(maps.Keys(addresses)) {
 			conn := a.server(address).Conn(2, database)
 			a.showClaims(address, conn, name)
@@ -139,23 +145,16 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", state.MarkerKey)
 			}
 			a.readNotice(address, conn, func(text string, reply []byte, failure *backend.Failure) {
-				a.tellVigil(address, reply, failure, asked+prompt)
-				n := notice{address: address, rebuffed: failure != nil && failure.Rebuffed}
+				n := notice{address: address, asked: asked, rebuffed: failure != nil && failure.Rebuffed}
+				n.isPrompt = a.tellVigil(address, reply, failure, due)
 				if _, ok := resp.Bulk(reply); failure == nil {
-					n = notice{address, conn.RunID(), text, ok || resp.IsNull(reply), false, string(marker)}
+					n.runID, n.text, n.marker = conn.RunID(), text, string(marker)
+					n.answered = ok || resp.IsNull(reply)
 				}
-				answers <- n
-				arrived <- struct{}{}
+				a.inbox.add(n)
 			})
 		}
 	})
-	end := a.world.Clock() + askInterval
-	for range addresses {
-		if !a.world.Wait(ctx, end, arrived) {
-			return
-		}
-		f(<-answers)
-	}
 }
 
 // readNotice asks the server at an address for its notice, on conn. It calls done with the notice or "", and the last reply or the failure.

@@ -15,8 +15,9 @@ import (
 
 // This file connects coordination.Vigil, which knows of slow commands, with the servers, the votes and the controller.
 
-// tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health.
-func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) {
+// tellVigil passes on the outcome of a request for the plan. A reply that arrives after the time due is no sign of health. The
+// result is true if it is one.
+func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Failure, due time.Duration) (isPrompt bool) {
 	now := a.world.Clock()
 	switch text, isError := resp.ErrorText(reply); {
 	case failure != nil && failure.Rebuffed:
@@ -25,7 +26,9 @@ func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Fai
 		a.vigil.HeardBusy(address, now)
 	case failure == nil && now <= due:
 		a.vigil.Heard(address, isError, now)
+		return !isError
 	}
+	return false
 }
 
 // showClaims gives a connection the name from coordination.Vigil.ConnName. It must be called on the loop.
@@ -81,7 +84,7 @@ func connectedClients(info string) int {
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
 func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
-	f.vigil.Update(p, f.follower.Until(), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
+	f.vigil.Update(p, f.lapse.since, now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}

@@ -34,11 +34,16 @@ type membership struct {
 	told         map[int]state.Condition // those of them that no slow command excuses
 	silent       []string                // the addresses of the replicas that do not answer this proxy
 	agreedSilent []string                // those that do not answer most proxies
+	found        findings
 	reach        reach
 	controller   *topology.Controller // nil unless this proxy is the coordinator
 
-	// storeFailed is the latest time at which a request for the reports or the heartbeat has failed, or 0.
+	// storeFailed is the latest time at which a request for the reports or the heartbeat has failed or was unusually late, or 0.
+	// storeDelays measures how long these requests take.
 	storeFailed atomic.Int64
+	storeDelays pace.Delays
+	// deserted is the plan in use if all servers on the machine of its coordinator are silent, and otherwise nil.
+	deserted atomic.Pointer[state.Plan]
 	// awaited is set while clients of this proxy wait for a decision, or soon will.
 	awaited atomic.Bool
 
@@ -54,8 +59,8 @@ func (f *Fleet) coordinate(ctx context.Context) {
 	warned := false
 	for ctx.Err() == nil {
 		missing := f.coordinatorIsMissing(ctx, &watch)
-		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.claimHeartbeat(ctx, watch.revision) {
-			if hasResigned := f.lead(ctx); hasResigned || ctx.Err() != nil {
+		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.writeHeartbeat(ctx, &watch.revision) {
+			if hasResigned := f.lead(ctx, watch.revision); hasResigned || ctx.Err() != nil {
 				f.endHeartbeat(ctx)
 			}
 			watch = heartbeatWatch{}
@@ -73,13 +78,13 @@ func (f *Fleet) knowsLatestPlan() bool {
 }
 
 // lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
-// proxy resigns, or when ctx ends.
-func (f *Fleet) lead(ctx context.Context) (hasResigned bool) {
+// proxy resigns, or when ctx ends. beat is the revision of its heartbeat.
+func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	latest := f.latest.Load()
 	ctx, stop := context.WithCancel(ctx)
 	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}
 	work := pace.Group{World: f.world}
-	work.Go(func() { f.beat(ctx) })
+	work.Go(func() { f.beat(ctx, beat) })
 	defer func() {
 		stop()
 		work.Wait()
@@ -218,10 +223,7 @@ func (f *Fleet) HealthChanged(_ context.Context, server int, down state.Conditio
 	} else {
 		f.down[server] = down
 	}
-	select {
-	case f.checked <- struct{}{}:
-	default:
-	}
+	notify(f.checked)
 }
 
 // The plan has the run id of each server's process. processChanged is called when a new connection to a server has

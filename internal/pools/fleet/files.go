@@ -44,7 +44,7 @@ type files struct {
 // liveMembers has the incarnations of the members that were live at a time of backend.Clock.
 type liveMembers struct {
 	incarnations []string
-	at           time.Duration
+	at, slack    time.Duration // slack is as in members
 }
 
 // MemberName returns the name by which a fleet recognises this proxy after a restart: its host and its first listener for keys.
@@ -59,7 +59,7 @@ func MemberName(cfg *config.Config, incarnation string) string {
 
 // liveAt returns the incarnations of the live members, or nil if the store has not answered lately.
 func (s *files) liveAt(now time.Duration) []string {
-	if l := s.live.Load(); l != nil && now-l.at < 2*reportInterval {
+	if l := s.live.Load(); l != nil && now-l.at < 2*reportInterval+l.slack {
 		return l.incarnations
 	}
 	return nil

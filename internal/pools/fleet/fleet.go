@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -61,10 +60,9 @@ type Fleet struct {
 	listed      atomic.Pointer[state.Layout] // the one that event loops use
 	latest      atomic.Pointer[latestPlan]   // see learnLatest; nil until the latest plan is known
 	fetched     atomic.Pointer[string]       // a text from the store that the follower has not seen yet, see findList
-	heard       map[string]time.Duration     // when this proxy sent the latest request that a server has answered, by the server's address
-	firstAsked  map[string]time.Duration     // when it sent the first request to a server, likewise
-	differ      atomic.Pointer[string]       // the result of Differs; nil until a plan is in use
-	contacts    atomic.Pointer[contacts]     // see Reach
+	heard       hearings
+	differ      atomic.Pointer[string]   // the result of Differs; nil until a plan is in use
+	contacts    atomic.Pointer[contacts] // see Reach
 	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
 	startWaits atomic.Pointer[string]
 	// compared is the result of the method file when compareWithFile was last called.
@@ -73,10 +71,13 @@ type Fleet struct {
 	mistaken []state.Listed
 	// planless counts the rounds before the first plan.
 	planless int
+	// stalls measures for how long this process stands still.
+	stalls pace.Delays
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
 	permit    backend.Permit // the permit to use the plan at all
+	lapse     lapse          // of permit
 	permits   [state.MaxSlots]nodePermit
 	planConns *planConns                 // asks the servers for the plan
 	applied   atomic.Pointer[state.Plan] // the plan that event loops use
@@ -106,7 +107,7 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 	f := &Fleet{
 		host: set.Pool, world: set.World, log: set.Log, incarnation: set.Incarnation, loop: set.Loop, snapshot: set.Snapshot, options: set.Options[:state.MaxSlots],
 		pool: name, cfg: pool, scope: scope, first: first, served: make(chan struct{}),
-		heard: map[string]time.Duration{}, firstAsked: map[string]time.Duration{},
+		heard:    hearings{},
 		follower: coordination.NewFollower(file.Hashing, pool.Refuge(), fleetPermit), vigil: vigil, planConns: newPlanConns(set.World, set.Loop, set.Options[0], vigil),
 		hashing: file.Hashing, refuge: pool.Refuge(), board: rerouting.NewBoard(set.Pool), moves: set.Moves,
 		membership: membership{checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
@@ -141,11 +142,15 @@ func (f *Fleet) Run(ctx context.Context) error {
 		work.Go(func() { f.stateFormat(ctx) })
 	}
 	tick := pace.Every(f.world, askInterval)
-	for ctx.Err() == nil {
+	for last := f.world.Clock(); ctx.Err() == nil; {
+		now := f.world.Clock()
+		f.stalls.Note(now, now-last-askInterval)
+		last = now
 		f.ask(ctx)
 		f.apply(ctx)
 		if f.plans != nil {
 			f.noteAwaited(f.applied.Load())
+			f.noteFindings()
 		}
 		tick.Wait(ctx, nil)
 	}
@@ -177,23 +182,7 @@ func (f *Fleet) addresses() map[string]bool {
 // ask asks the servers for the plan.
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
-	var seen []coordination.Sighting
-	reached := map[string]bool{}
-	f.planConns.readsMarkers = f.follower.Plan() == nil
-	f.planConns.ask(ctx, f.refuge, addresses, time.Duration(f.file().Health.Timeout), func(n notice) {
-		seen = append(seen, coordination.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker})
-		reached[n.address] = n.answered || n.rebuffed
-		if n.answered {
-			f.heard[n.address] = asked
-		}
-		if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
-			c.MissesNotice(n.address)
-		}
-		if n.rebuffed {
-			f.suspect(n.address)
-		}
-	})
-	f.noteAsked(addresses, asked)
+	seen, reached := f.runRound(ctx, addresses, asked)
 	if f.follower.Plan() == nil {
 		file := rerouting.ListOf(f.file())
 		if slices.Equal(file, f.mistaken) { // even if the servers that have shown this fail
@@ -207,9 +196,7 @@ func (f *Fleet) ask(ctx context.Context) {
 			return
 		}
 	}
-	for _, s := range seen {
-		f.follower.Observe(s.Address, asked, s.RunID, s.Notice)
-	}
+	f.observe(seen)
 	if text := f.fetched.Swap(nil); text != nil {
 		f.follower.Learn(*text)
 	}
@@ -218,28 +205,17 @@ func (f *Fleet) ask(ctx context.Context) {
 			"To use these servers instead, as after a restore, stop all members and empty the store")
 	}
 	f.learnLatest()
-	f.findSilentReplicas(asked)
-	f.countReached(asked)
-	f.noteContacts(reached, asked)
-	f.suspectSilentPrimaries(asked)
-}
-
-// noteAsked notes the time of a request to some servers, and forgets all others.
-func (f *Fleet) noteAsked(addresses map[string]bool, asked time.Duration) {
-	for address := range addresses {
-		if _, isKnown := f.firstAsked[address]; !isKnown {
-			f.firstAsked[address] = asked
-		}
-	}
-	isGone := func(address string, _ time.Duration) bool { return !addresses[address] }
-	maps.DeleteFunc(f.heard, isGone)
-	maps.DeleteFunc(f.firstAsked, isGone)
+	now := f.world.Clock()
+	f.findSilentReplicas(now)
+	f.countReached(now)
+	f.noteContacts(reached, max(asked, now-askInterval))
+	f.suspectSilentPrimaries()
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.
 func (f *Fleet) lastHeard(node state.Listed) (asked time.Duration) {
 	for _, address := range node.Servers() {
-		asked = max(asked, f.heard[address])
+		asked = max(asked, f.heard[address].answered)
 	}
 	return asked
 }

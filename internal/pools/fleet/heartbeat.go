@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ const (
 	// A member that wakes up later than maxLateness counts as starved of processor time for starvedTime. The coordinator may be, too.
 	maxLateness = 200 * time.Millisecond
 	starvedTime = 10 * time.Second
+	// A request to the store that takes lateAnswer longer than usual may have met an election, and so may the coordinator's.
+	lateAnswer = 500 * time.Millisecond
 )
 
 // heartbeatWatch is what a member has seen of the heartbeat. Times are from backend.Clock, and 0 for never.
@@ -56,10 +59,12 @@ func (w *heartbeatWatch) nextLook(now time.Duration) time.Duration {
 // coordinatorIsMissing reads the heartbeat, and reports whether this proxy should try to become the coordinator. If the store does not
 // answer, the result is false.
 func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) bool {
-	if now := f.world.Clock(); w.due != 0 && now-w.due > maxLateness {
-		w.late = now
+	asked := f.world.Clock()
+	if w.due != 0 && asked-w.due > maxLateness {
+		w.late = asked
 	}
 	text, revision, err := f.beats.Load(ctx)
+	f.noteStore(asked, err)
 	switch fails := err != nil && ctx.Err() == nil; {
 	case fails && w.outage.isNews(err.Error()):
 		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
@@ -69,27 +74,66 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) boo
 	}
 	now := f.world.Clock()
 	if err != nil {
-		f.storeFailed.Store(int64(now))
 		return false
 	}
 	if text != w.text || w.since == 0 {
 		w.text, w.since = text, now
 	}
 	w.revision = revision
-	hasPassed := func(d, since time.Duration) bool { return since == 0 || now-since > d }
-	storeFailed := time.Duration(f.storeFailed.Load())
+	// The answer shows the heartbeat at some moment after the request, so the time in which it was on its way does not count.
+	hasPassed := func(d, since time.Duration) bool { return since == 0 || asked-since > d }
+	storeFailed, slowTimeout := time.Duration(f.storeFailed.Load()), hurriedTimeout+2*f.slack(now)
 	switch {
 	case f.isCutOff():
-		return hasPassed(cutOffTimeout, w.since)
+		return hasPassed(max(cutOffTimeout, slowTimeout+cutOffTimeout-patientTimeout), w.since)
 	case text == "":
 		return true
-	case f.awaited.Load() && hasPassed(starvedTime, w.late):
+	case isBeatOf(text, f.deserted.Load()):
 		return hasPassed(hurriedTimeout, w.since) && hasPassed(hurriedRecovery, storeFailed)
+	case f.awaited.Load() && hasPassed(starvedTime, w.late):
+		return hasPassed(slowTimeout, w.since) && hasPassed(hurriedRecovery, storeFailed)
 	}
-	return hasPassed(patientTimeout, w.since) && hasPassed(patientRecovery, storeFailed)
+	return hasPassed(max(patientTimeout, slowTimeout), w.since) && hasPassed(patientRecovery, storeFailed)
 }
 
-// noteAwaited updates the field awaited for the plan in use, which may be nil.
+// slack returns how much later than on a calm machine the store can show what another member has written.
+func (f *Fleet) slack(now time.Duration) time.Duration {
+	return max(f.storeDelays.Slack(now), f.stalls.Slack(now))
+}
+
+// noteStore is called at the end of a request for the reports or the heartbeat, which was sent at the time asked.
+func (f *Fleet) noteStore(asked time.Duration, err error) {
+	now := f.world.Clock()
+	if err != nil || now-asked > lateAnswer+f.slack(now) {
+		f.storeFailed.Store(int64(now))
+	}
+	if err == nil {
+		f.storeDelays.Note(now, now-asked)
+	}
+}
+
+// isBeatOf reports whether a heartbeat is from the coordinator that has made a plan, which may be nil.
+func isBeatOf(text string, p *state.Plan) bool {
+	return p != nil && strings.HasPrefix(text, p.By[strings.LastIndex(p.By, "/")+1:])
+}
+
+// isDeserted reports whether a plan has servers on the machine of its coordinator, and all of them are silent.
+func (f *Fleet) isDeserted(p *state.Plan) (deserted bool) {
+	now := f.world.Clock()
+	for _, s := range p.Servers {
+		for _, address := range s.Servers() {
+			if host, _, err := net.SplitHostPort(address); err != nil || host != p.Host {
+				continue
+			}
+			if deserted = f.heard.isSilent(address, now); !deserted {
+				return false
+			}
+		}
+	}
+	return deserted
+}
+
+// noteAwaited updates the fields awaited and deserted for the plan in use, which may be nil.
 func (f *Fleet) noteAwaited(p *state.Plan) {
 	needsDecision := func(s state.Planned) bool {
 		isOut := s.Name != "" && s.Down != "" && !s.Rerouted
@@ -104,6 +148,11 @@ func (f *Fleet) noteAwaited(p *state.Plan) {
 		}
 	}
 	f.awaited.Store(awaited)
+	if p != nil && awaited && f.isDeserted(p) {
+		f.deserted.Store(p)
+	} else {
+		f.deserted.Store(nil)
+	}
 }
 
 // nextHeartbeat returns a new text for the heartbeat.
@@ -111,28 +160,38 @@ func (f *Fleet) nextHeartbeat() string {
 	return f.incarnation + " " + f.world.Now().Format(time.RFC3339Nano)
 }
 
-// claimHeartbeat replaces the heartbeat with a revision, and reports whether this member was the first to do so.
-func (f *Fleet) claimHeartbeat(ctx context.Context, revision uint64) bool {
-	_, swapped, err := f.beats.Swap(ctx, revision, f.nextHeartbeat())
+// writeHeartbeat replaces the heartbeat with a revision, and reports whether this member was the first to do so. It then updates the revision.
+func (f *Fleet) writeHeartbeat(ctx context.Context, revision *uint64) bool {
+	next, swapped, err := f.beats.Swap(ctx, *revision, f.nextHeartbeat())
+	if swapped && err == nil {
+		*revision = next
+	}
 	return swapped && err == nil
 }
 
-// beat renews the heartbeat until ctx ends.
-func (f *Fleet) beat(ctx context.Context) {
-	for pause := beatInterval; ; {
-		if f.world.Wait(ctx, f.world.Clock()+pause, nil); ctx.Err() != nil {
+// beat renews the heartbeat with a revision until ctx ends. The interval includes the time that the store needs.
+func (f *Fleet) beat(ctx context.Context, revision uint64) {
+	for due := f.world.Clock() + beatInterval; ; {
+		if f.world.Wait(ctx, due, nil); ctx.Err() != nil {
 			return
 		}
-		pause = closeLookInterval
-		if _, revision, err := f.beats.Load(ctx); err == nil && f.claimHeartbeat(ctx, revision) {
-			pause = beatInterval
+		if due = f.world.Clock() + beatInterval; f.writeHeartbeat(ctx, &revision) {
+			continue
+		}
+		if _, latest, err := f.beats.Load(ctx); err != nil || !f.writeHeartbeat(ctx, &latest) {
+			due = f.world.Clock() + closeLookInterval
+		} else {
+			revision = latest
 		}
 	}
 }
 
+// farewellTime limits how long a proxy that stops waits for the store.
+const farewellTime = 2 * time.Second
+
 // endHeartbeat deletes this member's heartbeat, even if ctx has ended, so that another member takes over at once.
 func (f *Fleet) endHeartbeat(ctx context.Context) {
-	ctx, cancel := f.world.WithTimeout(context.WithoutCancel(ctx), StoreTimeout)
+	ctx, cancel := f.world.WithTimeout(context.WithoutCancel(ctx), farewellTime)
 	defer cancel()
 	if text, revision, err := f.beats.Load(ctx); err == nil && strings.HasPrefix(text, f.incarnation+" ") {
 		_, _, _ = f.beats.Swap(ctx, revision, "") // otherwise, the others wait for their timeout

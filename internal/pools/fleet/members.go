@@ -73,12 +73,17 @@ type members struct {
 	known map[string]*member // by incarnation, including this proxy
 	// lastRead is when read was last called; 0 before the first call.
 	lastRead time.Duration
+	// asked is when the store was asked for the text of the next call of read, and lastAsked when for that of the last one.
+	asked, lastAsked time.Duration
+	// slack lengthens the time limits while the store or this process is slow.
+	slack time.Duration
 }
 
 // member is one of the proxies in members, with its latest report.
 type member struct {
 	report
 	changed time.Duration // when this proxy first saw the report, on its own clock
+	after   time.Duration // the store has got it after this time
 	// undated is set if the report can be much older than that, because this proxy had not read the store for a while.
 	undated bool
 }
@@ -87,17 +92,29 @@ func newMembers(own string) *members {
 	return &members{own: own, known: map[string]*member{own: {}}}
 }
 
+// patience is silentAfter at the present speed of the store.
+func (m *members) patience() time.Duration { return silentAfter + 2*m.slack }
+
 // read updates the members from the text in the store. If the text is invalid, it counts as a text without reports.
 func (m *members) read(text string, now time.Duration) {
 	var reports map[string]report
 	if json.Unmarshal([]byte(text), &reports) != nil {
 		reports = nil
 	}
-	undated := m.lastRead == 0 || now-m.lastRead > silentAfter
-	m.lastRead = now
+	undated := m.lastRead == 0 || now-m.lastRead > m.patience()
+	after, before := m.lastAsked, m.lastRead
+	wasLive := func(known *member) bool {
+		return !known.undated && before-known.changed <= m.patience() && now-known.changed < forgetAfter
+	}
+	m.lastRead, m.lastAsked = now, m.asked
 	for name, r := range reports {
 		if known := m.known[name]; name != m.own && (known == nil || known.Count != r.Count) {
-			m.known[name] = &member{r, now, undated}
+			m.known[name] = &member{r, now, after, undated}
+		}
+	}
+	for name, known := range m.known {
+		if undated && name != m.own && wasLive(known) { // the store may have kept it from reporting, too
+			known.changed, known.undated = now, true
 		}
 	}
 	// A dead member stays known while the store has its report. Otherwise, the next call would take the report for a new one.
@@ -112,7 +129,7 @@ func (m *members) read(text string, now time.Duration) {
 func (m *members) write(found report, now time.Duration) (text string, ok bool) {
 	own := m.known[m.own]
 	isSame := maps.Equal(own.Down, found.Down) && slices.Equal(own.Silent, found.Silent) && own.Reached == found.Reached
-	if own.Count > 0 && now-own.changed < reportInterval && isSame {
+	if own.Count > 0 && now-own.changed < reportInterval+m.slack/2 && isSame {
 		return "", false
 	}
 	found.Count = own.Count + 1
@@ -129,7 +146,7 @@ func (m *members) write(found report, now time.Duration) (text string, ok bool) 
 
 // live returns the incarnations of the active proxies, sorted.
 func (m *members) live(now time.Duration) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.known)), func(name string) bool { return name != m.own && now-m.known[name].changed > silentAfter })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.known)), func(name string) bool { return name != m.own && now-m.known[name].changed > m.patience() })
 }
 
 // ballots returns the reports that count in a vote, and the number of the active proxies.
@@ -137,7 +154,7 @@ func (m *members) ballots(now time.Duration) (reports []report, active int) {
 	for _, name := range m.live(now) {
 		known := m.known[name]
 		if known.undated { // it abstains for as long as a living member can need for its next report
-			if now-known.changed <= silentAfter/2 {
+			if now-known.changed <= m.patience()/2 {
 				active++
 			}
 			continue
@@ -186,35 +203,68 @@ func (f *Fleet) exchangeReports(ctx context.Context) {
 	m := newMembers(f.incarnation)
 	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
-		if f.exchange(ctx, m) {
-			continue
+		switch {
+		case f.exchange(ctx, m):
+		case f.awaitsVotes():
+			f.world.Wait(ctx, f.world.Clock()+closeLookInterval, f.checked)
+		default:
+			tick.Wait(ctx, f.checked)
 		}
-		tick.Wait(ctx, f.checked)
+	}
+}
+
+// voteTime is for how long the coordinator looks closely for the votes of the others after a new finding of its own.
+const voteTime = 3 * time.Second
+
+// awaitsVotes reports whether this proxy is the coordinator, and has just found a failure on which the members do not agree yet.
+func (f *Fleet) awaitsVotes() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isOpen := len(f.unrefuted()) > len(f.agreed) || len(f.silent) > len(f.agreedSilent)
+	return f.controller != nil && isOpen && f.world.Clock()-f.found.since < voteTime
+}
+
+// findings counts the failures that this proxy has found. since is when the number has last changed.
+type findings struct {
+	count int
+	since time.Duration
+}
+
+// noteFindings has the next report written at once if the findings have changed.
+func (f *Fleet) noteFindings() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if count := len(f.unrefuted()) + len(f.silent); count != f.found.count {
+		f.found = findings{count, f.world.Clock()}
+		notify(f.checked)
 	}
 }
 
 // exchange reads the reports of all proxies. If a report of this proxy is due, it writes one. If another proxy has written
 // a report at the same time, again is true, and this proxy must try again.
 func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
+	m.asked = f.world.Clock()
 	text, revision, err := f.reports.Load(ctx)
 	if err != nil {
 		return false
 	}
 	now := f.world.Clock()
+	m.slack = f.slack(now)
 	m.read(text, now)
-	if text, ok := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached()}, now); ok {
-		if _, swapped, err := f.reports.Swap(ctx, revision, text); err != nil || !swapped {
-			m.known[m.own].changed = 0 // write makes a new report at the next attempt
-			if again = err == nil; !again {
-				f.storeFailed.Store(int64(f.world.Clock()))
-			}
-		}
-	}
+	text, isDue := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached()}, now)
 	f.setAgreed(m.agreed(now))
 	f.setAgreedSilent(m.agreedSilent(now))
 	f.compareReach(m, now)
-	f.files.live.Store(&liveMembers{m.live(now), now})
-	return again
+	f.files.live.Store(&liveMembers{m.live(now), now, m.slack})
+	if !isDue {
+		return false
+	}
+	_, swapped, err := f.reports.Swap(ctx, revision, text)
+	f.noteStore(now, err)
+	if err != nil || !swapped {
+		m.known[m.own].changed = 0 // write makes a new report at the next attempt
+	}
+	return err == nil && !swapped
 }
 
 // ownFindings returns the servers that this proxy's health checks consider down, and why.

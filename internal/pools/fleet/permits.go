@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -15,16 +16,40 @@ import (
 // nodePermit is the permit to use the node in one slot.
 type nodePermit struct {
 	backend.Permit // event loops check it
-	// since is the time from which the node is overdue: the end of its latest permit, or the latest moment at which it was out.
-	since time.Duration
+	lapse
 	// lapsed is set if the permit was not valid when reviewNodes last checked it, and refused if commands no longer wait for it.
 	lapsed, refused bool
+}
+
+// lapse says from when a permit is overdue.
+type lapse struct {
+	// since is the end of the latest permit. It is later if permits keep arriving after their end, because the servers then answer, and are
+	// only slow. For a node, it is also the latest moment at which that was out.
+	since time.Duration
+	// until is the end of the latest permit, and late is since when they have arrived after their end, or 0.
+	until, late time.Duration
+}
+
+// renew takes the end of a permit that has just arrived. Late ones put since off for at most limit.
+func (l *lapse) renew(until, now, limit time.Duration) {
+	switch {
+	case until <= l.until:
+	case until > now+fleetMargin:
+		l.late = 0
+		l.since = max(l.since, until)
+	default:
+		l.late = cmp.Or(l.late, now)
+		l.since = max(l.since, until, min(now, l.late+limit))
+	}
+	l.until = until
 }
 
 // renewPermits sets the permits for the latest plan of the follower. Event loops must use this plan, or none yet.
 func (f *Fleet) renewPermits() {
 	pool, nodes := f.follower.Permits()
 	f.permit.Set(pool)
+	now, limit := f.world.Clock(), max(maxHold, time.Duration(f.file().MaxWait()))
+	f.lapse.renew(pool, now, limit)
 	for i := range f.permits {
 		until := pool // event loops use the next plan a moment before they get its permits
 		if i < len(nodes) && f.follower.Plan().Servers[i].Name != "" {
@@ -33,7 +58,7 @@ func (f *Fleet) renewPermits() {
 			until = 0 // the node that comes into this slot may have to confirm that plan itself
 		}
 		f.permits[i].Set(until)
-		f.permits[i].since = max(f.permits[i].since, until)
+		f.permits[i].renew(until, now, limit)
 	}
 }
 
@@ -86,7 +111,7 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.D
 	for i := range f.permits {
 		permit := &f.permits[i]
 		if i >= len(p.Servers) || p.Servers[i].Name == "" {
-			permit.Await(patience)
+			permit.Await(afterReview(patience, now))
 			permit.since = now
 			continue
 		}
@@ -99,7 +124,7 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.D
 		if alone {
 			patience = max(patience, until)
 		}
-		permit.Await(until)
+		permit.Await(afterReview(until, now))
 		valid := permit.Valid()
 		if !valid && !permit.lapsed {
 			lapsed = append(lapsed, i)
@@ -115,6 +140,15 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.D
 		})
 	}
 	return patience
+}
+
+// afterReview returns until when event loops let commands wait that are meant to wait until a time. If further rounds come before that, it
+// is much later. So after this process has stood still, no command fails before the servers have been asked again.
+func afterReview(until, now time.Duration) time.Duration {
+	if until > now+2*askInterval {
+		return until + 2*maxHold
+	}
+	return until
 }
 
 func (f *Fleet) isDurable() bool { return f.refuge == 0 }

@@ -15,8 +15,8 @@ const (
 	resignAfter = 4 * fleetPermit
 	// yieldAfter is the same for a pool with replicas, while another member reaches more of its servers.
 	yieldAfter = fleetPermit
-	// noticeTime is how much later than this member another one can notice that a server has fallen silent.
-	noticeTime = 2 * askInterval
+	// noticeTime is how much later than this member another one can notice that a server has fallen silent, on a calm machine.
+	noticeTime = askInterval * 5 / 4
 )
 
 // reach compares how many servers of a pool with replicas the members reach.
@@ -28,8 +28,8 @@ type reach struct {
 	isOutdone bool
 }
 
-// countReached counts the servers that have answered a request within a permit's time. asked is the time of the latest.
-func (f *Fleet) countReached(asked time.Duration) {
+// countReached counts the servers that have answered, and have not been silent for a permit's time.
+func (f *Fleet) countReached(now time.Duration) {
 	p := f.follower.Plan()
 	if p == nil { // no server has a notice if they have restarted out of the coordinator's reach
 		p = state.FirstPlan(f.files.storedLayout().Servers)
@@ -41,7 +41,7 @@ func (f *Fleet) countReached(asked time.Duration) {
 	reached := 0
 	for _, s := range nodes {
 		for _, address := range s.Servers() {
-			if heard := f.heard[address]; heard > 0 && asked-heard < fleetPermit {
+			if f.heard[address].answered > 0 && !f.heard.isSilent(address, now) {
 				reached++
 			}
 		}
@@ -49,7 +49,7 @@ func (f *Fleet) countReached(asked time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if reached < f.reach.own {
-		f.reach.fell = f.world.Clock()
+		f.reach.fell = now
 	}
 	f.reach.own = reached
 }
@@ -67,7 +67,7 @@ func (f *Fleet) compareReach(m *members, now time.Duration) {
 	f.reach.isOutdone = false
 	for _, name := range m.live(now) {
 		other := m.known[name]
-		if name != m.own && !other.undated && other.Reached > f.reach.own && other.changed > f.reach.fell+noticeTime {
+		if name != m.own && !other.undated && other.Reached > f.reach.own && other.after > f.reach.fell+noticeTime+m.slack {
 			f.reach.isOutdone = true
 		}
 	}

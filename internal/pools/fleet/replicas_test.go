@@ -17,7 +17,7 @@ func TestNewReplicaIsOnlySilentAfterItHasMissedRequests(t *testing.T) {
 	plan.Declare(state.Declaration{Layout: state.Layout{Servers: plan.List()}}, 0)
 	f := &Fleet{
 		follower: coordination.NewFollower(state.Hashing{}, 0, fleetPermit), options: []*backend.Options{{Facts: &backend.Facts{}}},
-		heard: map[string]time.Duration{}, firstAsked: map[string]time.Duration{},
+		heard: hearings{},
 	}
 	if f.follower.Observe(primary, time.Hour, "run", "run fleet 1 "+plan.Encode()); f.follower.Plan() == nil {
 		t.Fatal("the plan is not accepted")
@@ -31,17 +31,17 @@ func TestNewReplicaIsOnlySilentAfterItHasMissedRequests(t *testing.T) {
 		{"its first answer is late", askInterval, true, false, false},
 		{"it has missed all requests for a permit's time", askInterval + fleetPermit, true, false, true},
 		{"it answers", 2 * fleetPermit, true, true, false},
-		{"it has stopped answering", 3 * fleetPermit, true, false, true},
+		{"this process has stood still, and has only now asked again", 5 * fleetPermit, true, false, false},
+		{"it has stopped answering", 6 * fleetPermit, true, false, true},
 	} {
 		asked, addresses := time.Hour+round.after, map[string]bool{primary: true}
 		if round.isAsked {
 			addresses[replica] = true
 		}
-		if round.answers {
-			f.heard[replica] = asked
+		if f.heard.ask(addresses, asked); round.answers {
+			f.heard.answer(notice{address: replica, asked: asked})
 		}
-		f.noteAsked(addresses, asked)
-		f.findSilentReplicas(asked)
+		f.findSilentReplicas(asked + askInterval)
 		if got := slices.Contains(f.silentReplicas(), replica); got != round.isSilent {
 			t.Errorf("%s: silent is %v, want %v", round.what, got, round.isSilent)
 		}
