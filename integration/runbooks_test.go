@@ -2,15 +2,12 @@ package integration
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -53,7 +50,8 @@ var incidents = map[string]incident{
 		succeed(s.t, s.server("b2").Restart())
 	}},
 	"No server of the node is left": {spares: "b3 b4", cause: (*runbookSite).killNode},
-	"A server is slow":              {spares: "b3", cause: (*runbookSite).slowDown},
+	"A server is slow":              {spares: "b3", cause: slowDown("b1")},
+	"A replica is slow":             {spares: "b3", cause: slowDown("b2")},
 	"A server is full":              {cause: func(s *runbookSite) { s.run("redis-cli -h redis-b1 CONFIG SET maxmemory 500kb", "OK") }},
 	"A node has one copy": {cause: func(s *runbookSite) {
 		s.dropReplica()
@@ -212,37 +210,9 @@ func (s *runbookSite) damageFile() {
 	succeed(s.t, s.server("b2").Restart())
 }
 
-// slowDown freezes redis-b1 during each read of a client, until the test ends. No read may fail. Node a stays idle, because on a busy
-// machine, it would not be much faster.
-func (s *runbookSite) slowDown() {
-	const stall, keyOfB = 400 * time.Millisecond, "session:3"
-	slow := s.server("b1")
-	client, err := redistest.Dial(s.address(rehearsalProxy), 0)
-	succeed(s.t, err)
-	read := func() error {
-		if err := client.SetDeadline(time.Now().Add(testTimeout)); err != nil {
-			return err
-		}
-		if err := errors.Join(slow.Stop(), client.Send("GET", keyOfB), client.Flush()); err != nil {
-			return err
-		}
-		<-time.After(stall)
-		if err := slow.Continue(); err != nil {
-			return err
-		}
-		_, err := client.Receive()
-		<-time.After(stall / 2)
-		return err
-	}
-	var reading sync.WaitGroup
-	s.t.Cleanup(reading.Wait)
-	reading.Go(func() {
-		defer client.Close()
-		for s.t.Context().Err() == nil {
-			if err := read(); err != nil {
-				s.t.Error(err)
-				return
-			}
-		}
-	})
+// slowDown returns a cause that freezes a server of node b during each read of a client. Node a stays idle, because on a busy machine,
+// it would not be much faster.
+func slowDown(server string) func(*runbookSite) {
+	const keyOfB = "session:3"
+	return func(s *runbookSite) { freezeDuringReads(s.t, s.server(server), s.address(rehearsalProxy), keyOfB) }
 }

@@ -19,6 +19,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 )
 
@@ -32,6 +33,15 @@ type Loop interface {
 	// HotKeys returns the hottest keys on this loop for each measure, for example those with the most commands and those
 	// with the most bytes. It is called on the loop.
 	HotKeys(measures ...hotkeys.Measure) hotkeys.Counts
+}
+
+// Store tells how fast the store of a fleet is. Any goroutine may call its methods.
+type Store interface {
+	// SlowDisks returns the slow disks of the store's members. isMember is false if this proxy uses no store. A call makes idle members
+	// use their disks, so the history does without it.
+	SlowDisks() (list []api.SlowDisk, isMember bool)
+	// StoreCalls returns the durations of this proxy's calls, or nil if they are not measured.
+	StoreCalls() *metric.Histogram
 }
 
 // Options are the parameters of New.
@@ -49,6 +59,8 @@ type Options struct {
 	Usage func() map[api.Server]health.Usage
 	// Process returns the counters of the whole process. Any goroutine may call it. It may be nil.
 	Process func() ProcessStats
+	// Store may be nil.
+	Store Store
 	// Operator executes the requests of operators. If it is nil, there is no API.
 	Operator api.Operator
 	// Configuration lets operators see and reload the configuration. It may be nil.
@@ -68,6 +80,20 @@ type Options struct {
 	Log   *slog.Logger
 }
 
+func (o *Options) slowDisks() (list []api.SlowDisk, isMember bool) {
+	if o.Store == nil {
+		return nil, false
+	}
+	return o.Store.SlowDisks()
+}
+
+func (o *Options) storeCalls() *metric.Histogram {
+	if o.Store == nil {
+		return nil
+	}
+	return o.Store.StoreCalls()
+}
+
 // Admin responds to HTTP requests. Any goroutine may call its methods.
 type Admin struct {
 	opt         Options
@@ -82,6 +108,7 @@ type Admin struct {
 	lastStatus  lastStatus
 	history     history
 	speeds      speedWatch
+	stalls      stallWatch
 	joins       joinWatch
 	counters    counterWatch
 }

@@ -26,7 +26,7 @@ func (a *Admin) metrics() http.Handler {
 	a.registry.MustRegister(
 		collectors.NewGoCollector(),
 		&cached{Collector: collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})},
-		newCollector(&a.opt, a.reader, &a.speeds))
+		newCollector(&a.opt, a.reader, &a.speeds, &a.stalls))
 	return promhttp.HandlerFor(a.registry, promhttp.HandlerOpts{
 		// There is no ErrorLog, because clients that disconnect early could fill this log.
 		MaxRequestsInFlight: maxScrapes,
@@ -40,11 +40,12 @@ type collector struct {
 	opt    *Options
 	loops  *reader[loopCounters]
 	speeds *speedWatch
+	stalls *stallWatch
 	labels []string // the label of each loop
 }
 
-func newCollector(opt *Options, loops *reader[loopCounters], speeds *speedWatch) *collector {
-	c := &collector{opt: opt, loops: loops, speeds: speeds}
+func newCollector(opt *Options, loops *reader[loopCounters], speeds *speedWatch, stalls *stallWatch) *collector {
+	c := &collector{opt: opt, loops: loops, speeds: speeds, stalls: stalls}
 	for i := range loops.all {
 		c.labels = append(c.labels, strconv.Itoa(i))
 	}
@@ -66,6 +67,8 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.opt.Process != nil {
 		e.process(c.opt.Process())
 	}
+	e.stalls(c.stalls.report())
+	e.store(c.opt, c.speeds.isStoreSlow())
 	for i, r := range readings {
 		e.loop(r, fresh[i], c.labels[i])
 		if r != nil {
@@ -98,6 +101,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			e.server(&total.Servers[i], name)
 			e.usage(usages[s], name)
 			e.gauge(descs.slow, oneIf(c.speeds.isSlow(s)), name.Pool, name.Node)
+			for _, r := range total.Servers[i].Replicas {
+				e.replicaSpeed(&r, c.speeds.isReplicaSlow(s, r.Address), name)
+			}
 		}
 	}
 }
@@ -129,6 +135,11 @@ func (e emitter) process(p ProcessStats) {
 	e.counter(descs.traces, p.Traces.Sent, "sent")
 	e.counter(descs.traces, p.Traces.Dropped, "dropped")
 	e.counter(descs.traces, p.Traces.Failed, "failed")
+}
+
+func (e emitter) stalls(r stallReport) {
+	e.gauge(descs.proxySlow, oneIf(r.slow))
+	e.out <- prometheus.MustNewConstMetric(descs.stalled, prometheus.CounterValue, r.total.Seconds())
 }
 
 func (e emitter) loop(r *loopCounters, fresh bool, label string) {
@@ -181,6 +192,7 @@ func (e emitter) server(s *ServerStats, name api.Server) {
 		e.counter(descs.serverFailed, n, name.Pool, name.Node, metric.Failure(i).String())
 	}
 	e.histogram(descs.serverDuration, &s.Duration, fine, name.Pool, name.Node)
+	e.histogram(descs.replyDuration, &s.Replies, coarse, name.Pool, name.Node)
 	if h := &s.Hedges; h.On {
 		e.counter(descs.hedges, h.Sent, name.Pool, name.Node)
 		e.counter(descs.hedgesWon, h.Won, name.Pool, name.Node)

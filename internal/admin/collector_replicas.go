@@ -4,7 +4,15 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/metric"
 )
+
+// replicaSpeed reports a replica that this proxy's replies wait for.
+func (e emitter) replicaSpeed(r *metric.Replica, slow bool, node api.Server) {
+	address := strings.ToValidUTF8(r.Address, "?")
+	e.gauge(descs.replicaSlow, oneIf(slow), node.Pool, node.Node, address)
+	e.histogram(descs.replicaDelay, &r.Delay, coarse, node.Pool, node.Node, address)
+}
 
 // replication reports the nodes of a pool whose replicas Ringmain sets up.
 func (e emitter) replication(p *api.PoolState, pool string) {

@@ -21,6 +21,8 @@ type descriptions struct {
 
 	waiting, longestWait *prometheus.Desc
 
+	replyDuration, replicaSlow, replicaDelay, proxySlow, stalled, storeSlow, slowDisk, storeDuration *prometheus.Desc
+
 	hedges, hedgesWon, hedgesRefused *prometheus.Desc
 
 	reloads, reloadFailed, configSince *prometheus.Desc
@@ -84,6 +86,17 @@ func describe() *descriptions {
 	d.serverSent = d.add("server_sent_bytes_total", "Bytes of requests to the server, sent or queued.", "pool", "node")
 	d.serverDuration = d.add("server_request_duration_seconds",
 		"Time from sending a request to the end of the reply.", "pool", "node")
+
+	d.replyDuration = d.add("server_reply_duration_seconds",
+		"The server's own part of server_request_duration_seconds: without the wait for its replicas, and without their reads.", "pool", "node")
+	d.replicaSlow = d.add("replica_slow", "1 if the replica has delayed the replies of its node for a while.", "pool", "node", "address")
+	d.replicaDelay = d.add("replica_delay_seconds", "Time that each batch of replies has waited for the replica, and that it has taken for each read.",
+		"pool", "node", "address")
+	d.proxySlow = d.add("proxy_slow", "1 if this proxy keeps standing still, as under a CPU limit or on a machine that swaps.")
+	d.stalled = d.add("proxy_stalled_seconds_total", "Time for which this proxy or one of its event loops has stood still, at least; sampled once per second.")
+	d.storeSlow = d.add("store_slow", "1 if the disk of a Raft member is slow, or if another store has answered slowly for a while. Only members have it.")
+	d.slowDisk = d.add("store_slow_disk_sync_seconds", "Time that the Raft member's disk takes to sync; absent unless it is slow.", "member")
+	d.storeDuration = d.add("store_request_duration_seconds", "Time of this member's calls to the store, including failed ones; absent with Raft.")
 
 	d.serverFailed = d.add("server_failed_commands_total", "Commands that failed on the server, by cause: unreachable (no reply), oom, "+
 		"refused (such as READONLY or MISCONF), command (such as WRONGTYPE).", "pool", "node", "cause")

@@ -12,6 +12,12 @@ func durationsOf(h *metric.Histogram) api.Durations {
 	return api.Durations{Count: h.Count(), Seconds: h.Sum, Buckets: h.Buckets[:]}
 }
 
+func histogramOf(d api.Durations) metric.Histogram {
+	h := metric.Histogram{Sum: d.Seconds}
+	copy(h.Buckets[:], d.Buckets)
+	return h
+}
+
 // figuresAge is the maximum age of the figures. Even if many people look at the dashboard, the event loops copy
 // their counters at most twice a second.
 const figuresAge = time.Second / 2
@@ -66,6 +72,10 @@ func (a *Admin) readFigures() api.Figures {
 		counted := &total.Servers[i]
 		one := api.ServerFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
 			Causes: map[string]uint64{}, Full: usages[s].Reaches(1), Usage: usages[s], Waits: waitsOf(counted.Waits)}
+		one.Replies = durationsOf(&counted.Replies)
+		for _, r := range counted.Replicas {
+			one.Replicas = append(one.Replicas, api.ReplicaFigures{Address: r.Address, Delay: durationsOf(&r.Delay)})
+		}
 		for cause, n := range counted.Failed {
 			one.Errors += n
 			one.Causes[metric.Failure(cause).String()] = n

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 const (
 	// beatInterval is the time between two heartbeats of an event loop.
 	beatInterval = time.Second
+	// Heartbeats come up to beatJitter earlier, or they could always miss stalls with a fixed period, such as those of a CPU limit.
+	beatJitter = beatInterval / 10
 	// If an event loop is blocked for longer than blockedAfter, /livez fails.
 	blockedAfter = 10 * time.Second
 	// If a loop misses more than maxMissed heartbeats in a row, /livez fails. Ten heartbeats are due during blockedAfter.
@@ -47,30 +50,48 @@ func (w *loopState) counters() *loopCounters { return &loopCounters{w.loop.Stats
 
 func newLoopState(index int, l Loop) *loopState { return &loopState{index: index, loop: l} }
 
-// Watch sends heartbeats to the event loops until ctx ends. Without it, /livez never fails.
+// Watch sends heartbeats to the event loops until ctx ends. Without it, /livez never fails, and no stall is noticed.
 func (a *Admin) Watch(ctx context.Context) {
-	tick := time.NewTicker(beatInterval)
-	defer tick.Stop()
-	for {
-		for _, l := range a.loops {
-			l.beat(time.Now())
-		}
+	defer a.stalls.expect(time.Time{})
+	for due := time.Now(); ; {
+		due = a.beat(due)
+		a.stalls.expect(due)
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(time.Until(due)):
 		}
 	}
 }
 
-// beat sends a heartbeat, unless the previous heartbeat is still pending.
-func (w *loopState) beat(now time.Time) {
+// beat sends the heartbeats that were due at a time, and returns when the next ones are.
+func (a *Admin) beat(due time.Time) (next time.Time) {
+	a.stalls.note(due)
+	handled := func() { a.stalls.note(due) }
+	if a.phase.Load() == starting { // the loops may not run yet
+		handled = func() {}
+	}
+	interval := beatInterval - rand.N(beatJitter)
+	for _, l := range a.loops {
+		if l.beat(time.Now(), handled); l.missed.Load() > 0 {
+			interval = beatInterval // see maxMissed
+		}
+	}
+	if now := time.Now(); now.Sub(due) >= interval {
+		return now.Add(interval)
+	}
+	return due.Add(interval)
+}
+
+// beat sends a heartbeat, unless the previous heartbeat is still pending. The loop calls handled when it gets it.
+func (w *loopState) beat(now time.Time, handled func()) {
 	if !w.pending.CompareAndSwap(false, true) {
 		w.missed.Add(1)
 		return
 	}
 	sent := w.loop.Post(func() {
 		w.lag.Observe(time.Since(now))
+		handled()
 		w.missed.Store(0)
 		w.pending.Store(false)
 	})

@@ -26,10 +26,13 @@ func newMark(at time.Time, l level, format string, args ...any) mark {
 	return mark{at.UnixMilli(), l, text}
 }
 
-// endings has the kinds of findings that are marked, with a sentence for their end. It takes the name of the pool or quorum.
+// endings has the kinds of findings that are marked, with a sentence for their end. %s stands for the name of the pool or quorum.
 var endings = map[string]string{
 	"full":         "No node of pool %s is full any more.",
 	"slow":         "No node of pool %s is slow any more.",
+	"slow_replica": "No replica of pool %s is slow any more.",
+	"slow_proxy":   "This proxy is not slow any more.",
+	"slow_store":   "The store is not slow any more.",
 	"strays":       "Pool %s has no strays any more.",
 	"quorum_lost":  "Quorum %s is back.",
 	"store_silent": "The fleet of pool %s has its store back.",
@@ -56,7 +59,7 @@ func marksBetween(before, r *reading, stood, stands []finding, first bool) (mark
 	}
 	for _, f := range stood {
 		if !slices.ContainsFunc(stands, f.isLike) {
-			marks = append(marks, newMark(r.at, levelOK, endings[f.Kind], f.Pool+f.Quorum))
+			marks = append(marks, newMark(r.at, levelOK, "%s", strings.Replace(endings[f.Kind], "%s", f.Pool+f.Quorum, 1)))
 		}
 	}
 	if r.reloads.Applied > before.reloads.Applied {

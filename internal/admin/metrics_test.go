@@ -67,6 +67,7 @@ func withProcess(a *Admin) *Admin {
 		cluster: &api.ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}},
 		replication: &api.Replication{Copies: 2, MinCopies: 1, Failovers: 926, Replicas: []api.Replica{
 			{Address: "h:2", State: api.ReplicaInSync, LagBytes: new(int64(927))}, {Address: "h:3", State: api.ReplicaOut}}}}
+	opt.Store = &fakeStore{disks: []api.SlowDisk{{Member: "m:1", Sync: 928 * time.Millisecond}}, calls: &metric.Histogram{Sum: 929}}
 	opt.Usage = func() map[api.Server]health.Usage {
 		const no = health.Unknown
 		return map[api.Server]health.Usage{
@@ -98,8 +99,10 @@ func TestAllCountersAreReported(t *testing.T) {
 		one, other := newFakeLoop(t), newFakeLoop(t)
 		one.stats, other.stats = numberedStats(2, 2, 1000), numberedStats(2, 2, 5000)
 		other.stats.Servers[1].Down, other.stats.Servers[1].Hedges.On = true, true
+		one.stats.Servers[0].Replicas = metric.Replicas{{Address: "h:2", Delay: metric.Histogram{Sum: 930}}}
+		other.stats.Servers[0].Replicas = metric.Replicas{{Address: "h:3"}, {Address: "h:2", Delay: metric.Histogram{Sum: 1}}}
 		a := withProcess(newAdmin(one, other))
-		a.loops[0].beat(time.Now().Add(-3 * time.Second))
+		a.loops[0].beat(time.Now().Add(-3*time.Second), func() {})
 		one.turn()
 		got = ownMetrics(a)
 	})
@@ -349,7 +352,7 @@ func TestHeartbeatsAndScrapesCanRunConcurrently(t *testing.T) {
 	}
 	for range 1000 {
 		for i, l := range loops {
-			a.loops[i].beat(time.Now())
+			a.loops[i].beat(time.Now(), func() {})
 			l.Post(func() { l.stats.Connected++ })
 		}
 	}

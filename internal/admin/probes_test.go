@@ -81,9 +81,9 @@ func TestSuspendedProcessIsNotBlocked(t *testing.T) {
 		state := newLoopState(0, l)
 		resume := l.stall()
 		defer resume()
-		state.beat(time.Now())
+		state.beat(time.Now(), func() {})
 		pass(time.Hour) // in which no beat was due
-		state.beat(time.Now())
+		state.beat(time.Now(), func() {})
 		if state.blocked() {
 			t.Error("it is taken for stuck")
 		}

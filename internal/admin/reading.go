@@ -22,6 +22,11 @@ type reading struct {
 	// uncounted says since when nodes have lacked the write counter that they should have, see counterWatch.
 	uncounted map[api.Server]time.Time
 
+	stalls     stallReport
+	storeCalls *metric.Histogram // see Store
+	slowStore  *slowness         // nil unless the speedWatch finds these calls slow
+	slowDisks  []api.SlowDisk    // not in the history
+
 	buffers, bufferLimit int // bytes
 	blocked, stopping    bool
 }
@@ -34,9 +39,7 @@ type traffic struct {
 }
 
 func trafficOf(d api.Durations, commands, errors uint64) traffic {
-	t := traffic{commands, errors, metric.Histogram{Sum: d.Seconds}}
-	copy(t.duration.Buckets[:], d.Buckets)
-	return t
+	return traffic{commands, errors, histogramOf(d)}
 }
 
 // serverReading has the figures of a server.
@@ -46,9 +49,14 @@ type serverReading struct {
 	address, word string
 	inFleet       bool
 	falls         int
-	oom           uint64    // commands that it refused because it was full
-	slow          *slowness // nil unless the speedWatch finds it slow
+	oom           uint64 // commands that it refused because it was full
 	waits         []api.Wait
+	// replies and replicas are as in metric.Server.
+	replies  metric.Histogram
+	replicas []api.ReplicaFigures
+	// slow is nil unless the speedWatch finds the server slow. slowReplicas has those of its replicas that it finds slow, by address.
+	slow         *slowness
+	slowReplicas map[string]*slowness
 }
 
 // read takes a reading. Its counters can be figuresAge old.
@@ -65,8 +73,9 @@ func (a *Admin) read() *reading {
 	r.traffic = trafficOf(f.Commands.Duration, r.commands, r.commands-f.Commands.Results[metric.ResultOK.String()])
 	for _, s := range f.Servers {
 		r.servers[api.Server{Pool: s.Pool, Node: s.Node}] = serverReading{traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage,
-			waits: s.Waits, oom: s.Causes[metric.FailedOOM.String()]}
+			waits: s.Waits, oom: s.Causes[metric.FailedOOM.String()], replies: histogramOf(s.Replies), replicas: s.Replicas}
 	}
+	r.stalls, r.storeCalls = a.stalls.report(), a.opt.storeCalls()
 	r.addStates()
 	a.speeds.observe(r)
 	a.joins.observe(r)

@@ -24,18 +24,30 @@ const (
 	stallReply, stalledPart = 0.060, 0.25
 	// Peers are the pool's other servers with at least peerPart of the server's requests. An idle one would be faster anyway.
 	peerPart = 0.1
+	// A replica needs no slow peers if it adds lateReplica seconds and slowFactor times what its primary takes, because all replicas can
+	// be on one slow machine.
+	lateReplica = 0.075
+	// slowCall is the mean time of a call to the store, in seconds, from which a sample is slow.
+	slowCall = 0.100
 )
 
-// speedWatch finds the servers that are much slower than the others of their pool. A starved machine or proxy delays all of them alike.
-// Blocking commands are not in the durations. Any goroutine may call its methods.
+// speedWatch finds the servers that are much slower than the others of their pool, the replicas that delay their primaries' replies, and
+// a slow store. A starved machine delays all servers alike. Blocking commands are not in the durations. Any goroutine may call its methods.
 type speedWatch struct {
 	mu      sync.Mutex
 	at      time.Time // of the reading that has ended the latest sample
-	servers map[api.Server]*serverSpeed
+	servers map[speedName]*serverSpeed
+	store   serverSpeed
+}
+
+// speedName identifies a node's own server, or with an address one of its replicas.
+type speedName struct {
+	api.Server
+	replica string
 }
 
 type serverSpeed struct {
-	address string
+	address string           // of the node's own server
 	total   metric.Histogram // at speedWatch.at
 	samples []speedSample    // the newest last
 	slow    bool
@@ -48,79 +60,112 @@ type speedSample struct {
 	slowness
 }
 
-// slowness has the mean times of replies, in seconds. peers is 0 if there are none.
-type slowness struct{ own, peers float64 }
+// slowness has the mean times of replies, in seconds. peers is 0 if there are none; for a replica, it is the time of its primary.
+// stall is as in load.
+type slowness struct{ own, peers, stall float64 }
 
 // load is what a server has done during a sample.
 type load struct {
-	requests      float64
-	mean, stalled float64 // seconds
+	requests float64
+	// In seconds: the mean of all replies, and lower bounds for the sum and the mean of those that have taken more than stallReply.
+	mean, stalled, stall float64
 }
 
-func loadBetween(before, after *metric.Histogram) (l load) {
-	for i := range after.Buckets {
-		n := growth(before.Buckets[i], after.Buckets[i])
+// advance returns the load since the previous total.
+func (s *serverSpeed) advance(total metric.Histogram) (l load) {
+	stalls := 0.0
+	for i := range total.Buckets {
+		n := growth(s.total.Buckets[i], total.Buckets[i])
 		l.requests += n
 		if i > 0 && metric.Bound(i-1) >= stallReply {
+			stalls += n
 			l.stalled += n * metric.Bound(i-1)
 		}
 	}
-	l.mean = growth(before.Sum, after.Sum) / max(1, l.requests)
+	l.mean = growth(s.total.Sum, total.Sum) / max(1, l.requests)
+	l.stall = l.stalled / max(1, stalls)
+	s.total = total
 	return l
 }
 
-// observe takes a sample if one is due, and sets serverReading.slow in r.
+// observe takes a sample if one is due, and adds the verdicts to r.
 func (w *speedWatch) observe(r *reading) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r.at.Sub(w.at) >= sampleSpan {
-		next := map[api.Server]*serverSpeed{}
+	if span := r.at.Sub(w.at); span >= sampleSpan {
+		next := map[speedName]*serverSpeed{}
 		for _, p := range r.pools {
-			w.sample(r, p, next)
+			w.sample(r, p, span, next)
+		}
+		if r.storeCalls != nil {
+			calls := w.store.advance(*r.storeCalls)
+			w.store.add(r, span, calls, speedSample{slow: calls.mean >= slowCall})
 		}
 		w.at, w.servers = r.at, next
 	}
+	if w.store.slow {
+		r.slowStore = w.store.latestSlowness()
+	}
 	for name, speed := range w.servers {
-		if s := r.servers[name]; speed.slow && s.word == "up" && s.address == speed.address {
-			s.slow = speed.latestSlowness()
-			r.servers[name] = s
+		s := r.servers[name.Server]
+		if !speed.slow || s.word != "up" || s.address != speed.address {
+			continue
 		}
+		switch {
+		case name.replica == "":
+			s.slow = speed.latestSlowness()
+		case s.slowReplicas == nil:
+			s.slowReplicas = map[string]*slowness{name.replica: speed.latestSlowness()}
+		default:
+			s.slowReplicas[name.replica] = speed.latestSlowness()
+		}
+		r.servers[name.Server] = s
 	}
 }
 
-// sample adds the servers of a pool to next. One that has been down or has another address begins anew.
-func (w *speedWatch) sample(r *reading, p api.PoolState, next map[api.Server]*serverSpeed) {
-	var speeds []*serverSpeed
-	var loads []load
+// speedGroup has servers that are compared with each other, and their loads during a sample.
+type speedGroup struct {
+	speeds []*serverSpeed
+	loads  []load
+}
+
+// sample adds the servers of a pool to next. One that has been down or out, or whose node has another address, begins anew.
+func (w *speedWatch) sample(r *reading, p api.PoolState, span time.Duration, next map[speedName]*serverSpeed) {
+	join := func(g *speedGroup, name speedName, total metric.Histogram) load {
+		speed, address := w.servers[name], r.servers[name.Server].address
+		if speed == nil || speed.address != address {
+			speed = &serverSpeed{address: address, total: total}
+		}
+		next[name] = speed
+		l := speed.advance(total)
+		g.speeds, g.loads = append(g.speeds, speed), append(g.loads, l)
+		return l
+	}
+	var servers, replicas speedGroup
+	var primaries []load // of each of the replicas
 	for _, state := range p.Servers {
-		name := api.Server{Pool: p.Name, Node: state.Node}
-		s := r.servers[name]
+		name := speedName{Server: api.Server{Pool: p.Name, Node: state.Node}}
+		s := r.servers[name.Server]
 		if s.word != "up" || next[name] != nil {
 			continue
 		}
-		speed := w.servers[name]
-		if speed == nil || speed.address != s.address {
-			speed = &serverSpeed{address: s.address, total: s.duration}
+		own := join(&servers, name, s.replies)
+		for _, replica := range s.replicas {
+			join(&replicas, speedName{name.Server, replica.Address}, histogramOf(replica.Delay))
+			primaries = append(primaries, own)
 		}
-		speeds = append(speeds, speed)
-		loads = append(loads, loadBetween(&speed.total, &s.duration))
-		speed.total = s.duration
-		next[name] = speed
 	}
-	for i, speed := range speeds {
-		if loads[i].requests > 0 {
-			sample := judge(loads, i, r.at.Sub(w.at))
-			sample.at = r.at
-			speed.samples = append(speed.samples, sample)
-		}
-		speed.decide(r.at)
+	for i, speed := range servers.speeds {
+		speed.add(r, span, servers.loads[i], judge(servers.loads, i, span))
+	}
+	for i, speed := range replicas.speeds {
+		speed.add(r, span, replicas.loads[i], judgeReplica(replicas.loads, i, primaries[i], span))
 	}
 }
 
 // judge compares loads[i] with the others of its pool.
-func judge(loads []load, i int, span time.Duration) speedSample {
+func judge(loads []load, i int, span time.Duration) (sample speedSample) {
 	own := loads[i]
-	sample := speedSample{slowness: slowness{own: own.mean}}
 	if own.mean < slowReply && own.stalled < stalledPart*span.Seconds() {
 		return sample
 	}
@@ -138,6 +183,27 @@ func judge(loads []load, i int, span time.Duration) speedSample {
 	sample.peers = means[(len(means)-1)/2] // the lower median, so that two slow servers of three do not hide each other
 	sample.slow = own.mean >= slowFactor*sample.peers
 	return sample
+}
+
+// judgeReplica compares the replica loads[i] with the others of its pool, and with its primary. A primary that stalls between a reply
+// and its replication makes some echoes late, but far more of its own replies.
+func judgeReplica(loads []load, i int, primary load, span time.Duration) speedSample {
+	own := loads[i]
+	lags := own.mean >= lateReplica && own.mean >= slowFactor*primary.mean
+	stalls := own.stalled >= stalledPart*span.Seconds() && own.stalled >= slowFactor*primary.stalled
+	standsOut := judge(loads, i, span).slow && own.mean >= primary.mean/2
+	return speedSample{slow: lags || stalls || standsOut, slowness: slowness{peers: primary.mean}}
+}
+
+// add completes the sample of the load l, which covers the span before r, and sets s.slow. A delay that this proxy's own stalls can
+// explain is not held against anybody else.
+func (s *serverSpeed) add(r *reading, span time.Duration, l load, sample speedSample) {
+	if l.requests > 0 {
+		sample.at, sample.own, sample.stall = r.at, l.mean, l.stall
+		sample.slow = sample.slow && !r.stalls.explains(seconds(max(l.mean, l.stall)), span+figuresAge)
+		s.samples = append(s.samples, sample)
+	}
+	s.decide(r.at)
 }
 
 // decide drops old samples, and sets s.slow.
@@ -164,10 +230,20 @@ func (s *serverSpeed) latestSlowness() *slowness {
 	return nil
 }
 
-// isSlow reports the latest verdict on a server.
-func (w *speedWatch) isSlow(name api.Server) bool {
+// isSlow reports the latest verdict on a node's own server.
+func (w *speedWatch) isSlow(name api.Server) bool { return w.isReplicaSlow(name, "") }
+
+// isReplicaSlow reports the latest verdict on the replica of a node at an address.
+func (w *speedWatch) isReplicaSlow(node api.Server, address string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	speed := w.servers[name]
+	speed := w.servers[speedName{node, address}]
 	return speed != nil && speed.slow
+}
+
+// isStoreSlow reports the latest verdict on the calls to the store.
+func (w *speedWatch) isStoreSlow() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.store.slow
 }

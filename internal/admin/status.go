@@ -36,7 +36,9 @@ type finding struct {
 	Pool   string   `json:"pool,omitempty"`
 	Quorum string   `json:"quorum,omitempty"`
 	Nodes  []string `json:"nodes,omitempty"`
-	Text   string   `json:"text"`
+	// Addresses has the replicas or members that the finding is about, if Nodes does not tell them.
+	Addresses []string `json:"addresses,omitempty"`
+	Text      string   `json:"text"`
 	// Action has commands and settings in backticks.
 	Action string `json:"action,omitempty"`
 	// Runbook is the section that Action names, such as docs/runbooks.md#commands-wait.
@@ -83,6 +85,7 @@ func (a *Admin) status() status {
 	defer last.mu.Unlock()
 	if time.Since(last.at) >= figuresAge {
 		r := a.read()
+		r.slowDisks, _ = a.opt.slowDisks()
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
@@ -99,6 +102,11 @@ func (a *Admin) status() status {
 func diagnose(before, r *reading) (list []finding) {
 	if r.blocked {
 		list = append(list, finding{Level: levelCritical, Kind: "blocked", Text: "An event loop is blocked: its clients get no replies.", Action: "Restart Ringmain."})
+	}
+	list = append(list, diagnoseStalls(r.stalls)...) // first among equals, because it can be the cause of the others
+	list = append(list, diagnoseStore(r)...)
+	for i := range list {
+		list[i].linkRunbook()
 	}
 	for _, p := range r.pools {
 		list = append(list, diagnosePool(before, r, p)...)

@@ -32,6 +32,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkSaving(r)
 	d.checkRisks()
 	d.checkSpeed(r)
+	d.checkReplicaSpeed(r)
 	d.checkData(r.at)
 	d.checkRestarts(r)
 	d.checkFleet()

@@ -59,8 +59,13 @@ func (d *poolFindings) linkRunbooks() {
 		if d.Setup == api.SetupDurable && !namedRunbook.MatchString(f.Action) {
 			f.Action = strings.TrimSpace(f.Action + " " + runbook(cmp.Or(durableRunbooks[f.Kind], otherRunbook)))
 		}
-		if named := namedRunbook.FindStringSubmatch(f.Action); named != nil {
-			f.Runbook = "docs/runbooks.md#" + dashboard.Anchor(named[1])
-		}
+		f.linkRunbook()
+	}
+}
+
+// linkRunbook sets Runbook if Action names a section.
+func (f *finding) linkRunbook() {
+	if named := namedRunbook.FindStringSubmatch(f.Action); named != nil {
+		f.Runbook = "docs/runbooks.md#" + dashboard.Anchor(named[1])
 	}
 }

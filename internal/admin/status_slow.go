@@ -2,6 +2,8 @@ package admin
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"ringmain/internal/admin/api"
 )
@@ -10,9 +12,13 @@ import (
 func (d *poolFindings) checkSpeed(r *reading) {
 	slow := func(s api.ServerState) *slowness { return r.servers[api.Server{Pool: d.Name, Node: s.Node}].slow }
 	action := func(s api.ServerState) string {
-		text := fmt.Sprintf("Replies of %s take %s", serverName(s), milliseconds(slow(s).own))
+		server := serverName(s)
+		if hasReplicas(s) {
+			server = "its primary " + s.Address
+		}
+		text := fmt.Sprintf("Replies of %s take %s", server, lengthOf(slow(s).own))
 		if peers := slow(s).peers; peers > 0 {
-			text += ", those of the others " + milliseconds(peers)
+			text += ", those of the others " + lengthOf(peers)
 		}
 		return text + ". Look for the cause in its `SLOWLOG GET`, and in its machine's CPU, swap and network. " +
 			d.relief(s) + runbook("A server is slow")
@@ -22,19 +28,59 @@ func (d *poolFindings) checkSpeed(r *reading) {
 	})
 }
 
+// checkReplicaSpeed reports the replicas that the speedWatch has found slow.
+func (d *poolFindings) checkReplicaSpeed(r *reading) {
+	f := finding{Level: levelWarning, Kind: "slow_replica", Pool: d.Name}
+	for _, s := range d.Servers {
+		slow := r.servers[api.Server{Pool: d.Name, Node: s.Node}].slowReplicas
+		if len(slow) == 0 || s.Replication == nil || slices.Contains(f.Nodes, s.Node) { // while a node moves, two entries have its name
+			continue
+		}
+		addresses := slices.Sorted(maps.Keys(slow))
+		if f.Nodes == nil {
+			f.Action = d.aboutSlowReplica(s, addresses[0], slow[addresses[0]])
+		}
+		f.Nodes, f.Addresses = append(f.Nodes, s.Node), append(f.Addresses, addresses...)
+	}
+	if f.Nodes == nil {
+		return
+	}
+	verb := "is"
+	if len(f.Addresses) > 1 {
+		verb = "are"
+	}
+	f.Text = fmt.Sprintf("%s of pool %s %s slow: commands for %s are delayed.", counted("Replica", f.Addresses), d.Name, verb, counted("node", f.Nodes))
+	d.list = append(d.list, f)
+}
+
+// aboutSlowReplica returns the action for the replica of the node s at an address.
+func (d *poolFindings) aboutSlowReplica(s api.ServerState, address string, slow *slowness) string {
+	delay := lengthOf(slow.own) + " on average"
+	if slow.stall > slow.own {
+		delay += ", and often for more than " + lengthOf(slow.stall)
+	}
+	return fmt.Sprintf("Replies wait for %s for %s, while the primary takes %s. Look for the cause in the replica's `SLOWLOG GET`, "+
+		"and in its machine's CPU, swap, disk and network. If it is the machine, %s. %s",
+		address, delay, lengthOf(slow.peers), d.replicaReplacement(s, address), runbook("A replica is slow"))
+}
+
 // relief returns advice for taking the load off a slow server, which ends with a space, or "".
 func (d *poolFindings) relief(s api.ServerState) string {
 	switch {
 	case hasReplicas(s):
-		return "Replies wait for its replicas, so examine those, too, and replace the slow one. "
+		return fmt.Sprintf("If it is the machine, run %s, and then replace that server, because replies also wait for a replica. ",
+			d.command("failover %s %s", d.Name, s.Node))
 	case d.Managed && len(d.Servers) > 2:
 		return fmt.Sprintf("If it is the machine, %s moves its keys to the others. ", d.command("drain %s", d.nodeArgument(s)))
 	}
 	return ""
 }
 
-// milliseconds formats seconds.
-func milliseconds(seconds float64) string {
+// lengthOf formats a duration in seconds.
+func lengthOf(seconds float64) string {
+	if seconds >= 1 {
+		return fmt.Sprintf("%.1f s", seconds)
+	}
 	if seconds < 0.01 {
 		return fmt.Sprintf("%.1f ms", max(0.1, 1000*seconds))
 	}

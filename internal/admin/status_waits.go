@@ -68,6 +68,11 @@ func (d *poolFindings) checkWaits() {
 
 // explainWait returns a clause with the cause of a wait, and a sentence with the next step.
 func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause, step string) {
+	waited := seconds(w.Seconds)
+	isForServer := w.Cause == string(metric.WaitReply) || w.Cause == string(metric.WaitReplica)
+	if isForServer && 2*d.reading.stalls.within(waited+figuresAge) >= waited {
+		return "this proxy has stood still", "Check its CPU limit, and its machine's load and swap."
+	}
 	switch metric.WaitCause(w.Cause) {
 	case metric.WaitDown:
 		if s.State == "down" {

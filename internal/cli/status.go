@@ -45,14 +45,15 @@ type verdict struct {
 }
 
 type finding struct {
-	Level   string   `json:"level"`
-	Kind    string   `json:"kind"`
-	Pool    string   `json:"pool,omitempty"`
-	Quorum  string   `json:"quorum,omitempty"`
-	Nodes   []string `json:"nodes,omitempty"`
-	Text    string   `json:"text"`
-	Action  string   `json:"action,omitempty"`
-	Runbook string   `json:"runbook,omitempty"`
+	Level     string   `json:"level"`
+	Kind      string   `json:"kind"`
+	Pool      string   `json:"pool,omitempty"`
+	Quorum    string   `json:"quorum,omitempty"`
+	Nodes     []string `json:"nodes,omitempty"`
+	Addresses []string `json:"addresses,omitempty"`
+	Text      string   `json:"text"`
+	Action    string   `json:"action,omitempty"`
+	Runbook   string   `json:"runbook,omitempty"`
 }
 
 type quorumState struct {

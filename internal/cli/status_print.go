@@ -78,6 +78,9 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 			} else if r.KeepsFailing() {
 				state += ", dropped " + config.Count(r.Setbacks.Count, "time")
 			}
+			if v.isSlowReplica(p, r) {
+				state += ", slow"
+			}
 			rows = append(rows, []string{s.Node, r.Address, "replica", state})
 		}
 	}
@@ -87,6 +90,12 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 		}
 	}
 	return rows
+}
+
+func (v verdict) isSlowReplica(p api.PoolState, r api.Replica) bool {
+	return slices.ContainsFunc(v.Findings, func(f finding) bool {
+		return f.Kind == "slow_replica" && f.Pool == p.Name && slices.Contains(f.Addresses, r.Address)
+	})
 }
 
 // notOnDisk is the note on a server that has yet to write its first file.

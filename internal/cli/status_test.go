@@ -23,11 +23,12 @@ func answerWith(t *testing.T, replies map[string]string) {
 func TestStatusPrintsTheVerdictThenPoolsMembersAndQuorums(t *testing.T) {
 	answerWith(t, map[string]string{"/api/status": `{"level": "warning", "findings": [
 		{"level": "warning", "kind": "slow", "pool": "main", "nodes": ["b"], "text": "Server b is slow.", "action": "Look\u001b."},
+		{"level": "warning", "kind": "slow_replica", "pool": "main", "nodes": ["a"], "addresses": ["10.0.0.4:1"], "text": "A replica is slow."},
 		{"level": "notice", "kind": "stopping", "text": "Ringmain is stopping."}],
 	"pools": [
 		{"name": "main", "setup": "durable", "servers": [
 			{"node": "a", "address": "10.0.0.1:1", "state": "up", "strays": 2,
-				"replication": {"replicas": [{"address": "10.0.0.2:1", "state": "in_sync"}]}},
+				"replication": {"replicas": [{"address": "10.0.0.2:1", "state": "in_sync"}, {"address": "10.0.0.4:1", "state": "in_sync"}]}},
 			{"node": "b", "address": "10.0.0.3:1", "state": "up"}],
 		"fleet": {"members": [
 			{"name": "one", "state": "live", "self": true, "coordinator": true, "release": "0.4.0"}, {"name": "two", "state": "gone"}]}},
@@ -36,12 +37,14 @@ func TestStatusPrintsTheVerdictThenPoolsMembersAndQuorums(t *testing.T) {
 	"quorums": [{"name": "safe", "majority": 1, "servers": [{"node": "x", "state": "votes"}]}]}`})
 	want := `WARNING: Server b is slow.
   Look?.
+WARNING: A replica is slow.
 NOTICE: Ringmain is stopping.
 
 Pool main (durable)
   NODE  ADDRESS     ROLE     STATE
   a     10.0.0.1:1  primary  up, 2 strays
   a     10.0.0.2:1  replica  in sync
+  a     10.0.0.4:1  replica  in sync, slow
   b     10.0.0.3:1  primary  up, slow
 
 Fleet of pool main

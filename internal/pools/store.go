@@ -17,13 +17,13 @@ func (all *Pools) openStore(s *Settings) (store.Store, error) {
 	cfg := &s.Config.Topology
 	switch {
 	case cfg.InEtcd():
-		return all.openEtcd(&cfg.Etcd)
+		return timed(all.openEtcd(&cfg.Etcd))
 	case cfg.InRaft():
 		return all.openRaft(&cfg.Raft)
 	case cfg.InZooKeeper():
-		return all.openZooKeeper(&cfg.ZooKeeper)
+		return timed(all.openZooKeeper(&cfg.ZooKeeper))
 	case cfg.OnQuorum():
-		return s.OnQuorum(cfg.Quorum, fleet.StoreTimeout), nil
+		return timed(s.OnQuorum(cfg.Quorum, fleet.StoreTimeout), nil)
 	}
 	return nil, nil
 }

@@ -37,6 +37,9 @@ type ServerFigures struct {
 	Pool     string    `json:"pool"`
 	Node     string    `json:"node"`
 	Requests Durations `json:"requests"`
+	// Replies is the server's own part of Requests, and Replicas has that of each replica in use.
+	Replies  Durations        `json:"replies"`
+	Replicas []ReplicaFigures `json:"replicas,omitempty"`
 	// Errors counts the commands that failed on the server, and Causes splits them by metric.Failure.
 	Errors uint64            `json:"errors"`
 	Causes map[string]uint64 `json:"errors_by_cause"`
@@ -48,6 +51,12 @@ type ServerFigures struct {
 	// Waits has the longest wait first.
 	Waits []Wait `json:"waits,omitempty"`
 	Usage
+}
+
+// ReplicaFigures is a metric.Replica for JSON.
+type ReplicaFigures struct {
+	Address string    `json:"address"`
+	Delay   Durations `json:"delay"`
 }
 
 // Wait describes the commands of this proxy that have waited for a node for a second or more, with the same cause.

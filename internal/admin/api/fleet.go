@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // FleetState is what a member knows about the other members of its fleet.
 type FleetState struct {
 	// StoreAnswers is set if the topology.store has answered within the last seconds.
@@ -22,6 +24,14 @@ type Member struct {
 	// Release is the member's version, and Format the latest format of a pool that it knows. Members up to 0.3.0 state neither.
 	Release string `json:"release,omitempty"`
 	Format  int    `json:"format,omitempty"`
+}
+
+// SlowDisk is a slow disk of a member that runs the store.
+type SlowDisk struct {
+	// Member is its topology.raft.address, or "" if it is alone. Folder is its topology.raft.data.
+	Member, Folder string
+	// Sync is how long the disk takes to sync.
+	Sync time.Duration
 }
 
 // The states of a Member. A silent one counts as gone after coordination.GoneAfter.

@@ -207,7 +207,8 @@ export function show(pools, status, stats) {
   for (const { pool, node, in_flight, saving, save_failed, waits } of stats.servers) {
     figures.set(keyOf(pool, node), { ...figures.get(keyOf(pool, node)), in_flight, saving, save_failed, waits });
   }
-  const shown = pools.map((p) => ({ ...p, servers: (p.servers ?? []).map((s) => described(p, s)) }));
+  const slowIn = (p) => status.findings.find((f) => f.kind === 'slow_replica' && f.pool === p.name)?.addresses ?? [];
+  const shown = pools.map((p) => ({ ...p, slowReplicas: slowIn(p), servers: (p.servers ?? []).map((s) => described(p, s)) }));
   for (const p of shown) for (const s of p.servers) s.verb = verbFor(p, s);
   showEach(document.getElementById('pools'), shown, (p) => p.name, poolView);
   return shown.flatMap((p) => p.servers);

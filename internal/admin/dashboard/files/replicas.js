@@ -31,8 +31,9 @@ function replicaView({ pool, node }) {
 }
 
 // stateOf returns the state of a replica. While its node is down, nobody checks whether it is still in sync.
-function stateOf(replica, node) {
+function stateOf(replica, node, pool) {
   if (replica.stalls) return 'stalls_its_node';
+  if (pool.slowReplicas.includes(replica.address)) return 'slow';
   return node.state === 'down' && replica.state === 'in_sync' ? 'was_in_sync' : replica.state;
 }
 
@@ -43,12 +44,12 @@ export function replicasView() {
   list.update = (replicas) => showEach(list, replicas, (r) => JSON.stringify([r.node, r.address]), replicaView);
   const some = folded(list, narrow ? 3 : 9);
   const made = element('div', 'members replicas', element('div', 'title', element('h4', '', 'Replicas'), about), some);
-  const order = ['stalls_its_node', 'out', 'was_in_sync', 'joining', 'awaited', 'in_sync'];
+  const order = ['stalls_its_node', 'out', 'slow', 'was_in_sync', 'joining', 'awaited', 'in_sync'];
   made.update = (pool) => {
     const nodes = (pool.servers ?? []).filter((s) => s.replication);
-    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, state: stateOf(r, s), pool: pool.name, node: s.node })));
+    const replicas = nodes.flatMap((s) => s.replication.replicas.map((r) => ({ ...r, state: stateOf(r, s, pool), pool: pool.name, node: s.node })));
     setHidden(made, replicas.length === 0);
-    const inSync = replicas.filter((r) => r.state === 'in_sync').length;
+    const inSync = nodes.flatMap((s) => s.replication.replicas.filter((r) => r.state === 'in_sync' && s.state !== 'down')).length;
     const failovers = nodes.reduce((sum, s) => sum + s.replication.failovers, 0);
     setText(about, `${inSync} of ${replicas.length} in sync · ${format.things(failovers, 'failover')}`);
     some.update(replicas.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state)));

@@ -1,0 +1,24 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+)
+
+// diagnoseStalls reports that this proxy does not get to run. A stall that is over is only news, because nothing is left to mend.
+func diagnoseStalls(r stallReport) []finding {
+	advice := "The servers are not the cause. Check this proxy's CPU limit (`nr_throttled` in `cpu.stat`), and its machine's load, swap and steal time. " +
+		runbook("This proxy is slow")
+	longest := lengthOf(r.longest().Seconds())
+	switch {
+	case r.slow:
+		return []finding{{Level: levelWarning, Kind: "slow_proxy", Text: "This proxy is slow: it keeps standing still, which delays all its commands.",
+			Action: fmt.Sprintf("In the last %.0f s, it has stalled at least %d times, once for %s or more. %s", stallSpan.Seconds(), len(r.recent), longest, advice)}}
+	case r.longest() >= longStall:
+		return []finding{{Level: levelNotice, Kind: "stood_still", Text: "This proxy has just stood still for at least " + longest + ".", Action: advice}}
+	}
+	return nil
+}
+
+// seconds converts a figure of the API.
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
