@@ -20,20 +20,34 @@ type modelStore struct {
 	ordered func()
 	// loaded, if set, is called when a process reads a register, before it has the reply.
 	loaded func(by *process, name string)
+	// inMemory has the names of the registers from store.Memory, and whether each is a lease.
+	inMemory map[string]bool
 	// raft, if set, makes each operation take its way through the members. Otherwise, the store is quick whenever it works.
 	raft *modelRaft
 }
 
-// storeClient is the store as one process sees it. It implements store.Store.
+// storeClient is the store as one process sees it. It implements store.Store and store.Memory.
 type storeClient struct{ p *process }
 
-func (c storeClient) Register(name string) store.Register { return modelRegister{c.p, name} }
+func (c storeClient) Register(name string) store.Register { return modelRegister{p: c.p, name: name} }
+func (c storeClient) InMemory(name string) store.Register { return c.inMemory(name, false) }
+func (c storeClient) Lease(name string) store.Register    { return c.inMemory(name, true) }
 func (storeClient) Close() error                          { return nil }
+
+func (c storeClient) inMemory(name string, isLease bool) store.Register {
+	s := &c.p.r.store
+	if s.inMemory == nil {
+		s.inMemory = map[string]bool{}
+	}
+	s.inMemory[name] = isLease
+	return modelRegister{p: c.p, name: name, inMemory: true}
+}
 
 // modelRegister implements store.Register.
 type modelRegister struct {
-	p    *process
-	name string
+	p        *process
+	name     string
+	inMemory bool
 }
 
 var errStoreDown = errors.New("the store does not answer")
@@ -57,7 +71,7 @@ func (m modelRegister) Load(ctx context.Context) (string, uint64, error) {
 		}
 	}
 	if s.raft != nil {
-		if err := s.raft.do(ctx, m.p, raftRead, load); err != nil {
+		if err := s.raft.do(ctx, m.p, raftInMemory, load); err != nil {
 			return "", 0, err
 		}
 		return text, revision, nil
@@ -72,8 +86,8 @@ func (m modelRegister) Load(ctx context.Context) (string, uint64, error) {
 func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
 	var swapped bool
 	var err error
-	if raft := m.p.r.store.raft; raft != nil {
-		err = raft.do(ctx, m.p, raftWrite, func() { swapped = m.replace(revision, text) })
+	if m.p.r.store.raft != nil {
+		swapped, err = m.swapInRaft(ctx, revision, text)
 	} else if err = m.reach(ctx); err == nil {
 		if swapped = m.replace(revision, text); swapped {
 			err = m.reach(ctx)
@@ -83,6 +97,22 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 		return 0, false, err
 	}
 	return revision + 1, true, nil
+}
+
+// swapInRaft is Swap with a modelRaft. If the leader changes after the Swap has taken effect, its outcome is unknown.
+func (m modelRegister) swapInRaft(ctx context.Context, revision uint64, text string) (swapped bool, err error) {
+	s, kind, attempts := &m.p.r.store, raftOnDisk, 0
+	if m.inMemory && text != "" && s.texts[m.name] != "" {
+		kind = raftInMemory
+	}
+	err = s.raft.do(ctx, m.p, kind, func() {
+		attempts++
+		swapped = m.replace(revision, text)
+	})
+	if attempts > 1 && !swapped {
+		err = errStoreDown
+	}
+	return swapped, err
 }
 
 // replace is the effect of Swap.

@@ -35,9 +35,6 @@ func (r *progressRun) stallProcess(p *process, d time.Duration) {
 	for _, loop := range p.allLoops() {
 		loop.Stall(d)
 	}
-	if r.store.raft != nil {
-		r.store.raft.misses(p, d)
-	}
 }
 
 // stutter lets a machine stand still for a time from shortest to longest, then run for the time runs, and so on.
@@ -84,11 +81,13 @@ func (r *slowRun) stallAnyProcess() {
 	r.chaos.After(r.between(0, longStall), r.stallAnyProcess)
 }
 
-// slowDownSyncs gives each leader of the store a slow disk. A sole proxy has no store.
+// slowDownSyncs gives all members of the store slow disks. A sole proxy has no store.
 func (r *slowRun) slowDownSyncs() {
 	if raft := r.store.raft; raft != nil {
 		raft.syncTime = r.between(slowSync, time.Second)
-		r.note("a sync of the store takes %v", raft.syncTime)
+		raft.isImpatient = r.w.Rand().IntN(3) == 0
+		r.failoverLimit = slowStoreFailoverTime
+		r.note("a sync of the store takes %v, and callers give writes up: %v", raft.syncTime, raft.isImpatient)
 	}
 }
 
@@ -109,7 +108,7 @@ func (r *slowRun) calmDown() {
 		s.HandshakeTime = 0
 	}
 	if r.store.raft != nil {
-		r.store.raft.syncTime = 0
+		r.store.raft.syncTime, r.store.raft.isImpatient = 0, false
 	}
 }
 
@@ -148,9 +147,6 @@ func (r *slowRun) otherMachine() *machine {
 func (r *slowRun) loseMachine(m *machine) {
 	r.allowFailures()
 	r.strike(m, machineDead)
-	if r.store.raft != nil && m.proxy != nil {
-		r.store.raft.misses(m.proxy, time.Hour)
-	}
 	if took := r.awaitWrites(); !r.hasLongStalls {
 		r.failover = took
 	}

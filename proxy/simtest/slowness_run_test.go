@@ -22,6 +22,8 @@ var (
 const (
 	// slowFailoverTime is the longest pause of a node whose primary dies among slow machines.
 	slowFailoverTime = 15 * time.Second
+	// slowStoreFailoverTime is for slow disks, on which each plan and each step of Raft's election takes two syncs.
+	slowStoreFailoverTime = 50 * time.Second
 	// maxDials is how many connections a proxy may open to one server, on average, while machines are only slow.
 	maxDials = 4
 )

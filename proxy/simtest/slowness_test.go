@@ -109,8 +109,13 @@ func surveySlowness(t *testing.T, n int, caseOf func(seed uint64) slowCase) {
 	seeds := slices.Sorted(maps.Keys(faults))
 	text := fmt.Sprintf("%d of %d seeds fail; to replay one: RINGMAIN_SEED=%d go test -run '^%s$' ./proxy/simtest",
 		len(seeds), len(all), seeds[0], strings.ReplaceAll(t.Name(), "/", "$/^"))
-	for _, seed := range seeds[:min(len(seeds), 10)] {
+	shown := map[string]int{} // by the kind of fault, so that a frequent one hides no other
+	for _, seed := range seeds {
 		cause, story, _ := strings.Cut(faults[seed].Error(), "\n")
+		kind := digits.ReplaceAllString(cause[:min(len(cause), 60)], "")
+		if shown[kind]++; shown[kind] > 5 {
+			continue
+		}
 		if text += fmt.Sprintf("\nseed %d: %.200s", seed, cause); len(all) == 1 {
 			text += "\n" + story
 		}
