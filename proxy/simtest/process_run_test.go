@@ -29,6 +29,7 @@ type poolRun struct {
 	shared    bool          // there is a fleet
 	cached    bool          // the processes have near caches
 	flushes   bool          // clients sometimes flush the pool
+	starves   bool          // all processes and servers keep standing still, besides the other faults
 	processes []*process
 	store     modelStore
 	history   *history.History
@@ -235,25 +236,30 @@ func (r *poolRun) eachKey(p *process, keys int, name func(int) string, want stri
 
 // runPool runs clients while servers, processes and the store fail, and operators change the pool. In a gentle run, one server
 // only hangs for a while, so no key may be lost unless a client has written it meanwhile.
-func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRun, err error) {
-	r = newPoolRun(seed, trace, shared, m)
+func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (*poolRun, error) {
+	r := newPoolRun(seed, trace, shared, m)
+	return r, r.play()
+}
+
+// play is runPool for a run that has been made.
+func (r *poolRun) play() error {
 	defer func() {
 		for _, p := range r.processes {
 			p.kill()
 		}
 	}()
 	if !r.await(r.healthy) {
-		return r, errors.New("the pool does not start")
+		return errors.New("the pool does not start")
 	}
 	if _, err := r.eachColdKey(r.processes[0], "+OK\r\n", "SET", "", "cold"); err != nil {
-		return r, err
+		return err
 	}
 	for i, p := range r.processes {
 		r.startClient(p, 0, false)
-		r.startClient(p, 1, i > 0 || !shared || r.w.Rand().IntN(2) == 0)
+		r.startClient(p, 1, i > 0 || !r.shared || r.w.Rand().IntN(2) == 0)
 	}
 	const span = 8 * time.Second
-	gentle := r.w.Rand().IntN(8) == 0
+	gentle := r.w.Rand().IntN(8) == 0 && !r.starves
 	if gentle {
 		r.stats.gentle++
 		r.suspend(r.between(time.Second, 4*time.Second), r.servers[r.w.Rand().IntN(3)].Loop)
@@ -261,23 +267,26 @@ func runPool(seed uint64, trace io.Writer, shared bool, m poolMutant) (r *poolRu
 		r.flushes = !r.cached // a near cache may learn late of a flush through another proxy
 		r.disturb(span / 2)
 	}
+	if r.starves {
+		r.starveUntil(r.w.Now() + span)
+	}
 	r.run(span)
 	r.adoptServers()
 	if !r.await(r.healthy) {
-		return r, fmt.Errorf("after a minute, not all servers are in use: %s", r.describe())
+		return fmt.Errorf("after a minute, not all servers are in use: %s", r.describe())
 	}
 	r.run(300 * time.Millisecond)
 	r.closing = true
 	for _, p := range r.processes {
 		if lost, err := r.eachColdKey(p, "$4\r\ncold\r\n", "GET", ""); err != nil {
-			return r, err
+			return err
 		} else if lost != nil && !cacheForgets.when(!gentle) {
-			return r, fmt.Errorf("a server has only hung, but %q are lost", lost)
+			return fmt.Errorf("a server has only hung, but %q are lost", lost)
 		}
 	}
 	stats := r.history.Stats()
 	r.stats.reads, r.stats.hits = stats.Reads, stats.Hits
-	return r, r.history.Check()
+	return r.history.Check()
 }
 
 // describe returns the states of the servers, as each process sees them.
