@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/pools/store/delay"
 )
 
 // EtcdSettings are the settings of a Store in etcd.
@@ -30,7 +31,7 @@ type EtcdSettings struct {
 	TLS func(address string) *tls.Config
 	// Prefix is the beginning of the names of all keys.
 	Prefix string
-	// Timeout is the maximum time that an operation may take.
+	// Timeout is how long a request waits for a member whose answers have been prompt. See delay.Waiter.
 	Timeout time.Duration
 }
 
@@ -58,15 +59,19 @@ type etcd struct {
 	token  atomic.Pointer[string] // the token from the last login, or nil
 	// failures counts the members that have failed in a row with this token.
 	failures atomic.Uint32
+	waiter   delay.Waiter
 }
 
 // OpenEtcd returns a Store in etcd. The Store connects to etcd when it is first used. After a failure, it uses the
 // next member of the etcd cluster.
 func OpenEtcd(set EtcdSettings) Store {
-	return &etcd{set: set, apis: [2]etcdAPI{newEtcdGRPC(&set), etcdJSON{set.client(&http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute})}}}
+	return &etcd{set: set, apis: [2]etcdAPI{newEtcdGRPC(&set), etcdJSON{set.client(&http.Transport{MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute})}}}
 }
 
-// client adds the dialler, TLS and the timeout to a transport. protocols are those to offer in the TLS handshake.
+// dialTimeout limits a dial with its handshake, which goes on when its request has been given up.
+const dialTimeout = 5 * time.Second
+
+// client adds the dialler and TLS to a transport. protocols are those to offer in the TLS handshake.
 func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) *http.Client {
 	connect := func(ctx context.Context, address string, cfg *tls.Config) (net.Conn, error) {
 		for _, other := range set.Endpoints { // the resolver may fail together with this member
@@ -74,7 +79,7 @@ func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) 
 				hostname.System.Prepare(other)
 			}
 		}
-		return hostname.System.Connect(ctx, address, set.Timeout, cfg)
+		return hostname.System.Connect(ctx, address, max(set.Timeout, dialTimeout), cfg)
 	}
 	transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return connect(ctx, address, nil) }
 	if set.TLS != nil {
@@ -84,7 +89,7 @@ func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) 
 			return connect(ctx, address, cfg)
 		}
 	}
-	return &http.Client{Transport: transport, Timeout: set.Timeout}
+	return &http.Client{Transport: transport}
 }
 
 // Register implements Store.
@@ -92,6 +97,7 @@ func (e *etcd) Register(name string) Register { return &etcdRegister{e, []byte(e
 
 // Close implements Store.
 func (e *etcd) Close() error {
+	e.waiter.Close()
 	for _, api := range e.apis {
 		api.CloseIdleConnections()
 	}
@@ -117,20 +123,21 @@ func says(err error, reasons ...string) bool {
 // wrongLogin is the reason that etcd gives for a wrong username or password.
 const wrongLogin = "authentication failed"
 
+// etcdRequest sends one request. If it has been given up, it may still be running.
+type etcdRequest func(context.Context, etcdAPI, etcdMember) error
+
 // call makes a request to the current member. If anyAPI is set, the request must be repeatable, because call also tries the
 // other API, and keeps it if it works.
-func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcdMember) error) error {
+func (e *etcd) call(ctx context.Context, anyAPI bool, request etcdRequest) error {
 	member, api := e.member.Load(), e.api.Load()
 	endpoint := e.set.Endpoints[int(member)%len(e.set.Endpoints)]
-	err := e.withLogin(ctx, e.apis[api], endpoint, request)
+	err := e.attempt(ctx, e.apis[api], endpoint, request)
 	if err == nil {
 		e.failures.Store(0)
 		return nil
 	}
-	e.apis[api].CloseIdleConnections() // HTTP/2 would keep a connection that hangs
-	failure, _ := errors.AsType[net.Error](err)
-	if anyAPI && !says(err, wrongLogin) && (failure == nil || !failure.Timeout()) {
-		other := e.withLogin(ctx, e.apis[1-api], endpoint, request)
+	if anyAPI && !says(err, wrongLogin) && !errors.Is(err, delay.ErrLate) && ctx.Err() == nil {
+		other := e.attempt(ctx, e.apis[1-api], endpoint, request)
 		if other == nil {
 			e.api.Store(1 - api)
 			return nil
@@ -154,6 +161,17 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request func(etcdAPI, etcd
 	return fmt.Errorf("etcd at %s: %w", endpoint, err)
 }
 
+// attempt makes a request with one API, and waits for it as long as this member's recent delays suggest.
+func (e *etcd) attempt(ctx context.Context, api etcdAPI, endpoint string, request etcdRequest) error {
+	return e.waiter.Do(ctx, endpoint, e.set.Timeout, func(ctx context.Context) error {
+		err := e.withLogin(ctx, api, endpoint, request)
+		if err != nil {
+			api.CloseIdleConnections() // HTTP/2 would keep a connection that hangs
+		}
+		return err
+	})
+}
+
 // doubtToken counts the failure of a member, and forgets the token once all members have failed. etcd does not refuse a token from
 // a later position in its log than its own, as after a restore or a replacement: it never answers.
 func (e *etcd) doubtToken() {
@@ -164,7 +182,7 @@ func (e *etcd) doubtToken() {
 }
 
 // withLogin makes a request. If etcd refuses it for want of a valid token, withLogin logs in, and makes it again.
-func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, request func(etcdAPI, etcdMember) error) error {
+func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, request etcdRequest) error {
 	to := etcdMember{url: "http://" + endpoint}
 	if e.set.TLS != nil {
 		to.url = "https://" + endpoint
@@ -172,7 +190,7 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 	if token := e.token.Load(); token != nil {
 		to.token = *token
 	}
-	err := request(api, to)
+	err := request(ctx, api, to)
 	// Without a token, etcd takes the name in the client certificate for the user.
 	needed := says(err, "user name is empty", "invalid auth token", "revision of auth store is old", "401 Unauthorized") ||
 		to.token == "" && says(err, "permission denied", "user name not found")
@@ -193,7 +211,7 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 	}
 	e.token.Store(&to.token)
 	e.failures.Store(0)
-	return request(api, to)
+	return request(ctx, api, to)
 }
 
 // maxAnswer limits the size of an answer, in bytes.
@@ -228,19 +246,29 @@ type etcdRegister struct {
 }
 
 // Load implements Register.
-func (r *etcdRegister) Load(ctx context.Context) (text string, revision uint64, err error) {
-	err = r.call(ctx, true, func(api etcdAPI, to etcdMember) (err error) {
+func (r *etcdRegister) Load(ctx context.Context) (string, uint64, error) {
+	var text string
+	var revision uint64
+	err := r.call(ctx, true, func(ctx context.Context, api etcdAPI, to etcdMember) (err error) {
 		text, revision, err = api.load(ctx, to, r.key)
 		return err
 	})
-	return text, revision, err
+	if err != nil {
+		return "", 0, err
+	}
+	return text, revision, nil
 }
 
 // Swap implements Register. A second attempt would take the effect of the first one for that of another proxy.
-func (r *etcdRegister) Swap(ctx context.Context, revision uint64, text string) (next uint64, swapped bool, err error) {
-	err = r.call(ctx, false, func(api etcdAPI, to etcdMember) (err error) {
+func (r *etcdRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
+	var next uint64
+	var swapped bool
+	err := r.call(ctx, false, func(ctx context.Context, api etcdAPI, to etcdMember) (err error) {
 		next, swapped, err = api.swap(ctx, to, r.key, revision, text)
 		return err
 	})
-	return next, swapped, err
+	if err != nil {
+		return 0, false, err
+	}
+	return next, swapped, nil
 }

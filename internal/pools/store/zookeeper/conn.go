@@ -25,7 +25,7 @@ const (
 type conn struct {
 	net.Conn
 	in       *bufio.Reader
-	server   uint32        // value of Store.server when the connection was opened
+	address  string        // of the server
 	password string        // password of the login
 	sent     int32         // number of requests sent so far, without the login
 	maxIdle  time.Duration // how long the connection may be unused: half the timeout that ZooKeeper has chosen

@@ -33,8 +33,10 @@ func (r *register) markPath(revision uint64) string {
 // a majority of the servers. So Load first sends a transaction that changes nothing. Each transaction needs a majority,
 // and ZooKeeper executes the requests of a session in order. So the read after the transaction returns everything that
 // was written before the transaction began.
-func (r *register) Load(ctx context.Context) (text string, revision uint64, err error) {
-	err = r.withConn(ctx, false, func(ctx context.Context, c *conn) error {
+func (r *register) Load(ctx context.Context) (string, uint64, error) {
+	var text string
+	var revision uint64
+	err := r.withConn(ctx, false, func(ctx context.Context, c *conn) error {
 		text, revision = "", 0
 		answers, err := c.ask(ctx, transaction(check("/", anyVersion)), children(r.path), get(r.path))
 		if err != nil {
@@ -64,12 +66,17 @@ func (r *register) Load(ctx context.Context) (text string, revision uint64, err 
 		text, revision = content, revisionOf(uint32(mark), version)
 		return nil
 	})
-	return text, revision, err
+	if err != nil {
+		return "", 0, err
+	}
+	return text, revision, nil
 }
 
 // Swap implements store.Register.
-func (r *register) Swap(ctx context.Context, revision uint64, text string) (next uint64, swapped bool, err error) {
-	err = r.withConn(ctx, true, func(ctx context.Context, c *conn) error {
+func (r *register) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
+	var next uint64
+	var swapped bool
+	err := r.withConn(ctx, true, func(ctx context.Context, c *conn) error {
 		var o outcome
 		var err error
 		if revision == 0 {
@@ -91,10 +98,10 @@ func (r *register) Swap(ctx context.Context, revision uint64, text string) (next
 		}
 		return nil
 	})
-	if !swapped {
-		next = 0
+	if err != nil || !swapped {
+		return 0, false, err
 	}
-	return next, swapped, err
+	return next, true, nil
 }
 
 // create creates the node with its mark. If the nodes above it do not exist, it creates them first.

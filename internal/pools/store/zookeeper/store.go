@@ -1,6 +1,5 @@
 // Package zookeeper implements store.Store in ZooKeeper. It has a small ZooKeeper client of its own, with only the
-// requests that it needs. If the context of an operation ends, this client stops the operation. It starts no goroutines,
-// and keeps no state in sessions.
+// requests that it needs. It keeps no state in sessions.
 package zookeeper
 
 import (
@@ -16,6 +15,7 @@ import (
 
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/store"
+	"ringmain/internal/pools/store/delay"
 )
 
 // Settings are the settings of a Store.
@@ -34,12 +34,12 @@ type Settings struct {
 	TLS func(address string) *tls.Config
 	// Prefix is the path of the node that contains all others, for example /ringmain.
 	Prefix string
-	// Timeout is the maximum time that an operation may take.
+	// Timeout is how long a request waits for a server whose answers have been prompt. See delay.Waiter.
 	Timeout time.Duration
 }
 
-// maxConns is the maximum number of connections. By default, ZooKeeper allows 60 connections from one address.
-const maxConns = 4
+// maxConns is the maximum number of operations at a time, each with a connection. By default, ZooKeeper allows 60 connections from one address.
+const maxConns = 8
 
 // Store implements store.Store.
 type Store struct {
@@ -47,6 +47,7 @@ type Store struct {
 	acl    message       // access control list (ACL) for new nodes
 	server atomic.Uint32 // index of the server to use, modulo the number of servers
 	turns  chan struct{} // has an element for each operation in progress, at most maxConns
+	waiter delay.Waiter
 
 	mu     sync.Mutex
 	idle   []*conn // unused connections; the most recently used one is the last
@@ -67,8 +68,9 @@ func (s *Store) Register(name string) store.Register {
 	return &register{s, s.set.Prefix + "/" + name}
 }
 
-// Close implements store.Store. An operation that is still in progress closes its connection when it ends.
+// Close implements store.Store. It ends the operations that are still in progress.
 func (s *Store) Close() error {
+	s.waiter.Close()
 	s.mu.Lock()
 	idle := s.idle
 	s.idle, s.closed = nil, true
@@ -90,9 +92,8 @@ func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.path, r.outcome
 
 // withConn calls f with a connection. If it cannot connect, or if f fails, it tries the other servers, one after the
 // other. But if f may already have changed something, it returns the error instead. changes is true if f writes.
+// After an error, f may still be running.
 func (s *Store) withConn(ctx context.Context, changes bool, f func(context.Context, *conn) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, s.set.Timeout, fmt.Errorf("no answer within %v", s.set.Timeout))
-	defer cancel()
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
@@ -105,25 +106,32 @@ func (s *Store) withConn(ctx context.Context, changes bool, f func(context.Conte
 	}
 	for tries := len(s.set.Servers); ; tries-- {
 		server := s.server.Load()
-		c, err := s.connect(ctx, server, password)
-		connected := err == nil
-		if connected {
-			err = f(ctx, c)
-			if next, ok := s.nextPassword(err, &rejected, password); ok { // ZooKeeper has refused the operation, so nothing has changed
-				c.end()
-				password = next
-				tries++ // undoes tries--, because attempts with other passwords do not count
-				continue
+		var connected atomic.Bool
+		login := password
+		err := s.waiter.Do(ctx, s.address(server), s.set.Timeout, func(ctx context.Context) error {
+			c, err := s.connect(ctx, s.address(server), login)
+			if err != nil {
+				return err
 			}
-			if err == nil || errors.As(err, new(refusal)) {
+			connected.Store(true)
+			if err = f(ctx, c); err == nil || errors.As(err, new(refusal)) {
 				s.keep(c)
-				return s.name(err, server)
+			} else {
+				_ = c.Close()
 			}
-			_ = c.Close()
+			return err
+		})
+		if next, ok := s.nextPassword(err, &rejected, password); ok { // ZooKeeper has refused the operation, so nothing has changed
+			password = next
+			tries++ // undoes tries--, because attempts with other passwords do not count
+			continue
+		}
+		if err == nil || errors.As(err, new(refusal)) {
+			return s.name(err, server)
 		}
 		s.server.CompareAndSwap(server, server+1)
-		mayHaveChanged := connected && changes
-		if mayHaveChanged || tries == 0 || ctx.Err() != nil {
+		mayHaveChanged := connected.Load() && changes
+		if mayHaveChanged || tries == 0 || ctx.Err() != nil || errors.Is(err, delay.ErrLate) {
 			return s.name(err, server)
 		}
 	}
@@ -153,14 +161,13 @@ func (s *Store) nextPassword(err error, rejected *[]string, used string) (string
 }
 
 // connect returns an idle connection to the server with this password, or a new one.
-func (s *Store) connect(ctx context.Context, server uint32, password string) (*conn, error) {
+func (s *Store) connect(ctx context.Context, address, password string) (*conn, error) {
 	for c := s.takeIdle(); c != nil; c = s.takeIdle() {
-		if c.server == server && c.password == password && time.Now().Before(c.expires) {
+		if c.address == address && c.password == password && time.Now().Before(c.expires) {
 			return c, nil
 		}
 		c.end()
 	}
-	address := s.address(server)
 	for _, other := range s.set.Servers { // the resolver may fail together with this server
 		if other != address {
 			hostname.System.Prepare(other)
@@ -174,7 +181,7 @@ func (s *Store) connect(ctx context.Context, server uint32, password string) (*c
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: opened, in: bufio.NewReader(opened), server: server, password: password}
+	c := &conn{Conn: opened, in: bufio.NewReader(opened), address: address, password: password}
 	if err := c.begin(ctx, s.set.Username); err != nil {
 		_ = c.Close()
 		return nil, err

@@ -274,3 +274,26 @@ func TestAnswersAreChecked(t *testing.T) {
 		})
 	}
 }
+
+func TestLateAnswerCostsNoConnection(t *testing.T) {
+	link := redistest.StartRelay(t, redistest.StartZooKeeper(t).Addr())
+	s := open(t, Settings{Servers: []string{link.Addr()}})
+	write(t, s, 0, "text")
+	link.Links()[0].Hold(redistest.ToClient)
+	s.set.Timeout = 50 * time.Millisecond
+	refused(t, s, "no answer within 50ms")
+	link.Links()[0].Release(redistest.ToClient)
+	isIdle := func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return len(s.idle) > 0
+	}
+	for end := time.Now().Add(patient); !isIdle() && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	s.set.Timeout = patient
+	expect(t, s, "text")
+	if n := len(link.Links()); n != 1 {
+		t.Errorf("%d connections, want 1", n)
+	}
+}
