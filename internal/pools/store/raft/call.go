@@ -122,6 +122,11 @@ func (w *wire) travel(t *trip) (result byte, text []byte, err error) {
 	ctx, cancel := context.WithTimeout(w.ctx, longestWait)
 	defer cancel()
 	began := w.peers.clock.Now()
+	if w.set.network != nil {
+		if err := w.set.network(ctx, t.address, t.kind); err != nil {
+			return 0, nil, unsent{err}
+		}
+	}
 	c, isNew, err := w.connect(ctx, t.address)
 	if err != nil {
 		return 0, nil, unsent{err}

@@ -183,7 +183,11 @@ func (m *member) tend(ctx context.Context, r *raft.Raft) time.Duration {
 		m.diagnose()
 		return usualPause
 	}
-	m.report("")
+	if leader == m.set.Address && !m.hasMajority(r) { // it may lead a cluster of its own
+		m.report(m.foreignData(m.survey()))
+	} else {
+		m.report("")
+	}
 	if leader != m.set.Address {
 		return usualPause
 	}
@@ -292,16 +296,22 @@ func (f *findings) missing() string {
 // diagnose finds out why this member knows no leader, and reports the reason.
 func (m *member) diagnose() {
 	s := m.survey()
-	own := m.cluster.Load()
-	switch {
-	case slices.ContainsFunc(s.clusters, func(id uint64) bool { return id != own }):
-		m.report(fmt.Sprintf("the folder %s (topology.raft.data) has data of another Raft cluster than the other members: stop this proxy, delete the folder, and start it again",
-			m.journal.folder))
-		return
+	switch foreign := m.foreignData(s); {
+	case foreign != "":
+		m.report(foreign)
 	case s.leader+s.stranger != "" && s.leader != m.set.Address:
 		m.hint.Store(&s.leader)
 		m.report(fmt.Sprintf("%s, which leads the cluster, does not reach this proxy, or has other `members`", cmp.Or(s.leader, s.stranger)))
 	case len(s.silent) > 0:
 		m.report(s.missing())
 	}
+}
+
+// foreignData returns what to do if other members belong to another cluster, and otherwise "".
+func (m *member) foreignData(s *findings) string {
+	if !slices.ContainsFunc(s.clusters, func(id uint64) bool { return id != m.cluster.Load() }) {
+		return ""
+	}
+	return fmt.Sprintf("the folder %s (topology.raft.data) has data of another Raft cluster than the other members: stop this proxy, delete the folder, and start it again",
+		m.journal.folder)
 }

@@ -2,11 +2,14 @@ package raftstore
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -43,6 +46,52 @@ type cluster struct {
 	sets    []Settings
 	members []*member // nil: does not run
 	log     *logBuffer
+	network atomic.Pointer[network] // nil: all requests arrive at once
+}
+
+// network decides the fate of a request between two members, as Settings.network does.
+type network func(ctx context.Context, from, to int, kind byte) error
+
+func (c *cluster) use(n network) { c.network.Store(&n) }
+
+// isolate loses all requests from and to a member, and no others.
+func (c *cluster) isolate(i int) {
+	c.use(func(_ context.Context, from, to int, _ byte) error {
+		if from == i || to == i {
+			return errSilent
+		}
+		return nil
+	})
+}
+
+// slowDown makes each sync of a member call f first.
+func (c *cluster) slowDown(i int, f func()) {
+	d := &c.members[i].journal.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.slowDown = f
+}
+
+// successorOf waits until another member than i leads, and returns its index.
+func (c *cluster) successorOf(i int) (found int) {
+	c.t.Helper()
+	eventually(c.t, "another member leads", func() bool {
+		found = slices.IndexFunc(c.members, func(m *member) bool { return m != nil && m != c.members[i] && m.leader() == m.set.Address })
+		return found >= 0
+	})
+	return found
+}
+
+// startImpatient starts three members whose operations only wait briefly for a leader, and waits until they serve.
+func startImpatient(t *testing.T) *cluster {
+	t.Helper()
+	c := newCluster(t, 3)
+	for i := range c.members {
+		c.sets[i].Timeout = 100 * time.Millisecond
+		c.start(i)
+	}
+	c.serve()
+	return c
 }
 
 // newCluster prepares n members, and starts none.
@@ -57,6 +106,12 @@ func newCluster(t *testing.T, n int) *cluster {
 	for i, address := range addresses {
 		log := slog.New(slog.NewTextHandler(c.log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("of", i)
 		c.sets = append(c.sets, Settings{Address: address, Members: addresses, Data: filepath.Join(dir, strconv.Itoa(i)), Timeout: testTimeout / 2, Log: log})
+		c.sets[i].network = func(ctx context.Context, to string, kind byte) error {
+			if n := c.network.Load(); n != nil {
+				return (*n)(ctx, i, slices.Index(addresses, to), kind)
+			}
+			return nil
+		}
 	}
 	t.Cleanup(func() {
 		for i := range c.members {
@@ -153,7 +208,23 @@ func (c *cluster) anyOf(i int) *member {
 // put replaces the text of a register, whatever it is.
 func put(t *testing.T, s store.Store, name, text string) {
 	t.Helper()
-	r := s.Register(name)
+	replace(t, s.Register(name), text)
+}
+
+// load returns the text of a register, as soon as it can be read.
+func load(t *testing.T, r store.Register) (text string, revision uint64) {
+	t.Helper()
+	eventually(t, "the text can be read", func() bool {
+		var err error
+		text, revision, err = r.Load(t.Context())
+		return err == nil
+	})
+	return text, revision
+}
+
+// replace is like put.
+func replace(t *testing.T, r store.Register, text string) {
+	t.Helper()
 	eventually(t, "the text is replaced", func() bool {
 		_, revision, err := r.Load(t.Context())
 		if err != nil {

@@ -41,6 +41,8 @@ type Settings struct {
 
 	// silence replaces the constant of that name unless it is 0. With it, tests keep their leader on a busy machine.
 	silence time.Duration
+	// network is nil, or is called before each request to another member, which fails with its error. With it, tests delay and lose requests.
+	network func(ctx context.Context, to string, kind byte) error
 }
 
 // alone stands for the address of a single member that has none.

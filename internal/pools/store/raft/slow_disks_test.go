@@ -1,0 +1,99 @@
+package raftstore
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/store"
+)
+
+// hang makes the syncs of a member wait until release is called, or the test ends.
+func (c *cluster) hang(i int) (release func()) {
+	released := make(chan struct{})
+	release = sync.OnceFunc(func() { close(released) })
+	c.t.Cleanup(release)
+	c.slowDown(i, func() { <-released })
+	return release
+}
+
+// awaitSlowDisk waits until all members name the disk of one.
+func (c *cluster) awaitSlowDisk(i int) {
+	c.t.Helper()
+	for _, m := range c.members {
+		eventually(c.t, "each member names the disk", func() bool {
+			return slices.ContainsFunc(m.SlowDisks(), func(d store.SlowDisk) bool {
+				return d.Member == c.sets[i].Address && d.Folder == c.sets[i].Data && d.Sync >= slowSync
+			})
+		})
+	}
+}
+
+func TestLeaderWhoseDiskHangsGivesUpTheLead(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	leader := c.leader()
+	release := c.hang(leader)
+	if _, swapped, err := c.members[leader].Register("x").Swap(t.Context(), 0, "first"); !swapped {
+		t.Fatalf("the Swap that meets the disk fails: %v", err)
+	}
+	put(t, c.members[leader], "x", "second")
+	c.awaitSlowDisk(leader)
+	release()
+	c.serve()
+	expect(t, c.members[leader], "x", "second")
+}
+
+func TestSlowDiskIsFoundWithoutAWriteAndItsMemberIsNotElected(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	leader := c.leader()
+	others := slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == leader })
+	slices.SortFunc(others, func(a, b int) int { return strings.Compare(c.sets[a].Address, c.sets[b].Address) })
+	slow := others[0] // it would go first
+	release := c.hang(slow)
+	c.awaitSlowDisk(slow)
+	eventually(t, "the disk is very slow", func() bool { return c.members[slow].journal.disk.report().Sync > time.Second })
+	release()
+	eventually(t, "the sync has ended", func() bool { return c.members[slow].journal.disk.report().Round != 0 })
+	c.isolate(leader)
+	if c.successorOf(leader) == slow {
+		t.Error("the member with the slow disk leads")
+	}
+}
+
+func TestWritesEndLateAndReadsGoOnIfAllDisksAreSlow(t *testing.T) {
+	t.Parallel()
+	c := startImpatient(t)
+	put(t, c.members[0], "x", "old")
+	leader := c.members[c.leader()]
+	term, r := leader.raft.Load().CurrentTerm(), c.anyOf(c.leader()).Register("x")
+	_, revision := load(t, r)
+	var releases []func()
+	for i := range c.members {
+		releases = append(releases, c.hang(i))
+	}
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		if _, swapped, err := r.Swap(t.Context(), revision, "new"); !swapped {
+			t.Errorf("the late Swap fails: %v", err)
+		}
+	})
+	for i := range c.members {
+		c.awaitSlowDisk(i)
+	}
+	for _, m := range c.members {
+		if text, _ := load(t, m.Register("x")); text != "old" {
+			t.Errorf("during the write, the text is %q", text)
+		}
+	}
+	for _, release := range releases {
+		release()
+	}
+	writer.Wait()
+	if now, leads := termOf(leader.raft.Load()); !leads || now != term {
+		t.Errorf("the leader of term %d is in term %d, and leads: %v", term, now, leads)
+	}
+}
