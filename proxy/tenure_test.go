@@ -32,7 +32,7 @@ func newTenureScene(t *testing.T) *tenureScene {
 	sc.office = tenure.NewOffice(func() time.Duration { return loop.Elapsed() + sc.unseen })
 	sc.office.SetPools([]string{"main"})
 	sc.tenure = sc.office.Begin(loop.Elapsed() + time.Second)
-	sc.listener = local.NewListener(local.ListenerSettings{Scope: router.ByRoutes, Office: sc.office})
+	sc.listener = local.NewListener(local.ListenerSettings{Scope: router.ByRoutes, Office: sc.office, SentinelName: "main"})
 	sc.s = core.NewSession(1, router.ByRoutes).Through(sc.listener)
 	sc.s.SetTenure(sc.tenure)
 	sc.s.Opened(sc.client, nil)
@@ -123,5 +123,67 @@ func TestClientsFollowTheNameOfTheirListenerInAReload(t *testing.T) {
 		sc.freezes()
 		sc.runIteration()
 		sc.expectsAborted(isNamedAgain, false)
+	}
+}
+
+// seats makes the members agree that a member gets all clients. If that has returned, it does so since a time.
+func (sc *tenureScene) seats(member string, returning map[string]time.Duration) *tenure.Seating {
+	s := &tenure.Seating{Own: "own", Returning: returning, Strict: sc.office.Lease(sc.loop.Elapsed() + time.Second),
+		Rosters: map[string]*tenure.Roster{"main": {Members: []tenure.Member{{ID: member, Address: member + ":1", Stint: member}}}}}
+	sc.office.Seat(s)
+	sc.tenure.Extend(sc.loop.Elapsed() + time.Minute)
+	sc.passes(200 * time.Millisecond)
+	return s
+}
+
+func (sc *tenureScene) passes(d time.Duration) {
+	sc.loop.now = sc.loop.now.Add(d)
+	sc.runIteration()
+}
+
+func TestSubstituteIsNotSettledWhileAWriteOfACededClientIsPending(t *testing.T) {
+	for _, isAnswered := range []bool{true, false} {
+		sc := newTenureScene(t)
+		sc.seats("own", nil)
+		sc.sends(setOld)
+		sc.seats("other", map[string]time.Duration{"other": 0})
+		if sc.office.IsSettled() {
+			t.Fatal("the client can be sent back although its write is pending")
+		}
+		if isAnswered {
+			sc.server("+OK\r\n")
+			sc.gets("+OK\r\n")
+			sc.toServer.takeOutput()
+			sc.sends(setOld)
+			if sent := sc.toServer.takeOutput(); sent != "" || !sc.client.closed {
+				t.Errorf("the server gets %q, and the client's connection is closed: %v", sent, sc.client.closed)
+			}
+		}
+		sc.passes(3 * time.Second)
+		if sc.expectsAborted(!isAnswered, !isAnswered); !sc.office.IsSettled() {
+			t.Error("the client is never sent back")
+		}
+	}
+}
+
+func TestSubstituteRefusesCededClientsButKeepsEarlierOnes(t *testing.T) {
+	sc := newTenureScene(t)
+	sc.seats("own", nil)
+	sc.seats("other", map[string]time.Duration{"other": sc.loop.Elapsed()})
+	late := sc.core.NewSession(2, router.ByRoutes).Through(sc.listener)
+	late.Opened(&fakeConn{}, nil)
+	if sc.s.Ending() || !late.Ending() || !sc.office.IsSettled() {
+		t.Errorf("the earlier client ends: %v, the later one: %v, settled: %v", sc.s.Ending(), late.Ending(), sc.office.IsSettled())
+	}
+}
+
+func TestClientThatTheAgreementSendsElsewhereKeepsTheShortLimit(t *testing.T) {
+	for member, want := range map[string]bool{"own": false, "other": true} {
+		sc := newTenureScene(t)
+		sc.seats(member, nil)
+		sc.core.Reconfigure(sc.core.Config)
+		sc.expectsAborted(false, false)
+		sc.passes(2 * time.Second)
+		sc.expectsAborted(want, false)
 	}
 }

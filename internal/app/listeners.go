@@ -99,6 +99,10 @@ func (a *App) serveListeners() {
 // settingsOfAll returns the settings for each listener of a configuration, and gives them their Sentinel names. list has these listeners.
 func (a *App) settingsOfAll(cfg *config.Config, list []*listener) (all []local.ListenerSettings) {
 	offices, rank := a.nameListeners(cfg, list), 0
+	names := map[int]string{}
+	for name, i := range cfg.SentinelNames() {
+		names[i] = max(names[i], name)
+	}
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
 			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, Users: a.users[accountsKey(i, l)], Announce: l.Announce})
@@ -106,7 +110,7 @@ func (a *App) settingsOfAll(cfg *config.Config, list []*listener) (all []local.L
 			continue
 		}
 		settings := a.listenerSettings(cfg, l)
-		settings.Office = offices[i]
+		settings.Office, settings.SentinelName = offices[i], names[i]
 		all = append(all, settings)
 	}
 	return all

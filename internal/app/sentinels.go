@@ -57,9 +57,11 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.addresses = nil
+	agree := false
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
 			s.addresses = append(s.addresses, announced(l, list[i].Addr()))
+			agree = l.Agree
 		}
 	}
 	offices := make([]*tenure.Office, len(list))
@@ -85,7 +87,7 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 			continue
 		}
 		w.Office().SetPools(used[charge])
-		w.SetListeners(presence.Listeners{Masters: masters[charge], Sentinels: s.addresses})
+		w.SetListeners(presence.Listeners{Masters: masters[charge], Sentinels: s.addresses, Agree: agree})
 	}
 	return offices
 }
@@ -124,12 +126,17 @@ func (a *App) publishNames() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var masters []sentinel.Master
+	var bases []*tenure.Tenure
 	for _, name := range slices.Sorted(maps.Keys(s.names)) {
 		var standing presence.Standing
 		if w := s.names[name].watch; w != nil {
 			standing = w.Standing()
 		}
 		m := sentinel.Master{Name: name, CutOff: standing.CutOff, Own: proxyAt(a.incarnation, s.names[name].address, s.addresses, standing.Away)}
+		m.Roster = standing.Rosters[name]
+		if standing.Basis != nil && !slices.Contains(bases, standing.Basis) {
+			bases = append(bases, standing.Basis)
+		}
 		for _, p := range standing.Peers {
 			if address, has := p.Masters[name]; has {
 				m.Others = append(m.Others, proxyAt(p.Incarnation, address, p.Sentinels, p.Away))
@@ -137,10 +144,10 @@ func (a *App) publishNames() {
 		}
 		masters = append(masters, m)
 	}
-	if reflect.DeepEqual(masters, s.directory.View().Masters) {
+	if was := s.directory.View(); reflect.DeepEqual(masters, was.Masters) && slices.Equal(bases, was.Bases) {
 		return
 	}
-	s.directory.Set(masters)
+	s.directory.Set(masters, bases...)
 	for _, w := range a.loops {
 		w.loop.Post(w.sentinel.Refresh) // if the queue is full, the next command of a Sentinel client does it
 	}

@@ -76,6 +76,9 @@ type Listener struct {
 	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
 	// of each pool has the pool's name, and also `mymaster` if no other listener has a name.
 	SentinelNames []string `yaml:"sentinel_names"`
+	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](sentinel.md#let-the-members-agree), so
+	// that a short stall costs no connection. It takes effect once all members have it, and has none on other proxies.
+	Agree bool `yaml:"agree"`
 	// Auth is the login that a listener with `mode: sentinel` requires. Users do not apply there.
 	Auth Auth `yaml:"auth"`
 	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES and Sentinel listeners return, for clients behind a port mapping or a

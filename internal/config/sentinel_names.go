@@ -90,7 +90,12 @@ func (v *validator) sentinelListeners(c *Config) {
 		switch {
 		case l.IsSentinel():
 			v.sentinelListener(path, l)
+			if l.Agree != c.Listeners[first].Agree {
+				v.problem(path+".agree", "differs from listeners[%d]: set it on all listeners with mode: sentinel, or on none", first)
+			}
 			continue
+		case l.Agree:
+			v.problem(path+".agree", "is only for a listener with mode: sentinel; move it there")
 		case l.Auth != Auth{}:
 			v.problem(path+".auth", "is only for a listener with mode: sentinel; give the clients of this one an account in users")
 		}

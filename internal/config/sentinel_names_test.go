@@ -34,16 +34,18 @@ func TestMistakesWithSentinelListenersNameTheCure(t *testing.T) {
 		aSentinel:                 "add one with a port",
 		aSentinel + ", 'unix:/a'": "add one with a port",
 
-		"'127.0.0.1:1', {address: 'unix:/a', mode: sentinel}":                           "a Sentinel needs a port",
-		"'127.0.0.1:1', {address: ':2', mode: sentinel}":                                "set allow_open: true",
-		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, pool: main}":           "leave this out",
-		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, sentinel_names: [a]}":  "move this to the listener",
-		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, auth: {username: a}}":  "username requires password",
-		"{address: '127.0.0.1:1', auth: {password: secret}}":                            "an account in users",
-		"{address: '127.0.0.1:1', sentinel_names: [a]}":                                 "add one with mode: sentinel",
-		aSentinel + ", {address: '127.0.0.1:1', sentinel_names: [a, a]}":                "use each name once",
-		aSentinel + ", {address: '127.0.0.1:1', sentinel_names: ['a b']}":               "visible ASCII",
-		aSentinel + ", '127.0.0.1:1', {address: 'unix:/a', sentinel_names: [mymaster]}": "a listener with a port",
+		"'127.0.0.1:1', {address: 'unix:/a', mode: sentinel}":                                "a Sentinel needs a port",
+		"'127.0.0.1:1', {address: ':2', mode: sentinel}":                                     "set allow_open: true",
+		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, pool: main}":                "leave this out",
+		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, sentinel_names: [a]}":       "move this to the listener",
+		"'127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, auth: {username: a}}":       "username requires password",
+		"{address: '127.0.0.1:1', agree: true}, " + aSentinel:                                "move it there",
+		aSentinel + ", '127.0.0.1:1', {address: '127.0.0.1:2', mode: sentinel, agree: true}": "or on none",
+		"{address: '127.0.0.1:1', auth: {password: secret}}":                                 "an account in users",
+		"{address: '127.0.0.1:1', sentinel_names: [a]}":                                      "add one with mode: sentinel",
+		aSentinel + ", {address: '127.0.0.1:1', sentinel_names: [a, a]}":                     "use each name once",
+		aSentinel + ", {address: '127.0.0.1:1', sentinel_names: ['a b']}":                    "visible ASCII",
+		aSentinel + ", '127.0.0.1:1', {address: 'unix:/a', sentinel_names: [mymaster]}":      "a listener with a port",
 	} {
 		if got, c := messagesOf("listeners: [" + listeners + onlyPool); c != nil || !strings.Contains(got, want) {
 			t.Errorf("%s\ngot %s, want an error with %q", listeners, got, want)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -13,7 +14,9 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/presence"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/store"
 	"ringmain/internal/serverinfo"
 )
 
@@ -88,7 +91,11 @@ func (all *Pools) ChargeOf(l config.Listener) (c Charge, names []string) {
 func (all *Pools) Watch(c Charge, changed func()) *presence.Watch {
 	set := presence.Settings{World: all.world, Pool: watched{all, c.Pool}, Incarnation: all.incarnation, Changed: changed, Log: all.log.With("pool", c.Pool)}
 	if c.Member {
-		set.Register = all.store.Register("sentinels/" + c.Pool)
+		name := "sentinels/" + c.Pool
+		set.Register, set.Refresh = all.store.Register(name), store.InMemory(all.store, name)
+		set.Pulses = func(number int) store.Register {
+			return store.InMemory(all.store, fmt.Sprintf("pulse-%d/%s", number, c.Pool))
+		}
 	}
 	return presence.New(set)
 }
@@ -119,13 +126,26 @@ func (w watched) planned() (*pool, []state.Listed) {
 	return p, nil
 }
 
-// Host implements presence.Pool.
-func (w watched) Host(ctx context.Context) string {
+// Host implements presence.Pool. It prefers an address that other machines can reach, because a machine's own name often stands for a
+// loopback address.
+func (w watched) Host(ctx context.Context) (loopback string) {
 	p, list := w.planned()
-	if list == nil {
-		return ""
+	if p != nil && list == nil {
+		list = rerouting.ListOf(p.Config())
 	}
-	return host{p}.AddressToward(ctx, list)
+	for _, s := range list {
+		for _, address := range s.Servers() {
+			own := host{p}.AddressToward(ctx, []state.Listed{{Name: s.Name, Address: address}})
+			switch ip, err := netip.ParseAddr(own); {
+			case err != nil:
+			case ip.IsLoopback():
+				loopback = own
+			default:
+				return own
+			}
+		}
+	}
+	return loopback
 }
 
 // Evict implements presence.Pool.

@@ -28,7 +28,9 @@ type ListenerSettings struct {
 	// Standalone is set if the clients are told that there is no cluster, see DeniesCluster.
 	Standalone bool
 	// Office is nil unless a Sentinel listener names this one, and clients can go to another proxy.
-	Office *tenure.Office
+	// SentinelName is then one of its master names.
+	Office       *tenure.Office
+	SentinelName string
 	// Sentinel is set if the listener answers as a Sentinel. SentinelRank is then the number of such listeners before it.
 	Sentinel     bool
 	SentinelRank int

@@ -24,6 +24,7 @@ var requestLimits = resp.Limits{Request: 64 << 10, Arguments: 1 + maxSubscriptio
 type Client struct {
 	loop    *Loop
 	conn    ioloop.Conn
+	remote  string // the client's host:port
 	parser  resp.Parser
 	request resp.Request
 	state   local.Client
@@ -33,7 +34,8 @@ type Client struct {
 	channels, patterns []string
 
 	needsLogin bool
-	waits      bool // for the next turn, or for the client to read
+	waits      bool // for the next turn, for the client to read, or for the next View
+	awaitsView bool
 	eof, ended bool
 }
 
@@ -47,7 +49,7 @@ func (c *Client) Opened(conn ioloop.Conn, err error) {
 	if err != nil {
 		return
 	}
-	c.conn = conn
+	c.conn, c.remote = conn, conn.RemoteAddr()
 	c.loop.clients[c] = struct{}{}
 	if c.needsLogin = c.settings().Users != nil; c.needsLogin {
 		c.loop.logins.Await(c, &c.login)
@@ -76,7 +78,7 @@ func (c *Client) Data(b []byte) (used int) {
 	c.waits = false
 	defer c.request.Reset()
 	for commands := 0; !c.ended && used < len(b); commands++ {
-		if c.conn.Buffered() > maxUnread {
+		if c.awaitsView = c.loop.view.isOutdated(); c.awaitsView || c.conn.Buffered() > maxUnread {
 			c.waits = true
 			c.conn.Pause()
 			return used
@@ -138,7 +140,7 @@ func (c *Client) End() {
 func (c *Client) Client() *local.Client { return &c.state }
 
 // RemoteAddr implements login.Session.
-func (c *Client) RemoteAddr() string { return c.conn.RemoteAddr() }
+func (c *Client) RemoteAddr() string { return c.remote }
 
 // AwaitsLogin implements login.Session.
 func (c *Client) AwaitsLogin() bool { return c.needsLogin && !c.ended }

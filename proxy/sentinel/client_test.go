@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
+	"ringmain/proxy/tenure"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 )
@@ -29,6 +30,7 @@ func (l *testLoop) After(time.Duration, func()) ioloop.Timer { return nil }
 type testConn struct {
 	ioloop.Conn
 	*Client
+	address                 string
 	out                     []byte
 	paused, closed, aborted bool
 }
@@ -39,7 +41,7 @@ func (c *testConn) Pause()             { c.paused = true }
 func (c *testConn) Resume()            { c.paused = false }
 func (c *testConn) CloseAfterFlush()   { c.closed = true }
 func (c *testConn) Abort()             { c.aborted = true }
-func (c *testConn) RemoteAddr() string { return "10.0.0.9:1" }
+func (c *testConn) RemoteAddr() string { return c.address }
 func (c *testConn) LocalAddr() string  { return "10.0.0.1:26379" }
 
 func (c *testConn) take() string {
@@ -79,8 +81,10 @@ func (f *fixture) setAway(members string) {
 	f.Refresh()
 }
 
-func (f *fixture) connect() *testConn {
-	c := &testConn{Client: f.NewClient(1, f.listener)}
+func (f *fixture) connect() *testConn { return f.connectFrom("10.0.0.9:1") }
+
+func (f *fixture) connectFrom(address string) *testConn {
+	c := &testConn{Client: f.NewClient(1, f.listener), address: address}
 	c.Opened(c, nil)
 	return c
 }
@@ -118,6 +122,62 @@ func TestSubscribersHearWhichProxyToLeave(t *testing.T) {
 			t.Errorf("without %s, the master is down: %v", step.away, isDown)
 		}
 	}
+}
+
+// setRoster makes the members agree. present says which of them take clients.
+func (f *fixture) setRoster(present string, bases ...*tenure.Tenure) {
+	m, ids := f.view.Masters[0], strings.Split(present, "")
+	m.Roster = &tenure.Roster{}
+	for _, id := range ids {
+		m.Roster.Members = append(m.Roster.Members, tenure.Member{ID: id, Address: "10.0.0." + id + ":6380", Stint: id, Ceded: ids})
+	}
+	f.directory.Set([]Master{m}, bases...)
+	f.Refresh()
+}
+
+func TestAllRepliesAndEventsNameTheMemberOfTheirClient(t *testing.T) {
+	f, seen := newFixture(local.ListenerSettings{}), map[string]bool{}
+	for i := range 12 {
+		f.setRoster("123")
+		address := fmt.Sprintf("10.9.0.%d:1", i)
+		asker, subscriber := f.connectFrom(address), f.connectFrom(address)
+		named := func() string { return strings.Split(asker.do("SENTINEL get-master-addr-by-name main"), "\r\n")[2] }
+		own := named()
+		seen[own] = true
+		for _, request := range []string{"SENTINEL MASTER main", "SENTINEL MASTERS", "SENTINEL REPLICAS main", "INFO sentinel"} {
+			if reply := asker.do(request); strings.Count(reply, own) == 0 || strings.Count(reply, own) != strings.Count(reply, "10.0.0.") {
+				t.Errorf("%s returns %q to a client of %s", request, reply, own)
+			}
+		}
+		subscriber.do("SUBSCRIBE +switch-master")
+		f.setRoster("12")
+		substitute, away, back := named(), "", ""
+		if own == "10.0.0.3" {
+			away = words("message", "+switch-master", "main "+own+" 6380 "+substitute+" 6380")
+			back = words("message", "+switch-master", "main "+substitute+" 6380 "+own+" 6380")
+		}
+		expect(t, "the event without 3", subscriber.take(), away)
+		f.setRoster("123")
+		expect(t, "the event at its return", subscriber.take(), back)
+	}
+	if len(seen) != 3 {
+		t.Errorf("the clients are sent to %v", seen)
+	}
+}
+
+func TestQuestionWaitsWhileTheViewIsFromBeforeAFreeze(t *testing.T) {
+	const question = "SENTINEL get-master-addr-by-name main"
+	f := newFixture(local.ListenerSettings{})
+	f.setRoster("1", tenure.NewOffice(f.clock.Elapsed).Begin(time.Second))
+	c := f.connect()
+	expect(t, "before the freeze", c.do(question), words("10.0.0.1", "6380"))
+	f.clock.now = time.Second
+	expect(t, "after the freeze", c.do(question), "")
+	wasPaused := c.paused
+	if f.setRoster("2"); !wasPaused || c.paused {
+		t.Errorf("the client is paused before the next view: %v, and after it: %v", wasPaused, c.paused)
+	}
+	expect(t, "with the next view", c.do(question), words("10.0.0.2", "6380"))
 }
 
 func TestPatternsGetPushesInRESP3(t *testing.T) {

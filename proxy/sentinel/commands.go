@@ -258,7 +258,7 @@ func (c *Client) sentinelSection() string {
 		"sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n", len(c.loop.view.Masters))
 	for i := range c.loop.view.Masters {
 		m, status := &c.loop.view.Masters[i], "ok"
-		if m.isDown() {
+		if m.isDown(c.remote) {
 			status = "sdown"
 		}
 		at := c.addressOf(m)

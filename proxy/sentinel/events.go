@@ -73,9 +73,19 @@ func (c *Client) confirm(kind string, name []byte) {
 	c.out = redcon.AppendInt(c.out, int64(c.subscriptions()))
 }
 
+// announceSwitches tells a subscriber what has changed for it between two states of a name.
+func (c *Client) announceSwitches(earlier, m *Master) {
+	if c.subscriptions() == 0 || c.ended {
+		return
+	}
+	for _, left := range m.departures(earlier, c.remote, c.host()) {
+		c.announceSwitch(m, left)
+	}
+}
+
 // announceSwitch tells a subscriber to leave an address. node-redis only reacts to +sdown.
 func (c *Client) announceSwitch(m *Master, left Address) {
-	if c.subscriptions() == 0 || c.ended {
+	if c.ended {
 		return
 	}
 	from, to := left.on(c.host()), c.addressOf(m)

@@ -28,22 +28,21 @@ func NewLoop(events ioloop.Loop, logins *login.Loop, answers *local.Answers, dir
 	return &Loop{events: events, logins: logins, answers: answers, directory: directory, view: directory.View(), clients: map[*Client]struct{}{}}
 }
 
-// Refresh adopts the directory's current View, and tells subscribers which proxies they must leave.
+// Refresh adopts the directory's current View, tells subscribers which proxies they must leave, and resumes the clients that wait for it.
 func (l *Loop) Refresh() {
 	earlier := l.view
 	if l.view = l.directory.View(); l.view == earlier {
 		return
 	}
-	for i := range l.view.Masters {
-		m := &l.view.Masters[i]
-		was := earlier.find(m.Name)
-		if was == nil {
-			continue
-		}
-		for _, left := range m.departures(was) {
-			for c := range l.clients {
-				c.announceSwitch(m, left)
+	for c := range l.clients {
+		for i := range l.view.Masters {
+			if was := earlier.find(l.view.Masters[i].Name); was != nil {
+				c.announceSwitches(was, &l.view.Masters[i])
 			}
+		}
+		if c.awaitsView {
+			c.awaitsView = false
+			c.conn.Resume()
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 // This file has the command SENTINEL. Its replies have the fields of Redis 7.0, in the same order. Those that have no meaning here are
 // constants.
 
-// downAfter is the time in milliseconds after which the other members give up a silent one.
+// downAfter is the least time in milliseconds after which the other members give up a silent one.
 const downAfter = "4000"
 
 var sentinelCommands = map[string]handler{
@@ -70,7 +70,7 @@ func named(answer func(*Client, *Master)) func(*Client, [][]byte) {
 }
 
 // addressOf returns the address to which this client is sent.
-func (c *Client) addressOf(m *Master) Address { return m.named().Address.on(c.host()) }
+func (c *Client) addressOf(m *Master) Address { return m.named(c.remote).Address.on(c.host()) }
 
 // peers returns the other proxies that have a Sentinel listener for this client.
 func (c *Client) peers(m *Master) []Proxy {
@@ -98,7 +98,7 @@ func (c *Client) masters([][]byte) {
 }
 
 func (c *Client) master(m *Master) {
-	c.instance(m.Name, c.addressOf(m), m.named().ID, "master", m.isDown(),
+	c.instance(m.Name, c.addressOf(m), m.named(c.remote).ID, "master", m.isDown(c.remote),
 		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0",
 		"config-epoch", strconv.FormatUint(c.loop.view.Epoch, 10), "num-slaves", "1", "num-other-sentinels", strconv.Itoa(len(c.peers(m))),
 		"quorum", "1", "failover-timeout", "180000", "parallel-syncs", "1")
@@ -108,7 +108,7 @@ func (c *Client) master(m *Master) {
 func (c *Client) replicas(m *Master) {
 	at := c.addressOf(m)
 	c.out = redcon.AppendArray(c.out, 1)
-	c.instance(net.JoinHostPort(at.Host, at.Port), at, m.named().ID, "slave", m.isDown(),
+	c.instance(net.JoinHostPort(at.Host, at.Port), at, m.named(c.remote).ID, "slave", m.isDown(c.remote),
 		"info-refresh", "0", "role-reported", "slave", "role-reported-time", "0",
 		"master-link-down-time", "0", "master-link-status", "ok", "master-host", at.Host, "master-port", at.Port,
 		"slave-priority", "100", "slave-repl-offset", "0", "replica-announced", "1")

@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+
+	"ringmain/proxy/tenure"
 )
 
 // Address is where clients reach a listener.
@@ -22,6 +24,8 @@ func ParseAddress(text string) Address {
 
 // on fills in a missing host.
 func (a Address) on(host string) Address { return Address{cmp.Or(a.Host, host), a.Port} }
+
+func (a Address) isLoopback() bool { return tenure.IsLoopback(net.JoinHostPort(a.Host, a.Port)) }
 
 // Proxy is one proxy that serves a name.
 type Proxy struct {
@@ -51,26 +55,40 @@ type Master struct {
 	Others []Proxy
 	// CutOff is set if Own is away because it cannot serve.
 	CutOff bool
+	// Roster is nil unless the members agree.
+	Roster *tenure.Roster
 }
 
-// named returns the proxy to which clients are sent.
-func (m *Master) named() Proxy {
-	if i := slices.IndexFunc(m.Others, func(p Proxy) bool { return !p.Away }); m.Own.Away && i >= 0 {
+// named returns the proxy to which a client at a host:port is sent.
+func (m *Master) named(client string) Proxy {
+	if m.Roster != nil {
+		if member, ok := m.Roster.Named(client); ok {
+			return Proxy{ID: member.ID, Address: ParseAddress(member.Address)}
+		}
+	}
+	isAlternative := func(p Proxy) bool { return !p.Away && (m.Roster == nil || !p.Address.isLoopback()) }
+	if i := slices.IndexFunc(m.Others, isAlternative); m.Own.Away && i >= 0 {
 		return m.Others[i]
 	}
 	return m.Own
 }
 
-// isDown reports whether no proxy is known that could serve clients.
-func (m *Master) isDown() bool { return m.CutOff && m.named().Away }
+// isDown reports whether no proxy is known that could serve a client.
+func (m *Master) isDown(client string) bool { return m.CutOff && m.named(client).Away }
 
-// departures returns the addresses that clients must leave since the earlier state of the same name.
-func (m *Master) departures(earlier *Master) (left []Address) {
-	now := m.named()
-	if now.Away {
+// departures returns the addresses that a client must leave since the earlier state of the same name. host is where it has reached this
+// proxy.
+func (m *Master) departures(earlier *Master, client, host string) (left []Address) {
+	was, now := earlier.named(client), m.named(client)
+	switch {
+	case now.Away:
+		return nil
+	case m.Roster != nil && was.Address.on(host) != now.Address.on(host):
+		return []Address{was.Address}
+	case m.Roster != nil:
 		return nil
 	}
-	if was := earlier.named(); was.ID == earlier.Own.ID && now.ID != m.Own.ID {
+	if was.ID == earlier.Own.ID && now.ID != m.Own.ID {
 		left = append(left, was.Address)
 	}
 	for _, was := range earlier.Others {
@@ -87,6 +105,13 @@ type View struct {
 	Masters []Master
 	// Epoch grows with each View of a Directory.
 	Epoch uint64
+	// Bases has the tenures on which the answers depend.
+	Bases []*tenure.Tenure
+}
+
+// isOutdated reports whether other members may have taken this one's clients since the View was made. The next one follows soon.
+func (v *View) isOutdated() bool {
+	return slices.ContainsFunc(v.Bases, func(t *tenure.Tenure) bool { return !t.Valid() })
 }
 
 // find returns the Master with a name, or nil.
@@ -101,8 +126,8 @@ func (v *View) find(name string) *Master {
 type Directory struct{ view atomic.Pointer[View] }
 
 // Set replaces the names. Loop.Refresh must then be called on each loop. Only one goroutine at a time may call Set.
-func (d *Directory) Set(masters []Master) {
-	d.view.Store(&View{Masters: masters, Epoch: d.View().Epoch + 1})
+func (d *Directory) Set(masters []Master, bases ...*tenure.Tenure) {
+	d.view.Store(&View{Masters: masters, Epoch: d.View().Epoch + 1, Bases: bases})
 }
 
 // View returns the current View. Any goroutine may call it.

@@ -18,8 +18,8 @@ const tenureInterval = 100 * time.Millisecond
 
 // tenures is the state of a Loop for the tenures of its sessions.
 type tenures struct {
-	held     []*tenure.Tenure // empty unless a Sentinel listener names a listener
-	reviewed time.Duration    // by Elapsed
+	held     []*heldTenure // empty unless a Sentinel listener names a listener
+	reviewed time.Duration // by Elapsed
 	timer    ioloop.Timer
 	atEnd    func() // reviews the tenures, allocated once
 	awaited  bool   // atEnd will run in this iteration
@@ -46,17 +46,18 @@ func (s *Session) followOffice(office *tenure.Office) {
 	case office == nil:
 		s.tenure = nil
 	default:
-		if now := office.Current(); now != nil {
-			s.tenure = now // another one only if a reload has changed the office
+		if now := office.Current(); now != nil && office != s.tenure.Office() { // a reload has changed the office
+			s.tenure = now
 		}
 		s.Loop.hold(s.tenure)
+		s.cede(office.Seating())
 	}
 }
 
 // hold makes the loop check a tenure until it ends.
 func (l *Loop) hold(t *tenure.Tenure) {
-	if !slices.Contains(l.tenures.held, t) {
-		l.tenures.held = append(l.tenures.held, t)
+	if !slices.ContainsFunc(l.tenures.held, func(h *heldTenure) bool { return h.Tenure == t }) {
+		l.tenures.held = append(l.tenures.held, &heldTenure{Tenure: t, seating: t.Office().Hold()})
 	}
 	if l.tenures.atEnd == nil {
 		l.tenures.atEnd = func() {
@@ -91,14 +92,19 @@ func (l *Loop) guardTenures() {
 	}
 }
 
-// reviewTenures ends the sessions whose tenure has ended.
+// reviewTenures ends the sessions whose tenure has ended, or that belong to another member.
 func (l *Loop) reviewTenures() {
 	l.tenures.reviewed = l.Elapsed()
-	for i := len(l.tenures.held) - 1; i >= 0; i-- {
-		if t := l.tenures.held[i]; !t.Valid() {
-			l.tenures.held = slices.Delete(l.tenures.held, i, i+1)
-			l.endTenure(t)
+	for i := 0; i < len(l.tenures.held); { // followSeating can add one
+		h := l.tenures.held[i]
+		if h.Valid() {
+			l.followSeating(h)
+			i++
+			continue
 		}
+		l.tenures.held = slices.Delete(l.tenures.held, i, i+1)
+		l.endTenure(h.Tenure)
+		h.release()
 	}
 }
 
@@ -112,12 +118,16 @@ func (l *Loop) endTenure(t *tenure.Tenure) {
 			s.dismiss()
 		}
 	}
-	if !hasRequests {
-		return
+	if hasRequests {
+		l.discardRequests(t, "was given up, because this proxy was frozen or cut off")
 	}
+}
+
+// discardRequests resets the server connections on which the clients of a tenure can have requests.
+func (l *Loop) discardRequests(t *tenure.Tenure, why string) {
 	for _, server := range l.Servers.Servers() {
 		if t.Covers(server.Pool()) {
-			server.DiscardRequests("was given up, because this proxy was frozen or cut off")
+			server.DiscardRequests(why)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 // Package tenure says whether a proxy may still execute what the clients of a listener have sent. Sentinel clients leave a proxy that
 // is frozen or cut off, so what they have left behind is older than their writes elsewhere. See ../sentinel/DESIGN.md.
 //
-// Any goroutine may use the types of this package.
+// Any goroutine may use the types of this package, unless a comment says otherwise.
 package tenure
 
 import (
@@ -54,6 +54,9 @@ func (t *Tenure) Revoke() { t.until.Store(revoked) }
 // Revoked reports whether Revoke was called.
 func (t *Tenure) Revoked() bool { return t.until.Load() == revoked }
 
+// Office returns the Office that has begun the tenure.
+func (t *Tenure) Office() *Office { return t.office }
+
 // Covers reports whether the tenure's clients can use a pool.
 func (t *Tenure) Covers(pool string) bool {
 	pools := t.office.pools.Load()
@@ -65,19 +68,32 @@ type Office struct {
 	clock  func() time.Duration
 	latest atomic.Pointer[Tenure]
 	pools  atomic.Pointer[[]string]
+
+	seating atomic.Pointer[Seating]
+	former  []*Seating // those that a loop may still hold
 }
 
 // NewOffice returns an Office without a tenure. The clock is positive, and should also run while the machine sleeps.
-func NewOffice(clock func() time.Duration) *Office { return &Office{clock: clock} }
+func NewOffice(clock func() time.Duration) *Office {
+	o := &Office{clock: clock}
+	o.seating.Store(&Seating{office: o})
+	return o
+}
 
 // SetPools says which pools the clients can use. The Office keeps the slice.
 func (o *Office) SetPools(names []string) { o.pools.Store(&names) }
 
 // Begin starts the next tenure, which lasts until a time of the clock.
 func (o *Office) Begin(until time.Duration) *Tenure {
+	t := o.Lease(until)
+	o.latest.Store(t)
+	return t
+}
+
+// Lease is like Begin, for a tenure that gets no new clients.
+func (o *Office) Lease(until time.Duration) *Tenure {
 	t := &Tenure{office: o}
 	t.until.Store(int64(until))
-	o.latest.Store(t)
 	return t
 }
 

@@ -17,6 +17,9 @@ listeners:
     # The names for which Sentinel listeners return this listener. If empty: its pool's name,
     # and mymaster if no other listener has a name.
     sentinel_names:
+    # With mode: sentinel, the members of a fleet give each client the same answer, and keep
+    # their clients through a stall of up to 3s. All members need it.
+    agree: false
     # The login of a listener with mode: sentinel, to which users do not apply.
     auth:
       # If empty, it is the default user.

@@ -3,6 +3,7 @@ package presence
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/proxy/tenure"
 )
 
 const (
@@ -33,8 +35,11 @@ type Listeners struct {
 	Masters map[string]string `json:"masters"`
 	// Sentinels is in the order of the configuration.
 	Sentinels []string `json:"sentinels"`
+	// Agree is their setting of that name.
+	Agree bool `json:"agree,omitempty"`
 }
 
+// equal compares the addresses.
 func (l Listeners) equal(other Listeners) bool {
 	return maps.Equal(l.Masters, other.Masters) && slices.Equal(l.Sentinels, other.Sentinels)
 }
@@ -45,7 +50,7 @@ func (l Listeners) on(host string) Listeners {
 		given, port, _ := net.SplitHostPort(address)
 		return net.JoinHostPort(cmp.Or(given, host), port)
 	}
-	made := Listeners{Masters: map[string]string{}}
+	made := Listeners{Masters: map[string]string{}, Agree: l.Agree}
 	for name, address := range l.Masters {
 		made.Masters[name] = complete(address)
 	}
@@ -73,8 +78,9 @@ func isWord(text string) bool {
 // entry is what one member says about itself in the store.
 type entry struct {
 	Listeners
-	// Count grows with each entry of the member.
-	Count uint64 `json:"count"`
+	promise
+	// Host is the result of Pool.Host.
+	Host string `json:"host,omitempty"`
 	// Serves is set while it can serve keys, and Away while it sends its clients to others.
 	Serves bool `json:"serves,omitempty"`
 	Away   bool `json:"away,omitempty"`
@@ -82,6 +88,47 @@ type entry struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Gone is set by another member, when this one has been silent for goneAfter.
 	Gone bool `json:"gone,omitempty"`
+
+	// Agreed is set while it answers from the rosters, and Patient while it may use the longer limits.
+	Agreed  bool `json:"agreed,omitempty"`
+	Patient bool `json:"patient,omitempty"`
+	// Stint and Ceded are those of tenure.Member.
+	Stint string   `json:"stint,omitempty"`
+	Ceded []string `json:"ceded,omitempty"`
+	// Pulse is the number of its own register, or 0.
+	Pulse int `json:"pulse,omitempty"`
+}
+
+// isValid reports whether the entry of another member is within all bounds.
+func (e entry) isValid() bool {
+	return e.usable() && len(e.Host) <= maxAddress && len(e.Stint) <= maxAddress && len(e.Ceded) <= maxEntries && e.Pulse >= 0 && e.Pulse <= maxEntries+1
+}
+
+// isPresent reports whether the member is in the rosters.
+func (e entry) isPresent() bool { return e.Stint != "" && !e.Away && !e.Gone }
+
+// isElsewhere reports whether the member is known to be on another machine than a host.
+func (e entry) isElsewhere(host string) bool { return e.Host != "" && host != "" && e.Host != host }
+
+// isSameProxy reports whether two entries can be from successive processes of one proxy.
+func (e entry) isSameProxy(other entry) bool {
+	return e.equal(other.Listeners) && !(e.isElsewhere(other.Host) && slices.ContainsFunc(e.Sentinels, tenure.IsLoopback))
+}
+
+// place is the same for the processes of a proxy that get the same clients.
+func (e entry) place() string { return fmt.Sprint(e.Host, e.Masters) }
+
+// seenFrom returns the listeners without those that mean something else on another host.
+func (e entry) seenFrom(host string) Listeners {
+	l := e.Listeners
+	if e.isElsewhere(host) {
+		l.Masters = maps.Clone(l.Masters)
+		maps.DeleteFunc(l.Masters, func(_, address string) bool { return tenure.IsLoopback(address) })
+		if i := slices.IndexFunc(l.Sentinels, tenure.IsLoopback); i >= 0 {
+			l.Sentinels = l.Sentinels[:i] // their positions matter
+		}
+	}
+	return l
 }
 
 func (e entry) takesClients() bool { return e.Serves && !e.Away && !e.Gone }
@@ -89,8 +136,14 @@ func (e entry) takesClients() bool { return e.Serves && !e.Away && !e.Gone }
 // member is the latest entry of another member. The times are those of this proxy's clock.
 type member struct {
 	entry
-	changed time.Duration // when this proxy first saw the entry
-	serving time.Duration // since when all its entries take clients
+	id        string
+	changed   time.Duration // when this proxy first saw the entry
+	madeAfter time.Duration // when it last asked for the register without getting the entry
+	serving   time.Duration // since when all its entries take clients
+
+	// With `agree`, it may be silent for credit after the time counted. pulsed is the Count of its latest pulse.
+	credit, counted time.Duration
+	pulsed          uint64
 }
 
 // roll is what this proxy knows of the register in which the members with Sentinel listeners have their entries, by incarnation.
@@ -102,17 +155,26 @@ type roll struct {
 	read   time.Duration // when the store last answered
 	steady time.Duration // since when it has done so without a gap or a failure
 
-	written   entry // this proxy's latest entry in the store
+	// lastPresent has, for each place of a member, the latest time at which it is known to have had its clients.
+	lastPresent map[string]time.Duration
+
+	self      entry // this proxy's addresses
+	written   entry // its latest entry in the store
 	writtenAt time.Duration
+	pledges   pledges
 }
 
-// observe takes the text of the register, which this proxy has asked for at one time and got at another. It reports whether the
-// others have given this proxy up. An invalid text counts as empty.
-func (r *roll) observe(text string, asked, now time.Duration) (isGone bool) {
+// observe takes the text of the register, which this proxy has asked for at one time and got at another. It returns this proxy's
+// entry, if there is one. An invalid text counts as empty.
+func (r *roll) observe(text string, asked, now time.Duration) (own entry) {
 	if r.read == 0 || now-r.read > blindAfter {
 		r.steady = now
 	}
+	before := r.read
 	r.read = asked
+	for _, m := range r.others {
+		m.spend(asked)
+	}
 	var stored map[string]json.RawMessage
 	if json.Unmarshal([]byte(text), &stored) != nil {
 		stored = nil
@@ -126,10 +188,11 @@ func (r *roll) observe(text string, asked, now time.Duration) (isGone bool) {
 			continue
 		}
 		if id == r.own {
-			isGone = e.Gone
-		} else if len(r.others) < maxEntries && e.usable() {
+			own = e
+			r.pledges.count = max(r.pledges.count, e.Count) // a reload can have ended an earlier Watch
+		} else if len(r.others) < maxEntries && e.isValid() {
 			r.stored[id] = stored[id]
-			r.others[id] = known[id].with(e, now)
+			r.others[id] = known[id].with(id, e, before, now)
 		}
 	}
 	for id, m := range known { // a store that has lost its data says nothing about the members
@@ -137,22 +200,39 @@ func (r *roll) observe(text string, asked, now time.Duration) (isGone bool) {
 			r.others[id] = m
 		}
 	}
-	return isGone
+	if len(r.lastPresent) > 2*maxEntries {
+		clear(r.lastPresent) // so more clients than necessary are dropped
+	}
+	return own
 }
 
-// with returns the member after it has shown an entry. m is nil if it was unknown.
-func (m *member) with(e entry, now time.Duration) *member {
-	if m == nil {
-		return &member{entry: e, changed: now, serving: now}
+// inheritedStint returns the stint of this proxy's earlier process if that still has its clients. own is the result of observe.
+func (r *roll) inheritedStint(own entry) string {
+	earlier := []entry{own}
+	for _, id := range slices.Sorted(maps.Keys(r.others)) {
+		earlier = append(earlier, r.others[id].entry)
 	}
-	next := &member{entry: e, changed: m.changed, serving: m.serving}
-	if e.Count != m.Count {
-		next.changed = now
+	if i := slices.IndexFunc(earlier, func(e entry) bool { return e.isPresent() && e.isSameProxy(r.self) }); i >= 0 {
+		return earlier[i].Stint
 	}
-	if !m.takesClients() {
+	return ""
+}
+
+// with returns the member after it has shown an entry, which a read at the time before did not necessarily have. m is nil if it was unknown.
+func (m *member) with(id string, e entry, before, now time.Duration) *member {
+	next := member{id: id}
+	if m != nil {
+		next = *m
+	}
+	if m == nil || e.Count != m.Count {
+		next.changed, next.madeAfter = now, before
+		next.renew(e.wait(), now)
+	}
+	if !next.takesClients() {
 		next.serving = now
 	}
-	return next
+	next.entry = e
+	return &next
 }
 
 // hasWrittenSince reports whether the other members can have sent clients to this proxy since a time.
@@ -160,32 +240,43 @@ func (r *roll) hasWrittenSince(at time.Duration) bool {
 	return r.written.Count > 0 && at <= r.writtenAt
 }
 
-func (r *roll) isSilent(m *member) bool { return r.read-max(m.changed, r.steady) > goneAfter }
-
-// silent returns the members that should be given up now.
-func (r *roll) silent() (ids []string) {
-	for _, id := range slices.Sorted(maps.Keys(r.stored)) {
-		if m := r.others[id]; !m.Gone && r.isSilent(m) {
-			ids = append(ids, id)
-		}
+func (r *roll) isSilent(m *member) bool {
+	if m.Agree {
+		return m.credit < 0
 	}
-	return ids
+	return r.read-max(m.changed, r.steady) > goneAfter
 }
 
-// isDue reports whether this proxy should write an entry, whose Count does not matter.
-func (r *roll) isDue(e entry, now time.Duration) bool {
+// silent returns the members that should be given up now.
+func (r *roll) silent() (list []*member) {
+	for _, id := range slices.Sorted(maps.Keys(r.stored)) {
+		if m := r.others[id]; !m.Gone && r.isSilent(m) {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// isNews reports whether an entry of this proxy says something that the store must not lose.
+func (r *roll) isNews(e entry) bool {
 	was := r.written
-	return was.Count == 0 || now-r.writtenAt >= beatInterval-readInterval/2 || e.Serves != was.Serves || e.Away != was.Away || e.Leaving != was.Leaving ||
-		!e.equal(was.Listeners)
+	return was.Count == 0 || !e.equal(was.Listeners) || e.Host != was.Host || e.Away != was.Away || e.Leaving != was.Leaving ||
+		e.Agree != was.Agree || e.Agreed != was.Agreed || e.Patient != was.Patient || e.Stint != was.Stint || !slices.Equal(e.Ceded, was.Ceded) ||
+		e.Pulse != was.Pulse
+}
+
+// isDue reports whether this proxy should write an entry although it is no news.
+func (r *roll) isDue(e entry, now time.Duration) bool {
+	return now-r.writtenAt >= beatInterval-readInterval/2 || e.Serves != r.written.Serves
 }
 
 // text returns the next text of the register, with this proxy's entry, and with the members in gone given up.
-func (r *roll) text(own entry, gone []string) string {
+func (r *roll) text(own entry, gone []*member) string {
 	all := maps.Clone(r.stored)
-	for _, id := range gone {
-		e := r.others[id].entry
+	for _, m := range gone {
+		e := m.entry
 		e.Gone = true
-		all[id], _ = json.Marshal(e) // cannot fail
+		all[m.id], _ = json.Marshal(e) // cannot fail
 	}
 	oldestFirst := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
 		return cmp.Or(cmp.Compare(r.others[a].changed, r.others[b].changed), cmp.Compare(a, b))
@@ -211,6 +302,16 @@ func (r *roll) outdoes(since, period time.Duration) bool {
 	return false
 }
 
+// anyTakesClients reports whether another member says that it serves.
+func (r *roll) anyTakesClients() bool {
+	for _, m := range r.others {
+		if m.takesClients() {
+			return true
+		}
+	}
+	return false
+}
+
 // Peer is another member with Sentinel listeners.
 type Peer struct {
 	Listeners
@@ -219,9 +320,9 @@ type Peer struct {
 	Away bool
 }
 
-// peers returns the other members, those first that should get this proxy's clients. Among equals, each member prefers the next
-// incarnation after its own, which spreads the clients.
-func (r *roll) peers() (list []Peer) {
+// listed returns the other members without their earlier processes, those first that should get this proxy's clients. Among equals,
+// each member prefers the next incarnation after its own, which spreads the clients.
+func (r *roll) listed() (list []string) {
 	rank := func(id string) (n int) {
 		m := r.others[id]
 		for _, isWorse := range []bool{m.Gone, m.Away, r.read-m.changed > 2*beatInterval, !m.Serves, id < r.own} {
@@ -234,10 +335,23 @@ func (r *roll) peers() (list []Peer) {
 	ids := slices.SortedFunc(maps.Keys(r.others), func(a, b string) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b)) })
 	for _, id := range ids {
 		m := r.others[id]
-		sameProxy := func(p Peer) bool { return p.equal(m.Listeners) }
-		if !m.equal(r.written.Listeners) && !slices.ContainsFunc(list, sameProxy) { // or it is an earlier process
-			list = append(list, Peer{Listeners: m.Listeners, Incarnation: id, Away: m.Away || m.Gone})
+		sameProxy := func(other string) bool { return m.isSameProxy(r.others[other].entry) }
+		if !m.isSameProxy(r.self) && !slices.ContainsFunc(list, sameProxy) {
+			list = append(list, id)
 		}
+	}
+	return list
+}
+
+// peers takes the result of listed.
+func (r *roll) peers(listed []string) (list []Peer) {
+	for _, id := range listed {
+		m := r.others[id]
+		p := Peer{Listeners: m.Listeners, Incarnation: id, Away: m.Away || m.Gone}
+		if r.self.Agree {
+			p.Listeners = m.seenFrom(r.self.Host)
+		}
+		list = append(list, p)
 	}
 	return list
 }

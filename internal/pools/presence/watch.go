@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,13 +14,8 @@ import (
 	"ringmain/proxy/tenure"
 )
 
-const (
-	// reviewInterval is how often the tenure is extended, and readInterval how often a member reads the register.
-	reviewInterval = 100 * time.Millisecond
-	readInterval   = 500 * time.Millisecond
-	// evictTimeout limits Pool.Evict, which delays this member's next entry.
-	evictTimeout = 500 * time.Millisecond
-)
+// reviewInterval is how often the tenure is extended.
+const reviewInterval = 100 * time.Millisecond
 
 // Pool is the pool by which a Watch judges. Any goroutine may call its methods.
 type Pool interface {
@@ -36,9 +30,11 @@ type Pool interface {
 type Settings struct {
 	World pace.World
 	Pool  Pool
-	// Register is nil unless this proxy is a member of the pool's fleet.
-	Register    store.Register
-	Incarnation string
+	// Register is nil unless this proxy is a member of the pool's fleet. Refresh is the same register, for writes that the store may lose
+	// with its leader. Pulses returns one of the registers that members have for themselves, by a positive number.
+	Register, Refresh store.Register
+	Pulses            func(number int) store.Register
+	Incarnation       string
 	// Changed is called after the result of Standing has changed. It must not block.
 	Changed func()
 	Log     *slog.Logger
@@ -50,36 +46,63 @@ type Standing struct {
 	Away, CutOff bool
 	// Peers has the other members, those first that should get this proxy's clients.
 	Peers []Peer
+	// Rosters says for each name where clients are sent. It is nil unless the members agree.
+	Rosters map[string]*tenure.Roster
+	// Basis is nil, or a tenure after whose end all this may be outdated. Clients must then wait for the next Standing.
+	Basis *tenure.Tenure
+}
+
+func (s Standing) equal(other Standing) bool {
+	return s.Away == other.Away && s.CutOff == other.CutOff && s.Basis == other.Basis && reflect.DeepEqual(s.Peers, other.Peers) &&
+		reflect.DeepEqual(s.Rosters, other.Rosters)
 }
 
 // Watch keeps the tenures of the listeners whose clients use one pool. Any goroutine may call its methods.
 type Watch struct {
 	set    Settings
 	office *tenure.Office
-	wake   chan struct{} // for exchange
-	left   chan struct{} // closed when the store has the result of Leave
+	wake   chan struct{}  // for exchange
+	late   chan struct{}  // for sendPulses
+	never  *tenure.Tenure // one that has ended
+	left   chan struct{}  // closed when the store has the result of Leave
 
 	mu        sync.Mutex
 	listeners Listeners
 	judge     judge
-	tenure    *tenure.Tenure // nil between two tenures
-	began     time.Duration  // of the tenure
-	reviewed  time.Duration
-	healthy   time.Duration // since when the proxy has been neither frozen nor cut off
-	serves    bool
-	leaving   bool
-	hasLeft   bool
-	standing  Standing
+	agreement agreement
+	state
+	strict   *tenure.Tenure // see tenure.Seating; nil before the first agreement
+	began    time.Duration  // of the tenure
+	ended    time.Duration  // of the last one, or else the start
+	reviewed time.Duration
+	healthy  time.Duration // since when the proxy has been neither frozen nor cut off
+	hasLeft  bool
+	stopped  bool // Run has returned, or is about to
+	standing Standing
+}
+
+// state has the findings of a review on which the Standing and the entry depend.
+type state struct {
+	tenure                  *tenure.Tenure // nil between two tenures
+	serves, cutOff, leaving bool
+	// away is set from when the member sends its clients to others until its next tenure.
+	away bool
+	// unsure is set after a start or a tenure, until the member has read whether others have its clients now.
+	unsure bool
+	// blind is set after blindLimit.
+	blind bool
 }
 
 // New returns a Watch whose first tenure has begun. Run must be called at once.
 func New(set Settings) *Watch {
 	now := set.World.Clock()
-	w := &Watch{set: set, office: tenure.NewOffice(set.World.Clock), wake: make(chan struct{}, 1), left: make(chan struct{}),
-		judge: judge{served: now}, began: now, reviewed: now}
+	w := &Watch{set: set, office: tenure.NewOffice(set.World.Clock), wake: make(chan struct{}, 1), late: make(chan struct{}, 1),
+		left: make(chan struct{}), judge: judge{served: now, complete: now}, began: now, ended: now, reviewed: now}
 	if set.Register != nil {
-		w.judge.roll = &roll{own: set.Incarnation, writtenAt: now}
+		w.judge.roll = &roll{own: set.Incarnation, writtenAt: now, lastPresent: map[string]time.Duration{}}
+		w.unsure = true
 	}
+	w.never = w.office.Lease(0)
 	w.tenure = w.office.Begin(now + freezeLimit)
 	return w
 }
@@ -87,11 +110,14 @@ func New(set Settings) *Watch {
 // Office returns the tenures.
 func (w *Watch) Office() *tenure.Office { return w.office }
 
-// SetListeners sets the addresses for the other members. A missing host stands for Pool.Host.
+// SetListeners sets the addresses for the other members. A missing host stands for Pool.Host. It can change the Standing
+// without a call of Settings.Changed.
 func (w *Watch) SetListeners(l Listeners) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.listeners = l
+	w.standing.Basis = w.basis()
+	signal(w.wake)
 }
 
 // Standing returns the latest findings, which the caller must not change.
@@ -103,7 +129,7 @@ func (w *Watch) Standing() Standing {
 
 // Leave sends new clients elsewhere, because the proxy stops or its listeners lose their names. It returns when the other members can know this, or when ctx ends.
 func (w *Watch) Leave(ctx context.Context) {
-	w.update(func() { w.leaving = true })
+	w.update(func(time.Duration) { w.leaving = true })
 	if w.set.Register != nil {
 		w.set.World.Wait(ctx, pace.Never, w.left)
 	}
@@ -114,159 +140,148 @@ func (w *Watch) Run(ctx context.Context) error {
 	work := pace.Group{World: w.set.World}
 	if w.set.Register != nil {
 		work.Go(func() { w.exchangeEntries(ctx) })
+		work.Go(func() { w.sendPulses(ctx) })
 	}
 	for tick := pace.Every(w.set.World, reviewInterval); tick.Wait(ctx, nil); {
 		w.review()
 	}
-	if t := w.office.Current(); t != nil {
-		t.Perpetuate()
+	w.mu.Lock()
+	w.stopped = true
+	for _, t := range []*tenure.Tenure{w.tenure, w.strict} {
+		if t != nil {
+			t.Perpetuate()
+		}
 	}
+	w.mu.Unlock()
 	work.Wait()
 	return nil
 }
 
-// update calls change with mu locked, and passes a new Standing on.
-func (w *Watch) update(change func()) {
-	w.mu.Lock()
-	was, served := w.standing, w.serves
-	change()
-	w.standing.Away = w.leaving || w.tenure == nil
-	if w.judge.roll != nil {
-		w.standing.Peers = w.judge.roll.peers()
+// signal wakes the goroutine that waits for a channel with a buffer.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	isNews := w.standing.Away != was.Away || w.serves != served
-	hasChanged := !reflect.DeepEqual(w.standing, was)
-	w.mu.Unlock()
-	if isNews {
-		select {
-		case w.wake <- struct{}{}:
-		default:
+}
+
+// update calls change with mu locked, and passes a new Standing on.
+func (w *Watch) update(change func(now time.Duration)) {
+	w.mu.Lock()
+	now, was, offered := w.set.World.Clock(), w.standing, w.agreement.offersPatience
+	change(now)
+	w.away = w.tenure == nil && (w.away || w.mustSendAway(now))
+	w.standing = Standing{Away: w.leaving || w.away, CutOff: w.cutOff}
+	if r := w.judge.roll; r != nil {
+		wasPatient, listed := w.agreement.isPatient(), r.listed()
+		w.standing.Peers = r.peers(listed)
+		w.standing.Rosters = w.agree(listed, now)
+		if wasPatient && !w.agreement.isPatient() && w.tenure != nil && !w.stopped {
+			w.tenure.Extend(w.reviewed + freezeLimit) // before the others hear of it
 		}
 	}
+	w.standing.Basis = w.basis()
+	if w.standing.Away != was.Away || w.agreement.offersPatience != offered {
+		signal(w.wake)
+	}
+	hasChanged := !w.standing.equal(was)
+	w.mu.Unlock()
 	if hasChanged {
 		w.set.Changed()
 	}
+}
+
+// mustSendAway reports whether a member without a tenure sends its clients to others. If the members agree, a quarantine is not worth
+// that, because the clients would be dropped again on their way back.
+func (w *Watch) mustSendAway(now time.Duration) bool {
+	return !w.agreement.agreed || w.cutOff || now-w.ended > awayLimit
+}
+
+// basis returns Standing.Basis.
+func (w *Watch) basis() *tenure.Tenure {
+	switch {
+	case w.judge.roll == nil || !w.listeners.Agree || w.standing.Away:
+		return nil
+	case w.unsure:
+		return w.never
+	case w.agreement.agreed:
+		return w.tenure
+	}
+	return nil
 }
 
 // review extends the tenure, ends it, or begins the next one.
 func (w *Watch) review() {
 	now := w.set.World.Clock() // first, so that a freeze from here on extends nothing
 	reach := w.set.Pool.Reach()
-	w.update(func() {
-		why := w.judge.cutOff(reach, now)
-		if why != "" || now-w.reviewed > quarantine {
-			w.healthy = now
+	w.mu.Lock()
+	was := w.state
+	w.reviewTenure(reach, now)
+	isNews := w.state != was || w.tenure == nil && !w.away
+	if w.judge.roll != nil {
+		awaitsLoops := w.agreement.wanted && !w.agreement.offersPatience
+		isNews = isNews || awaitsLoops || w.agreement.isCeding()
+		if w.serves != was.serves || w.unsure && !was.unsure || w.awaitsOthers() {
+			signal(w.wake)
 		}
-		w.reviewed = now
-		w.serves = reach.Serves
-		w.standing.CutOff = why != ""
-		switch {
-		case w.tenure == nil && now-w.healthy >= quarantine:
-			w.tenure = w.office.Begin(now + freezeLimit)
-			w.began = now
-			w.set.Log.Info("this proxy takes Sentinel clients again")
-		case w.tenure == nil:
-		case !w.tenure.Valid():
-			w.endTenure("it was frozen for more than "+freezeLimit.String(), now)
-		case why != "":
-			w.revokeTenure(why, now)
-		case w.judge.partlyCutOff(reach, w.began, now):
-			w.revokeTenure("it reaches neither the store nor all servers", now)
-		default:
-			w.tenure.Extend(now + freezeLimit)
+		if w.isLate(now) {
+			signal(w.late)
 		}
-	})
+	}
+	w.mu.Unlock()
+	if isNews {
+		w.update(func(time.Duration) {})
+	}
+}
+
+// reviewTenure is the part of review that needs mu.
+func (w *Watch) reviewTenure(reach Reach, now time.Duration) {
+	passed, stalled := now-w.reviewed, time.Duration(0)
+	if passed > 2*reviewInterval {
+		stalled = passed - reviewInterval
+	}
+	w.judge.pass(reach, passed-stalled, stalled, now)
+	isPatient := w.agreement.isPatient()
+	why := w.judge.cutOff(reach, isPatient, now)
+	if why != "" || passed > quarantine {
+		w.healthy = now
+	}
+	w.reviewed = now
+	w.serves, w.cutOff, w.blind = reach.Serves, why != "", w.judge.unheard >= blindLimit
+	w.unsure = w.unsure && now-w.ended < agreedGoneAfter
+	if w.strict != nil {
+		w.strict.Extend(now + freezeLimit)
+	}
+	switch {
+	case w.tenure == nil && now-w.healthy >= quarantine && !w.unsure:
+		w.tenure = w.office.Begin(w.judge.leaseEnd(isPatient, now))
+		w.began = now
+		w.set.Log.Info("this proxy takes Sentinel clients again")
+	case w.tenure == nil:
+	case !w.tenure.Valid():
+		w.endTenure("it was frozen for "+max(passed, freezeLimit).Round(reviewInterval).String(), now)
+		w.unsure = w.agreement.agreed
+	case why != "":
+		w.revokeTenure(why, now)
+	case w.judge.partlyCutOff(reach, isPatient, w.began, now):
+		w.revokeTenure("it reaches neither the store nor all servers", now)
+	default:
+		w.tenure.Extend(w.judge.leaseEnd(isPatient, now))
+	}
 }
 
 // revokeTenure ends the tenure because of a cut. mu must be locked.
 func (w *Watch) revokeTenure(why string, now time.Duration) {
 	w.tenure.Revoke()
+	if w.strict != nil {
+		w.strict.Revoke()
+	}
 	w.endTenure(why, now)
 }
 
 // endTenure is called with mu locked, when the tenure is no longer valid.
 func (w *Watch) endTenure(why string, now time.Duration) {
 	w.tenure = nil
-	w.healthy = now
+	w.healthy, w.ended = now, now
 	w.set.Log.Warn("this proxy disconnects its Sentinel clients, because they may have gone elsewhere", "reason", why)
-}
-
-// exchangeEntries keeps this member's entry in the store, and reads those of the others, until ctx ends.
-func (w *Watch) exchangeEntries(ctx context.Context) {
-	host := ""
-	tick := pace.Every(w.set.World, readInterval)
-	for ctx.Err() == nil {
-		if host == "" {
-			host = w.set.Pool.Host(ctx)
-		}
-		if again := w.exchange(ctx, host); !again {
-			tick.Wait(ctx, w.wake)
-		}
-	}
-}
-
-// exchange reads the register, and writes it if this member has news. again is true if another member was faster.
-func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
-	r, asked := w.judge.roll, w.set.World.Clock()
-	text, revision, err := w.set.Register.Load(ctx)
-	if err != nil {
-		w.storeFailed()
-		return false
-	}
-	var own entry
-	var silent, missed []string
-	var isDue bool
-	w.update(func() {
-		now := w.set.World.Clock()
-		isGone := r.observe(text, asked, now)
-		if isGone && w.tenure != nil && r.hasWrittenSince(w.began) {
-			w.revokeTenure("the other members have missed it in the store", now)
-		}
-		own = entry{Listeners: w.listeners.on(host), Count: r.written.Count + 1, Serves: w.serves, Leaving: w.leaving}
-		own.Away = w.leaving || w.tenure == nil
-		silent = r.silent()
-		missed = slices.DeleteFunc(slices.Clone(silent), func(id string) bool { return r.others[id].Leaving })
-		if isDue = isGone || len(silent) > 0 || r.isDue(own, now); isDue {
-			text = r.text(own, silent)
-		}
-	})
-	if !isDue || len(own.Sentinels) == 0 {
-		return false
-	}
-	w.evict(ctx, missed)
-	_, swapped, err := w.set.Register.Swap(ctx, revision, text)
-	if err != nil {
-		w.storeFailed()
-	}
-	if err != nil || !swapped {
-		return err == nil
-	}
-	w.update(func() {
-		r.written = own
-		r.writtenAt = asked
-		if own.Leaving && !w.hasLeft {
-			w.hasLeft = true
-			close(w.left)
-		}
-	})
-	return len(silent) > 0
-}
-
-// storeFailed excuses the silence of the other members so far, because their requests may fail, too.
-func (w *Watch) storeFailed() {
-	w.update(func() { w.judge.roll.steady = w.set.World.Clock() })
-}
-
-// evict closes the server connections of silent members. One that was frozen just before a write would otherwise complete it.
-func (w *Watch) evict(ctx context.Context, silent []string) {
-	if len(silent) == 0 {
-		return
-	}
-	ctx, cancel := w.set.World.WithTimeout(ctx, evictTimeout)
-	defer cancel()
-	for _, id := range silent {
-		if err := w.set.Pool.Evict(ctx, id); err != nil {
-			w.set.Log.Warn("cannot close the connections of a silent member, so it may still complete a write", "incarnation", id, "cause", err)
-		}
-	}
 }

@@ -1,6 +1,7 @@
 package presence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/store"
 	"ringmain/proxy/tenure"
 )
 
@@ -29,6 +31,10 @@ type testFleet struct {
 	revision uint64
 	proxies  []*testProxy
 	evicted  []string
+
+	agree                      bool // for the next members
+	pulses                     map[int]string
+	durableWrites, pulseWrites int
 }
 
 func (f *testFleet) Clock() time.Duration { return f.now }
@@ -39,7 +45,10 @@ type testProxy struct {
 	fleet           *testFleet
 	reach           Reach
 	frozen, noStore bool
+	losesRaces      bool // for the shared register
 	first           *tenure.Tenure
+	host            string
+	ownPulse        ownPulse
 }
 
 func (p *testProxy) Reach() Reach                { return p.reach }
@@ -58,27 +67,67 @@ func (p *testProxy) Load(context.Context) (string, uint64, error) {
 }
 
 func (p *testProxy) Swap(_ context.Context, _ uint64, text string) (uint64, bool, error) {
+	if p.losesRaces {
+		return 0, false, nil
+	}
 	p.fleet.text = text
 	p.fleet.revision++
 	return p.fleet.revision, true, nil
 }
 
+// durable counts the writes to the shared register that must last.
+type durable struct{ *testProxy }
+
+func (d durable) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
+	d.fleet.durableWrites++
+	return d.testProxy.Swap(ctx, revision, text)
+}
+
+// testPulse is a member's own register, as a proxy sees it.
+type testPulse struct {
+	proxy  *testProxy
+	number int
+}
+
+func (p *testProxy) pulse(number int) store.Register { return testPulse{p, number} }
+
+func (r testPulse) Load(ctx context.Context) (string, uint64, error) {
+	_, _, err := r.proxy.Load(ctx)
+	return r.proxy.fleet.pulses[r.number], 0, err
+}
+
+func (r testPulse) Swap(ctx context.Context, _ uint64, text string) (uint64, bool, error) {
+	f := r.proxy.fleet
+	if _, _, err := r.proxy.Load(ctx); err != nil {
+		return 0, false, err
+	}
+	if f.pulses == nil {
+		f.pulses = map[int]string{}
+	}
+	f.pulses[r.number] = text
+	f.pulseWrites++
+	return 0, true, nil
+}
+
 // newTestFleet returns the members a, b and c, which have served for a while.
 func newTestFleet(t *testing.T) (f *testFleet, a, b, c *testProxy) {
-	f = &testFleet{T: t, now: time.Hour}
+	return (&testFleet{T: t, now: time.Hour}).startThree()
+}
+
+func (f *testFleet) startThree() (_ *testFleet, a, b, c *testProxy) {
 	a, b, c = f.start("a", "10.0.0.1", true), f.start("b", "10.0.0.2", true), f.start("c", "10.0.0.3", true)
 	f.run(10 * time.Second)
 	return f, a, b, c
 }
 
 func (f *testFleet) start(incarnation, host string, isMember bool) *testProxy {
-	p := &testProxy{fleet: f, reach: serving}
+	p := &testProxy{fleet: f, reach: serving, host: cmp.Or(host, "192.0.2.1")}
 	set := Settings{World: f, Pool: p, Incarnation: incarnation, Changed: func() {}, Log: slog.New(slog.DiscardHandler)}
 	if isMember {
-		set.Register = p
+		set.Register, set.Refresh, set.Pulses = durable{p}, p, p.pulse
 	}
 	p.Watch = New(set)
-	p.SetListeners(Listeners{Masters: map[string]string{"main": host + ":6380"}, Sentinels: []string{host + ":26379"}})
+	p.SetListeners(Listeners{Masters: map[string]string{"main": host + ":6380"}, Sentinels: []string{host + ":26379"}, Agree: f.agree})
 	p.first = p.Office().Current()
 	f.proxies = append(f.proxies, p)
 	return p
@@ -93,7 +142,11 @@ func (f *testFleet) run(d time.Duration) {
 				p.review()
 			}
 			for again := !p.frozen && p.set.Register != nil && f.now%readInterval == 0; again; {
-				again = p.exchange(f.Context(), "192.0.2.1")
+				again = p.exchange(f.Context(), p.host) && !p.losesRaces
+			}
+			if !p.frozen && f.now%readInterval == 0 && len(p.late) > 0 {
+				<-p.late
+				p.sendPulse(f.Context(), &p.ownPulse)
 			}
 		}
 	}
@@ -324,7 +377,7 @@ func TestListenersOnAllInterfacesGetTheHostTowardTheServers(t *testing.T) {
 	a := f.start("a", "10.0.0.1", true)
 	f.start("b", "", true)
 	f.run(time.Second)
-	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[main:192.0.2.1:6380] [192.0.2.1:26379]} b false}]" {
+	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[main:192.0.2.1:6380] [192.0.2.1:26379] false} b false}]" {
 		t.Errorf("the peers are %s", got)
 	}
 }

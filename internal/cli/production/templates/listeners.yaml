@@ -7,5 +7,6 @@ listeners:
   - address: ":26379"     # tells Sentinel clients which proxy to use, as the master "mymaster"
     announce: @SENTINEL@
     mode: sentinel
+    agree: true           # all members give a client the same answer
     auth: {password_file: /etc/ringmain/sentinel-password}
 
