@@ -99,6 +99,8 @@ type directConn struct {
 	world   *simWorld
 	address string
 	timeout time.Duration
+	// grace, if set, is as in the patientConn of package health.
+	grace func() time.Duration
 
 	dialled bool
 	conn    ioloop.Conn
@@ -108,8 +110,7 @@ type directConn struct {
 }
 
 // await waits until a condition holds, or returns why it never will.
-func (c *directConn) await(cond func() bool) error {
-	until := c.world.Clock() + c.timeout
+func (c *directConn) await(until time.Duration, cond func() bool) error {
 	for !cond() {
 		if c.err != nil {
 			return c.err
@@ -130,7 +131,7 @@ func (c *directConn) Write(b []byte) (int, error) {
 		}
 		loop.Dial(c.address, c.timeout, c)
 	}
-	if err := c.await(func() bool { return c.conn != nil && c.err == nil }); err != nil {
+	if err := c.await(c.world.Clock()+c.timeout, func() bool { return c.conn != nil && c.err == nil }); err != nil {
 		return 0, err
 	}
 	c.conn.Write(b)
@@ -138,7 +139,13 @@ func (c *directConn) Write(b []byte) (int, error) {
 }
 
 func (c *directConn) Read(b []byte) (int, error) {
-	if err := c.await(func() bool { return len(c.in) > 0 }); err != nil {
+	const overslept = 20 * time.Millisecond
+	until, hasInput := c.world.Clock()+c.timeout, func() bool { return len(c.in) > 0 }
+	err := c.await(until, hasInput)
+	if err == os.ErrDeadlineExceeded && c.grace != nil && c.world.Clock()-until >= overslept {
+		err = c.await(c.world.Clock()+c.grace(), hasInput)
+	}
+	if err != nil {
 		return 0, err
 	}
 	n := copy(b, c.in)

@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"net"
 	"syscall"
@@ -18,14 +17,30 @@ const proberMaxAge = 2 * time.Second
 // timedProber has the connections and round trips of health.Prober, which reads the real clock. It only asks for a server's role, because a
 // durable pool ignores the MISCONF of PING. Only tasks of its process may use it.
 type timedProber struct {
-	world   *simWorld
-	target  health.Target
-	conn    net.Conn      // or nil
-	dialled time.Duration // when it has last tried to open a connection
+	world     *simWorld
+	target    health.Target
+	conn      net.Conn      // or nil
+	dialled   time.Duration // when it has last tried to open a connection
+	hasFailed bool          // the latest probe
 }
 
 // probe is health.Prober.Probe.
 func (p *timedProber) probe() health.Outcome {
+	outcome := p.ask()
+	p.hasFailed = outcome.Kind == health.Failed
+	return outcome
+}
+
+// grace is that of health.Prober.
+func (p *timedProber) grace() time.Duration {
+	const readingTime = 10 * time.Millisecond
+	if p.hasFailed {
+		return readingTime
+	}
+	return p.target.Timeout
+}
+
+func (p *timedProber) ask() health.Outcome {
 	end := p.world.Clock() + p.target.Timeout
 	former := health.Outcome{Kind: health.Failed}
 	if p.conn != nil {
@@ -53,7 +68,7 @@ func (p *timedProber) probe() health.Outcome {
 
 // connect probes on a new connection, which the caller must close. As in package health, two round trips come first.
 func (p *timedProber) connect() (net.Conn, health.Outcome) {
-	conn, _ := p.world.Dialer(p.target)(context.Background()) // it dials in Write
+	conn := &directConn{world: p.world, address: p.target.Address, timeout: p.target.Timeout, grace: p.grace, news: make(chan struct{}, 1)}
 	for _, greeting := range [][]string{{"HELLO", "2"}, {"CLIENT", "GETNAME"}} {
 		if _, err := roundTrip(conn, greeting...); err != nil {
 			return conn, judgeRole(nil, err)
