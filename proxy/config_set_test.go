@@ -27,8 +27,7 @@ func TestConfigSetIsUncertainIfTheServersMayDiffer(t *testing.T) {
 			for i, reply := range replies {
 				if reply == lost {
 					f.loop.dialled[i].Closed(nil)
-					f.loop.now = f.loop.now.Add(2 * f.core.Backends[i].Request)
-					f.runIteration()
+					f.runsFor(2 * f.core.Backends[i].Request)
 				} else {
 					f.answers(i, reply)
 				}

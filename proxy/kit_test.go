@@ -278,6 +278,13 @@ func (sc *scene) runIteration() {
 	sc.loop.endIteration()
 }
 
+// runsFor runs iterations for the time d. If the clock jumps instead, the loop has stood still, which counts towards no deadline.
+func (sc *scene) runsFor(d time.Duration) {
+	for end := sc.loop.now.Add(d); sc.loop.now.Before(end); {
+		sc.runIteration()
+	}
+}
+
 // acceptDedicated completes the handshake of the latest connection to a server, and returns this
 // connection.
 func (f *poolScene) acceptDedicated() *fakeConn {

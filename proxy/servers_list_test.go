@@ -155,9 +155,9 @@ func TestConnectionToRemovedServerIsClosedAfterTimeout(t *testing.T) {
 	r.settle()
 	r.holds()
 	r.setsServers("-b--")
-	r.loop.now = r.loop.now.Add(2 * time.Second)
+	r.runsFor(2 * time.Second)
 	r.settle()
-	r.loop.now = r.loop.now.Add(2 * time.Second) // the time for the server to confirm that it will not execute the write
+	r.runsFor(2 * time.Second) // the time for the server to confirm that it will not execute the write
 	r.settle()
 	if got := r.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN node \"a\" ") {
 		t.Errorf("the client gets %q", got)

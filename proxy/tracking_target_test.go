@@ -97,8 +97,7 @@ func TestConnectionThatMissedItsCLIENTTRACKINGIsNotUsed(t *testing.T) {
 	f.sends("HELLO 3\r\n")
 	f.client.takeOutput()
 	f.sends("CLIENT TRACKING ON\r\n")
-	f.loop.now = f.loop.now.Add(time.Hour)
-	f.runIteration()
+	f.runsFor(2 * time.Second)
 	f.expectsDedicated(0, 0, 0)
 	f.gets("+OK\r\n" + string(tracking.InvalidateAll))
 }

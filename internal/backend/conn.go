@@ -39,6 +39,8 @@ type Conn struct {
 	held        []byte // input that waits for the echo of a token, or at the gate
 	transaction transaction
 	passage     passage
+	silence     silence
+	staging     staging
 
 	queue   queue
 	backlog []byte // requests to send when the handshake is done
@@ -186,7 +188,7 @@ func (c *Conn) write(b []byte) (end uint64) {
 		c.backlog = append(c.backlog, b...)
 		return uint64(len(c.backlog))
 	}
-	c.conn.Write(b)
+	c.output(b)
 	c.written += uint64(len(b))
 	s.stats.Sent += uint64(len(b))
 	return c.written
@@ -222,8 +224,8 @@ func (c *Conn) Refusal() *Failure {
 	return nil
 }
 
-// Ready reports whether a new request would be sent at once, without waiting for a handshake.
-func (c *Conn) Ready() bool { return c.state == ready && c.Refusal() == nil }
+// Ready reports whether a new request would be sent at once, without waiting for a handshake, and the connection is not Silent.
+func (c *Conn) Ready() bool { return c.state == ready && !c.silence.noticed && c.Refusal() == nil }
 
 // Stalled reports whether the oldest pending request has at least the given age.
 func (c *Conn) Stalled(age time.Duration) bool {
@@ -237,13 +239,13 @@ func (c *Conn) queued() int {
 	if c.conn == nil {
 		return len(c.backlog)
 	}
-	return len(c.backlog) + c.conn.Buffered()
+	return len(c.backlog) + c.unsent()
 }
 
-// dial begins to connect. The handshake must be complete within opt.Connect. If the address of the server is not known,
+// dial begins to connect. If the address of the server is not known,
 // the connection waits until Server.Move calls dial again. It also waits for its inbox.
 func (c *Conn) dial() {
-	s, opt := c.server, c.server.opt
+	s := c.server
 	c.redial = nil
 	if s.address == "" || c.dedicated != nil && c.dedicated.AwaitsInbox() {
 		c.state = waiting
@@ -252,10 +254,7 @@ func (c *Conn) dial() {
 		}
 		return
 	}
-	c.state = dialling
-	c.attempt = &attempt{Conn: c, address: s.address}
-	c.handshake.deadline = s.loop.Elapsed() + opt.Connect
-	s.dial(s.address, opt.Connect, c.attempt)
+	c.beginAttempt()
 }
 
 func (s *Server) dial(address string, timeout time.Duration, h ioloop.Handler) {
@@ -275,9 +274,7 @@ func (c *Conn) Opened(conn ioloop.Conn, err error) {
 		return
 	}
 	if err != nil {
-		c.server.stats.Errors[metric.ErrorConnect]++
-		c.server.suspect(true)
-		c.attemptFailed("is unreachable", err)
+		c.dialFailed(err)
 		return
 	}
 	c.conn = conn
@@ -300,6 +297,9 @@ func (c *Conn) Data(b []byte) int {
 	c.server.stats.Received += uint64(len(b))
 	c.passage.delays.received += int64(len(b))
 	c.consume(b)
+	if c.silence != (silence{}) {
+		c.endSilence()
+	}
 	return len(b)
 }
 
@@ -469,8 +469,8 @@ func (c *Conn) Closed(err error) {
 	if c.state == stopped {
 		return
 	}
-	unsent := c.conn.Buffered()
-	c.conn = nil
+	unsent := c.unsent()
+	c.conn, c.staging, c.silence = nil, staging{}, silence{}
 	if c.closeInfo.wasReady {
 		c.connectionLost(unsent)
 	} else {

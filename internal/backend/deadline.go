@@ -32,6 +32,9 @@ type deadlines struct {
 	// replies arrive, paused grows by at most the time since clockRead. Otherwise, the clock could go back, and a later
 	// request could get an earlier deadline.
 	clockRead time.Duration
+	// stoodStill is the Elapsed time of the latest call of standStill.
+	stoodStill time.Duration
+	deferred   bool // the latest check was put off after a stall, see fire
 }
 
 // clock returns the time on the connection's clock. The caller uses it to compute the deadline of a new request.
@@ -55,7 +58,7 @@ func (d *deadlines) received(now time.Duration, n int) {
 // standStill makes the connection's clock show the same time as at clockRead, as if it had stood still since then.
 func (d *deadlines) standStill(now time.Duration) {
 	d.paused += now - d.clockRead
-	d.clockRead = now
+	d.clockRead, d.stoodStill = now, now
 }
 
 // loopTime converts a time on the connection's clock to the loop's Elapsed time. If more large replies arrive, the
@@ -67,6 +70,7 @@ func (d *deadlines) init(c *Conn) { d.c = c }
 // start checks the requests, and sets the timer for the next check.
 func (d *deadlines) start() {
 	d.stop()
+	d.deferred = false
 	d.check()
 }
 
@@ -79,8 +83,10 @@ func (d *deadlines) stop() {
 
 func (d *deadlines) setTimer(at time.Duration) {
 	d.stop()
-	d.at = at
-	d.timer = d.c.server.loop.After(min(at-d.c.server.loop.Elapsed(), maxCheckInterval), d.check)
+	loop := d.c.server.loop
+	now := loop.Elapsed()
+	d.at = min(max(at, now), now+maxCheckInterval)
+	d.timer = loop.After(d.at-now, d.fire)
 }
 
 // added is called for each new request. deadline is a time on the connection's clock.
@@ -108,7 +114,7 @@ func (d *deadlines) check() {
 			d.setTimer(now + c.server.opt.Request)
 			return
 		}
-		if c.passage.holds {
+		if c.passage.holds || c.staging.withheld {
 			d.standStill(now)
 			d.setTimer(now + c.server.opt.Request/silentPart)
 			return
@@ -117,14 +123,19 @@ func (d *deadlines) check() {
 			c.abort(reasonSilent, nil)
 			return
 		}
-		d.ordinary = d.expire(d.ordinary, false, now)
+		if c.awaits() {
+			c.reviewAwaited(now)
+		}
+		if c.state == ready {
+			d.ordinary = d.expire(d.ordinary, false, now)
+		}
 		if c.state == ready {
 			d.slow = d.expire(d.slow, true, now)
 		}
 		if c.state != ready {
 			return
 		}
-		if d.silent(now) || c.overdue > 0 && c.confirms() && c.killable() && d.allLate() {
+		if d.silent(now) && c.givesUpAt(c.queue.at(c.queue.head)) <= now || c.overdue > 0 && c.confirms() && c.killable() && d.allLate() {
 			d.markSilent()
 			c.abort(reasonSilent, nil)
 			return
@@ -145,7 +156,8 @@ func (d *deadlines) check() {
 // soon as one of these requests is late, checkUnready ends all of them with an error.
 func (d *deadlines) checkUnready(now time.Duration) {
 	c := d.c
-	if c.state == handshaking && now >= c.handshake.deadline {
+	if c.state == handshaking && now >= c.handshake.deadline && !c.awaitsLateHandshake(now) {
+		c.server.allowSlowerHandshakes(c.handshake.limit)
 		c.abort("is unreachable", errHandshake)
 		return
 	}
@@ -154,7 +166,11 @@ func (d *deadlines) checkUnready(now time.Duration) {
 		first = c.handshake.deadline
 	}
 	for p := c.queue.head; p < c.queue.tail; p++ {
-		if at := d.loopTime(c.queue.at(p).deadline); first == 0 || at < first {
+		e := c.queue.at(p)
+		if e.blocking && c.state != waiting { // its time begins when it is sent, and the attempt has a limit of its own
+			continue
+		}
+		if at := c.givesUpAt(e); first == 0 || at < first {
 			first = at
 		}
 	}
@@ -201,11 +217,11 @@ func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64
 		if e.to == nil || e.overdue || e.started {
 			continue // this request was late before, or its reply is arriving
 		}
-		if d.loopTime(e.deadline) > now {
+		if c.givesUpAt(e) > now {
 			break
 		}
 		if errs.notExecuted == nil {
-			errs = c.server.lateFailures(c.timeout(e))
+			errs = c.server.lateFailures(c.timeout(e) + c.grace(e))
 		}
 		c.server.stats.Errors[metric.ErrorDeadline]++
 		if e.mayWrite && !c.addOverdue(e) {
@@ -256,9 +272,12 @@ func (d *deadlines) nextCheck(now time.Duration) time.Duration {
 	if at <= now { // the request is late, but the server is still sending other replies
 		at = c.lastByte + c.timeout(head)
 	}
+	if at <= now { // the request is awaited
+		at = now + c.server.opt.Request/silentPart
+	}
 	for _, p := range []uint64{d.ordinary, d.slow} {
 		if p = max(p, c.queue.head); p < c.queue.tail {
-			if t := d.loopTime(c.queue.at(p).deadline); t > now && t < at {
+			if t := c.givesUpAt(c.queue.at(p)); t > now && t < at {
 				at = t
 			}
 		}

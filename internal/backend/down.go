@@ -88,12 +88,12 @@ func (c *Conn) stop(reason string) {
 	acceptedBytes := c.written // see failAll
 	if c.conn != nil {
 		c.conn.Abort()
-		acceptedBytes -= uint64(c.conn.Buffered())
+		acceptedBytes -= uint64(c.unsent())
 	}
 	if !sent {
 		acceptedBytes = 0
 	}
-	c.backlog = nil
+	c.backlog, c.staging = nil, staging{}
 	c.failAll(c.server.failures(reason), acceptedBytes)
 	c.runOnClosed()
 }

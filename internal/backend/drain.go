@@ -226,6 +226,12 @@ type drainReceiver struct {
 	c *Conn
 }
 
+// endsDrain reports whether e is that PING.
+func (e *entry) endsDrain() bool {
+	_, is := e.to.(drainReceiver)
+	return is
+}
+
 func (r drainReceiver) Reply(_ uint64, _ []byte, last bool) {
 	if last {
 		r.d.partDone()

@@ -47,16 +47,17 @@ func (c *Conn) pendingKill() pendingKill {
 
 // handshake is the state of the handshake. It also has the facts about the server that the replies contained.
 type handshake struct {
-	steps    []step
-	next     int
-	reply    []byte // the reply to the current step, as far as it has arrived
-	id       int64  // the reply to CLIENT ID, or 0 if the server does not support this command
-	runID    string // "" if the server does not tell it
-	zone     string // as the server tells it, or ""
-	pinned   bool   // the connection for subscriptions must lead to the expected process, too
-	pushes   bool   // the connection for subscriptions uses RESP3, see askForPushes
-	deadline time.Duration
-	login    login
+	steps  []step
+	next   int
+	reply  []byte // the reply to the current step, as far as it has arrived
+	id     int64  // the reply to CLIENT ID, or 0 if the server does not support this command
+	runID  string // "" if the server does not tell it
+	zone   string // as the server tells it, or ""
+	pinned bool   // the connection for subscriptions must lead to the expected process, too
+	pushes bool   // the connection for subscriptions uses RESP3, see askForPushes
+	login  login
+	// In Elapsed time: when the connection was dialled, and when the handshake is late. limit is the time that it was given.
+	began, deadline, limit time.Duration
 }
 
 // step is one command of the handshake, and the function that checks its reply. If this function
@@ -238,6 +239,7 @@ func (c *Conn) becomeReady() {
 			"address", s.address, runIDOf(c.handshake.runID))
 	}
 	c.state = ready
+	c.attemptSucceeded()
 	c.loggedIn()
 	c.findZone()
 	c.failFast = nil
@@ -278,9 +280,9 @@ const backlogPiece = 256 << 10
 func (c *Conn) sendBacklog() {
 	whole := len(c.backlog) - len(c.backlog)%backlogPiece
 	if whole > 0 {
-		c.conn.WritePieces(slices.Collect(slices.Chunk(c.backlog[:whole], backlogPiece)))
+		c.outputPieces(slices.Collect(slices.Chunk(c.backlog[:whole], backlogPiece)))
 	}
-	c.conn.Write(c.backlog[whole:])
+	c.output(c.backlog[whole:])
 	c.written = uint64(len(c.backlog))
 	c.server.stats.Sent += c.written
 	c.backlog = nil

@@ -81,7 +81,9 @@ func (l *testLoop) advance(d time.Duration) {
 	end := l.now.Add(d)
 	for len(l.timers) > 0 && !l.timers[0].at.After(end) {
 		t := heap.Pop(&l.timers).(*timer)
-		l.now = t.at
+		if t.at.After(l.now) { // otherwise, the timer is late
+			l.now = t.at
+		}
 		if !t.stopped {
 			t.stopped = true
 			t.f()

@@ -99,6 +99,7 @@ func (s *Server) Address() string { return s.address }
 
 // followAddress makes all connections use the current address.
 func (s *Server) followAddress(reason string) {
+	s.handshakeLimit = 0
 	s.eachConn(func(c *Conn) { c.followAddress(reason) })
 }
 
@@ -132,6 +133,8 @@ type attempt struct {
 	address string
 	// abandoned is set if the connection is no longer needed, because the address has changed.
 	abandoned bool
+	// repeats is set if the previous attempt has timed out during a stall of the loop.
+	repeats bool
 }
 
 // Opened implements ioloop.Handler.

@@ -83,7 +83,7 @@ func (c *Conn) reviewOverdue(now time.Duration, silent bool) (waiting bool) {
 	for p := c.queue.head; p < c.queue.tail; p++ {
 		switch e := c.queue.at(p); {
 		case !e.overdue || e.to == nil || e.started:
-		case silent || now >= c.deadlines.loopTime(e.deadline)+c.server.opt.Slow:
+		case silent || now >= c.givesUpAt(e)+c.server.opt.Slow:
 			ended.requests = append(ended.requests, heldFailure{e.to, e.seq, c.late})
 			e.to = nil
 		default:

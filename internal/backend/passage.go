@@ -34,8 +34,9 @@ type passage struct {
 	arrived uint64 // the requests up to here have been executed, as the held input shows
 	// In Elapsed time: when this reply was first held, and when it was last tried.
 	since, tried time.Duration
-	paused       bool // see maxGated
-	permitted    bool // the permit was valid after the input arrived that is being passed on
+	stalled      time.Duration // how long the loop has stood still since this reply was first held
+	paused       bool          // see maxGated
+	permitted    bool          // the permit was valid after the input arrived that is being passed on
 
 	wants, watched bool // the connection is in gate.wanting, or in gate.holding
 
@@ -202,16 +203,19 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 	g, p, now := c.server.gate, &c.passage, c.server.loop.Elapsed()
 	if p.arrived != arrived {
 		p.arrived = arrived
-		p.since = now
+		p.since, p.stalled = now, 0
+	} else {
+		p.stalled += stallBefore(p.tried+reviewInterval, now)
 	}
-	if now-p.since >= c.holdLimit() {
+	held := now - p.since - p.stalled
+	if held >= c.holdLimit() {
 		c.abort(reasonHeld(lacking), nil)
 		return
 	}
-	if lacking != nil && now-p.since >= muteAfter {
+	if lacking != nil && held >= muteAfter {
 		lacking.setMute(true)
 		// An overdue write also keeps the controller from the server, which must store the drop of the replica.
-		if c.overdue > 0 && (!lacking.subscribed || now-p.since >= 2*muteAfter) {
+		if c.overdue > 0 && (!lacking.subscribed || held >= 2*muteAfter) {
 			c.abort(reasonHeld(lacking), nil)
 			return
 		}

@@ -41,7 +41,7 @@ const ReasonNoPermit = "cannot be used: this proxy does not reach a majority of 
 
 const (
 	// permitReserve is the last part of a permit, in which no request is accepted any more. Without it, the permit would
-	// often expire during an iteration, which costs a connection and all replies that are pending on it.
+	// often expire during an iteration, whose requests must then be withheld.
 	permitReserve = 100 * time.Millisecond
 	// permitPoll is how often a Server with waiting requests looks for a new permit.
 	permitPoll = 10 * time.Millisecond
@@ -54,6 +54,7 @@ type permitUse struct {
 	good    bool          // requests are accepted
 	awaited bool          // otherwise: they wait
 	until   time.Duration // the end of the permit, by Clock
+	plans   uint64        // Server.plans
 	// sure is the loop's Elapsed time until which the permit is known to be good. It saves a system call in each iteration.
 	sure time.Duration
 	// users are the connections with clients' requests from this iteration.
@@ -78,7 +79,7 @@ func (s *Server) readPermit() bool {
 		now := s.opt.Permit.now()
 		p.good, p.awaited, p.sure = now+permitReserve < until, int64(now) < s.opt.Permit.awaited.Load(), 0
 	}
-	p.read, p.until = true, until
+	p.read, p.until, p.plans = true, until, s.plans
 	if p.check == nil {
 		p.check = s.checkPermit
 	}
@@ -109,15 +110,16 @@ func (s *Server) awaitPermit() {
 // usePermit is called when clients' requests are written to a connection. The control connection and the connections for
 // subscriptions need no permit.
 func (c *Conn) usePermit() {
-	if s := c.server; !c.usesPermit && !c.control && c.pubSub == nil {
+	if s := c.server; !c.usesPermit && !c.control && c.pubSub == nil && !c.staging.withheld {
 		s.readPermit()
 		c.usesPermit = true
+		c.staging.active = !s.opt.FailAtOnce // Ringmain's own requests never outlast their lease
 		s.permit.users = append(s.permit.users, c)
 	}
 }
 
 // checkPermit runs right before the loop sends the requests of an iteration. If the process was suspended during the iteration,
-// the permit may have expired. The requests are then not sent, even if there is a new permit: the keys may have moved before it.
+// the permit may have expired. The requests are then withheld, even if there is a new permit: the keys may have moved before it.
 func (s *Server) checkPermit() {
 	p := &s.permit
 	p.read, p.good = false, false
@@ -128,8 +130,13 @@ func (s *Server) checkPermit() {
 	left := p.until - s.opt.Permit.now()
 	p.sure = s.loop.Elapsed() + left - permitReserve
 	for _, c := range p.users {
-		if c.usesPermit = false; left <= 0 && c.state == ready {
-			c.abort(ReasonNoPermit, nil)
+		c.usesPermit = false
+		switch {
+		case c.state != ready:
+		case left > 0:
+			c.unstage()
+		default:
+			c.withhold(p)
 		}
 	}
 	clear(p.users)

@@ -35,14 +35,17 @@ func TestNothingIsSentWithoutPermit(t *testing.T) {
 	for permit.Set(Clock() + 2*permitReserve); !l.server.Admits(1) || c.Refusal() != nil; permit.Set(Clock() + 2*permitReserve) {
 		endIteration() // the machine is so busy that the permit has nearly expired
 	}
+	peer.received = ""
 	l.write(c, 3)
-	<-time.After(permit.Left())     // as if the process were suspended here
-	permit.Set(Clock() + time.Hour) // for a plan that came later
-	if endIteration(); !peer.aborted {
-		t.Fatal("the connection is open, so its output would be sent")
+	<-time.After(permit.Left()) // as if the process were suspended here
+	l.server.NewPlan()
+	permit.Set(Clock() + time.Hour)
+	endIteration()
+	l.advance(permitPoll)
+	if endIteration(); !peer.aborted || peer.received != "" {
+		t.Fatalf("%q was sent, and the connection is closed: %v", peer.received, peer.aborted)
 	}
 	peer.deliverAbort()
-	l.refuseWitness()
 	if got := l.got[3]; !strings.Contains(got, ReasonNoPermit) {
 		t.Errorf("the request got %q", got)
 	}

@@ -20,7 +20,7 @@ func (c *Conn) writePieces(pieces [][]byte) {
 	for _, b := range pieces {
 		size += len(b)
 	}
-	c.conn.WritePieces(pieces)
+	c.outputPieces(pieces)
 	c.server.queuedBound += size
 	c.server.stats.Sent += uint64(size)
 	c.written += uint64(size)

@@ -60,12 +60,12 @@ type Options struct {
 	Primary bool
 	// If Dial is not nil, Ringmain calls it instead of the loop's method Dial. This is needed for TLS.
 	Dial func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
-	// Connect is the timeout for dialling and the handshake together.
+	// Connect is the timeout for dialling and the handshake together. It grows while handshakes are slow, see attempt.go.
 	Connect time.Duration
 	// Request is the timeout for replies to ordinary commands, counted from Send. Slow is the timeout for commands that can
 	// take long.
 	Request, Slow time.Duration
-	// Wait is how long clients' commands wait while the server is down. If it is 0, they fail at once.
+	// Wait is how long clients' commands wait while the server is down or late. If it is 0, they fail.
 	Wait time.Duration
 	// Username and Password are for the login on the server. Password is called on every loop, for each connection, and
 	// must return at once. If Password is nil or returns "", Ringmain connects without a login.
@@ -198,8 +198,12 @@ type Server struct {
 	// passed to the connections since then.
 	queuedBound int
 	permit      permitUse
+	plans       uint64 // counts the calls of NewPlan
 	renewal     renewal
-	gate        *gate // see Replicate; nil without replicas
+	// handshakeLimit is the time for the next handshake, if that is longer than Options.Connect.
+	handshakeLimit time.Duration
+	nextSlowLog    time.Duration // in Elapsed time, see logSlow
+	gate           *gate         // see Replicate; nil without replicas
 	// refusesKill is set when the server has refused CLIENT KILL.
 	refusesKill bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
@@ -363,6 +367,9 @@ func (s *Server) FreeUnused() {
 		c.queue.freeUnused()
 		if c.queue.len() == 0 && len(c.held) == 0 {
 			c.held = nil
+		}
+		if !c.staging.active {
+			c.staging.bytes = nil
 		}
 	})
 }

@@ -94,6 +94,9 @@ func (c *Conn) relieve() {
 			*s.switches++
 			s.nextSpare = 0
 			other.deadlines.start()
+			if c.Silent() {
+				s.wake()
+			}
 			return
 		}
 		spares++
@@ -112,7 +115,7 @@ func (c *Conn) relieve() {
 // pending kill before the client gets the error for its write, so Ringmain can use the server without interruption.
 func (c *Conn) hasLateWrite(now time.Duration) bool {
 	for p := c.queue.head; p < c.queue.tail; p++ {
-		if e := c.queue.at(p); e.overdue || e.mayWrite && e.to != nil && !e.started && c.deadlines.loopTime(e.deadline) <= now {
+		if e := c.queue.at(p); e.overdue || e.mayWrite && e.to != nil && !e.started && c.givesUpAt(e) <= now {
 			return true
 		}
 	}

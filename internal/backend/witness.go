@@ -17,7 +17,7 @@ import (
 const patience = 3
 
 // witness finds out whether the server at one address still answers, and has it confirm kills. It exists while writes to
-// this address are late or in doubt.
+// this address are late or in doubt, or a connection to it is silent.
 type witness struct {
 	s       *Server
 	address string
@@ -25,13 +25,20 @@ type witness struct {
 	began, heard, needed time.Duration
 	conn                 *witnessConn // nil until needed
 	doubts               []*doubt
-	timer                ioloop.Timer // calls review
+	timer                ioloop.Timer  // calls review
+	due                  time.Duration // of the timer
+	deferred             bool          // the latest review was put off after a stall
+	// rounds counts the questions that the server has answered or refused, see ask. asked is when the latest one was put, and redials
+	// counts the connections on which one has had no answer.
+	rounds, redials int
+	asked           time.Duration
 }
 
 // doubt has the requests of a closed connection whose failures wait for the confirmation of its kill.
 type doubt struct {
 	kill     pendingKill
 	closed   time.Duration // Elapsed time
+	stalled  time.Duration // how long the loop has stood still since
 	requests []heldFailure
 }
 
@@ -57,13 +64,39 @@ func (s *Server) witnessAt(address string) *witness {
 		}
 	}
 	w := &witness{s: s, address: address, began: now, needed: now}
-	w.timer = s.loop.After(w.interval(), w.review)
+	w.reviewLater()
 	s.witnesses = append(s.witnesses, w)
 	return w
 }
 
 // interval is the time between two reviews.
 func (w *witness) interval() time.Duration { return w.s.opt.Request / silentPart }
+
+func (w *witness) reviewLater() {
+	w.due = w.s.loop.Elapsed() + w.interval()
+	w.timer = w.s.loop.After(w.interval(), w.review)
+}
+
+// ask puts a question to the server, at most one in each interval, and only after the answer to the previous one. So a slow server gets
+// no more work. The witness's own connection can be dead, too, so it is replaced after ever longer times without an answer.
+func (w *witness) ask() {
+	now := w.s.loop.Elapsed()
+	switch c := w.conn; {
+	case c != nil && now < w.asked+w.interval():
+	case c == nil || c.closed:
+		w.connectToAsk()
+	case c.conn != nil && len(c.steps) == 0:
+		w.asked = now
+		c.send(step{[]string{"PING"}, c.countRound})
+	case len(w.doubts) == 0 && now >= w.asked+patience*w.s.opt.Request<<min(w.redials, maxRedialDoublings):
+		w.redials++
+		c.close()
+		w.connectToAsk()
+	}
+}
+
+// maxRedialDoublings limits the back-off of ask.
+const maxRedialDoublings = 3
 
 // askEarly calls a witness if a write on this silent connection is about to fail. A server that hangs has then had its
 // timeout to answer soon after the write's own has ended.
@@ -72,7 +105,7 @@ func (c *Conn) askEarly(now time.Duration) {
 	if !c.confirms() || c.queue.len() == 0 || now < c.silentSince()+request/silentPart {
 		return
 	}
-	soon := func(e *entry) bool { return c.deadlines.loopTime(e.deadline) < now+request }
+	soon := func(e *entry) bool { return c.givesUpAt(e) < now+request }
 	closesSoon := soon(c.queue.at(c.queue.head))
 	for p := c.queue.head; p < c.queue.tail; p++ {
 		if e := c.queue.at(p); e.mayWrite && e.to != nil && (closesSoon || soon(e)) {
@@ -144,10 +177,15 @@ func (d *doubt) end(confirmed bool) {
 func (w *witness) review() {
 	s := w.s
 	now := s.loop.Elapsed()
-	w.timer = s.loop.After(w.interval(), w.review)
+	stall := stallBefore(w.due, now)
+	w.reviewLater()
+	w.skip(stall, now)
+	if w.deferred = stall > 0 && !w.deferred; w.deferred { // as in deadlines.fire
+		return
+	}
 	silent := w.silent(now)
 	w.endDoubts(false, func(d *doubt) bool {
-		return silent || now >= d.closed+patience*s.opt.Request || w.isOutOfReach(d.kill)
+		return silent || now >= d.closed+d.stalled+patience*s.opt.Request || w.isOutOfReach(d.kill)
 	})
 	s.eachConn(func(c *Conn) {
 		if c.overdue > 0 && c.attempt.address == w.address && c.reviewOverdue(now, silent) {

@@ -1,14 +1,16 @@
 package backend
 
 import (
+	"bytes"
 	"errors"
+	"time"
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
-// witnessConn is the connection of a witness. It asks for the run id and sends CLIENT KILLs, nothing else. Unlike a Conn, it
+// witnessConn is the connection of a witness. It asks for the run id and sends PINGs and CLIENT KILLs, nothing else. Unlike a Conn, it
 // has no deadline for its handshake, which a busy server would miss, and also works after the Server has moved or retired. It
 // implements ioloop.Handler.
 type witnessConn struct {
@@ -19,6 +21,7 @@ type witnessConn struct {
 	steps  []step // the commands without a reply
 	runID  string // "" until the server has told it, and after close
 	closed bool
+	limit  time.Duration // of the dial, after connectToAsk; otherwise 0
 }
 
 // connect opens the witness's connection, unless it has one that works.
@@ -27,12 +30,37 @@ func (w *witness) connect() {
 		return
 	}
 	w.conn = &witnessConn{w: w}
+	w.asked = w.s.loop.Elapsed()
 	w.s.dial(w.address, patience*w.s.opt.Request, w.conn)
+}
+
+// connectToAsk is connect with the limit of an ordinary connection, so that the health checks learn as early of a machine that is gone.
+func (w *witness) connectToAsk() {
+	w.conn = &witnessConn{w: w, limit: w.s.attemptLimit()}
+	w.asked = w.s.loop.Elapsed()
+	w.s.dial(w.address, w.conn.limit, w.conn)
+}
+
+// askingTimedOut is called when the dial of connectToAsk has timed out. Doubts are left to the next connection.
+func (c *witnessConn) askingTimedOut(err error) {
+	w, s := c.w, c.w.s
+	switch {
+	case c.closed || w.address != s.address:
+	case errors.Is(err, ioloop.ErrTLS):
+		s.allowSlowerHandshakes(c.limit)
+	case stallBefore(w.asked+c.limit, s.loop.Elapsed()) == 0:
+		s.suspect(true)
+	}
+	c.close()
 }
 
 // Opened implements ioloop.Handler.
 func (c *witnessConn) Opened(conn ioloop.Conn, err error) {
 	switch {
+	case errors.Is(err, ioloop.ErrDialTimeout) && c.limit > 0:
+		c.askingTimedOut(err)
+	case errors.Is(err, ioloop.ErrDialTimeout):
+		c.giveUp()
 	case err != nil:
 		c.fail()
 	case c.closed:
@@ -59,6 +87,7 @@ func (c *witnessConn) readRunID(reply []byte) error {
 	if c.runID == "" {
 		return errors.New("INFO server names no run_id")
 	}
+	c.w.rounds++
 	var kills []pendingKill // kill can change the list of doubts
 	for _, d := range c.w.doubts {
 		kills = append(kills, d.kill)
@@ -68,6 +97,16 @@ func (c *witnessConn) readRunID(reply []byte) error {
 	}
 	return nil
 }
+
+// countRound gets the reply to the PING of witness.ask. BUSY proves nothing: the script may be that of the silent connection.
+func (c *witnessConn) countRound(reply []byte) error {
+	if !isBusy(reply) {
+		c.w.rounds++
+	}
+	return nil
+}
+
+func isBusy(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-BUSY ")) }
 
 // kill sends the CLIENT KILL for k. If the address leads to another process now, nobody can confirm it.
 func (c *witnessConn) kill(k pendingKill) {
@@ -97,15 +136,27 @@ func (c *witnessConn) Data(b []byte) int {
 		if !resp.IsError(reply) { // a server that only says BUSY executes nothing
 			c.w.heard = c.w.s.loop.Elapsed()
 		}
-		if answer(reply) != nil {
+		switch {
+		case answer(reply) == nil:
+		case isBusy(reply):
+			c.giveUp()
+		default:
 			c.fail()
 		}
 	}
 	return len(b)
 }
 
-// fail closes the connection, and ends the doubts that no other connection can settle.
+// fail is giveUp for a connection that the server has refused or closed, which is an answer, too.
 func (c *witnessConn) fail() {
+	if !c.closed {
+		c.w.rounds++
+	}
+	c.giveUp()
+}
+
+// giveUp closes the connection, and ends the doubts that no other connection can settle.
+func (c *witnessConn) giveUp() {
 	if c.closed {
 		return
 	}

@@ -106,6 +106,9 @@ type Plan struct {
 
 // Follow begins to use a plan.
 func (s *Set) Follow(pool router.Scope, p *Plan) {
+	for _, server := range s.servers[p.First:][:len(p.Uses)] {
+		server.NewPlan()
+	}
 	s.await(p.Awaited)
 	s.followTerms(p)
 	if p.Held >= 0 {

@@ -124,7 +124,7 @@ func sourceMutants() []sourceMutant {
 
 		{"a replica without echoes stays", faults, "«e.missedFor >= missTime»", "false", muteReplicaScene.run, errStalled},
 		{"a hung primary counts against its replica", faults, "«w.missed.Before(n.answersSince)»", "false", muteAndHungScene.run, errNeedlessChange},
-		{"a held reply keeps a write overdue", "backend/passage.go", "«now-p.since >= 2*muteAfter»", "false",
+		{"a held reply keeps a write overdue", "backend/passage.go", "«held >= 2*muteAfter»", "false",
 			frozenSubscriptionScene.run, errStalled},
 		{"attempts do not back off", attach, "case «backsOff(last)» &&", "false", muteReplicaScene.run, errNeedlessChange},
 		{"one proxy has a replica dropped", "pools/topology/nodes.go", "if «c.agreement.othersReach(address)» {", "false",
