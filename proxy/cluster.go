@@ -47,6 +47,6 @@ func (s *Session) sendToNode(p router.Place, receiver backend.Receiver, cmd *com
 	if follower == nil {
 		follower = s.Redirects().ReceiverAt(s.Scope(), p, receiver, cmd, raw)
 	}
-	conn.Send(follower, seq, raw, cmd.MayWrite(), cmd.Slow)
+	conn.Send(follower, seq, raw, cmd.MayWrite(), s.IsSlow(cmd))
 	return true
 }

@@ -18,7 +18,7 @@ import (
 // be faster. Core.hedgers must not be empty.
 func (s *Session) hedged(receiver backend.Receiver, seq uint64, p router.Place, cmd *command.Command, keys int, request []byte) backend.Receiver {
 	h := s.core.hedgers.Of(p.Server)
-	if h == nil || len(request) > replica.MaxHedged || cmd.Slow || !s.Reader().MayUse(cmd, p, keys) {
+	if h == nil || len(request) > replica.MaxHedged || s.IsSlow(cmd) || !s.Reader().MayUse(cmd, p, keys) {
 		return receiver
 	}
 	return h.Begin(s, receiver, replica.LateRead{Server: p.Server, Scope: s.Scope(), Command: cmd, Seq: seq, Text: request})
@@ -29,7 +29,7 @@ func (s *Session) hedged(receiver backend.Receiver, seq uint64, p router.Place, 
 // client must not use CLIENT TRACKING, and p must not be in a Redis Cluster.
 func (s *Session) sendHedged(p router.Place, cmd *command.Command, r *resp.Request, size int) {
 	raw, seq := s.RawRequest(r), s.OpenSlot(size)
-	s.SharedConn(p).Send(s.hedged(s, seq, p, cmd, 1, raw), seq, raw, cmd.MayWrite(), cmd.Slow)
+	s.SharedConn(p).Send(s.hedged(s, seq, p, cmd, 1, raw), seq, raw, cmd.MayWrite(), s.IsSlow(cmd))
 }
 
 // SendAgain implements replica.Client. It only sends the read to servers that may answer it (see Config.Readers).

@@ -21,7 +21,7 @@ const (
 
 // readInSync sends an unchanged request to a replica in sync of the node at p. It returns false if the primary must get it.
 func (s *Session) readInSync(p router.Place, cmd *command.Command, r *resp.Request, size int) (sent bool) {
-	if len(s.core.Servers.Server(p.Server).Readers()) == 0 || !s.BeginRead(cmd) || keysOf(cmd, r.Args) == 0 {
+	if len(s.core.Servers.Server(p.Server).Readers()) == 0 || s.RepeatsSuspect() || !s.BeginRead(cmd) || keysOf(cmd, r.Args) == 0 {
 		return false
 	}
 	raw := s.RawRequest(r)
@@ -43,6 +43,7 @@ type inSyncRead struct {
 	text     []byte
 	finder   locate.Finder // as it was when the read was sent
 	protocol int
+	suspect  bool // the read may be why the replica has failed, so the primary gets it as a command that can take long
 
 	primary, replica *backend.Server
 	conn             *backend.Conn // to the replica
@@ -107,6 +108,7 @@ func (r *inSyncRead) isCurrent() bool {
 // Failed implements backend.Receiver.
 func (r *inSyncRead) Failed(seq uint64, f *backend.Failure) {
 	if r.state == atReplica || r.state == discarding {
+		r.suspect = session.MayKeepBusy(r.cmd)
 		r.askPrimaryLater(seq)
 		return
 	}
@@ -152,7 +154,7 @@ func (r *inSyncRead) askPrimary() {
 		server.Wait(r)
 		return
 	}
-	server.Conn(r.protocol, int(p.Database)+r.finder.Database).Send(r, r.seq, r.text, false, r.cmd.Slow)
+	server.Conn(r.protocol, int(p.Database)+r.finder.Database).Send(r, r.seq, r.text, false, r.cmd.Slow || r.suspect)
 }
 
 // release ends the read, which must not be used any more.

@@ -48,7 +48,7 @@ func (s *Session) scanKey(p router.Place, cmd *command.Command, r *resp.Request,
 	conn, seq := s.ConnTo(p), s.OpenSlot(size)
 	s.SetEdit(seq, func(reply []byte) []byte { return tagCursor(reply, tag) })
 	s.SendCaching(conn)
-	conn.Send(&s.Session, seq, resp.AppendCommand(nil, args...), false, cmd.Slow)
+	conn.Send(&s.Session, seq, resp.AppendCommand(nil, args...), false, s.IsSlow(cmd))
 	return true
 }
 

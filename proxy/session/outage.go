@@ -21,9 +21,10 @@ type attempt struct {
 	state   clientState
 	inMulti bool // the command belongs to a transaction, so it cannot be executed again once it was refused
 
-	placed  bool          // the following two fields are set
-	servers uint64        // the command's servers in pools that wait, see serverBit
-	limit   time.Duration // how long it may wait; 0 if one of its pools does not wait
+	placed  bool             // the following two fields are set
+	servers uint64           // the command's servers in pools that wait, see serverBit
+	limit   time.Duration    // how long it may wait; 0 if one of its pools does not wait
+	options *backend.Options // of one of these servers
 
 	replicated bool // one of the servers is a node with replicas
 
@@ -54,6 +55,7 @@ type outage struct {
 	queue   []*keptRequest // what rewind has taken out of the reply slots
 	// overtaken is set if pushes can have overtaken replies in the queue.
 	overtaken bool
+	suspect   bool // see RepeatsSuspect
 	// end is the reason to close the connection once the queue is empty, or "".
 	end string
 }
@@ -89,6 +91,7 @@ func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done b
 func (a *attempt) uses(server int32, opt *backend.Options) {
 	if opt.Wait > 0 {
 		a.servers |= serverBit(server)
+		a.options = opt
 	}
 	if !a.placed || opt.Wait < a.limit {
 		a.limit = opt.Wait
@@ -132,6 +135,8 @@ func (s *Session) serverReady(p router.Place) bool {
 		return true
 	case f != nil:
 		a.delay = delay{reason: f.Text, server: server, limit: opt.Wait, down: true}
+	case conn.Silent():
+		a.delay = delay{reason: "node " + server.Name() + " does not answer", server: server, limit: opt.Wait, down: true}
 	default:
 		limit := max(opt.Wait, opt.Connect)
 		a.delay = delay{reason: "there is no connection to node " + server.Name(), server: server, limit: limit}

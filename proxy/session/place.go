@@ -137,7 +137,7 @@ func (s *Session) AnyPlace() router.Place {
 func (s *Session) Transmit(receiver backend.Receiver, conn *backend.Conn, cmd *command.Command, r *resp.Request, size int) {
 	raw := s.RawRequest(r)
 	s.SendCaching(conn)
-	conn.Send(receiver, s.OpenSlot(size), raw, cmd.MayWrite(), cmd.Slow)
+	conn.Send(receiver, s.OpenSlot(size), raw, cmd.MayWrite(), s.IsSlow(cmd))
 }
 
 // RawRequest returns the bytes of a request in the Redis protocol. These bytes are valid until the next call of

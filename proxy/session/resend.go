@@ -22,9 +22,13 @@ type keptRequest struct {
 	isReply  bool   // text is the reply to a later command instead, see rewind
 	state    clientState
 	mayWrite bool
-	servers  uint64        // see attempt
-	limit    time.Duration // see attempt
-	since    time.Duration // when the command first had to wait, by the loop's Elapsed; 0 if it has not
+	servers  uint64           // see attempt
+	limit    time.Duration    // see attempt
+	since    time.Duration    // when the command first had to wait, by the loop's Elapsed; 0 if it has not
+	options  *backend.Options // see attempt
+	blocks   bool             // the server delays the reply on purpose
+	// See suspect.go.
+	mayKeepBusy, suspect bool
 
 	holdsError bool   // see slot.holdsError
 	failure    string // the error that the client does not get; "" unless the slot stalls
@@ -86,10 +90,11 @@ func (s *Session) keepRequest() *keptRequest {
 		return nil
 	}
 	k := s.Loop.keptRequests.Get()
-	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit}
+	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit, options: a.options}
+	k.mayKeepBusy, k.blocks = MayKeepBusy(cmd), cmd.Policy == command.WaitReplicas
 	k.mayWrite = cmd.MayWrite() || cmd.ID() == execID && s.tx != nil && s.tx.MayWrite()
 	if s.outage != nil {
-		k.since = s.outage.since
+		k.since, k.suspect = s.outage.since, s.outage.suspect
 	}
 	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
 	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
@@ -141,7 +146,16 @@ func (s *Session) stalls(sl *slot) bool {
 	k.failure = errorText(reply)
 	k.uncertain = sl.result == metric.ResultUncertain
 	s.release(sl)
+	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.Elapsed()-sl.startedAt) {
+		reply = guiltyReply(k.failure)
+		s.hold(sl, reply)
+		s.noteFailure(sl, reply)
+		return false
+	}
 	s.stall(k)
+	if !k.blocks { // it has been awaited since then
+		k.since = min(k.since, sl.startedAt)
+	}
 	return true
 }
 
@@ -293,8 +307,9 @@ func (o *outage) executeAgain(k *keptRequest) (done bool) {
 	if s.InMulti() { // a later MULTI
 		s.tx = nil
 	}
-	o.since = k.since
+	o.since, o.suspect = k.since, k.suspect
 	done = s.execute(&s.Loop.Request, n)
+	o.suspect = false
 	c.ReplyOff = off
 	c.ReplySkip = skip
 	s.setCaching(caching)

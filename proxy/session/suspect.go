@@ -1,0 +1,42 @@
+package session
+
+import (
+	"time"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/command"
+)
+
+// A read that was pending when its server fell silent may be the cause, and would then silence the next primary, too. But far more often,
+// the server has simply died. So such a *suspect* is sent again, as a command that can take long: the health checks then excuse the
+// silence that it causes. If even that is not enough, it fails.
+
+// MayKeepBusy reports whether a command only reads, and takes a time that depends on the data.
+func MayKeepBusy(cmd *command.Command) bool {
+	return cmd.Flags&(command.Fast|command.ReadOnly) == command.ReadOnly
+}
+
+// IsSlow reports whether the current command, which is cmd, must be sent as one that can take long.
+func (s *Session) IsSlow(cmd *command.Command) bool { return cmd.Slow || s.RepeatsSuspect() }
+
+// RepeatsSuspect reports whether the current command is a suspect that is being executed again.
+func (s *Session) RepeatsSuspect() bool { return s.outage != nil && s.outage.suspect }
+
+// examine is called when an outage has failed the command, which has been pending for the given time. It reports whether the
+// command must not be sent again.
+func (k *keptRequest) examine(pending time.Duration) (guilty bool) {
+	if !k.mayKeepBusy || pending < SlowCommand {
+		return false
+	}
+	guilty = pending >= k.options.Slow || k.suspect && pending >= k.options.Request
+	k.suspect = true
+	return guilty
+}
+
+// guiltyReply returns the error for a read that is not sent again. failure is the error of its latest attempt. It is no CLUSTERDOWN,
+// and the connection stays open, because libraries would otherwise repeat the read themselves.
+func guiltyReply(failure string) []byte {
+	return redcon.AppendError(nil, "ERR this read may be what keeps its server from answering, so it is not sent again: "+
+		"read less at once, or raise timeouts.slow ("+failure+")")
+}
