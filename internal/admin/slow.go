@@ -28,7 +28,7 @@ const (
 	// be on one slow machine.
 	lateReplica = 0.075
 	// slowCall is the mean time of a call to the store, in seconds, from which a sample is slow.
-	slowCall = 0.100
+	slowCall = 0.150
 )
 
 // speedWatch finds the servers that are much slower than the others of their pool, the replicas that delay their primaries' replies, and

@@ -224,7 +224,7 @@ func TestStoreIsSlowIfItsCallsAreForLong(t *testing.T) {
 			r.storeCalls, r.pools[0].Fleet = new(total), &api.FleetState{Store: "etcd", StoreAnswers: answers}
 		}))
 	}
-	slow := replies{time.Millisecond: 6, 450 * time.Millisecond: 3}
+	slow := replies{time.Millisecond: 6, 700 * time.Millisecond: 3}
 	for i, step := range [][2]string{
 		{run(slowSamples-1, slow, true), "ok"},
 		{run(1, slow, true), "slow_store"},
