@@ -63,6 +63,11 @@ var alertCases = []alertCase{
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="durable"`, samples: inPool("durable", serverDown), advice: "with its data"},
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="pass-through"`, samples: inPool("pass-through", serverDown), advice: "provider"},
 	{alert: "RingmainServerSlow", labels: ofNode, samples: []sample{{`ringmain_server_slow{` + ofNode + `}`, one, zero}}},
+	{alert: "RingmainReplicaSlow", labels: ofNode + `,address="b:6379"`, samples: []sample{
+		{`ringmain_replica_slow{` + ofNode + `,address="b:6379"}`, one, zero},
+	}},
+	{alert: "RingmainProxySlow", samples: []sample{{`ringmain_proxy_slow{}`, "1+0x13 0 1+0x120", "0+0x13 1 0+0x120"}}},
+	{alert: "RingmainStoreSlow", samples: []sample{{`ringmain_store_slow{}`, one, zero}}},
 	{alert: "RingmainCommandsWait", labels: ofNode, samples: []sample{
 		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="replica"}`, two, "0+0x14 3 0+0x120"},
 		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="down"}`, zero, zero},

@@ -51,6 +51,34 @@ groups:
           action: Run `ringmain status` there. Look at `SLOWLOG GET` on the server, and at its CPU, swap and network.
           runbook: docs/runbooks.md#a-server-is-slow
 
+      - alert: RingmainReplicaSlow
+        expr: ringmain_replica_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Replica {{ $labels.address }} delays node {{ $labels.node }} of pool {{ $labels.pool }}, as seen from {{ $labels.instance }}
+          action: Run `ringmain status` there. Look at `SLOWLOG GET` on the replica, and at its CPU, swap, disk and network.
+          runbook: docs/runbooks.md#a-replica-is-slow
+
+      # Stalls come in bursts, so the metric need not stay at 1.
+      - alert: RingmainProxySlow
+        expr: avg_over_time(ringmain_proxy_slow[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps standing still, which delays all its commands"
+          action: Check its CPU limit, and its machine's load, swap and steal time.
+          runbook: docs/runbooks.md#this-proxy-is-slow
+
+      - alert: RingmainStoreSlow
+        expr: ringmain_store_slow == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The store of {{ $labels.instance }} is slow, so failovers and changes can take longer
+          action: Run `ringmain status` there. With Raft, it names the member whose disk is slow.
+          runbook: docs/runbooks.md#the-store-is-slow
+
       # The window bridges the moments after clients have given up. A single failover is over before the alert fires.
       - alert: RingmainCommandsWait
         expr: max without (cause) (max_over_time(ringmain_node_longest_wait_seconds[1m])) > 0
