@@ -49,6 +49,7 @@ func (r *slowRun) stutter(m *machine, shortest, longest, runs time.Duration) {
 // starve lets each machine run for 0.1 s at a time, between stalls of up to longest.
 func (r *slowRun) starve(longest time.Duration) {
 	r.note("all machines starve, with stalls of up to %v", longest)
+	r.isStarving = true
 	if longest > shortStall {
 		r.allowLongStalls()
 	}
@@ -91,9 +92,13 @@ func (r *slowRun) slowDownSyncs() {
 	}
 }
 
-// slowDownHandshakes makes each new connection cost its server time.
+// slowDownHandshakes makes each new connection cost its server up to 0.1 s. A starving server only runs for a fifth of the time, and its
+// handshakes are that much shorter. Otherwise, a single one would join two stalls.
 func (r *slowRun) slowDownHandshakes() {
 	d := r.between(5*time.Millisecond, 100*time.Millisecond)
+	if r.isStarving {
+		d /= 5
+	}
 	r.note("a handshake takes %v", d)
 	for _, s := range r.servers {
 		s.HandshakeTime = d

@@ -40,8 +40,8 @@ type slowRun struct {
 	*progressRun
 	slowFigures
 	users []*slowUser
-	// isCalm is set once all slowness has ended.
-	isCalm bool
+	// isStarving is set once all machines starve, and isCalm once all slowness has ended.
+	isStarving, isCalm bool
 	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
 	mayFail, mayPromote bool
 	// hasLongStalls is set if the pool need not get anything done until the slowness ends.
@@ -62,10 +62,13 @@ type slowFigures struct {
 
 // slowUser is a client that writes and reads the key of one node through one proxy.
 type slowUser struct {
-	p       *process
-	sent    time.Duration // the time of the latest command
-	waits   bool          // that has no reply yet
-	written time.Duration // when the latest acknowledged write was sent
+	p     *process
+	sent  time.Duration // the time of the latest command
+	waits bool          // that has no reply yet
+	write *appended     // its latest write, or nil
+	// isMeasured is set until a server has executed a write from now on, and the client has the acknowledgement. It then sends only writes.
+	isMeasured bool
+	executed   *appended // the write that had already been executed at that time, or nil
 }
 
 // runSlow plays a case, and then demands that the pool becomes whole by itself.
@@ -162,8 +165,10 @@ func (r *slowRun) startUser(p *process, g *replicaGroup) {
 	c := &client{s: &r.scene, address: p.address(g.key), think: func() time.Duration { return r.between(0, 400*time.Millisecond) }}
 	c.next = func() (args []string) {
 		u.sent, u.waits = r.w.Now(), true
-		writes = r.w.Rand().IntN(3) > 0
-		args, done = r.command(p, g.key, writes)
+		writes = r.w.Rand().IntN(3) > 0 || u.isMeasured
+		if args, done = r.command(p, g.key, writes); writes {
+			u.write = r.byToken[args[2]]
+		}
 		return args
 	}
 	c.done = func(args []string, reply []byte) {
@@ -177,8 +182,8 @@ func (r *slowRun) startUser(p *process, g *replicaGroup) {
 		default:
 			r.answered++
 			r.longestWait = max(r.longestWait, r.w.Now()-u.sent)
-			if writes {
-				u.written = u.sent
+			if writes && u.write != u.executed {
+				u.isMeasured = false
 			}
 		}
 	}
@@ -189,8 +194,13 @@ func (r *slowRun) startUser(p *process, g *replicaGroup) {
 // It gives up when its patience ends.
 func (r *slowRun) awaitWrites() time.Duration {
 	began := r.w.Now()
+	for _, u := range r.users {
+		if u.isMeasured = true; u.write != nil && u.write.on != nil {
+			u.executed = u.write
+		}
+	}
 	r.soon(r.patience(), func() bool {
-		return !slices.ContainsFunc(r.users, func(u *slowUser) bool { return u.p.runs && u.written <= began })
+		return !slices.ContainsFunc(r.users, func(u *slowUser) bool { return u.p.runs && u.isMeasured })
 	})
 	return r.w.Now() - began
 }
