@@ -26,8 +26,15 @@ func (i Info) Fields() iter.Seq2[string, string] {
 
 // Text returns the value of a field, or "".
 func (i Info) Text(name string) string {
-	for field, value := range i.Fields() {
-		if field == name {
+	// Splitting each line for each field would be a large part of an idle coordinator's work.
+	for rest := string(i); rest != ""; {
+		at := strings.Index(rest, name)
+		if at < 0 {
+			break
+		}
+		var line string
+		line, rest, _ = strings.Cut(rest[strings.LastIndexByte(rest[:at], '\n')+1:], "\n")
+		if field, value, isField := strings.Cut(strings.TrimSpace(line), ":"); isField && field == name {
 			return value
 		}
 	}

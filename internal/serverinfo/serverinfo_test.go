@@ -65,7 +65,15 @@ func TestEachReplicaHasAnOffset(t *testing.T) {
 func FuzzTexts(f *testing.F) {
 	f.Add(string(valkey))
 	f.Add("id=1 name=x idle=-\ndb-1:keys=-1\ndb1:keys=99999999999999999999")
+	f.Add("# role\r\nx:role:a\r\nrole_b:c\r\n role:d\r\nrole:e")
 	f.Fuzz(func(t *testing.T, text string) {
+		seen := map[string]bool{}
+		for name, value := range Info(text).Fields() {
+			if got := Info(text).Text(name); !seen[name] && got != value {
+				t.Errorf("field %q is %q, want %q", name, got, value)
+			}
+			seen[name] = true
+		}
 		for d := range Info(text).Databases() {
 			if d.Number < 0 || d.Keys < Unknown {
 				t.Errorf("the database is %v", d)
