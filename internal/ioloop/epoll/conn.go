@@ -47,6 +47,7 @@ type conn struct {
 	secure        func() *tls.Config // returns the settings for dialling with TLS; nil without TLS
 	cancel        func()             // cancels a running handshake
 	err           error              // the argument for Closed
+	server        string             // the result of RemoteAddr for a dialled connection, which is asked before each of Ringmain's own commands
 	fd            int
 	interest      uint32 // the events that epoll reports for this connection
 	state         state
@@ -234,7 +235,15 @@ func (c *conn) NotifyDrained() {
 }
 
 // RemoteAddr implements ioloop.Conn.
-func (c *conn) RemoteAddr() string { return c.address(unix.Getpeername) }
+func (c *conn) RemoteAddr() string {
+	if c.accepted || c.state != open {
+		return c.address(unix.Getpeername)
+	}
+	if c.server == "" || c.server == "?" {
+		c.server = c.address(unix.Getpeername)
+	}
+	return c.server
+}
 
 // LocalAddr implements ioloop.Conn.
 func (c *conn) LocalAddr() string { return c.address(unix.Getsockname) }
