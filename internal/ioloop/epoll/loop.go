@@ -37,12 +37,11 @@ const (
 // Loop implements ioloop.Loop with epoll.
 type Loop struct {
 	epfd, wakefd int
-	lastEvent    time.Duration // when a wait last ended with events, by Elapsed
-	shortWaits   int           // see busyWaits
-	received     int           // bytes that were read in this iteration
-	fullBatches  int           // the number of consecutive batches of maxEvents events
-	conns        []*conn       // indexed by file descriptor
-	open         int           // the number of connections in conns
+	streak       streak
+	received     int     // bytes that were read in this iteration
+	fullBatches  int     // the number of consecutive batches of maxEvents events
+	conns        []*conn // indexed by file descriptor
+	open         int     // the number of connections in conns
 	events       [maxEvents]unix.EpollEvent
 	unserved     []unix.EpollEvent // see finish
 	plainBuf     []byte            // for decrypted input; nil until there is a connection with TLS
@@ -74,7 +73,7 @@ type Option func(*Loop)
 func WithResolver(r driver.Resolver) Option { return func(l *Loop) { l.lookup = r } }
 
 // New creates a loop. Run must be called, because it also releases the loop's resources. Create all loops before running any: New may
-// raise GOMAXPROCS, which a loop that is just going to sleep can delay by longestSleep.
+// raise GOMAXPROCS, which stops all goroutines.
 func New(options ...Option) (*Loop, error) {
 	epfd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
@@ -141,7 +140,7 @@ func (l *Loop) iterate() error {
 		}
 	}
 	l.finish(nil)
-	l.countWait(first)
+	l.streak.note(l.iter.Elapsed(), first)
 	return nil
 }
 

@@ -3,24 +3,21 @@
 package epoll
 
 import (
-	"fmt"
 	"runtime"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
-// A loop is busy after busyWaits waits in a row that were shorter than busyWait. A lone command causes one short wait, for
-// its reply.
+// A loop is busy once its events have been less than busyWait apart for busyAfter. A lone command, or a round of Ringmain's own, is over
+// sooner.
 const (
 	busyWait  = 10 * time.Millisecond
-	busyWaits = 3
+	busyAfter = 25 * time.Millisecond
 )
 
-// longestSleep bounds the wait of an idle loop. When Go stops all goroutines, as for a garbage collection, it can miss one that is
-// just entering a system call, and then the whole process stands still until that call returns.
-const longestSleep = 250 * time.Millisecond
+// longestSleep bounds the wait of an idle loop, as a precaution. When Go stops all goroutines, as for a garbage collection, it can miss
+// one that is just entering an ordinary system call, and then the whole process stands still until that call returns.
+const longestSleep = 2 * time.Second
 
 // wait waits for events for at most ms milliseconds. A busy loop keeps its processor, so that the Go scheduler has nothing to do.
 // Any other loop gives it up, so that the whole runtime can sleep.
@@ -28,7 +25,7 @@ func (l *Loop) wait(ms int) (n int, err error) {
 	const most = int(busyWait / time.Millisecond)
 	switch {
 	case ms == 0:
-	case l.shortWaits < busyWaits:
+	case !l.streak.isBusy():
 		n, err = l.sleep(ms)
 	default:
 		n, err = l.poll(min(ms, most))
@@ -39,31 +36,20 @@ func (l *Loop) wait(ms int) (n int, err error) {
 	return n, err
 }
 
-// countWait is called after each iteration, with the number of events that ended its wait.
-func (l *Loop) countWait(events int) {
-	now := l.iter.Elapsed()
-	switch {
-	case now-l.lastEvent >= busyWait:
-		l.shortWaits = 0
-	case events > 0:
-		l.shortWaits = min(l.shortWaits+1, busyWaits)
+// streak is a series of events that were less than busyWait apart. Times are from Loop.Elapsed.
+type streak struct{ first, last time.Duration }
+
+// note is called after each iteration, with the number of events that ended its wait.
+func (s *streak) note(now time.Duration, events int) {
+	if now-s.last >= busyWait {
+		s.first = now
 	}
 	if events > 0 {
-		l.lastEvent = now
+		s.last = now
 	}
 }
 
-// sleep is wait for a loop that is not busy.
-func (l *Loop) sleep(ms int) (int, error) {
-	n, err := unix.EpollWait(l.epfd, l.events[:], ms)
-	switch err {
-	case nil:
-		return n, nil
-	case unix.EINTR:
-		return 0, nil
-	}
-	return 0, fmt.Errorf("epoll_wait: %w", err)
-}
+func (s *streak) isBusy() bool { return s.last-s.first >= busyAfter }
 
 // reserved counts the loops of the process that have been created, and have not stopped.
 var reserved struct {
@@ -72,7 +58,7 @@ var reserved struct {
 }
 
 // reserveProcessor makes sure that Go has more processors than loops, because busy loops keep theirs while they wait. Adding one
-// stops all goroutines: see longestSleep. The caller calls done when its loop has stopped.
+// stops all goroutines. The caller calls done when its loop has stopped.
 func reserveProcessor() (done func()) {
 	reserved.Lock()
 	defer reserved.Unlock()

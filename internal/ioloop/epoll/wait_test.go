@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestOtherGoroutinesHaveAProcessorBesideBusyLoops(t *testing.T) {
@@ -50,7 +52,7 @@ func TestIdleLoopNeverSleepsLong(t *testing.T) {
 func TestBusyLoopSleepsWhenNothingHappens(t *testing.T) {
 	h := newHarness()
 	l := h.newLoop(t)
-	if !h.Wait(l, func() bool { l.wake(); return l.shortWaits == busyWaits }) {
+	if !h.Wait(l, func() bool { l.wake(); return l.streak.isBusy() }) {
 		t.Fatal("the loop never counts as busy")
 	}
 	iterations := make(chan uint64)
@@ -61,4 +63,58 @@ func TestBusyLoopSleepsWhenNothingHappens(t *testing.T) {
 	if n := <-iterations; n > 10 {
 		t.Errorf("an idle loop has made %d iterations in %v", n, 30*busyWait)
 	}
+}
+
+func TestOnlyLastingWorkMakesALoopBusy(t *testing.T) {
+	var s streak
+	now := time.Second
+	events := func(n int, apart time.Duration) bool {
+		for range n {
+			now += apart
+			s.note(now, 1)
+		}
+		return s.isBusy()
+	}
+	if events(50, 100*time.Microsecond) {
+		t.Error("a short burst makes it busy")
+	}
+	if events(50, busyWait) {
+		t.Error("lone events make it busy")
+	}
+	if !events(50, time.Millisecond) {
+		t.Error("steady work does not make it busy")
+	}
+	if s.note(now+busyWait, 0); s.isBusy() {
+		t.Error("it stays busy after a wait without events")
+	}
+}
+
+func TestSleepingLoopLetsTheWholeProcessSleep(t *testing.T) {
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.release()
+	wakeUps := func() int64 {
+		var u unix.Rusage
+		if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
+			t.Fatal(err)
+		}
+		return int64(u.Nvcsw)
+	}
+	// Other work in the process only adds wake-ups, so one calm attempt is proof.
+	const sleeps, wakeUpsForEach = 8, 8
+	for range 40 {
+		before := wakeUps()
+		for range sleeps {
+			runtime.Gosched() // Go leaves a processor that has just changed its goroutine alone for longest
+			if _, err := l.sleep(30); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if wakeUps()-before < sleeps*wakeUpsForEach {
+			return
+		}
+	}
+	t.Error("threads keep waking up while a loop sleeps")
 }
