@@ -136,7 +136,7 @@ func TestCommandsInTheLocksPageWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: path, Ready: answersPing,
+		Name: "ringmain", Path: path, Ready: redistest.AnswersPing,
 		Args: func(port int, dir string) ([]string, error) {
 			copied := filepath.Join(dir, "config.yaml")
 			text := "listeners: [{address: '127.0.0.1:" + strconv.Itoa(port) + "'}]\nadmin: {address: ''}\n" + string(example)
@@ -190,7 +190,7 @@ func startWithLines(t *testing.T, lines string) *redistest.Server {
 func startWithFile(t *testing.T, program, file, text string) *redistest.Server {
 	t.Helper()
 	return redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: program, Ready: answersPing,
+		Name: "ringmain", Path: program, Ready: redistest.AnswersPing,
 		Args: func(port int, _ string) ([]string, error) {
 			all := "listeners: [{address: '127.0.0.1:" + strconv.Itoa(port) + "'}]\n" + text
 			return []string{"--config", file}, os.WriteFile(file, []byte(all), 0o600)

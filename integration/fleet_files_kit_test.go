@@ -49,7 +49,7 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 	succeed(t, os.Symlink(program, d.program))
 	succeed(t, os.WriteFile(filepath.Join(dir, "token"), []byte("a-token\n"), 0o600))
 	d.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: d.program, Ready: answersPing, Within: testTimeout,
+		Name: "ringmain", Path: d.program, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			if !strings.Contains(d.head, fmt.Sprintf(":%d']", port)) { // not a restart
 				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\ntopology: {store: %s, sole_proxy: %v, %s}\npools:\n  main:\n",

@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -82,7 +81,7 @@ func startProcess(t testing.TB, servers []addresser, options ...option) *rediste
 			file := filepath.Join(dir, "config.yaml")
 			return []string{"--config", file}, os.WriteFile(file, []byte(yamlOf(cfg)), 0o600)
 		},
-		Ready: answersPing,
+		Ready: redistest.AnswersPing,
 	})
 }
 
@@ -101,19 +100,8 @@ func startProcessOn(t testing.TB, socket string) *redistest.Server {
 			text := fmt.Sprintf("listeners: [{address: 'unix:%s'}, {address: '127.0.0.1:%d'}]\nadmin: {address: ''}\npools: {main: {embedded: 1}}", socket, port)
 			return []string{"--config", file}, os.WriteFile(file, []byte(text), 0o600)
 		},
-		Ready: answersPing,
+		Ready: redistest.AnswersPing,
 	})
-}
-
-// answersPing returns nil once the Ringmain at addr answers PING.
-func answersPing(_ context.Context, addr string) error {
-	c, err := redistest.Dial(addr, testTimeout)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Do("PING")
-	return err
 }
 
 // yamlOf writes the settings that options may change.

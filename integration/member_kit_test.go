@@ -35,7 +35,7 @@ func startEnvProxy(t *testing.T, variables map[string]string) *envProxy {
 	succeed(t, err)
 	p := &envProxy{t: t, variables: maps.Clone(variables)}
 	p.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: "env", Ready: answersPing, Within: testTimeout,
+		Name: "ringmain", Path: "env", Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			p.variables["RINGMAIN_LISTEN"] = fmt.Sprint("127.0.0.1:", port)
 			p.variables["RINGMAIN_ADMIN"] = redistest.FreeAddress(t)

@@ -116,7 +116,7 @@ func (r *rehearsal) start(onPage, command string) {
 	r.programs[onPage] = redistest.StartProgram(r.t, redistest.Program{
 		Name: command, Path: "bash", NoPort: true, Within: testTimeout,
 		Args:  func(int, string) ([]string, error) { return []string{"-c", script}, nil },
-		Ready: func(ctx context.Context, _ string) error { return answersPing(ctx, address) },
+		Ready: func(ctx context.Context, _ string) error { return redistest.AnswersPing(ctx, address) },
 	})
 }
 

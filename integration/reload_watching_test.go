@@ -33,7 +33,7 @@ func startWatching(t *testing.T, n int, pools string) (list []*watching) {
 			Args: func(port int, dir string) ([]string, error) {
 				return []string{"--watch", "--config", "config.yaml"}, writeWatched(dir, fmt.Sprintf("127.0.0.1:%d", port), pools)
 			},
-			Ready: answersPing,
+			Ready: redistest.AnswersPing,
 		})}
 		w.client = &steadyClient{conn: dial(t, w.Addr()), id: id}
 		work.Go(func() {

@@ -35,7 +35,7 @@ func startSetup(t *testing.T, text string) *managedPool {
 	t.Helper()
 	d := &deployed{t: t, operator: &operator{t, filepath.Join(t.TempDir(), "config.yaml")}}
 	d.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: currentProgram(t), Ready: answersPing, Within: testTimeout,
+		Name: "ringmain", Path: currentProgram(t), Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			d.http = &ringmain{admin: []string{redistest.FreeAddress(t)}}
 			d.head = strings.NewReplacer("127.0.0.1:6380 ", fmt.Sprintf("127.0.0.1:%d ", port), "127.0.0.1:9380 ", d.http.admin[0]+" ",

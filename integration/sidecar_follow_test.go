@@ -29,7 +29,7 @@ func startURLProxy(t *testing.T, program string, urls ...string) *urlProxy {
 	t.Helper()
 	p := &urlProxy{t: t, http: &ringmain{admin: []string{redistest.FreeAddress(t)}}}
 	p.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: program, Ready: answersPing, Within: testTimeout,
+		Name: "ringmain", Path: program, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			flags := []string{"--listen", fmt.Sprint("127.0.0.1:", port), "--admin", p.http.admin[0]}
 			for _, url := range urls {
@@ -175,7 +175,7 @@ func deployNamed(t *testing.T, pool string, nodes []string, mode string) *redist
 		text += fmt.Sprintf("    - {name: '%s', address: '%s'}\n", part[0], part[1])
 	}
 	return redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: currentProgram(t), Ready: answersPing, Within: testTimeout,
+		Name: "ringmain", Path: currentProgram(t), Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, dir string) ([]string, error) {
 			file := filepath.Join(dir, "config.yaml")
 			return []string{"--config", file}, os.WriteFile(file, fmt.Appendf(nil, "listeners: ['127.0.0.1:%d']\n%s", port, text), 0o600)

@@ -18,7 +18,7 @@ func startFromFlags(t *testing.T, urls ...string) (proxy *redistest.Server, admi
 	succeed(t, err)
 	var flags []string
 	proxy = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: path, Ready: answersPing,
+		Name: "ringmain", Path: path, Ready: redistest.AnswersPing,
 		Args: func(port int, _ string) ([]string, error) {
 			admin = redistest.FreeAddress(t)
 			flags = []string{"--listen", fmt.Sprint("127.0.0.1:", port), "--admin", admin}

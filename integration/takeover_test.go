@@ -52,7 +52,7 @@ func startUpgradable(t *testing.T, pools string) *upgradable {
 			}
 			return []string{"--config", "config.yaml"}, os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(text), 0o600)
 		},
-		Ready: answersPing,
+		Ready: redistest.AnswersPing,
 	})
 	u.track(t)
 	return u

@@ -37,7 +37,7 @@ func TestUpgradeWithAFileThatOnlyTheNewProcessReadsMovesNoKeys(t *testing.T) {
 	succeed(t, os.Symlink(path, installed))
 	u := &upgradable{admin: redistest.FreeAddress(t)}
 	u.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: installed, Ready: answersPing,
+		Name: "ringmain", Path: installed, Ready: redistest.AnswersPing,
 		Args: func(port int, dir string) ([]string, error) {
 			text := fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s'}\nloops: 2\npools: {main: {nodes: ['%s']}}\n", port, u.admin, list[0].Addr())
 			return []string{"--config", "config.yaml"}, os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(text), 0o600)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ringmain/internal/testkit/redistest"
 )
@@ -238,7 +237,7 @@ func ringmainProgram(binary string, nodes []string, loops int) redistest.Program
 				port, loops, int(runLimit.Seconds()), strings.Join(quoted(nodes), ", "))
 			return []string{"--config", file}, writeWithoutAdmin(binary, file, text)
 		},
-		Ready: pong,
+		Ready: redistest.AnswersPing,
 	}
 }
 
@@ -260,16 +259,4 @@ func quoted(words []string) []string {
 		q[i] = fmt.Sprintf("%q", w)
 	}
 	return q
-}
-
-// pong sends PING to addr, and returns nil if there is a reply.
-func pong(ctx context.Context, addr string) error {
-	deadline, _ := ctx.Deadline()
-	c, err := redistest.Dial(addr, time.Until(deadline))
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Do("PING")
-	return err
 }

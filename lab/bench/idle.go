@@ -184,7 +184,7 @@ func startupTime(p redistest.Program) (time.Duration, error) {
 		began = time.Now()
 		return a, err
 	}
-	p.Ready = pong
+	p.Ready = redistest.AnswersPing
 	s, err := redistest.Launch(p)
 	if err != nil {
 		return 0, err

@@ -272,7 +272,7 @@ func (b *moveBench) startProxies(ctx context.Context, f *fleet, c moveCase) (rel
 	raft, admins := ports[:c.members], ports[c.members:]
 	writers := make([]func() (file string, err error), len(admins))
 	for i, admin := range admins {
-		_, err := f.add(ringmain, redistest.Program{Name: ringmain, Path: b.binary, Ready: pong, Args: func(port int, dir string) ([]string, error) {
+		_, err := f.add(ringmain, redistest.Program{Name: ringmain, Path: b.binary, Ready: redistest.AnswersPing, Args: func(port int, dir string) ([]string, error) {
 			topology, file := "sole_proxy: true", filepath.Join(dir, "config.yaml")
 			if i < c.members {
 				topology = fmt.Sprintf("store: raft, raft: {address: %q, members: [%s], data: %q}", raft[i], strings.Join(quoted(raft), ", "), dir)

@@ -154,7 +154,7 @@ func replicatedPool(primary, replica string) string {
 
 // proxyProgram returns a Ringmain whose file has a listener, the address of the API, and this text.
 func proxyProgram(binary, admin, text string) redistest.Program {
-	return redistest.Program{Name: ringmain, Path: binary, Ready: pong, Args: func(port int, dir string) ([]string, error) {
+	return redistest.Program{Name: ringmain, Path: binary, Ready: redistest.AnswersPing, Args: func(port int, dir string) ([]string, error) {
 		file := filepath.Join(dir, "config.yaml")
 		head := fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: %q}\n", port, admin)
 		return []string{"--config", file}, os.WriteFile(file, []byte(head+text), 0o600)

@@ -85,13 +85,8 @@ func TwemproxyOf(pools ...TwemproxyPool) (Program, error) {
 
 // twemproxyAnswers returns nil once the twemproxy at addr replies to PING, if only to ask for a password. An open port is not
 // enough: twemproxy opens its pools one by one, sorted by their names, and only replies when all are open.
-func twemproxyAnswers(_ context.Context, addr string) error {
-	c, err := Dial(addr, doTimeout)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	_, err = c.Do("PING")
+func twemproxyAnswers(ctx context.Context, addr string) error {
+	err := AnswersPing(ctx, addr)
 	if errors.As(err, new(Error)) {
 		return nil
 	}

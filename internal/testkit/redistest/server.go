@@ -145,6 +145,22 @@ func (s *Server) start() error {
 	return nil
 }
 
+// AnswersPing is a Program.Ready. It sends one PING, and waits for the reply until the deadline of ctx, or for 5 s if there is none. An
+// error reply is returned as an Error.
+func AnswersPing(ctx context.Context, addr string) error {
+	timeout := doTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = max(time.Until(deadline), time.Millisecond)
+	}
+	c, err := Dial(addr, timeout)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Do("PING")
+	return err
+}
+
 // waitReady waits until p is ready. If another process listens on the port, waitReady does not mistake it for p.
 func (s *Server) waitReady(p *process) error {
 	within := cmp.Or(s.program.Within, startTimeout)
