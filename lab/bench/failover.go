@@ -123,6 +123,7 @@ func runFailover(ctx context.Context, o options) error {
 	fmt.Fprintf(&report, failoverMethod, firstKeys, writerCount, writerPause, writerTimeout, replicaLag, shortestOutage,
 		largePoolNodes, frozenTogether)
 	fmt.Fprintf(&report, machinesMethod, shortestOutage, longestOutage)
+	fmt.Fprintf(&report, starvedMethod, starvedRun, longestStall, starvedPatience)
 	return publish(o, "failover.md", report.String())
 }
 

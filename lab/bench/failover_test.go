@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -108,5 +110,22 @@ func TestFullRestartOfSentinelIsReportedWithBothTimes(t *testing.T) {
 	}
 	if !regexp.MustCompile(`\| Sentinel (\| [\d.]+ s ){2}\| \d+ of \d+ lost \|\n$`).MatchString(report.String()) {
 		t.Errorf("the report is:\n%s", &report)
+	}
+}
+
+func TestStarvedMachinesRunAgainAfterTheirRelief(t *testing.T) {
+	server := redistest.Start(t)
+	answers := func(within time.Duration) bool {
+		ctx, cancel := context.WithTimeout(t.Context(), within)
+		defer cancel()
+		return redistest.AnswersPing(ctx, server.Addr()) == nil
+	}
+	relieve := starve(t.Context(), [][]*redistest.Server{{server}})
+	stalls := await(t.Context(), "the server stands still", func() bool { return !answers(starvedRun) })
+	if err := errors.Join(stalls, relieve()); err != nil {
+		t.Fatal(err)
+	}
+	if !answers(longestOutage) {
+		t.Error("the server stays stopped")
 	}
 }

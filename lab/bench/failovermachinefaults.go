@@ -22,8 +22,9 @@ type machineFault struct {
 	columns []string
 	// play stops the writers. A system that does not recover within longestOutage is a result, not an error.
 	play       func(context.Context, *site, *writers) (cells []string, err error)
-	appendOnly string // the servers' setting
-	except     string // the name of a system to which the fault does not apply
+	appendOnly string        // the servers' setting
+	except     string        // the name of a system to which the fault does not apply
+	patience   time.Duration // see deployment.patience
 }
 
 var deathColumns = []string{"the node whose primary was there", "the node whose replica was there", "the untouched node", "writes"}
@@ -34,6 +35,8 @@ var machineFaults = []machineFault{
 		except: "sole"},
 	{name: "shutdown", title: "everything stops and starts again", play: fullRestart, appendOnly: "yes",
 		columns: []string{"until writes work", "until all nodes have two copies", "writes"}},
+	{name: "starved", title: "a primary is killed while all machines starve", play: starvedKill, appendOnly: "no", patience: starvedPatience,
+		columns: []string{"its node", "the slower of the other two", "writes"}},
 }
 
 const machinesMethod = `- A machine is a group of processes. There are three, without relays. Each has the primary of one node, the replica of the previous
@@ -65,7 +68,7 @@ func reportMachineFault(ctx context.Context, report *strings.Builder, binary str
 }
 
 func playMachineFault(ctx context.Context, binary string, system failoverSystem, fault machineFault) ([]string, error) {
-	s := &site{deployment: deployment{binary: binary}, appendOnly: fault.appendOnly}
+	s := &site{deployment: deployment{binary: binary, patience: fault.patience}, appendOnly: fault.appendOnly}
 	defer s.close()
 	if err := siteSetUps[system.name](s, ctx); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sentineltest"
@@ -43,6 +44,8 @@ type deployment struct {
 	neighbour *redistest.Server
 	// locate returns the address to which a client connects now, or "" if there is none.
 	locate func(client int) string
+	// patience replaces writerTimeout unless it is 0.
+	patience time.Duration
 	// tags has the hash tag of each client's keys.
 	tags []string
 	// primaries is only set in a large pool and on three machines, which have no relays.

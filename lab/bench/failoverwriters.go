@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,6 +35,7 @@ type writer struct {
 	prefix       string // of its keys
 	locate       func() (address string)
 	home         func() (address string) // where its keys are looked for; differs from locate on the primary's side of a cut
+	timeout      time.Duration           // for a connection, and for a reply
 	acknowledged []string
 	longestWait  time.Duration
 	served       atomic.Pointer[time.Time] // when its latest acknowledged write was sent
@@ -44,7 +46,7 @@ func startWriters(ctx context.Context, d *deployment, splits bool) (*writers, er
 	w := &writers{}
 	for i, tag := range d.tags {
 		home := func() string { return d.locate(i) }
-		client := &writer{prefix: fmt.Sprintf("%s:%d:", tag, i), locate: home, home: home}
+		client := &writer{prefix: fmt.Sprintf("%s:%d:", tag, i), locate: home, home: home, timeout: cmp.Or(d.patience, writerTimeout)}
 		for n := i; n < firstKeys; n += len(d.tags) {
 			client.acknowledged = append(client.acknowledged, fmt.Sprint(client.prefix, "first:", n))
 		}
@@ -74,14 +76,14 @@ func startWriters(ctx context.Context, d *deployment, splits bool) (*writers, er
 func (w *writer) run(ctx context.Context) {
 	latest := time.Now()
 	for n := 0; ctx.Err() == nil; pauseFor(ctx, redialPause) {
-		c, err := redistest.Dial(w.locate(), writerTimeout)
+		c, err := redistest.Dial(w.locate(), w.timeout)
 		if err != nil {
 			continue
 		}
 		for ; ctx.Err() == nil; pauseFor(ctx, writerPause) {
 			n++
 			key, sent := fmt.Sprint(w.prefix, n), time.Now()
-			_ = c.SetDeadline(sent.Add(writerTimeout)) // Do fails, too
+			_ = c.SetDeadline(sent.Add(w.timeout)) // Do fails, too
 			if _, err := c.Do("SET", key, movedText); err != nil {
 				break
 			}
