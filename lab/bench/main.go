@@ -16,6 +16,7 @@
 //	go run -C lab ./bench -large             # the effect of very large replies on other clients
 //	go run -C lab ./bench -moves             # keys move from three servers to four, under ten minutes
 //	go run -C lab ./bench -failover          # primaries and machines fail behind Ringmain, Sentinel and Redis Cluster, about ten minutes
+//	go run -C lab ./bench -idle-fleet        # the CPU time of these systems without clients, under two minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
 //	go run -C lab ./bench -features          # the cost of a managed pool, a fleet, replicas, TLS and guards, about eight minutes
 //	go run -C lab ./bench -quorum            # locks and counters, under ten minutes
@@ -45,13 +46,14 @@ type options struct {
 	pipelines bool
 	large     bool
 	followers bool
+	idleFleet bool
 	near      bool
 	cluster   bool
 	moves     bool
 	failover  bool
 	replicas  bool
 	features  bool
-	systems   string        // the systems of -failover, with commas; "" for all
+	systems   string        // the systems of -failover and -idle-fleet, with commas; "" for all
 	spread    bool          // Ringmain's pool has spreadPrefixes; only -ab sets this
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
@@ -116,6 +118,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runLargeReplies
 	case o.followers:
 		mode = runFollowers
+	case o.idleFleet:
+		mode = runIdleFleet
 	case o.near:
 		mode = runNear
 	case o.cluster:
@@ -148,11 +152,12 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.pipelines, "pipelines", false, "measure the effect on other clients while ten clients send a million commands each before they read")
 	f.BoolVar(&o.large, "large", false, "measure the effect on other clients while one client reads values of 100 MB")
 	f.BoolVar(&o.followers, "followers", false, "measure the load that a thousand proxies of a fleet put on each server")
+	f.BoolVar(&o.idleFleet, "idle-fleet", false, "measure the CPU time of Ringmain, Sentinel and Redis Cluster with six servers and no clients")
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
 	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary or a machine fails; -only takes some of "+strings.Join(faultNames(), ","))
-	f.StringVar(&o.systems, "systems", "", "the systems of -failover (default sole,fleet,sentinel,cluster)")
+	f.StringVar(&o.systems, "systems", "", "the systems of -failover and -idle-fleet (default sole,fleet,sentinel,cluster)")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
 	f.BoolVar(&o.features, "features", false, "compare a managed pool, a fleet, replicas, TLS and guarded scripts with a plain pool")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
