@@ -8,7 +8,7 @@ NEWER = redis-8 valkey-8 valkey-9
 
 # The stages that .ci/run schedules, besides test and lint. Those of the gate come first, then those of release-check.
 GATE = test-build test-simulations test-units test-integration test-quiet test-shipped test-lab test-production
-RELEASE = release-variants release-servers release-valkey release-lab release-overload
+RELEASE = release-variants release-servers release-valkey release-lab release-overload release-starved
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
@@ -106,7 +106,7 @@ test-lab: deps ## tests the packages, the image, the chart and the benchmarks
 test-production: deps ## follows docs/production.md on three simulated machines, which need a quiet one
 	@$(LAB) +Quiet
 
-release-check: ## runs what the gate leaves out: the next five targets, in turn
+release-check: ## runs what the gate leaves out: the next six targets, in turn
 	@.ci/run $(RELEASE)
 
 release-variants: deps ## runs the integration tests with further clients, servers, stores and topologies
@@ -124,6 +124,9 @@ release-lab: deps ## tests further packages, deployments and benchmarks
 
 release-overload: deps ## floods proxies, and runs so many fleets at once that they starve each other
 	@status=0; $(INTEGRATION) +Overload || status=1; BUILD=plain JOBS=6 $(INTEGRATION) +Turn && exit $$status
+
+release-starved: deps ## repeats tests of fleets with default timeouts, beside eight busy loops and with their files on a disk
+	@RINGMAIN_STARVED=1 BUSY=8 BUILD=plain JOBS=1 TESTTIMEOUT=5m $(INTEGRATION) +Starved
 
 # go vet does not have the check scannererr yet.
 CROSSVET = crossvet -scannererr=false

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // deployed is a process whose file and program a test can replace, as an operator would.
@@ -39,7 +40,7 @@ const (
 	unhurried              = "timeouts: {request: 10s, connect: 10s}\n    health: {interval: 500ms, timeout: 10s}"
 )
 
-// deployWith is deploy with these settings of the pool. Unless they have timeouts, it adds unhurried.
+// deployWith is deploy with these settings of the pool. Unless they have timeouts, it adds unhurried, except for tier.Starved.
 func deployWith(t *testing.T, program string, topology option, nodes []string, settings ...string) *deployed {
 	t.Helper()
 	dir, cfg := t.TempDir(), &config.Config{}
@@ -66,7 +67,10 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 func (d *deployed) edit(nodes []string) {
 	d.t.Helper()
 	text := d.head + "    " + strings.Join(d.settings, "\n    ") + "\n"
-	if !strings.Contains(text, "timeouts:") {
+	switch hasTimeouts := strings.Contains(text, "timeouts:"); {
+	case hasTimeouts && tier.IsStarved():
+		d.t.Fatal("a test that needs tier.Starved must keep the default timeouts")
+	case !hasTimeouts && !tier.IsStarved():
 		text += "    " + unhurried + "\n"
 	}
 	if len(nodes) > 0 {

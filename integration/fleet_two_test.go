@@ -54,6 +54,7 @@ func TestDurableFleetOfTwoServersOutlivesOne(t *testing.T) {
 // A replica ignores maxmemory, so it is full from the moment of its promotion, and must take the plan all the same.
 func TestFleetPromotesAReplicaWhoseMemoryIsFull(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Starved)
 	t.Parallel()
 	p := startReplicated(t, fourProxies, []int{2})
 	p.awaitWrite("k")

@@ -53,7 +53,7 @@ func startEnvSidecar(t *testing.T, nodes string) *envProxy {
 // startEnvMember starts a single member with a new folder.
 func startEnvMember(t *testing.T, nodes string) *envProxy {
 	t.Helper()
-	tier.Needs(t, tier.Quiet)
+	tier.Needs(t, tier.Quiet, tier.Starved)
 	return startEnvProxy(t, map[string]string{"RINGMAIN_NODES": nodes, "RINGMAIN_DATA": filepath.Join(t.TempDir(), "data")})
 }
 

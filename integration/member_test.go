@@ -59,7 +59,7 @@ func (s pageStep) isPrintedIn(out string) bool {
 
 func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Quiet, tier.Race)
+	tier.Needs(t, tier.Quiet, tier.Race, tier.Starved)
 	t.Parallel()
 	list := startRedis(t, 5)
 	places := []string{"/var/lib/ringmain", filepath.Join(t.TempDir(), "data")}

@@ -333,6 +333,7 @@ func TestSubscriberOfAPlainPoolLosesItsConnectionWithAMessage(t *testing.T) {
 
 func TestSubscribersOfAFleetGetAllMessagesWhileItsMembersRestart(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Starved)
 	p := startManagedFleet(t, durablePool, nodesAt(startRedis(t, 2)...))
 	follower := p.proxies[3]
 	expectAllMessages(t, []string{follower.Addr()}, func() {

@@ -72,7 +72,7 @@ func TestEveryChangeKeepsAllKeysOfAFleet(t *testing.T) {
 
 func TestEveryChangeKeepsAllKeysOfAFleetThatBeginsWithOneServer(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Turn)
+	tier.Needs(t, tier.Turn, tier.Starved)
 	t.Parallel()
 	s := startRedis(t, 3)
 	load := newMirroredLoad(t, []string{s[0].Addr()}, 0)

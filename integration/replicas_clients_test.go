@@ -127,7 +127,7 @@ func (b *bystanders) expectMessages() {
 }
 
 func TestClientsGoOnAcrossAFailover(t *testing.T) {
-	tier.Needs(t, tier.Turn, tier.Shipped)
+	tier.Needs(t, tier.Turn, tier.Shipped, tier.Starved)
 	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		for _, fault := range []nodeFault{primaryKilled, primarySwitched, primaryRestarted} {

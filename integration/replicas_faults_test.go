@@ -32,7 +32,7 @@ func (n proxyCount) hangs() []nodeFault {
 }
 
 func TestReplicatedNodeLosesNothingInCrashes(t *testing.T) {
-	tier.Needs(t, tier.Turn)
+	tier.Needs(t, tier.Turn, tier.Starved)
 	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startReplicated(t, proxies, []int{2})
 		for _, fault := range proxies.crashes() {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestPoolHealsAfterAnOrderlyRestartOfEverything(t *testing.T) {
+	tier.Needs(t, tier.Starved)
 	alwaysWithBothTopologies(t, func(t *testing.T, proxies proxyCount) {
 		p := startWithCounter(t, proxies, nil)
 		p.audited("the servers restart", func(func()) {

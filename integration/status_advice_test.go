@@ -101,7 +101,7 @@ func TestAdviceForADeadServerOfAPassThroughPoolLeadsToItsSuccessor(t *testing.T)
 
 func TestAdviceAfterAFailoverRestoresTheSecondCopy(t *testing.T) {
 	tier.Long(t)
-	tier.Needs(t, tier.Race)
+	tier.Needs(t, tier.Race, tier.Starved)
 	t.Parallel()
 	aloneAndInAFleet(t, func(t *testing.T, start starter) {
 		s := startRedis(t, 3, noSyncDelay...)

@@ -5,6 +5,7 @@
 #
 #   BUILD   plain, race, foreign or shipped for all tests. By default, it is plain, and race for tests with that need after `make test`.
 #   JOBS    How many tests run at a time.
+#   BUSY    How many busy loops run beside the tests. A test that skips then counts as failed.
 #   EXCEPT  A file with the names of tests that have passed on another server. Of these, only those that need Race or Newer run.
 #
 # Other settings are as for go test: TESTTIMEOUT, RINGMAIN_REDIS and the variables of package tier. A folder in tmp/logs gets the logs of
@@ -42,7 +43,8 @@ run+=$(printf %s ${filters[@]+"${filters[@]}"})
 export run logs=$PWD/tmp/logs/$run
 rm -rf "$logs"
 mkdir -p "$logs"
-trap 'rm -f "$logs"/*.ok' EXIT
+loops=()
+trap 'rm -f "$logs"/*.ok; [ ${#loops[@]} = 0 ] || kill "${loops[@]}"' EXIT
 
 # one BUILD TEST [NEED]...: runs a test. The name of its log says whether it has failed. Its CPU time includes that of its servers.
 # shellcheck disable=SC2317 # xargs calls it
@@ -54,6 +56,10 @@ one() {
   if [[ $RINGMAIN_NEEDS == *Turn* ]]; then flags=(-test.parallel 1); fi
   times=$({ time "$bin/$1/integration.test" -test.run "^$2\$" -test.v -test.timeout "${TESTTIMEOUT:-10m}" \
     ${flags[@]+"${flags[@]}"} >"$log" 2>&1; } 2>&1) || result=failed
+  if [ "${BUSY:-0}" != 0 ] && grep -q '^ *--- SKIP' "$log"; then
+    result=failed
+    echo "--- FAIL: $2: it has skipped something, so it may not have run its fleet" >>"$log"
+  fi
   for report in "$log".race.*; do
     [ -e "$report" ] || continue
     result=failed
@@ -73,6 +79,10 @@ lane() {
 
 cd integration
 SECONDS=0
+for ((n = 0; n < ${BUSY:-0}; n++)); do
+  while kill -0 $$ 2>/dev/null; do :; done & # so it also ends if this script is killed
+  loops+=($!)
+done
 lane "${JOBS:-5}" '!/ Quiet/'
 lane "${JOBS:-4}" '/ Quiet/ && !/ Turn/' &
 lane "${JOBS:-1}" '/ Turn/'

@@ -26,7 +26,7 @@ jobs:
         # A change must pass the gate. The parts of `make release-check` run each night, and on request.
         stage: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["release-variants", "release-servers", "release-valkey", "release-lab", "release-overload"]'
+          && '["release-variants", "release-servers", "release-valkey", "release-lab", "release-overload", "release-starved"]'
           || '["test", "lint", "test-simulations", "test-units", "test-integration", "test-lab", "test-quiet", "test-shipped",
           "test-production"]') }}
     steps:

@@ -25,7 +25,13 @@ const (
 	Foreign Need = "Foreign"
 	// Shipped repeats the test with child proxies that are built as for a release.
 	Shipped Need = "Shipped"
+	// Starved repeats the test of a fleet beside busy loops, with its files on a disk. Its pools must then have the default timeouts:
+	// see IsStarved.
+	Starved Need = "Starved"
 )
+
+// IsStarved reports whether this is the repetition that Starved asks for.
+func IsStarved() bool { return os.Getenv("RINGMAIN_STARVED") != "" }
 
 // Needs declares what a test needs. Call it in the test or in a function that the test uses, with the constants themselves: the program
 // in the folder list finds them in the source, before anything runs. So a need applies to the whole test, even if only a subtest or a

@@ -16,7 +16,7 @@ import (
 )
 
 // declarations has the names in package tier that are listed.
-var declarations = []string{"Variant", "Overload", "Quiet", "Turn", "Race", "Newer", "Foreign", "Shipped"}
+var declarations = []string{"Variant", "Overload", "Quiet", "Turn", "Race", "Newer", "Foreign", "Shipped", "Starved"}
 
 func main() {
 	if len(os.Args) < 2 {
