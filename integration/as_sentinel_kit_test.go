@@ -18,6 +18,8 @@ type sentinelProxy struct {
 	*redistest.Server
 	// keys and sentinel are the addresses that it announces, and probes is its admin.probe_address.
 	keys, sentinel, probes string
+	// sentinelListen is the address of the Sentinel listener itself, which sees those of its clients.
+	sentinelListen string
 }
 
 // sentinelFleet has three members in front of one durable node. All their connections to the store and to the server cross network.
@@ -33,6 +35,8 @@ type fleetShape struct {
 	cutsClients bool
 	// withoutSentinels leaves the Sentinel listeners out.
 	withoutSentinels bool
+	// agreeing is the number of members with `agree`. If all have it, the first is the one to which they send clients at 127.0.0.1.
+	agreeing int
 	// server is the node's server, or nil for a new one.
 	server *redistest.Server
 }
@@ -61,11 +65,11 @@ func startSentinelFleet(t *testing.T, shape fleetShape) *sentinelFleet {
 	etcd := redistest.StartEtcd(t) // three Raft members would keep losing their leader on a busy machine
 	toStore := redistest.StartRelay(t, etcd.Addr())
 	f.network.Add(toStore, etcd)
-	for range 3 {
+	for i := range 3 {
 		sentinelListen := redistest.FreeAddress(t)
 		toKeys, toSentinel := redistest.StartRelay(t, sentinelListen), redistest.StartRelay(t, sentinelListen)
-		m := &sentinelProxy{keys: toKeys.Addr(), sentinel: toSentinel.Addr(), probes: redistest.FreeAddress(t)}
-		second := fmt.Sprintf("{address: '%s', announce: '%s', mode: sentinel}", sentinelListen, m.sentinel)
+		m := &sentinelProxy{keys: toKeys.Addr(), sentinel: toSentinel.Addr(), probes: redistest.FreeAddress(t), sentinelListen: sentinelListen}
+		second := fmt.Sprintf("{address: '%s', announce: '%s', mode: sentinel, agree: %v}", sentinelListen, m.sentinel, i < shape.agreeing)
 		if shape.withoutSentinels {
 			second = ""
 		}
@@ -93,11 +97,41 @@ pools:
 		m.awaitServing(t)
 		if !shape.withoutSentinels {
 			eventually(t, "the member knows both others", func() bool {
-				return strings.HasPrefix(askOnce(m.sentinel, "SENTINEL", "CKQUORUM", "mymaster"), "OK 3 ") && m.names() == m.keys
+				return strings.HasPrefix(askOnce(m.sentinel, "SENTINEL", "CKQUORUM", "mymaster"), "OK 3 ") && (shape.agreeing == 3 || m.names() == m.keys)
 			})
 		}
 	}
+	if shape.agreeing == 3 {
+		f.awaitAgreement(t)
+	}
 	return f
+}
+
+// awaitAgreement moves the member to the front to which all send clients at 127.0.0.1, once none of them refuses these any more.
+func (f *sentinelFleet) awaitAgreement(t *testing.T) {
+	t.Helper()
+	eventuallyWithin(t, 3*testTimeout, "the members agree", func() bool {
+		named := f.members[0].names()
+		for i, m := range f.members {
+			if !strings.Contains(m.Log(), "the members agree") || m.names() != named || askOnce(m.Addr(), "PING") != "PONG" {
+				return false
+			}
+			if m.keys == named {
+				f.members[0], f.members[i] = m, f.members[0]
+			}
+		}
+		return f.members[0].keys == named
+	})
+}
+
+// withBothRules runs a test on a fleet without `agree`, and on one with it.
+func withBothRules(t *testing.T, test func(*testing.T, *sentinelFleet)) {
+	for name, agreeing := range map[string]int{"each names itself": 0, "they agree": 3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, startSentinelFleet(t, fleetShape{agreeing: agreeing}))
+		})
+	}
 }
 
 // askOnce sends a command on a new connection, and returns the reply or the error as text.

@@ -36,7 +36,10 @@ func (f *sentinelFleet) expectValue(t *testing.T, want string) {
 func TestThawedMemberExecutesNothingThatItsClientsHaveLeftBehind(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	f := startSentinelFleet(t, fleetShape{})
+	withBothRules(t, thawAMember)
+}
+
+func thawAMember(t *testing.T, f *sentinelFleet) {
 	frozen, other := f.members[0], f.members[1]
 	events, connected := other.subscribeToSwitches(t), servedConn(t, frozen.Addr())
 	ownConns := "name=ringmain-" + askOnce(frozen.sentinel, "SENTINEL", "MYID") + "@"
@@ -65,7 +68,10 @@ func TestMemberThatReturnsFromACutExecutesNothingThatItsClientsHaveLeftBehind(t 
 	tier.Long(t)
 	tier.Linux(t)
 	t.Parallel()
-	f := startSentinelFleet(t, fleetShape{})
+	withBothRules(t, cutAMemberOff)
+}
+
+func cutAMemberOff(t *testing.T, f *sentinelFleet) {
 	cut, other := f.members[0], f.members[1]
 	ownEvents, events := cut.subscribeToSwitches(t), other.subscribeToSwitches(t)
 	path := redistest.StartRelay(t, cut.Addr())

@@ -158,6 +158,28 @@ func unitMutants() []unitMutant {
 			"TestCoordinatorClosesTheConnectionsOfEveryOtherTerm", "closes the connections [1]"},
 		{"a restarted server loses a later notice", "pools/coordination/standins.go", "case ok && «head.Fleet == c.plan.Fleet»:", "false",
 			"TestServerWithALaterNoticeKeepsItAndDoesNotStandIn", `"former f 99 {}", the stand-in is "restarted"`},
+
+		// No client is sent to another member while its own may still execute its writes.
+		{"a long lease outlasts the wait of the others", "pools/presence/judge.go", "min(now+awayLimit, «j.roll.pledges.deadline»)", "now+awayLimit",
+			"TestNoLongLeaseOutlastsTheWaitOfTheOthers", "keeps clients that have been sent elsewhere"},
+		{"a patient member that is cut off keeps its clients", "pools/presence/judge.go", "&& «now > j.roll.pledges.deadline-dropMargin»", "false",
+			"TestAgreeingMemberThatIsCutOffDropsItsClientsBeforeItIsGivenUp", "keeps clients that have been sent elsewhere"},
+		{"a late pulse renews the deadline", "pools/presence/pulse.go", "|| «now < p.deadline» {", "true",
+			"TestPulseAfterTheDeadlineGivesNoLongLease", "has a lease of 3s"},
+		{"clients are sent back before they are dropped", "pools/presence/agreement.go", "case «isSettled»:", "true",
+			"TestSubstituteDropsClientsBeforeTheyAreSentBack", "while the substitute has the client"},
+		{"a substitute takes a client that it has ceded", "pools/presence/agreement.go", "!hasGuests || «allKnow» {", "c.dropped",
+			"TestSubstituteDropsClientsBeforeTheyAreSentBack", "takes the client again"},
+		{"a thawed member answers from its old view", "pools/presence/watch.go", "case «w.agreement.agreed»:", "false",
+			"TestSubstituteDropsClientsBeforeTheyAreSentBack", "while the substitute has the client"},
+		{"a new process names itself before it has read the register", "pools/presence/watch.go", "case «w.unsure»:", "false",
+			"TestSubstituteDropsClientsBeforeTheyAreSentBack", "while the substitute has the client"},
+		{"a member is patient before the others agree", "pools/presence/agreement.go", "&& «allAgreed» &&", "true",
+			"TestMemberIsNotPatientBeforeAllOthersAnswerAlike", "is patient while a member names itself"},
+		{"a member names itself while another is patient", "pools/presence/agreement.go", "isInformed && «anyPatient»", "false",
+			"TestMembersOnlyAgreeWhileAllHaveTheSetting", "is patient while a member names itself"},
+		{"earlier clients get the long lease", "pools/presence/agreement.go", "wasAgreed && «w.office.IsSettled()»", "true",
+			"TestClientsFromBeforeTheAgreementKeepTheShortLease", "before its loops have set these clients apart"},
 	}
 }
 

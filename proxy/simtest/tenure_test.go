@@ -28,10 +28,26 @@ func (f freezing) Data(b []byte) int {
 	return f.Handler.Data(b)
 }
 
-// leaveAFrozenProxy freezes a proxy before or while it takes a write. The client writes again through a second proxy, and then the first
-// one thaws. In the mutant, the first proxy's listener has no tenures.
-func leaveAFrozenProxy(seed uint64, trace io.Writer, mutant bool) error {
-	const address, tenureTime = "10.0.0.1:7000", time.Second
+// freezeScene is a client that leaves a write at a frozen proxy, and writes again through a second one.
+type freezeScene struct {
+	// tenureTime is the freeze that ends a tenure.
+	tenureTime time.Duration
+	// isSubstitute is set if the freeze is shorter than that. The client is sent back to the second proxy when the first has dropped it.
+	isSubstitute bool
+	// In the mutant, the first proxy's listener has no tenures.
+	mutant bool
+}
+
+var freezeScenes = map[string]freezeScene{
+	"each names itself": {tenureTime: time.Second},
+	"the members agree": {tenureTime: 3 * time.Second},
+	"a substitute":      {tenureTime: 3 * time.Second, isSubstitute: true},
+}
+
+// run freezes the first proxy before or while it takes the write.
+func (sc freezeScene) run(seed uint64, trace io.Writer) error {
+	const address = "10.0.0.1:7000"
+	tenureTime := sc.tenureTime
 	p := &processes{} // without the tap of newProcesses, which delivers output that an abort has discarded
 	p.scene = newScene(seed, trace, options{servers: 2, loops: 1, configure: func(_ *scene, cfg *proxy.Config, pool router.Pool) {
 		p.cfg, cfg.Snapshot = cfg, snapshotOf(pool)
@@ -44,12 +60,19 @@ func leaveAFrozenProxy(seed uint64, trace io.Writer, mutant bool) error {
 	var extend func()
 	extend = func() {
 		if current.Extend(clock() + tenureTime) {
-			loop.After(tenureTime/10, extend)
+			loop.After(100*time.Millisecond, extend)
 		}
 	}
 	extend()
-	settings := local.ListenerSettings{Scope: router.ByRoutes, Office: office}
-	if mutant {
+	settings := local.ListenerSettings{Scope: router.ByRoutes, Office: office, SentinelName: "main"}
+	seat := func(member string, returning map[string]time.Duration) {
+		roster := &tenure.Roster{Members: []tenure.Member{{ID: member, Address: member + ":1", Stint: member}}}
+		office.Seat(&tenure.Seating{Own: "first", Rosters: map[string]*tenure.Roster{"main": roster}, Returning: returning})
+	}
+	if sc.isSubstitute {
+		seat("first", nil)
+	}
+	if sc.mutant {
 		settings.Office = nil
 	}
 	freezesAtInput := false
@@ -68,28 +91,42 @@ func leaveAFrozenProxy(seed uint64, trace io.Writer, mutant bool) error {
 			values = append(values, string(args[2]))
 		}
 	}
-	write := func(address, value string, before func()) error {
+	write := func(address, value string, before func(), lasts time.Duration) error {
 		peer, err := p.w.DialPeer(clientHost, address)
 		if err != nil {
 			return err
 		}
-		p.run(p.between(0, tenureTime))
+		p.run(p.between(0, time.Second))
 		before()
 		_, err = peer.Write(resp.AppendCommand(nil, "SET", "key", value))
-		p.run(2 * tenureTime)
+		p.run(lasts)
 		return err
 	}
 
 	p.run(time.Second)
-	err := errors.Join(write(address, "first", func() {}), write(address, "old", func() {
+	pause := 2 * tenureTime
+	if sc.isSubstitute {
+		pause = tenureTime / 100
+	}
+	err := errors.Join(write(address, "first", func() {}, time.Second), write(address, "old", func() {
 		if freezesAtInput = p.w.Rand().IntN(2) == 0; !freezesAtInput {
 			loop.Pause()
 		}
-	}), write(proxyAddress(1), "new", func() {}))
+	}, pause))
+	if sc.isSubstitute {
+		seat("second", map[string]time.Duration{"second": 0})
+		if p.run(time.Second); !office.IsSettled() {
+			loop.Resume()
+		}
+		for !office.IsSettled() {
+			p.run(time.Millisecond)
+		}
+	}
+	err = errors.Join(err, write(proxyAddress(1), "new", func() {}, time.Second))
 	loop.Resume()
 	p.run(2 * time.Second)
 	switch got := fmt.Sprint(values); {
-	case err != nil || got == "[first new]":
+	case err != nil || got == "[first new]" || sc.isSubstitute && got == "[first old new]":
 		return err
 	case got == "[first new old]":
 		return errOvertaken
@@ -99,12 +136,16 @@ func leaveAFrozenProxy(seed uint64, trace io.Writer, mutant bool) error {
 }
 
 func TestThawedProxyExecutesNoWriteThatWasLeftBehind(t *testing.T) {
-	explore(t, costlySeeds(100, 5000), func(seed uint64, trace io.Writer) error { return leaveAFrozenProxy(seed, trace, false) })
+	for name, sc := range freezeScenes {
+		t.Run(name, func(t *testing.T) { explore(t, costlySeeds(100, 5000), sc.run) })
+	}
 }
 
 func TestAProxyWithoutTenuresIsCaught(t *testing.T) {
-	_, err := firstFailure(10, func(seed uint64, trace io.Writer) error { return leaveAFrozenProxy(seed, trace, true) })
-	if !errors.Is(err, errOvertaken) {
-		t.Errorf("got %v, want: %v", err, errOvertaken)
+	for name, sc := range freezeScenes {
+		sc.mutant = true
+		if _, err := firstFailure(10, sc.run); !errors.Is(err, errOvertaken) {
+			t.Errorf("%s: got %v, want: %v", name, err, errOvertaken)
+		}
 	}
 }

@@ -128,16 +128,13 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 	w.trackCessions(present, wasAgreed && a.agreed && w.judge.hasServed, now)
 	if !a.agreed {
 		if wasAgreed {
-			w.set.Log.Info("the Sentinel listeners no longer agree, so this proxy names itself")
+			w.set.Log.Info("this proxy names itself to Sentinel clients again, because a member lacks agree, or the store does not answer")
 			w.office.Seat(&tenure.Seating{})
 		}
 		return nil
 	}
-	if !wasAgreed {
-		w.set.Log.Info("the Sentinel listeners agree")
-		if w.strict == nil || !w.strict.Valid() {
-			w.strict = w.office.Lease(now + freezeLimit)
-		}
+	if !wasAgreed && (w.strict == nil || !w.strict.Valid()) {
+		w.strict = w.office.Lease(now + freezeLimit)
 	}
 	w.seat(present)
 	return w.rosters(present, a.stint != "")

@@ -124,6 +124,9 @@ func (w *Watch) noteWritten(own entry, asked, made, now time.Duration) {
 	r.written = own
 	r.writtenAt = asked
 	r.pledges.noteTaken(own.promise, false, made, now)
+	if own.Patient && !w.agreement.announced {
+		w.set.Log.Info("the members agree, so Sentinel clients stay through a stall", "limit", awayLimit)
+	}
 	w.agreement.noteSigned(own, now)
 	if own.Leaving && !w.hasLeft {
 		w.hasLeft = true

@@ -110,9 +110,11 @@ func (e entry) isPresent() bool { return e.Stint != "" && !e.Away && !e.Gone }
 // isElsewhere reports whether the member is known to be on another machine than a host.
 func (e entry) isElsewhere(host string) bool { return e.Host != "" && host != "" && e.Host != host }
 
-// isSameProxy reports whether two entries can be from successive processes of one proxy.
+// isSameProxy reports whether two entries can be from successive processes of one proxy. Only members with `agree` tell equal loopback
+// addresses apart, because only they keep these from clients.
 func (e entry) isSameProxy(other entry) bool {
-	return e.equal(other.Listeners) && !(e.isElsewhere(other.Host) && slices.ContainsFunc(e.Sentinels, tenure.IsLoopback))
+	areTwins := e.Agree && other.Agree && e.isElsewhere(other.Host) && slices.ContainsFunc(e.Sentinels, tenure.IsLoopback)
+	return e.equal(other.Listeners) && !areTwins
 }
 
 // place is the same for the processes of a proxy that get the same clients.
