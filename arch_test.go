@@ -101,7 +101,7 @@ var mayImportInProxy = map[string][]string{
 		"servers", "tenant", "tenure", "users"},
 
 	// The clients of Sentinel listeners, which have no session.
-	"sentinel": {"local", "login", "users"},
+	"sentinel": {"local", "login", "tenure", "users"},
 
 	// What the core is built from.
 	"chunks":   nil,
