@@ -7,8 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"ringmain/internal/pools/store/delay"
 )
 
 // Kinds of requests that Raft sends.
@@ -52,7 +55,28 @@ func (w *wire) send(to raft.ServerAddress, kind byte, request, reply any) error 
 // AppendEntries implements raft.Transport.
 func (w *wire) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	*a = raft.AppendEntriesResponse{} // *a may still contain an earlier reply
-	return w.send(to, raftAppend, q, a)
+	err := w.send(to, raftAppend, q, a)
+	if err != nil {
+		w.awaitReturn(string(to))
+	}
+	return err
+}
+
+// longestAbsence limits awaitReturn, because the member may have been removed.
+const longestAbsence = 10 * time.Minute
+
+// awaitReturn waits while a member is silent. The library doubles its pause after each failure, up to ten seconds, so a member that has
+// returned would wait that long for its entries.
+func (w *wire) awaitReturn(address string) {
+	tick := time.NewTicker(delay.Tick)
+	defer tick.Stop()
+	for end := time.Now().Add(longestAbsence); w.peers.isSilent(address) && time.Now().Before(end); {
+		select {
+		case <-tick.C:
+		case <-w.ctx.Done():
+			return
+		}
+	}
 }
 
 // RequestVote implements raft.Transport.

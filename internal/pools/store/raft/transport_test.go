@@ -28,3 +28,15 @@ func TestLongEntriesGetMoreTime(t *testing.T) {
 		})
 	}
 }
+
+func TestLibraryLearnsOfAFailureWhenTheMemberIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const absence = time.Minute
+		w, began := slowMember(t, absence), time.Now()
+		time.AfterFunc(absence, func() { w.peers.hear(testAddress, nil) })
+		err := w.AppendEntries("", testAddress, &raft.AppendEntriesRequest{}, &raft.AppendEntriesResponse{})
+		if took := time.Since(began); err == nil || took.Round(time.Second) != absence {
+			t.Errorf("after %v, the error is %v", took, err)
+		}
+	})
+}
