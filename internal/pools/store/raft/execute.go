@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -107,15 +108,15 @@ func (m *member) awaitOffice(ctx context.Context, r *raft.Raft, term uint64) boo
 	}
 }
 
-// takeOffice does the work of awaitOffice. The question for the memos travels together with the barrier.
+// takeOffice does the work of awaitOffice. The question for the memos travels together with the first entry of the term.
 func (m *member) takeOffice(r *raft.Raft, term uint64) bool {
 	voters, needed := m.otherVoters(r)
 	replies := m.ask(voters, &statusRequest{Memos: true, Cluster: m.cluster.Load()})
-	if m.barrier.Load() != term {
-		if r.Barrier(longestWait).Error() != nil {
+	for !m.hasEarlierChanges(r, term) {
+		if m.knownLeader() != m.set.Address || r.CurrentTerm() != term {
 			return false
 		}
-		m.barrier.Store(term)
+		time.Sleep(retryAfter)
 	}
 	for left := len(voters); needed > 0 || len(replies) > 0; left-- {
 		if left < needed {
@@ -133,6 +134,14 @@ func (m *member) takeOffice(r *raft.Raft, term uint64) bool {
 	}
 	m.memory.begin(term)
 	return true
+}
+
+// hasEarlierChanges reports whether the machine has all changes from before a term. A leader begins its term with an empty entry, which commits
+// them. The library's barrier would cost a second entry, and so a second round trip.
+func (m *member) hasEarlierChanges(r *raft.Raft, term uint64) bool {
+	var committed raft.Log
+	return m.journal.GetLog(r.CommitIndex(), &committed) == nil && committed.Term == term &&
+		m.machine.lastApplied() >= m.journal.lastCommand(committed.Index)
 }
 
 // confirm reports whether this member was still the leader in a term at some moment after an operation began. w is nil, or from that operation.

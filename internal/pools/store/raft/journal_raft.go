@@ -25,6 +25,22 @@ func (j *journal) lastEntry() (index, term uint64) {
 	return j.last()
 }
 
+// lastCommand returns the index of the last command up to an index. It returns 0 if there is none after the snapshot, which the machine has
+// made or restored.
+func (j *journal) lastCommand(upTo uint64) uint64 {
+	j.mu.RLock()
+	defer j.mu.RUnlock()
+	for _, e := range slices.Backward(j.entries) {
+		if j.snapshot != nil && e.Index <= j.snapshot.Meta.Index {
+			break
+		}
+		if e.Index <= upTo && e.Type == raft.LogCommand {
+			return e.Index
+		}
+	}
+	return 0
+}
+
 // join stores the ID of the cluster to which this member belongs from now on. If this member has founded the cluster,
 // first is the cluster's first entry, and join stores it, too. Otherwise, first is nil.
 func (j *journal) join(cluster uint64, first *raft.Log) error {

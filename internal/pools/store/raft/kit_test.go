@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -80,6 +81,26 @@ func (c *cluster) successorOf(i int) (found int) {
 		return found >= 0
 	})
 	return found
+}
+
+// followers returns the indexes of the other members than the leader, in the alphabetical order of their addresses.
+func (c *cluster) followers(leader int) (list []int) {
+	for i := range c.members {
+		if i != leader {
+			list = append(list, i)
+		}
+	}
+	slices.SortFunc(list, func(a, b int) int { return strings.Compare(c.sets[a].Address, c.sets[b].Address) })
+	return list
+}
+
+// awaitSameEntries waits until no member is a better candidate than another.
+func (c *cluster) awaitSameEntries() {
+	c.t.Helper()
+	eventually(c.t, "all members have the same entries", func() bool {
+		last := c.members[0].raft.Load().LastIndex()
+		return !slices.ContainsFunc(c.members, func(m *member) bool { return m.raft.Load().LastIndex() != last })
+	})
 }
 
 // startImpatient starts three members whose operations only wait briefly for a leader, and waits until they serve.

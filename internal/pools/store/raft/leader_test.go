@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"ringmain/internal/pools/store/delay"
 )
 
@@ -80,9 +82,7 @@ func TestElectionEndsAlthoughAllRequestsCross(t *testing.T) {
 	c := startCluster(t, 3)
 	put(t, c.members[0], "x", "kept")
 	leader := c.leader()
-	for _, m := range c.members {
-		eventually(t, "all have the same entries", func() bool { return m.raft.Load().LastIndex() == c.members[leader].raft.Load().LastIndex() })
-	}
+	c.awaitSameEntries()
 	c.use(func(_ context.Context, from, to int, _ byte) error {
 		if from == leader || to == leader {
 			return errSilent
@@ -94,18 +94,67 @@ func TestElectionEndsAlthoughAllRequestsCross(t *testing.T) {
 	expect(t, c.members[c.successorOf(leader)], "x", "kept")
 }
 
-func TestCandidateTriesAgainIfItsRequestsForVotesAreLost(t *testing.T) {
+func TestOnlyOneOfTwoCrossingCanvassesSucceeds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
-	var lost atomic.Int32
+	c.awaitSameEntries()
+	c.use(func(ctx context.Context, from, to int, kind byte) error {
+		if from != leader && to != leader && kind == raftPreVote {
+			<-ctx.Done()
+		}
+		return errSilent
+	})
+	first, second := c.members[c.followers(leader)[0]], c.members[c.followers(leader)[1]]
+	grants := func(m, candidate *member) bool {
+		q := &raft.RequestPreVoteRequest{RPCHeader: headerOf(candidate.set.Address), Term: candidate.raft.Load().CurrentTerm() + 1}
+		q.LastLogIndex, q.LastLogTerm = candidate.journal.lastEntry()
+		a, err := m.answerCanvass(t.Context(), m.raft.Load(), q)
+		succeed(t, err)
+		return a.(*raft.RequestPreVoteResponse).Granted
+	}
+	eventually(t, "both have given up the leader", func() bool { return first.knownLeader()+second.knownLeader() == "" })
+	eventually(t, "only the first gets the other's pre-vote", func() bool { return !grants(first, second) && grants(second, first) })
+}
+
+func TestCandidateCanBeginAnotherElection(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	i := c.followers(c.leader())[0]
+	m, r := c.members[i], c.members[i].raft.Load()
+	c.isolate(i)
+	eventually(t, "the member has given up its leader", func() bool { return m.knownLeader() == "" })
+	term := r.CurrentTerm()
+	m.stand(t.Context(), r, term)
+	eventually(t, "it is a candidate", func() bool { return r.CurrentTerm() > term && r.State() == raft.Candidate })
+	term = r.CurrentTerm()
+	if m.stand(t.Context(), r, term); r.CurrentTerm() == term {
+		t.Error("its first election goes on")
+	}
+}
+
+// The followers have the last change, but only the leader knows that it is committed.
+func TestNewLeaderReadsNothingBeforeItHasAppliedAllChanges(t *testing.T) {
+	t.Parallel()
+	c := startImpatient(t)
+	leader := c.leader()
+	put(t, c.members[leader], "x", "last")
 	c.use(func(_ context.Context, from, to int, kind byte) error {
-		if from == leader || to == leader || kind == raftVote && lost.Add(1) <= 2 {
+		if from == leader || to == leader || kind == raftAppend {
 			return errSilent
 		}
 		return nil
 	})
-	c.successorOf(leader)
+	m := c.members[c.successorOf(leader)]
+	ctx, cancel := context.WithTimeout(t.Context(), silence)
+	defer cancel()
+	if text, _, err := m.Register("x").Load(ctx); err == nil {
+		t.Errorf("a leader that has committed nothing reads %q", text)
+	}
+	c.isolate(leader)
+	if text, _ := load(t, m.Register("x")); text != "last" {
+		t.Errorf("the text is %q", text)
+	}
 }
 
 func TestLoadOfAFollowerNeedsNoQuestionOfTheLeader(t *testing.T) {

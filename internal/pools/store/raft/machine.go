@@ -28,6 +28,8 @@ type machine struct {
 	base  uint64
 	texts map[string]value
 	size  int // total size of all names and texts in bytes
+	// applied is the index of the last command that Apply has executed.
+	applied uint64
 }
 
 type value struct {
@@ -46,6 +48,12 @@ func (m *machine) load(name string) ([]byte, uint64) {
 	defer m.mu.RUnlock()
 	v := m.texts[name]
 	return v.text, v.revision
+}
+
+func (m *machine) lastApplied() uint64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.applied
 }
 
 // A command consists of a version, the expected revision, the length of the name, the name and the text.
@@ -77,12 +85,13 @@ func decodeCommand(b []byte) (name string, text []byte, revision uint64, err err
 
 // Apply implements raft.FSM. It returns an *outcome.
 func (m *machine) Apply(l *raft.Log) any {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.applied = l.Index
 	name, text, revision, err := decodeCommand(l.Data)
 	if err != nil {
 		return &outcome{Refused: err.Error()}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	old, known := m.texts[name]
 	if old.revision != revision { // the text has changed in the meantime
 		return &outcome{}

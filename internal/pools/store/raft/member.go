@@ -64,7 +64,6 @@ type member struct {
 
 	raft     atomic.Pointer[raft.Raft] // nil until this member belongs to a cluster
 	cluster  atomic.Uint64             // the cluster's ID, or 0 until this member belongs to a cluster
-	barrier  atomic.Uint64             // latest term in which this member, as the leader, has applied all earlier changes
 	office   atomic.Pointer[office]    // the latest one, unless it has failed
 	yielding atomic.Int32              // above 0 while this member hands over the lead, and adds no entries
 	contact  atomic.Pointer[contact]   // never nil

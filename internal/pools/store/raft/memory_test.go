@@ -89,13 +89,11 @@ func TestNextLeaderGoesOnFromTheTextThatAFollowerHasSeen(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
-	reader, heir := (leader+1)%3, (leader+2)%3
+	reader := c.followers(leader)[0]
 	put(t, c.members[leader], "reports", "on disk")
 	replace(t, c.members[leader].InMemory("reports"), "in memory")
 	load(t, c.members[reader].InMemory("reports"))
-	eventually(t, "the heir has all entries", func() bool {
-		return c.members[heir].raft.Load().LastIndex() == c.members[leader].raft.Load().LastIndex()
-	})
+	c.awaitSameEntries()
 	c.use(func(_ context.Context, from, to int, kind byte) error {
 		if from == leader || to == leader || from == reader && kind == raftPreVote {
 			return errSilent

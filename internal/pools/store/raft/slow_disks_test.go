@@ -1,9 +1,11 @@
 package raftstore
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -50,15 +52,20 @@ func TestSlowDiskIsFoundWithoutAWriteAndItsMemberIsNotElected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader := c.leader()
-	others := slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == leader })
-	slices.SortFunc(others, func(a, b int) int { return strings.Compare(c.sets[a].Address, c.sets[b].Address) })
-	slow := others[0] // it would go first
+	slow := c.followers(leader)[0] // it would go first
 	release := c.hang(slow)
 	c.awaitSlowDisk(slow)
 	eventually(t, "the disk is very slow", func() bool { return c.members[slow].journal.disk.report().Sync > time.Second })
 	release()
 	eventually(t, "the sync has ended", func() bool { return c.members[slow].journal.disk.report().Round != 0 })
-	c.isolate(leader)
+	c.awaitSameEntries()
+	var attempts atomic.Int32
+	c.use(func(_ context.Context, from, to int, kind byte) error {
+		if from == leader || to == leader || to == slow && kind == raftPreVote && attempts.Add(1) < 5 {
+			return errSilent
+		}
+		return nil
+	})
 	if c.successorOf(leader) == slow {
 		t.Error("the member with the slow disk leads")
 	}
@@ -69,7 +76,7 @@ func TestWritesEndLateAndReadsGoOnIfAllDisksAreSlow(t *testing.T) {
 	c := startImpatient(t)
 	put(t, c.members[0], "x", "old")
 	leader := c.members[c.leader()]
-	term, r := leader.raft.Load().CurrentTerm(), c.anyOf(c.leader()).Register("x")
+	earlier, r := strings.Count(c.log.String(), "gives up the lead"), c.anyOf(c.leader()).Register("x")
 	_, revision := load(t, r)
 	var releases []func()
 	for i := range c.members {
@@ -84,16 +91,17 @@ func TestWritesEndLateAndReadsGoOnIfAllDisksAreSlow(t *testing.T) {
 	for i := range c.members {
 		c.awaitSlowDisk(i)
 	}
+	eventually(t, "the leader has had time to give up", func() bool { return leader.journal.disk.report().Probe > 3*slowSync })
 	for _, m := range c.members {
 		if text, _ := load(t, m.Register("x")); text != "old" {
 			t.Errorf("during the write, the text is %q", text)
 		}
 	}
+	if strings.Count(c.log.String(), "gives up the lead") > earlier {
+		t.Error("the leader gives up")
+	}
 	for _, release := range releases {
 		release()
 	}
 	writer.Wait()
-	if now, leads := termOf(leader.raft.Load()); !leads || now != term {
-		t.Errorf("the leader of term %d is in term %d, and leads: %v", term, now, leads)
-	}
 }
