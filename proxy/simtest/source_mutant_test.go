@@ -7,6 +7,7 @@ import (
 	"os"
 	osexec "os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -162,6 +163,8 @@ func sourceHunts() []sourceMutant {
 	return slices.DeleteFunc(sourceMutants(), func(m sourceMutant) bool { return m.run == nil })
 }
 
+var packageClause = regexp.MustCompile(`(?m)^package (\w+)`)
+
 // mutatedFiles returns the texts for the overlay, by absolute path.
 func mutatedFiles(t *testing.T) map[string]string {
 	files, mutants := map[string]string{}, sourceMutants()
@@ -187,8 +190,7 @@ func mutatedFiles(t *testing.T) map[string]string {
 		}
 		mutated := fmt.Sprintf("%smistaken(%q, %s, %s)%s", before, m.name, sound, m.wrong, after)
 		files[path] = strings.Replace(files[path], before+sound+after, mutated, 1)
-		dir := filepath.Dir(path)
-		files[filepath.Join(dir, "mistaken.go")] = fmt.Sprintf(switchFile, filepath.Base(dir))
+		files[filepath.Join(filepath.Dir(path), "mistaken.go")] = fmt.Sprintf(switchFile, packageClause.FindStringSubmatch(files[path])[1])
 	}
 	return files
 }

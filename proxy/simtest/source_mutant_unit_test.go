@@ -153,6 +153,12 @@ func unitMutants() []unitMutant {
 		{"a full copy does not wait for the search", attach, "case «r.Search != KeySearch{}»:", "false",
 			"TestNoFullCopyTakesDataOfAModuleToAServerWithoutIt", "the search goes on:"},
 
+		// The coordinator's beat is a lease, although it is only in the memory of Raft's leader.
+		{"a deposed leader renews the beat", "pools/store/raft/execute.go", "if «!m.confirm(ctx, r, term, q.Witness)» {", "false",
+			"TestDeposedLeaderRenewsNoLease", "a deposed leader has renewed the lease"},
+		{"a new leader assumes no renewal", "pools/store/raft/memory.go", "if «q.Lease» &&", "false",
+			"TestNewLeaderAssumesThatALeaseWasJustRenewed", "looks as if it had not been renewed"},
+
 		// A store can go back.
 		{"connections of a higher term stay", "pools/coordination/calls.go", "«n != c.plan.Term»", "n < c.plan.Term",
 			"TestCoordinatorClosesTheConnectionsOfEveryOtherTerm", "closes the connections [1]"},
