@@ -27,7 +27,7 @@ func startTimed(p *process) {
 	p.pace.stepped = p.watch
 	p.rerouter, p.layout = nil, nil
 	p.statuses = map[int]state.Status{}
-	p.runs = true
+	p.runs, p.reloading, p.loaded = true, false, p.file
 	p.pace.Go(func() {
 		if _, err := p.boot(file, &model, number); err != nil {
 			panic(err)

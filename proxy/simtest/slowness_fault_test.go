@@ -117,7 +117,11 @@ func (r *slowRun) calmDown() {
 	}
 }
 
-func (r *slowRun) allowFailures() { r.mayFail, r.mayPromote = true, true }
+// allowFailures is called before something happens that may cost commands and primaries.
+func (r *slowRun) allowFailures() {
+	r.checkUnnoticed()
+	r.mayFail, r.mayPromote = true, true
+}
 
 // allowLongStalls gives up all demands for the time until calmDown.
 func (r *slowRun) allowLongStalls() {
@@ -167,6 +171,12 @@ func (r *slowRun) planFailover() {
 		answered = true
 	})
 	r.soon(r.patience(), func() bool { return answered })
+}
+
+// beginFailover is planFailover without the wait.
+func (r *slowRun) beginFailover() {
+	r.mayPromote = true
+	r.switchOver(r.victim)
 }
 
 // addNode adds a node to all files, unless that has been done. The move takes some time, but need not end before the slowness does.

@@ -35,7 +35,7 @@ func (r *slowRun) mixSlowness() {
 		(*slowRun).planFailover, (*slowRun).addNode, readTakesTwoSeconds,
 	}
 	if r.w.Rand().IntN(3) == 0 { // something is under way as a machine dies
-		oneOf[slowEvent](f, beCalm, func(r *slowRun) { r.switchOver(r.victim) }, (*slowRun).addNode)(r)
+		oneOf[slowEvent](f, beCalm, (*slowRun).beginFailover, (*slowRun).addNode)(r)
 		events = []slowEvent{anotherMachineDies}
 		if r.members > 1 {
 			events = append(events, coordinatorDies)

@@ -127,19 +127,26 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	}
 	r.promotions, r.drops = r.counts["failovers"], r.counts["drops"]
 	r.takeovers, r.redials = len(r.coordinators)-coordinators, r.dials-dials
+	r.checkUnnoticed()
 	switch {
 	case err != nil:
 		return err
-	case !r.mayFail && len(r.failed) > 0:
-		return fmt.Errorf("%w: %v", errFailedCommand, r.failed)
-	case !r.mayPromote && r.promotions > 0:
-		return fmt.Errorf("%w: %d replicas are promoted although machines are only slow", errNeedlessChange, r.promotions)
 	case !r.mayPromote && !r.moves && r.redials > maxDials*len(r.processes)*len(r.allServers()):
 		return fmt.Errorf("%w: %d times", errRedialling, r.redials)
 	case r.failover > r.failoverLimit:
 		return fmt.Errorf("%w: the failover takes %v", errStalled, r.failover)
 	}
 	return nil
+}
+
+// checkUnnoticed fails the run if mere slowness has cost a command or a primary so far.
+func (r *slowRun) checkUnnoticed() {
+	if !r.mayFail && len(r.failed) > 0 {
+		r.fail(errFailedCommand, "%v", r.failed)
+	}
+	if n := r.counts["failovers"]; !r.mayPromote && n > 0 {
+		r.fail(errNeedlessChange, "%d replicas are promoted although machines are only slow", n)
+	}
 }
 
 // checkMove repairs all machines if a node joins, and demands that the move ends.

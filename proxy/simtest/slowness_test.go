@@ -40,6 +40,12 @@ func coordinatorDies(r *slowRun)     { r.loseMachine(r.coordinatorsMachine()) }
 func readTakesTwoSeconds(r *slowRun) { r.readAtACost(2 * time.Second) }
 func readTakesTenSeconds(r *slowRun) { r.readAtACost(10 * time.Second) }
 
+// hiccupWithSlowHandshakes lets each connection that is opened during a stall make it longer.
+func hiccupWithSlowHandshakes(r *slowRun) {
+	r.slowDownHandshakes()
+	hiccupOfAnother(r)
+}
+
 // during returns the case in which an event happens soon after a slowness has begun.
 func during(pool progressCase, begin slowness, event slowEvent) slowCase {
 	return slowCase{pool, func(r *slowRun) {
@@ -68,6 +74,7 @@ func slowCases() map[string]slowCase {
 		cases[name+"-hiccup-coordinator"] = during(pool, hiccupOfCoordinator, nothingHappens)
 		cases[name+"-handshakes"] = during(pool, (*slowRun).slowDownHandshakes, nothingHappens)
 		cases[name+"-handshakes-die"] = during(pool, (*slowRun).slowDownHandshakes, anotherMachineDies)
+		cases[name+"-handshakes-hiccup"] = during(pool, hiccupWithSlowHandshakes, nothingHappens)
 		cases[name+"-read-2s"] = during(pool, beCalm, readTakesTwoSeconds)
 		cases[name+"-read-10s"] = during(pool, beCalm, readTakesTenSeconds)
 	}
