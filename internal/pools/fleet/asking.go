@@ -26,6 +26,8 @@ type planConns struct {
 	// template has the options for each connection, except for the address.
 	template *backend.Options
 	vigil    *coordination.Vigil
+	// unreachable is called on the loop when no connection to an address could be opened. It must be set before the first request.
+	unreachable func(address string)
 	// readsMarkers is set while ask must also read the markers. Only the caller of ask uses it.
 	readsMarkers bool
 	// The other fields are used on the loop only, and have the address as their key.
@@ -64,6 +66,11 @@ func (a *planConns) server(address string) *backend.Server {
 	if s == nil {
 		opt := *a.template
 		opt.Name, opt.Address, opt.Facts, opt.Fence = address, address, &backend.Facts{}, &backend.Fence{}
+		opt.Suspect = func(refused bool) {
+			if refused {
+				a.unreachable(address)
+			}
+		}
 		s = backend.NewServer(a.loop, &opt)
 		a.servers[address] = s
 	}

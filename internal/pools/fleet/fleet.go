@@ -113,6 +113,7 @@ func New(set rerouting.Settings, shared store.Store, member, release string) *Fl
 		membership: membership{checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
 	}
 	f.listed.Store(&file)
+	f.planConns.unreachable = f.suspect
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
 	for i, opt := range f.options {
@@ -227,8 +228,8 @@ func (f *Fleet) storeHasOtherServers() bool {
 	return len(stored) > 0 && !slices.ContainsFunc(stored, answers) && slices.ContainsFunc(rerouting.ListOf(f.file()), answers)
 }
 
-// suspect makes the health checks look at a server in use that refuses connections. A member without clients would otherwise need
-// health.fall probes for its vote, and delay the failover.
+// suspect makes the health checks look at a server in use that takes no connections. A member without clients would otherwise need
+// health.fall probes for its vote, and delay the failover. Any goroutine may call it.
 func (f *Fleet) suspect(address string) {
 	if p := f.applied.Load(); p != nil {
 		if slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == address && s.Down == "" }); slot >= 0 {

@@ -80,16 +80,16 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) boo
 		w.text, w.since = text, now
 	}
 	w.revision = revision
-	// The answer shows the heartbeat at some moment after the request, so the time in which it was on its way does not count.
-	hasPassed := func(d, since time.Duration) bool { return since == 0 || asked-since > d }
+	// A late answer may show an old heartbeat, but then the claim fails.
+	hasPassed := func(d, since time.Duration) bool { return since == 0 || now-since > d }
 	storeFailed, slowTimeout := time.Duration(f.storeFailed.Load()), hurriedTimeout+2*f.slack(now)
 	switch {
+	case isBeatOf(text, f.deserted.Load()) && !f.isOutdone():
+		return hasPassed(hurriedTimeout, w.since)
 	case f.isCutOff():
 		return hasPassed(max(cutOffTimeout, slowTimeout+cutOffTimeout-patientTimeout), w.since)
 	case text == "":
 		return true
-	case isBeatOf(text, f.deserted.Load()):
-		return hasPassed(hurriedTimeout, w.since) && hasPassed(hurriedRecovery, storeFailed)
 	case f.awaited.Load() && hasPassed(starvedTime, w.late):
 		return hasPassed(slowTimeout, w.since) && hasPassed(hurriedRecovery, storeFailed)
 	}

@@ -97,13 +97,13 @@ func (f *Fleet) awaitCutOff(ctx context.Context) bool {
 	cutOff, outdone := f.world.Clock(), f.world.Clock()
 	for tick.Wait(ctx, nil) {
 		now := f.world.Clock()
-		if !f.isCutOff() {
+		if !f.isCutOff() || f.files.liveAt(now) == nil { // the others' votes may be stuck in the store
 			cutOff = now
 		}
 		if !f.isOutdone() {
 			outdone = now
 		}
-		if now-cutOff > resignAfter || now-outdone >= yieldAfter {
+		if now-cutOff > resignAfter+2*f.slack(now) || now-outdone >= yieldAfter {
 			f.log.Warn("another proxy should decide which servers are in use: this one does not reach a server that others reach", "pool", f.pool)
 			return true
 		}
