@@ -106,7 +106,7 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 // reviewNodes decides for each node until when commands wait for its permit. It returns that time for the pool's permit.
 func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.Duration) {
 	now, alone := f.world.Clock(), coordination.NodesStandAlone(p, f.isDurable())
-	patience = f.vigil.Patience()
+	patience, slack := f.vigil.Patience(), f.slack(now)
 	var lapsed []int
 	for i := range f.permits {
 		permit := &f.permits[i]
@@ -119,7 +119,7 @@ func (f *Fleet) reviewNodes(ctx context.Context, p *state.Plan) (patience time.D
 		if p.Servers[i].Down != "" {
 			permit.since = max(permit.since, now)
 		} else if alone || f.usable && f.follower.ConfirmsItself(i) {
-			until = max(permit.since+overdueAfter(&p.Servers[i]), f.vigil.PatienceWith(i))
+			until = max(permit.since+overdueAfter(&p.Servers[i], slack), f.vigil.PatienceWith(i))
 		}
 		if alone {
 			patience = max(patience, until)
@@ -153,10 +153,11 @@ func afterReview(until, now time.Duration) time.Duration {
 
 func (f *Fleet) isDurable() bool { return f.refuge == 0 }
 
-// overdueAfter returns how long commands wait for a node's own confirmation. That of a node with replicas may need the drop of one.
-func overdueAfter(node *state.Planned) time.Duration {
+// overdueAfter returns how long commands wait for a node's own confirmation. That of a node with replicas may need the drop of one,
+// which takes longer in a slow fleet. slack is the result of Fleet.slack.
+func overdueAfter(node *state.Planned, slack time.Duration) time.Duration {
 	if node.Replication != nil {
-		return maxHold
+		return maxHold + 4*slack
 	}
 	return fleetPermit
 }
