@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -95,5 +96,5 @@ func TestPopThatHasWaitedLearnsThatNoConnectionIsFree(t *testing.T) {
 	f.sends("BLPOP k 0.5\r\n")
 	f.core.Servers.Server(0).Release()
 	f.refusesFor(2*time.Second, nil)
-	f.gets("-" + session.ErrNoneFree + "\r\n")
+	f.gets("-" + backend.TextNoneFree + "\r\n")
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/proxy/session"
+	"ringmain/internal/backend"
 )
 
 // expectsDedicated checks how many dedicated connections to a server are in use, and how many are
@@ -33,7 +33,7 @@ func TestWaitForDedicatedConnectionsTimesOut(t *testing.T) {
 		f.s.Writable()
 	}
 	f.sends(wait)
-	f.gets("-" + session.ErrNoneFree + "\r\n")
+	f.gets("-" + backend.TextNoneFree + "\r\n")
 	f.expectsDedicated(0, 0, 0)
 }
 

@@ -3,7 +3,7 @@ package proxy
 import (
 	"testing"
 
-	"ringmain/proxy/session"
+	"ringmain/internal/backend"
 	"ringmain/proxy/tracking"
 	"ringmain/resp"
 )
@@ -61,7 +61,7 @@ func TestTrackingIsRefusedWithoutDedicatedConnections(t *testing.T) {
 	late.sends("HELLO 3\r\n")
 	late.client.takeOutput()
 	late.sends("CLIENT TRACKING ON\r\n")
-	late.gets("-" + session.ErrNoneFree + "\r\n")
+	late.gets("-" + backend.TextNoneFree + "\r\n")
 	late.sends("CLIENT TRACKING OFF\r\n")
 	late.gets("+OK\r\n")
 	if late.client.aborted {

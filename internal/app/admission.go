@@ -13,11 +13,11 @@ import (
 )
 
 // spareFiles is the number of file descriptors for everything except clients and connections to servers. 64 of them are
-// for HTTP: 32 for admin.address, and 32 for admin.probe_address.
+// for HTTP: 32 for admin.address, and 32 for admin.probe_address. Dedicated connections get another 32.
 const spareFiles = 160
 
 // clientLimit returns how many clients can connect. This is limits.clients, or a lower number if the process cannot open
-// enough files.
+// enough files. It also sets the limit of a.files, which clients share with dedicated connections.
 func (a *App) clientLimit(cfg *config.Config) int {
 	limit := cfg.Limits.Clients
 	files, known := openFiles()
@@ -29,12 +29,21 @@ func (a *App) clientLimit(cfg *config.Config) int {
 	if slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Secure.On }) {
 		reserved += 2 * a.handshakes.limit
 	}
+	a.files.SetLimit(max(1, files-reserved))
 	if most := files - reserved; most < limit {
 		a.log.Warn("fewer clients than limits.clients can connect: the process may not open more files",
 			"limits.clients", limit, "possible", max(1, most), "open_files", files)
 		return max(1, most)
 	}
 	return limit
+}
+
+// connectedClients returns the number of clients' connections. Any goroutine may call it once the loops exist.
+func (a *App) connectedClients() (n int) {
+	for _, w := range a.loops {
+		n += w.loop.Clients()
+	}
+	return n
 }
 
 // handshakeLimit returns maxHandshakes, or a lower number if the process cannot open enough files.
@@ -76,6 +85,9 @@ func (d *admission) assign(c *netClient, acceptedBy *local.Listener, t *tenure.T
 		if w.loop.Clients() < best.loop.Clients() {
 			best = w
 		}
+	}
+	if !d.app.files.AllowsClient(total) {
+		limit = min(limit, total-maxRefused) // no descriptor is left to wait for the client with
 	}
 	switch {
 	case total < limit && acceptedBy.Settings().Sentinel:

@@ -17,6 +17,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"ringmain/internal/admin"
+	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools"
@@ -43,6 +44,7 @@ type App struct {
 	loops      []*worker
 	listeners  []*listener
 	admission  *admission
+	files      backend.Files
 	teardown   []func() error // run in reverse order
 	ready      chan struct{}  // closed when clients can connect
 	work       sync.WaitGroup // the goroutines of event loops, of listeners and of the method drain

@@ -72,7 +72,11 @@ func (c *Conn) awaitsLateHandshake(now time.Duration) bool {
 func (c *Conn) attemptSucceeded() {
 	s, now := c.server, c.server.loop.Elapsed()
 	s.handshakeLimit = max(handshakeMargin*(now-c.handshake.began), s.handshakeLimit/2)
-	if c.dedicated != nil && c.dedicated.Blocked() { // the server only begins to count its timeout now
+	if c.dedicated == nil {
+		return
+	}
+	c.dedicated.opened(now - c.handshake.began)
+	if c.dedicated.Blocked() { // the server only begins to count its timeout now
 		c.deadlines.standStill(now)
 	}
 }

@@ -243,15 +243,22 @@ func (c *Conn) queued() int {
 }
 
 // dial begins to connect. If the address of the server is not known,
-// the connection waits until Server.Move calls dial again. It also waits for its inbox.
+// the connection waits until Server.Move calls dial again. A dedicated connection also waits for its inbox and its turn.
 func (c *Conn) dial() {
 	s := c.server
 	c.redial = nil
 	if s.address == "" || c.dedicated != nil && c.dedicated.AwaitsInbox() {
 		c.state = waiting
+		if c.dedicated != nil && c.dedicated.turn == hasTurn {
+			c.dedicated.endTurn()
+		}
 		if c.pubSub != nil && c.attempt != nil && s.markedDown != nil { // call Down now: a server that is down can be without an address for a long time, and then there is no attempt to connect
 			c.pubSub.handler.Down(true)
 		}
+		return
+	}
+	if c.dedicated != nil && !c.dedicated.takeTurn() {
+		c.state = waiting
 		return
 	}
 	c.beginAttempt()

@@ -107,7 +107,11 @@ func (d *deadlines) check() {
 	now := c.server.loop.Elapsed()
 	switch c.state {
 	case waiting, dialling, handshaking:
-		d.checkUnready(now)
+		if c.dedicated != nil && c.dedicated.turn == awaitsTurn && c.server.address != "" {
+			c.dedicated.reviewTurn(now)
+		} else {
+			d.checkUnready(now)
+		}
 	case ready:
 		if c.dedicated != nil && c.dedicated.paused {
 			d.standStill(now)

@@ -42,6 +42,9 @@ type Dedicated struct {
 	tracks      bool     // see Tracks
 	watcher     Receiver // see SetWatcher
 	inbox       *inbox   // nil, except after DedicatedWithInbox
+	turn        turn
+	queuedAt    time.Duration // the Elapsed time since which it awaits its turn
+	hasFile     bool          // it counts in Options.Files
 }
 
 // NoTimeout is the argument maxWait of SendBlocking for requests without a timeout.
@@ -52,7 +55,7 @@ const maxPush = 16 << 20
 
 // Dedicated reserves a connection for h, with the given protocol version and database. If the connection is not ready yet,
 // requests on it wait until its handshake is complete. If there are already too many dedicated connections, Dedicated
-// returns nil. The caller can then call Server.Wait, to be told when it can try again.
+// returns nil, and NoneFree says why. The caller can then call Server.Wait, to be told when it can try again.
 func (s *Server) Dedicated(protocol, database int, h Holder) *Dedicated {
 	for i := len(s.free) - 1; i >= 0; i-- {
 		d := s.free[i]
@@ -63,26 +66,22 @@ func (s *Server) Dedicated(protocol, database int, h Holder) *Dedicated {
 		d.holder = h
 		return d
 	}
+	if !s.mayAdd(1) {
+		return nil
+	}
 	d := s.addDedicated(protocol, database, h)
-	switch {
-	case d == nil:
-	case s.closed:
+	if s.closed {
 		d.conn.stop(reasonStopping)
-	default:
+	} else {
 		d.conn.dial()
 	}
 	return d
 }
 
-// addDedicated returns a new connection that has not dialled yet, or nil if there are too many.
+// addDedicated returns a new connection that has not dialled yet. Call mayAdd first.
 func (s *Server) addDedicated(protocol, database int, h Holder) *Dedicated {
-	if len(s.dedicated) >= s.opt.Dedicated {
-		if len(s.free) == 0 {
-			return nil
-		}
-		s.free[0].Close() // none of the unused connections is suitable, so close the oldest one to make room
-	}
-	d := &Dedicated{conn: newConn(s, protocol, database), holder: h}
+	d := &Dedicated{conn: newConn(s, protocol, database), holder: h, hasFile: true}
+	s.opt.Files.count(1)
 	d.conn.dedicated = d
 	s.dedicated = append(s.dedicated, d)
 	return d
@@ -178,6 +177,15 @@ func (c *Conn) hasClientRequests() bool {
 	return false
 }
 
+// ended gives back what a connection has taken that is closed for good.
+func (d *Dedicated) ended() {
+	d.endTurn()
+	if d.hasFile {
+		d.hasFile = false
+		d.conn.server.opt.Files.count(-1)
+	}
+}
+
 // removeDedicated removes a closed connection from the server's lists.
 func (s *Server) removeDedicated(d *Dedicated) {
 	same := func(other *Dedicated) bool { return other == d }
@@ -198,6 +206,8 @@ func (s *Server) removeDedicated(d *Dedicated) {
 func (d *Dedicated) lost(errs failures, acceptedBytes uint64) {
 	c := d.conn
 	c.state = stopped
+	c.deadlines.stop()
+	d.ended()
 	c.server.removeDedicated(d)
 	c.failAll(errs, acceptedBytes)
 	if h := d.holder; h != nil {

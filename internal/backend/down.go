@@ -79,6 +79,9 @@ func (c *Conn) stop(reason string) {
 	}
 	sent := c.mayHaveSent()
 	c.state = stopped
+	if c.dedicated != nil {
+		c.dedicated.ended()
+	}
 	c.countConnected(false)
 	c.deadlines.stop()
 	if c.redial != nil {

@@ -180,7 +180,7 @@ func (d *Dedicated) Draining() bool { return len(d.drains) > 0 }
 func (d *Dedicated) closeIfDrained() {
 	switch {
 	case !d.Draining():
-	case d.conn.queue.len() == 0:
+	case d.conn.queue.len() == 0, d.turn == awaitsTurn && d.resumable():
 		d.closeDrained()
 	case d.Blocked():
 		d.unblockForDrain()

@@ -114,6 +114,9 @@ func (c *Conn) firstSteps(password string) (steps []step) {
 		if opt.Replica { // without READONLY, the replica would redirect all reads to its primary
 			steps = append(steps, step{[]string{"READONLY"}, required("READONLY", '+')})
 		}
+		if opt.LeavesRoom && c.dedicated != nil {
+			steps = append(steps, step{[]string{"INFO", "clients"}, c.readRoom})
+		}
 		if opt.Wait > 0 {
 			steps = append(steps, step{[]string{"PING"}, readLoaded})
 		}
@@ -208,6 +211,8 @@ func (c *Conn) handshakePiece(b []byte, last bool) {
 	case errors.Is(err, errReplica):
 		c.server.suspect(false)
 		c.abort(err.Error(), nil)
+	case errors.Is(err, errNoRoom):
+		c.abort(err.Error()+": raise its maxclients", err)
 	case isRejection(err) && c.retryLogin(err):
 	case err != nil:
 		c.abort("refused the handshake ("+err.Error()+")", err)

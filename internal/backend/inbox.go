@@ -25,7 +25,7 @@ var requestID = resp.AppendCommand(nil, "CLIENT", "ID")
 // available. request returns the CLIENT TRACKING that redirects to inboxID. It is sent before all other requests, and to gets
 // its outcome, never before DedicatedWithInbox has returned.
 func (s *Server) DedicatedWithInbox(database int, h Holder, request func(inboxID int64) []byte, to Receiver) *Dedicated {
-	if inUse, _ := s.DedicatedCount(); inUse+2 > s.opt.Dedicated || s.closed {
+	if s.closed || !s.mayAdd(2) {
 		return nil
 	}
 	in := &inbox{request: request, to: to}
@@ -41,7 +41,7 @@ func (s *Server) DedicatedWithInbox(database int, h Holder, request func(inboxID
 // available. request and to are as for DedicatedWithInbox, but the request is sent after all others.
 func (d *Dedicated) AddInbox(request func(inboxID int64) []byte, to Receiver) bool {
 	s := d.conn.server
-	if inUse, _ := s.DedicatedCount(); inUse >= s.opt.Dedicated || s.closed {
+	if s.closed || !s.mayAdd(1) {
 		return false
 	}
 	in := &inbox{owner: d, request: request, to: to}

@@ -99,7 +99,7 @@ func (s *Server) Address() string { return s.address }
 
 // followAddress makes all connections use the current address.
 func (s *Server) followAddress(reason string) {
-	s.handshakeLimit = 0
+	s.handshakeLimit, s.room = 0, room{}
 	s.eachConn(func(c *Conn) { c.followAddress(reason) })
 }
 

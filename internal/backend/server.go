@@ -85,8 +85,11 @@ type Options struct {
 	// There is an exception for large requests: as long as at most ioloop.LowWater bytes per connection are waiting,
 	// Server.Admits allows a request of any size.
 	Queue int
-	// Dedicated limits the number of dedicated connections of one loop.
-	Dedicated int
+	// Dedicated limits the number of dedicated connections of one loop, and Openings how many of them it opens at once, unless it is 0.
+	Dedicated, Openings int
+	// If LeavesRoom is set, dedicated connections stay below the server's maxclients. Files, which may be nil, limits them, too. See room.go.
+	LeavesRoom bool
+	Files      *Files
 	// Spares limits the number of spare connections for each shared connection, see Server.CountSwitches. If a reply has at
 	// least LargeReply bytes, new requests use a spare connection, so that they do not have to wait for this reply.
 	Spares, LargeReply int
@@ -185,8 +188,10 @@ type Server struct {
 	control      *Conn // nil until needed
 	dedicated    []*Dedicated
 	free         []*Dedicated // dedicated connections that no session uses
-	pubSub       *PubSubConn  // nil until needed
-	tracker      *PubSubConn  // see Track; nil until needed
+	openings     openings
+	room         room
+	pubSub       *PubSubConn // nil until needed
+	tracker      *PubSubConn // see Track; nil until needed
 	pendingKills []pendingKill
 	witnesses    []*witness // at most one for each address
 	neighbours   *[]*Server // see ShareKills; may be nil
@@ -256,7 +261,7 @@ func NewServer(loop ioloop.Loop, opt *Options) *Server {
 }
 
 // Use replaces the options. New timeouts apply from the next request, and a new login from the next connection. Only
-// Connect, Request, Slow, Wait, Username, Queue and the zones can be different from the previous options.
+// Connect, Request, Slow, Wait, Username, Queue, Dedicated and the zones can be different from the previous options.
 func (s *Server) Use(opt *Options) {
 	s.opt = opt
 	s.queuedBound = opt.Queue + 1 // so the next call of Admits counts the bytes again, and checks Held

@@ -94,6 +94,10 @@ var temporaryErrors = []string{tooManyClients, "LOADING ", "BUSY ", "MASTERDOWN 
 // connectFailure returns the error for requests that fail because Ringmain could not connect to the server. If the
 // server has refused the handshake with a temporary error, clients get the server's own text.
 func (s *Server) connectFailure(address, reason string, cause error) *Failure {
+	if errors.Is(cause, errNoRoom) && s.room.refusal != nil {
+		refusal := *s.room.refusal
+		return &refusal
+	}
 	f := s.failureAt(address, reason)
 	servesOthers := s.opt.Facts.connected.Load() > 0
 	var r *handshakeError

@@ -36,7 +36,6 @@ type pool struct {
 	log            *slog.Logger
 	access         atomic.Pointer[direct.Access] // has the settings in force
 	connName       string                        // of the connections of event loops
-	dedicated      int                           // see backend.Options.Dedicated
 
 	sentinelLogin *credentials.Login // see openDirectory
 
@@ -64,9 +63,6 @@ type pool struct {
 func loginPath(pool string) string         { return "pools." + pool + ".auth" }
 func sentinelLoginPath(pool string) string { return "pools." + pool + ".sentinel.auth" }
 
-// maxDedicated is the maximum number of dedicated connections to a server, for all event loops together.
-const maxDedicated = 4096
-
 // maxSpares is the maximum number of spare connections for each shared connection to a server.
 const maxSpares = 3
 
@@ -77,7 +73,7 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation, dedicated: maxDedicated / next.Loops}
+	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation}
 	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
 	if cfg.IsManaged() {
 		a.ClientName = remote.NamePrefix + remote.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
@@ -124,7 +120,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 	a := p.access.Load()
 	opt := &backend.Options{
 		Password: a.Login.Password, NextPassword: a.Login.Next, PasswordInFile: a.Config.Auth.Password.File() != "", ClientName: p.connName,
-		Dedicated: p.dedicated, Spares: maxSpares, LargeReply: backend.LargeReply,
+		LeavesRoom: true, Files: p.all.files, Spares: maxSpares, LargeReply: backend.LargeReply,
 		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.New(p.all.world).Float64, Log: p.all.log,
 		Suspect: func(refused bool) {
 			p.checks.monitor.Suspect(slot, refused)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools/copies"
@@ -52,6 +53,8 @@ type Settings struct {
 	Badge string
 	// Sidecar is nil unless the configuration is a result of its method Adapt.
 	Sidecar *Sidecar
+	// Files limits the dedicated connections of all pools. It may be nil.
+	Files *backend.Files
 }
 
 // Pools runs all pools of a process. Once Start has returned, any goroutine may call the exported methods, but only one reload may
@@ -75,6 +78,7 @@ type Pools struct {
 	starting []*pool     // see Await
 
 	sidecar  *Sidecar
+	files    *backend.Files
 	clients  Clients
 	together together
 	refusals atomic.Pointer[[]api.Cost] // the costs for which the latest reload was refused, or nil
@@ -96,7 +100,7 @@ func New(set Settings) (*Pools, error) {
 	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
 	all.release = set.Release
 	all.clients = set.Clients
-	all.sidecar = set.Sidecar
+	all.sidecar, all.files = set.Sidecar, set.Files
 	all.reloaded = make(chan struct{}, 1)
 	all.loops.world = set.World
 	all.current.Store(&version{Table: pipeline.Empty()})

@@ -6,7 +6,6 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/session"
 )
 
 // A null says that the queue was empty, which only a server can know. This file decides how a call ends that no server takes.
@@ -27,8 +26,6 @@ const (
 	denied                      // the server works, but refuses another connection
 	full                        // like denied, with an error that clients know
 )
-
-var noneFree = obstacle{full, session.ErrNoneFree}
 
 // obstacleOf returns the obstacle for a failure that has changed nothing.
 func obstacleOf(f *backend.Failure) obstacle {

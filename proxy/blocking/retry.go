@@ -50,7 +50,7 @@ func (c *Call) attempt() {
 	}
 	c.conn, c.tracks = s.Conns().TryReserve(p)
 	if c.conn == nil {
-		c.await(p, noneFree)
+		c.await(p, obstacle{full, s.Servers().Server(p.Server).NoneFree()})
 		return
 	}
 	if c.pausedAt != 0 {

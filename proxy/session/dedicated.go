@@ -65,7 +65,7 @@ func (c *Conns) open(p router.Place) (d *backend.Dedicated, done bool) {
 	}
 	c.waitingSince = 0
 	server.CancelWait(s)
-	s.Fail(ErrNoneFree)
+	s.Fail(server.NoneFree())
 	return nil, true
 }
 
@@ -87,9 +87,6 @@ func (c *Conns) TryOpenWithInbox(p router.Place, request func(inboxID int64) []b
 	}
 	return d
 }
-
-// ErrNoneFree is the error for a command that gets no connection.
-const ErrNoneFree = "ERR too many clients wait, watch keys or track them: all dedicated connections to the server are in use"
 
 // timeout is called when a command has waited for a dedicated connection for the whole timeout. The session
 // tries the command once more. If there is still no connection, the command fails.

@@ -5,7 +5,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/metric"
-	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -48,8 +47,8 @@ func (t *State) begin(wasTracking bool, done func(refusal []byte)) {
 type receiver interface {
 	backend.Receiver
 	// noConnection is called if no dedicated connection to the server is available. In this case, there will be no
-	// reply.
-	noConnection()
+	// reply. text is the error that says why.
+	noConnection(text string)
 }
 
 // disconnect disconnects a client because its cached values are no longer tracked.
@@ -87,11 +86,11 @@ func (t *start) Reply(_ uint64, b []byte, last bool) {
 func (t *start) Failed(uint64, *backend.Failure) { t.answered() }
 
 // noConnection implements receiver.
-func (t *start) noConnection() {
+func (t *start) noConnection(text string) {
 	if t.wasTracking {
 		t.state.disconnect(errCannotTrack)
 	} else if t.refusal == nil {
-		t.refusal = redcon.AppendError(nil, session.ErrNoneFree)
+		t.refusal = redcon.AppendError(nil, text)
 	}
 }
 
@@ -129,7 +128,7 @@ func (t *retry) Reply(_ uint64, b []byte, _ bool) {
 }
 
 // noConnection implements receiver.
-func (t *retry) noConnection() { t.state.disconnect(errCannotTrack) }
+func (t *retry) noConnection(string) { t.state.disconnect(errCannotTrack) }
 
 // Failed implements backend.Receiver.
 func (t *retry) Failed(uint64, *backend.Failure) {}

@@ -90,7 +90,7 @@ func (t *State) trackAt(p router.Place, to receiver) bool {
 		d = t.open(p)
 	}
 	if d == nil {
-		to.noConnection()
+		to.noConnection(t.s.Servers().Server(p.Server).NoneFree())
 		return false
 	}
 	t.dedicated[index(p)] = d

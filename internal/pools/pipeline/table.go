@@ -65,6 +65,12 @@ func (t *Table) Configure(cfg *proxy.Config) {
 // readers has the values of backend.Options.Reads, by the setting `reads`.
 var readers = map[string]backend.Reads{"primary": backend.ReadsPrimary, "replica": backend.ReadsReplica, "any": backend.ReadsAny}
 
+// These limits are for the dedicated connections to a server, on all event loops together.
+const (
+	leastDedicated = 4096 // how many are allowed with any limits.clients
+	maxOpenings    = 32   // how many are opened at once
+)
+
 // applySettings sets the options that a reload can change, and reports whether they were different.
 func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	p, old := cfg.Pools[opt.Pool], *opt
@@ -72,6 +78,8 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	opt.Wait = time.Duration(p.MaxWait())
 	opt.Username = p.Auth.Username
 	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops // each event loop gets an equal part
+	opt.Dedicated = max(leastDedicated, 2*cfg.Limits.Clients) / cfg.Loops // a client that tracks keys in RESP2 needs two
+	opt.Openings = max(1, maxOpenings/cfg.Loops)
 	opt.Reads = readers[p.Reads]
 	opt.Zone = cfg.Zone
 	opt.ZoneOf = nil
@@ -80,7 +88,7 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	}
 	zoned := opt.ZoneOf != nil || old.ZoneOf != nil // functions cannot be compared
 	return zoned || opt.Zone != old.Zone || opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Wait != old.Wait ||
-		opt.Username != old.Username || opt.Queue != old.Queue
+		opt.Username != old.Username || opt.Queue != old.Queue || opt.Dedicated != old.Dedicated
 }
 
 // Hedges returns the value of proxy.Config.Hedges for a configuration.
