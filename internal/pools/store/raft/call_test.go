@@ -45,6 +45,8 @@ func TestRequestThatIsGivenUpCostsNoConnection(t *testing.T) {
 			t.Error("the caller has waited beyond its deadline")
 		}
 		time.Sleep(time.Second)
+		w.mu.Lock()
+		defer w.mu.Unlock()
 		if n := len(w.idle[testAddress]); n != 1 {
 			t.Errorf("%d connections are left", n)
 		}
