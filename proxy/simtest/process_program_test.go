@@ -23,6 +23,7 @@ import (
 type program struct {
 	s       *scene
 	host    string
+	ip      string // of its machine, or "" if that is unknown
 	loops   []*sim.Loop
 	control *sim.Loop     // runs everything else; it can stand still while the other loops serve clients
 	skew    time.Duration // see unevenLoop
@@ -49,7 +50,7 @@ type program struct {
 // begin makes a new process, without tasks.
 func (p *program) begin() {
 	p.pace = newSimPace(p.s, p.control)
-	p.world = &simWorld{simPace: p.pace}
+	p.world = &simWorld{simPace: p.pace, ip: &p.ip}
 	p.pools = nil
 	p.cores = nil
 }

@@ -17,8 +17,9 @@ import (
 // simWorld is the simulation as the pools of one process see it. It implements pools.World.
 type simWorld struct {
 	*simPace
-	tap      tap // for direct connections, or nil
-	nearRoom int // see nearStore.room
+	tap      tap     // for direct connections, or nil
+	nearRoom int     // see nearStore.room
+	ip       *string // program.ip
 	// monitor makes the monitor of a pool. If it is nil, pools get a simMonitor.
 	monitor func(pools.Checked) pools.Monitor
 }
@@ -27,8 +28,8 @@ func (w *simWorld) NearStore(int) near.Store {
 	return &nearStore{s: w.s, room: w.nearRoom, entries: map[uint64]*near.Entry{}}
 }
 
-func (*simWorld) NewProber(health.Target) *health.Prober       { return nil }
-func (*simWorld) AddressToward(context.Context, string) string { return "" }
+func (*simWorld) NewProber(health.Target) *health.Prober         { return nil }
+func (w *simWorld) AddressToward(context.Context, string) string { return *w.ip }
 
 func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
 	if w.monitor != nil {

@@ -44,6 +44,7 @@ type progressCase struct {
 	twoCopies          bool // min_copies: 2
 	readsAny           bool // reads: any
 	spread             int  // the number of machines with servers, or 0 for a machine for each process
+	sharesAddresses    bool // a proxy has the IP address of a server on its machine
 	moveRate           int  // moves.rate, or 0 for the default
 	persistence        persistence
 	mutant             failoverMutant
@@ -138,6 +139,9 @@ func newProgressRun(seed uint64, trace io.Writer, c progressCase) *progressRun {
 	r.writes = make([][]*appended, len(r.keys))
 	r.witness = oneOf(r.failoverRun, r.processes...)
 	r.place()
+	if c.sharesAddresses {
+		r.shareAddresses()
+	}
 	return r
 }
 

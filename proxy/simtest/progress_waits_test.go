@@ -48,6 +48,9 @@ var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a
 func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 	status := r.witness.statuses[g.key]
 	return status.InUse && slices.ContainsFunc(status.Replication.Replicas, func(entry state.Replica) bool {
+		if !entry.Diverged {
+			return false
+		}
 		// The ledger has no scripts, but any of them may write.
 		hasMore := r.scripts && g == r.victim && entry.Fork.Writes != 0 && r.serverAt(entry.Address).counter() > entry.Fork.Writes
 		r.eachWrite(g, func(w *appended) {
@@ -58,7 +61,7 @@ func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {
 		hasLaterTerm := ok && m.Replication != nil && entry.Fork.Term != 0 && m.Replication.Term > entry.Fork.Term
 		own := state.ProgressOf(&m, 0)
 		hasLaterMarker := own.Term == entry.Fork.Term && (own.Epoch > entry.Fork.Epoch || own.Serial > entry.Fork.Serial)
-		return entry.Diverged && (keptCopy.when(hasMore) || laterMarker.when(ok && entry.Fork.Term != 0 && hasLaterMarker) ||
-			unorderedCopy.when(hasLaterTerm && entry.Audit.RunID == ""))
+		return keptCopy.when(hasMore) || laterMarker.when(ok && entry.Fork.Term != 0 && hasLaterMarker) ||
+			unorderedCopy.when(hasLaterTerm && entry.Audit.RunID == "")
 	})
 }

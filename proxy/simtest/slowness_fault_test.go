@@ -87,7 +87,7 @@ func (r *slowRun) slowDownSyncs() {
 	if raft := r.store.raft; raft != nil {
 		raft.syncTime = r.between(slowSync, time.Second)
 		raft.isImpatient = r.w.Rand().IntN(3) == 0
-		r.failoverLimit = slowStoreFailoverTime
+		r.hasSlowStore = true
 		r.note("a sync of the store takes %v, and callers give writes up: %v", raft.syncTime, raft.isImpatient)
 	}
 }
@@ -134,7 +134,7 @@ func (r *slowRun) patience() time.Duration {
 	if r.hasLongStalls {
 		return slowSpan
 	}
-	return time.Minute
+	return r.failoverLimit() + time.Second
 }
 
 // coordinatorsMachine returns the machine of the coordinator, or of the sole proxy.

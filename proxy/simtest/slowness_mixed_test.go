@@ -28,7 +28,6 @@ func (r *slowRun) mixSlowness() {
 		(*slowRun).slowDownSyncs)(r)
 	if r.w.Rand().IntN(4) == 0 {
 		oneOf[slowness](f, (*slowRun).slowDownSyncs, (*slowRun).slowDownHandshakes)(r)
-		r.failoverLimit = max(r.failoverLimit, 2*slowFailoverTime)
 	}
 	events := []slowEvent{
 		func(r *slowRun) { r.pause(r.between(3*time.Second, 8*time.Second)) },

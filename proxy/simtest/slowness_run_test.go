@@ -20,11 +20,10 @@ var (
 )
 
 const (
-	// slowFailoverTime is the longest pause of a node whose primary dies among slow machines.
-	slowFailoverTime = 15 * time.Second
-	// slowStoreFailoverTime is for slow disks, on which each plan and each step of Raft's election takes two syncs.
-	slowStoreFailoverTime = 50 * time.Second
-	// maxDials is how many connections a proxy may open to one server, on average, while machines are only slow.
+	// usualSlowFailover is the pause of a node whose primary dies among slow machines, in nine of ten runs. It is a sum of random waits
+	// for moments in which two machines run, so a single run only has to keep longestSlowFailover.
+	usualSlowFailover, longestSlowFailover = 15 * time.Second, 45 * time.Second
+	// maxDials is how many connections an event loop may open to one server in a slowSpan, on average, while machines are only slow.
 	maxDials = 4
 )
 
@@ -46,8 +45,6 @@ type slowRun struct {
 	mayFail, mayPromote bool
 	// hasLongStalls is set if the pool need not get anything done until the slowness ends.
 	hasLongStalls bool
-	// failoverLimit is the longest time that the field failover may have.
-	failoverLimit time.Duration
 }
 
 // slowFigures are the results of a slowRun.
@@ -56,6 +53,8 @@ type slowFigures struct {
 	failed   map[string]int // commands by their error, without numbers
 	// longestWait is that of a command for its reply, and failover that of a node for a write after a machine has died, or 0.
 	longestWait, failover time.Duration
+	// hasSlowStore is set if each plan, and each step of Raft's election, has taken two slow syncs.
+	hasSlowStore bool
 	// These count from the first slowness on.
 	promotions, drops, takeovers, redials int
 }
@@ -73,8 +72,8 @@ type slowUser struct {
 
 // runSlow plays a case, and then demands that the pool becomes whole by itself.
 func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
+	c.pool.sharesAddresses = seed%4 != 0
 	r := &slowRun{progressRun: newProgressRun(seed, trace, c.pool), slowFigures: slowFigures{failed: map[string]int{}}}
-	r.failoverLimit = slowFailoverTime
 	r.prepareSpare()
 	defer func() {
 		for _, p := range r.processes {
@@ -113,7 +112,7 @@ func (r *slowRun) prepareSpare() {
 
 func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	clear(r.counts)
-	coordinators, dials := len(r.coordinators), r.dials
+	began, coordinators, dials := r.w.Now(), len(r.coordinators), r.dials
 	play(r)
 	r.calmDown()
 	calmed := r.w.Now()
@@ -131,12 +130,28 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	switch {
 	case err != nil:
 		return err
-	case !r.mayPromote && !r.moves && r.redials > maxDials*len(r.processes)*len(r.allServers()):
+	case !r.mayPromote && !r.moves && r.redials > r.dialLimit(calmed-began):
 		return fmt.Errorf("%w: %d times", errRedialling, r.redials)
-	case r.failover > r.failoverLimit:
+	case r.failover > r.failoverLimit():
 		return fmt.Errorf("%w: the failover takes %v", errStalled, r.failover)
 	}
 	return nil
+}
+
+// dialLimit returns how often all proxies may dial while machines are slow for the time d.
+func (r *slowRun) dialLimit(d time.Duration) (limit int) {
+	for _, p := range r.processes {
+		limit += maxDials * len(p.loops) * len(r.allServers())
+	}
+	return int(time.Duration(limit) * max(d, slowSpan) / slowSpan)
+}
+
+// failoverLimit returns the longest time that a failover may take in this run.
+func (r *slowRun) failoverLimit() time.Duration {
+	if r.hasSlowStore && r.isStarving {
+		return 2 * longestSlowFailover
+	}
+	return longestSlowFailover
 }
 
 // checkUnnoticed fails the run if mere slowness has cost a command or a primary so far.

@@ -110,6 +110,7 @@ func surveySlowness(t *testing.T, n int, caseOf func(seed uint64) slowCase) {
 		return nil
 	})
 	t.Log(summaryOf(all))
+	checkUsualFailover(t, failoversOf(all, false))
 	if len(faults) == 0 {
 		return
 	}
@@ -130,10 +131,29 @@ func surveySlowness(t *testing.T, n int, caseOf func(seed uint64) slowCase) {
 	t.Error(text)
 }
 
+// failoversOf returns the times of the failovers in the runs with a slow store, or in the others.
+func failoversOf(all []slowFigures, hasSlowStore bool) (times pauses) {
+	for _, f := range all {
+		if f.failover > 0 && f.hasSlowStore == hasSlowStore {
+			times = append(times, f.failover)
+		}
+	}
+	return times
+}
+
+// checkUsualFailover demands usualSlowFailover, as far as the number of failovers allows a verdict.
+func checkUsualFailover(t *testing.T, times pauses) {
+	t.Helper()
+	const enoughForMedian, enoughForMost = 5, 100
+	if len(times) >= enoughForMedian && times.median() > usualSlowFailover || len(times) >= enoughForMost && times.percentile(90) > usualSlowFailover {
+		t.Errorf("too many failovers take more than %v", usualSlowFailover)
+	}
+}
+
 // summaryOf returns the sums and distributions of some runs' figures.
 func summaryOf(all []slowFigures) string {
 	sum := slowFigures{failed: map[string]int{}}
-	var waits, failovers pauses
+	var waits pauses
 	for _, f := range all {
 		sum.answered += f.answered
 		sum.promotions += f.promotions
@@ -143,14 +163,16 @@ func summaryOf(all []slowFigures) string {
 		for reply, n := range f.failed {
 			sum.failed[reply] += n
 		}
-		if waits = append(waits, f.longestWait); f.failover > 0 {
-			failovers = append(failovers, f.failover)
-		}
+		waits = append(waits, f.longestWait)
 	}
 	text := fmt.Sprintf("%d runs: %d commands succeed, %d promotions, %d drops, %d new coordinators, %d dials\nlongest wait of a run: %s",
 		len(all), sum.answered, sum.promotions, sum.drops, sum.takeovers, sum.redials, waits.distribution())
-	if failovers != nil {
-		text += "\nfailover: " + failovers.distribution()
+	if times := failoversOf(all, false); times != nil {
+		usual := howMany(times, func(d time.Duration) bool { return d <= usualSlowFailover })
+		text += fmt.Sprintf("\nfailover: %s; %d of %d within %v", times.distribution(), usual, len(times), usualSlowFailover)
+	}
+	if times := failoversOf(all, true); times != nil {
+		text += "\nfailover with a slow store: " + times.distribution()
 	}
 	for _, reply := range slices.Sorted(maps.Keys(sum.failed)) {
 		text += fmt.Sprintf("\n%d commands fail: %s", sum.failed[reply], reply)
@@ -160,7 +182,11 @@ func summaryOf(all []slowFigures) string {
 
 // distribution describes some pauses, of which there must be one.
 func (p pauses) distribution() string {
-	sorted := slices.Sorted(slices.Values(p))
-	at := func(percent int) float64 { return sorted[(len(p)-1)*percent/100].Seconds() }
+	at := func(percent int) float64 { return p.percentile(percent).Seconds() }
 	return fmt.Sprintf("least %.1f s, median %.1f s, 90 %% %.1f s, 99 %% %.1f s, most %.1f s", at(0), at(50), at(90), at(99), at(100))
+}
+
+// percentile returns the pause that a percentage of them do not exceed.
+func (p pauses) percentile(percent int) time.Duration {
+	return slices.Sorted(slices.Values(p))[(len(p)-1)*percent/100]
 }
