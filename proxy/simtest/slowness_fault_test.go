@@ -86,9 +86,11 @@ func (r *slowRun) stallAnyProcess() {
 func (r *slowRun) slowDownSyncs() {
 	if raft := r.store.raft; raft != nil {
 		raft.syncTime = r.between(slowSync, time.Second)
-		raft.isImpatient = r.w.Rand().IntN(3) == 0
+		if r.w.Rand().IntN(3) == 0 {
+			raft.givesUp = func() bool { return r.w.Rand().IntN(4) == 0 }
+		}
 		r.hasSlowStore = true
-		r.note("a sync of the store takes %v, and callers give writes up: %v", raft.syncTime, raft.isImpatient)
+		r.note("a sync of the store takes %v, and callers give writes up: %v", raft.syncTime, raft.givesUp != nil)
 	}
 }
 
@@ -113,7 +115,7 @@ func (r *slowRun) calmDown() {
 		s.HandshakeTime = 0
 	}
 	if r.store.raft != nil {
-		r.store.raft.syncTime, r.store.raft.isImpatient = 0, false
+		r.store.raft.syncTime, r.store.raft.givesUp = 0, nil
 	}
 }
 

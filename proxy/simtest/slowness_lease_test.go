@@ -34,7 +34,7 @@ var (
 func leaseMutants() []sourceMutant {
 	const role = "pools/coordination/role.go"
 	return []sourceMutant{
-		{"a stall before the sending goes unnoticed", "backend/permit.go", "«left <= 0» &&", "false", stallBeforeSendingScene.run, errEndedLease},
+		{"a stall before the sending goes unnoticed", "backend/permit.go", "case «left > 0»:", "true", stallBeforeSendingScene.run, errEndedLease},
 		{"a late reply passes the gate without a permit", "backend/passage.go", "c.passage.permitted = «c.server.HasPermit()»", "true",
 			stallBeforeTheReplyScene.runInAFleet, errLostWrite},
 		{"a permit counts from the answer", "pools/fleet/fleet.go", "f.follower.Observe(s.Address, «asked»,", "f.world.Clock()",

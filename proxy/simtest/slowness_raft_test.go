@@ -16,8 +16,8 @@ type modelRaft struct {
 	term    int
 	// syncTime is how long each disk takes for a sync.
 	syncTime time.Duration
-	// isImpatient makes callers give up some writes after StoreTimeout, as with etcd. These take effect all the same.
-	isImpatient bool
+	// givesUp, if set, decides whether the caller gives a write up after StoreTimeout, as with etcd. It takes effect all the same.
+	givesUp func() bool
 }
 
 // raftOperation is a kind of operation.
@@ -47,7 +47,7 @@ func (m *modelRaft) do(ctx context.Context, p *process, kind raftOperation, effe
 	const retryAfter, longestWait = 20 * time.Millisecond, 20 * time.Second
 	caller, answered, sentIn := m.memberOf(p), make(chan struct{}, 1), -1
 	end := p.pace.Clock() + longestWait
-	if m.isImpatient && kind == raftOnDisk && m.r.w.Rand().IntN(4) == 0 {
+	if kind == raftOnDisk && m.givesUp != nil && m.givesUp() {
 		end = p.pace.Clock() + realfleet.StoreTimeout
 	}
 	for outOfTouch := time.Duration(0); ctx.Err() == nil && p.pace.Clock() < end && outOfTouch <= realfleet.StoreTimeout; {

@@ -2,7 +2,10 @@ package simtest
 
 import (
 	"net"
+	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // The scenes in this file are about rules that keep a slow fleet going. They have no controls.
@@ -39,3 +42,23 @@ var desertedMachineScene = progressScene{progressCase{members: 3, nodes: 3, spre
 		r.fail(errStalled, "no member takes over within %v", limit)
 	}
 }}
+
+// The coordinator dies. The first plan of its successor takes effect after the request has been given up.
+var lateFirstPlanScene = progressScene{membersPool, func(r *progressRun, _ bool) {
+	raft := newModelRaft(r)
+	r.store.raft = raft
+	r.pause(time.Second)
+	former, before := r.decider(), len(r.coordinators)
+	r.witness = bestFirst(r.processes, func(p *process) bool { return p != former })[0]
+	raft.syncTime, raft.givesUp = slowSync, func() bool { return len(r.coordinators) == before }
+	r.strike(r.homes[former.host], machineDead)
+	decides := func(p *process) bool { return p != former && p.rerouter.View().Decides }
+	if !r.soon(time.Minute, func() bool { return howMany(r.processes, decides) > 0 }) || len(r.coordinators) != before+1 {
+		r.fail(errStalled, "the role is taken %d times, want once", len(r.coordinators)-before)
+	}
+	raft.syncTime, raft.givesUp = 0, nil
+}}
+
+func TestCoordinatorTakesItsRoleDespiteALateAnswer(t *testing.T) {
+	explore(t, tier.Seeds(5, 200), lateFirstPlanScene.run)
+}
