@@ -1,8 +1,10 @@
 package coordination
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -70,7 +72,7 @@ func (c *Coordinator) call(ctx context.Context, server, database int, args []str
 		return nil, err
 	}
 	if !c.fenced[server] {
-		if err := kill(forFence, c.isEarlierControl); err != nil {
+		if err := c.kill(forFence, c.isEarlierControl); err != nil {
 			return nil, err
 		}
 		if c.connects[server] != connects {
@@ -97,7 +99,7 @@ func (c *Coordinator) callAt(ctx context.Context, address string, args []string)
 		return reply, err
 	})
 	if !c.fencedAt[address] {
-		if err := kill(ask, c.isEarlierControl); err != nil {
+		if err := c.kill(ask, c.isEarlierControl); err != nil {
 			return nil, err
 		}
 		c.fencedAt[address] = true
@@ -148,7 +150,7 @@ func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
 }
 
 // kill closes those connections to a server for which mustClose returns true.
-func kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
+func (c *Coordinator) kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
 	reply, err := ask("CLIENT", "LIST")
 	if err != nil {
 		return err
@@ -157,11 +159,18 @@ func kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
 	if !ok {
 		return remote.ErrReply
 	}
-	for _, conn := range remote.ConnsIn(string(list)) {
-		if !mustClose(conn) {
-			continue
+	conns := slices.DeleteFunc(remote.ConnsIn(string(list)), func(conn remote.Conn) bool { return !mustClose(conn) })
+	for batch := range slices.Chunk(conns, remote.KillBatch) {
+		left := len(batch)
+		for _, conn := range batch {
+			c.mon.Go(func() {
+				_, failed := ask("CLIENT", "KILL", "ID", conn.ID)
+				err = cmp.Or(err, failed)
+				left--
+				c.mon.Changed()
+			})
 		}
-		if _, err := ask("CLIENT", "KILL", "ID", conn.ID); err != nil {
+		if c.mon.Await(context.Background(), pace.Never, func() bool { return left == 0 }); err != nil {
 			return err
 		}
 	}

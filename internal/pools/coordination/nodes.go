@@ -102,5 +102,5 @@ func (c *Coordinator) CloseOlder(ctx context.Context, server int) error {
 }
 
 func (c *Coordinator) closeOlder(ctx context.Context, server int) error {
-	return kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool { return conn.CarriesCommands() && conn.Moved() < c.closable })
+	return c.kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool { return conn.CarriesCommands() && conn.Moved() < c.closable })
 }

@@ -72,3 +72,6 @@ func (c *Conn) IsUnplanned() bool {
 	_, _, ok := c.Process()
 	return ok && !c.IsPlanned()
 }
+
+// KillBatch is how many connections a controller closes in one round trip.
+const KillBatch = 64

@@ -138,12 +138,13 @@ func (s *Servers) AwaitReplicas(ctx context.Context, address string, record *sta
 func (s *Servers) catchUp(ctx context.Context, entry state.Replica, primary *replset.Status, until time.Time) error {
 	const eager, pause = 20, 5 * time.Millisecond // a few round trips are usually enough
 	for polls := 1; ; polls++ {
+		isLate := !s.Now().Before(until) // by the question, because this process may stand still while the answer waits
 		found := poll(s.at(ctx, entry.Address), entry.Address)
 		reached, hopeless := found.CatchesUp(entry, primary)
 		if reached {
 			return nil
 		}
-		if hopeless || !s.Now().Before(until) || polls > eager && !s.Sleep(ctx, pause) {
+		if hopeless || isLate || polls > eager && !s.Sleep(ctx, pause) {
 			return fmt.Errorf("its replica at %s has not caught up, or has skipped a command", entry.Address)
 		}
 	}

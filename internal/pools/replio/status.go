@@ -19,7 +19,8 @@ import (
 
 // failed returns the status of a server that has not told its own.
 func failed(address string, err error) replset.Status {
-	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err), Life: lifeIn(err)}
+	life := lifeIn(err)
+	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err), Life: life, IsSilent: life == "" && remote.IsSilence(err)}
 }
 
 // signsOfLife has the words of a server's errors, which the error of a call quotes. It also does for a handshake that has failed.

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
 )
@@ -32,7 +31,7 @@ var dropRules = []struct {
 	applies func(*evidence) bool
 }{
 	{"", func(e *evidence) bool { return !e.found.answers() && e.failingFor < reconnectTime }},
-	{"", func(e *evidence) bool { return e.isSilent() && e.failingFor < askAgainTime }},
+	{"", func(e *evidence) bool { return e.found.IsSilent && e.failingFor < askAgainTime }},
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
@@ -142,11 +141,6 @@ func (w *watch) countCopies(found, primary *Status) int64 {
 		w.counted, w.copied = primary.FullCopies, found.Copied
 	}
 	return primary.FullCopies - w.fullCopies
-}
-
-// isSilent reports whether the replica has given neither an answer nor a refusal.
-func (e *evidence) isSilent() bool {
-	return remote.IsSilence(e.found.Err) && !e.found.Refuses && e.found.Life == ""
 }
 
 // fault returns why the replica must be dropped now, or zero.

@@ -50,11 +50,6 @@ func (w *world) newServer(address string) *server {
 	return &server{Status: Status{Address: address, RunID: id, ReplID: id, Counters: neverReset}, traits: traits.Traits{RunID: id}}
 }
 
-// rebuff is the error for a server whose machine refuses connections.
-type rebuff struct{ error }
-
-func (rebuff) IsRebuff() bool { return true }
-
 func (w *world) newID() string {
 	w.ids++
 	return fmt.Sprint("id", w.ids)
@@ -62,9 +57,7 @@ func (w *world) newID() string {
 
 func (s *server) err() error {
 	switch {
-	case s.crashed:
-		return rebuff{errSilent}
-	case s.hung:
+	case s.crashed, s.hung:
 		return errSilent
 	case s.refuses:
 		return errRefused
@@ -74,7 +67,7 @@ func (s *server) err() error {
 
 func (s *server) inspect() Status {
 	if err := s.err(); err != nil {
-		return Status{Address: s.Address, Err: err, Refuses: err == errRefused}
+		return Status{Address: s.Address, Err: err, Refuses: err == errRefused, IsSilent: s.hung}
 	}
 	return s.Status
 }

@@ -9,11 +9,12 @@ import (
 type Status struct {
 	Address string
 	// Err is why the server has not said it. Refuses is set if Err is its reply. Life is the code for an Err that only a running server
-	// causes, such as state.Loading, or "". The other fields are zero then.
-	Err     error
-	Refuses bool
-	Life    state.Code
-	RunID   string
+	// causes, such as state.Loading, or "". IsSilent is set if nothing at all has come back, as in a stall. The other fields are zero then.
+	Err      error
+	Refuses  bool
+	Life     state.Code
+	IsSilent bool
+	RunID    string
 
 	IsReplica   bool
 	Linked      bool   // it is a replica, and gets the stream

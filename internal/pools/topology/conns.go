@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -60,12 +61,18 @@ func (c *Controller) killConns(server, database int) error {
 	if err != nil {
 		return err
 	}
+	var calls []remote.Call
 	for _, conn := range conns {
-		if !c.agreement.closes(conn) {
-			continue
+		if c.agreement.closes(conn) {
+			calls = append(calls, remote.Call{Server: server, Database: homeDatabase, Args: []string{"CLIENT", "KILL", "ID", conn.ID}})
 		}
-		if _, err := c.callInteger(server, homeDatabase, "CLIENT", "KILL", "ID", conn.ID); err != nil {
-			return err
+	}
+	for batch := range slices.Chunk(calls, remote.KillBatch) {
+		c.callAll(batch)
+		for _, k := range batch {
+			if _, err := k.Result(); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
