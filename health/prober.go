@@ -22,6 +22,8 @@ const (
 	// maxAgeTLS replaces maxAge for TLS connections. It is longer, because a new TLS connection is
 	// more work for the server.
 	maxAgeTLS = 3 * time.Second
+	// If a new connection is slow, the server gets the next one after slowAgeFactor times as long, but after maxSlowAge at the latest.
+	slowAgeFactor, maxSlowAge = 20, 10 * time.Second
 	// unknownIdleTimeout is the idle timeout that Ringmain assumes if the server does not report its
 	// own. Few servers have a shorter one.
 	unknownIdleTimeout = 5 * time.Second
@@ -65,9 +67,11 @@ type Prober struct {
 	closed bool
 
 	dialled time.Time // time when the Prober last tried to open a connection
-	found   Found     // facts from the latest successful probe
-	seen    time.Time // when the server last replied to a probe
-	primary time.Time // time of the last probe in which the server was a primary; zero if there was none
+	// dialTook is how long that has taken, or 0 if the server has not answered at all.
+	dialTook time.Duration
+	found    Found     // facts from the latest successful probe
+	seen     time.Time // when the server last replied to a probe
+	primary  time.Time // time of the last probe in which the server was a primary; zero if there was none
 	// noConfig is set if the server has refused CONFIG GET. Later probes then do not send this
 	// command.
 	noConfig bool
@@ -143,9 +147,12 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 	}
 	// The connection is old, or the server at its other end cannot be used. The address may lead to
 	// another server now, so try a new connection.
-	fresh := NewClient(p.target)
+	fresh, began := NewClient(p.target), time.Now()
 	outcome, found := p.ask(ctx, fresh, true)
-	p.dialled = time.Now()
+	p.dialled, p.dialTook = time.Now(), 0
+	if outcome.Kind != Failed || former.Kind != Failed {
+		p.dialTook = p.dialled.Sub(began)
+	}
 	if outcome.Kind == OK || found.RunID != "" {
 		if err := hostname.System.Admit(p.target.Address, found.RunID); err != nil {
 			outcome = Outcome{Failed, clip(err.Error())}
@@ -187,12 +194,13 @@ func closeOnCancel(ctx context.Context, client *redis.Client) (stop func() bool)
 	})
 }
 
-// maxAge returns maxAgeTLS for TLS connections, and otherwise the constant maxAge.
+// maxAge returns the time after which the connection is replaced.
 func (p *Prober) maxAge() time.Duration {
+	ifSlow := min(slowAgeFactor*p.dialTook, maxSlowAge)
 	if p.target.TLS != nil {
-		return maxAgeTLS
+		return max(maxAgeTLS, ifSlow)
 	}
-	return maxAge
+	return max(maxAge, ifSlow)
 }
 
 // learn stores the facts from a successful probe, and sets Found.Moved. previousFailed is true if the

@@ -1,0 +1,74 @@
+package health
+
+import (
+	"errors"
+	"net"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A server stands still for 0.8 s of each second, so each regular probe times out.
+func TestServerThatAnswersBetweenTheProbesStaysUp(t *testing.T) {
+	const timeout, runsAfter = 500 * time.Millisecond, 800 * time.Millisecond
+	d := NewDetector(1, usual, start, func() float64 { return 0.5 })
+	first, _ := d.Next()
+	for now := first; now.Before(start.Add(time.Minute)); {
+		d.Due(now)
+		outcome, took := silent(now), timeout
+		if left := runsAfter - now.Sub(first)%time.Second; left < timeout {
+			outcome, took = healthy(now), max(left, 0)
+			first = now.Add(usual.Interval) // the next stall begins with the next probe
+		}
+		if change, changed := d.Probed(now.Add(took), 0, outcome, false); changed {
+			t.Fatalf("after %v, the server is %v", now.Sub(start), change.State)
+		}
+		now, _ = d.Next()
+	}
+}
+
+// frozenConn is a connection of a process that stands still during its first read.
+type frozenConn struct {
+	net.Conn
+	stall time.Duration
+}
+
+func (c *frozenConn) Read(b []byte) (int, error) {
+	time.Sleep(c.stall)
+	c.stall = 0
+	return c.Conn.Read(b)
+}
+
+func TestStandstillOfThisProcessDoesNotFailAProbe(t *testing.T) {
+	const timeout = 500 * time.Millisecond
+	for name, c := range map[string]struct {
+		stall, answer    time.Duration
+		hasFailed, reads bool
+	}{
+		"the server is late":                {0, 600 * time.Millisecond, false, false},
+		"the answer has arrived meanwhile":  {time.Second, 100 * time.Millisecond, true, true},
+		"the server has stood still, too":   {time.Second, 1300 * time.Millisecond, false, true},
+		"it has also missed the last probe": {time.Second, 1300 * time.Millisecond, true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			own, server := net.Pipe()
+			written := make(chan struct{})
+			time.AfterFunc(c.answer, func() {
+				defer close(written)
+				_, _ = server.Write([]byte("+")) // fails if nobody reads it
+			})
+			p := NewProber(Target{Timeout: timeout})
+			p.hasFailed = c.hasFailed
+			conn := &patientConn{Conn: &frozenConn{own, c.stall}, grace: p.target.grace}
+			if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) == c.reads {
+				t.Errorf("%s: the read ends with %v", name, err)
+			}
+			_ = own.Close()
+			<-written
+		})
+	}
+}
