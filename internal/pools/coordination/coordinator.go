@@ -55,6 +55,8 @@ type CoordinatorSettings struct {
 	Permit, Margin time.Duration
 	// Retry is the pause after a failure.
 	Retry time.Duration
+	// Slack, if not nil, returns how much longer than on a calm machine the proxies need for their commands at present.
+	Slack func() time.Duration
 	// Rival, if not nil, is called when another fleet has replaced this coordinator's notice on a server. The proxies of
 	// that fleet use a different store, so the two fleets do not agree on where keys are.
 	Rival func(server string)

@@ -151,7 +151,7 @@ func TestConnectionsStayUntilThePermitsOfTheirMovedHaveExpired(t *testing.T) {
 		closesOlder := func(when string, want ...string) {
 			t.Helper()
 			w.killed = nil
-			if err := c.CloseOlder(t.Context(), 0); err != nil || !slices.Equal(w.killed, want) {
+			if err := c.CloseOlder(t.Context(), 0); err != nil || !slices.Equal(slices.Sorted(slices.Values(w.killed)), want) {
 				t.Errorf("%s, CloseOlder closes %v (%v), want %v", when, w.killed, err, want)
 			}
 		}

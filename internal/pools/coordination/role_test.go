@@ -72,3 +72,34 @@ func TestPlansAreStoredOneAtATime(t *testing.T) {
 		}
 	})
 }
+
+func TestRoleLastsWhileTheStoreIsSlowToWrite(t *testing.T) {
+	for _, at := range []event{swapRequest, swapReply} {
+		synctest.Test(t, func(t *testing.T) {
+			w, p := newFakeWorld(t), durablePlan("abc")
+			c := w.coordinate(p)
+			store := w.stall(at)
+			w.begin(func() { c.Serve(context.Background(), router.View{}, usesOf(p)) })
+			if w.Advance(5 * testPermit); !w.mayAct() {
+				t.Errorf("the role runs out behind a late %s", at.name)
+			}
+			store()
+		})
+	}
+}
+
+func TestLateConfirmationNeitherLengthensTheRoleNorDelaysTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newFakeWorld(t)
+		w.coordinate(durablePlan("abc"))
+		answer := w.stall(loadReply)
+		if w.Advance(3 * testPermit); !w.mayAct() {
+			t.Error("the role runs out behind one late answer")
+		}
+		w.storeFails = true
+		w.Advance(testPermit)
+		if answer(); w.mayAct() {
+			t.Error("the role counts from the answer")
+		}
+	})
+}

@@ -51,6 +51,7 @@ type knownNotice struct {
 func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *coordination.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
 	own.ClientName = remote.PlansName
+	own.Request += own.Request / 2                                        // nothing waits for an answer, and a new connection is work for a server that has only stalled
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
 	return &planConns{

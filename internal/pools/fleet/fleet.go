@@ -92,7 +92,7 @@ type Fleet struct {
 	files files
 }
 
-// maxHold is the maximum time for which commands wait while their server is drained or returns to service.
+// maxHold is the maximum time for which commands wait while their server is drained or returns to service, in a calm fleet.
 const maxHold = 5 * time.Second
 
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
@@ -326,9 +326,9 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
 	if !f.usable && !f.waiting && !coordination.NodesStandAlone(p, f.isDurable()) {
 		general.Code = state.NoPermit
 	}
-	own := f.ownFindings()
+	own, now := f.ownFindings(), f.world.Clock()
 	defer f.publishRefusals(own)
-	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), f.world.Clock()-f.since > maxHold) {
+	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), now-f.since > maxHold+4*f.slack(now)) {
 		reason := advice.Clause(advice.Subject{Pool: f.pool}, f.refusals.reasons[i])
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {

@@ -155,3 +155,15 @@ func TestReportsAreExchangedWithOtherReleases(t *testing.T) {
 		t.Errorf("an earlier release reads %v", seen)
 	}
 }
+
+// A store that blocks has kept the others from reporting, too.
+func TestMemberDoesNotVoteAloneAfterTheStoreHasBlocked(t *testing.T) {
+	a, dead := newMembers("a"), map[int]state.Condition{1: refusing}
+	all, none := []*members{a, newMembers("b"), newMembers("c")}, make([]map[int]state.Condition, 3)
+	text := talk(t, talk(t, "", time.Hour, all, none), time.Hour+reportInterval, all, none)
+	now := time.Hour + 3*silentAfter
+	talk(t, text, now, []*members{a}, []map[int]state.Condition{dead})
+	if got := a.agreed(now); len(got) > 0 || len(a.live(now)) != 3 {
+		t.Errorf("%v are live, and have voted %v", a.live(now), got)
+	}
+}

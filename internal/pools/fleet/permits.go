@@ -39,7 +39,7 @@ func (l *lapse) renew(until, now, limit time.Duration) {
 		l.since = max(l.since, until)
 	default:
 		l.late = cmp.Or(l.late, now)
-		l.since = max(l.since, until, min(now, l.late+limit))
+		l.since = max(l.since, min(now, l.late+limit))
 	}
 	l.until = until
 }
