@@ -138,6 +138,9 @@ func (m *member) forgetSilentLeader(ctx context.Context, r *raft.Raft) {
 // answerCanvass executes a request for a pre-vote. Members that stand still often wake up to each other's requests, and would split the vote
 // again and again. So only one of two such members gets the other's pre-vote, and a member that grants one lets that candidate go first.
 func (m *member) answerCanvass(ctx context.Context, r *raft.Raft, q *raft.RequestPreVoteRequest) (any, error) {
+	// This member may be about to give up the leader, too. A refusal would cost the candidate another round trip.
+	for c := m.contact.Load(); c.leader != "" && c.leader != string(q.Addr) && m.knownLeader() == c.leader && m.contact.Load() == c && pause(ctx); {
+	}
 	if leader := m.knownLeader(); leader != "" && leader != string(q.Addr) || m.goesBefore(q) {
 		return &raft.RequestPreVoteResponse{RPCHeader: headerOf(m.set.Address), Term: r.CurrentTerm()}, nil
 	}

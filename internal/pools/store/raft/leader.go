@@ -21,6 +21,8 @@ const (
 	libraryTimeout = 10 * time.Second
 	// doubt is the silence after which a follower asks its leader whether it still leads.
 	doubt = silence / 2
+	// readingTime is how long a process needs after a standstill to read what has arrived.
+	readingTime = 15 * time.Millisecond
 	// handOverTimeout limits an attempt to hand over the lead.
 	handOverTimeout = time.Second
 )
@@ -30,6 +32,7 @@ type contact struct {
 	leader string // "" if it is known to lead no longer
 	term   uint64
 	heard  time.Duration // on peers.clock
+	at     time.Time     // the same moment
 }
 
 // pulse is what the leader sends to each member at each delay.Tick. Members answer it without their disks.
@@ -55,14 +58,35 @@ type errand struct {
 	address string // of the member that it concerns, or ""
 }
 
+// wakefulness is what the method attend knows of the standstills of this process.
+type wakefulness struct {
+	now        time.Time     // when the current step began
+	woke       time.Time     // when the latest standstill ended
+	standstill time.Duration // its length
+}
+
+// advance begins a step, which is due at most delay.Tick after the last one.
+func (w *wakefulness) advance() {
+	last := w.now
+	if w.now = time.Now(); w.now.Sub(last) > delay.Tick+readingTime {
+		w.woke, w.standstill = w.now, w.now.Sub(last)-delay.Tick
+	}
+}
+
+// isReading reports whether messages from the time of the standstill may still be unread.
+func (w *wakefulness) isReading() bool { return w.now.Sub(w.woke) < readingTime }
+
 // attend does what the role of this member requires, at each delay.Tick, until ctx ends. It never waits for a disk or another member.
 func (m *member) attend(ctx context.Context) {
 	tick := time.NewTicker(delay.Tick)
 	defer tick.Stop()
-	for last := time.Now(); ctx.Err() == nil; {
+	for w := (wakefulness{now: time.Now()}); ctx.Err() == nil; {
 		m.peers.clock.Now()
-		m.peers.standstill.Note(time.Since(last) - delay.Tick)
-		last = time.Now()
+		var hasRead <-chan time.Time
+		if w.advance(); w.isReading() {
+			m.peers.standstill.Note(w.standstill)
+			hasRead = time.After(readingTime)
+		}
 		disk := m.journal.disk.report()
 		var elected <-chan bool
 		if r := m.raft.Load(); r != nil {
@@ -73,13 +97,14 @@ func (m *member) attend(ctx context.Context) {
 			case m.set.Address:
 				m.lead(ctx, r, disk)
 			default:
-				m.follow(ctx)
+				m.follow(ctx, w)
 			}
 			m.elect(ctx, r, leader != "", disk)
 		}
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
+		case <-hasRead:
 		case <-elected:
 			signal(m.changed)
 		case <-m.news:
@@ -162,7 +187,7 @@ func (m *member) hearLeader(r *raft.Raft, address string, term uint64) bool {
 		if term < max(old.term, r.CurrentTerm()) {
 			return false
 		}
-		if m.contact.CompareAndSwap(old, &contact{address, term, m.peers.clock.Now()}) {
+		if m.contact.CompareAndSwap(old, &contact{address, term, m.peers.clock.Now(), time.Now()}) {
 			m.hint.Store(nil)
 			return true
 		}
@@ -179,19 +204,24 @@ func (m *member) lead(ctx context.Context, r *raft.Raft, own diskReport) {
 	p.Round, p.Slow = m.reviewDisks(ctx, r, own)
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if address := string(s.Address); address != m.set.Address {
-			m.start(errand{"pulse", address}, func() { m.sendPulse(ctx, address, p) })
+			m.start(errand{"pulse", address}, func() {
+				// After a late answer, the next pulse is overdue, and this process may stand still again before the next tick.
+				if began := time.Now(); m.sendPulse(ctx, address, p) && time.Since(began) > delay.Tick {
+					m.sendPulse(ctx, address, p)
+				}
+			})
 		}
 	}
 }
 
 // sendPulse sends a pulse to a member. A member of 0.5.0 knows no pulses, and one with an earlier term must store the new one before it can
-// confirm this leader. These also get a heartbeat for the library.
-func (m *member) sendPulse(ctx context.Context, address string, p *pulse) {
+// confirm this leader. These also get a heartbeat for the library. It reports whether the member has answered.
+func (m *member) sendPulse(ctx context.Context, address string, p *pulse) bool {
 	var a pulseReply
 	err := m.wire.call(ctx, address, askPulse, p, &a)
 	isOld := errors.Is(err, errUnknownKind)
 	if err != nil && !isOld {
-		return
+		return false
 	}
 	m.peers.hear(address, func(known *peer) { known.isOld, known.disk = isOld, a.Disk })
 	if a.Asked {
@@ -203,6 +233,7 @@ func (m *member) sendPulse(ctx context.Context, address string, p *pulse) {
 			_ = m.wire.call(ctx, address, raftAppend, q, &raft.AppendEntriesResponse{}) // the next pulse leads to another attempt
 		})
 	}
+	return true
 }
 
 // answerPulse executes a pulse.
@@ -220,9 +251,17 @@ func (m *member) answerPulse(p *pulse) (*pulseReply, error) {
 
 // follow asks a leader that has fallen silent whether it still leads. The time of its answer also shows how late it can be. If its process has
 // ended, there is no need to wait for the limit.
-func (m *member) follow(ctx context.Context) {
+//
+// A process that mostly stands still would take many seconds to run for that limit. But once it has read what has arrived, the whole silence
+// is the leader's. So follow gives the leader up if that exceeds the longest standstill, which the leader may have shared.
+func (m *member) follow(ctx context.Context, w wakefulness) {
 	c := m.contact.Load()
-	if c.leader == "" || m.peers.clock.Now()-c.heard < doubt {
+	silent := w.now.Sub(c.at)
+	if c.leader == "" || w.isReading() || silent < doubt {
+		return
+	}
+	if silent >= max(m.peers.limit(c.leader), m.peers.silence+max(w.standstill, m.peers.standstill.Value())) {
+		m.giveUp(c)
 		return
 	}
 	m.start(errand{"doubt", c.leader}, func() {
@@ -232,10 +271,15 @@ func (m *member) follow(ctx context.Context) {
 		case err == nil && s.Leader == c.leader && s.Cluster == m.cluster.Load():
 			m.hearLeader(m.raft.Load(), c.leader, s.Term)
 		case err == nil || errors.Is(err, syscall.ECONNREFUSED):
-			m.contact.CompareAndSwap(c, &contact{term: c.term})
-			m.wake()
+			m.giveUp(c)
 		}
 	})
+}
+
+// giveUp forgets a leader, unless it has been heard again.
+func (m *member) giveUp(c *contact) {
+	m.contact.CompareAndSwap(c, &contact{term: c.term})
+	m.wake()
 }
 
 // handOver makes one of the heirs the leader, as soon as it has all entries, and waits for the result. Unlike the library's method, it works while

@@ -40,6 +40,26 @@ func TestLeaderStaysWhenAllStandStill(t *testing.T) {
 	}
 }
 
+func TestStarvedFollowerGivesUpALeaderThatIsSilentForLongerThanItsOwnStandstills(t *testing.T) {
+	const standstill = 800 * time.Millisecond
+	for name, test := range map[string]struct {
+		silent, awake time.Duration
+		givesUp       bool
+	}{
+		"the leader may have stood still, too": {standstill + silence - time.Millisecond, readingTime, false},
+		"a pulse may be unread":                {time.Minute, 0, false},
+		"the leader is dead":                   {standstill + silence, readingTime, true},
+	} {
+		m, now := &member{peers: newPeers(&Settings{})}, time.Now()
+		m.errands.Store(errand{"doubt", testAddress}, nil) // the question is unanswered
+		m.contact.Store(&contact{leader: testAddress, at: now.Add(-test.silent)})
+		m.follow(t.Context(), wakefulness{now: now, woke: now.Add(-test.awake), standstill: standstill})
+		if givesUp := m.contact.Load().leader == ""; givesUp != test.givesUp {
+			t.Errorf("%s: the follower gives up: %v", name, givesUp)
+		}
+	}
+}
+
 func TestFollowerAsksBeforeItGivesUpItsLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
