@@ -20,34 +20,20 @@ type modelStore struct {
 	ordered func()
 	// loaded, if set, is called when a process reads a register, before it has the reply.
 	loaded func(by *process, name string)
-	// inMemory has the names of the registers from store.Memory, and whether each is a lease.
-	inMemory map[string]bool
 	// raft, if set, makes each operation take its way through the members. Otherwise, the store is quick whenever it works.
 	raft *modelRaft
 }
 
-// storeClient is the store as one process sees it. It implements store.Store and store.Memory.
+// storeClient is the store as one process sees it. It implements store.Store.
 type storeClient struct{ p *process }
 
-func (c storeClient) Register(name string) store.Register { return modelRegister{p: c.p, name: name} }
-func (c storeClient) InMemory(name string) store.Register { return c.inMemory(name, false) }
-func (c storeClient) Lease(name string) store.Register    { return c.inMemory(name, true) }
+func (c storeClient) Register(name string) store.Register { return modelRegister{c.p, name} }
 func (storeClient) Close() error                          { return nil }
-
-func (c storeClient) inMemory(name string, isLease bool) store.Register {
-	s := &c.p.r.store
-	if s.inMemory == nil {
-		s.inMemory = map[string]bool{}
-	}
-	s.inMemory[name] = isLease
-	return modelRegister{p: c.p, name: name, inMemory: true}
-}
 
 // modelRegister implements store.Register.
 type modelRegister struct {
-	p        *process
-	name     string
-	inMemory bool
+	p    *process
+	name string
 }
 
 var errStoreDown = errors.New("the store does not answer")
@@ -102,7 +88,7 @@ func (m modelRegister) Swap(ctx context.Context, revision uint64, text string) (
 // swapInRaft is Swap with a modelRaft. If the leader changes after the Swap has taken effect, its outcome is unknown.
 func (m modelRegister) swapInRaft(ctx context.Context, revision uint64, text string) (swapped bool, err error) {
 	s, kind, attempts := &m.p.r.store, raftOnDisk, 0
-	if m.inMemory && text != "" && s.texts[m.name] != "" {
+	if s.raft.keepsInMemory(m.name) && text != "" && s.texts[m.name] != "" {
 		kind = raftInMemory
 	}
 	err = s.raft.do(ctx, m.p, kind, func() {

@@ -87,10 +87,11 @@ func (r *slowRun) slowDownSyncs() {
 	if raft := r.store.raft; raft != nil {
 		raft.syncTime = r.between(slowSync, time.Second)
 		if r.w.Rand().IntN(3) == 0 {
+			raft.syncsAll = r.w.Rand().IntN(2) == 0
 			raft.givesUp = func() bool { return r.w.Rand().IntN(4) == 0 }
 		}
 		r.hasSlowStore = true
-		r.note("a sync of the store takes %v, and callers give writes up: %v", raft.syncTime, raft.givesUp != nil)
+		r.note("a sync of the store takes %v; callers give writes up: %v; heartbeats are synced: %v", raft.syncTime, raft.givesUp != nil, raft.syncsAll)
 	}
 }
 

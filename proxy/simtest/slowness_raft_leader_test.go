@@ -2,9 +2,7 @@ package simtest
 
 import (
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -134,12 +132,12 @@ func (m *modelRaft) takeOffice(p *raftMember, term int) {
 	p.hear(term)
 	m.pulse(p)
 	s := &m.r.store
-	for _, name := range slices.Sorted(maps.Keys(s.inMemory)) {
-		if s.texts[name] == "" {
+	for _, name := range []string{beatRegister, reportRegister} {
+		if s.texts[name] == "" || !m.keepsInMemory(name) {
 			continue
 		}
 		s.revisions[name]++
-		if isLease := s.inMemory[name]; isLease {
+		if name == beatRegister {
 			const remark = " (assumed in term "
 			holder, _, _ := strings.Cut(s.texts[name], remark)
 			s.texts[name] = fmt.Sprint(holder, remark, term, ")")

@@ -16,6 +16,8 @@ type modelRaft struct {
 	term    int
 	// syncTime is how long each disk takes for a sync.
 	syncTime time.Duration
+	// syncsAll makes heartbeats and reports go to the disks, too, as in etcd.
+	syncsAll bool
 	// givesUp, if set, decides whether the caller gives a write up after StoreTimeout, as with etcd. It takes effect all the same.
 	givesUp func() bool
 }
@@ -27,6 +29,14 @@ const (
 	raftInMemory raftOperation = iota // needs a majority that confirms the leader
 	raftOnDisk                        // needs a sync on the leader, and then on a majority
 )
+
+// These registers are from store.Lease and store.InMemory. A process has its store by way of topology.store: quorum, which hides that.
+const beatRegister, reportRegister = "coordinator/main", "reports/main"
+
+// keepsInMemory reports whether a register needs no sync.
+func (m *modelRaft) keepsInMemory(name string) bool {
+	return !m.syncsAll && (name == beatRegister || name == reportRegister)
+}
 
 // newModelRaft returns the model for the members of a fleet. Any of them leads.
 func newModelRaft(r *progressRun) *modelRaft {
