@@ -163,6 +163,17 @@ func TestStarvingMemberIsNotOutdoneBecauseOfItsStalls(t *testing.T) {
 	a.expects(false, "b c")
 }
 
+func TestStarvingMemberGetsThroughItsQuarantine(t *testing.T) {
+	f, a, _, _ := newAgreeingFleet(t)
+	a.freezes(awayLimit)
+	for range 5 {
+		f.run(2 * reviewInterval)
+		a.freezes(700 * time.Millisecond)
+	}
+	a.expects(false, "b c")
+	a.expectsAway(false)
+}
+
 func TestMemberThatKeepsLosingTheRegisterIsNotGivenUp(t *testing.T) {
 	f, a, b, _ := newAgreeingFleet(t)
 	if f.pulseWrites > 0 {

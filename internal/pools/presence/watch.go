@@ -243,8 +243,11 @@ func (w *Watch) reviewTenure(reach Reach, now time.Duration) {
 	w.judge.pass(reach, passed-stalled, stalled, now)
 	isPatient := w.agreement.isPatient()
 	why := w.judge.cutOff(reach, isPatient, now)
-	if why != "" || passed > quarantine {
+	switch isHarmless := w.agreement.agreed && now < w.judge.leaseEnd(isPatient, w.reviewed); {
+	case why != "" || passed > quarantine && !isHarmless:
 		w.healthy = now
+	case isHarmless: // a tenure would have outlasted the stall, so it only interrupts a quarantine
+		w.healthy += stalled
 	}
 	w.reviewed = now
 	w.serves, w.cutOff, w.blind = reach.Serves, why != "", w.judge.unheard >= blindLimit
