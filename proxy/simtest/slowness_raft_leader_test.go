@@ -11,8 +11,11 @@ import (
 
 // This file is about how the members of a modelRaft keep and elect their leader.
 
-// raftSilence is the constant silence of package raftstore.
-const raftSilence = 500 * time.Millisecond
+// These are the constants silence and readingTime of package raftstore.
+const (
+	raftSilence     = 500 * time.Millisecond
+	raftReadingTime = 15 * time.Millisecond
+)
 
 // raftMember is a member of a modelRaft.
 type raftMember struct {
@@ -29,6 +32,10 @@ type raftView struct {
 	// heard is when it has last heard the leader of heardTerm. As the leader, it is when it has last heard a majority.
 	heard     time.Duration
 	heardTerm int
+	heardAt   time.Duration // the same moment in the world's time
+	gaveUp    bool          // since then, by the world's time
+	// standstill is the longest of its recent ones.
+	standstill time.Duration
 	// extra is what recent delays add to raftSilence.
 	extra time.Duration
 	// canvassAt is the earliest time of its next attempt to lead.
@@ -37,19 +44,19 @@ type raftView struct {
 
 func (v *raftView) limit() time.Duration { return raftSilence + v.extra }
 
-// hear notes a sign of life in a term.
-func (v *raftView) hear(term int) {
+// hear notes a sign of life in a term, at a time of the world.
+func (v *raftView) hear(term int, now time.Duration) {
 	if v.heardTerm == term {
 		v.extra = max(v.extra, min(v.ran-v.heard, 5*time.Second)-raftSilence/2)
 	}
 	if term >= v.heardTerm {
-		v.heard, v.heardTerm = v.ran, term
+		v.heard, v.heardTerm, v.heardAt, v.gaveUp = v.ran, term, now, false
 	}
 }
 
 // isInTouch reports whether a member hears the leader, or leads and hears a majority.
 func (m *modelRaft) isInTouch(p *raftMember) bool {
-	return m.leader != nil && p.heardTerm == m.term && p.ran-p.heard < p.limit() && p.storeCuts == 0
+	return m.leader != nil && p.heardTerm == m.term && p.ran-p.heard < p.limit() && !p.gaveUp && p.storeCuts == 0
 }
 
 // noticeStarts makes each new process of a member tick, from now on.
@@ -72,22 +79,37 @@ func (m *modelRaft) tick(p *raftMember) {
 	gap := m.r.w.Now() - p.ticked
 	p.ticked += gap
 	p.ran += min(gap, delay.Tick+delay.Tick/5)
-	p.extra = max(time.Duration(float64(p.extra)*math.Exp2(-float64(gap)/float64(halfLife))), min((gap-delay.Tick)/2, raftSilence))
+	decayed := func(d time.Duration) time.Duration {
+		return time.Duration(float64(d) * math.Exp2(-float64(gap)/float64(halfLife)))
+	}
+	p.standstill = max(decayed(p.standstill), gap-delay.Tick)
+	p.extra = max(decayed(p.extra), min(p.standstill/2, raftSilence))
 	if p == m.leader {
 		m.pulse(p)
-	} else if !m.isInTouch(p) && p.ran >= p.canvassAt {
-		m.canvass(p)
+	} else {
+		p.control.After(raftReadingTime, func() { m.follow(p) })
 	}
 	p.control.After(delay.Tick, func() { m.tick(p) })
+}
+
+// follow makes a member that has read what has arrived give up a silent leader, and canvass.
+func (m *modelRaft) follow(p *raftMember) {
+	if p == m.leader {
+		return
+	}
+	p.gaveUp = p.gaveUp || m.r.w.Now()-p.heardAt >= max(p.limit(), raftSilence+p.standstill)
+	if !m.isInTouch(p) && p.ran >= p.canvassAt {
+		m.canvass(p)
+	}
 }
 
 func (m *modelRaft) pulse(leader *raftMember) {
 	term := m.term
 	hear := func(on *raftMember, answer func()) {
-		on.hear(term)
+		on.hear(term, m.r.w.Now())
 		answer()
 	}
-	m.askMajority(leader, hear, func() { leader.hear(term) })
+	m.askMajority(leader, hear, func() { leader.hear(term, m.r.w.Now()) })
 }
 
 // canvass asks for pre-votes, which only members without a leader give. If p gets a majority, it begins the next term. It leads once the
@@ -95,10 +117,19 @@ func (m *modelRaft) pulse(leader *raftMember) {
 func (m *modelRaft) canvass(p *raftMember) {
 	term := m.term
 	leaveInPeace := func(member *raftMember) { member.canvassAt = member.ran + member.limit() + 6*m.syncTime }
-	preVote := func(on *raftMember, answer func()) {
-		if m.term == term && on != m.leader && !m.isInTouch(on) {
+	var preVote func(on *raftMember, answer func())
+	preVote = func(on *raftMember, answer func()) {
+		switch heardAt := on.heardAt; {
+		case m.term != term || on == m.leader:
+		case !m.isInTouch(on):
 			leaveInPeace(on)
 			answer()
+		default: // it answers when it hears the leader again, or gives it up
+			on.control.After(raftReadingTime, func() {
+				if on.heardAt == heardAt {
+					preVote(on, answer)
+				}
+			})
 		}
 	}
 	m.askMajority(p, preVote, func() {
@@ -129,7 +160,7 @@ func (m *modelRaft) takeOffice(p *raftMember, term int) {
 	}
 	m.r.w.Logf("raft", "%s leads", p.host)
 	m.leader = p
-	p.hear(term)
+	p.hear(term, m.r.w.Now())
 	m.pulse(p)
 	s := &m.r.store
 	for _, name := range []string{beatRegister, reportRegister} {
