@@ -57,7 +57,7 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	next.Term++
 	next.Epoch++
 	value = next.Encode()
-	revision, swapped, err := swapOrLearn(world, revision, value)
+	revision, swapped, err := set.storeFirstPlan(ctx, world, revision, value)
 	if err != nil || !swapped {
 		return nil
 	}
@@ -84,6 +84,23 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 		return nil
 	}
 	return c
+}
+
+// maxFirstWrites limits how often a new coordinator tries to write its first plan.
+const maxFirstWrites = 10
+
+// storeFirstPlan is swapOrLearn, but tries again while the outcome is unknown. A write that takes effect late would otherwise leave the fleet
+// without a coordinator until the next takeover.
+func (set *CoordinatorSettings) storeFirstPlan(ctx context.Context, world FleetWorld, known uint64, text string) (revision uint64, swapped bool, err error) {
+	for writes := 1; ; writes++ {
+		revision, swapped, err = swapOrLearn(world, known, text)
+		if err == nil || writes == maxFirstWrites {
+			return revision, swapped, err
+		}
+		if set.Pace.Wait(ctx, set.Pace.Clock()+set.Retry, nil); ctx.Err() != nil {
+			return 0, false, err
+		}
+	}
 }
 
 // newFleet returns the first plan of a new fleet. It is called if the stored plan cannot be continued. In the new plan, no
