@@ -11,9 +11,6 @@ import (
 	"ringmain/resp"
 )
 
-// proberMaxAge is the constant maxAge of package health.
-const proberMaxAge = 2 * time.Second
-
 // timedProber has the connections and round trips of health.Prober, which reads the real clock. It only asks for a server's role, because a
 // durable pool ignores the MISCONF of PING. Only tasks of its process may use it.
 type timedProber struct {
@@ -21,6 +18,7 @@ type timedProber struct {
 	target    health.Target
 	conn      net.Conn      // or nil
 	dialled   time.Duration // when it has last tried to open a connection
+	dialTook  time.Duration // how long that has taken, or 0 if the server has not answered at all
 	hasFailed bool          // the latest probe
 }
 
@@ -40,6 +38,11 @@ func (p *timedProber) grace() time.Duration {
 	return p.target.Timeout
 }
 
+// maxAge is that of health.Prober.
+func (p *timedProber) maxAge() time.Duration {
+	return max(2*time.Second, min(20*p.dialTook, 10*time.Second))
+}
+
 func (p *timedProber) ask() health.Outcome {
 	end := p.world.Clock() + p.target.Timeout
 	former := health.Outcome{Kind: health.Failed}
@@ -48,12 +51,16 @@ func (p *timedProber) ask() health.Outcome {
 		if former.Kind == health.Failed {
 			p.close()
 		}
-		if now := p.world.Clock(); now >= end || former.Kind != health.Failed && now-p.dialled < proberMaxAge {
+		if now := p.world.Clock(); now >= end || former.Kind != health.Failed && now-p.dialled < p.maxAge() {
 			return former
 		}
 	}
+	began := p.world.Clock()
 	fresh, outcome := p.connect()
-	p.dialled = p.world.Clock()
+	p.dialled, p.dialTook = p.world.Clock(), 0
+	if outcome.Kind != health.Failed || former.Kind != health.Failed {
+		p.dialTook = p.dialled - began
+	}
 	if outcome.Kind == health.Failed {
 		_ = fresh.Close()
 		if former.Kind != health.Failed {

@@ -2,10 +2,7 @@ package simtest
 
 import (
 	"net"
-	"testing"
 	"time"
-
-	"ringmain/internal/testkit/tier"
 )
 
 // The scenes in this file are about rules that keep a slow fleet going. They have no controls.
@@ -15,6 +12,7 @@ func slownessMutants() []sourceMutant {
 	const heartbeat = "pools/fleet/heartbeat.go"
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
+		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
 }
 
@@ -58,7 +56,3 @@ var lateFirstPlanScene = progressScene{membersPool, func(r *progressRun, _ bool)
 	}
 	raft.syncTime, raft.givesUp = 0, nil
 }}
-
-func TestCoordinatorTakesItsRoleDespiteALateAnswer(t *testing.T) {
-	explore(t, tier.Seeds(5, 200), lateFirstPlanScene.run)
-}
