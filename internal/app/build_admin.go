@@ -111,6 +111,7 @@ func (w *worker) Stats() admin.LoopStats {
 	stats := admin.LoopStats{
 		Clients: counted.Clients, Near: counted.Near, Connected: counted.Connected, Commands: counted.Commands,
 		Iterations: w.loop.Iterations(), Posted: w.loop.Posted(), Buffers: w.loop.Memory(),
+		Servers: make([]admin.ServerStats, 0, len(counted.Servers)),
 	}
 	for _, s := range counted.Servers {
 		stats.Servers = append(stats.Servers, admin.ServerStats{

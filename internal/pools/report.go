@@ -27,8 +27,9 @@ type member struct {
 }
 
 // members returns all server slots of the pool.
-func (p *pool) members() (list []member) {
+func (p *pool) members() []member {
 	l := p.Layout()
+	list := make([]member, 0, len(l.Slots))
 	for slot, server := range l.Slots {
 		list = append(list, member{server, p.checks.status(slot), p, l.IsReplica(slot), p.Options[slot].Facts})
 	}
