@@ -34,9 +34,11 @@ func readCounter(ask remote.Asker) (int64, error) {
 	return counter, err
 }
 
-func checkCounter(ask remote.Asker) (r replset.Result) {
-	if r.Unfit, r.Err = lacksOneOf(ask, counterCommands); !r.Unfit.IsZero() || r.Err != nil {
-		return refusalAsUnfit(r)
+func checkCounter(ask remote.Asker, op replset.CheckCounter) (r replset.Result) {
+	if !op.HasRights {
+		if r.Unfit, r.Err = lacksOneOf(ask, counterCommands); !r.Unfit.IsZero() || r.Err != nil {
+			return refusalAsUnfit(r)
+		}
 	}
 	counter, err := readCounter(ask)
 	if err != nil {

@@ -80,7 +80,7 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 	case replset.CatchUp:
 		r.Err = s.catchUp(ctx, op.Replica, &op.Primary, s.Now().Add(op.Within))
 	case replset.CheckCounter:
-		r = checkCounter(ask)
+		r = checkCounter(ask, op)
 	case replset.BeginCounter:
 		r = s.beginCounter(ask, op)
 	case replset.FindSettings:

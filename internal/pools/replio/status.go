@@ -85,6 +85,7 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
 		Copied:         info.Copied(),
 		Saves:          traits.SavesOf(info),
+		ErrorReplies:   info.Count("total_error_replies"),
 		Counters: state.Counters{
 			Errors: info.Number("unexpected_error_replies"), Evicted: info.Number("evicted_keys"), Commands: info.Number("total_commands_processed"),
 		},

@@ -15,6 +15,7 @@ type counterWatch struct {
 	check time.Time
 	// isRefused is set while the primary does not allow a counter.
 	isRefused bool
+	rights    rights
 }
 
 // awaitsCounter reports whether the node is about to get a counter that orders its copies.
@@ -23,7 +24,7 @@ func (n *Node) awaitsCounter() bool {
 }
 
 // tendCounter takes the next step that the counter needs.
-func (n *Node) tendCounter() {
+func (n *Node) tendCounter(primary *Status) {
 	switch {
 	case len(n.edits) > 0 || awaits[CheckCounter](n) || awaits[BeginCounter](n):
 	case !n.view.Counts:
@@ -31,7 +32,7 @@ func (n *Node) tendCounter() {
 	case n.record.Counting == state.CountRaised && n.isEffective():
 		n.commitCounting(state.CountOrders)
 	case !n.now.Before(n.counter.check):
-		n.checkCounter()
+		n.checkCounter(primary)
 	}
 }
 
@@ -41,9 +42,13 @@ func (n *Node) commitCounting(next state.Counting) {
 	}
 }
 
-func (n *Node) checkCounter() {
+func (n *Node) checkCounter(primary *Status) {
 	n.counter.check = n.now.Add(reviewInterval)
-	n.ask(CheckCounter{Primary: n.entry.Address}, func(r Result) {
+	op := CheckCounter{Primary: n.entry.Address, HasRights: n.record.Counts() && n.counter.rights.holdFor(primary, n.now)}
+	n.ask(op, func(r Result) {
+		if !op.HasRights && r.Err == nil && r.Unfit.IsZero() {
+			n.counter.rights = rights{primary.RunID, primary.ErrorReplies, n.now.Add(rightsTime)}
+		}
 		switch {
 		case r.Err != nil: // the next check tries again
 		case !r.Unfit.IsZero():

@@ -178,8 +178,11 @@ type (
 		Within  time.Duration
 	}
 	// CheckCounter sets Result.Counts if a primary has a write counter that orders copies, and states its format. It sets Result.Unfit
-	// instead if the account may not raise the counter.
-	CheckCounter struct{ Primary string }
+	// instead if the account may not raise the counter, which it does not check with HasRights.
+	CheckCounter struct {
+		Primary   string
+		HasRights bool
+	}
 	// BeginCounter gives a primary what CheckCounter looks for. It leaves a counter alone that has begun. If the server refuses, it sets
 	// Result.Unfit.
 	BeginCounter struct{ Primary, RunID string }

@@ -108,7 +108,7 @@ func (w *world) replicate() {
 // write is a client's, through a proxy with the published state. It is acknowledged if all awaited replicas echo it.
 func (w *world) write() {
 	r, primary := w.plan.Record, w.server(w.plan.Primary)
-	w.writesPass = w.inUse && r != nil && !r.Held && !r.RefusesWrites() && primary.inspect().RunID == r.Primary && !primary.IsReplica
+	w.writesPass = !w.isIdle && w.inUse && r != nil && !r.Held && !r.RefusesWrites() && primary.inspect().RunID == r.Primary && !primary.IsReplica
 	if w.writesPass {
 		primary.data = &write{primary.data}
 		primary.Offset++

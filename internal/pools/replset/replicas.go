@@ -37,6 +37,7 @@ type watch struct {
 	saves      int64
 	needsLogin bool
 	tally      tally
+	rest       rest
 }
 
 // joinLag is the longest lag with which a replica becomes awaited.
@@ -62,7 +63,9 @@ func (n *Node) tendReplica(entry state.Replica, l look) {
 		n.drop(entry, state.Condition{Code: state.LeavesNode})
 	case n.processToRebuild(entry.Address) != "":
 		n.drop(entry, state.Condition{Code: state.Rebuilt})
+	case n.rests(entry, l):
 	default:
+		w.rest = rest{}
 		n.poll(entry.Address, func(found *Status) {
 			polled := n.now
 			judge := func(entry state.Replica) {
@@ -106,6 +109,7 @@ func (n *Node) judge(entry state.Replica, e *evidence) {
 		n.watchOf(entry.Address).unstored = time.Time{}
 		n.noteCondition(entry.Address, state.Condition{})
 	case e.reached && !n.dropsName(e):
+		n.watchOf(entry.Address).rest = restAfter(e)
 		n.advance(entry, e.primary, e.since)
 	}
 }

@@ -122,7 +122,7 @@ func (n *Node) tend(l look) {
 	if !isPrepared {
 		return
 	}
-	n.tendCounter()
+	n.tendCounter(l.primary)
 	for _, entry := range n.record.Replicas {
 		if !n.isBusyWith(entry.Address) {
 			n.tendReplica(entry, l)

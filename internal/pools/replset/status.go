@@ -36,6 +36,8 @@ type Status struct {
 	BacklogFrom int64
 	Counters    state.Counters
 	Saves       traits.Saves
+	// ErrorReplies counts the errors that it has sent to any client. It is negative if the server does not tell.
+	ErrorReplies int64
 	// Failures is nil unless it was asked for. It is from the same moment as the Counters.
 	Failures Failures
 	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.

@@ -38,6 +38,7 @@ type world struct {
 
 	acknowledged              *write
 	writesPass, mayLoseWrites bool
+	isIdle                    bool // no client writes
 	takenOutFor               state.Code
 
 	// jobs has the requests without a reply, in their order. sent has all requests.
