@@ -44,6 +44,7 @@ type failoverCase struct {
 	proxies, members int // there is a fleet if members is not 0
 	nodes, replicas  int
 	reads            string
+	onNodeDown       string // "" for wait
 	minCopies        int
 	request          time.Duration // timeouts.request, or 0 for the defaults of all timeouts and health checks
 	moveRate         int           // moves.rate with the default timeouts, or 0 for its default
@@ -167,11 +168,11 @@ func (r *failoverRun) file() *config.Config {
   main:
     managed: true
     distribution: ketama
-    on_node_down: wait
+    on_node_down: %s
     reads: %s
     min_copies: %d
     hand_over: %v
-`, r.reads, r.minCopies, r.handsOver)
+`, cmp.Or(r.onNodeDown, "wait"), r.reads, r.minCopies, r.handsOver)
 	if r.request != 0 {
 		text += fmt.Sprintf(`    health: {interval: 500ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}
     moves: {rate: 300, max_pause: 100ms}

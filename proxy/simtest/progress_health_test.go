@@ -77,6 +77,9 @@ var frozenSubscriptionScene = progressScene{progressCase{nodes: 1}, func(r *prog
 	r.pause(5 * time.Second)
 }}
 
+// overdueSubscriptionScene is frozenSubscriptionScene in a pool that does not wait, because only that has overdue writes so soon.
+var overdueSubscriptionScene = progressScene{progressCase{nodes: 1, onNodeDown: "fail"}, frozenSubscriptionScene.play}
+
 // The coordinator and a follower lose their links to the replica, which the other members reach.
 var hiddenReplicaScene = progressScene{progressCase{members: 3, followers: 1, nodes: 1}, func(r *progressRun, _ bool) {
 	replica := r.machineOf(r.victim.others()[0])

@@ -41,11 +41,12 @@ type progressCase struct {
 	members, followers int // both are 0 for a sole proxy
 	nodes              int
 	twoReplicas        bool
-	twoCopies          bool // min_copies: 2
-	readsAny           bool // reads: any
-	spread             int  // the number of machines with servers, or 0 for a machine for each process
-	sharesAddresses    bool // a proxy has the IP address of a server on its machine
-	moveRate           int  // moves.rate, or 0 for the default
+	twoCopies          bool   // min_copies: 2
+	readsAny           bool   // reads: any
+	spread             int    // the number of machines with servers, or 0 for a machine for each process
+	sharesAddresses    bool   // a proxy has the IP address of a server on its machine
+	moveRate           int    // moves.rate, or 0 for the default
+	onNodeDown         string // "" for wait
 	persistence        persistence
 	mutant             failoverMutant
 	// storm has the faults. It may choose another victim and witness.
@@ -120,7 +121,7 @@ func runProgress(seed uint64, trace io.Writer, c progressCase) (*progressRun, er
 func newProgressRun(seed uint64, trace io.Writer, c progressCase) *progressRun {
 	pool := failoverCase{
 		proxies: max(1, c.members+c.followers), members: c.members, nodes: c.nodes, replicas: 1, minCopies: 1, reads: "primary", mutant: c.mutant,
-		moveRate: c.moveRate,
+		moveRate: c.moveRate, onNodeDown: c.onNodeDown,
 	}
 	if c.twoReplicas {
 		pool.replicas = 2

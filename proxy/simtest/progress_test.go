@@ -84,6 +84,7 @@ func TestScenesWithLastingFaultsPass(t *testing.T) {
 		"the disk of a primary is full":                        fullDiskScene,
 		"a short script is pending on a silent primary":        shortScriptScene,
 		"a write is overdue while a replica fails":             overdueWriteScene,
+		"a replica freezes with its subscription intact":       frozenSubscriptionScene,
 		"a dropped replica misses the restart of its primary":  droppedFollowerScene,
 	} {
 		t.Run(name, func(t *testing.T) {

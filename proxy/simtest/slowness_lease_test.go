@@ -41,6 +41,7 @@ func leaseMutants() []sourceMutant {
 			stallAfterAskingScene(false).run, errOldValue},
 		{"a coordinator's role never ends", role, "MayActUntil(«sent + c.set.Permit»)", "sent + time.Hour",
 			stalledCoordinatorScene(false).run, errEndedLease},
+		{"a coordinator's role never ends", role, "c.Lost() || «c.clock()-c.confirmed < c.set.Permit*5/6»", "true", nil, nil},
 		{"a role counts from the answer", role, "value == c.proposed:\n\t\tc.confirm(«asked»)", "c.clock()",
 			stalledCoordinatorScene(false).run, errEndedLease},
 	}
