@@ -57,11 +57,16 @@ func (s *Server) allowSlowerHandshakes(missed time.Duration) {
 	s.handshakeLimit = max(s.handshakeLimit, 2*missed)
 }
 
-// awaitsLateHandshake is called at the deadline of a handshake. It reports whether the connection awaits the handshake like a reply,
-// and then sets the time of the next call. Nobody waits for a spare connection, so it needs no witness.
+// awaitsLateHandshake is called at the deadline of a handshake. It reports whether the handshake goes on, and then sets the time of
+// the next call. A connection that awaits replies also awaits its handshake. Nobody waits for a spare one, so it needs no witness. The other
+// connections of a pool that waits get a fixed time, during which their requests fail as usual.
 func (c *Conn) awaitsLateHandshake(now time.Duration) bool {
 	h, opt := &c.handshake, c.server.opt
-	if !c.awaits() || now >= h.began+opt.Wait || c.index != spareIndex && c.provesDead() {
+	if !c.awaits() {
+		if opt.Wait == 0 && !opt.forReplica || now >= h.began+patience*opt.Request {
+			return false
+		}
+	} else if now >= h.began+opt.Wait || c.index != spareIndex && c.provesDead() {
 		return false
 	}
 	h.deadline = now + opt.Request/silentPart

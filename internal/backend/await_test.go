@@ -205,3 +205,30 @@ func TestSlowHandshakeGetsMoreTimeAtEachAttempt(t *testing.T) {
 		peer.deliverAbort()
 	}
 }
+
+func TestStallOfTheLoopDoesNotCountAgainstAHeldReply(t *testing.T) {
+	g := newGateScene(t)
+	g.write(g.c, 1)
+	echo := g.primary.barrier()
+	g.primary.send(":1\r\n")
+	if g.standStill(2 * minHold); g.primary.aborted || g.server.opt.Facts.IsMute(replicaX.Address) {
+		t.Fatalf("the connection is closed: %v; otherwise, the replica is mute", g.primary.aborted)
+	}
+	g.x.send(echo)
+	g.expect(1, ":1\r\n.")
+}
+
+func TestOwnConnectionsOfAPoolThatWaitsKeepTheirHandshakeThroughAShortStall(t *testing.T) {
+	l := newTestLoop(t)
+	l.server.opt.Wait, l.server.opt.FailAtOnce = testWait, true
+	l.read(l.server.Conn(2, 0), 1)
+	peer := l.acceptDial()
+	l.advance(time.Second)
+	l.expect(1, silent)
+	if l.advance(time.Second); peer.aborted {
+		t.Error("the handshake was given up")
+	}
+	if l.advance(time.Second); !peer.aborted {
+		t.Error("the handshake goes on")
+	}
+}

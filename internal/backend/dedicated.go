@@ -240,7 +240,7 @@ func (d *Dedicated) addPendingKill(k pendingKill) {
 	c := d.conn
 	switch {
 	case c.state != ready: // the connection's handshake will send the CLIENT KILL
-	case d.holder == nil || d.Blocked():
+	case d.holder == nil || d.blocks():
 		d.stale = true
 	case c.handshake.runID == k.runID && c.handshake.id != k.id: // k is a different connection to the same process
 		c.send(&entry{to: &killReceiver{s: c.server, c: c, k: k}, internal: true}, killRequest(k))
@@ -255,6 +255,12 @@ func (d *Dedicated) Stale() bool { return d.stale }
 func (d *Dedicated) Blocked() bool {
 	c := d.conn
 	return c.state == ready && c.queue.len() > 0 && c.queue.at(c.queue.tail-1).blocking
+}
+
+// blocks is Blocked, but also true while a barrier follows the blocking request, whose reply is then held at the gate.
+func (d *Dedicated) blocks() bool {
+	c := d.conn
+	return d.Blocked() || c.state == ready && c.passage.holds && c.queue.at(c.queue.head).blocking
 }
 
 // Unblocked reports whether Unblock was called.

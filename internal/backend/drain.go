@@ -44,7 +44,13 @@ type drain struct {
 	timer     ioloop.Timer // calls closeRest
 	// dedicated has the dedicated connections that must be closed.
 	dedicated []*Dedicated
+	limit time.Duration // see drainDedicated
+	// In Elapsed time: when the drain began, when the timer is due, and when a part was last done.
+	began, due, progress time.Duration
 }
+
+// maxDrain is the longest time for a drain that keeps making progress, in multiples of its limit.
+const maxDrain = 10
 
 // reasonKeysMoved is the reason that errors give when a connection was closed because its keys have moved.
 const reasonKeysMoved = "no longer serves these keys"
@@ -145,7 +151,8 @@ func (d *drain) drainDedicated(chosen func(*Dedicated) bool, limit time.Duration
 			d.dedicated = append(d.dedicated, dedicated)
 		}
 	}
-	d.timer = s.loop.After(limit, d.closeRest)
+	d.limit, d.began = limit, s.loop.Elapsed()
+	d.closeRestAfter(limit)
 	for _, dedicated := range d.dedicated {
 		dedicated.closeIfDrained()
 	}
@@ -159,16 +166,32 @@ func inDatabase(c *Conn, database int) bool {
 // partDone is called once for each connection that Drain waits for, when nothing is pending on it any more. It is called
 // once more when Drain has looked at all connections.
 func (d *drain) partDone() {
+	d.progress = d.s.loop.Elapsed()
 	if d.remaining--; d.remaining == 0 {
 		d.timer.Stop()
 		d.done()
 	}
 }
 
-// closeRest closes the dedicated connections that are still open when the time is over.
+func (d *drain) closeRestAfter(pause time.Duration) {
+	d.due = d.s.loop.Elapsed() + pause
+	d.timer = d.s.loop.After(pause, d.closeRest)
+}
+
+// closeRest closes the dedicated connections that are still open when the time is over. Unblocking thousands of clients can take longer,
+// and closing the connection of one costs the client its own. So these get more time while others are still being finished, and after a
+// stall of the loop.
 func (d *drain) closeRest() {
+	now, pause := d.s.loop.Elapsed(), d.limit/silentPart
+	isBusy := now-d.progress < pause || stallBefore(d.due, now) > 0
+	extends := isBusy && now-d.began < maxDrain*d.limit && slices.ContainsFunc(d.dedicated, (*Dedicated).blocks)
+	if extends {
+		d.closeRestAfter(pause)
+	}
 	for _, dedicated := range d.dedicated {
-		dedicated.closeDrained()
+		if !extends || !dedicated.blocks() {
+			dedicated.closeDrained()
+		}
 	}
 }
 
@@ -201,8 +224,19 @@ func (r unblockReceiver) Reply(_ uint64, _ []byte, last bool) {
 	}
 }
 
-// Failed implements Receiver. It does nothing, because closeRest will close the connection after the timeout.
-func (unblockReceiver) Failed(uint64, *Failure) {}
+// Failed implements Receiver. A permit may be back soon. After other failures, closeRest will close the connection.
+func (r unblockReceiver) Failed(uint64, *Failure) {
+	if s := r.d.conn.server; s.awaitsPermit() {
+		s.Wait(r)
+	}
+}
+
+// Writable implements Waiter.
+func (r unblockReceiver) Writable() {
+	if r.d.Blocked() {
+		r.d.conn.server.loop.After(0, r.d.closeIfDrained)
+	}
+}
 
 // closeDrained is takeAway for a connection whose keys have moved.
 func (d *Dedicated) closeDrained() { d.takeAway(reasonKeysMoved) }

@@ -69,7 +69,7 @@ func childOptions(primary *Options, address string, facts *Facts, fence *Fence) 
 		Connect: primary.Connect, Request: primary.Request, Slow: primary.Slow, Backoff: linkBackoff,
 		Username: primary.Username, Password: primary.Password, NextPassword: primary.NextPassword,
 		PasswordInFile: primary.PasswordInFile, Queue: primary.Queue, Zone: primary.Zone, ZoneOf: primary.ZoneOf,
-		Facts: facts, Fence: fence, Rand: primary.Rand, Log: primary.Log,
+		Facts: facts, Fence: fence, Rand: primary.Rand, Log: primary.Log, forReplica: true,
 	}
 }
 

@@ -52,6 +52,13 @@ func (d *Dedicated) unblockForDrain() {
 	d.Unblock(reason, unblockReceiver{d})
 }
 
+// endsForDrain reports whether b begins with the error by which unblockForDrain has ended the request e. No client sees this reply, and
+// it shows no data, so it need not wait at the gate.
+func (d *Dedicated) endsForDrain(e *entry, b []byte) bool {
+	_, resumes := e.to.(Resumer)
+	return resumes && d.Draining() && bytes.HasPrefix(b, []byte("-UNBLOCKED client unblocked via"))
+}
+
 // Interrupt ends the blocking requests that have a Resumer and do not stay, as Drain does. It leaves all other requests alone.
 func (s *Server) Interrupt(stays Stays) {
 	chosen := func(d *Dedicated) bool {

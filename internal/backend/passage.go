@@ -169,6 +169,9 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 		}
 		if e.blocking && position == c.queue.head && !c.inReply { // otherwise, b does not begin with its reply
 			e.tookNothing = tookNothing(b)
+			if c.dedicated.endsForDrain(e, b) {
+				continue
+			}
 		}
 		if e.mayWrite && g.RefusesWrites && !e.keyless {
 			c.abort(g.lackOfCopies(), nil)

@@ -122,6 +122,8 @@ type Options struct {
 	// Rand returns random numbers in [0,1). They vary the pauses between attempts to connect.
 	Rand func() float64
 	Log  *slog.Logger
+	// forReplica is set for the links and readers of a gate.
+	forReplica bool
 }
 
 // Facts has all known facts about a server. All loops share the same Facts. The zero value is ready to use. Any goroutine

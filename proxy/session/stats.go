@@ -63,6 +63,7 @@ func (l *Loop) Stats() Stats {
 		stats.Near.Add(&current)
 	}
 	stats.Commands = slices.Clone(l.stats.Commands)
+	stats.Servers = make([]ServerStats, 0, len(l.Servers.Servers()))
 	for _, n := range l.Servers.Servers() {
 		stats.Servers = append(stats.Servers, serverStats(n))
 	}
