@@ -191,15 +191,15 @@ func (n *Node) UnmarshalText(text []byte) error {
 
 // PoolTimeouts are the timeouts of connections to the servers.
 type PoolTimeouts struct {
-	// Connect is the maximum time to connect to a server and to log in: 10ms to 1m.
+	// Connect is the maximum time to connect to a server and to log in: 10ms to 1m. It grows while handshakes are slow.
 	Connect Duration `yaml:"connect"`
 	// Request is the maximum time that a client waits for a server's reply: 1ms to 10m. Then the client gets an
-	// error.
+	// error. With on_node_down: wait, the reply is awaited for up to Wait instead.
 	Request Duration `yaml:"request"`
 	// Slow is the maximum time that a client waits for the reply to a slow command, such as KEYS or EVAL: from
 	// Request to 24h.
 	Slow Duration `yaml:"slow"`
-	// Wait is the maximum time that a command waits for a server that is down: 1ms to 24h. Then Ringmain closes the
+	// Wait is the maximum time that a command waits for a server that is down or slow: 1ms to 24h. Then Ringmain closes the
 	// client's connection. This is only for pools with on_node_down: wait.
 	Wait Duration `yaml:"wait"`
 }
