@@ -187,3 +187,16 @@ func TestClientThatTheAgreementSendsElsewhereKeepsTheShortLimit(t *testing.T) {
 		sc.expectsAborted(want, false)
 	}
 }
+
+func TestClientThatANewRoundSendsElsewhereGetsTheShortLimit(t *testing.T) {
+	for round, want := range []bool{false, true} {
+		sc := newTenureScene(t)
+		sc.seats("own", nil)
+		sc.office.Seat(&tenure.Seating{Own: "own", Round: round, Strict: sc.office.Lease(sc.loop.Elapsed() + time.Second),
+			Rosters: map[string]*tenure.Roster{"main": {Members: []tenure.Member{{ID: "other", Address: "other:1"}}}}})
+		sc.passes(200 * time.Millisecond)
+		sc.expectsAborted(false, false)
+		sc.passes(2 * time.Second)
+		sc.expectsAborted(want, false)
+	}
+}

@@ -55,11 +55,11 @@ func (l *Loop) followSeating(h *heldTenure) {
 	h.former, h.leaving = nil, nil
 }
 
-// reseat ends the sessions that belong to a returning member. When the members begin to agree, it keeps the strict limit for the clients
-// that they would send elsewhere.
+// reseat ends the sessions that belong to a returning member. When a round begins, it keeps the strict limit for the clients that the
+// members would send elsewhere.
 func (l *Loop) reseat(h *heldTenure) {
-	beginsAgreement := h.seating.IsAgreed() && !h.former.IsAgreed()
-	if !beginsAgreement && len(h.seating.Returning) == 0 {
+	beginsRound := h.seating.BeginsRound(h.former)
+	if !beginsRound && len(h.seating.Returning) == 0 {
 		return
 	}
 	for _, s := range slices.Clone(l.sessions) {
@@ -67,7 +67,7 @@ func (l *Loop) reseat(h *heldTenure) {
 		case s.tenure != h.Tenure || s.gone:
 		case s.cede(h.seating):
 			h.leaving = append(h.leaving, s)
-		case beginsAgreement && !h.seating.IsHome(s.listener().SentinelName, s.RemoteAddr()):
+		case beginsRound && !h.seating.IsHome(s.listener().SentinelName, s.RemoteAddr()):
 			s.tenure = h.seating.Strict
 			l.hold(s.tenure)
 		}

@@ -15,8 +15,10 @@ type Seating struct {
 	// Returning has the stints whose clients this member must give back, each with the time of the office's clock since which they
 	// can have been sent here.
 	Returning map[string]time.Duration
-	// Strict is the tenure for clients that came before the members agreed, and whom they would send elsewhere.
+	// Strict is the tenure for clients that came before the round, and whom the members would send elsewhere.
 	Strict *Tenure
+	// Round grows when another member appears before this one has served. That is not worth a disconnect.
+	Round int
 
 	office *Office
 	holds  atomic.Int32
@@ -24,6 +26,11 @@ type Seating struct {
 
 // IsAgreed reports whether the members agree.
 func (s *Seating) IsAgreed() bool { return s.Rosters != nil }
+
+// BeginsRound reports whether the members have begun to agree since an earlier Seating, or Round has grown.
+func (s *Seating) BeginsRound(earlier *Seating) bool {
+	return s.IsAgreed() && (!earlier.IsAgreed() || s.Round != earlier.Round)
+}
 
 // favourite returns the first member in the order of a client of a master name, or the zero value.
 func (s *Seating) favourite(name, client string) Member {

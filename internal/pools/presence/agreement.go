@@ -26,6 +26,7 @@ type agreement struct {
 
 	stint    string              // "" while this member takes no clients
 	cessions map[string]*cession // by the stint of each other member that takes clients
+	round    int                 // see tenure.Seating
 }
 
 // cession is the return of another member's clients.
@@ -84,7 +85,8 @@ func (w *Watch) decideRule(listed []string) {
 	a.announced = a.announced && a.offersPatience
 }
 
-// trackCessions begins a cession for each new stint, and advances the others. There is nothing to drop unless hasGuests is set.
+// trackCessions begins a cession for each new stint, and advances the others. Unless hasGuests is set, it drops nobody, and a new
+// stint begins a round instead.
 func (w *Watch) trackCessions(present []*member, hasGuests bool, now time.Duration) {
 	a, isSettled := &w.agreement, w.office.IsSettled()
 	next := map[string]*cession{}
@@ -93,6 +95,9 @@ func (w *Watch) trackCessions(present []*member, hasGuests bool, now time.Durati
 		switch {
 		case c == nil:
 			c = &cession{place: m.place(), since: w.judge.roll.lastPresent[m.place()]}
+			if !hasGuests {
+				a.round++
+			}
 		case isSettled:
 			c.dropped = true
 		}
@@ -123,7 +128,7 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 		}
 	}
 	slices.SortFunc(present, func(a, b *member) int { return cmp.Compare(a.Stint, b.Stint) })
-	wasAgreed := a.agreed
+	wasAgreed, round := a.agreed, a.round
 	w.decideRule(listed)
 	w.trackCessions(present, wasAgreed && a.agreed && w.judge.hasServed, now)
 	if !a.agreed {
@@ -133,7 +138,7 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 		}
 		return nil
 	}
-	if !wasAgreed && (w.strict == nil || !w.strict.Valid()) {
+	if (!wasAgreed || a.round != round) && (w.strict == nil || !w.strict.Valid()) {
 		w.strict = w.office.Lease(now + freezeLimit)
 	}
 	w.seat(present)
@@ -142,7 +147,8 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 
 // seat gives the event loops a new Seating if it differs.
 func (w *Watch) seat(present []*member) {
-	next := &tenure.Seating{Own: w.set.Incarnation, Rosters: w.rosters(present, true), Returning: map[string]time.Duration{}, Strict: w.strict}
+	next := &tenure.Seating{Own: w.set.Incarnation, Rosters: w.rosters(present, true), Returning: map[string]time.Duration{},
+		Strict: w.strict, Round: w.agreement.round}
 	for stint, c := range w.agreement.cessions {
 		if !c.over {
 			next.Returning[stint] = c.since
@@ -151,7 +157,7 @@ func (w *Watch) seat(present []*member) {
 	sameOrder := func(a, b *tenure.Roster) bool {
 		return a.Host == b.Host && slices.EqualFunc(a.Members, b.Members, func(a, b tenure.Member) bool { return a.Address == b.Address })
 	}
-	if was := w.office.Seating(); !was.IsAgreed() || !maps.Equal(was.Returning, next.Returning) || !maps.EqualFunc(was.Rosters, next.Rosters, sameOrder) {
+	if was := w.office.Seating(); next.BeginsRound(was) || !maps.Equal(was.Returning, next.Returning) || !maps.EqualFunc(was.Rosters, next.Rosters, sameOrder) {
 		w.office.Seat(next)
 	}
 }

@@ -374,3 +374,24 @@ func TestIdleMembersNeedNoDurableWrite(t *testing.T) {
 		t.Errorf("they have made %d", f.durableWrites-before)
 	}
 }
+
+func TestClientsOfTheFirstMemberOfAStartingFleetKeepTheShortLease(t *testing.T) {
+	f := &testFleet{T: t, now: time.Hour, agree: true}
+	a := f.start("a", "10.0.0.1", true)
+	a.reach = Reach{Servers: 2}
+	f.run(3 * time.Second)
+	a.freezes(freezeLimit) // which ends the first strict tenure
+	alone := a.Office().Seating()
+	f.start("b", "10.0.0.2", true).reach = a.reach
+	f.run(3 * time.Second)
+	s := a.Office().Seating()
+	if !alone.IsAgreed() || !s.BeginsRound(alone) || !s.Strict.Valid() {
+		t.Error("the clients that are now sent to the second member keep the long lease on the first")
+	}
+	a.reach = serving
+	f.run(time.Second)
+	f.start("c", "10.0.0.3", true)
+	if f.run(5 * time.Second); a.Office().Seating().BeginsRound(s) {
+		t.Error("a member that serves has shortened the lease of the clients that it keeps")
+	}
+}
