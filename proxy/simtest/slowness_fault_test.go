@@ -166,21 +166,23 @@ func (r *slowRun) loseMachine(m *machine) {
 
 // planFailover asks for a planned failover of the victim, and waits for the answer. It may be refused.
 func (r *slowRun) planFailover() {
-	r.note("an operator asks for a failover of node %s", r.victim.name)
-	r.mayPromote = true
-	answered := false
-	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(err error) {
-		r.note("the answer is %v", err)
-		answered = true
-	})
-	r.soon(r.patience(), func() bool { return answered })
+	r.beginFailover()
+	r.soon(r.patience(), r.isAnswered)
 }
 
 // beginFailover is planFailover without the wait.
 func (r *slowRun) beginFailover() {
+	r.note("an operator asks for a failover of node %s", r.victim.name)
 	r.mayPromote = true
-	r.switchOver(r.victim)
+	r.asked = r.processes[len(r.processes)-1].pace
+	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(err error) {
+		r.note("the answer is %v", err)
+		r.asked = nil
+	})
 }
+
+// isAnswered reports whether no operator waits for a planned failover.
+func (r *slowRun) isAnswered() bool { return r.asked == nil || r.asked.killed }
 
 // addNode adds a node to all files, unless that has been done. The move takes some time, but need not end before the slowness does.
 func (r *slowRun) addNode() {

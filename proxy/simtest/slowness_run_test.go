@@ -39,6 +39,7 @@ type slowRun struct {
 	*progressRun
 	slowFigures
 	users []*slowUser
+	asked *simPace // the process in which an operator waits for a planned failover, or nil
 	// isStarving is set once all machines starve, and isCalm once all slowness has ended.
 	isStarving, isCalm bool
 	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
@@ -116,6 +117,8 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	play(r)
 	r.calmDown()
 	calmed := r.w.Now()
+	r.healTogether(r.machines)
+	r.soon(rejoinTime, r.isAnswered) // after long stalls, a planned failover holds commands for longer than checkAllCopies allows
 	err := r.checkMove()
 	if err == nil {
 		err = r.checkAllCopies()
@@ -164,12 +167,11 @@ func (r *slowRun) checkUnnoticed() {
 	}
 }
 
-// checkMove repairs all machines if a node joins, and demands that the move ends.
+// checkMove demands that the move ends, if a node joins.
 func (r *slowRun) checkMove() error {
 	if !r.moves {
 		return nil
 	}
-	r.healTogether(r.machines)
 	if !r.soon(time.Minute, r.isWhole) {
 		return fmt.Errorf("%w: the move does not end", errNoProgress)
 	}
