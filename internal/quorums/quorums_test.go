@@ -41,7 +41,7 @@ func startQuorum(t *testing.T, servers []*redistest.Server, addresses []string, 
 	return startQuorumWithTimeout(t, servers, addresses, more, testTimeout/3)
 }
 
-// startQuorumWithTimeout is startQuorum with another node_timeout, for a test that makes a server hang.
+// startQuorumWithTimeout is startQuorum with another timeout for the nodes and the store, for a test that makes something hang.
 func startQuorumWithTimeout(t *testing.T, servers []*redistest.Server, addresses []string, more string, timeout time.Duration) *testQuorum {
 	t.Helper()
 	text := "pools: {main: {embedded: 1}}\nquorums: {safe: {timeouts: {connect: 10s}, " + more
@@ -64,7 +64,7 @@ func startQuorumWithTimeout(t *testing.T, servers []*redistest.Server, addresses
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &testQuorum{t: t, cfg: cfg, all: all, store: all.OpenStore("safe", testTimeout), servers: servers}
+	r := &testQuorum{t: t, cfg: cfg, all: all, store: all.OpenStore("safe", timeout), servers: servers}
 	for range 2 {
 		r.loops = append(r.loops, run(t))
 	}

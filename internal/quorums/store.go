@@ -19,10 +19,15 @@ type textStore struct {
 	timeout time.Duration
 }
 
+// patience is the factor by which an operation may outlast the time for a store that shows no sign of life. The engine refuses it at once
+// if a majority is missing, and there is no other server to turn to, so giving up earlier would only undo its progress.
+const patience = 10
+
 // OpenStore returns a store that keeps its texts on the quorum with the given name. This quorum must be persistent.
-// OpenStore must be called before Start, and the store can only be used between Start and Stop. timeout limits each
-// operation.
+// OpenStore must be called before Start, and the store can only be used between Start and Stop. timeout is for a store
+// that shows no sign of life.
 func (all *Quorums) OpenStore(quorum string, timeout time.Duration) store.Store {
+	timeout *= patience
 	all.textDeadlines[quorum] = timeout * 4 / 5 // ends before the caller's timeout, so that the caller gets the engine's error with the reason
 	return &textStore{all, quorum, timeout}
 }

@@ -102,3 +102,19 @@ func TestTextsSurviveFailedServers(t *testing.T) {
 		}
 	}
 }
+
+func TestOperationOutlastsAStallOfTheProxy(t *testing.T) {
+	t.Parallel()
+	list, addresses := startServers(t, durable...)
+	const timeout = 500 * time.Millisecond
+	r := startQuorumWithTimeout(t, list, addresses, "", timeout)
+	r.identify()
+	register := r.store.Register("x")
+	r.load(register)
+	if !r.q.loop.Post(func() { time.Sleep(2 * timeout) }) {
+		t.Fatal("the event loop does not accept the call")
+	}
+	if _, swapped, err := register.Swap(t.Context(), 0, "late"); !swapped {
+		t.Errorf("the late Swap fails: %v", err)
+	}
+}
