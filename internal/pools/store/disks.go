@@ -4,7 +4,7 @@ import "time"
 
 // Disks is an optional interface of a Store whose members are the proxies themselves.
 type Disks interface {
-	// SlowDisks returns the members whose disks are slow, sorted by Member. All members have the same list, within a moment. It does not
+	// SlowDisks returns the members whose disks stay slow, sorted by Member. All members have the same list, within a moment. It does not
 	// block, and any goroutine may call it.
 	//
 	// An idle store does not use its disks. So a call also makes all members measure theirs, at most every few seconds, and later

@@ -9,8 +9,12 @@ import (
 	"ringmain/internal/pools/store/delay"
 )
 
-// slowSync is the time of a sync from which a disk counts as slow.
-const slowSync = 300 * time.Millisecond
+const (
+	// slowSync is the time of a sync from which a disk counts as slow.
+	slowSync = 300 * time.Millisecond
+	// hangingSync is the time from which a single sync is worth an operator's attention, while it lasts.
+	hangingSync = time.Second
+)
 
 // disk measures the syncs in a member's folder, without the time in which the process stood still. report must be called at each
 // delay.Tick. Any goroutine may use it.
@@ -42,7 +46,7 @@ func (s *stopwatch) pending(now time.Duration) time.Duration {
 
 // diskReport is what a member tells the leader about its disk.
 type diskReport struct {
-	// Sync is as in store.SlowDisk, and Folder is only set if the disk is slow.
+	// Sync is as in store.SlowDisk, and Folder is only set if operators should know: the disk was slow twice, or hangs.
 	Sync   time.Duration
 	Folder string `json:",omitempty"`
 	// Probe is the time of the latest probe, so far. Round is its round if it has succeeded, and otherwise 0.
@@ -54,6 +58,8 @@ type diskReport struct {
 
 func (r diskReport) isSlow() bool { return r.Sync >= slowSync }
 
+func (r diskReport) staysSlow() bool { return r.Folder != "" }
+
 func (d *disk) report() diskReport {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,7 +68,9 @@ func (d *disk) report() diskReport {
 		Sync:  max(slices.Max(d.recent[:]), d.writing.pending(now), d.probing.pending(now)),
 		Probe: max(d.probing.took, d.probing.pending(now)), Round: d.round, isWriting: d.writing.runs,
 	}
-	if r.isSlow() {
+	syncs := append([]time.Duration{d.writing.pending(now), d.probing.pending(now)}, d.recent[:]...)
+	hangs := max(syncs[0], syncs[1]) >= hangingSync
+	if slices.Sort(syncs); hangs || syncs[len(syncs)-2] >= slowSync {
 		r.Folder = d.folder
 	}
 	return r

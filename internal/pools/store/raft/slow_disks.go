@@ -33,6 +33,7 @@ type disks struct {
 	round   uint64
 	began   time.Duration // of the round
 	wasSlow bool          // this member's disk, at the last review
+	slow    int           // the number of slow disks, likewise
 	gaveUp  uint64        // the latest round in which this member has tried to give up the lead
 }
 
@@ -44,12 +45,13 @@ type toldDisks struct {
 // SlowDisks implements store.Disks.
 func (m *member) SlowDisks() []store.SlowDisk {
 	m.disks.asked.Store(true)
-	own := m.slowDisk(m.set.Address, m.journal.disk.report())
+	report := m.journal.disk.report()
+	own := m.slowDisk(m.set.Address, report)
 	var list []store.SlowDisk
 	if told := m.disks.told.Load(); told != nil && m.peers.clock.Now()-told.at < patience {
 		list = slices.DeleteFunc(slices.Clone(told.slow), func(d store.SlowDisk) bool { return d.Member == own.Member })
 	}
-	if own.Sync >= slowSync {
+	if report.staysSlow() {
 		list = append(list, own)
 	}
 	slices.SortFunc(list, func(a, b store.SlowDisk) int { return cmp.Compare(a.Member, b.Member) })
@@ -73,26 +75,31 @@ func (m *member) probe(round uint64) {
 	}
 }
 
-// reviewDisks begins a round if one is due, and gives up the lead if the last one calls for this. It returns the latest round, and the slow
-// disks. own describes the disk of this member, which leads.
+// reviewDisks begins a round if one is due, and gives up the lead if the last one calls for this. It returns the latest round, and the disks
+// that stay slow. own describes the disk of this member, which leads.
 func (m *member) reviewDisks(ctx context.Context, r *raft.Raft, own diskReport) (round uint64, slow []store.SlowDisk) {
 	d, now := &m.disks, m.peers.clock.Now()
-	if own.isSlow() {
-		slow = append(slow, m.slowDisk(m.set.Address, own))
-	}
+	suspects := 0
 	for _, s := range r.GetConfiguration().Configuration().Servers {
-		if other := m.peers.diskOf(string(s.Address)); other.isSlow() {
-			slow = append(slow, m.slowDisk(string(s.Address), other))
+		address, disk := string(s.Address), own
+		if address != m.set.Address {
+			disk = m.peers.diskOf(address)
+		}
+		if disk.isSlow() {
+			suspects++
+		}
+		if disk.staysSlow() {
+			slow = append(slow, m.slowDisk(address, disk))
 		}
 	}
 	d.told.Store(&toldDisks{slow, now})
-	isWanted := d.asked.Swap(false) || len(slow) > 0
-	if own.isSlow() && !d.wasSlow || isWanted && (d.round == 0 || now-d.began >= roundInterval) {
+	isWanted := d.asked.Swap(false) || suspects > 0
+	if own.isSlow() && !d.wasSlow || suspects > d.slow || isWanted && (d.round == 0 || now-d.began >= roundInterval) {
 		d.round, d.began = rand.Uint64()|1, now
 	} else if own.Probe >= slowSync && d.gaveUp != d.round {
 		m.yieldToQuickDisks(ctx, r, own)
 	}
-	d.wasSlow = own.isSlow()
+	d.wasSlow, d.slow = own.isSlow(), suspects
 	if now-d.began >= roundInterval { // a member that hears of it only now need not take part
 		return 0, slow
 	}

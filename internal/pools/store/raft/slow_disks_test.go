@@ -105,3 +105,22 @@ func TestWritesEndLateAndReadsGoOnIfAllDisksAreSlow(t *testing.T) {
 	}
 	writer.Wait()
 }
+
+func TestOnlyADiskThatStaysSlowIsNamed(t *testing.T) {
+	for name, test := range map[string]struct {
+		recent  [3]time.Duration
+		pending time.Duration
+		isNamed bool
+	}{
+		"one slow sync":            {[3]time.Duration{2 * hangingSync}, 0, false},
+		"one that is still slow":   {[3]time.Duration{}, slowSync, false},
+		"two slow ones":            {[3]time.Duration{slowSync, 0, slowSync}, 0, true},
+		"the second is still slow": {[3]time.Duration{slowSync}, slowSync, true},
+		"one that hangs":           {[3]time.Duration{}, hangingSync, true},
+	} {
+		m := &member{journal: &journal{disk: disk{folder: "data", recent: test.recent, writing: stopwatch{runs: test.pending > 0, began: -test.pending}}}}
+		if list := m.SlowDisks(); len(list) > 0 != test.isNamed {
+			t.Errorf("%s: the slow disks are %v", name, list)
+		}
+	}
+}
