@@ -192,6 +192,23 @@ func TestMemberThatKeepsLosingTheRegisterIsNotGivenUp(t *testing.T) {
 	b.expects(true, "c -a")
 }
 
+// The member leads the store, so nobody else has its latest pulses.
+func TestMemberWhosePulsesAreLostWithTheStoresLeaderIsNotGivenUpDuringItsLease(t *testing.T) {
+	f, a, _, _ := newAgreeingFleet(t)
+	a.losesRaces = true
+	f.run(agreedGoneAfter - 1500*time.Millisecond)
+	a.frozen, f.pulses = true, nil
+	f.reign++
+	for a.first.Valid() {
+		if f.run(reviewInterval); len(f.evicted) > 0 && a.first.Valid() {
+			t.Fatal("the member has been given up, but would keep its clients if it ran again")
+		}
+	}
+	if f.run(agreedGoneAfter); len(f.evicted) == 0 {
+		t.Error("the member is never given up")
+	}
+}
+
 func TestPulseAfterTheDeadlineGivesNoLongLease(t *testing.T) {
 	f, a, b, _ := newAgreeingFleet(t)
 	a.noStore = true

@@ -51,6 +51,10 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 		w.storeFailed()
 		return false
 	}
+	if reign := w.set.Reign(); reign != r.reign { // the last leader may have taken a renewal that nobody has read
+		r.reign = reign
+		w.storeFailed()
+	}
 
 	w.mu.Lock()
 	made := w.set.World.Clock()
@@ -134,7 +138,7 @@ func (w *Watch) noteWritten(own entry, asked, made, now time.Duration) {
 	}
 }
 
-// storeFailed excuses the silence of the other members so far, because their requests may fail, too.
+// storeFailed excuses the silence of the other members so far, because their requests may fail, too, or be lost.
 func (w *Watch) storeFailed() {
 	w.update(func(now time.Duration) {
 		w.judge.roll.steady = now

@@ -156,6 +156,7 @@ type roll struct {
 
 	read   time.Duration // when the store last answered
 	steady time.Duration // since when it has done so without a gap or a failure
+	reign  uint64        // Settings.Reign after the last read; only the method exchange uses it
 
 	// lastPresent has, for each place of a member, the latest time at which it is known to have had its clients.
 	lastPresent map[string]time.Duration

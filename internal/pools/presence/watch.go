@@ -34,7 +34,9 @@ type Settings struct {
 	// with its leader. Pulses returns one of the registers that members have for themselves, by a positive number.
 	Register, Refresh store.Register
 	Pulses            func(number int) store.Register
-	Incarnation       string
+	// Reign is store.Reign. It must be set with Register.
+	Reign       func() uint64
+	Incarnation string
 	// Changed is called after the result of Standing has changed. It must not block.
 	Changed func()
 	Log     *slog.Logger

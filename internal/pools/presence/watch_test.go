@@ -29,6 +29,7 @@ type testFleet struct {
 	now      time.Duration
 	text     string
 	revision uint64
+	reign    uint64
 	proxies  []*testProxy
 	evicted  []string
 
@@ -125,6 +126,7 @@ func (f *testFleet) start(incarnation, host string, isMember bool) *testProxy {
 	set := Settings{World: f, Pool: p, Incarnation: incarnation, Changed: func() {}, Log: slog.New(slog.DiscardHandler)}
 	if isMember {
 		set.Register, set.Refresh, set.Pulses = durable{p}, p, p.pulse
+		set.Reign = func() uint64 { return f.reign }
 	}
 	p.Watch = New(set)
 	p.SetListeners(Listeners{Masters: map[string]string{"main": host + ":6380"}, Sentinels: []string{host + ":26379"}, Agree: f.agree})

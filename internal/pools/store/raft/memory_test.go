@@ -151,3 +151,16 @@ func TestNewLeaderAssumesThatALeaseWasJustRenewed(t *testing.T) {
 		}
 	}
 }
+
+func TestReignChangesWithTheLeader(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	leader := c.leader()
+	before := store.Reign(c.members[leader])
+	c.stop(leader)
+	for _, i := range c.followers(leader) {
+		if load(t, c.members[i].InMemory("x")); store.Reign(c.members[i]) <= before {
+			t.Errorf("member %d has read from the next leader, and is still in reign %d", i, before)
+		}
+	}
+}

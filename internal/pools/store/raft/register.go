@@ -91,6 +91,15 @@ func (m *member) Lease(name string) store.Register {
 	return &register{member: m, name: name, inMemory: true, lease: true}
 }
 
+// Reign implements store.Memory. While this member's disk hangs, only the pulses show the term.
+func (m *member) Reign() uint64 {
+	term := m.contact.Load().term
+	if r := m.raft.Load(); r != nil {
+		term = max(term, r.CurrentTerm())
+	}
+	return term
+}
+
 // Load implements store.Register.
 func (r *register) Load(ctx context.Context) (string, uint64, error) {
 	o, err := r.do(ctx, &request{Name: []byte(r.name), Lease: r.lease})
