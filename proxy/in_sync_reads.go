@@ -43,7 +43,9 @@ type inSyncRead struct {
 	text     []byte
 	finder   locate.Finder // as it was when the read was sent
 	protocol int
-	suspect  bool // the read may be why the replica has failed, so the primary gets it as a command that can take long
+	// suspect is set if the read may be why the replica has failed, so the primary gets it as a command that can take long. That would
+	// also excuse a primary that has fallen silent together with the replica, so it must first answer a PING, which sets heard.
+	suspect, heard bool
 
 	primary, replica *backend.Server
 	conn             *backend.Conn // to the replica
@@ -57,8 +59,11 @@ const (
 	atReplica  readState = iota
 	discarding           // the replica's reply
 	atPrimary            // or waiting for it
+	pinging              // the primary, see inSyncRead.suspect
 	passing              // the receiver has a part of the reply
 )
+
+var requestPing = resp.AppendCommand(nil, "PING")
 
 // inSyncRead returns the Receiver for a read of keys at p, which the caller must send on its conn. It returns nil if the primary
 // answers the read. BeginRead must have agreed. The request is copied.
@@ -85,8 +90,9 @@ func (r *inSyncRead) Reply(seq uint64, b []byte, last bool) {
 	if r.state == atReplica && (resp.IsError(b) || !r.isCurrent()) {
 		r.state = discarding
 	}
-	if r.state == discarding {
+	if r.state == discarding || r.state == pinging {
 		if last {
+			r.heard = r.state == pinging
 			r.askPrimaryLater(seq)
 		}
 		return
@@ -154,7 +160,13 @@ func (r *inSyncRead) askPrimary() {
 		server.Wait(r)
 		return
 	}
-	server.Conn(r.protocol, int(p.Database)+r.finder.Database).Send(r, r.seq, r.text, false, r.cmd.Slow || r.suspect)
+	conn := server.Conn(r.protocol, int(p.Database)+r.finder.Database)
+	if r.suspect && !r.heard {
+		r.state = pinging
+		conn.Send(r, r.seq, requestPing, false, false)
+		return
+	}
+	conn.Send(r, r.seq, r.text, false, r.cmd.Slow || r.suspect)
 }
 
 // release ends the read, which must not be used any more.
