@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// A loop is busy once its events have been less than busyWait apart for busyAfter. A lone command, or a round of Ringmain's own, is over
-// sooner.
+// A loop is busy once its events have been less than busyWait apart for busyAfter, or busyWaits times in a row. A lone command, or a round
+// of Ringmain's own, is over sooner.
 const (
 	busyWait  = 10 * time.Millisecond
 	busyAfter = 25 * time.Millisecond
+	busyWaits = 40
 )
 
 // longestSleep bounds the wait of an idle loop, as a precaution. When Go stops all goroutines, as for a garbage collection, it can miss
@@ -37,19 +38,22 @@ func (l *Loop) wait(ms int) (n int, err error) {
 }
 
 // streak is a series of events that were less than busyWait apart. Times are from Loop.Elapsed.
-type streak struct{ first, last time.Duration }
+type streak struct {
+	first, last time.Duration
+	waits       int // those that have ended with events, up to busyWaits
+}
 
 // note is called after each iteration, with the number of events that ended its wait.
 func (s *streak) note(now time.Duration, events int) {
 	if now-s.last >= busyWait {
-		s.first = now
+		s.first, s.waits = now, 0
 	}
 	if events > 0 {
-		s.last = now
+		s.last, s.waits = now, min(s.waits+1, busyWaits)
 	}
 }
 
-func (s *streak) isBusy() bool { return s.last-s.first >= busyAfter }
+func (s *streak) isBusy() bool { return s.waits == busyWaits || s.last-s.first >= busyAfter }
 
 // reserved counts the loops of the process that have been created, and have not stopped.
 var reserved struct {

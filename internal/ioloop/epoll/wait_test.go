@@ -75,13 +75,16 @@ func TestOnlyLastingWorkMakesALoopBusy(t *testing.T) {
 		}
 		return s.isBusy()
 	}
-	if events(50, 100*time.Microsecond) {
+	if events(busyWaits/2, 100*time.Microsecond) {
 		t.Error("a short burst makes it busy")
+	}
+	if !events(busyWaits/2, 100*time.Microsecond) {
+		t.Error("a long burst does not make it busy")
 	}
 	if events(50, busyWait) {
 		t.Error("lone events make it busy")
 	}
-	if !events(50, time.Millisecond) {
+	if !events(10, busyWait/2) {
 		t.Error("steady work does not make it busy")
 	}
 	if s.note(now+busyWait, 0); s.isBusy() {
