@@ -115,7 +115,7 @@ func (m *member) receive(ctx context.Context, rpc raft.RPC) (any, error) {
 	}
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		m.hearLeader(r, string(q.Addr), q.Term)
+		m.hearLeader(r, string(q.Addr), q.Term, 0)
 		if isHeartbeat(q) && q.Term == r.CurrentTerm() && r.State() == raft.Follower {
 			return m.wire.deliverHeartbeat(ctx, rpc)
 		}

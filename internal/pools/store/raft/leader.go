@@ -21,6 +21,8 @@ const (
 	libraryTimeout = 10 * time.Second
 	// doubt is the silence after which a follower asks its leader whether it still leads.
 	doubt = silence / 2
+	// maxDoubts is how many such questions in a row a leader may answer without sending anything by itself. It then does not reach the follower.
+	maxDoubts = 10
 	// readingTime is how long a process needs after a standstill to read what has arrived.
 	readingTime = 15 * time.Millisecond
 	// handOverTimeout limits an attempt to hand over the lead.
@@ -33,6 +35,7 @@ type contact struct {
 	term   uint64
 	heard  time.Duration // on peers.clock
 	at     time.Time     // the same moment
+	doubts int           // how many of the latest signs were only answers to this member
 }
 
 // pulse is what the leader sends to each member at each delay.Tick. Members answer it without their disks.
@@ -176,8 +179,8 @@ func (m *member) otherVoters(r *raft.Raft) (voters []string, needed int) {
 	return voters, (len(voters) + 1) / 2
 }
 
-// hearLeader notes that another member has just claimed to lead in a term. It returns false if that is out of date.
-func (m *member) hearLeader(r *raft.Raft, address string, term uint64) bool {
+// hearLeader notes that another member has just claimed to lead in a term. It returns false if that is out of date. doubts is as in contact.
+func (m *member) hearLeader(r *raft.Raft, address string, term uint64, doubts int) bool {
 	if address == "" || address == m.set.Address || len(address) > maxName {
 		return false
 	}
@@ -187,7 +190,7 @@ func (m *member) hearLeader(r *raft.Raft, address string, term uint64) bool {
 		if term < max(old.term, r.CurrentTerm()) {
 			return false
 		}
-		if m.contact.CompareAndSwap(old, &contact{address, term, m.peers.clock.Now(), time.Now()}) {
+		if m.contact.CompareAndSwap(old, &contact{address, term, m.peers.clock.Now(), time.Now(), doubts}) {
 			m.hint.Store(nil)
 			return true
 		}
@@ -242,7 +245,7 @@ func (m *member) answerPulse(p *pulse) (*pulseReply, error) {
 	if r == nil || p.Cluster != m.cluster.Load() {
 		return nil, errTryAgain
 	}
-	if m.hearLeader(r, p.Leader, p.Term) {
+	if m.hearLeader(r, p.Leader, p.Term, 0) {
 		m.disks.told.Store(&toldDisks{p.Slow, m.peers.clock.Now()})
 		m.probe(p.Round)
 	}
@@ -268,8 +271,8 @@ func (m *member) follow(ctx context.Context, w wakefulness) {
 		var s status
 		err := m.wire.call(ctx, c.leader, askStatus, nil, &s)
 		switch {
-		case err == nil && s.Leader == c.leader && s.Cluster == m.cluster.Load():
-			m.hearLeader(m.raft.Load(), c.leader, s.Term)
+		case err == nil && s.Leader == c.leader && s.Cluster == m.cluster.Load() && c.doubts < maxDoubts:
+			m.hearLeader(m.raft.Load(), c.leader, s.Term, c.doubts+1)
 		case err == nil || errors.Is(err, syscall.ECONNREFUSED):
 			m.giveUp(c)
 		}

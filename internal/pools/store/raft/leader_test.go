@@ -81,6 +81,21 @@ func TestFollowerAsksBeforeItGivesUpItsLeader(t *testing.T) {
 	}
 }
 
+func TestFollowerGivesUpALeaderThatAnswersButSendsNothing(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	leader := c.leader()
+	follower := c.followers(leader)[0]
+	c.use(func(_ context.Context, from, to int, _ byte) error {
+		if from == leader && to == follower { // with the other follower, the library has no reason to step down
+			return errSilent
+		}
+		return nil
+	})
+	m := c.members[follower]
+	eventually(t, "the follower gives up", func() bool { return m.contact.Load().leader != c.sets[leader].Address })
+}
+
 func TestLateAnswerGivesItsMemberMoreTime(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
