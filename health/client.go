@@ -77,11 +77,13 @@ const bufferSize = 1 << 10
 // NewClient returns a client with a single connection. The client opens this connection when it sends its first
 // command. It never sends a command twice. The timeout t.Timeout applies to each command. The caller must close the
 // client.
-func NewClient(t Target) *redis.Client {
+func NewClient(t Target) *redis.Client { return newClient(t, t.dial) }
+
+func newClient(t Target, dial func(context.Context) (net.Conn, error)) *redis.Client {
 	Quiet()
 	return redis.NewClient(&redis.Options{
 		OnConnect: t.logIn, Protocol: 2, DisableIdentity: true,
-		Dialer:      func(ctx context.Context, _, _ string) (net.Conn, error) { return t.dial(ctx) },
+		Dialer:      func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DialTimeout: t.Timeout, ReadTimeout: t.Timeout, WriteTimeout: t.Timeout, PoolTimeout: t.Timeout,
 		MaxRetries: -1, PoolSize: 1, MaxActiveConns: 1, DialerRetries: 1,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize,
@@ -93,13 +95,19 @@ func NewClient(t Target) *redis.Client {
 func (t *Target) Connect(ctx context.Context) (net.Conn, error) { return t.dial(ctx) }
 
 // dial opens a connection. It uses TLS if the target has a TLS configuration.
-func (t *Target) dial(ctx context.Context) (net.Conn, error) {
+func (t *Target) dial(ctx context.Context) (net.Conn, error) { return t.dialWithin(ctx, t.Timeout) }
+
+// dialWithin is dial with another limit for the whole of it, including the TLS handshake. The socket still has t.Timeout.
+func (t *Target) dialWithin(ctx context.Context, limit time.Duration) (net.Conn, error) {
+	forSocket := ctx
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, t.Timeout)
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+		forSocket, cancel = context.WithTimeout(ctx, t.Timeout)
 		defer cancel()
 	}
-	conn, err := t.connect(ctx)
+	conn, err := t.connect(forSocket)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ringmain/internal/hostname"
@@ -64,7 +65,9 @@ type Prober struct {
 
 	mu     sync.Mutex
 	client *redis.Client // the client with the current connection; nil before the first probe
-	closed bool
+	// opening is nil unless a connection is being set up in the background.
+	opening *opening
+	closed  bool
 
 	dialled time.Time // time when the Prober last tried to open a connection
 	// dialTook is how long that has taken, or 0 if the server has not answered at all.
@@ -77,8 +80,9 @@ type Prober struct {
 	noConfig bool
 	// noRole is set while the server refuses ROLE. Probes then read INFO replication, too.
 	noRole bool
-	// hasFailed is set if the latest probe has failed.
-	hasFailed bool
+	// hasFailed is set if the latest probe has failed, and wasSilent if it has got no answer.
+	hasFailed atomic.Bool
+	wasSilent bool
 
 	usage         Usage
 	usageAnswered time.Time // when the server last replied to askUsage, even with an error
@@ -95,14 +99,39 @@ func NewProber(t Target) *Prober {
 // grace returns how much longer a probe waits after this process has stood still. Only the first probe that may fail gets its whole time
 // again, so that a starved process still notices a dead server soon.
 func (p *Prober) grace() time.Duration {
-	if p.hasFailed {
+	if p.hasFailed.Load() {
 		return readingTime
 	}
 	return p.target.Timeout
 }
 
 // Close closes the connection. After that, the Prober opens no new connection.
-func (p *Prober) Close() error { return p.use(nil, true) }
+func (p *Prober) Close() error {
+	err := p.use(nil, true)
+	if o := p.takeOpening(); o != nil {
+		o.close()
+	}
+	return err
+}
+
+// keepOpening returns the connection that is being set up, and begins one if there is none. It returns nil after Close.
+func (p *Prober) keepOpening() *opening {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.opening == nil && !p.closed {
+		p.opening = open(p.target)
+	}
+	return p.opening
+}
+
+// takeOpening makes the caller the owner of the connection that is being set up, if there is one.
+func (p *Prober) takeOpening() *opening {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	o := p.opening
+	p.opening = nil
+	return o
+}
 
 // use replaces the client, and closes the old one. If final is true, the Prober can no longer be used
 // afterwards.
@@ -123,17 +152,39 @@ func (p *Prober) use(client *redis.Client, final bool) error {
 // Found returns the facts from the latest successful probe. It must not be called during a probe.
 func (p *Prober) Found() Found { return p.found }
 
-// Probe checks the server. It takes at most the target's Timeout, unless this process stands still meanwhile. It returns at once if ctx
-// is cancelled.
+// Probe checks the server. A silent one takes the target's Timeout, unless this process stands still meanwhile. Probe returns at once if
+// ctx is cancelled.
 func (p *Prober) Probe(ctx context.Context) Outcome {
-	outcome := p.probe(ctx)
-	p.hasFailed = outcome.Kind == Failed
+	limited, cancel := context.WithTimeout(ctx, p.target.Timeout)
+	defer cancel()
+	var outcome Outcome
+	if p.wasSilent {
+		outcome = p.probeAfterSilence(ctx, limited)
+	} else {
+		outcome = p.probe(limited)
+	}
+	p.hasFailed.Store(outcome.Kind == Failed)
+	p.wasSilent = isSilence(outcome)
 	return outcome
 }
 
+// probeAfterSilence waits for a new connection until limited ends. If it is open by then, the probe itself gets its whole time.
+func (p *Prober) probeAfterSilence(ctx, limited context.Context) Outcome {
+	o := p.keepOpening()
+	if o != nil && !o.await(limited) {
+		return Outcome{Failed, isSilent}
+	}
+	if o = p.takeOpening(); o == nil {
+		return p.probe(limited)
+	}
+	if !o.isOpen {
+		o.close()
+		return p.probe(limited) // it tells why
+	}
+	return p.probeAnew(ctx, o.client, o.began, Outcome{Kind: Failed})
+}
+
 func (p *Prober) probe(ctx context.Context) Outcome {
-	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
-	defer cancel()
 	client := p.current()
 	former := Outcome{Kind: Failed} // the outcome on the existing connection, if there is one
 	if client != nil {
@@ -147,7 +198,11 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 	}
 	// The connection is old, or the server at its other end cannot be used. The address may lead to
 	// another server now, so try a new connection.
-	fresh, began := NewClient(p.target), time.Now()
+	return p.probeAnew(ctx, NewClient(p.target), time.Now(), former)
+}
+
+// probeAnew probes with a new client, which has existed since the time began, and takes it over. former is the outcome on the earlier one.
+func (p *Prober) probeAnew(ctx context.Context, fresh *redis.Client, began time.Time, former Outcome) Outcome {
 	outcome, found := p.ask(ctx, fresh, true)
 	p.dialled, p.dialTook = time.Now(), 0
 	if outcome.Kind != Failed || former.Kind != Failed {

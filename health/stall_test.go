@@ -1,12 +1,16 @@
 package health
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/tidwall/redcon"
 )
 
 // A server stands still for 0.8 s of each second, so each regular probe times out.
@@ -25,6 +29,35 @@ func TestServerThatAnswersBetweenTheProbesStaysUp(t *testing.T) {
 			t.Fatalf("after %v, the server is %v", now.Sub(start), change.State)
 		}
 		now, _ = d.Next()
+	}
+}
+
+// The server takes a connection only after several probes have timed out.
+func TestSlowHandshakeOutlastsItsProbe(t *testing.T) {
+	var dials atomic.Int64
+	takes := make(chan struct{})
+	address := fakeServer(t, func(conn redcon.Conn, _ []string) {
+		<-takes
+		conn.WriteError("ERR unknown command")
+	})
+	p := NewProber(Target{Timeout: 300 * time.Millisecond, Dial: func(ctx context.Context) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}})
+	defer p.Close()
+	for range 3 {
+		if got := p.Probe(t.Context()); !isSilence(got) {
+			t.Errorf("the outcome is %+v", got)
+		}
+	}
+	close(takes)
+	for giveUp := time.Now().Add(testTimeout); isSilence(p.Probe(t.Context())); {
+		if time.Now().After(giveUp) {
+			t.Fatal("no probe gets an answer")
+		}
+	}
+	if dials.Load() != 2 {
+		t.Errorf("the server gets %d connections, want the first probe's and one more", dials.Load())
 	}
 }
 
@@ -59,7 +92,7 @@ func TestStandstillOfThisProcessDoesNotFailAProbe(t *testing.T) {
 				_, _ = server.Write([]byte("+")) // fails if nobody reads it
 			})
 			p := NewProber(Target{Timeout: timeout})
-			p.hasFailed = c.hasFailed
+			p.hasFailed.Store(c.hasFailed)
 			conn := &patientConn{Conn: &frozenConn{own, c.stall}, grace: p.target.grace}
 			if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 				t.Fatal(err)

@@ -2,12 +2,15 @@ package simtest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net"
+	"os"
 	"syscall"
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/pools/pace"
 	"ringmain/resp"
 )
 
@@ -20,13 +23,62 @@ type timedProber struct {
 	dialled   time.Duration // when it has last tried to open a connection
 	dialTook  time.Duration // how long that has taken, or 0 if the server has not answered at all
 	hasFailed bool          // the latest probe
+	wasSilent bool          // likewise
+	opening   *timedOpening // or nil
+}
+
+// timedOpening is a connection that is set up in the background.
+type timedOpening struct {
+	conn  *directConn
+	began time.Duration
+	done  <-chan struct{}
+	err   error
 }
 
 // probe is health.Prober.Probe.
 func (p *timedProber) probe() health.Outcome {
-	outcome := p.ask()
-	p.hasFailed = outcome.Kind == health.Failed
+	ask := p.ask
+	if p.wasSilent {
+		ask = p.askAfterSilence
+	}
+	outcome := ask()
+	p.hasFailed, p.wasSilent = outcome.Kind == health.Failed, health.Silent(outcome.Reason)
 	return outcome
+}
+
+func (p *timedProber) askAfterSilence() health.Outcome {
+	if p.opening == nil {
+		p.opening = p.open()
+	}
+	o := p.opening
+	if !pace.WaitForAnswer(context.Background(), p.world, p.world.Clock()+p.target.Timeout, o.done) {
+		return judgeRole(nil, os.ErrDeadlineExceeded)
+	}
+	p.opening = nil
+	outcome := judgeRole(nil, o.err)
+	if o.err == nil {
+		o.conn.timeout = p.target.Timeout
+		outcome = judgeRole(roundTrip(o.conn, "ROLE"))
+	}
+	p.dialled, p.dialTook = p.world.Clock(), 0
+	if outcome.Kind == health.Failed {
+		_ = o.conn.Close()
+	} else {
+		p.conn, p.dialTook = o.conn, p.dialled-o.began
+	}
+	return outcome
+}
+
+func (p *timedProber) open() *timedOpening {
+	const openingFactor = 6
+	o := &timedOpening{conn: p.newConn(), began: p.world.Clock()}
+	o.done = p.world.Go(func() {
+		if _, o.err = o.conn.Write(nil); o.err == nil { // only dials
+			o.conn.timeout *= openingFactor
+			o.err = greet(o.conn)
+		}
+	})
+	return o
 }
 
 // grace is that of health.Prober.
@@ -73,15 +125,27 @@ func (p *timedProber) ask() health.Outcome {
 	return outcome
 }
 
-// connect probes on a new connection, which the caller must close. As in package health, two round trips come first.
+// connect probes on a new connection, which the caller must close.
 func (p *timedProber) connect() (net.Conn, health.Outcome) {
-	conn := &directConn{world: p.world, address: p.target.Address, timeout: p.target.Timeout, grace: p.grace, news: make(chan struct{}, 1)}
-	for _, greeting := range [][]string{{"HELLO", "2"}, {"CLIENT", "GETNAME"}} {
-		if _, err := roundTrip(conn, greeting...); err != nil {
-			return conn, judgeRole(nil, err)
-		}
+	conn := p.newConn()
+	if err := greet(conn); err != nil {
+		return conn, judgeRole(nil, err)
 	}
 	return conn, judgeRole(roundTrip(conn, "ROLE"))
+}
+
+func (p *timedProber) newConn() *directConn {
+	return &directConn{world: p.world, address: p.target.Address, timeout: p.target.Timeout, grace: p.grace, news: make(chan struct{}, 1)}
+}
+
+// greet takes the two round trips with which a connection of package health begins.
+func greet(conn net.Conn) error {
+	for _, greeting := range [][]string{{"HELLO", "2"}, {"CLIENT", "GETNAME"}} {
+		if _, err := roundTrip(conn, greeting...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *timedProber) close() {
