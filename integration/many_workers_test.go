@@ -62,7 +62,7 @@ func TestFiveThousandWorkersWaitAgainAfterAPlannedFailover(t *testing.T) {
 func TestWorkersOfSeveralProxiesLeaveRoomBelowMaxclients(t *testing.T) {
 	const limit, reserve, each = 100, 16, 50
 	server := redistest.Start(t, "maxclients", fmt.Sprint(limit))
-	first, second := start(t, servers(server)), start(t, servers(server))
+	first, second := start(t, servers(server)), start(t, servers(server), requestTimeout(2*time.Second))
 	blockClients(t, first.addr, each)
 	eventually(t, "the first workers wait", func() bool { return blockedAt(t, server) == each })
 	blockClients(t, second.addr, reserve)
