@@ -92,7 +92,11 @@ func (c *Conn) provesDead() bool {
 	if w.rounds-c.silence.rounds >= proofRounds {
 		return true
 	}
-	w.ask()
+	if c.state == ready && !c.queue.at(c.queue.head).blocking {
+		w.ask(c.handshake.id)
+	} else {
+		w.ask(0)
+	}
 	return false
 }
 

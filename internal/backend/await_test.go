@@ -20,11 +20,11 @@ func newWaitingLoop(t *testing.T) (*testLoop, *Conn, *testPeer) {
 	return l, c, peer
 }
 
-// answerPings answers the PINGs of a witness for the time d.
-func (l *testLoop) answerPings(witness *testPeer, d time.Duration, reply string) {
+// answerQuestions answers the questions of a witness for the time d.
+func (l *testLoop) answerQuestions(witness *testPeer, d time.Duration, reply string) {
 	const step = 50 * time.Millisecond
 	for ; d > 0; d -= step {
-		if l.advance(step); witness.received == string(ping) {
+		if l.advance(step); witness.received != "" {
 			witness.received = ""
 			witness.send(reply)
 		}
@@ -95,18 +95,21 @@ func TestSlowServerGetsOneSpareConnectionAndOneQuestionAtATime(t *testing.T) {
 	l.advance(50 * time.Millisecond)
 	witness := l.acceptWitness("r1")
 	l.advance(2500 * time.Millisecond)
-	if spare.aborted || len(l.dials)+len(l.witnessDials) > 0 || witness.received != string(ping) {
+	if spare.aborted || len(l.dials)+len(l.witnessDials) > 0 || witness.received != string(request("CLIENT LIST ID 7")) {
 		t.Errorf("the spare connection is closed: %v; %d more dials; the witness has sent %q",
 			spare.aborted, len(l.dials)+len(l.witnessDials), witness.received)
 	}
 }
 
 func TestDeadConnectionToAServerThatAnswersIsReplaced(t *testing.T) {
-	for reply, dead := range map[string]bool{"+PONG\r\n": true, "-BUSY Redis is busy running a script\r\n": false} {
+	for reply, dead := range map[string]bool{
+		"$17\r\nid=7 flags=N db=0\r\n": true, "$0\r\n\r\n": true, "-NOPERM no\r\n": true,
+		"$17\r\nid=7 flags=b db=0\r\n": false, "-BUSY Redis is busy running a script\r\n": false,
+	} {
 		l, c, peer := newWaitingLoop(t)
 		l.write(c, 1)
 		l.advance(time.Second)
-		l.answerPings(l.acceptWitness("r1"), time.Second, reply)
+		l.answerQuestions(l.acceptWitness("r1"), time.Second, reply)
 		if peer.aborted != dead {
 			t.Errorf("the witness gets %q, and the connection is closed: %v", reply, peer.aborted)
 		}
@@ -119,7 +122,7 @@ func TestWitnessWithoutAnAnswerConnectsAgain(t *testing.T) {
 	l.advance(time.Second)
 	first := l.acceptWitness("r1")
 	l.advance(3500 * time.Millisecond)
-	l.answerPings(l.acceptWitness("r1"), time.Second, "+PONG\r\n")
+	l.answerQuestions(l.acceptWitness("r1"), time.Second, "+PONG\r\n")
 	if !first.aborted || !peer.aborted {
 		t.Errorf("closed are the witness's first connection: %v; the dead one: %v", first.aborted, peer.aborted)
 	}
@@ -144,7 +147,7 @@ func TestLateHandshakeIsAwaitedUnlessTheServerAnswersOthers(t *testing.T) {
 		t.Fatal("the handshake was given up")
 	}
 	l.expect(1, "")
-	if l.answerPings(l.acceptWitness("r1"), time.Second, "+PONG\r\n"); !peer.aborted {
+	if l.answerQuestions(l.acceptWitness("r1"), time.Second, "+PONG\r\n"); !peer.aborted {
 		t.Error("the dead connection stays")
 	}
 }

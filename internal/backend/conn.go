@@ -243,7 +243,8 @@ func (c *Conn) queued() int {
 }
 
 // dial begins to connect. If the address of the server is not known,
-// the connection waits until Server.Move calls dial again. A dedicated connection also waits for its inbox and its turn.
+// the connection waits until Server.Move calls dial again.
+// A dedicated connection also waits for its inbox and its turn.
 func (c *Conn) dial() {
 	s := c.server
 	c.redial = nil

@@ -44,7 +44,7 @@ type drain struct {
 	timer     ioloop.Timer // calls closeRest
 	// dedicated has the dedicated connections that must be closed.
 	dedicated []*Dedicated
-	limit time.Duration // see drainDedicated
+	limit     time.Duration // see drainDedicated
 	// In Elapsed time: when the drain began, when the timer is due, and when a part was last done.
 	began, due, progress time.Duration
 }

@@ -2,6 +2,7 @@ package backend
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"ringmain/internal/ioloop"
@@ -79,7 +80,8 @@ func (w *witness) reviewLater() {
 
 // ask puts a question to the server, at most one in each interval, and only after the answer to the previous one. So a slow server gets
 // no more work. The witness's own connection can be dead, too, so it is replaced after ever longer times without an answer.
-func (w *witness) ask() {
+// The question is about the connection with this CLIENT ID, unless it is 0.
+func (w *witness) ask(id int64) {
 	now := w.s.loop.Elapsed()
 	switch c := w.conn; {
 	case c != nil && now < w.asked+w.interval():
@@ -87,7 +89,11 @@ func (w *witness) ask() {
 		w.connectToAsk()
 	case c.conn != nil && len(c.steps) == 0:
 		w.asked = now
-		c.send(step{[]string{"PING"}, c.countRound})
+		question := []string{"PING"}
+		if id != 0 {
+			question = []string{"CLIENT", "LIST", "ID", strconv.FormatInt(id, 10)}
+		}
+		c.send(step{question, c.countRound})
 	case len(w.doubts) == 0 && now >= w.asked+patience*w.s.opt.Request<<min(w.redials, maxRedialDoublings):
 		w.redials++
 		c.close()

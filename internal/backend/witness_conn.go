@@ -10,7 +10,7 @@ import (
 	"ringmain/resp"
 )
 
-// witnessConn is the connection of a witness. It asks for the run id and sends PINGs and CLIENT KILLs, nothing else. Unlike a Conn, it
+// witnessConn is the connection of a witness. It asks for the run id and sends questions and CLIENT KILLs, nothing else. Unlike a Conn, it
 // has no deadline for its handshake, which a busy server would miss, and also works after the Server has moved or retired. It
 // implements ioloop.Handler.
 type witnessConn struct {
@@ -98,9 +98,12 @@ func (c *witnessConn) readRunID(reply []byte) error {
 	return nil
 }
 
-// countRound gets the reply to the PING of witness.ask. BUSY proves nothing: the script may be that of the silent connection.
+// countRound gets the reply to a question of witness.ask. It does not count if it explains the silence: the server runs a script, which
+// may be that of the silent connection, or it has blocked this connection, as during CLIENT PAUSE WRITE. Any other error counts.
 func (c *witnessConn) countRound(reply []byte) error {
-	if !isBusy(reply) {
+	_, flags, _ := bytes.Cut(reply, []byte(" flags="))
+	flags, _, _ = bytes.Cut(flags, []byte(" "))
+	if !isBusy(reply) && bytes.IndexByte(flags, 'b') < 0 {
 		c.w.rounds++
 	}
 	return nil

@@ -77,7 +77,7 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	opt.Connect, opt.Request, opt.Slow = time.Duration(p.Timeouts.Connect), time.Duration(p.Timeouts.Request), time.Duration(p.Timeouts.Slow)
 	opt.Wait = time.Duration(p.MaxWait())
 	opt.Username = p.Auth.Username
-	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops // each event loop gets an equal part
+	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops                     // each event loop gets an equal part
 	opt.Dedicated = max(leastDedicated, 2*cfg.Limits.Clients) / cfg.Loops // a client that tracks keys in RESP2 needs two
 	opt.Openings = max(1, maxOpenings/cfg.Loops)
 	opt.Reads = readers[p.Reads]
