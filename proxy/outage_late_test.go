@@ -48,15 +48,16 @@ func TestLateCommandIsSentOnceAndLaterOnesWaitForItsReply(t *testing.T) {
 }
 
 func TestReadThatMayHaveSilencedItsServerExcusesTheNextOne(t *testing.T) {
-	for request, suspect := range map[string]bool{"GET k\r\n": false, "HGETALL k\r\n": true} {
+	for request, suspect := range map[string]bool{"GET k\r\n": false, "HGETALL k\r\n": true, "SCAN 0\r\n": true} {
 		f := newSlowScene(t)
 		f.sends(request)
 		f.failsOver(3 * time.Second)
 		if got := f.core.Backends[0].Facts.Slow(); got != suspect {
 			t.Errorf("%q excuses the next server: %v", request, got)
 		}
-		f.answers(0, "$-1\r\n")
-		f.gets("$-1\r\n")
+		const empty = "*2\r\n$1\r\n0\r\n*0\r\n"
+		f.answers(0, empty)
+		f.gets(empty)
 	}
 }
 

@@ -61,6 +61,6 @@ func (p Parts) Send(request func(dst []byte, part int) []byte) {
 	for part := range len(p.Parts) {
 		b = request(b[:0], part)
 		p.s.RememberWrite(p.Cmd, p.place(part))
-		p.s.ConnTo(p.place(part)).Send(p.Merge, uint64(part), b, p.Cmd.MayWrite(), p.Cmd.Slow)
+		p.s.ConnTo(p.place(part)).Send(p.Merge, uint64(part), b, p.Cmd.MayWrite(), p.s.IsSlow(p.Cmd))
 	}
 }
