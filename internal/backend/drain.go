@@ -58,7 +58,7 @@ const reasonKeysMoved = "no longer serves these keys"
 // Drain waits for all requests that were already sent to the given database, or to AllDatabases. Then it calls done,
 // sometimes before Drain itself returns. Drain no longer waits for a request when the server has answered it, or when
 // its connection was closed and has become a pending kill. Drain ends blocking requests with an error. It closes each
-// dedicated connection as soon as nothing is pending on it, or after Options.Request at the latest.
+// dedicated connection as soon as nothing is pending on it, or after Options.Request. Blocked ones can get longer, see closeRest.
 //
 // Drain does not prevent new requests. Call Hold for this.
 func (s *Server) Drain(database int, done func()) { s.DrainUnless(nil, database, done) }

@@ -71,7 +71,8 @@ func (s *Server) Interrupt(stays Stays) {
 }
 
 // Leave is Disconnect for a server that may still answer. It first ends the blocking requests that have a Resumer, because only the
-// server can tell that they have taken nothing. This takes at most a quarter of Options.Request, during which new requests wait.
+// server can tell that they have taken nothing. This takes a quarter of Options.Request, or longer while it makes
+// progress (see closeRest). New requests wait meanwhile.
 // Leave calls done after Disconnect, perhaps before it returns.
 func (s *Server) Leave(reason string, done func()) {
 	for _, d := range slices.Clone(s.dedicated) {

@@ -90,12 +90,30 @@ func (c *Conn) reviewWithheldLater() {
 	})
 }
 
+// Leaver is a Receiver whose client can disconnect.
+type Leaver interface {
+	// HasLeft reports whether the client has closed its connection, so that it may be repeating its commands elsewhere.
+	HasLeft() bool
+}
+
+// withholdsAbandoned reports whether the withheld output has a write of a client that has left.
+func (c *Conn) withholdsAbandoned() bool {
+	sent := c.written - uint64(len(c.staging.bytes))
+	for p := c.queue.tail; p > c.queue.head && c.queue.at(p-1).end > sent; p-- {
+		e := c.queue.at(p - 1)
+		if client, ok := e.to.(Leaver); ok && e.mayWrite && client.HasLeft() {
+			return true
+		}
+	}
+	return false
+}
+
 // reviewWithheld puts withheld output under a new permit, or closes the connection if none will do.
 func (c *Conn) reviewWithheld() {
 	s, st := c.server, &c.staging
 	c.deadlines.standStill(s.loop.Elapsed())
 	switch {
-	case st.plans != s.plans || s.opt.Permit.now() >= st.until+maxWithheld:
+	case st.plans != s.plans || s.opt.Permit.now() >= st.until+maxWithheld || c.withholdsAbandoned():
 		c.abort(ReasonNoPermit, nil)
 	case s.permitted():
 		st.withheld = false

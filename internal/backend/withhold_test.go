@@ -11,7 +11,16 @@ type expiringPermit struct {
 	*testLoop
 	permit *Permit
 	peer   *testPeer
+	client *leaver // of request 2
 }
+
+// leaver is a Receiver that implements Leaver.
+type leaver struct {
+	*testLoop
+	left bool
+}
+
+func (l *leaver) HasLeft() bool { return l.left }
 
 func newExpiringPermit(t *testing.T, request string) expiringPermit {
 	l := newTestLoop(t)
@@ -24,10 +33,11 @@ func newExpiringPermit(t *testing.T, request string) expiringPermit {
 	l.write(c, 1)
 	l.endIteration()
 	peer.received = ""
-	c.Send(l, 2, []byte(request), true, false)
+	client := &leaver{testLoop: l}
+	c.Send(client, 2, []byte(request), true, false)
 	l.now = l.now.Add(600 * time.Millisecond)
 	l.endIteration()
-	return expiringPermit{l, permit, peer}
+	return expiringPermit{l, permit, peer, client}
 }
 
 func (e expiringPermit) pass(d time.Duration) {
@@ -55,6 +65,7 @@ func TestRequestsOfAnExpiredPermitAreSentUnderTheNext(t *testing.T) {
 func TestWithheldRequestsAreNeverSentIfTheirPlaceOrClientMayBeGone(t *testing.T) {
 	for name, meanwhile := range map[string]func(expiringPermit){
 		"another plan":         func(e expiringPermit) { e.server.NewPlan() },
+		"the client has left":  func(e expiringPermit) { e.client.left = true },
 		"a long freeze":        func(e expiringPermit) { e.now = e.now.Add(maxWithheld) },
 		"no permit is awaited": func(e expiringPermit) { e.permit.Await(0); e.pass(permitPoll) },
 	} {

@@ -114,6 +114,9 @@ func (s *Session) LocalAddr() string { return s.conn.LocalAddr() }
 // Gone reports whether the client gets no more replies.
 func (s *Session) Gone() bool { return s.gone }
 
+// HasLeft implements backend.Leaver.
+func (s *Session) HasLeft() bool { return s.gone || s.eof }
+
 // Ending reports whether the session executes no more commands.
 func (s *Session) Ending() bool { return s.gone || s.closing }
 
