@@ -207,10 +207,19 @@ func (f *Fleet) exchangeReports(ctx context.Context) {
 		case f.exchange(ctx, m):
 		case f.awaitsVotes():
 			f.world.Wait(ctx, f.world.Clock()+closeLookInterval, f.checked)
+		case f.onlyReports() && f.world.Clock() < m.known[m.own].changed+reportInterval:
+			f.world.Wait(ctx, m.known[m.own].changed+reportInterval, f.checked)
 		default:
 			tick.Wait(ctx, f.checked)
 		}
 	}
+}
+
+// onlyReports reports whether this member needs no votes at present, so that it only reads them when it writes its own.
+func (f *Fleet) onlyReports() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.controller == nil && f.found.count == 0 && !f.awaited.Load()
 }
 
 // voteTime is for how long the coordinator looks closely for the votes of the others after a new finding of its own.

@@ -56,7 +56,8 @@ func (n *Node) releaseCommands() {
 func (n *Node) watchPrimary(tend func(look)) {
 	asked, refusals := n.now, n.view.ModuleRefusals
 	n.poll(n.entry.Address, func(primary *Status) {
-		n.at(asked.Add(n.view.PollInterval), func() { n.watchPrimary(tend) })
+		next := asked.Truncate(n.view.PollInterval).Add(n.view.PollInterval) // all nodes share one wake-up
+		n.at(next, func() { n.watchPrimary(tend) })
 		if !primary.answers() || n.now.Sub(asked) > missTime/2 {
 			n.answersSince = n.now
 		}
