@@ -181,8 +181,8 @@ func (r *slowRun) beginFailover() {
 	})
 }
 
-// isAnswered reports whether no operator waits for a planned failover.
-func (r *slowRun) isAnswered() bool { return r.asked == nil || r.asked.killed }
+// isAnswered reports whether no operator waits for a planned failover, and no client for a costly read.
+func (r *slowRun) isAnswered() bool { return (r.asked == nil || r.asked.killed) && r.costlyRead == nil }
 
 // addNode adds a node to all files, unless that has been done. The move takes some time, but need not end before the slowness does.
 func (r *slowRun) addNode() {
@@ -215,15 +215,15 @@ func (r *slowRun) readAtACost(d time.Duration) {
 			return d
 		}
 	}
-	read := []string{"LRANGE", r.unusedKeyOf(r.victim), "0", "-1"}
+	r.costlyRead = []string{"LRANGE", r.unusedKeyOf(r.victim), "0", "-1"}
 	c := &client{s: &r.scene, address: r.witness.address(0), think: func() time.Duration { return 0 }}
-	c.next = func() []string { return read }
+	c.next = func() []string { return r.costlyRead }
 	c.done = func(_ []string, reply []byte) {
 		r.note("the read gets %q", reply)
-		read = nil
+		r.costlyRead = nil
 	}
 	c.start()
-	if !r.soon(r.patience(), func() bool { return read == nil }) && !r.hasLongStalls {
+	if !r.soon(r.patience(), func() bool { return r.costlyRead == nil }) && !r.hasLongStalls {
 		r.fail(errStalled, "a costly read gets no reply")
 	}
 }

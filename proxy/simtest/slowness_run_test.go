@@ -38,8 +38,9 @@ type slowCase struct {
 type slowRun struct {
 	*progressRun
 	slowFigures
-	users []*slowUser
-	asked *simPace // the process in which an operator waits for a planned failover, or nil
+	users      []*slowUser
+	costlyRead []string // until it has its reply
+	asked      *simPace // the process in which an operator waits for a planned failover, or nil
 	// isStarving is set once all machines starve, and isCalm once all slowness has ended.
 	isStarving, isCalm bool
 	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
@@ -118,7 +119,7 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	r.calmDown()
 	calmed := r.w.Now()
 	r.healTogether(r.machines)
-	r.soon(rejoinTime, r.isAnswered) // after long stalls, a planned failover holds commands for longer than checkAllCopies allows
+	r.soon(rejoinTime, r.isAnswered) // after long stalls, these may hold commands for longer than checkAllCopies allows
 	err := r.checkMove()
 	if err == nil {
 		err = r.checkAllCopies()
