@@ -64,6 +64,8 @@ func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
 				w.value = p.Encode()
 				w.lapse = func() error {
 					w.Wait(t.Context(), w.Clock()+testPermit, nil)
+					w.mu.Lock()
+					defer w.mu.Unlock()
 					c.meanwhile(w.fakeWorld)
 					return c.err
 				}
@@ -79,7 +81,7 @@ func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
 				if w.Advance(5 * testPermit); w.storeFails && w.pings != 1 {
 					t.Errorf("%s: the command is sent %d times without the role", name, w.pings)
 				}
-				w.storeFails = false
+				w.failStore(false)
 				w.Advance(testPermit)
 				if !call.HasEnded() || call.HasSucceeded() != (c.pings == 2) || w.pings != c.pings {
 					t.Errorf("%s: the command is sent %d times, want %d, and ends with %v", name, w.pings, c.pings, call.Err)

@@ -110,6 +110,13 @@ func (w *fakeWorld) MayActUntil(t time.Duration) {
 	w.until = t
 }
 
+// failStore sets storeFails while requests may be under way.
+func (w *fakeWorld) failStore(fails bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.storeFails = fails
+}
+
 func (w *fakeWorld) mayAct() bool { return w.Clock() < w.until }
 
 func (w *fakeWorld) Connect(server int, _ state.Listed) {

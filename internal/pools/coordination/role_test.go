@@ -96,7 +96,7 @@ func TestLateConfirmationNeitherLengthensTheRoleNorDelaysTheNext(t *testing.T) {
 		if w.Advance(3 * testPermit); !w.mayAct() {
 			t.Error("the role runs out behind one late answer")
 		}
-		w.storeFails = true
+		w.failStore(true)
 		w.Advance(testPermit)
 		if answer(); w.mayAct() {
 			t.Error("the role counts from the answer")
