@@ -43,14 +43,15 @@ type inSyncRead struct {
 	text     []byte
 	finder   locate.Finder // as it was when the read was sent
 	protocol int
-	// suspect is set if the read may be why the replica has failed, so the primary gets it as a command that can take long. That would
-	// also excuse a primary that has fallen silent together with the replica, so it must first answer a PING, which sets heard.
+	// suspect is set if the read may be why the replica has failed, or has answered too late to be trusted. The primary then gets it as a
+	// command that can take long. That would also excuse a primary that has fallen silent together with the replica, so it must first
+	// answer a PING, which sets heard.
 	suspect, heard bool
 
 	primary, replica *backend.Server
 	conn             *backend.Conn // to the replica
 	state            readState
-	since            time.Duration // when the replica failed, by the loop's Elapsed
+	sent, since      time.Duration // when the replica got the read, and when it failed, by the loop's Elapsed
 }
 
 type readState uint8
@@ -78,7 +79,7 @@ func (s *Session) inSyncRead(to backend.Receiver, p router.Place, cmd *command.C
 	r := s.core.inSyncReads.Get()
 	*r = inSyncRead{
 		s: s, to: to, cmd: cmd, text: append(r.text[:0], request...), finder: s.Finder(), protocol: s.Client().Protocol,
-		primary: s.core.Servers.Server(p.Server), replica: replica, conn: conn,
+		primary: s.core.Servers.Server(p.Server), replica: replica, conn: conn, sent: s.core.Elapsed(),
 	}
 	s.CountCopy(len(request))
 	s.CountReplicaReads(1)
@@ -89,6 +90,7 @@ func (s *Session) inSyncRead(to backend.Receiver, p router.Place, cmd *command.C
 func (r *inSyncRead) Reply(seq uint64, b []byte, last bool) {
 	if r.state == atReplica && (resp.IsError(b) || !r.isCurrent()) {
 		r.state = discarding
+		r.suspect = session.MayKeepBusy(r.cmd) && r.s.core.Elapsed()-r.sent >= session.SlowCommand
 	}
 	if r.state == discarding || r.state == pinging {
 		if last {
