@@ -63,8 +63,11 @@ func (s *Server) allowSlowerHandshakes(missed time.Duration) {
 func (c *Conn) awaitsLateHandshake(now time.Duration) bool {
 	h, opt := &c.handshake, c.server.opt
 	if !c.awaits() {
-		if opt.Wait == 0 && !opt.forReplica || now >= h.began+patience*opt.Request {
+		if opt.Wait == 0 && !opt.forReplica && !opt.KeepsHandshake || now >= h.began+patience*opt.Request {
 			return false
+		}
+		if opt.KeepsHandshake && c.failFast == nil {
+			c.failUnsent()
 		}
 	} else if now >= h.began+opt.Wait || c.index != spareIndex && c.provesDead() {
 		return false

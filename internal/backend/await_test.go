@@ -235,3 +235,19 @@ func TestOwnConnectionsOfAPoolThatWaitsKeepTheirHandshakeThroughAShortStall(t *t
 		t.Error("the handshake goes on")
 	}
 }
+
+func TestKeptHandshakeOutlastsTheRequestsThatWaitForIt(t *testing.T) {
+	l := newTestLoop(t)
+	l.server.opt.KeepsHandshake, l.server.opt.FailAtOnce = true, true
+	c := l.server.Conn(2, 0)
+	l.read(c, 1)
+	peer := l.acceptDial()
+	l.advance(l.server.opt.Connect)
+	l.expect(1, silent)
+	if l.advance(time.Second); peer.aborted {
+		t.Fatal("the handshake was given up")
+	}
+	if peer.replyHandshake(7, "r1"); !c.Ready() {
+		t.Error("the connection is not ready")
+	}
+}

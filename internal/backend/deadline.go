@@ -185,12 +185,17 @@ func (d *deadlines) checkUnready(now time.Duration) {
 	case c.dedicated != nil && c.dedicated.tracks: // without its CLIENT TRACKING, the connection must not become ready
 		c.dedicated.takeAway(reasonSilent)
 	default:
-		c.failFast = c.server.failure(reasonSilent)
-		c.backlog = nil
-		c.failAll(failures{notExecuted: c.failFast, unknown: c.failFast}, 0)
-		c.server.wake()
+		c.failUnsent()
 		d.start()
 	}
+}
+
+// failUnsent fails the requests that wait for the connection to become ready, and all further ones until it is.
+func (c *Conn) failUnsent() {
+	c.failFast = c.server.failure(reasonSilent)
+	c.backlog = nil
+	c.failAll(failures{notExecuted: c.failFast, unknown: c.failFast}, 0)
+	c.server.wake()
 }
 
 // markSilent makes new requests fail at once, because the server does not answer.

@@ -103,6 +103,8 @@ type Options struct {
 	// FailAtOnce is for Ringmain's own requests. A write without a reply then fails although the server may still execute it,
 	// see witness.go.
 	FailAtOnce bool
+	// KeepsHandshake lets a late handshake go on for a while, as in a pool that waits. Its requests still fail after Connect.
+	KeepsHandshake bool
 	// HasLeft, if not nil, reports whether the host name in an address no longer leads to a connection's peer. Server.Conn then
 	// replaces this connection once it is idle, so callers must not keep a Conn. HasLeft must not block.
 	HasLeft func(address, peer string) bool

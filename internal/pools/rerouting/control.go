@@ -160,6 +160,7 @@ func (c *Control) serverAt(address string) *line {
 		opt.Fence = &backend.Fence{}
 		opt.Request = min(opt.Request, addressedTimeout)
 		opt.Wait = 0 // a replica that loads its copy must answer INFO
+		opt.KeepsHandshake = true
 		opt.Backoff = backend.Backoff{Min: 20 * time.Millisecond, Max: 200 * time.Millisecond}
 		opt.Log = slog.New(slog.DiscardHandler) // the controller says which servers fail
 		s = c.newLine(opt)
