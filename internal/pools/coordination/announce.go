@@ -79,6 +79,7 @@ func (c *Coordinator) propose(ctx context.Context, edit func(*state.Plan)) error
 	}
 	isHeard := func() bool { return c.checkAnnounced(p.Epoch) == nil }
 	if c.spreadChange(ctx, p.Epoch, isHeard) && c.outlastPermits(ctx, p) {
+		c.sparesUntil = c.clock() + c.set.Permit
 		return nil
 	}
 	if c.Lost() {

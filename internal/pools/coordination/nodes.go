@@ -18,6 +18,8 @@ import (
 type renaming struct {
 	// closable is the latest Plan.Moved that all proxies with a permit know.
 	closable uint64
+	// sparesUntil is the time until which CloseOlder waits for proxies to close their connections themselves.
+	sparesUntil time.Duration
 	// renamed is the plan with which Guard has last changed it, or nil.
 	renamed *state.Plan
 	// replicatedFrom has the epoch from which this coordinator's plans have had a Replication for each slot, or 0.
@@ -97,13 +99,36 @@ func hasCandidate(p *state.Plan, server int) bool {
 	return server < len(p.Servers) && p.Servers[server].Replication != nil && p.Servers[server].Replication.Candidate != ""
 }
 
-// CloseOlder implements topology.Lists.
+// maxSparedIdle is the number of seconds after which a connection without a command is not worth a wait: its proxy is probably dead.
+const maxSparedIdle = 3
+
+// CloseOlder implements topology.Lists. A proxy that has been kept from the plan by a stall still has replies to pass on, and then replaces
+// its connections by itself. So these are spared for a while. Nothing goes on before they are gone.
 func (c *Coordinator) CloseOlder(ctx context.Context, server int) error {
 	c.mon.Lock()
 	defer c.mon.Unlock()
+	for c.clock() < c.sparesUntil {
+		hasSpared := false
+		err := c.kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool {
+			spares := c.isOlder(conn) && conn.Idle <= maxSparedIdle
+			hasSpared = hasSpared || spares
+			return c.isOlder(conn) && !spares
+		})
+		if err != nil || !hasSpared {
+			return err
+		}
+		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
+			return context.Cause(ctx)
+		}
+	}
 	return c.closeOlder(ctx, server)
 }
 
 func (c *Coordinator) closeOlder(ctx context.Context, server int) error {
-	return c.kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool { return conn.CarriesCommands() && conn.Moved() < c.closable })
+	return c.kill(c.inSlot(ctx, server, 0), c.isOlder)
+}
+
+// isOlder reports whether a connection may carry commands from a plan whose permits have expired.
+func (c *Coordinator) isOlder(conn remote.Conn) bool {
+	return conn.CarriesCommands() && conn.Moved() < c.closable
 }

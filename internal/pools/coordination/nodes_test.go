@@ -167,3 +167,39 @@ func TestConnectionsStayUntilThePermitsOfTheirMovedHaveExpired(t *testing.T) {
 		closesOlder("after it", "7", "8")
 	})
 }
+
+// A proxy that a stall has kept from the plan still has replies to pass on.
+func TestSwitchWaitsBrieflyForAProxyToReplaceItsConnections(t *testing.T) {
+	for name, test := range map[string]struct {
+		idle     int
+		replaces bool
+		ends     time.Duration // 0 for at once
+		killed   []string
+	}{
+		"it replaces them": {idle: 1, replaces: true, ends: testPermit/2 + testRetry},
+		"it stays frozen":  {idle: 1, ends: testPermit + testRetry, killed: []string{"7"}},
+		"it is long gone":  {idle: 60, killed: []string{"7"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, next := newFakeWorld(t), durablePlan("abcd")
+			c := w.coordinate(durablePlan("abc"))
+			c.Declare(state.Declaration{Layout: next.Layout(state.Hashing{})})
+			if err := c.Announce(t.Context(), usesOf(next), router.View{}); err != nil {
+				t.Fatal(err)
+			}
+			w.clients[0] = fmt.Sprintf("id=7 addr=proxy:1 name=%sab12@0 idle=%d db=0\n", remote.NamePrefix, test.idle)
+			closing := w.Begin(func() error { return c.CloseOlder(t.Context(), 0) })
+			if test.ends > 0 {
+				if w.Advance(testPermit / 2); closing.HasSucceeded() || len(w.killed) > 0 {
+					t.Fatalf("%s: the switch does not wait, and closes %v", name, w.killed)
+				}
+				if test.replaces {
+					w.clients[0] = ""
+				}
+			}
+			if w.Advance(max(1, test.ends-testPermit/2)); !closing.HasSucceeded() || !slices.Equal(w.killed, test.killed) {
+				t.Errorf("%s: the switch goes on: %v (%v), and closes %v", name, closing.HasSucceeded(), closing.Err, w.killed)
+			}
+		})
+	}
+}
