@@ -75,6 +75,18 @@ func TestReadThatHasSilencedTwoServersOrOutlastedItsExcuseIsNotSentAgain(t *test
 	}
 }
 
+func TestProxyThatHasStoodStillDoesNotBlameARead(t *testing.T) {
+	for _, runsAgainFor := range []time.Duration{0, 10 * time.Millisecond} { // the failure can come before the timers, or after them
+		f := newSlowScene(t)
+		f.sends("HGETALL k\r\n")
+		f.loop.now = f.loop.now.Add(30 * time.Second)
+		f.failsOver(runsAgainFor)
+		f.gets("")
+		f.answers(0, "*0\r\n")
+		f.gets("*0\r\n")
+	}
+}
+
 func TestTimeAtASilentServerCountsTowardsTheWait(t *testing.T) {
 	f := newSlowScene(t)
 	f.core.Backends[0].Wait = 3 * time.Second

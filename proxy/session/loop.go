@@ -42,6 +42,7 @@ type Loop struct {
 	sessions  []*Session     // all open sessions
 	closed    bool
 	idleTimer ioloop.Timer
+	running   runningClock
 	// drained is the function that was passed to Drain, or nil before Drain is called. The function is called once, when
 	// the last session has ended.
 	drained       func()

@@ -27,8 +27,9 @@ type keptRequest struct {
 	since    time.Duration    // when the command first had to wait, by the loop's Elapsed; 0 if it has not
 	options  *backend.Options // see attempt
 	blocks   bool             // the server delays the reply on purpose
-	// See suspect.go.
+	// See suspect.go. If mayKeepBusy is set, sent is the loop's runningTime when the command was executed.
 	mayKeepBusy, suspect bool
+	sent                 time.Duration
 
 	holdsError bool   // see slot.holdsError
 	failure    string // the error that the client does not get; "" unless the slot stalls
@@ -92,6 +93,9 @@ func (s *Session) keepRequest() *keptRequest {
 	k := s.Loop.keptRequests.Get()
 	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit, options: a.options}
 	k.mayKeepBusy, k.blocks = MayKeepBusy(cmd), cmd.Policy == command.WaitReplicas
+	if k.mayKeepBusy {
+		k.sent = s.Loop.useRunningClock()
+	}
 	k.mayWrite = cmd.MayWrite() || cmd.ID() == execID && s.tx != nil && s.tx.MayWrite()
 	if s.outage != nil {
 		k.since, k.suspect = s.outage.since, s.outage.suspect
@@ -110,6 +114,9 @@ func (s *Session) releaseKept(k *keptRequest) {
 		return
 	}
 	s.CountCopy(-len(k.text))
+	if k.mayKeepBusy {
+		s.Loop.running.users--
+	}
 	if cap(k.text) <= KeptRequest {
 		s.Loop.keptRequests.Put(k, maxFreeKept)
 	}
@@ -146,7 +153,7 @@ func (s *Session) stalls(sl *slot) bool {
 	k.failure = errorText(reply)
 	k.uncertain = sl.result == metric.ResultUncertain
 	s.release(sl)
-	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.Elapsed()-sl.startedAt) {
+	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.runningTime()-k.sent) {
 		reply = guiltyReply(k.failure)
 		s.hold(sl, reply)
 		s.noteFailure(sl, reply)

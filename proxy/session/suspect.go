@@ -23,8 +23,8 @@ func (s *Session) IsSlow(cmd *command.Command) bool { return cmd.Slow || s.Repea
 // RepeatsSuspect reports whether the current command is a suspect that is being executed again.
 func (s *Session) RepeatsSuspect() bool { return s.outage != nil && s.outage.suspect }
 
-// examine is called when an outage has failed the command, which has been pending for the given time. It reports whether the
-// command must not be sent again.
+// examine is called when an outage has failed the command, which has been pending for the given time while the loop was running. It
+// reports whether the command must not be sent again.
 func (k *keptRequest) examine(pending time.Duration) (guilty bool) {
 	if !k.mayKeepBusy || pending < SlowCommand {
 		return false
