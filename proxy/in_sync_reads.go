@@ -47,6 +47,7 @@ type inSyncRead struct {
 	// command that can take long. That would also excuse a primary that has fallen silent together with the replica, so it must first
 	// answer a PING, which sets heard.
 	suspect, heard bool
+	wasLate        bool // the replica has taken session.SlowCommand or longer
 
 	primary, replica *backend.Server
 	conn             *backend.Conn // to the replica
@@ -90,7 +91,8 @@ func (s *Session) inSyncRead(to backend.Receiver, p router.Place, cmd *command.C
 func (r *inSyncRead) Reply(seq uint64, b []byte, last bool) {
 	if r.state == atReplica && (resp.IsError(b) || !r.isCurrent()) {
 		r.state = discarding
-		r.suspect = session.MayKeepBusy(r.cmd) && r.s.core.Elapsed()-r.sent >= session.SlowCommand
+		r.wasLate = r.isLate()
+		r.suspect = session.MayKeepBusy(r.cmd) && r.wasLate
 	}
 	if r.state == discarding || r.state == pinging {
 		if last {
@@ -107,6 +109,8 @@ func (r *inSyncRead) Reply(seq uint64, b []byte, last bool) {
 	to.Reply(seq, b, last)
 }
 
+func (r *inSyncRead) isLate() bool { return r.s.core.Elapsed()-r.sent >= session.SlowCommand }
+
 // isCurrent reports whether the replica's reply can be passed on. In another snapshot, the keys may have moved, and their leftovers
 // may have been deleted.
 func (r *inSyncRead) isCurrent() bool {
@@ -116,7 +120,7 @@ func (r *inSyncRead) isCurrent() bool {
 // Failed implements backend.Receiver.
 func (r *inSyncRead) Failed(seq uint64, f *backend.Failure) {
 	if r.state == atReplica || r.state == discarding {
-		r.suspect = session.MayKeepBusy(r.cmd)
+		r.suspect, r.wasLate = session.MayKeepBusy(r.cmd), r.isLate()
 		r.askPrimaryLater(seq)
 		return
 	}
@@ -167,6 +171,9 @@ func (r *inSyncRead) askPrimary() {
 		r.state = pinging
 		conn.Send(r, r.seq, requestPing, false, false)
 		return
+	}
+	if r.suspect && r.to == backend.Receiver(&s.Session) && r.wasLate {
+		s.RepeatSuspect(r.seq)
 	}
 	conn.Send(r, r.seq, r.text, false, r.cmd.Slow || r.suspect)
 }

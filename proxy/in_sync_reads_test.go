@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -56,5 +57,23 @@ func TestReadWhoseLateReplyFromAReplicaIsDiscardedExcusesThePrimary(t *testing.T
 		}
 		primary.Data([]byte("*0\r\n"))
 		sc.gets("*0\r\n")
+	}
+}
+
+func TestReadThatHasSilencedAReplicaAndThePrimaryIsNotSentAgain(t *testing.T) {
+	for atReplica, fails := range map[time.Duration]bool{0: false, 500 * time.Millisecond: true} {
+		sc, opt, primary, replica := newReplicaReadScene(t)
+		sc.core.Waits, opt.Wait, opt.Slow = true, time.Minute, time.Minute
+		sc.sends("HGETALL k\r\n")
+		sc.runsFor(atReplica)
+		replica.Closed(nil)
+		sc.runIteration()
+		primary.Data([]byte("+PONG\r\n"))
+		sc.runsFor(2 * time.Second)
+		primary.Closed(nil)
+		sc.runIteration()
+		if got := sc.client.takeOutput(); strings.HasPrefix(got, "-ERR this read may be") != fails {
+			t.Errorf("after %v at the replica, the client gets %q", atReplica, got)
+		}
 	}
 }

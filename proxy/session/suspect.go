@@ -23,6 +23,13 @@ func (s *Session) IsSlow(cmd *command.Command) bool { return cmd.Slow || s.Repea
 // RepeatsSuspect reports whether the current command is a suspect that is being executed again.
 func (s *Session) RepeatsSuspect() bool { return s.outage != nil && s.outage.suspect }
 
+// RepeatSuspect is called when the primary gets the suspect in a reply slot, after a replica has spent its time on it in vain.
+func (s *Session) RepeatSuspect(seq uint64) {
+	if k := s.replies.at(seq).kept; k != nil && k.mayKeepBusy {
+		k.suspect, k.sent = true, s.Loop.runningTime()
+	}
+}
+
 // examine is called when an outage has failed the command, which has been pending for the given time while the loop was running. It
 // reports whether the command must not be sent again.
 func (k *keptRequest) examine(pending time.Duration) (guilty bool) {
