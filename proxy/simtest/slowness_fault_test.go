@@ -15,6 +15,8 @@ const (
 	shortStall, longStall = 800 * time.Millisecond, 3 * time.Second
 	// slowSync is the least time for a sync on a slow disk.
 	slowSync = 700 * time.Millisecond
+	// hiccupInterval is the time from the beginning of one hiccup to that of the next.
+	hiccupInterval = 5 * time.Second
 )
 
 // standStill stalls all processes of a machine.
@@ -60,9 +62,10 @@ func (r *slowRun) starve(longest time.Duration) {
 
 // hiccup lets a machine stand still for 1.3 s every 5 s.
 func (r *slowRun) hiccup(m *machine) {
-	const lasts, every = 1300 * time.Millisecond, 5 * time.Second
+	const lasts = 1300 * time.Millisecond
+	r.hasHiccups = true
 	r.note("%s has hiccups", m.name)
-	r.stutter(m, lasts, lasts, every-lasts)
+	r.stutter(m, lasts, lasts, hiccupInterval-lasts)
 }
 
 // stallAnyProcess lets one proxy or server after the other stand still for up to longStall. The stalls can overlap.

@@ -43,6 +43,7 @@ type slowRun struct {
 	asked      *simPace // the process in which an operator waits for a planned failover, or nil
 	// isStarving is set once all machines starve, and isCalm once all slowness has ended.
 	isStarving, isCalm bool
+	hasHiccups         bool // one machine, from the beginning on
 	// mayFail is set once there is more than the slowness that the pool must ride out, and mayPromote also by a planned failover.
 	mayFail, mayPromote bool
 	// hasLongStalls is set if the pool need not get anything done until the slowness ends.
@@ -89,6 +90,9 @@ func runSlow(seed uint64, trace io.Writer, c slowCase) (slowFigures, error) {
 		return r.slowFigures, cmp.Or(r.fault, errors.New("the pool does not start: "+r.describe()))
 	}
 	for _, p := range r.processes {
+		for _, opt := range p.pool().Options {
+			opt.Facts.SetIdleTimeout(0) // as a real probe finds; otherwise, a spare connection would not last until the next stall
+		}
 		for _, g := range r.groups {
 			r.startUser(p, g)
 		}
@@ -142,12 +146,19 @@ func (r *slowRun) playAndCheck(play func(*slowRun)) error {
 	return nil
 }
 
-// dialLimit returns how often all proxies may dial while machines are slow for the time d.
-func (r *slowRun) dialLimit(d time.Duration) (limit int) {
+// dialLimit returns how often all proxies may dial while machines are slow for the time d. A hiccup outlasts timeouts.request, so each one
+// may cost a spare connection, a witness, and the controller's two connections. In a pool of two servers, that is more than the average.
+func (r *slowRun) dialLimit(d time.Duration) int {
+	const dialsPerHiccup = 4
+	loops := 0
 	for _, p := range r.processes {
-		limit += maxDials * len(p.loops) * len(r.allServers())
+		loops += len(p.loops)
 	}
-	return int(time.Duration(limit) * max(d, slowSpan) / slowSpan)
+	limit := int(time.Duration(maxDials*loops*len(r.allServers())) * max(d, slowSpan) / slowSpan)
+	if r.hasHiccups {
+		limit = max(limit, dialsPerHiccup*loops*int(d/hiccupInterval+1))
+	}
+	return limit
 }
 
 // failoverLimit returns the longest time that a failover may take in this run.
@@ -160,12 +171,25 @@ func (r *slowRun) failoverLimit() time.Duration {
 
 // checkUnnoticed fails the run if mere slowness has cost a command or a primary so far.
 func (r *slowRun) checkUnnoticed() {
+	if r.isOverwhelmedByReload() {
+		return
+	}
 	if !r.mayFail && len(r.failed) > 0 {
 		r.fail(errFailedCommand, "%v", r.failed)
 	}
 	if n := r.counts["failovers"]; !r.mayPromote && n > 0 {
 		r.fail(errNeedlessChange, "%d replicas are promoted although machines are only slow", n)
 	}
+}
+
+// isOverwhelmedByReload reports whether a node has joined, and a server has stood still for so long at a time that the health checks rightly
+// take it for dead. A reload asks each server five questions on new connections, also on a calm machine. If all proxies reload during a
+// stall, their slow handshakes prolong it. Without a reload, all handshakes are Ringmain's answer to the stall, and excuse nothing.
+func (r *slowRun) isOverwhelmedByReload() bool {
+	h := r.processes[0].file.Pools["main"].Health
+	shortestInterval := time.Duration(h.Interval) * 9 / 10 // see health.Detector.nextProbe
+	tolerated := time.Duration(h.Fall-1)*shortestInterval + time.Duration(h.Timeout)
+	return r.moves && slices.ContainsFunc(r.servers, func(s *server) bool { return s.Loop.LongestStandstill() >= tolerated })
 }
 
 // checkMove demands that the move ends, if a node joins.

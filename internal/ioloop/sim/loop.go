@@ -18,15 +18,16 @@ type Loop struct {
 	conns     []*Conn // the order depends on the seed only
 	memory    int
 
-	iteration int           // the number of iterations so far
-	now       time.Time     // the time of the current iteration
-	running   bool          // in the middle of an iteration
-	scheduled bool          // an iteration is in the world's queue
-	busyUntil time.Duration // the end of the last iteration
-	paused    bool
-	stall     stall
-	stopping  bool
-	stopped   bool
+	iteration  int           // the number of iterations so far
+	now        time.Time     // the time of the current iteration
+	running    bool          // in the middle of an iteration
+	scheduled  bool          // an iteration is in the world's queue
+	busyUntil  time.Duration // the end of the last iteration
+	paused     bool
+	stall      stall
+	standstill standstill
+	stopping   bool
+	stopped    bool
 
 	ready   []*Conn // connections that have something to handle
 	sending []*Conn // connections with new output

@@ -11,6 +11,19 @@ type stall struct {
 	hasEnded bool
 }
 
+// standstill is a series of stalls without a break worth mentioning, in time since the start of the world.
+type standstill struct{ from, until, longest time.Duration }
+
+// LongestStandstill returns the longest time that calls of Stall have covered, with breaks of less than a millisecond.
+func (l *Loop) LongestStandstill() time.Duration { return l.standstill.longest }
+
+func (s *standstill) add(from, until time.Duration) {
+	if from >= s.until+time.Millisecond {
+		s.from = from
+	}
+	s.until, s.longest = until, max(s.longest, until-s.from)
+}
+
 // Stall makes the loop stand still for d, or until the end of an earlier Stall if that is later. It is like Pause, but ends by itself,
 // and neither ends the other. Afterwards, the loop handles its overdue timers and its input in either order.
 //
@@ -23,6 +36,7 @@ func (l *Loop) Stall(d time.Duration) {
 	}
 	l.w.Logf(l.name, "stands still for %v", d)
 	l.stall.until = until
+	l.standstill.add(l.w.now, until)
 	l.stall.interrupts = l.stall.interrupts || l.running
 	l.w.at(until, func() {
 		if l.stall.until == until {
