@@ -87,6 +87,18 @@ func TestProxyThatHasStoodStillDoesNotBlameARead(t *testing.T) {
 	}
 }
 
+func TestStallOfTheProxyEarnsASuspectNoThirdAttempt(t *testing.T) {
+	f := newSlowScene(t)
+	f.sends("HGETALL k\r\n")
+	f.failsOver(2 * time.Second)
+	f.loop.now = f.loop.now.Add(3 * time.Second)
+	f.loop.dialled[0].Closed(nil)
+	f.runIteration()
+	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-ERR this read may be") {
+		t.Errorf("the client gets %q", got)
+	}
+}
+
 func TestTimeAtASilentServerCountsTowardsTheWait(t *testing.T) {
 	f := newSlowScene(t)
 	f.core.Backends[0].Wait = 3 * time.Second

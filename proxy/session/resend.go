@@ -153,7 +153,7 @@ func (s *Session) stalls(sl *slot) bool {
 	k.failure = errorText(reply)
 	k.uncertain = sl.result == metric.ResultUncertain
 	s.release(sl)
-	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.runningTime()-k.sent) {
+	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.Elapsed()-sl.startedAt, s.Loop.runningTime()-k.sent) {
 		reply = guiltyReply(k.failure)
 		s.hold(sl, reply)
 		s.noteFailure(sl, reply)

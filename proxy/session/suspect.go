@@ -26,17 +26,17 @@ func (s *Session) RepeatsSuspect() bool { return s.outage != nil && s.outage.sus
 // RepeatSuspect is called when the primary gets the suspect in a reply slot, after a replica has spent its time on it in vain.
 func (s *Session) RepeatSuspect(seq uint64) {
 	if k := s.replies.at(seq).kept; k != nil && k.mayKeepBusy {
-		k.suspect, k.sent = true, s.Loop.runningTime()
+		k.suspect = true
 	}
 }
 
-// examine is called when an outage has failed the command, which has been pending for the given time while the loop was running. It
-// reports whether the command must not be sent again.
-func (k *keptRequest) examine(pending time.Duration) (guilty bool) {
+// examine is called when an outage has failed the command, which has been pending for the given time. running leaves out the loop's
+// stalls, which alone make no read guilty, but do not earn it a third attempt. It reports whether the command must not be sent again.
+func (k *keptRequest) examine(pending, running time.Duration) (guilty bool) {
 	if !k.mayKeepBusy || pending < SlowCommand {
 		return false
 	}
-	guilty = pending >= k.options.Slow || k.suspect && pending >= k.options.Request
+	guilty = running >= k.options.Slow || k.suspect && pending >= k.options.Request
 	k.suspect = true
 	return guilty
 }
