@@ -84,7 +84,7 @@ func connectedClients(info string) int {
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
 func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
-	f.vigil.Update(p, f.lapse.since, now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
+	f.vigil.Update(p, f.lapse.since+f.stalls.Slack(now), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}
