@@ -250,7 +250,7 @@ func (w *world) durationOf(op Op) time.Duration {
 		address = store.State.Primary
 	}
 	switch {
-	case address != "" && w.server(address).hung:
+	case address != "" && w.server(address).hung && !w.failing[nameOf(op)]: // otherwise, its connection has timed out already
 		return timeout
 	case w.chance != nil && w.chance.IntN(10) == 0:
 		return time.Duration(w.chance.Int64N(int64(timeout)))
@@ -271,7 +271,7 @@ func (w *world) finish(j *job) {
 	w.jobs = slices.DeleteFunc(w.jobs, func(other *job) bool { return other == j })
 	_, isReturn := j.Op.(Return) // the pool knows whether it has put a server into use
 	isUnlucky := func() bool { return w.chance != nil && !mustRun(j.Op) && w.chance.IntN(40) == 0 }
-	result := failure(j.Op, Status{Address: j.Op.Server(), Err: errSilent})
+	result := failure(j.Op, Status{Address: j.Op.Server(), Err: errSilent, IsSilent: j.Op.Server() != "" && w.server(j.Op.Server()).hung})
 	switch {
 	case j.cancelled && mustRun(j.Op):
 		w.fatalf("%s is cancelled", nameOf(j.Op))

@@ -65,6 +65,9 @@ func (a *sole) release(slot int) {
 	}
 	if err := c.leave(slot); err != nil && !c.turns.isInterrupted() { // the server then stays for now
 		c.log(slot).Warn("a server that leaves the pool may still have a marker: empty it before it joins again")
+		if !c.isDurable() {
+			c.epoch++ // or that marker would be of the latest view, and a start would trust the server's old values
+		}
 	}
 }
 
