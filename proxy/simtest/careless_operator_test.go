@@ -256,7 +256,7 @@ func (r *carelessRun) changeList(step state.ListChange) bool {
 	}
 	return r.order(c, "servers "+step.String(), func(ctx context.Context, p *process) error {
 		err := p.rerouter.ChangeList(ctx, step)
-		r.answer = fmt.Sprint(err)
+		r.answer = plain(fmt.Sprint(err))
 		return err
 	})
 }
