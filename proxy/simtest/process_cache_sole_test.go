@@ -316,6 +316,17 @@ func TestOtherListsOfASoleProxyBringNoOldValuesBack(t *testing.T) {
 			s.relaunchWith(s.file(s.servers[:3]))
 			s.read(s.main)
 		}},
+		{name: "a server that has left with its marker is listed again", servers: 4, play: func(s *cacheScene) {
+			four := s.main.file
+			s.useKey(nodeD, nodeA)
+			end := s.refuse(func(q query) bool { return q.to == nodeD && (q.is("DEL", state.MarkerKey) || q.is("UNLINK", state.MarkerKey)) })
+			s.resize(3)
+			s.require("d keeps its marker", s.markerOn(nodeD) != "")
+			end()
+			s.write(s.main)
+			s.relaunchWith(four)
+			s.try(s.main, s.getKey)
+		}},
 		{name: "an outdated replica replaces a server", catches: []cacheMutant{trustsAnyPromotion}, play: func(s *cacheScene) {
 			file := s.file(s.servers[:3])
 			file.Pools["main"].Nodes[nodeA].Address = s.promoteEarly()
