@@ -45,6 +45,15 @@ its fork, and the replica's buffer does not count against maxmemory. The further
 {{- include "ringmain.serverResources" . | fromJson | default dict | dig "limits" "memory" 0 -}}
 {{- end -}}
 
+{{/* The arguments with which a server frees keys in the background. In the foreground, a large one can take longer than a failover. */}}
+{{- define "ringmain.lazyFreeing" -}}
+{{- $args := list -}}
+{{- range list "lazyfree-lazy-eviction" "lazyfree-lazy-expire" "lazyfree-lazy-server-del" "lazyfree-lazy-user-del" "lazyfree-lazy-user-flush" "replica-lazy-flush" -}}
+{{- $args = concat $args (list (print "--" .) "yes") -}}
+{{- end -}}
+{{- toJson $args -}}
+{{- end -}}
+
 {{/* What a server's container has in both set-ups: (list $ ARGUMENTS). */}}
 {{- define "ringmain.server" -}}
 {{- $own := last . -}}
@@ -61,12 +70,7 @@ command:
     PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
     exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
   - {{ include "ringmain.serverProgram" . }}
-{{- /* Freeing a large key in the foreground can take longer than a failover. */}}
-{{- $lazy := list }}
-{{- range list "lazyfree-lazy-eviction" "lazyfree-lazy-expire" "lazyfree-lazy-server-del" "lazyfree-lazy-user-del" "lazyfree-lazy-user-flush" "replica-lazy-flush" }}
-{{- $lazy = concat $lazy (list (print "--" .) "yes") }}
-{{- end }}
-args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory) $lazy $own $values.args | toJson }}
+args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory) $own $values.args | toJson }}
 env:
   - name: PASSWORD
     valueFrom:

@@ -66,7 +66,7 @@ spec:
       containers:
         - name: redis
           {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
-          {{- $own = concat $own (list "--client-output-buffer-limit" "replica" (include "ringmain.replicaBuffer" $) "0" "0") }}
+          {{- $own = concat $own (list "--client-output-buffer-limit" "replica" (include "ringmain.replicaBuffer" $) "0" "0") (include "ringmain.lazyFreeing" $ | fromJsonArray) }}
           {{- include "ringmain.server" (list $ $own) | nindent 10 }}
           lifecycle:
             preStop:

@@ -10,6 +10,13 @@
 {{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
 {{- end -}}
 {{- if not (include "ringmain.durable" .) -}}
+{{- /* New arguments restart the servers, which empties the cache. So those of an earlier chart only get these with another image. */ -}}
+{{- $lazy := include "ringmain.lazyFreeing" . | fromJsonArray -}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "ringmain.name" .) "-redis") | dig "spec" "template" "spec" "containers" list -}}
+{{- if and (eq .name "redis") (eq .image $values.image) (not (has "--replica-lazy-flush" (.args | default list))) -}}
+{{- $lazy = list -}}
+{{- end -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -30,7 +37,7 @@ spec:
       {{- include "ringmain.spread" $server | nindent 6 }}
       containers:
         - name: redis
-          {{- include "ringmain.server" (list . (list "--maxmemory-policy" "allkeys-lru")) | nindent 10 }}
+          {{- include "ringmain.server" (list . (concat $lazy (list "--maxmemory-policy" "allkeys-lru"))) | nindent 10 }}
           # No liveness probe: a restart would cost a busy server its keys.
           # The delay paces updates: a restarted server must be in DNS (30 s) and in use again before the next one restarts. Ringmain
           # does not wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
