@@ -14,7 +14,7 @@ func (f *Fleet) explainWait() {
 	if f.planless++; f.plans != nil || f.planless < firstPlanPatience || f.mistaken != nil || f.follower.Foreign() != nil {
 		return
 	}
-	if len(f.heard) == 0 {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(f.heard)), func(h hearing) bool { return h.answered > 0 }) {
 		addresses := slices.Sorted(maps.Keys(f.addresses()))
 		f.report("none of its servers answers (" + some(addresses) + "): bring them back, or correct the addresses")
 		return
