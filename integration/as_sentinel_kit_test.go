@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/testkit/redistest"
+	"ringmain/proxy/tenure"
 )
 
 // sentinelProxy is a Ringmain process with a listener for keys and one as a Sentinel.
@@ -110,8 +111,14 @@ pools:
 // awaitAgreement moves the member to the front to which all send clients at 127.0.0.1, once none of them refuses these any more.
 func (f *sentinelFleet) awaitAgreement(t *testing.T) {
 	t.Helper()
+	// Until the last member has entered the roster, the others can agree on a substitute.
+	var complete tenure.Roster
+	for _, m := range f.members {
+		complete.Members = append(complete.Members, tenure.Member{Address: m.keys, Stint: "any", Ceded: []string{"any"}})
+	}
+	favourite, _ := complete.Named("127.0.0.1:1")
 	eventuallyWithin(t, 3*testTimeout, "the members agree", func() bool {
-		named := f.members[0].names()
+		named := favourite.Address
 		for i, m := range f.members {
 			if !strings.Contains(m.Log(), "the members agree") || m.names() != named || askOnce(m.Addr(), "PING") != "PONG" {
 				return false
