@@ -319,7 +319,9 @@ func TestOtherListsOfASoleProxyBringNoOldValuesBack(t *testing.T) {
 		{name: "a server that has left with its marker is listed again", servers: 4, play: func(s *cacheScene) {
 			four := s.main.file
 			s.useKey(nodeD, nodeA)
-			end := s.refuse(func(q query) bool { return q.to == nodeD && (q.is("DEL", state.MarkerKey) || q.is("UNLINK", state.MarkerKey)) })
+			end := s.refuse(func(q query) bool {
+				return q.to == nodeD && (q.is("DEL", state.MarkerKey) || q.is("UNLINK", state.MarkerKey))
+			})
 			s.resize(3)
 			s.require("d keeps its marker", s.markerOn(nodeD) != "")
 			end()
