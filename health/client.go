@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ringmain/internal/hostname"
@@ -56,8 +57,9 @@ type Target struct {
 	// UsageInterval is the least time between two probes that also read the server's Usage. If it is 0, none does.
 	UsageInterval time.Duration
 
-	// grace is as in patientConn. It is nil except in the copy that a Prober has.
+	// These two are as in patientConn. They are nil except in the copies that a Prober and an opening have.
 	grace func() time.Duration
+	heard *atomic.Bool
 }
 
 // Quiet stops the client library from writing messages to standard error. These messages are not needed, because the
@@ -112,7 +114,7 @@ func (t *Target) dialWithin(ctx context.Context, limit time.Duration) (net.Conn,
 		return nil, err
 	}
 	if t.grace != nil {
-		conn = &patientConn{Conn: conn, grace: t.grace}
+		conn = &patientConn{Conn: conn, grace: t.grace, heard: t.heard}
 	}
 	if t.TLS == nil {
 		return &refusedConn{Conn: conn}, nil

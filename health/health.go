@@ -54,8 +54,8 @@ type Kind uint8
 const (
 	// OK means that the server can be used.
 	OK Kind = iota
-	// Busy means that the server is executing a slow command, and refuses other commands. If the
-	// server stays busy for longer than Settings.Slow, it counts as failed.
+	// Busy means that the server is executing a slow command, and refuses other commands, or that it is
+	// still answering a slow handshake. If it stays busy for longer than Settings.Slow, it counts as failed.
 	Busy
 	// Failed means that the server does not respond or cannot be used.
 	Failed

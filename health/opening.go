@@ -15,6 +15,9 @@ import (
 // openingFactor is how many times Target.Timeout each step of that may take, once the server's machine has accepted the connection.
 const openingFactor = 6
 
+// maxExcused is how many probes of one silence a slow handshake can excuse. So a server that is always too slow still goes down.
+const maxExcused = 3
+
 // opening is such a connection.
 type opening struct {
 	// client has the usual timeouts.
@@ -24,10 +27,16 @@ type opening struct {
 	// done is closed when the goroutine has ended. isOpen is then set unless the set-up has failed.
 	done   chan struct{}
 	isOpen bool
+	// heard is set if the server has answered since the end of the latest probe, and isLate once the set-up has outlasted one.
+	heard  atomic.Bool
+	isLate bool
 }
 
 // open begins to set up a connection. The caller must call close, or take the client once done is closed.
 func open(t Target) *opening {
+	ctx, cancel := context.WithCancel(context.Background())
+	o := &opening{began: time.Now(), cancel: cancel, done: make(chan struct{})}
+	t.heard = &o.heard
 	patient, isPatient := t, new(atomic.Bool)
 	isPatient.Store(true)
 	patient.Timeout *= openingFactor
@@ -37,8 +46,7 @@ func open(t Target) *opening {
 		}
 		return t.dial(ctx)
 	})
-	ctx, cancel := context.WithCancel(context.Background())
-	o := &opening{client: slow.WithTimeout(t.Timeout), began: time.Now(), cancel: cancel, done: make(chan struct{})}
+	o.client = slow.WithTimeout(t.Timeout)
 	go func() {
 		defer close(o.done)
 		defer cancel()
@@ -66,6 +74,26 @@ func (o *opening) await(ctx context.Context) bool {
 	case <-time.After(readingTime):
 		return false
 	}
+}
+
+// makesProgress is called at the end of each probe that has waited for the set-up. It reports whether that had outlasted an earlier
+// probe, and the server has answered one of its round trips since.
+func (o *opening) makesProgress() bool {
+	wasLate := o.isLate
+	o.isLate = true
+	return o.heard.Swap(false) && wasLate
+}
+
+// excuse returns the outcome that counts for a probe. One that has only timed out because a handshake takes several round trips is Busy.
+func (p *Prober) excuse(outcome Outcome, makesProgress bool) Outcome {
+	switch {
+	case !isSilence(outcome):
+		p.excused = 0
+	case makesProgress && p.excused < maxExcused:
+		p.excused++
+		outcome.Kind = Busy
+	}
+	return outcome
 }
 
 // close ends the set-up, and closes the connection.

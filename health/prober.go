@@ -83,6 +83,8 @@ type Prober struct {
 	// hasFailed is set if the latest probe has failed, and wasSilent if it has got no answer.
 	hasFailed atomic.Bool
 	wasSilent bool
+	// excused counts the probes of the present silence that a slow handshake has excused.
+	excused int
 
 	usage         Usage
 	usageAnswered time.Time // when the server last replied to askUsage, even with an error
@@ -158,19 +160,21 @@ func (p *Prober) Probe(ctx context.Context) Outcome {
 	limited, cancel := context.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
 	var outcome Outcome
+	var o *opening
 	if p.wasSilent {
-		outcome = p.probeAfterSilence(ctx, limited)
+		o = p.keepOpening()
+		outcome = p.probeAfterSilence(ctx, limited, o)
 	} else {
 		outcome = p.probe(limited)
 	}
 	p.hasFailed.Store(outcome.Kind == Failed)
 	p.wasSilent = isSilence(outcome)
-	return outcome
+	return p.excuse(outcome, o != nil && o.makesProgress())
 }
 
-// probeAfterSilence waits for a new connection until limited ends. If it is open by then, the probe itself gets its whole time.
-func (p *Prober) probeAfterSilence(ctx, limited context.Context) Outcome {
-	o := p.keepOpening()
+// probeAfterSilence waits for the new connection o, which may be nil, until limited ends. If it is open by then, the probe itself gets its
+// whole time.
+func (p *Prober) probeAfterSilence(ctx, limited context.Context, o *opening) Outcome {
 	if o != nil && !o.await(limited) {
 		return Outcome{Failed, isSilent}
 	}

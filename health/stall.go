@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,7 +21,9 @@ const (
 type patientConn struct {
 	net.Conn
 	// grace returns how long the second read may take.
-	grace    func() time.Duration
+	grace func() time.Duration
+	// heard, if not nil, is set by each read that brings something.
+	heard    *atomic.Bool
 	deadline time.Time
 }
 
@@ -39,11 +42,12 @@ func (c *patientConn) SetReadDeadline(t time.Time) error {
 // Read implements net.Conn.
 func (c *patientConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(c.deadline) < overslept {
-		return n, err
+	hasOverslept := n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && time.Since(c.deadline) >= overslept
+	if hasOverslept && c.SetReadDeadline(time.Now().Add(c.grace())) == nil {
+		n, err = c.Conn.Read(b)
 	}
-	if c.SetReadDeadline(time.Now().Add(c.grace())) != nil {
-		return 0, err
+	if n > 0 && c.heard != nil {
+		c.heard.Store(true)
 	}
-	return c.Conn.Read(b)
+	return n, err
 }

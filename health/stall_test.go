@@ -62,6 +62,37 @@ func TestSlowHandshakeOutlastsItsProbe(t *testing.T) {
 	}
 }
 
+// The server answers the greeting only after a probe has timed out, and nothing after that.
+func TestHandshakeThatMakesProgressExcusesAFewProbes(t *testing.T) {
+	const timeout = 300 * time.Millisecond
+	answers := make(chan struct{}, 1)
+	address := fakeServer(t, func(conn redcon.Conn, _ []string) {
+		<-answers
+		conn.WriteError("ERR unknown command")
+	})
+	defer close(answers)
+	p := NewProber(Target{Network: "tcp", Address: address, Timeout: timeout})
+	defer p.Close()
+	p.wasSilent = true
+	if got := p.Probe(t.Context()); !isSilence(got) {
+		t.Fatalf("without any answer, the outcome is %+v", got)
+	}
+	answers <- struct{}{}
+	for giveUp := time.Now().Add(testTimeout); p.Probe(t.Context()).Kind != Busy; {
+		if time.Now().After(giveUp) {
+			t.Fatal("the answer to the greeting excuses no probe")
+		}
+	}
+	if got := p.Probe(t.Context()); !isSilence(got) {
+		t.Errorf("one answer excuses a second probe: %+v", got)
+	}
+	for excused := 1; excused <= maxExcused; excused++ {
+		if got := p.excuse(Outcome{Failed, isSilent}, true); isSilence(got) != (excused == maxExcused) {
+			t.Errorf("after %d excuses, the outcome is %+v", excused, got)
+		}
+	}
+}
+
 // frozenConn is a connection of a process that stands still during its first read.
 type frozenConn struct {
 	net.Conn

@@ -100,8 +100,9 @@ type directConn struct {
 	world   *simWorld
 	address string
 	timeout time.Duration
-	// grace, if set, is as in the patientConn of package health.
+	// These two, if set, are as in the patientConn of package health.
 	grace func() time.Duration
+	heard *bool
 
 	dialled bool
 	conn    ioloop.Conn
@@ -148,6 +149,9 @@ func (c *directConn) Read(b []byte) (int, error) {
 	}
 	if err != nil {
 		return 0, err
+	}
+	if c.heard != nil {
+		*c.heard = true
 	}
 	n := copy(b, c.in)
 	c.in = c.in[n:]

@@ -25,6 +25,7 @@ type timedProber struct {
 	hasFailed bool          // the latest probe
 	wasSilent bool          // likewise
 	opening   *timedOpening // or nil
+	excused   int           // probes of the present silence
 }
 
 // timedOpening is a connection that is set up in the background.
@@ -33,24 +34,43 @@ type timedOpening struct {
 	began time.Duration
 	done  <-chan struct{}
 	err   error
+	// These two are as in the opening of package health.
+	heard, isLate bool
+}
+
+func (o *timedOpening) makesProgress() bool {
+	makesProgress := o.heard && o.isLate
+	o.heard, o.isLate = false, true
+	return makesProgress
 }
 
 // probe is health.Prober.Probe.
 func (p *timedProber) probe() health.Outcome {
-	ask := p.ask
+	const maxExcused = 3
+	var outcome health.Outcome
+	makesProgress := false
 	if p.wasSilent {
-		ask = p.askAfterSilence
+		if p.opening == nil {
+			p.opening = p.open()
+		}
+		o := p.opening
+		outcome = p.askAfterSilence(o)
+		makesProgress = o.makesProgress()
+	} else {
+		outcome = p.ask()
 	}
-	outcome := ask()
 	p.hasFailed, p.wasSilent = outcome.Kind == health.Failed, health.Silent(outcome.Reason)
+	switch {
+	case !p.wasSilent:
+		p.excused = 0
+	case makesProgress && p.excused < maxExcused:
+		p.excused++
+		outcome.Kind = health.Busy
+	}
 	return outcome
 }
 
-func (p *timedProber) askAfterSilence() health.Outcome {
-	if p.opening == nil {
-		p.opening = p.open()
-	}
-	o := p.opening
+func (p *timedProber) askAfterSilence(o *timedOpening) health.Outcome {
 	if !pace.WaitForAnswer(context.Background(), p.world, p.world.Clock()+p.target.Timeout, o.done) {
 		return judgeRole(nil, os.ErrDeadlineExceeded)
 	}
@@ -72,6 +92,7 @@ func (p *timedProber) askAfterSilence() health.Outcome {
 func (p *timedProber) open() *timedOpening {
 	const openingFactor = 6
 	o := &timedOpening{conn: p.newConn(), began: p.world.Clock()}
+	o.conn.heard = &o.heard
 	o.done = p.world.Go(func() {
 		if _, o.err = o.conn.Write(nil); o.err == nil { // only dials
 			o.conn.timeout *= openingFactor
