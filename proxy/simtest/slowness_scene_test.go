@@ -12,6 +12,7 @@ func slownessMutants() []sourceMutant {
 	const heartbeat = "pools/fleet/heartbeat.go"
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
+		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
 		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
 }
@@ -38,6 +39,28 @@ var desertedMachineScene = progressScene{progressCase{members: 3, nodes: 3, spre
 	r.strike(r.homes[coordinator.host], machineDead)
 	if !r.soon(limit, func() bool { return len(r.coordinators) > before }) {
 		r.fail(errStalled, "no member takes over within %v", limit)
+	}
+}}
+
+// The coordinator resigns and dies. The claims of the others need the disks, and take effect after their requests have been given up.
+var lateClaimScene = progressScene{membersPool, func(r *progressRun, _ bool) {
+	raft := newModelRaft(r)
+	r.store.raft = raft
+	r.pause(time.Second)
+	former, before := r.decider(), len(r.coordinators)
+	r.witness = bestFirst(r.processes, func(p *process) bool { return p != former })[0]
+	r.strike(r.homes[former.host], machineDead)
+	r.pause(100 * time.Millisecond)
+	r.store.texts[beatRegister] = ""
+	r.store.revisions[beatRegister]++
+	isClaimed := func() bool { return r.store.texts[beatRegister] != "" }
+	raft.syncTime, raft.givesUp = slowSync, func() bool { return !isClaimed() }
+	if !r.soon(time.Minute, isClaimed) {
+		r.fail(errNoProgress, "no member claims the role")
+	}
+	raft.syncTime, raft.givesUp = 0, nil
+	if !r.soon(3*time.Second, func() bool { return len(r.coordinators) > before }) {
+		r.fail(errStalled, "a claim has taken effect, but its member does not take the role")
 	}
 }}
 

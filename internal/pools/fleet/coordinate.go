@@ -59,7 +59,7 @@ func (f *Fleet) coordinate(ctx context.Context) {
 	warned := false
 	for ctx.Err() == nil {
 		missing := f.coordinatorIsMissing(ctx, &watch)
-		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.writeHeartbeat(ctx, &watch.revision) {
+		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.claimHeartbeat(ctx, &watch) {
 			if hasResigned := f.lead(ctx, watch.revision); hasResigned || ctx.Err() != nil {
 				f.endHeartbeat(ctx)
 			}

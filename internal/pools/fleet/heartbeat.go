@@ -41,11 +41,16 @@ type heartbeatWatch struct {
 	revision uint64
 	// since is when it has first seen this text.
 	since time.Duration
+	// claim is the text with which it has tried to replace this one, or "". A write that has been given up can still take effect.
+	claim string
 	// due is when it should look next, and late when it last did so too late.
 	due, late time.Duration
 	// outage is zero if the store has answered the latest request.
 	outage outage
 }
+
+// showsClaim reports whether the heartbeat is this member's claim, whose answer it has missed.
+func (w *heartbeatWatch) showsClaim() bool { return w.claim != "" && w.text == w.claim }
 
 // nextLook returns when to look again.
 func (w *heartbeatWatch) nextLook(now time.Duration) time.Duration {
@@ -78,12 +83,17 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) boo
 	}
 	if text != w.text || w.since == 0 {
 		w.text, w.since = text, now
+		if text != w.claim {
+			w.claim = ""
+		}
 	}
 	w.revision = revision
 	// A late answer may show an old heartbeat, but then the claim fails.
 	hasPassed := func(d, since time.Duration) bool { return since == 0 || now-since > d }
 	storeFailed, slowTimeout := time.Duration(f.storeFailed.Load()), hurriedTimeout+2*f.slack(now)
 	switch {
+	case w.showsClaim():
+		return true
 	case isBeatOf(text, f.deserted.Load()) && !f.isOutdone():
 		return hasPassed(hurriedTimeout, w.since)
 	case f.isCutOff():
@@ -160,9 +170,18 @@ func (f *Fleet) nextHeartbeat() string {
 	return f.incarnation + " " + f.world.Now().Format(time.RFC3339Nano)
 }
 
+// claimHeartbeat replaces the heartbeat that w has seen last, and reports whether this member was the first to do so. w then has the
+// revision of its own.
+func (f *Fleet) claimHeartbeat(ctx context.Context, w *heartbeatWatch) bool {
+	if w.claim == "" {
+		w.claim = f.nextHeartbeat()
+	}
+	return w.showsClaim() || f.writeHeartbeat(ctx, &w.revision, w.claim)
+}
+
 // writeHeartbeat replaces the heartbeat with a revision, and reports whether this member was the first to do so. It then updates the revision.
-func (f *Fleet) writeHeartbeat(ctx context.Context, revision *uint64) bool {
-	next, swapped, err := f.beats.Swap(ctx, *revision, f.nextHeartbeat())
+func (f *Fleet) writeHeartbeat(ctx context.Context, revision *uint64, text string) bool {
+	next, swapped, err := f.beats.Swap(ctx, *revision, text)
 	if swapped && err == nil {
 		*revision = next
 	}
@@ -175,10 +194,10 @@ func (f *Fleet) beat(ctx context.Context, revision uint64) {
 		if f.world.Wait(ctx, due, nil); ctx.Err() != nil {
 			return
 		}
-		if due = f.world.Clock() + beatInterval; f.writeHeartbeat(ctx, &revision) {
+		if due = f.world.Clock() + beatInterval; f.writeHeartbeat(ctx, &revision, f.nextHeartbeat()) {
 			continue
 		}
-		if _, latest, err := f.beats.Load(ctx); err != nil || !f.writeHeartbeat(ctx, &latest) {
+		if _, latest, err := f.beats.Load(ctx); err != nil || !f.writeHeartbeat(ctx, &latest, f.nextHeartbeat()) {
 			due = f.world.Clock() + closeLookInterval
 		} else {
 			revision = latest
