@@ -3,6 +3,8 @@ package simtest
 import (
 	"net"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 // The scenes in this file are about rules that keep a slow fleet going. They have no controls.
@@ -13,6 +15,7 @@ func slownessMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
+		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
 		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
 }
@@ -61,6 +64,22 @@ var lateClaimScene = progressScene{membersPool, func(r *progressRun, _ bool) {
 	raft.syncTime, raft.givesUp = 0, nil
 	if !r.soon(3*time.Second, func() bool { return len(r.coordinators) > before }) {
 		r.fail(errStalled, "a claim has taken effect, but its member does not take the role")
+	}
+}}
+
+// All proxies stand still a few times. A while later, an operator asks for a failover.
+var pastStallsScene = progressScene{membersPool, func(r *progressRun, _ bool) {
+	const limit = 3 * time.Second
+	for range 3 {
+		for _, p := range r.processes {
+			r.stallProcess(p, shortStall)
+		}
+		r.pause(2 * time.Second)
+	}
+	isAnswered := false
+	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(err error) { isAnswered = err == nil })
+	if !r.soon(limit, func() bool { return isAnswered }) {
+		r.fail(errStalled, "a planned failover takes more than %v", limit)
 	}
 }}
 

@@ -82,13 +82,16 @@ func (c *Coordinator) Guard(ctx context.Context, server int) error {
 	return c.closeOlder(ctx, server)
 }
 
-// FinishCommands implements topology.Nodes. The clients' commands have had the time of a permit, and get more on slow machines. Then only the
-// notices remain. One that reached the primary after its candidate's promotion would cost it a full copy.
+// FinishCommands implements topology.Nodes. The clients' commands have had the time of a permit, and get more while machines are slow. Then only
+// the notices remain. One that reached the primary after its candidate's promotion would cost it a full copy.
 func (c *Coordinator) FinishCommands(ctx context.Context, server int) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
-	if c.set.Slack != nil {
-		c.mon.Sleep(ctx, c.clock()+2*c.set.Slack())
+	began := c.clock()
+	for c.set.Slack != nil && c.clock()-began < 2*c.set.Slack() {
+		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
+			break
+		}
 	}
 	s := &c.slots[server]
 	s.handsOver = hasCandidate(c.plan, server)

@@ -91,7 +91,7 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	}()
 	set := coordination.CoordinatorSettings{Pace: f.world, Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
-	set.Slack = func() time.Duration { return f.stalls.Slack(f.world.Clock()) }
+	set.Slack = func() time.Duration { return f.stalls.PresentSlack(f.world.Clock()) }
 	isOpen := false
 	set.Prepare = func(p *state.Plan) { isOpen = w.open(p) }
 	c := coordination.TakeRole(ctx, set, w, f.incarnation)

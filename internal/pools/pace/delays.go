@@ -13,6 +13,8 @@ const (
 	leastDelay, mostDelay = 200 * time.Millisecond, 2 * time.Second
 	// delayMemory is for how long a delay counts.
 	delayMemory = 20 * time.Second
+	// After calmTime without a delay, nothing is held up by the earlier ones any more.
+	calmTime = 2 * time.Second
 )
 
 // Delays measures how long something is delayed again and again. A single delay, such as an election in the store, lengthens no limit,
@@ -21,6 +23,8 @@ type Delays struct {
 	mu sync.Mutex
 	// longest is the longest recent delay, and usual the longest that has come twice.
 	longest, usual delay
+	// latest is the end of the latest one.
+	latest time.Duration
 }
 
 // delay is a delay with the time of its end.
@@ -41,6 +45,7 @@ func (d *Delays) Note(now, length time.Duration) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.latest = now
 	isAnother := now-length >= d.longest.end
 	length = min(length, mostDelay)
 	if repeated := min(length, d.longest.at(now)); isAnother && repeated >= d.usual.at(now) {
@@ -55,6 +60,16 @@ func (d *Delays) Note(now, length time.Duration) {
 func (d *Delays) Slack(now time.Duration) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	return 2 * d.usual.at(now)
+}
+
+// PresentSlack is Slack while the delays go on, and 0 after 2 s without one. It is for a wait that no answer can end early.
+func (d *Delays) PresentSlack(now time.Duration) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if now-d.latest > calmTime {
+		return 0
+	}
 	return 2 * d.usual.at(now)
 }
 

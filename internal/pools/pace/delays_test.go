@@ -33,6 +33,17 @@ func TestOnlyRepeatedDelaysLengthenALimit(t *testing.T) {
 	}
 }
 
+func TestPresentSlackEndsSoonAfterTheDelays(t *testing.T) {
+	var d Delays
+	d.Note(time.Hour, time.Second/2)
+	d.Note(time.Hour+time.Second, time.Second/2)
+	for after, want := range map[time.Duration]time.Duration{time.Second: time.Second, 3 * time.Second: 0} {
+		if got := d.PresentSlack(time.Hour + time.Second + after); got != want {
+			t.Errorf("after %v, the slack is %v, want %v", after, got, want)
+		}
+	}
+}
+
 // stallingWorld is a World whose first wait ends late, and whose second one gets the signal.
 type stallingWorld struct {
 	World
