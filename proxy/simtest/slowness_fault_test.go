@@ -201,9 +201,11 @@ func (r *slowRun) addNode() {
 	r.soon(r.between(0, slowSpan), func() bool { return r.moveEnded })
 }
 
-// readAtACost sends the victim one read that keeps a server busy for d, and waits for its reply, which may be an error.
+// readAtACost sends the victim one read that keeps a server busy for d, and waits for its reply, which may be an error. It may be
+// executed twice. If the node is out sooner after the second time than the read could be late, that follows from an earlier verdict, and
+// earns the read one more attempt.
 func (r *slowRun) readAtACost(d time.Duration) {
-	const mostExecutions = 2
+	mostExecutions := 2
 	r.note("a read of node %s takes %v", r.victim.name, d)
 	r.allowFailures()
 	executions := 0
@@ -214,6 +216,13 @@ func (r *slowRun) readAtACost(d time.Duration) {
 			}
 			if executions++; executions > mostExecutions {
 				r.fail(errRepeatedRead, "%s executes it as number %d", s.Address(), executions)
+			}
+			if executions == 2 {
+				r.chaos.After(time.Duration(r.witness.Config().Timeouts.Request), func() {
+					if !r.witness.statuses[r.victim.key].InUse {
+						mostExecutions++
+					}
+				})
 			}
 			return d
 		}
