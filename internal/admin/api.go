@@ -66,6 +66,7 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 	switch what {
 	case "pools":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
+			a.awaitService(r.Context())
 			reply(w, http.StatusOK, api.PoolList{Pools: a.opt.Operator.Pools()})
 		}
 	case "topology":
@@ -83,6 +84,7 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		}
 	case "status":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
+			a.awaitService(r.Context())
 			reply(w, http.StatusOK, a.status())
 		}
 	case "history":

@@ -152,3 +152,21 @@ func TestServezAlsoFailsWhileNoKeysAreServed(t *testing.T) {
 	a.SetDraining()
 	expect("/servez", http.StatusServiceUnavailable, "draining")
 }
+
+func TestServezAwaitsThePermitsAfterAStall(t *testing.T) {
+	for renewal, want := range map[time.Duration]int{50 * time.Millisecond: http.StatusOK, time.Hour: http.StatusServiceUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			a, woke := newAdmin(), time.Now()
+			a.opt.Unserved = func() string {
+				if time.Since(woke) < renewal {
+					return "no permit"
+				}
+				return ""
+			}
+			a.SetReady()
+			if got := get(a, "/servez").Code; got != want || time.Since(woke) > min(renewal, time.Second/2) {
+				t.Errorf("with a renewal after %v, it answers %d after %v", renewal, got, time.Since(woke))
+			}
+		})
+	}
+}

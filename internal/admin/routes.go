@@ -2,12 +2,14 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"mime"
 	"net/http"
 	"runtime"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/internal/admin/dashboard"
 )
@@ -48,13 +50,31 @@ func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
 
 // servez is readyz for load balancers in front of several proxies. It also fails while this proxy can serve no keys.
 func (a *Admin) servez(w http.ResponseWriter, r *http.Request) {
-	if a.opt.Unserved != nil && a.phase.Load() == ready {
-		if why := a.opt.Unserved(); why != "" {
-			answer(w, http.StatusServiceUnavailable, why+"\n")
-			return
-		}
+	if why := a.awaitService(r.Context()); why != "" {
+		answer(w, http.StatusServiceUnavailable, why+"\n")
+		return
 	}
 	a.readyz(w, r)
+}
+
+// A proxy that serves no keys looks again after each servicePoll, up to servicePolls times. It counts looks, because a further stall
+// must not use up the time.
+const servicePoll, servicePolls = 10 * time.Millisecond, 25
+
+// awaitService returns why a proxy that is ready serves no keys, or "". A request that arrives during a stall is handled the moment
+// the proxy wakes, before that has renewed its permits. So this gives it a moment to do so.
+func (a *Admin) awaitService(ctx context.Context) (why string) {
+	for polls := 0; a.opt.Unserved != nil && a.phase.Load() == ready; polls++ {
+		if why = a.opt.Unserved(); why == "" || polls == servicePolls {
+			return why
+		}
+		select {
+		case <-ctx.Done():
+			return why
+		case <-time.After(servicePoll):
+		}
+	}
+	return ""
 }
 
 func (a *Admin) version(w http.ResponseWriter, _ *http.Request) {
