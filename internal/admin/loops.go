@@ -53,7 +53,12 @@ func newLoopState(index int, l Loop) *loopState { return &loopState{index: index
 // Watch sends heartbeats to the event loops until ctx ends. Without it, /livez never fails, and no stall is noticed.
 func (a *Admin) Watch(ctx context.Context) {
 	defer a.stalls.expect(time.Time{})
+	var logged time.Time
 	for due := time.Now(); ; {
+		if late := time.Since(due); late >= longStall && time.Since(logged) > stallSpan {
+			logged = time.Now()
+			a.opt.Log.Warn("this proxy has stood still", "at_least", late.Round(time.Millisecond))
+		}
 		due = a.beat(due)
 		a.stalls.expect(due)
 		select {

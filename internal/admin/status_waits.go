@@ -69,8 +69,8 @@ func (d *poolFindings) checkWaits() {
 // explainWait returns a clause with the cause of a wait, and a sentence with the next step.
 func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause, step string) {
 	waited := seconds(w.Seconds)
-	isForServer := w.Cause == string(metric.WaitReply) || w.Cause == string(metric.WaitReplica)
-	if isForServer && 2*d.reading.stalls.within(waited+figuresAge) >= waited {
+	isForAnswer := slices.Contains([]metric.WaitCause{metric.WaitReply, metric.WaitReplica, metric.WaitPermit}, metric.WaitCause(w.Cause))
+	if isForAnswer && d.reading.stalls.explains(waited, waited+figuresAge) {
 		return "this proxy has stood still", "Check its CPU limit, and its machine's load and swap."
 	}
 	switch metric.WaitCause(w.Cause) {

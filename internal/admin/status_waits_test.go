@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
@@ -39,6 +40,16 @@ func TestWaitingCommandsAreAFindingWithTheirCause(t *testing.T) {
 		if f.Text != "Commands wait for node b of pool main." || f.Level != c.level || !strings.Contains(f.Action, c.says) ||
 			f.Runbook != "docs/runbooks.md#commands-wait" {
 			t.Errorf("%+v: %+v", c.wait, f)
+		}
+	}
+}
+
+func TestWaitsThatOwnStallsExplainBlameNoServer(t *testing.T) {
+	for _, cause := range []string{"reply", "replica", "permit"} {
+		waiting := reporting("b", serverReading{waits: []api.Wait{{Cause: cause, Commands: 1, Seconds: 1}}})
+		findings := diagnose(readingAt(0), readingAt(10, waiting, stalling(manyStalls, 600*time.Millisecond)))
+		if !slices.ContainsFunc(findings, func(f finding) bool { return strings.Contains(f.Action, "because this proxy has stood still") }) {
+			t.Errorf("%s: %+v", cause, findings)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 		f.problem.Store(nil)
 		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
 	case f.waiting:
-		f.log.Info("commands wait, because most of the pool's servers are busy or do not answer", "pool", f.pool)
+		f.log.Info("commands wait, because this proxy has stood still, or most of the pool's servers are busy or do not answer", "pool", f.pool)
 	case coordination.NodesStandAlone(p, f.isDurable()):
 		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail")
 	default:
