@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"ringmain/proxy/tenure"
@@ -27,6 +28,8 @@ type agreement struct {
 	stint    string              // "" while this member takes no clients
 	cessions map[string]*cession // by the stint of each other member that takes clients
 	round    int                 // see tenure.Seating
+
+	dissenters string // as reportDissenters has logged them
 }
 
 // cession is the return of another member's clients.
@@ -71,18 +74,36 @@ func (w *Watch) decideRule(listed []string) {
 	isInformed := r.read > 0 && !w.blind
 	a.wanted = isInformed && w.listeners.Agree
 	allAgreed, anyPatient := true, r.written.Patient
+	var dissenters []string
 	for id, m := range r.others {
 		if !m.Gone {
 			allAgreed = allAgreed && m.Agreed
 			anyPatient = anyPatient || m.Patient
 		}
 		mayAnswer := !m.Gone || !m.Leaving && slices.Contains(listed, id) // it may only lack the store
-		a.wanted = a.wanted && (m.Agree || !mayAnswer)
+		if mayAnswer && !m.Agree {
+			a.wanted = false
+			dissenters = append(dissenters, m.Sentinels...)
+		}
 	}
+	w.reportDissenters(dissenters)
 	wasAgreed := a.agreed
 	a.agreed = a.wanted || isInformed && anyPatient
 	a.offersPatience = a.wanted && allAgreed && (a.offersPatience || wasAgreed && w.office.IsSettled())
 	a.announced = a.announced && a.offersPatience
+}
+
+// reportDissenters logs the Sentinel listeners that lack the setting, if this member has it and they are news.
+func (w *Watch) reportDissenters(addresses []string) {
+	list := ""
+	if w.listeners.Agree {
+		slices.Sort(addresses)
+		list = strings.Join(addresses, " ")
+	}
+	if list != "" && list != w.agreement.dissenters {
+		w.set.Log.Warn("agree has no effect, because other members lack it: set it on their Sentinel listeners", "listeners", list)
+	}
+	w.agreement.dissenters = list
 }
 
 // trackCessions begins a cession for each new stint, and advances the others. Unless hasGuests is set, it drops nobody, and a new

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -283,6 +284,17 @@ func (f *testFleet) expectsSafeSwitch(d time.Duration) {
 				f.Fatalf("%s is patient while a member names itself", p.set.Incarnation)
 			}
 		}
+	}
+}
+
+func TestMemberThatLacksTheSettingIsNamedOnce(t *testing.T) {
+	f, a, _, c := newAgreeingFleet(t)
+	var log strings.Builder
+	a.set.Log = slog.New(slog.NewTextHandler(&log, nil))
+	c.setAgree(false)
+	f.run(20 * time.Second)
+	if n := strings.Count(log.String(), "listeners="+c.listeners.Sentinels[0]+"\n"); n != 1 {
+		t.Errorf("it is named %d times:\n%s", n, &log)
 	}
 }
 
