@@ -329,6 +329,15 @@ func TestOtherListsOfASoleProxyBringNoOldValuesBack(t *testing.T) {
 			s.relaunchWith(four)
 			s.try(s.main, s.getKey)
 		}},
+		{name: "most servers leave while they are down, and are listed again", play: func(s *cacheScene) {
+			s.relistAfterOutage(s.file(s.servers[nodeC:]))
+		}},
+		{name: "most servers are replaced while they are down, and are listed again", play: func(s *cacheScene) {
+			file := s.file(s.servers[:3])
+			nodes := file.Pools["main"].Nodes
+			nodes[nodeA].Address, nodes[nodeB].Address = s.servers[nodeD].Address(), s.servers[nodeE].Address()
+			s.relistAfterOutage(file)
+		}},
 		{name: "an outdated replica replaces a server", catches: []cacheMutant{trustsAnyPromotion}, play: func(s *cacheScene) {
 			file := s.file(s.servers[:3])
 			file.Pools["main"].Nodes[nodeA].Address = s.promoteEarly()
@@ -365,6 +374,27 @@ func moveKeyAndBack(s *cacheScene) {
 	s.resize(4)
 	s.write(s.main)
 	s.resize(3)
+	s.read(s.main)
+}
+
+// relistAfterOutage forces a file without the servers a and b on the pool while they are down, so that they keep their markers. It then
+// writes the key, and reads it after a restart with the first file.
+func (s *cacheScene) relistAfterOutage(file *config.Config) {
+	first := s.main.file
+	s.unreachable[nodeA], s.unreachable[nodeB] = true, true
+	for _, slot := range []int{nodeA, nodeB} {
+		s.awaitStatus(slot, "out", func(status state.Status) bool { return !status.InUse })
+	}
+	err := s.order(func(context.Context, rerouting.Rerouter) error {
+		return s.main.apply(s.main.read(file), true, func() {})
+	})
+	s.require("the reload succeeds", err == nil)
+	s.until("a has left", func() bool { return !state.HasAddress(s.main.rerouter.Layout().Servers, s.servers[nodeA].Address()) })
+	s.settle()
+	s.write(s.main)
+	s.unreachable[nodeA], s.unreachable[nodeB] = false, false
+	s.require("a and b have markers of one view", epochOf(s.markerOn(nodeA)) == epochOf(s.markerOn(nodeB)))
+	s.relaunchWith(first)
 	s.read(s.main)
 }
 

@@ -57,6 +57,9 @@ func (u *startup) run() bool {
 	}
 	c.ensureID()
 	last := lastView(seen, c.enough)
+	if u.isSuperseded(last, seen) {
+		last = nil
+	}
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
 	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1

@@ -1,9 +1,30 @@
 package topology
 
-import "ringmain/internal/pools/state"
+import (
+	"slices"
+
+	"ringmain/internal/pools/state"
+)
 
 // This file judges the data on a server of a cache that the Controller has not used yet. A doubt is the condition for which this
 // data may be old, such as state.MarkerMissing. It is zero if the data is current.
+
+// isSuperseded reports whether a later marker or note shows that the cache has left the layout of the view last, which may be nil, for
+// one that the start does not serve. Any number of servers can leave while they are down, so their markers can be enough for that view.
+func (u *startup) isSuperseded(last *state.Marker, seen []*findings) bool {
+	c := u.c
+	if last == nil || last.Layout == nil || c.isDurable() {
+		return false
+	}
+	return slices.ContainsFunc(seen, func(g *findings) bool {
+		if g == nil || g.record == nil || g.foreign {
+			return false
+		}
+		m := g.record
+		isLater := m.ID == last.ID && m.Epoch > last.Epoch && m.Phase == state.Settled && m.Layout != nil
+		return isLater && !m.Layout.Reaches(*last.Layout) && !m.Layout.Reaches(c.layout())
+	})
+}
 
 // doubtAtStart judges a server before the first view. last is a marker of the latest view, or nil if too few servers have one.
 func (u *startup) doubtAtStart(i int, g *findings, last *state.Marker) state.Condition {
