@@ -161,9 +161,10 @@ func (r *slowRun) dialLimit(d time.Duration) int {
 	return limit
 }
 
-// failoverLimit returns the longest time that a failover may take in this run.
+// failoverLimit returns the longest time that a failover may take in this run. With a slow store, it is about ten writes of 2 to 4 s each.
+// Once a member is dead, each stall of another one stops the store, too.
 func (r *slowRun) failoverLimit() time.Duration {
-	if r.hasSlowStore && r.isStarving {
+	if r.hasSlowStore && (r.isStarving || r.hasHiccups) {
 		return 2 * longestSlowFailover
 	}
 	return longestSlowFailover
