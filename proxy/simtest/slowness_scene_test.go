@@ -15,6 +15,9 @@ func slownessMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
+		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "opt.KeepsHandshake = «opt.Wait != 0»", "false",
+			frozenMachineScene.run, errStalled},
+		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "&& «e.hasAnswered» &&", "true", frozenMachineScene.run, errStalled},
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
 		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
@@ -42,6 +45,20 @@ var desertedMachineScene = progressScene{progressCase{members: 3, nodes: 3, spre
 	r.strike(r.homes[coordinator.host], machineDead)
 	if !r.soon(limit, func() bool { return len(r.coordinators) > before }) {
 		r.fail(errStalled, "no member takes over within %v", limit)
+	}
+}}
+
+// The coordinator's machine freezes with its servers, so their kernel still accepts connections. Three waits of 1.1 s follow, and no other.
+var frozenMachineScene = progressScene{slowFleet, func(r *progressRun, _ bool) {
+	const limit = 3900 * time.Millisecond
+	r.pause(15 * time.Second) // a start makes members late
+	coordinator, began := r.decider(), r.w.Now()
+	r.witness = bestFirst(r.processes, func(p *process) bool { return p != coordinator })[0]
+	r.strike(r.homes[coordinator.host], machineFrozen)
+	for _, g := range r.listedGroups() {
+		if !r.servesSoon(r.witness, g) || r.w.Now()-began > limit {
+			r.fail(errStalled, "node %s pauses for %v", g.name, r.w.Now()-began)
+		}
 	}
 }}
 

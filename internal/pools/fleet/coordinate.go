@@ -151,6 +151,7 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 		}
 		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
+		opt.KeepsHandshake = opt.Wait != 0          // or the first call to one would wait again, see open
 	}
 	return options
 }

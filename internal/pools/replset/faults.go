@@ -20,7 +20,8 @@ const (
 	copiesPerAttempt = 2
 	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
 	reconnectTime = 50 * time.Millisecond
-	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled.
+	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled. One that a new coordinator
+	// finds silent has had this time during the takeover.
 	askAgainTime = 500 * time.Millisecond
 )
 
@@ -31,7 +32,7 @@ var dropRules = []struct {
 	applies func(*evidence) bool
 }{
 	{"", func(e *evidence) bool { return !e.found.answers() && e.failingFor < reconnectTime }},
-	{"", func(e *evidence) bool { return e.found.IsSilent && e.failingFor < askAgainTime }},
+	{"", func(e *evidence) bool { return e.found.IsSilent && e.hasAnswered && e.failingFor < askAgainTime }},
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
@@ -72,6 +73,7 @@ type evidence struct {
 	found, primary *Status
 	own, source    traits.Traits
 	othersReachIt  bool
+	hasAnswered    bool // see watch
 
 	// reached is set if the replica has all that the primary had at the time since. Otherwise, it has been behind for at least behindFor,
 	// which leaves out the time in which the primary or this process has kept the polls waiting.
@@ -93,6 +95,8 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		own: n.Traits(entry.Address), source: n.Traits(l.primary.Address), othersReachIt: slices.Contains(n.view.Reached, entry.Address),
 	}
 	w := n.watchOf(entry.Address)
+	w.hasAnswered = w.hasAnswered || found.answers()
+	e.hasAnswered = w.hasAnswered
 	if w.since.IsZero() {
 		w.target = l.primary.Offset
 		w.since = l.asked
