@@ -144,6 +144,7 @@ func (w *coordinatorWorld) open(p *state.Plan) bool {
 // controlOptions returns the options for the coordinator's connections to the servers, by server slot.
 func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 	options, list := rerouting.ControlOptions(w.options), p.List()
+	isCalm := w.stalls.Slack(w.world.Clock()) == 0
 	for slot, opt := range options {
 		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
 		if slot < len(list) {
@@ -151,7 +152,8 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 		}
 		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
-		opt.KeepsHandshake = opt.Wait != 0          // or the first call to one would wait again, see open
+		// Calls to a server that was silent throughout the takeover fail at once. Among stalling machines, that would hit live ones.
+		opt.KeepsHandshake = opt.Wait != 0 && isCalm
 	}
 	return options
 }
