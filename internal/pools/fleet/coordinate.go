@@ -152,7 +152,8 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 		}
 		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
-		// Calls to a server that was silent throughout the takeover fail at once. Among stalling machines, that would hit live ones.
+		// For the whole term, calls fail at once while a handshake is late, so a server that was silent throughout the takeover costs no
+		// further wait. A takeover among stalling machines leaves this out, because it would hit live servers.
 		opt.KeepsHandshake = opt.Wait != 0 && isCalm
 	}
 	return options

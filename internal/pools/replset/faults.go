@@ -20,8 +20,8 @@ const (
 	copiesPerAttempt = 2
 	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
 	reconnectTime = 50 * time.Millisecond
-	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled. One that a new coordinator
-	// finds silent has had this time during the takeover.
+	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled. It must have answered this
+	// controller in the node's present term: one that a new coordinator finds silent has had this time during the takeover.
 	askAgainTime = 500 * time.Millisecond
 )
 
