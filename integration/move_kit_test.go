@@ -1,9 +1,12 @@
 package integration
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ringmain/internal/config"
@@ -198,10 +201,15 @@ func expectNoKeys(t *testing.T, list ...*redistest.Server) {
 	}
 }
 
-// execute sends a command that must succeed.
+// execute sends a command that must succeed. INFO and ROLE are asked again if their connection is closed, because tests watch with them
+// how Ringmain attaches a replica, which closes all connections to it.
 func execute(t *testing.T, s *redistest.Server, args ...any) any {
 	t.Helper()
 	reply, err := s.Do(args...)
+	isClosed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+	if isClosed && (args[0] == "INFO" || args[0] == "ROLE") {
+		reply, err = s.Do(args...)
+	}
 	succeed(t, err)
 	return reply
 }
