@@ -15,7 +15,7 @@ func slownessMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "opt.KeepsHandshake = «opt.Wait != 0»", "false",
+		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» {", "false",
 			frozenMachineScene.run, errStalled},
 		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "&& «e.hasAnswered» &&", "true", frozenMachineScene.run, errStalled},
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},

@@ -133,9 +133,14 @@ func (w *coordinatorWorld) open(p *state.Plan) bool {
 	if !w.control.Open(w.ctx, w.controlOptions(p)) {
 		return false
 	}
+	isCalm := w.stalls.Slack(w.world.Clock()) == 0
 	for slot, s := range p.Servers {
-		if s.Replication != nil {
-			w.control.Dial(w.ctx, slot, s.Servers())
+		if s.Replication == nil {
+			continue
+		}
+		w.control.Dial(w.ctx, slot, s.Servers())
+		if isCalm { // among stalling machines, a live server often needs longer for its handshake
+			w.control.Ping(w.ctx, slot)
 		}
 	}
 	return true
@@ -144,7 +149,6 @@ func (w *coordinatorWorld) open(p *state.Plan) bool {
 // controlOptions returns the options for the coordinator's connections to the servers, by server slot.
 func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 	options, list := rerouting.ControlOptions(w.options), p.List()
-	isCalm := w.stalls.Slack(w.world.Clock()) == 0
 	for slot, opt := range options {
 		opt.Name, opt.Address, opt.NoAddress = "", "", "is not in the list"
 		if slot < len(list) {
@@ -152,9 +156,6 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 		}
 		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
-		// For the whole term, calls fail at once while a handshake is late, so a server that was silent throughout the takeover costs no
-		// further wait. A takeover among stalling machines leaves this out, because it would hit live servers.
-		opt.KeepsHandshake = opt.Wait != 0 && isCalm
 	}
 	return options
 }

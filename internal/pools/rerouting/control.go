@@ -140,6 +140,10 @@ func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
 	})
 }
 
+// Ping sends a PING to the server in a slot, and does not wait for the reply. If that is late, calls fail at once until the server answers.
+// Dial alone does not find a frozen server, whose kernel still accepts the connection.
+func (c *Control) Ping(ctx context.Context, server int) { c.send(ctx, server, 0, []string{"PING"}) }
+
 // PinAt implements topology.Settings.PinAt.
 func (c *Control) PinAt(ctx context.Context, address, runID string) {
 	ioloop.PostWithRetry(ctx, c.Loop, func() {
