@@ -20,8 +20,7 @@ const (
 	copiesPerAttempt = 2
 	// reconnectTime is how long a replica may fail to answer, because it may only have closed one connection.
 	reconnectTime = 50 * time.Millisecond
-	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled. It must have answered this
-	// controller in the node's present term: one that a new coordinator finds silent has had this time during the takeover.
+	// askAgainTime takes its place for a replica that is merely silent, and may only have stalled.
 	askAgainTime = 500 * time.Millisecond
 )
 
@@ -31,8 +30,8 @@ var dropRules = []struct {
 	code    state.Code
 	applies func(*evidence) bool
 }{
-	{"", func(e *evidence) bool { return !e.found.answers() && e.failingFor < reconnectTime }},
-	{"", func(e *evidence) bool { return e.found.IsSilent && e.hasAnswered && e.failingFor < askAgainTime }},
+	{"", func(e *evidence) bool { return !e.found.answers() && !e.isLongSilent && e.failingFor < reconnectTime }},
+	{"", func(e *evidence) bool { return e.found.IsSilent && !e.isLongSilent && e.failingFor < askAgainTime }},
 	{"", func(e *evidence) bool { // the other proxies may need it in place of the primary
 		return !e.found.answers() && e.entry.IsAwaited() && e.othersReachIt && e.primary.Followers >= len(e.record.Awaited())
 	}},
@@ -73,7 +72,8 @@ type evidence struct {
 	found, primary *Status
 	own, source    traits.Traits
 	othersReachIt  bool
-	hasAnswered    bool // see watch
+	// isLongSilent is set if it has answered no poll of this watch, and most proxies miss it, too. A new coordinator need not ask again.
+	isLongSilent bool
 
 	// reached is set if the replica has all that the primary had at the time since. Otherwise, it has been behind for at least behindFor,
 	// which leaves out the time in which the primary or this process has kept the polls waiting.
@@ -96,7 +96,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	}
 	w := n.watchOf(entry.Address)
 	w.hasAnswered = w.hasAnswered || found.answers()
-	e.hasAnswered = w.hasAnswered
+	e.isLongSilent = found.IsSilent && !w.hasAnswered && slices.Contains(n.view.Missed, entry.Address)
 	if w.since.IsZero() {
 		w.target = l.primary.Offset
 		w.since = l.asked
