@@ -90,7 +90,30 @@ func (c *Coordinator) CallAt(ctx context.Context, address string, args ...string
 	return c.callAt(ctx, address, args)
 }
 
+// PipelineAt is CallAt for several commands in one round trip, see remote.Pipeline. Those that the end of the role keeps back are not
+// repeated, and fail with remote.ErrNoPermit.
+func (c *Coordinator) PipelineAt(ctx context.Context, address string, calls []remote.Call) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	if _, err := c.fenceAt(ctx, address); err != nil {
+		for k := range calls {
+			calls[k].Err = err
+		}
+		return
+	}
+	c.mon.Unlocked(func() { c.world.PipelineAt(ctx, address, calls) })
+}
+
 func (c *Coordinator) callAt(ctx context.Context, address string, args []string) ([]byte, error) {
+	ask, err := c.fenceAt(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return ask(args...)
+}
+
+// fenceAt waits until this coordinator may send commands to the server at an address, and returns the means to do so.
+func (c *Coordinator) fenceAt(ctx context.Context, address string) (remote.Asker, error) {
 	if err := c.checkRole(ctx); err != nil {
 		return nil, err
 	}
@@ -104,7 +127,7 @@ func (c *Coordinator) callAt(ctx context.Context, address string, args []string)
 		}
 		c.fencedAt[address] = true
 	}
-	return ask(args...)
+	return ask, nil
 }
 
 // inSlot returns the means to send commands to a database of the server that a slot has now, without a fence.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
@@ -71,6 +72,8 @@ type FleetWorld interface {
 	Call(ctx context.Context, server, database int, args ...string) (reply []byte, err error)
 	// CallAt is Call for database 0 of the server at an address.
 	CallAt(ctx context.Context, address string, args ...string) (reply []byte, err error)
+	// PipelineAt is CallAt for several commands in one round trip, see remote.Pipeline.
+	PipelineAt(ctx context.Context, address string, calls []remote.Call)
 	// Connect puts a new server into a server slot, so that later calls for this slot go to the new server. If to.Name is
 	// "", the slot is empty from now on. At first, the slots have the servers of Coordinator.List. Connect does not wait.
 	Connect(server int, to state.Listed)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/pacetest"
 )
@@ -127,6 +128,12 @@ func (w *fakeWorld) Connect(server int, _ state.Listed) {
 
 func (w *fakeWorld) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
 	return w.Call(ctx, int(address[0]-'a'), 0, args...)
+}
+
+func (w *fakeWorld) PipelineAt(ctx context.Context, address string, calls []remote.Call) {
+	for k := range calls {
+		calls[k].Reply, calls[k].Err = w.CallAt(ctx, address, calls[k].Args...)
+	}
 }
 
 func (w *fakeWorld) Call(_ context.Context, server, _ int, args ...string) ([]byte, error) {

@@ -33,7 +33,8 @@ type membership struct {
 	agreed       map[int]state.Condition // servers that most proxies consider down, and why
 	told         map[int]state.Condition // those of them that no slow command excuses
 	silent       []string                // the addresses of the replicas that do not answer this proxy
-	agreedSilent []string                // those that do not answer most proxies
+	overdue      []string                // those of the primaries that have left its requests unanswered for overdueTime
+	agreedSilent []string                // the replicas that do not answer most proxies
 	found        findings
 	reach        reach
 	controller   *topology.Controller // nil unless this proxy is the coordinator
@@ -139,7 +140,7 @@ func (w *coordinatorWorld) open(p *state.Plan) bool {
 			continue
 		}
 		w.control.Dial(w.ctx, slot, s.Servers())
-		if isCalm { // among stalling machines, a live server often needs longer for its handshake
+		if isCalm && w.isOverdue(s.Address) { // any other one may only stall, and would be replaced without a vote
 			w.control.Ping(w.ctx, slot)
 		}
 	}
@@ -258,6 +259,11 @@ func (w *coordinatorWorld) Call(ctx context.Context, server, database int, args 
 // CallAt implements coordination.FleetWorld.
 func (w *coordinatorWorld) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
 	return w.control.CallAt(ctx, address, args...)
+}
+
+// PipelineAt implements coordination.FleetWorld.
+func (w *coordinatorWorld) PipelineAt(ctx context.Context, address string, calls []remote.Call) {
+	w.control.PipelineAt(ctx, address, calls)
 }
 
 // Connect implements coordination.FleetWorld.

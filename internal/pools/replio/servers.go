@@ -16,6 +16,8 @@ import (
 type Servers struct {
 	// Call sends a command to database 0 of the server at an address. The server never executes it after a later one.
 	Call func(ctx context.Context, address string, args ...string) (reply []byte, err error)
+	// Pipeline is Call for several commands in one round trip, see remote.Pipeline. It may be nil.
+	Pipeline func(ctx context.Context, address string, calls []remote.Call)
 	// Pin makes the later calls to an address fail unless they reach the process with a run id, or any process again if that is "".
 	Pin func(address, runID string)
 	// Sleep waits for a time, and returns false if ctx ends first. Now tells the time.
@@ -45,15 +47,16 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 	case replset.Poll:
 		r.Status = s.withStop(ask, pollWith(ask, op.Address, op.WithFailures))
 	case replset.Inspect:
-		r.Status = s.inspectAfter(ask, op.Address, func() error { return s.closeEarlierIf(op.Fences, ask) })
+		r.Status = s.inspectAfter(ctx, op.Address, func() error { return s.closeEarlierIf(op.Fences, ask) })
 	case replset.Promote:
-		r.Status = s.inspectAfter(ask, op.Address, func() error {
+		r.Status = s.inspectAfter(ctx, op.Address, func() error {
 			defer s.pin(op.Address, op.RunID)()
 			return s.promote(ask)
 		})
 	case replset.ReadTraits:
 		r.Traits, r.Err = readTraits(ask, op.Known)
 	case replset.Review:
+		ask = s.ahead(ctx, op.Address, reviewQuestions(op.Known))
 		if r.Traits, r.Err = readTraits(ask, op.Known); r.Err == nil {
 			r.Past, r.Err = readPast(ask)
 		}

@@ -2,6 +2,7 @@ package replio
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -60,11 +61,7 @@ func poll(ask remote.Asker, address string) replset.Status { return pollWith(ask
 
 // pollWith is poll, and can also set Status.Failures.
 func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
-	request := []string{"INFO", "server", "replication", "stats", "persistence"}
-	if failures {
-		request = append(request, "commandstats")
-	}
-	text, err := ask.Text(request...)
+	text, err := ask.Text(pollQuestion(failures)...)
 	if err != nil {
 		return failed(address, err)
 	}
@@ -112,6 +109,15 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 	return s
 }
 
+// pollQuestion returns the command of pollWith.
+func pollQuestion(failures bool) []string {
+	question := []string{"INFO", "server", "replication", "stats", "persistence"}
+	if failures {
+		question = append(question, "commandstats")
+	}
+	return question
+}
+
 // maxAckAge is how long ago a replica whose link works can have confirmed its offset, in whole seconds. It does so once a second.
 const maxAckAge = 2
 
@@ -147,10 +153,11 @@ func inspect(ask remote.Asker, address string) replset.Status {
 }
 
 // inspectAfter asks a server for its whole status if a first step succeeds.
-func (s *Servers) inspectAfter(ask remote.Asker, address string, first func() error) replset.Status {
+func (s *Servers) inspectAfter(ctx context.Context, address string, first func() error) replset.Status {
 	if err := first(); err != nil {
 		return failed(address, err)
 	}
+	ask := s.ahead(ctx, address, inspectQuestions())
 	return s.withStop(ask, inspect(ask, address))
 }
 
@@ -211,8 +218,13 @@ func resetIn(info serverinfo.Info) string {
 	return state.ShortHash(info.Text("cmdstat_config|resetstat"))
 }
 
+// pastQuestion returns the first command of readPast.
+func pastQuestion() []string {
+	return []string{"INFO", "server", "replication", "stats", "commandstats"}
+}
+
 func readPast(ask remote.Asker) (replset.Past, error) {
-	text, err := ask.Text("INFO", "server", "replication", "stats", "commandstats")
+	text, err := ask.Text(pastQuestion()...)
 	if err != nil {
 		return replset.Past{}, err
 	}

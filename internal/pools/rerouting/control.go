@@ -129,8 +129,28 @@ func (c *Control) CallAt(ctx context.Context, address string, args ...string) ([
 	return c.await(ctx, a)
 }
 
-// Dial opens the connections to the server in a slot, and to those at some addresses. Later calls to a silent one then fail at once,
-// instead of waiting for a timeout each. It does not wait.
+// PipelineAt is CallAt for several commands in one round trip, see remote.Pipeline.
+func (c *Control) PipelineAt(ctx context.Context, address string, calls []remote.Call) {
+	pending := make([]*receiver, len(calls))
+	commands := make([][]string, len(calls)) // the loop must not read calls, because the caller has them back when ctx ends
+	for k := range calls {
+		pending[k], commands[k] = &receiver{done: make(chan struct{})}, calls[k].Args
+	}
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		if c.servers == nil {
+			return
+		}
+		for k, a := range pending {
+			a.send(c.serverAt(address), commands[k])
+		}
+	})
+	for k, a := range pending {
+		calls[k].Reply, calls[k].Err = c.await(ctx, a)
+	}
+}
+
+// Dial opens the connections to the server in a slot, and to those at some addresses. Later calls to one that it finds unreachable then
+// fail at once, instead of waiting for a timeout each. It does not wait.
 func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
 	c.OnServer(ctx, server, func(s *backend.Server) {
 		s.Conn(2, 0)
@@ -141,7 +161,7 @@ func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
 }
 
 // Ping sends a PING to the server in a slot, and does not wait for the reply. If that is late, calls fail at once until the server answers.
-// Dial alone does not find a frozen server, whose kernel still accepts the connection.
+// In a pool that waits, Dial takes much longer to give up a slot's server that is frozen, because its kernel accepts the connection.
 func (c *Control) Ping(ctx context.Context, server int) { c.send(ctx, server, 0, []string{"PING"}) }
 
 // PinAt implements topology.Settings.PinAt.

@@ -75,6 +75,8 @@ func (c *Controller) newNodeSet(world Nodes) nodeSet {
 	}
 	if c.set.Fleet == nil { // a coordinator closes them before its first call
 		servers.Earlier = func(list string) []remote.Conn { return c.foreignIn(list, allDatabases) }
+	} else {
+		servers.Pipeline = c.set.Fleet.Coordinator.PipelineAt
 	}
 	return nodeSet{world: world, servers: servers}
 }

@@ -23,11 +23,19 @@ const (
 	maxCommands = 2000
 )
 
+// settingNames has the settings that Read asks for.
+var settingNames = []string{"notify-keyspace-events", "save", "appendfsync", "stop-writes-on-bgsave-error", "databases",
+	"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load", "rdb-version-check", "busy-reply-threshold"}
+
+// Questions returns the commands with which ReadAll begins. The caller owns the result.
+func Questions() [][]string {
+	return [][]string{{"INFO"}, append([]string{"CONFIG", "GET"}, settingNames...)}
+}
+
 // Read returns the traits in a server's reply to INFO, and asks for its settings. What the server refuses to tell stays unknown. After
 // an error, the result has what INFO has told.
 func Read(ask Asker, info serverinfo.Info) (Traits, error) {
-	settings, err := Settings(ask, "notify-keyspace-events", "save", "appendfsync", "stop-writes-on-bgsave-error", "databases",
-		"replica-ignore-maxmemory", "replica-priority", "repl-diskless-load", "rdb-version-check", "busy-reply-threshold")
+	settings, err := Settings(ask, settingNames...)
 	t := Traits{
 		RunID: info.RunID(), Release: short(info.Release()), Compatible: short(info.Text("redis_version")), Modules: modulesIn(info),
 		Memory:    Memory{Limit: info.Number("maxmemory"), Policy: short(info.Text("maxmemory_policy"))},
