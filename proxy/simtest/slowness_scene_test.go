@@ -15,9 +15,11 @@ func slownessMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» {", "false",
+		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» &&", "false",
 			frozenMachineScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "&& «e.hasAnswered» &&", "true", frozenMachineScene.run, errStalled},
+		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
+		{"a new coordinator gives up a primary that only stalls", "pools/fleet/coordinate.go", "&& «w.isOverdue(s.Address)» {", "true",
+			stallInTakeoverScene.run, errStalled},
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
 		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
@@ -59,6 +61,27 @@ var frozenMachineScene = progressScene{slowFleet, func(r *progressRun, _ bool) {
 		if !r.servesSoon(r.witness, g) || r.w.Now()-began > limit {
 			r.fail(errStalled, "node %s pauses for %v", g.name, r.w.Now()-began)
 		}
+	}
+}}
+
+// The coordinator's process hangs. A primary stands still for 1.3 s, just as the successor takes the role.
+var stallInTakeoverScene = progressScene{slowFleet, func(r *progressRun, _ bool) {
+	r.pause(15 * time.Second) // a start makes members late
+	former, before, failovers := r.decider(), len(r.coordinators), r.counts["failovers"]
+	r.witness = bestFirst(r.processes, func(p *process) bool { return p != former })[0]
+	r.stallProcess(former, 15*time.Second)
+	r.store.stored = func(by *process, plan string) {
+		if r.stores(by, plan); len(r.coordinators) > before {
+			r.store.stored = r.stores
+			r.victim.primary().Loop.Stall(1300 * time.Millisecond)
+		}
+	}
+	r.pause(15 * time.Second)
+	if len(r.coordinators) == before {
+		r.fail(errNoProgress, "no member takes over")
+	}
+	if r.counts["failovers"] > failovers {
+		r.fail(errStalled, "a primary that has only stalled is replaced")
 	}
 }}
 
