@@ -29,12 +29,12 @@ type membership struct {
 	checked chan struct{} // wakes exchangeReports when the findings of the health checks have changed
 
 	mu           sync.Mutex
-	down         map[int]state.Condition // servers that this proxy's health checks consider down, and why
-	agreed       map[int]state.Condition // servers that most proxies consider down, and why
-	told         map[int]state.Condition // those of them that no slow command excuses
-	silent       []string                // the addresses of the replicas that do not answer this proxy
-	overdue      []string                // those of the primaries that have left its requests unanswered for overdueTime
-	agreedSilent []string                // the replicas that do not answer most proxies
+	down         map[int]state.Condition  // servers that this proxy's health checks consider down, and why
+	agreed       map[int]state.Condition  // servers that most proxies consider down, and why
+	told         map[int]state.Condition  // those of them that no slow command excuses
+	silent       []string                 // the addresses of the replicas that do not answer this proxy
+	silences     map[string]time.Duration // how long each server that is late has left its requests unanswered
+	agreedSilent []string                 // the replicas that do not answer most proxies
 	found        findings
 	reach        reach
 	controller   *topology.Controller // nil unless this proxy is the coordinator
@@ -92,7 +92,11 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	}()
 	set := coordination.CoordinatorSettings{Pace: f.world, Name: f.name(), Host: f.host.AddressToward(ctx, latest.List()), Refuge: f.refuge, Hashing: f.hashing, Last: latest.Plan,
 		Permit: fleetPermit, Margin: fleetMargin, Retry: fleetMargin, Rival: f.reportRival()}
-	set.Slack = func() time.Duration { return f.stalls.PresentSlack(f.world.Clock()) }
+	set.Slack = func() time.Duration {
+		now := f.world.Clock()
+		f.noteStall(now) // Run may wake up later than the caller
+		return f.stalls.PresentSlack(now)
+	}
 	isOpen := false
 	set.Prepare = func(p *state.Plan) { isOpen = w.open(p) }
 	c := coordination.TakeRole(ctx, set, w, f.incarnation)
@@ -140,7 +144,7 @@ func (w *coordinatorWorld) open(p *state.Plan) bool {
 			continue
 		}
 		w.control.Dial(w.ctx, slot, s.Servers())
-		if isCalm && w.isOverdue(s.Address) { // any other one may only stall, and would be replaced without a vote
+		if isCalm && w.hasMissed(s.Address, overdueRounds) { // any other one may only stall, and would be replaced without a vote
 			w.control.Ping(w.ctx, slot)
 		}
 	}
@@ -174,6 +178,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 			Busy:        func() bool { return f.vigil.Busy(f.world.Clock()) },
 			File:        rerouting.ListOf(f.file()),
 			Silent:      f.isSilent, Dissenter: f.host.Dissenter(),
+			LongSilent: func(address string) bool { return f.hasMissed(address, lostRounds) },
 		},
 		Copies:         rerouting.CopiesOf(f.host),
 		Misses:         func(_ int, address string) bool { return f.isSilent(address) },

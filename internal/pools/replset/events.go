@@ -36,6 +36,8 @@ type View struct {
 	Reached []string
 	// Missed has the replicas whose echoes or notices most proxies do not get.
 	Missed []string
+	// LongSilent has the replicas that have left this proxy's other requests unanswered for as long as a failed call and askAgainTime.
+	LongSilent []string
 	// ModuleRefusals counts the writing commands of modules that this proxy has seen the node's primaries refuse.
 	ModuleRefusals int64
 

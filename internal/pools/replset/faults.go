@@ -72,7 +72,7 @@ type evidence struct {
 	found, primary *Status
 	own, source    traits.Traits
 	othersReachIt  bool
-	// isLongSilent is set if it has answered no poll of this watch, and most proxies miss it, too. A new coordinator need not ask again.
+	// isLongSilent is set if it is silent, and in View.LongSilent. A new coordinator then need not ask again.
 	isLongSilent bool
 
 	// reached is set if the replica has all that the primary had at the time since. Otherwise, it has been behind for at least behindFor,
@@ -95,8 +95,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		own: n.Traits(entry.Address), source: n.Traits(l.primary.Address), othersReachIt: slices.Contains(n.view.Reached, entry.Address),
 	}
 	w := n.watchOf(entry.Address)
-	w.hasAnswered = w.hasAnswered || found.answers()
-	e.isLongSilent = found.IsSilent && !w.hasAnswered && slices.Contains(n.view.Missed, entry.Address)
+	e.isLongSilent = found.IsSilent && slices.Contains(n.view.LongSilent, entry.Address)
 	if w.since.IsZero() {
 		w.target = l.primary.Offset
 		w.since = l.asked

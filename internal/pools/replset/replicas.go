@@ -17,8 +17,6 @@ type watch struct {
 	since, known time.Time
 	// failing is when the replica began to fail, or zero.
 	failing time.Time
-	// hasAnswered is set once it has answered a poll.
-	hasAnswered bool
 	// missed is since when it has been in View.Missed, or zero.
 	missed time.Time
 	// fullCopies is Status.FullCopies of the primary when it was attached, plus those that were not its own. counted is that field,

@@ -19,6 +19,8 @@ type FleetSettings struct {
 	Busy func() bool
 	// Silent reports whether most members do not reach the replica at an address. It may be nil.
 	Silent func(address string) bool
+	// LongSilent reports whether that replica belongs in replset.View.LongSilent. It may be nil.
+	LongSilent func(address string) bool
 	// File has the servers in the coordinator's configuration.
 	File []state.Listed
 	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host

@@ -150,8 +150,11 @@ func (c *Controller) tickNode(n *node) {
 	if c.set.ModuleRefusals != nil {
 		v.ModuleRefusals = c.set.ModuleRefusals(n.slot)
 	}
-	v.Reached, v.Missed = nil, nil
+	v.Reached, v.Missed, v.LongSilent = nil, nil, nil
 	for _, address := range n.machine.State().Replicas.List() {
+		if fleet := c.set.Fleet; fleet != nil && fleet.LongSilent != nil && fleet.LongSilent(address) {
+			v.LongSilent = append(v.LongSilent, address)
+		}
 		if c.agreement.othersReach(address) {
 			v.Reached = append(v.Reached, address)
 		} else if c.set.Misses != nil && c.set.Misses(n.slot, address) {
