@@ -18,9 +18,11 @@ func slownessMutants() []sourceMutant {
 		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» &&", "false",
 			frozenMachineScene.run, errStalled},
 		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
-		{"a new coordinator gives up a primary that only stalls", "pools/fleet/coordinate.go", "&& «w.isOverdue(s.Address)» {", "true",
+		{"a new coordinator gives up a primary that only stalls", "pools/fleet/coordinate.go", "&& «w.hasMissed(s.Address, overdueRounds)» {", "true",
 			stallInTakeoverScene.run, errStalled},
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
+		{"a switchover overlooks the stall from which it wakes up", "pools/fleet/coordinate.go", "«f.noteStall»(now) // Run", "func(time.Duration) {}",
+			stallInSwitchoverScene.run, errFailedCommand},
 		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
 }
@@ -120,6 +122,27 @@ var pastStallsScene = progressScene{membersPool, func(r *progressRun, _ bool) {
 	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(err error) { isAnswered = err == nil })
 	if !r.soon(limit, func() bool { return isAnswered }) {
 		r.fail(errStalled, "a planned failover takes more than %v", limit)
+	}
+}}
+
+// The coordinator stands still before a planned failover, and again while the permits expire. Other proxies may stall, too, so their
+// pending commands must get time.
+var stallInSwitchoverScene = progressScene{slowFleet, func(r *progressRun, _ bool) {
+	r.pause(25 * time.Second) // a start makes members late
+	coordinator, failovers := r.decider(), r.counts["failovers"]
+	r.stallProcess(coordinator, shortStall)
+	r.pause(3 * time.Second)
+	r.orderWithin(time.Minute, r.victim, state.Failover{}, func(error) {})
+	if !r.soon(5*time.Second, func() bool { return r.victim.planned != nil && r.victim.planned.Candidate != "" }) {
+		r.fail(errNoProgress, "the failover does not begin")
+	}
+	r.pause(400 * time.Millisecond)
+	other := bestFirst(r.listedGroups(), func(g *replicaGroup) bool { return g != r.victim })[0]
+	other.others()[0].Loop.Stall(1200 * time.Millisecond) // so the round that measures the stall waits for an answer first
+	r.pause(300 * time.Millisecond)
+	r.stallProcess(coordinator, shortStall)
+	if r.pause(shortStall + 500*time.Millisecond); r.counts["failovers"] > failovers {
+		r.fail(errFailedCommand, "pending commands get no time after the stall")
 	}
 }}
 

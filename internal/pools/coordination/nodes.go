@@ -89,12 +89,8 @@ func (c *Coordinator) FinishCommands(ctx context.Context, server int) {
 	defer c.mon.Unlock()
 	began := c.clock()
 	for c.set.Slack != nil && c.clock()-began < 2*c.set.Slack() {
-		due := c.clock() + c.set.Retry
-		if !c.mon.Sleep(ctx, due) {
+		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
 			break
-		}
-		if now := c.clock(); now-due > c.set.Retry { // Slack may not know of this stall yet
-			c.mon.Sleep(ctx, now+c.set.Retry)
 		}
 	}
 	s := &c.slots[server]

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/pacetest"
@@ -35,49 +34,6 @@ func TestNodeThatGetsReplicasAgainNeedsAMajorityAgain(t *testing.T) {
 		c.Serve(context.Background(), router.View{}, usesOf(replicated))
 		if c.Guard(t.Context(), 0) == nil {
 			t.Error("the node is guarded, although a majority confirms the plan without replicas")
-		}
-	})
-}
-
-// oversleeper is a World in which the first wait with the context ctx ends late.
-type oversleeper struct {
-	pace.World
-	ctx   context.Context
-	stall time.Duration
-}
-
-func (w *oversleeper) Wait(ctx context.Context, until time.Duration, signal <-chan struct{}) bool {
-	if ctx == w.ctx {
-		until, w.stall = until+w.stall, 0
-	}
-	return w.World.Wait(ctx, until, signal)
-}
-
-// Another goroutine measures the stalls, and may wake up later.
-func TestSwitchoverWaitsUntilItsLatestStallIsMeasured(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const stall = 2500 * time.Millisecond
-		w, p := newFakeWorld(t), durablePlan("abc")
-		w.value = p.Encode()
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		var stalls pace.Delays
-		set := CoordinatorSettings{Pace: &oversleeper{w, ctx, stall}, Last: &p, Permit: testPermit, Margin: testMargin, Retry: testRetry}
-		set.Slack = func() time.Duration { return stalls.PresentSlack(w.Clock()) }
-		c := TakeRole(t.Context(), set, w, "next")
-		w.run(c)
-		for range 2 {
-			w.Advance(stall)
-			stalls.Note(w.Clock(), stall)
-		}
-		call := w.begin(func() { c.FinishCommands(ctx, 0) })
-		w.Advance(testRetry + stall + testRetry/2)
-		stalls.Note(w.Clock(), stall)
-		if w.Advance(time.Second); call.HasEnded() {
-			t.Error("pending commands get no time after the stall")
-		}
-		if w.Advance(2 * time.Second); !call.HasEnded() {
-			t.Error("the wait outlasts the stalls")
 		}
 	})
 }

@@ -73,6 +73,8 @@ type Fleet struct {
 	planless int
 	// stalls measures for how long this process stands still.
 	stalls pace.Delays
+	// roundBegan is when the latest round of Run has begun, or 0.
+	roundBegan atomic.Int64
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
@@ -143,10 +145,10 @@ func (f *Fleet) Run(ctx context.Context) error {
 		work.Go(func() { f.stateFormat(ctx) })
 	}
 	tick := pace.Every(f.world, askInterval)
-	for last := f.world.Clock(); ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		now := f.world.Clock()
-		f.stalls.Note(now, now-last-askInterval)
-		last = now
+		f.noteStall(now)
+		f.roundBegan.Store(int64(now))
 		f.ask(ctx)
 		f.apply(ctx)
 		if f.plans != nil {

@@ -192,3 +192,10 @@ func (f *Fleet) excuseUnasked() {
 		}
 	}
 }
+
+// noteStall measures by how much the next round is late. Any goroutine may call it, also several times for one delay.
+func (f *Fleet) noteStall(now time.Duration) {
+	if began := time.Duration(f.roundBegan.Load()); began != 0 {
+		f.stalls.Note(now, now-began-askInterval)
+	}
+}
