@@ -161,10 +161,18 @@ func (r *slowRun) otherMachine() *machine {
 // loseMachine lets a machine die, and measures how long it takes until all nodes accept writes through all other proxies.
 func (r *slowRun) loseMachine(m *machine) {
 	r.allowFailures()
+	mayLackCopy := r.hasRightlyDropped()
 	r.strike(m, machineDead)
-	if took := r.awaitWrites(); !r.hasLongStalls {
+	if took := r.awaitWrites(); !r.hasLongStalls && !mayLackCopy {
 		r.failover = took
 	}
+}
+
+// hasRightlyDropped reports whether a replica has been dropped, and slow handshakes have made a hiccup longer than a replica may be silent.
+// Until it is back in sync, its node cannot fail over.
+func (r *slowRun) hasRightlyDropped() bool {
+	const tolerated = 1500 * time.Millisecond // a failed call, and replset's askAgainTime
+	return r.counts["drops"] > 0 && slices.ContainsFunc(r.servers, func(s *server) bool { return s.Loop.LongestStandstill() >= tolerated })
 }
 
 // planFailover asks for a planned failover of the victim, and waits for the answer. It may be refused.
