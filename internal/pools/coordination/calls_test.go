@@ -48,15 +48,16 @@ func (w *lapsingWorld) CallAt(ctx context.Context, _ string, args ...string) ([]
 }
 
 func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
-	for name, c := range map[string]struct {
+	for _, c := range []struct { // the first failure ends the test
+		name      string
 		err       error
 		meanwhile func(*fakeWorld)
 		pings     int
 	}{
-		"the store confirms the role": {remote.ErrNoPermit, func(*fakeWorld) {}, 2},
-		"the store fails for a while": {remote.ErrNoPermit, func(w *fakeWorld) { w.storeFails = true }, 2},
-		"another proxy has the role":  {remote.ErrNoPermit, func(w *fakeWorld) { w.value, w.revision = "", w.revision+1 }, 1},
-		"it may have been executed":   {errors.New("closed the connection"), func(*fakeWorld) {}, 1},
+		{"the store confirms the role", remote.ErrNoPermit, func(*fakeWorld) {}, 2},
+		{"another proxy has the role", remote.ErrNoPermit, func(w *fakeWorld) { w.value, w.revision = "", w.revision+1 }, 1},
+		{"the store fails for a while", remote.ErrNoPermit, func(w *fakeWorld) { w.storeFails = true }, 2},
+		{"it may have been executed", errors.New("closed the connection"), func(*fakeWorld) {}, 1},
 	} {
 		for _, byAddress := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -79,12 +80,12 @@ func TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal(t *testing.T) {
 					return err
 				})
 				if w.Advance(5 * testPermit); w.storeFails && w.pings != 1 {
-					t.Errorf("%s: the command is sent %d times without the role", name, w.pings)
+					t.Errorf("%s: the command is sent %d times without the role", c.name, w.pings)
 				}
 				w.failStore(false)
 				w.Advance(testPermit)
 				if !call.HasEnded() || call.HasSucceeded() != (c.pings == 2) || w.pings != c.pings {
-					t.Errorf("%s: the command is sent %d times, want %d, and ends with %v", name, w.pings, c.pings, call.Err)
+					t.Errorf("%s: the command is sent %d times, want %d, and ends with %v", c.name, w.pings, c.pings, call.Err)
 				}
 			})
 		}
