@@ -251,18 +251,3 @@ func (c *Client) info(args [][]byte) {
 	}
 	c.out = resp.AppendVerbatim(c.out, c.state.Protocol, strings.Join(sections, "\r\n"))
 }
-
-func (c *Client) sentinelSection() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\nsentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\nsentinel_running_scripts:0\r\n"+
-		"sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n", len(c.loop.view.Masters))
-	for i := range c.loop.view.Masters {
-		m, status := &c.loop.view.Masters[i], "ok"
-		if m.isDown(c.remote) {
-			status = "sdown"
-		}
-		at := c.addressOf(m)
-		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s:%s,slaves=1,sentinels=%d\r\n", i, m.Name, status, at.Host, at.Port, 1+len(c.peers(m)))
-	}
-	return b.String()
-}

@@ -5,58 +5,18 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tidwall/redcon"
 
 	"ringmain/resp"
 )
 
-// This file has the command SENTINEL. Its replies have the fields of Redis 7.0, in the same order. Those that have no meaning here are
-// constants.
+// This file has the replies that describe masters. They have the fields of Redis 7.0, in the same order. Those that have no meaning here
+// are constants.
 
 // downAfter is the least time in milliseconds after which the other members give up a silent one.
 const downAfter = "4000"
-
-var sentinelCommands = map[string]handler{
-	"ckquorum":                {arity: 3, run: named((*Client).checkQuorum)},
-	"get-master-addr-by-name": {arity: 3, run: (*Client).masterAddress},
-	"help":                    {arity: 2, run: (*Client).help},
-	"master":                  {arity: 3, run: named((*Client).master)},
-	"masters":                 {arity: 2, run: (*Client).masters},
-	"myid":                    {arity: 2, run: func(c *Client, _ [][]byte) { c.bulks(c.loop.answers.Incarnation) }},
-	"pending-scripts":         {arity: 2, run: func(c *Client, _ [][]byte) { c.out = redcon.AppendArray(c.out, 0) }},
-	"replicas":                {arity: 3, run: named((*Client).replicas)},
-	"sentinels":               {arity: 3, run: named((*Client).sentinels)},
-	"slaves":                  {arity: 3, run: named((*Client).replicas)},
-
-	"config":                 refused,
-	"debug":                  refused,
-	"failover":               refused,
-	"flushconfig":            refused,
-	"is-master-down-by-addr": refused, // a request for a vote
-	"monitor":                refused,
-	"remove":                 refused,
-	"reset":                  refused,
-	"set":                    refused,
-	"simulate-failure":       refused,
-}
-
-var refused = handler{arity: -2, run: (*Client).refuse}
-
-var helpLines = []string{
-	"SENTINEL <subcommand> [<name>]. This Sentinel is a Ringmain proxy, and has these subcommands:",
-	"GET-MASTER-ADDR-BY-NAME <name>, MASTER <name>, MASTERS: the proxy to use",
-	"REPLICAS <name>: the same proxy",
-	"SENTINELS <name>, CKQUORUM <name>: the other members of the fleet",
-	"MYID, PENDING-SCRIPTS, HELP",
-}
-
-func (c *Client) help([][]byte) {
-	c.out = redcon.AppendArray(c.out, len(helpLines))
-	for _, line := range helpLines {
-		c.out = redcon.AppendString(c.out, line)
-	}
-}
 
 // named returns a subcommand whose argument is a name.
 func named(answer func(*Client, *Master)) func(*Client, [][]byte) {
@@ -140,4 +100,19 @@ func (c *Client) instance(name string, at Address, id, flags string, isDown bool
 		down, []string{"down-after-milliseconds", downAfter}, more)
 	c.out = resp.AppendMap(c.out, c.state.Protocol, len(fields)/2)
 	c.bulks(fields...)
+}
+
+func (c *Client) sentinelSection() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\nsentinel_tilt:0\r\nsentinel_tilt_since_seconds:-1\r\nsentinel_running_scripts:0\r\n"+
+		"sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n", len(c.loop.view.Masters))
+	for i := range c.loop.view.Masters {
+		m, status := &c.loop.view.Masters[i], "ok"
+		if m.isDown(c.remote) {
+			status = "sdown"
+		}
+		at := c.addressOf(m)
+		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s:%s,slaves=1,sentinels=%d\r\n", i, m.Name, status, at.Host, at.Port, 1+len(c.peers(m)))
+	}
+	return b.String()
 }
