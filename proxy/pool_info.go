@@ -63,7 +63,7 @@ func (s *Session) infoSteps(tx *multi.Transaction, args [][]byte) fanout.Steps {
 
 // infoView returns the function that formats the reply to INFO. Unless view is nil, view.Totals must be set first.
 func (s *Session) infoView(sections []string, counts *local.Counts) (view *local.View, reply func() []byte) {
-	v := &local.View{Counts: counts, Servers: s.core.serverStates()}
+	v := &local.View{Counts: counts, Servers: s.core.serverStates(), Master: s.Client().Master(s)}
 	reply = func() []byte { return s.core.Local.AppendInfo(nil, s.Client().Protocol, sections, v) }
 	if needsServers, _ := local.InfoNeeds(sections); !needsServers || s.Tenant() != nil {
 		return nil, reply

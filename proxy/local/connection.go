@@ -152,7 +152,7 @@ func (a *Answers) appendHello(c *Call) {
 	c.bulk("mode")
 	c.bulk("standalone")
 	c.bulk("role")
-	c.bulk("master")
+	c.bulk(c.Client.helloRole())
 	c.bulk("modules")
 	c.Out = redcon.AppendArray(c.Out, 0)
 }

@@ -37,6 +37,7 @@ type View struct {
 	Counts  *Counts       // nil if no section needs the statistics of the loops
 	Totals  *Totals       // nil if no section needs the replies of the servers, and for accounts with a key_prefix
 	Servers []ServerState // of all pools
+	Master  Master        // see Client.Master
 	// Channels, Patterns and ShardChannels are the numbers of different channels, patterns and shard channels
 	// that clients are subscribed to.
 	Channels, Patterns, ShardChannels int
@@ -185,7 +186,7 @@ func (a *Answers) statsSection(v *View) string {
 	return text.String()
 }
 
-// replicationSection describes Ringmain as a primary. It shows how many replicas WAIT can reach,
+// replicationSection describes Ringmain as a primary, or as the replica of View.Master. It shows how many replicas WAIT can reach,
 // but not their addresses, because clients would connect to them directly.
 func (a *Answers) replicationSection(v *View) string {
 	var text strings.Builder
@@ -193,7 +194,7 @@ func (a *Answers) replicationSection(v *View) string {
 	if v.Totals != nil && len(v.Totals.replicas) > 0 {
 		replicas = slices.Min(v.Totals.replicas)
 	}
-	fmt.Fprintf(&text, "role:master\r\nconnected_slaves:%d\r\n", replicas)
+	fmt.Fprintf(&text, "%sconnected_slaves:%d\r\n", v.Master.roleFields(), replicas)
 	text.WriteString("master_failover_state:no-failover\r\nmaster_replid:" + a.Incarnation + "\r\nmaster_repl_offset:0\r\n")
 	if v.Totals != nil {
 		v.Totals.appendFields(&text, backlogFields)

@@ -27,6 +27,8 @@ type ListenerSettings struct {
 	Announce string
 	// Standalone is set if the clients are told that there is no cluster, see DeniesCluster.
 	Standalone bool
+	// ReplicaOf is "", or the host:port of the master whose replica the listener claims to be. The host may be empty.
+	ReplicaOf string
 	// Office is nil unless a Sentinel listener names this one, and clients can go to another proxy.
 	// SentinelName is then one of its master names.
 	Office       *tenure.Office
@@ -34,6 +36,8 @@ type ListenerSettings struct {
 	// Sentinel is set if the listener answers as a Sentinel. SentinelRank is then the number of such listeners before it.
 	Sentinel     bool
 	SentinelRank int
+	// TLS is set for a Sentinel listener that has it.
+	TLS bool
 	// Closed is set when the listener is no longer in the configuration. Its clients are disconnected.
 	Closed bool
 }

@@ -97,8 +97,12 @@ func timeNow(a *Answers, c *Call) {
 	c.bulk(strconv.Itoa(t.Nanosecond() / 1000))
 }
 
-// role answers ROLE. Ringmain answers like a primary without replicas.
+// role answers ROLE. Ringmain answers like a primary without replicas, except on a replica listener.
 func role(_ *Answers, c *Call) {
+	if c.Client.isOnReplica() {
+		replicaRole(c)
+		return
+	}
 	c.array(3)
 	c.bulk("master")
 	c.integer(0)
