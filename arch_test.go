@@ -33,7 +33,7 @@ var mayImport = map[string][]string{
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"proxy", "voting", "resp", "store"},
 
-	"proxy":    {"backend", "command", "ioloop", "metric", "record", "resp", "router", "serverinfo"},
+	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo"},
 	"api":      {"move", "state", "voting"},
 	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state"},
@@ -55,7 +55,7 @@ var mayImport = map[string][]string{
 	"discovery":   {"health", "hostname", "serverinfo"},
 
 	"command":     {"resp"},
-	"config":      nil,
+	"config":      {"command"},
 	"dashboard":   {"docs"},
 	"docs":        nil,
 	"embedded":    nil,

@@ -88,7 +88,8 @@ users: [{name: a, password: pa, access: write, key_prefix: 'a:'}, {name: b, pass
 	if a == b || a[0] != '$' || b[0] != '$' || a == "$-1\r\n" || b == "$-1\r\n" {
 		t.Errorf("the lock of a is %q, that of b %q", a, b)
 	}
-	expect(t, "another script", w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:keep')", "1", "k"), "-NOPERM this user has no permissions to run the 'eval' command\r\n")
+	expectBeginning(t, "another script", w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:keep')", "1", "k"),
+		"-NOPERM this user has no permissions to run the 'eval' command: an account with a key_prefix can only run known lock scripts")
 	if reply := w["a"].do("EVAL", "return redis.call('get', 'b:lock:py:keep')", "1", "lock:x"); !strings.HasPrefix(reply, "-ERR the script ") {
 		t.Errorf("another script on a lock: %q", reply)
 	}

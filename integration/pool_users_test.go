@@ -27,5 +27,6 @@ users:
 	}
 	w := dial(t, addresses[2])
 	expect(t, "SET without a login", w.do("SET", "k", "v"), ok)
-	expect(t, "MONITOR without a login", w.do("MONITOR"), "-NOPERM this user has no permissions to run the 'monitor' command\r\n")
+	expect(t, "MONITOR without a login", w.do("MONITOR"), "-NOPERM this user has no permissions to run the 'monitor' command: "+
+		"this listener has no accounts, and others have: add one for it to users\r\n")
 }

@@ -49,11 +49,14 @@ func compareConversation(t *testing.T, proxy, reference string, requests ...stri
 	}
 }
 
-// sameAnswer compares replies of Ringmain and of a server, except for the identity in HELLO. Newer servers word some
-// errors differently, and unlike Redis 7.0 return NOAUTH even for commands that do not exist.
+// sameAnswer compares replies of Ringmain and of a server, except for the identity in HELLO, and for the cure after a NOPERM. Newer
+// servers word some errors differently, and unlike Redis 7.0 return NOAUTH even for commands that do not exist.
 func sameAnswer(got, want string) bool {
 	if newer() && strings.HasPrefix(got, "-") && strings.HasPrefix(want, "-") {
 		return true
+	}
+	if asInRedis, cure, found := strings.Cut(got, "' command: "); found && strings.HasPrefix(got, "-NOPERM ") {
+		return asInRedis+"' command\r\n" == want && strings.Contains(cure, "access")
 	}
 	return withoutIdentity(got) == withoutIdentity(want)
 }

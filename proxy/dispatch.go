@@ -89,6 +89,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}
+		if done && scripts.IsFlush(cmd) {
+			s.logFlush(cmd.Name, "multi")
+		}
 		return done
 	}
 	if s.core.Servers.AnyBusy() && s.waitsAsBusy(cmd, r.Args) {
@@ -101,6 +104,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	}
 	if done = s.runCommand(cmd, r, size); done {
 		s.function = scripts.Call{}
+		if scripts.IsFlush(cmd) {
+			s.logFlush(cmd.Name, "")
+		}
 	}
 	if intercepted && done {
 		s.ShowMonitors(cmd, r.Args)

@@ -59,7 +59,7 @@ func TestTenantsExplainOnlyTheirCommands(t *testing.T) {
 	sc.gets("+OK\r\n")
 	sc.explains("GET {x}k", "executed by one server", `key "{x}k", of which "x" is hashed: pool main, node "a"`, `node "a" (a): up, 0 pending requests`,
 		`if node "a" fails: the reply is CLUSTERDOWN; later commands return CLUSTERDOWN until it is back`)
-	sc.explains("SET k 1", "-NOPERM this user has no permissions to run the 'set' command\r\n")
-	sc.explains("EVAL_RO x 1 k", "-NOPERM this user has no permissions to run the 'eval_ro' command\r\n")
+	sc.explains("SET k 1", deniedFor("set"))
+	sc.explains("EVAL_RO x 1 k", deniedScript("eval_ro"))
 	sc.explains("JSON.NONE k", "-ERR unknown command 'JSON.NONE', with args beginning with: 'k' \r\n")
 }

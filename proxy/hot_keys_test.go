@@ -97,5 +97,5 @@ func TestHotkeysCommandShowsTenantsOnlyTheirKeys(t *testing.T) {
 	sc.sends("AUTH a p\r\nRINGMAIN HOTKEYS\r\n")
 	sc.gets("+OK\r\n*1\r\n" + hotKeyEntry("small", 2, 40))
 	sc.sends("AUTH b p\r\nRINGMAIN HOTKEYS\r\n") // may only read
-	sc.gets("+OK\r\n-NOPERM this user has no permissions to run the 'ringmain|hotkeys' command\r\n")
+	sc.gets("+OK\r\n" + deniedFor("ringmain|hotkeys"))
 }

@@ -77,3 +77,15 @@ func TestUnauthenticatedClientWithUnreadRepliesIsDisconnected(t *testing.T) {
 		t.Errorf("disconnected: %v, after %d bytes", sc.client.aborted, sc.client.wrote)
 	}
 }
+
+// deniedFor returns the reply to a command that needs a higher access level than the account has.
+func deniedFor(name string) string {
+	return "-NOPERM this user has no permissions to run the '" + name + "' command: add '" + strings.Replace(name, "|", " ", 1) +
+		"' to the account's allow_commands, or raise its access\r\n"
+}
+
+// deniedScript returns the reply to a script of an account with a key_prefix.
+func deniedScript(name string) string {
+	return "-NOPERM this user has no permissions to run the '" + name + "' command: an account with a key_prefix can only run known lock " +
+		"scripts, because other scripts could reach the keys of other accounts; use a pool of its own instead of the prefix\r\n"
+}

@@ -181,7 +181,7 @@ func TestQuorumPatternsMatchKeysWithKeyPrefix(t *testing.T) {
 	sc.gets("+OK\r\n")
 	sc.refuses("MGET y lock:x\r\n", `"lock:x" (locks[1] "lock:*") together with "y"`)
 	sc.sends("RINGMAIN LOCKS\r\n")
-	sc.gets("-NOPERM this user has no permissions to run the 'ringmain|locks' command\r\n")
+	sc.gets("-NOPERM this user has no permissions to run the 'ringmain|locks' command: it could reach beyond the account's key_prefix\r\n")
 }
 
 // scriptCommands are the commands that call a script.
@@ -209,7 +209,7 @@ func TestAccountWithKeyPrefixCanRunScriptsOnLocks(t *testing.T) {
 func TestAccountWithKeyPrefixCannotRunScriptsOnOtherKeys(t *testing.T) {
 	sc := newTenantQuorumScene(t)
 	for _, name := range scriptCommands {
-		refused := "-NOPERM this user has no permissions to run the '" + strings.ToLower(name) + "' command\r\n"
+		refused := deniedScript(strings.ToLower(name))
 		for _, rest := range []string{" 0", " 1 k", " 1 owned-lock:x", " 2 k owned-lock:x", " 2 lock:x", " -1 lock:x", " x lock:x", " 0 lock:x"} {
 			sc.sends(name + " text" + rest + "\r\n")
 			sc.gets(refused)

@@ -48,7 +48,7 @@ func TestRemovedPermissionCountsFromTheNextCommand(t *testing.T) {
 	l.reconfigure(local.ListenerSettings{Scope: router.ByRoutes, Users: l.accounts(command.AccessRead)})
 	l.sends("EXEC\r\nSET a 3\r\nGET a\r\n")
 	l.server("$1\r\n1\r\n")
-	l.gets("-EXECABORT Transaction discarded because of previous errors.\r\n-NOPERM this user has no permissions to run the 'set' command\r\n$1\r\n1\r\n")
+	l.gets("-EXECABORT Transaction discarded because of previous errors.\r\n" + deniedFor("set") + "$1\r\n1\r\n")
 }
 
 func TestUnchangedAccountsKeepTheirClientsState(t *testing.T) {

@@ -27,8 +27,16 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
 	}
-	plan.CountUnchecked(&s.core.Peers.Unchecked)
+	s.notePlan(&plan, cmd)
 	return true
+}
+
+// notePlan is called once for each call of a script or function, when it has been sent, queued or answered.
+func (s *Session) notePlan(plan *scripts.Plan, cmd *command.Command) {
+	plan.CountUnchecked(&s.core.Peers.Unchecked)
+	for _, name := range plan.Flushes {
+		s.logFlush(name, cmd.Name)
+	}
 }
 
 // planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the Edit
@@ -47,7 +55,7 @@ func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command
 // PlanScript implements multi.Features.
 func (s *Session) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan scripts.Plan) {
 	s.planScript(&plan, &keys, cmd, args)
-	plan.CountUnchecked(&s.core.Peers.Unchecked)
+	s.notePlan(&plan, cmd)
 	return plan
 }
 

@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/command"
 	"ringmain/proxy/local"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/proxy/users"
@@ -25,7 +26,7 @@ func (s *Session) asTenant(cmd *command.Command, r *resp.Request) (grown int, ok
 	}
 	r.Args = args
 	s.RemovePrefix(reply)
-	if grown = length(args) - before; grown > 0 {
+	if grown = length(args) - before; grown > 0 || cmd.Policy == command.ScriptExists {
 		r.Raw = nil
 	}
 	return grown, true
@@ -34,30 +35,50 @@ func (s *Session) asTenant(cmd *command.Command, r *resp.Request) (grown int, ok
 // withPrefix adds the account's key_prefix to the keys of a request. The results have the same meaning as those of
 // Tenant.Request.
 func (s *Session) withPrefix(cmd *command.Command, args [][]byte) (out [][]byte, reply tenant.Kind, text string) {
-	if s.core.QuorumKeys != nil && session.CallsScript(cmd) {
+	switch {
+	case session.CallsScript(cmd):
 		out, text = s.scriptAsTenant(cmd, args)
 		return out, tenant.AsIs, text
+	case cmd.Policy == command.ScriptLoad && s.core.Scripts.IsLock(args[2]):
+		return args, tenant.AsIs, ""
+	case cmd.Policy == command.ScriptExists:
+		for i := 2; i < len(args); i++ {
+			if isLock, _ := s.core.Scripts.IsLockByDigest(args[i]); !isLock {
+				args[i] = []byte(scripts.UnknownDigest)
+			}
+		}
+		return args, tenant.AsIs, ""
 	}
 	return s.Tenant().Request(&s.core.tenants, cmd, args)
 }
 
-// scriptAsTenant adds the account's key_prefix to the keys of a command that calls a script. Accounts with a key_prefix
-// cannot run scripts on servers, because scripts can use undeclared keys. Scripts on quorum keys are allowed: no server
-// runs them. Instead, the Executor of the quorum (QuorumKeys.Executor) recognises the scripts of lock libraries, and
-// does itself what the script would do with the declared keys. If the command is refused, text is the error. Otherwise,
-// text is "".
+// scriptAsTenant adds the account's key_prefix to the keys of a command that calls a script. Accounts with a key_prefix can only
+// run known lock scripts on servers, because other scripts can use undeclared keys. All scripts on quorum keys pass: no server runs
+// them, and package quorumkeys checks them later. If the command is refused, text is the error. Otherwise, text is "".
 func (s *Session) scriptAsTenant(cmd *command.Command, args [][]byte) (out [][]byte, text string) {
 	out, text = s.Tenant().Script(&s.core.tenants, cmd, args)
 	if text != "" {
 		return out, text
 	}
-	// Without quorum keys, a server would have to run the script, which is forbidden. With quorum keys, package quorumkeys
-	// checks later whether the command is supported on them.
-	if quorumKeys, _, _ := s.Quorum().PatternFor(cmd, out); quorumKeys == nil {
-		text = tenant.Denied(cmd)
+	if s.core.QuorumKeys != nil {
+		if quorumKeys, _, _ := s.Quorum().PatternFor(cmd, out); quorumKeys != nil {
+			return out, ""
+		}
 	}
-	return out, text
+	isLock, isKnown := scripts.ByText(cmd) && s.core.Scripts.IsLock(out[1]), true
+	if scripts.ByDigest(cmd) {
+		isLock, isKnown = s.core.Scripts.IsLockByDigest(out[1])
+	}
+	switch {
+	case isLock:
+		return out, ""
+	case !isKnown: // the client then sends the text
+		return out, errNoScript
+	}
+	return out, tenant.Denied(cmd)
 }
+
+const errNoScript = "NOSCRIPT No matching script. Please use EVAL."
 
 // length returns the approximate size of a request with these arguments, in bytes.
 func length(args [][]byte) int {

@@ -108,7 +108,7 @@ func TestUnlistedCommandsNeedPermission(t *testing.T) {
 	near.client.takeOutput()
 	near.sendsUnlisted("X.SET a b\r\n", commandInfo("x.set", "set"))
 	near.sends("X.SET a b\r\n")
-	near.gets("-NOPERM this user has no permissions to run the 'x.set' command\r\n")
+	near.gets("-NOPERM this user has no permissions to run the 'x.set' command: the account's access is too low\r\n")
 }
 
 func TestUnsupportedUnlistedCommandAbortsTransaction(t *testing.T) {

@@ -3,6 +3,8 @@ package app
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
@@ -25,15 +27,21 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		followed = append(followed, addAccounts(set, cfg, l.Pool)...)
 		sets[l.Pool] = set.Complete()
 	}
+	ofKeyListeners := slices.Collect(maps.Values(sets))
 	for i, l := range cfg.Listeners {
 		if !l.IsSentinel() || !cfg.RequiresLogin(l) {
 			continue
 		}
 		key, name := accountsKey(i, l), cmp.Or(l.Auth.Username, users.Default)
 		set := users.New(a.users[key])
-		set.Add(users.User{Name: name}, l.Auth.Password.Reveal(), "")
-		followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password,
-			Changed: func(password, previous string) { set.SetPasswords(name, password, previous) }})
+		if l.HasOwnLogin() {
+			set.Add(users.User{Name: name, OfSentinel: true}, l.Auth.Password.Reveal(), "")
+			followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password,
+				Changed: func(password, previous string) { set.SetPasswords(name, password, previous) }})
+		}
+		if l.AcceptUsers {
+			set.Accept(ofKeyListeners...)
+		}
 		sets[key] = set.Complete()
 	}
 	a.passwords.SetAccounts(followed)
@@ -55,7 +63,8 @@ func addAccounts(set *users.Set, cfg *config.Config, pool string) (accounts []cr
 		if !u.ValidFor(pool) {
 			continue
 		}
-		set.Add(users.User{Name: u.Name, Access: accesses[u.Access], KeyPrefix: u.KeyPrefix}, u.Password.Reveal(), u.PreviousPassword.Reveal())
+		account := users.User{Name: u.Name, Access: accesses[u.Access], Allowed: u.Allowed(), KeyPrefix: u.KeyPrefix}
+		set.Add(account, u.Password.Reveal(), u.PreviousPassword.Reveal())
 		accounts = append(accounts, credentials.Account{Place: fmt.Sprintf("users[%d]", i), Password: u.Password, Previous: u.PreviousPassword,
 			Changed: func(password, previous string) { set.SetPasswords(u.Name, password, previous) }})
 	}

@@ -6,7 +6,11 @@
 // written as ${NAME} or ${NAME:-default}, but keys cannot.
 package config
 
-import "slices"
+import (
+	"slices"
+
+	"ringmain/internal/command"
+)
 
 // Config is the whole configuration. Load and Parse return a valid Config. It is also resolved: it contains the
 // defaults that depend on the machine, and the secrets from files and environment variables. Nobody changes this
@@ -79,8 +83,11 @@ type Listener struct {
 	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](sentinel.md#let-the-members-agree), so
 	// that a short stall costs no connection. It takes effect once all members have it, and has none on other proxies.
 	Agree bool `yaml:"agree"`
-	// Auth is the login that a listener with `mode: sentinel` requires. Users do not apply there.
+	// Auth is the login that a listener with `mode: sentinel` requires. Users apply there only with AcceptUsers.
 	Auth Auth `yaml:"auth"`
+	// AcceptUsers lets all accounts in `users` log in on a listener with `mode: sentinel`, because some clients have only one
+	// password for the Sentinel and the master. The listener then requires a login, even without Auth.
+	AcceptUsers bool `yaml:"accept_users"`
 	// Announce is the host:port that CLUSTER SLOTS, SHARDS and NODES and Sentinel listeners return, for clients behind a port mapping or a
 	// load balancer. Without a host, only the port is replaced. If empty, they return the address at which Ringmain has
 	// accepted the client.
@@ -173,6 +180,9 @@ type User struct {
 	// Access is what the user may do: `read`; `write`, which includes reading; or `admin`, which
 	// is everything. docs/commands.md lists what each command needs.
 	Access string `yaml:"access"`
+	// AllowCommands are further commands that the user may execute, such as `[keys, flushdb, client list]`. A name such as `client`
+	// stands for all its subcommands. The user's scripts can only call FLUSHALL, FLUSHDB and SWAPDB if the user may.
+	AllowCommands []string `yaml:"allow_commands"`
 	// KeyPrefix is a prefix that Ringmain adds to every key and channel of the user, and removes from replies. So the
 	// user sees no other keys. It has at most 256 visible ASCII characters. Users with the same prefix share their
 	// keys. No prefix may be the beginning of another prefix. If the prefix contains a whole hash tag, such as
@@ -187,14 +197,26 @@ type User struct {
 // RequiresLogin reports whether clients of l have to log in with an account.
 func (c *Config) RequiresLogin(l Listener) bool {
 	if l.IsSentinel() {
-		return l.Auth.hasLogin()
+		return l.HasOwnLogin() || l.AcceptUsers && len(c.Users) > 0
 	}
 	return slices.ContainsFunc(c.Users, func(u User) bool { return u.ValidFor(l.Pool) })
 }
 
+// HasOwnLogin reports whether the listener has a login in Auth.
+func (l Listener) HasOwnLogin() bool { return l.Auth.hasLogin() }
+
 // ValidFor reports whether clients of a listener can log in as u. pool is the pool of the listener, or "" if the listener
 // has none.
 func (u *User) ValidFor(pool string) bool { return u.Pool == "" || u.Pool == pool }
+
+// Allowed returns the commands in AllowCommands. The configuration must be valid.
+func (u *User) Allowed() command.Set {
+	var commands []*command.Command
+	for _, name := range u.AllowCommands {
+		commands = append(commands, command.Named(name))
+	}
+	return command.SetOf(commands...)
+}
 
 // Drain is how Ringmain stops after SIGTERM or Ctrl-C.
 type Drain struct {

@@ -96,6 +96,8 @@ func (v *validator) sentinelListeners(c *Config) {
 			continue
 		case l.Agree:
 			v.problem(path+".agree", "is only for a listener with mode: sentinel; move it there")
+		case l.AcceptUsers:
+			v.problem(path+".accept_users", "is only for a listener with mode: sentinel; all others accept the accounts in users")
 		case l.Auth != Auth{}:
 			v.problem(path+".auth", "is only for a listener with mode: sentinel; give the clients of this one an account in users")
 		}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ringmain/internal/command"
 )
 
 const (
@@ -31,6 +33,7 @@ func (v *validator) users(c *Config) {
 		}
 		v.userPasswords(path, u)
 		v.oneOf(path+".access", &u.Access, "read", "write", "admin")
+		v.allowCommands(path+".allow_commands", u.AllowCommands)
 		v.keyPrefix(path+".key_prefix", u.KeyPrefix, c.Pools)
 	}
 	v.nestedKeyPrefixes(c.Users)
@@ -53,6 +56,38 @@ func (v *validator) userPasswords(path string, u *User) {
 			v.problem(path+"."+s.key, "must be at most %v", maxSecret)
 		}
 	}
+}
+
+// allowCommands checks the further commands of one account.
+func (v *validator) allowCommands(path string, names []string) {
+	if len(names) > command.Len() {
+		v.problem(path, "must be at most %d, are %d", command.Len(), len(names))
+		return
+	}
+	for i, name := range names {
+		path := fmt.Sprintf("%s[%d]", path, i)
+		switch cmd := command.Named(name); {
+		case cmd == nil:
+			v.problem(path, "%q is no command: %s", clip(name), commandInsteadOf(name))
+		case cmd.Policy == command.Refused && !cmd.IsContainer():
+			v.problem(path, "no account can use %s, so leave it out: %s", cmd.Written(), cmd.Reason)
+		}
+	}
+}
+
+// commandInsteadOf returns advice for a word that should have been the name of a command.
+func commandInsteadOf(word string) string {
+	var names []string
+	for cmd := range command.All() {
+		names = append(names, cmd.Name)
+		for sub := range cmd.Subcommands() {
+			names = append(names, sub.Written())
+		}
+	}
+	if meant := similar(strings.ToLower(strings.TrimPrefix(clip(word), "+")), names); meant != "" {
+		return fmt.Sprintf("did you mean %q?", meant)
+	}
+	return "list single names from docs/commands.md, as in [keys, client list]"
 }
 
 // userPools checks the accounts that are limited to one pool. They can only log in on a listener that is bound to this

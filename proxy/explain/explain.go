@@ -65,7 +65,7 @@ func Append(dst []byte, s *session.Session, f Features, args [][]byte) []byte {
 	case !cmd.ArityOK(len(args)):
 		return resp.AppendWrongArity(dst, cmd.Name)
 	case !s.Permits(cmd):
-		return redcon.AppendError(dst, "NOPERM this user has no permissions to run the '"+cmd.Name+"' command")
+		return redcon.AppendError(dst, s.Denial(cmd))
 	}
 	x := &explanation{s: s, Features: f, cmd: cmd, args: slices.Clone(args)}
 	if s.Tenant() != nil && cmd.Policy != command.Refused {

@@ -29,6 +29,8 @@ type analysis struct {
 	writes bool
 	// searches is set if one of them concerns keys that it does not name, see search.go.
 	searches bool
+	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
+	flushes flushSet
 	// reflects is set if the script can reach redis.call without naming it, through _G or code that it compiles.
 	reflects bool
 	// fields says which fields of the table redis the script names. If anyName is set, it may use others.
@@ -53,6 +55,15 @@ func (f *usedFields) add(name string) {
 
 // analyse analyses a script, or a library of functions.
 func analyse(body string) *analysis {
+	a := analyseCode(body)
+	if a.anyName {
+		a.flushes |= flushesQuotedIn(body)
+	}
+	return a
+}
+
+// analyseCode is analyse without the search for names in quotes.
+func analyseCode(body string) *analysis {
 	worst := &analysis{anyName: true, reflects: true}
 	if len(body) > maxAnalysed {
 		return worst
@@ -446,6 +457,7 @@ func (w *walker) command(list []ast.Expr) {
 	w.names = append(w.names, string(args.texts[0]))
 	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
 	w.searches = w.searches || isSearch(cmd)
+	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)

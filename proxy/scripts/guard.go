@@ -30,6 +30,9 @@ type guardRule struct {
 	Spread string
 	// Several is set in a pool of several servers, see search.go. With OnlySearches, nothing else is checked.
 	Several, OnlySearches bool
+	// Barred has the flushes that are refused, even without Refuse. With OnlyFlushes, which needs Refuse, nothing else is checked.
+	Barred      flushSet
+	OnlyFlushes bool
 }
 
 // quote returns a Lua literal for any string.
@@ -51,11 +54,11 @@ func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 const (
 	luaBegin = `local R,type,used,words=redis,type local P,t,s=R.pcall,{} `
 
-	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, luaLookUp, the
-	// checks, and luaRefuse or luaReport. Arguments of a wrong type are left to the server, which refuses them.
+	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, flushSet.barCheck,
+	// luaLookUp, the checks, and luaRefuse or luaReport. Arguments of a wrong type are left to the server, which refuses them.
 	luaCheck = `local checks={%s}
 		local function check(name,...)
-			local c=checks[name] %s
+			%slocal c=checks[name] %s
 			if c==0 or c==1 and not stray((...)) then return end
 			local a,n,bad,text={...},select('#',...)
 			%s
@@ -122,7 +125,7 @@ func guarded(body string, a *analysis, rule guardRule, more string) string {
 	replaced := replacements(code, a.fields, a.anyName || a.reflects || more != "")
 	guard := oneLine.Replace(luaBegin + more + strayFunction(rule) + checkFunction(a, rule) + replaced)
 	switch {
-	case rule.Refuse && a.reflects:
+	case rule.Refuse && a.reflects && !rule.OnlyFlushes:
 		return shebang + "local redis,server,_G,load,loadstring,getfenv=(function() " + guard + oneLine.Replace(luaHide) + "end)();" + code
 	case rule.Refuse:
 		return shebang + "local redis,server=(function() " + guard + "return t,s end)();" + code
@@ -156,6 +159,9 @@ func replacements(code string, used usedFields, all bool) string {
 
 // checkFunction returns the Lua function check, and before it wide if a check needs that.
 func checkFunction(a *analysis, rule guardRule) string {
+	if rule.OnlyFlushes {
+		return "local function check(name) " + rule.Barred.barCheck() + "end "
+	}
 	c, lookUp, verdict := keyChecks, "", fmt.Sprintf(luaReport, rule.tagOf("k"))
 	switch {
 	case rule.Keyless && rule.Spread == "":
@@ -190,7 +196,7 @@ func checkFunction(a *analysis, rule guardRule) string {
 	if strings.Contains(code.String(), "wide(") {
 		wide = wideFunction(rule)
 	}
-	return wide + fmt.Sprintf(luaCheck, numbers.String(), lookUp, code.String(), verdict)
+	return wide + fmt.Sprintf(luaCheck, numbers.String(), rule.Barred.barCheck(), lookUp, code.String(), verdict)
 }
 
 // withoutTailCalls changes `return redis.call(…)` into `return true and redis.call(…)`, because Lua forgets the line of a

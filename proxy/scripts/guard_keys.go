@@ -77,12 +77,12 @@ func lengthsOf(texts []string) (lengths []int) {
 	return slices.Compact(lengths)
 }
 
-// strayFunction returns the Lua function stray, or "" if the script may use no keys.
+// strayFunction returns the Lua function stray, or "" if the script may use no keys, or all.
 func strayFunction(rule guardRule) string {
 	switch {
 	case rule.Spread != "":
 		return fmt.Sprintf(luaAnchoredStray, rule.Routes, rule.tagOf("k"), rule.Spread)
-	case rule.Keyless:
+	case rule.Keyless, rule.OnlyFlushes:
 		return ""
 	}
 	return fmt.Sprintf(luaStray, rule.Routes, rule.tagOf("first"), rule.tagOf("k"))

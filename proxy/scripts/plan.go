@@ -18,6 +18,7 @@ import (
 type Session interface {
 	Client() *local.Client
 	Checker() Checker
+	Permits(*command.Command) bool
 	// The other methods ask a server for its functions, while the current command waits.
 	AnyPlace() router.Place
 	Admits(p router.Place, size int) bool
@@ -37,6 +38,8 @@ type Plan struct {
 	Original *Script
 	// Unproven is set if a call with keys may write others, too.
 	Unproven bool
+	// Flushes has the names of the flushes that the call probably uses, and may use.
+	Flushes []string
 	// Failure is the reply if nothing is sent.
 	Failure []byte
 	// Edit changes the reply if the call has a guard, and can watch that of an unknown script.
@@ -123,13 +126,34 @@ func (g *Planner) codeFor(c Checker, pool string, key []byte) poolCode {
 // the caller must call Plan.CountUnchecked.
 func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	var script *Script
-	byDigest := ByDigest(cmd)
-	if byDigest {
+	isStored := true
+	if ByDigest(cmd) {
 		script = g.known.FindText(args[1])
 		plan.Called = script
-	} else {
-		script = g.known.Keep(args[1])
+	} else if script = g.known.Keep(args[1]); script == nil {
+		script, isStored = unstored(args[1]), false
 	}
+	var barred flushSet
+	if script != nil && script.mayFlush() {
+		barred = barredFor(s)
+		if hidden := barred & script.hiddenFlushes(); hidden != 0 {
+			plan.Failure = hidden.barredReply()
+			return
+		}
+		plan.Flushes = (script.flushesWith(flushesAmong(args[3:])) &^ barred).names()
+	}
+	g.checkKeys(s, plan, script, barred, keys, cmd, args)
+	if barred != 0 && plan.Name == "" {
+		g.guard(s, plan, script, guardRule{Refuse: true, Barred: barred, OnlyFlushes: true}, cmd, keys)
+	}
+	if !isStored {
+		plan.Original = nil
+	}
+}
+
+// checkKeys gives a script a guard if its keys or searches must be checked. That guard then also refuses the barred flushes. script is
+// nil for an EVALSHA whose text is unknown.
+func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushSet, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	isProven := script != nil && script.proven(!keys.Found)
 	if isProven && !script.analysed().searches {
 		return
@@ -144,15 +168,12 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	if rule.Spread != "" && script != nil && !isProven {
 		c.noteAnyAnchored(pool, metric.MixedScript, script.Digest[:])
 	}
-	rule.OnlySearches = keys.Mixed || isProven
+	rule.OnlySearches, rule.Barred = keys.Mixed || isProven, barred
 	switch {
 	case rule.OnlySearches && !(rule.Several && script != nil && script.maySearch()):
 	case rule.Spread != "" && g.codeFor(c, pool, keys.First).isWhole:
 	case script != nil:
 		g.guard(s, plan, script, rule, cmd, keys)
-	case !byDigest:
-		g.guard(s, plan, unstored(args[1]), rule, cmd, keys)
-		plan.Original = nil
 	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
 		plan.Name, plan.Argument = cmd.Name, UnknownDigest
 		plan.Unproven = false

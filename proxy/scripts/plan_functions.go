@@ -14,8 +14,8 @@ import (
 
 // Ringmain cannot add a guard to a function on a server. Where a guard would refuse keys, Ringmain asks the server for its
 // libraries before each FCALL, because any other client can replace them. Unless the library provably keeps the rule,
-// Ringmain calls it as a guarded script. It does the same in a pool of several servers if the library searches for keys. Elsewhere,
-// functions run unchanged.
+// Ringmain calls it as a guarded script. It does the same in a pool of several servers if the library searches for keys, and wherever
+// it would flush although the account may not. Elsewhere, functions run unchanged.
 
 var requestLibraries = resp.AppendCommand(nil, "FUNCTION", "LIST", "WITHCODE")
 
@@ -35,11 +35,22 @@ type libraries struct {
 	// In a survey, sites has those of the calls before the result, and unproven is set if the library may use undeclared keys.
 	sites    []Site
 	unproven bool
-	// maySearch is set unless the latest survey that has ended has ruled this out.
-	maySearch bool
+	// doubts has all that the latest survey that has ended has not ruled out.
+	doubts doubts
+	// inArguments has the flushes among the arguments of the call.
+	inArguments flushSet
 	// changes is Shared.libraryChanges at the beginning of the survey.
 	changes uint64
 }
+
+// doubts says which commands a library may call that need a guard even without strict_keys.
+type doubts struct {
+	searches, flushes bool
+	isGuess           bool // the library has not been examined
+}
+
+// allDoubts is for a library that is not known.
+var allDoubts = doubts{searches: true, flushes: true, isGuess: true}
 
 // Reply implements backend.Receiver.
 func (l *libraries) Reply(_ uint64, b []byte, last bool) {
@@ -104,15 +115,19 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 	if !keys.Found {
 		keys.Place = s.AnyPlace()
 	}
+	inArguments := flushesAmong(args[3:])
 	if pool, rule := g.ruleFor(s, &keys); !rule.Refuse {
-		if maySearch := g.survey(s, unchecked, &keys, pool, args[1]); !maySearch || !rule.Several {
+		may := g.survey(s, unchecked, &keys, pool, args[1])
+		// For an account that may flush, the library is only needed for the log, and is not worth a wait on a guess.
+		mayFlush := inArguments != 0 || may.flushes && (!may.isGuess || barredFor(s) != 0)
+		if !mayFlush && !(may.searches && rule.Several) {
 			return true
 		}
 	}
 	if !s.Admits(keys.Place, len(requestLibraries)) {
 		return false
 	}
-	l := &libraries{name: bytes.Clone(args[1]), then: func() {}}
+	l := &libraries{name: bytes.Clone(args[1]), then: func() {}, inArguments: inArguments}
 	call.libraries = l
 	s.ConnTo(keys.Place).Send(l, 0, requestLibraries, false, cmd.Slow)
 	if !l.ended {
@@ -132,8 +147,21 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	if rule.Spread != "" {
 		s.Checker().noteAnyAnchored(pool, metric.MixedFunction, []byte(cmd.Name))
 	}
-	searches := l != nil && l.failure == nil && rule.Several && g.known.Library(&l.function).analysed().searches
-	if l == nil || !rule.Refuse && !searches {
+	searches := false
+	if l != nil && l.failure == nil {
+		library := g.known.Library(&l.function)
+		searches = rule.Several && library.analysed().searches
+		used, barred := library.flushesWith(l.inArguments), barredFor(s)
+		plan.Flushes = (used &^ barred).names()
+		if used&barred != 0 || library.mayFlush() && (rule.Refuse || searches) {
+			rule.Barred = barred
+		}
+		if hidden := barred & library.hiddenFlushes(); hidden != 0 {
+			plan.Failure = hidden.barredReply()
+			return
+		}
+	}
+	if l == nil || !rule.Refuse && !searches && rule.Barred == 0 {
 		plan.Unproven = keys.Found && cmd.MayWrite()
 		return
 	}
@@ -141,8 +169,11 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	switch {
 	case l.failure != nil:
 		plan.Failure = l.failure
-	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found) && !searches: // the server refuses the former
+	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found) && !searches && rule.Barred == 0: // the server refuses the former
 	default:
+		if !rule.Refuse && !searches {
+			rule = guardRule{Barred: rule.Barred, OnlyFlushes: true}
+		}
 		rule.OnlySearches, rule.Refuse = !rule.Refuse, true
 		guarded, name := g.known.guardedFunction(f, rule), bytes.Clone(f.Name)
 		plan.Unproven = keys.Found && !f.ReadOnly() && g.known.Library(f).MayWrite()
@@ -167,8 +198,8 @@ const (
 )
 
 // survey examines the library of a function that runs without a guard, and warns if it may use undeclared keys.
-// No client waits for this. The result is libraries.maySearch.
-func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, pool string, name []byte) (maySearch bool) {
+// No client waits for this. The result is libraries.doubts.
+func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, pool string, name []byte) doubts {
 	loop, c, keyless := g.loop, s.Checker(), !keys.Found
 	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	source := MixedSource{Pool: pool, Kind: metric.MixedFunction, Name: string(loggedName(name))}
@@ -177,24 +208,27 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 	switch {
 	case l == nil && len(g.surveys) >= MaxSources:
 		sites.add(site)
-		return true
+		return allDoubts
 	case l == nil, isOutdated:
 	case !l.ended:
 		if !slices.Contains(l.sites, site) {
 			l.sites = append(l.sites, site)
 		}
-		return l.maySearch
+		return l.doubts
 	case loop.Elapsed() < l.expires:
 		if l.unproven {
 			sites.add(site)
 		}
-		return l.maySearch
+		return l.doubts
 	}
 	if g.surveys == nil {
 		g.surveys = map[MixedSource]*libraries{}
 	}
-	l = &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}, changes: changes,
-		maySearch: l == nil || isOutdated || l.maySearch}
+	earlier := allDoubts
+	if l != nil && !isOutdated {
+		earlier = l.doubts
+	}
+	l = &libraries{name: bytes.Clone(name[:min(len(name), 1<<10)]), sites: []Site{site}, changes: changes, doubts: earlier}
 	g.surveys[source] = l
 	log := c.Counter.Log
 	l.then = func() {
@@ -210,16 +244,20 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 			}
 		}
 		if isOutdated { // the change may have reached the server after the survey
-			l.expires, l.maySearch = loop.Elapsed()+surveyRetry, true
+			l.expires, l.doubts = loop.Elapsed()+surveyRetry, allDoubts
 		}
 		if l.unproven && unchecked.Add(source, whyFunction) {
 			log.Warn("a function may use keys that it does not declare: set strict_keys to check them", "pool", pool, "function", source.Name)
 		}
 		if (l.failure == nil || l.unproven) && !isOutdated { // otherwise, the library may be about to be loaded
-			l.maySearch = l.failure == nil && g.known.Library(&l.function).analysed().searches
+			l.doubts = doubts{}
+			if l.failure == nil {
+				a := g.known.Library(&l.function).analysed()
+				l.doubts = doubts{searches: a.searches, flushes: a.flushes != 0}
+			}
 		}
 		l.function, l.failure = Function{}, nil
 	}
 	g.servers.Server(keys.Place.Server).Control().Send(l, 0, requestLibraries, false, true)
-	return l.maySearch
+	return l.doubts
 }

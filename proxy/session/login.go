@@ -91,7 +91,30 @@ func (s *Session) listener() local.ListenerSettings {
 func isTLS(b []byte) bool { return len(b) > 1 && b[0] == 0x16 && b[1] == 3 }
 
 // Permits reports whether the client's account may use a command.
-func (s *Session) Permits(cmd *command.Command) bool { return accessLevel(cmd.Access) <= s.access }
+func (s *Session) Permits(cmd *command.Command) bool {
+	return accessLevel(cmd.Access) <= s.access || s.allowed().Has(cmd)
+}
+
+// allowed returns the commands that the client may use beyond its access level.
+func (s *Session) allowed() command.Set {
+	if s.user == nil {
+		return command.Set{}
+	}
+	return s.user.Allowed
+}
+
+// Denial returns the error for a command that the client has logged in for, but may not use. It begins as in Redis.
+func (s *Session) Denial(cmd *command.Command) string {
+	switch {
+	case s.tenant != nil && !tenant.Serves(cmd) && !tenant.ServesForLocks(cmd):
+		return tenant.Denied(cmd)
+	case s.user == nil:
+		return cmd.Denied("this listener has no accounts, and others have: add one for it to users")
+	case cmd.ID() == command.Unlisted() || cmd.Policy == command.Refused: // allow_commands cannot have it
+		return cmd.Denied("the account's access is too low")
+	}
+	return cmd.Denied("add '"+cmd.Written()+"' to the account's allow_commands, or raise its access")
+}
 
 // AwaitsLogin implements login.Session.
 func (s *Session) AwaitsLogin() bool { return s.access == noAccess && !s.gone && !s.closing }

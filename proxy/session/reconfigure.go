@@ -46,13 +46,13 @@ func (s *Session) Reconfigure() {
 		s.Drain()
 		return
 	}
-	oldAccess := s.access
+	oldAccess, wasAllowed := s.access, s.allowed()
 	if oldAccess == noAccess && user == nil && l.Users != nil {
 		return // the client still has to log in: Identify would start its login timeout again
 	}
 	s.client.User = user
 	s.Identify(user)
-	if s.access < oldAccess {
+	if s.access < oldAccess || s.access < accessLevel(command.AccessAdmin) && !s.allowed().Includes(wasAllowed) {
 		s.loseAccess()
 	}
 }
@@ -88,16 +88,18 @@ func (s *Session) Drain() {
 	s.unblockForDrain()
 }
 
+var monitorCommand = command.Named("monitor")
+
 // loseAccess is called when the client has lost permissions. It makes the client's transaction fail, and ends MONITOR
-// unless the client still has admin access. In three cases, it also ends the session after the pending replies: (1) the
+// unless the client may still use it. In three cases, it also ends the session after the pending replies: (1) the
 // client is in a blocking command that it may no longer use, (2) it must log in again, but has subscriptions or uses
 // CLIENT TRACKING, or (3) it is still sending a request with very many keys.
 func (s *Session) loseAccess() {
-	if s.access < accessLevel(command.AccessAdmin) {
+	if !s.Permits(monitorCommand) {
 		s.EndMonitor()
 	}
 	s.AbortTransaction()
-	mustEnd, end := s.waits.has(inBlockingCommand) && (s.Last == nil || accessLevel(s.Last.Access) > s.access), s.replies.tail
+	mustEnd, end := s.waits.has(inBlockingCommand) && (s.Last == nil || !s.Permits(s.Last)), s.replies.tail
 	if s.waits.has(inBlockingCommand) && !mustEnd {
 		end-- // the client may continue to wait for this command
 	}

@@ -8,6 +8,7 @@ package tenant
 
 import (
 	"bytes"
+	"strings"
 
 	"ringmain/internal/command"
 	"ringmain/resp"
@@ -95,7 +96,7 @@ func (t *Tenant) rewrite(f rewrite, b *Buffer, cmd *command.Command, args [][]by
 }
 
 // Script adds the prefix to the declared keys of a command that calls a script. Request refuses such a command, because
-// the script can also use other keys. So the caller of Script must make sure that no server executes the script.
+// the script can also use other keys. So the caller of Script must make sure that no server executes a script that does so.
 func (t *Tenant) Script(b *Buffer, cmd *command.Command, args [][]byte) (out [][]byte, text string) {
 	return t.rewrite(tableKeys, b, cmd, args)
 }
@@ -105,9 +106,18 @@ const errTooLong = "ERR a key or channel is too long with the user's key_prefix"
 // Serves reports whether accounts with a key_prefix may use a command at all.
 func Serves(cmd *command.Command) bool { return rules[cmd.ID()].rewrite != nil }
 
-// Denied returns the text of Redis's error for a command that a user is not allowed to execute.
+// ServesForLocks reports whether accounts with a key_prefix may use a command with the scripts of lock libraries.
+func ServesForLocks(cmd *command.Command) bool {
+	return strings.HasPrefix(cmd.Name, "eval") || cmd.Policy == command.ScriptLoad || cmd.Policy == command.ScriptExists
+}
+
+// Denied returns the error for a command that accounts with a key_prefix cannot execute.
 func Denied(cmd *command.Command) string {
-	return "NOPERM this user has no permissions to run the '" + cmd.Name + "' command"
+	if ServesForLocks(cmd) || strings.HasPrefix(cmd.Name, "fcall") {
+		return cmd.Denied("an account with a key_prefix can only run known lock scripts, because other scripts could reach the keys of " +
+			"other accounts; use a pool of its own instead of the prefix")
+	}
+	return cmd.Denied("it could reach beyond the account's key_prefix")
 }
 
 // Key removes the prefix from a key or channel. If the key does not begin with the prefix, it belongs to another account,

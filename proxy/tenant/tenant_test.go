@@ -90,7 +90,8 @@ func TestCommandsThatMayUseOtherKeysAreRefused(t *testing.T) {
 		"PFDEBUG ENCODING a", "AROP a b c", "XNACK a g x y z", "RESTORE-ASKING a 0 b", "SHUTDOWN", "REPLICAOF a 1", "MODULE LIST", "ACL LIST", "SLOWLOG RESET",
 	} {
 		cmd := command.Lookup(words(request))
-		if _, _, text := rewritten(request); text != "NOPERM this user has no permissions to run the '"+cmd.Name+"' command" || Serves(cmd) {
+		if _, _, text := rewritten(request); !strings.HasPrefix(text, "NOPERM this user has no permissions to run the '"+cmd.Name+"' command: ") ||
+			!strings.Contains(text, "key_prefix") || Serves(cmd) {
 			t.Errorf("%s: %q", request, text)
 		}
 	}

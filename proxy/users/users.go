@@ -21,12 +21,16 @@ type User struct {
 	Name string
 	// Access is the highest level of commands that the user may execute.
 	Access command.Access
+	// Allowed has further commands that the user may execute.
+	Allowed command.Set
 	// On the servers, all keys and channels of the user begin with KeyPrefix. The user does not see this prefix. If
 	// KeyPrefix is "", the user can use all keys.
 	KeyPrefix string
 	// Tenant adds the KeyPrefix to keys, and removes it again. If KeyPrefix is "", Tenant is nil. Users with the same
 	// KeyPrefix share one Tenant. The method Set.Add sets this field.
 	Tenant *tenant.Tenant
+	// OfSentinel is set for the login of a Sentinel listener, which may have the same name as another account.
+	OfSentinel bool
 }
 
 // account is a User with its passwords. Only the passwords can change.
@@ -49,6 +53,7 @@ type Set struct {
 	byName      map[string]*account
 	tenants     map[string]*tenant.Tenant // by prefix
 	unknownUser account                   // Authenticate uses it for unknown names; its digests are random, so no password matches them
+	accepted    []*Set                    // see Accept
 	previous    *Set                      // the Set that this one replaces; nil after Complete
 }
 
@@ -86,6 +91,9 @@ func (s *Set) Add(u User, password, previous string) {
 	s.SetPasswords(u.Name, password, previous)
 }
 
+// Accept lets the accounts of other Sets log in, too, with the passwords that they have there. Their names may repeat those of s.
+func (s *Set) Accept(others ...*Set) { s.accepted = append(s.accepted, others...) }
+
 // Complete must be called after the last Add.
 func (s *Set) Complete() *Set {
 	s.previous = nil
@@ -114,11 +122,15 @@ func (s *Set) Find(u *User) *User {
 	if s == nil || u == nil {
 		return nil
 	}
-	current := s.byName[u.Name]
-	if current == nil || current.KeyPrefix != u.KeyPrefix {
-		return nil
+	if current := s.byName[u.Name]; current != nil && current.KeyPrefix == u.KeyPrefix && current.OfSentinel == u.OfSentinel {
+		return &current.User
 	}
-	return &current.User
+	for _, other := range s.accepted {
+		if found := other.Find(u); found != nil {
+			return found
+		}
+	}
+	return nil
 }
 
 // SetPasswords changes the passwords of an account in the set. previous is a second valid password, or "" if there is
@@ -138,6 +150,15 @@ func (s *Set) Knows(name string) bool {
 // Authenticate returns the account with this name and password, or nil. The time that it takes does not show whether
 // the name exists, or whether the account has one password or two.
 func (s *Set) Authenticate(name, password []byte) *User {
+	found := s.authenticate(name, password)
+	for _, other := range s.accepted {
+		found = cmp.Or(found, other.authenticate(name, password))
+	}
+	return found
+}
+
+// authenticate is Authenticate without the accepted Sets.
+func (s *Set) authenticate(name, password []byte) *User {
 	given := s.digest(password)
 	u, known := s.byName[string(name)]
 	if !known {

@@ -119,8 +119,10 @@ func (s *sentences) user(c config.Change) {
 	if name, ok := elementOf(c.Path, "users", ".key_prefix"); ok {
 		s.add("Clients that are logged in as %s are disconnected. They see other keys after their next login.", name)
 	}
-	if name, ok := elementOf(c.Path, "users", ".access"); ok {
-		s.add("Clients that are logged in as %s have the new permissions at once.", name)
+	for _, key := range []string{".access", ".allow_commands"} {
+		if name, ok := elementOf(c.Path, "users", key); ok {
+			s.add("Clients that are logged in as %s have the new permissions at once.", name)
+		}
 	}
 }
 

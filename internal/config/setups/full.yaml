@@ -20,7 +20,9 @@ listeners:
     # With mode: sentinel, the members of a fleet give each client the same answer, and keep
     # their clients through a stall of up to 3s. All members need it.
     agree: false
-    # The login of a listener with mode: sentinel, to which users do not apply.
+    # With mode: sentinel, the accounts in users can log in, besides the one in auth.
+    accept_users: false
+    # The login of a listener with mode: sentinel.
     auth:
       # If empty, it is the default user.
       username:
@@ -80,6 +82,8 @@ admin:
 #     previous_password:
 #     # read, write (includes read) or admin; docs/commands.md lists what each command needs.
 #     access: write
+#     # Further commands, such as [keys, flushdb, client list].
+#     allow_commands:
 #     # Added to every key and channel of this user. So the user sees no other keys and channels.
 #     key_prefix:
 #     # Limits the account to the listeners of this pool. If empty, it is valid on all listeners.

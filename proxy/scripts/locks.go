@@ -1,0 +1,58 @@
+package scripts
+
+import (
+	"slices"
+
+	"ringmain/internal/command"
+	locks "ringmain/internal/quorums/lock/scripts"
+)
+
+// Accounts with a key_prefix can run no other scripts than those of lock libraries, which are known to use only their KEYS. A guard
+// cannot keep a script from the keys of other accounts.
+
+// IsLock reports whether a text is a known script of a lock library that uses nothing but its KEYS.
+func (k *Known) IsLock(body []byte) bool {
+	if len(body) > MaxBody {
+		return false
+	}
+	d := DigestOf(body)
+	if isLockDigest(d[:]) {
+		return true
+	}
+	script := k.Find(d)
+	if script == nil { // the store only gets scripts that may run
+		script = &Script{Digest: d, Body: string(body)}
+	}
+	return script.isLock()
+}
+
+// IsLockByDigest is IsLock for the argument of an EVALSHA. If isKnown is false, only the text of the script can tell.
+func (k *Known) IsLockByDigest(digest []byte) (isLock, isKnown bool) {
+	if isLockDigest(digest) {
+		return true, true
+	}
+	script := k.FindText(digest)
+	return script != nil && script.isLock(), script != nil || len(digest) != len(Digest{})
+}
+
+// isLockDigest reports whether a digest is that of a script whose whole effect is described by its locks.Entry.
+func isLockDigest(digest []byte) bool {
+	entry, found := locks.BySHA(string(digest))
+	return found && entry.Class != locks.Unsupported
+}
+
+// isLock is for the other scripts of lock libraries, and those with another layout or other names. Their text must prove that they
+// keep to their KEYS.
+func (s *Script) isLock() bool {
+	if !s.provenLock {
+		_, isKnown := locks.Recognise(s.Body)
+		s.provenLock = isKnown && s.analysed().onlyKEYS && !slices.ContainsFunc(s.analysed().names, reachesBeyondKeys)
+	}
+	return s.provenLock
+}
+
+// reachesBeyondKeys reports whether the command with this name could concern others than the owner of its keys, as PUBLISH does.
+func reachesBeyondKeys(name string) bool {
+	cmd := command.ByName([]byte(name))
+	return len(cmd.Keys) == 0 && cmd.Name != "time"
+}
