@@ -8,7 +8,8 @@ const { setTimeout: pause } = require('node:timers/promises');
 const { FlowProducer, Queue, Worker } = require('bullmq');
 
 const [role, url, folder] = process.argv.slice(2);
-const options = { connection: { host: new URL(url).hostname, port: Number(new URL(url).port) } };
+const { hostname, port, password } = new URL(url);
+const options = { connection: { host: hostname, port: Number(port), password: password || undefined } };
 
 // BullMQ's manual asks for such a listener.
 const logged = (emitter) => emitter.on('error', (e) => console.error(String(e)));

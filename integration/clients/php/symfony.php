@@ -1,5 +1,6 @@
 <?php
 // Tests the two caches with tags of Symfony Cache, on phpredis: symfony.php HOST PORT sharded|whole STEP...
+// The environment variable LOGIN can have the part of the URL before the host.
 
 declare(strict_types=1);
 
@@ -56,7 +57,7 @@ function check(callable $open): void
     $holds(fn () => null);
 }
 
-$redis = RedisAdapter::createConnection("redis://$argv[1]:$argv[2]");
+$redis = RedisAdapter::createConnection('redis://' . getenv('LOGIN') . "$argv[1]:$argv[2]");
 
 run([
     'sets' => fn () => check(fn () => logged(new RedisTagAwareAdapter($redis, 'sets'))),

@@ -1,8 +1,10 @@
 """Tests Django's cache and sessions with django-redis; see kit.py.
 
 The settings are "defaults", or "shards" for django-redis's client for several servers. Here, it only gets one address.
+The environment variable LOGIN can have the part of the URL before the host.
 """
 
+import os
 import time
 
 import django
@@ -82,7 +84,7 @@ class Steps:
 if __name__ == "__main__":
     words, host, port, sharded, names = kit.arguments()
     shards = words == "shards"
-    url = f"redis://{host}:{port}/0"
+    url = f"redis://{os.environ.get('LOGIN', '')}{host}:{port}/0"
     cache = {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": url}
     if shards:
         cache |= {"LOCATION": [url], "OPTIONS": {"CLIENT_CLASS": "django_redis.client.ShardClient"}}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,7 +49,7 @@ func Grow(dir string, hosts []string) (*Setup, error) {
 
 	common := maps.Clone(s.folders[earlier[0]])
 	maps.DeleteFunc(common, func(name string, _ file) bool { return strings.HasPrefix(name, "raft.") })
-	_, shared, found := strings.Cut(common[configFile].text, sharedLine)
+	own, shared, found := strings.Cut(common[configFile].text, sharedLine)
 	if !found {
 		return nil, fmt.Errorf("%s lacks the line %q: put it back below topology", filepath.Join(first, configFile), strings.TrimSpace(sharedLine))
 	}
@@ -57,9 +58,22 @@ func Grow(dir string, hosts []string) (*Setup, error) {
 		return nil, fmt.Errorf("%s is empty: copy it from /etc/ringmain on that machine", filepath.Join(first, machineFile))
 	}
 	for _, host := range hosts {
-		s.addMachine(host, words[len(words)-1], nil, common, shared)
+		s.addMachine(host, words[len(words)-1], nil, common, listenersLike(own, host), shared)
 	}
 	return s, nil
+}
+
+// acceptUsers matches the line of a Sentinel listener that lets applications log in with their own password.
+var acceptUsers = regexp.MustCompile(`(?m)^ +accept_users: true\b.*\n`)
+
+// listenersLike returns the listeners of a new host. They offer no more than those in the text of an earlier machine, so that clients
+// find the same on all machines.
+func listenersLike(earlier, host string) string {
+	text := listenersOf(host)
+	if !acceptUsers.MatchString(earlier) {
+		text = acceptUsers.ReplaceAllString(text, "")
+	}
+	return text
 }
 
 // nodesIn returns the nodes in the text of a configFile.

@@ -84,7 +84,7 @@ func New(hosts []string, o Options) (*Setup, error) {
 	members, id := raftMembers(hosts), rand.Text()[:8]
 	shared := render("shared.yaml", "@SPREAD@", spread) + nodeLines(s.Nodes)
 	for _, host := range hosts {
-		s.addMachine(host, id, members, common, shared)
+		s.addMachine(host, id, members, common, listenersOf(host), shared)
 		if slices.Contains(members, host) {
 			maps.Copy(s.folders[host], raftKey)
 		}
@@ -98,9 +98,14 @@ func (s *Setup) IsMember(host string) bool {
 	return has
 }
 
-// addMachine gives a host a copy of the common files, and its own ones. shared is the text below sharedLine.
-func (s *Setup) addMachine(host, id string, members []string, common folder, shared string) {
-	listeners := render("listeners.yaml", "@HOST@", host, "@CLIENTS@", quotedAddress(host, 6380), "@SENTINEL@", quotedAddress(host, 26379))
+// listenersOf returns the beginning of a host's configFile.
+func listenersOf(host string) string {
+	return render("listeners.yaml", "@HOST@", host, "@CLIENTS@", quotedAddress(host, 6380), "@SENTINEL@", quotedAddress(host, 26379))
+}
+
+// addMachine gives a host a copy of the common files, and its own ones. listeners is the beginning of its configFile, and shared the
+// text below sharedLine.
+func (s *Setup) addMachine(host, id string, members []string, common folder, listeners, shared string) {
 	topology := render("follower.yaml")
 	if slices.Contains(members, host) {
 		var addresses []string

@@ -210,6 +210,30 @@ func TestGrowingKeepsSecretsServersAndEdits(t *testing.T) {
 	}
 }
 
+func TestGrowingAddsNoSettingThatTheFirstMachineLacks(t *testing.T) {
+	for _, isEarlier := range []bool{false, true} {
+		dir := written(t, mustNew(t, three, usual))
+		if isEarlier {
+			for _, host := range three {
+				edit(t, filepath.Join(dir, host, configFile), "strict_keys: true", "")
+				edit(t, filepath.Join(dir, host, configFile), "accept_users: true", "")
+			}
+		}
+		grown, err := Grow(dir, []string{"db4"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir = written(t, grown)
+		for _, host := range grown.Hosts {
+			c := configOf(t, dir, host)
+			acceptsUsers := slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.AcceptUsers })
+			if c.Pools["main"].StrictKeys == isEarlier || acceptsUsers == isEarlier {
+				t.Errorf("from an earlier release: %t; %s has this file:\n%s", isEarlier, host, grown.folders[host][configFile].text)
+			}
+		}
+	}
+}
+
 func TestGrowingRefusesWhatItCannotExtend(t *testing.T) {
 	for _, c := range []struct{ host, from, to, want string }{
 		{"db1", "", "", "only the new hosts"},

@@ -9,4 +9,5 @@ listeners:
     mode: sentinel
     agree: true           # all members give a client the same answer
     auth: {password_file: /etc/ringmain/sentinel-password}
+    accept_users: true    # also the applications' password: some clients have only one for both
 

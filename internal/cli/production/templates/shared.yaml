@@ -1,6 +1,9 @@
 
 users:
-  - {name: default, access: write, password_file: /etc/ringmain/password}
+  - name: default           # for applications
+    access: write
+    allow_commands: [keys, flushdb, client list, client no-evict, config get, function load]   # frameworks use these
+    password_file: /etc/ringmain/password
   - {name: admin, access: admin, password_file: /etc/ringmain/admin-password}
 
 admin:
@@ -14,6 +17,8 @@ pools:
     managed: true
     # Only keys with these prefixes are spread over the nodes. All others share one node, as job queues need.
     spread: @SPREAD@
+    # A script that uses a key of another node gets an error, instead of a wrong answer.
+    strict_keys: true
     # A transaction with spread keys, such as Django's set_many, is atomic on each node instead of being refused.
     split_transactions: true
     auth: {password_file: /etc/ringmain/server-password}
