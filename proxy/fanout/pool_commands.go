@@ -18,7 +18,7 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	switch {
 	case s.Tenant() != nil && (cmd.Policy == command.PoolSum || cmd.Policy == command.PoolRandom), cmd.Policy == command.PoolSum && keeping.Strays:
 		return beginCount(s, cmd, size)
-	case isFlush(cmd):
+	case IsFlush(cmd):
 		return flush(s, cmd, r, size)
 	case cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame: // these commands also concern servers that are out
 		places := s.Servers().Snapshot().AllPlaces(s.Scope())

@@ -47,7 +47,8 @@ var (
 	flushdbID  = command.ByName([]byte("flushdb")).ID()
 )
 
-func isFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.ID() == flushdbID }
+// IsFlush reports whether a command is FLUSHALL or FLUSHDB.
+func IsFlush(cmd *command.Command) bool { return cmd.ID() == flushallID || cmd.ID() == flushdbID }
 
 // flush executes FLUSHALL and FLUSHDB. If a server is out and no other servers have taken over its keys, flush returns
 // an error and empties no server. If flush emptied only the other servers, the keys of this server would reappear

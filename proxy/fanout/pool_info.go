@@ -51,12 +51,20 @@ func Info(s *session.Session, seq uint64, cmd *command.Command, view *local.View
 	}
 }
 
-// InfoSteps is Info for a transaction at a pool's only place. It cannot ask other pools, so their clients see no replicas.
+// InfoSteps is Info for a transaction at one place. The pool's other nodes count as not answering. It cannot ask other pools, so their
+// clients see no replicas.
 func InfoSteps(s *session.Session, place router.Place, view *local.View, reply func() []byte) Steps {
 	snapshot := s.Servers().Snapshot()
 	places := snapshot.AllPlaces(s.Scope())
 	return Steps{Requests: [][]byte{infoRequest}, Reply: func(replies [][]byte) []byte {
-		view.Totals = totalsOf(s, snapshot, places, []Part{{Node: snapshot.Servers[place.Server].Name, Reply: replies}})
+		parts := make([]Part, places.Count)
+		for i := range parts {
+			server := places.Place(i).Server
+			if parts[i].Node = snapshot.Servers[server].Name; server == place.Server {
+				parts[i].Reply = replies
+			}
+		}
+		view.Totals = totalsOf(s, snapshot, places, parts)
 		if !places.OtherPools {
 			view.Totals.AddReplicas(replies, replicaLimit(s, place))
 		}

@@ -42,32 +42,55 @@ type pageStart struct {
 	cursors      Cursors // for the reply
 }
 
+// clientCursor is a client's cursor, taken apart.
+type clientCursor struct {
+	all          router.PoolPlaces
+	wanted       int // the ScanNumber of the place at which serverCursor is valid
+	serverCursor uint64
+	// stamp is added to the number of each place in a new cursor, and places is as in Cursors.
+	stamp, places int
+}
+
+// readCursor returns false if a cursor is invalid. One from another layout is read as 0.
+func readCursor(s *session.Session, text []byte) (c clientCursor, ok bool) {
+	c.all = s.Servers().Snapshot().AllPlaces(s.Scope())
+	numbers := c.all.Span
+	if c.all.Refuge != 0 {
+		numbers *= 2 // each server has two numbers: one for its home, and one in the upper half for its refuge
+	}
+	c.places = numbers
+	if layout := s.Servers().Keeping(c.all.First).Stamp; layout != 0 {
+		c.places, c.stamp = numbers*stamps, int(layout%stamps)*numbers
+	}
+	c.wanted, c.serverCursor, ok = ParseCursor(text, c.places)
+	if c.wanted -= c.stamp; c.wanted < 0 || c.wanted >= numbers {
+		c.wanted, c.serverCursor = 0, 0
+	}
+	return c, ok
+}
+
+// pageAt continues the SCAN at a place, as if this were the last one.
+func (c clientCursor) pageAt(place router.Place) pageStart {
+	number := ScanNumber(c.all, place)
+	page := pageStart{place: place, cursors: Cursors{Place: c.stamp + number, Places: c.places}}
+	if number == c.wanted { // otherwise, this place starts from the beginning
+		page.serverCursor = c.serverCursor
+	}
+	return page
+}
+
 // nextPage reads a client's cursor, and returns false if it is invalid. The result is zero if there are no places.
 func nextPage(s *session.Session, places router.PoolPlaces, cursor []byte) (page pageStart, ok bool) {
-	all := s.Servers().Snapshot().AllPlaces(s.Scope())
-	cursors := Cursors{Places: all.Span}
-	if all.Refuge != 0 {
-		cursors.Places *= 2 // each server has two numbers: one for its home, and one in the upper half for its refuge
-	}
-	numbers, stamp := cursors.Places, 0
-	if layout := s.Servers().Keeping(all.First).Stamp; layout != 0 {
-		cursors.Places, stamp = numbers*stamps, int(layout%stamps)*numbers
-	}
-	wanted, serverCursor, ok := ParseCursor(cursor, cursors.Places)
-	if wanted -= stamp; wanted < 0 || wanted >= numbers {
-		wanted, serverCursor = 0, 0
-	}
+	c, ok := readCursor(s, cursor)
 	if !ok || places.Count == 0 {
 		return page, ok
 	}
-	at := ScanAt(all, places, wanted)
-	if cursors.Place = ScanNumber(all, places.Place(at)); cursors.Place != wanted {
-		serverCursor = 0 // the client's cursor is for another place, so this place starts from the beginning
+	at := ScanAt(c.all, places, c.wanted)
+	page = c.pageAt(places.Place(at))
+	if at+1 < places.Count {
+		page.cursors.Next = c.stamp + ScanNumber(c.all, places.Place(at+1))
 	}
-	if cursors.Place += stamp; at+1 < places.Count {
-		cursors.Next = stamp + ScanNumber(all, places.Place(at+1))
-	}
-	return pageStart{places.Place(at), serverCursor, cursors}, true
+	return page, true
 }
 
 // ScanAt finds the place with this number (see ScanNumber), and returns its index in the list places. If this place is

@@ -24,7 +24,13 @@ func OnlyPlace(snapshot *router.Snapshot, scope router.Scope) (place router.Plac
 	return places.Place(0), true
 }
 
-// Steps execute a command for a whole pool inside a transaction, on the pool's only node.
+// UsesRefuges reports whether keys of the pool that scope selects are rerouted, or a server is out so that they may be.
+func UsesRefuges(snapshot *router.Snapshot, scope router.Scope) bool {
+	all := snapshot.AllPlaces(scope)
+	return all.Refuge != 0 && snapshot.UsedPlaces(scope, true).Count < all.Count
+}
+
+// Steps execute a command for a whole pool inside a transaction, at the only place that the command concerns.
 type Steps struct {
 	// Requests take the place of the command. There are none if Reply needs no server.
 	Requests [][]byte
@@ -48,12 +54,12 @@ func StepsOf(s *session.Session, place router.Place, cmd *command.Command, args 
 	case cmd.Policy == command.PoolSum:
 		return dbsizeSteps(s, place, how)
 	case cmd.Policy == command.PoolRandom:
-		return randomSteps(s, how)
+		return randomSteps(s, place, how)
 	case cmd.Policy == command.PoolArrays:
 		return MergedSteps(s, place, how, resp.AppendCommand(nil, args...))
 	case cmd.Policy == command.PoolScan:
 		return scanSteps(s, place, how, args)
-	case isFlush(cmd):
+	case IsFlush(cmd):
 		return flushSteps(s, cmd, args)
 	case cmd.Policy == command.ScriptExists:
 		args = hideUnknownScripts(s, args)
@@ -85,19 +91,19 @@ func MergedSteps(s *session.Session, place router.Place, how *Command, requests 
 	}}
 }
 
-// dbsizeSteps need no keyCount during a move, because no key on the only node belongs elsewhere.
+// dbsizeSteps need no keyCount during a move, because all keys of the pool belong to this place.
 func dbsizeSteps(s *session.Session, place router.Place, how *Command) Steps {
 	requests := [][]byte{resp.AppendCommand(nil, "DBSIZE")}
-	if sharesDatabase(s) {
+	if sharesDatabase(s) || place.Rerouted {
 		requests = append(requests, appendCountOwnKeys(nil, s))
 	}
 	return MergedSteps(s, place, how, requests...)
 }
 
 // randomSteps return the first of several random keys that the client may see.
-func randomSteps(s *session.Session, how *Command) Steps {
+func randomSteps(s *session.Session, place router.Place, how *Command) Steps {
 	draws := 1
-	if sharesDatabase(s) {
+	if sharesDatabase(s) || place.Rerouted {
 		draws = randomDraws(s, s.Servers().Snapshot().AllPlaces(s.Scope()))
 	}
 	return Steps{Requests: slices.Repeat([][]byte{resp.AppendCommand(nil, "RANDOMKEY")}, draws), Reply: func(replies [][]byte) []byte {
@@ -134,12 +140,13 @@ func tenantSteps(s *session.Session, cmd *command.Command, how *Command) Steps {
 	}}
 }
 
-// scanSteps take and return the same cursors as Scan.
+// scanSteps take and return the same cursors as Scan. No other place has a match, so the iteration begins and ends at this one.
 func scanSteps(s *session.Session, place router.Place, how *Command, args [][]byte) Steps {
-	page, ok := nextPage(s, s.Servers().Snapshot().AllPlaces(s.Scope()), args[1])
+	cursor, ok := readCursor(s, args[1])
 	if !ok {
 		return FailedSteps(errCursor)
 	}
+	page := cursor.pageAt(place)
 	how.Cursors = page.cursors
 	return MergedSteps(s, place, how, AppendScanRequest(nil, args, page.serverCursor))
 }

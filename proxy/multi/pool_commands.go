@@ -8,8 +8,8 @@ import (
 	"ringmain/router"
 )
 
-// A transaction can contain commands for a whole pool, such as DBSIZE, if the pool has one node. The pool may change until EXEC, so
-// only EXEC determines their place and their fanout.Steps.
+// A transaction can contain commands for a whole pool, such as DBSIZE, if the pool has one node, or if one node has all the keys that
+// they concern (search.go). The pool may change until EXEC, so only EXEC determines their place and their fanout.Steps.
 
 // The errors in reply to EXEC, if a transaction has a command for a whole pool.
 const (
@@ -25,8 +25,8 @@ func poolScope(s Client, cmd *command.Command) router.Scope {
 	return s.Scope()
 }
 
-// poolPlace returns the only place of the pool that a command concerns, or else why a transaction cannot have the command.
-func poolPlace(s Client, cmd *command.Command) (place router.Place, reason string) {
+// poolPlace returns the only place that a command concerns, or else why a transaction cannot have the command.
+func poolPlace(s Client, cmd *command.Command, args [][]byte) (place router.Place, reason string) {
 	if cmd.Policy == command.OnlyServer {
 		return s.OnlyServer(cmd)
 	}
@@ -37,13 +37,21 @@ func poolPlace(s Client, cmd *command.Command) (place router.Place, reason strin
 	case snapshot.IsCluster(snapshot.AllPlaces(scope).First):
 		return place, "not within MULTI, because it concerns all nodes of a Redis Cluster"
 	}
-	return place, "not within MULTI, because it also concerns other servers"
+	return searchPlace(s, cmd, args)
+}
+
+// errElsewhere returns the error for EXEC if the transaction has keys at another place than that of a command for a whole pool.
+func errElsewhere(s Client, cmd *command.Command) string {
+	if s.Servers().Snapshot().AllPlaces(poolScope(s, cmd)).Count > 1 {
+		return ErrOtherNode
+	}
+	return ErrOtherPool
 }
 
 // queueForPool adds a command for a whole pool to the transaction, or refuses it. done is as for Queue.
 func queueForPool(s Client, cmd *command.Command, r *resp.Request) (done bool) {
 	tx := s.Transaction()
-	if _, reason := poolPlace(s, cmd); reason != "" {
+	if _, reason := poolPlace(s, cmd, r.Args); reason != "" {
 		refuseQueued(s, cmd, reason)
 		return true
 	}
@@ -84,15 +92,21 @@ func acceptWithCounts(s Client) bool {
 // checkPool returns the error for EXEC if the transaction's place cannot execute its commands for a whole pool now, and otherwise "". It
 // sets the place of a transaction without keys.
 func (tx *Transaction) checkPool(s Client) string {
+	var args [][]byte
 	for n, i := range tx.forPool {
-		switch place, reason := poolPlace(s, tx.Queued[i].Cmd); {
+		q := &tx.Queued[i]
+		args = command.ArgumentsOf(args[:0], tx.Request(q))
+		elsewhere := errElsewhere(s, q.Cmd)
+		switch place, reason := poolPlace(s, q.Cmd, args); {
 		case reason != "":
 			return ErrPoolChanged
+		case elsewhere == ErrOtherNode && tx.searchesApart(s, q.Cmd, args):
+			return elsewhere
 		case n == 0 && !tx.Placed:
 			tx.Place = place
 		case !s.Servers().Snapshot().Has(tx.Place.Server): // its keys wait for a fleet's next plan, so nothing is sent
 		case place != tx.Place:
-			return ErrOtherPool
+			return elsewhere
 		}
 	}
 	return ""

@@ -34,7 +34,7 @@ func execSpread(s Client, size int) (done bool) {
 		return execWhole(s, size)
 	case len(tx.forPool) > 0:
 		End(s)
-		s.Fail(cmp.Or(tx.checkPool(s), ErrOtherPool))
+		s.Fail(cmp.Or(tx.checkPool(s), errElsewhere(s, tx.Queued[tx.forPool[0]].Cmd)))
 	case d.refused: // since a reload
 		End(s)
 		s.Fail(resp.TextCrossSlot)
