@@ -78,7 +78,7 @@ var (
 	rq      = interpreted("/usr/bin/python3", "python/rqjobs.py", "defaults")
 	sidekiq = interpreted("/usr/bin/ruby", "ruby/sidekiqjobs.rb", "defaults")
 
-	bullSteps   = []string{"refused", "work", "flow", "periodic", "stalled", "limited"}
+	bullSteps   = []string{"refused", "work", "flow", "emptied", "periodic", "stalled", "limited"}
 	djangoSteps = []string{"refused", "work", "sessions"}
 )
 

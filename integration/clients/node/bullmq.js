@@ -142,6 +142,18 @@ run({
     same(await job.waitUntilFinished(events, 30000), 90);
   },
 
+  // drain removes the waiting and delayed jobs, and obliterate all keys of the queue.
+  async emptied() {
+    const queue = part(Queue, 'emptied', options);
+    const fill = () => queue.addBulk(range(10).map((n) => ({ name: 'job', data: { n }, opts: { delay: (n % 2) * 60000 } })));
+    await fill();
+    await queue.drain(true);
+    same(await queue.getJobCounts('waiting', 'delayed'), { waiting: 0, delayed: 0 });
+    await fill();
+    await queue.obliterate();
+    same(await queue.getJobs(), []);
+  },
+
   // A scheduler adds a job every 100 ms.
   async periodic() {
     const queue = part(Queue, 'periodic', options);
