@@ -69,7 +69,7 @@ const pageRules = `
 listener has a ` + "`pool`" + ` of its own, this pool is the default pool for the listener's clients.
 
 **Accounts** can use the commands that their ` + "`access`" + ` allows: ` + "`read`" + `, ` + "`write`" + ` (which includes ` + "`read`" + `), or ` + "`admin`" + ` (all commands).
-Other commands return ` + "`NOPERM this user has no permissions to run the '…' command`" + `. If a login is required and the client has not
+They can also use those in their ` + "`allow_commands`" + `. Others return ` + "`NOPERM this user has no permissions to run the '…' command`" + `, and the cure. If a login is required and the client has not
 logged in, the reply is ` + "`NOAUTH Authentication required.`" + `
 
 **Messages.** Subscribers get messages that are published through any proxy, or directly on any server of the default pool. If a
