@@ -13,6 +13,15 @@ func (p *Prober) ClientList(ctx context.Context) (string, error) {
 	return p.text(ctx, "CLIENT", "LIST")
 }
 
+// ClientsByID is like ClientList, but only for the connections with these ids, which costs the server little. It needs Redis 6.2.
+func (p *Prober) ClientsByID(ctx context.Context, ids ...string) (string, error) {
+	args := []any{"CLIENT", "LIST", "ID"}
+	for _, id := range ids {
+		args = append(args, id)
+	}
+	return p.text(ctx, args...)
+}
+
 // Info is like ClientList, but returns the reply to INFO.
 func (p *Prober) Info(ctx context.Context) (string, error) { return p.text(ctx, "INFO") }
 

@@ -83,6 +83,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.opt.Operator != nil {
 		for _, p := range c.opt.Operator.Pools() {
 			e.gauge(descs.poolInfo, 1, strings.ToValidUTF8(p.Name, "?"), p.Setup)
+			e.gauge(descs.dissent, oneIf(len(p.Dissenters) > 0), strings.ToValidUTF8(p.Name, "?"))
 			e.view(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.move(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.replication(&p, strings.ToValidUTF8(p.Name, "?"))

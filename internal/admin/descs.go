@@ -28,7 +28,7 @@ type descriptions struct {
 	reloads, reloadFailed, configSince *prometheus.Desc
 	traces                             *prometheus.Desc
 
-	poolInfo, epoch, decides, permit, differs              *prometheus.Desc
+	poolInfo, dissent, epoch, decides, permit, differs     *prometheus.Desc
 	moveActive, moveFailed, moveProgress, moveKeys, strays *prometheus.Desc
 
 	copies, minCopies, failovers, primary, replicaState, replicaLag, unsaved *prometheus.Desc
@@ -118,6 +118,7 @@ func describe() *descriptions {
 	d.configSince = d.add("config_since_timestamp_seconds", "When the configuration in force was loaded, as Unix time.")
 
 	d.poolInfo = d.add("pool_info", "Always 1; the label has the set-up of the pool: cache, durable or pass-through.", "pool", "setup")
+	d.dissent = d.add("pool_placement_differs", "1 while another proxy is seen to place the pool's keys differently on the same servers, otherwise 0.", "pool")
 	d.epoch = d.add("topology_epoch", "Number of the view that several proxies have agreed on. It grows with each change.", "pool")
 	d.decides = d.add("topology_coordinator", "1 if this proxy is the coordinator, which decides for all proxies which servers are used, otherwise 0.", "pool")
 	d.permit = d.add("topology_permit_seconds", "For how much longer this proxy may serve the pool without news from its servers. At 0, it refuses all commands.", "pool")

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"fmt"
+
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
-// checkFollowing finds proxies that use the servers of a fleet without following its plan.
+// checkFollowing finds proxies that use the servers of a fleet without following its plan, or those of another pool with another placement.
 func (d *poolFindings) checkFollowing() {
 	if len(d.Outsiders) > 0 {
 		var list []state.Outsider
@@ -14,6 +16,16 @@ func (d *poolFindings) checkFollowing() {
 		}
 		d.add(levelWarning, "outsiders", "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
 			"Clients can miss keys or read old values, and no key moves. "+sentence(advice.OutsiderAdvice))
+	}
+	if len(d.Dissenters) > 0 {
+		first, others := d.Dissenters[0], ""
+		if len(d.Dissenters) > 1 {
+			others = " So do others."
+		}
+		text := fmt.Sprintf("The proxy at %s places other keys on node %s of pool %s than this one: %s.%s",
+			first.Address, first.Node, d.Name, advice.DissentHarm, others)
+		d.add(levelWarning, "dissenters", text, sentence(advice.DissentAdvice)+" "+runbook("Proxies place keys differently"))
+		d.list[len(d.list)-1].Nodes = []string{first.Node}
 	}
 	if d.Unfollowed != "" {
 		d.add(levelCritical, "unfollowed", "This proxy follows no plan, although its servers belong to a managed pool.", sentence(d.Unfollowed))

@@ -3,6 +3,8 @@ package backend
 import (
 	"slices"
 	"time"
+
+	"ringmain/resp"
 )
 
 // renameTimeout is the maximum time for which new requests wait because of a Rename.
@@ -42,6 +44,17 @@ func (s *Server) Rename(name string) {
 		timer.Stop()
 		finish()
 	})
+}
+
+// Relabel is like Rename for a name that only informs: no request waits, and no connection is closed. Dedicated connections, subscriptions
+// and connections with a late reply keep their name. Use only one of the two methods for a Server.
+func (s *Server) Relabel(name string) {
+	s.clientName = name
+	for _, c := range s.conns {
+		if (c.state == ready || c.state == handshaking) && c.failFast == nil {
+			c.send(&entry{to: discard{}, internal: true}, resp.AppendCommand(nil, "CLIENT", "SETNAME", name))
+		}
+	}
 }
 
 // replaceIdle closes the shared connections without pending requests. The next request opens a new connection.

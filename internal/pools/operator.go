@@ -44,7 +44,7 @@ func (p *pool) state() api.PoolState {
 	pool.Outlook, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Retries, outlook.Unconfirmed
 	pool.Format, pool.AllowedFormat = p.formats()
 	pool.Recorded = p.recorded()
-	pool.Outsiders = p.outsiderStates()
+	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {

@@ -35,7 +35,7 @@ type pool struct {
 	name           string
 	log            *slog.Logger
 	access         atomic.Pointer[direct.Access] // has the settings in force
-	connName       string                        // of the connections of event loops
+	connName       string                        // of the connections of event loops, without their label
 
 	sentinelLogin *credentials.Login // see openDirectory
 
@@ -57,6 +57,9 @@ type pool struct {
 	arrival   *arrival
 
 	withRecord atomic.Pointer[[]string] // see recorded
+
+	labelled      atomic.Pointer[labelled] // see label
+	hasDissenters atomic.Bool              // see logDissenters
 }
 
 // loginPath and sentinelLoginPath return the paths of the configuration sections with a pool's logins.
@@ -127,6 +130,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 			p.source.soon()
 		},
 	}
+	opt.ClientName += p.label(l, slot).String()
 	opt.Facts.SetIdleTimeout(backend.MinIdleTimeout)
 	opt.Dial = dialer(a)
 	p.source.complete(opt, l.IsReplica(slot))
@@ -241,6 +245,9 @@ func (p *pool) Leave(s *layout.Step) {
 func (p *pool) Join(s *layout.Step) {
 	for _, slot := range s.Joined {
 		p.checks.begin(p.watching.ctx, slot)
+	}
+	if p.Config().UsesListedServers() {
+		p.relabel(p.watching.ctx)
 	}
 	names := func(l *layout.Layout, slots []int) (list []string) {
 		for _, slot := range slots {

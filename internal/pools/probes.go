@@ -43,7 +43,9 @@ type prober struct {
 	sight atomic.Pointer[sight] // nil before the first probe
 	trial tlsTrial
 
-	outsiders atomic.Pointer[outsiderSearch] // nil before the first search
+	// These are nil before the first search.
+	outsiders  atomic.Pointer[outsiderSearch]
+	dissenters atomic.Pointer[dissenterSearch]
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address or the World no probers.
@@ -58,6 +60,9 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	t.ReadOnly = !cfg.IsManaged() && (!cfg.BySentinel() || t.Replica)
 	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
+	}
+	if cfg.UsesListedServers() { // a badge takes the place of the label
+		t.ClientName = h.pool.connName
 	}
 	if cfg.FromPlan {
 		t.ClientName = remote.JoinedName
@@ -114,6 +119,9 @@ func (h *checks) configure(ctx context.Context) {
 			made := h.newProber(slot, old.server)
 			made.usage.Store(old.usage.Load())
 			made.sight.Store(old.sight.Load())
+			if search := old.dissenters.Load(); search != nil && !search.stopped { // another account may get a reply
+				made.dissenters.Store(search)
+			}
 			if h.probers[slot].CompareAndSwap(old, made) {
 				_ = old.Close()
 			} else {
@@ -151,7 +159,9 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		return outcome, false
 	case outcome.Kind == health.OK:
 		h.learn(ctx, slot, p)
-		h.pool.all.guard.LearnBadges(ctx, router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, p.Prober)
+		clientList := sync.OnceValues(func() (string, error) { return p.ClientList(ctx) })
+		h.pool.all.guard.LearnBadges(router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, clientList)
+		h.searchDissenters(ctx, slot, p, clientList)
 		h.noticeRestart(ctx, slot, p)
 		h.tryNeeds(ctx, slot, p)
 		h.searchOutsiders(ctx, p)

@@ -52,6 +52,9 @@ type PoolState struct {
 	Recorded []string `json:"recorded,omitempty"`
 	// Outsiders has the proxies that use the servers without following the plan. Only the members of a fleet search for them.
 	Outsiders []Outsider `json:"outsiders,omitempty"`
+	// Dissenters has up to eight proxies that place the pool's keys differently on its servers. Only pools that list their servers and are
+	// not managed search for them.
+	Dissenters []Dissenter `json:"dissenters,omitempty"`
 	// Unfollowed says why a proxy from URLs follows no plan although its servers belong to a managed pool, and what to do.
 	Unfollowed string `json:"unfollowed,omitempty"`
 	// UnusedURLs has the addresses in the URLs of a follower that should be replaced, because they may not lead to the pool.
@@ -80,6 +83,13 @@ const (
 
 // Outsider is a proxy that does not follow the plan of a fleet, as CLIENT LIST shows one of its connections.
 type Outsider struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+}
+
+// Dissenter is a proxy that places other keys on a node than this one, as CLIENT LIST shows one of its connections there.
+type Dissenter struct {
+	Node    string `json:"node"`
 	Name    string `json:"name"`
 	Address string `json:"address"`
 }

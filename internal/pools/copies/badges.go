@@ -104,8 +104,8 @@ func badgeServers(cfg, present *config.Config) (list []badgeServer) {
 const startTime = 10 * time.Second
 
 // LearnBadges is called after each successful probe of a server. While the badge of this proxy is not known, it reads the badges of the
-// other proxies on the connection of the probe.
-func (g *Guard) LearnBadges(ctx context.Context, s router.Server, p *health.Prober) {
+// other proxies with clientList, which returns the server's reply to CLIENT LIST.
+func (g *Guard) LearnBadges(s router.Server, clientList func() (string, error)) {
 	b := g.badges
 	if b.suffix() != "" {
 		return
@@ -122,7 +122,7 @@ func (g *Guard) LearnBadges(ctx context.Context, s router.Server, p *health.Prob
 	b.mu.Unlock()
 	var read follow.Server
 	if !known {
-		list, err := p.ClientList(ctx)
+		list, err := clientList()
 		read = follow.Server{Name: server.name, Badges: follow.BadgesIn(list, g.Incarnation), Err: err}
 	}
 	b.mu.Lock()

@@ -20,7 +20,7 @@ func (c *Controller) foreignConns(server, database int) ([]remote.Conn, error) {
 func (c *Controller) foreignIn(list string, database int) (conns []remote.Conn) {
 	own := remote.NamePrefix + c.set.Incarnation
 	for _, conn := range remote.ConnsIn(list) {
-		foreign := strings.HasPrefix(conn.Name, remote.NamePrefix) && conn.Name != own && !conn.Follows()
+		foreign := strings.HasPrefix(conn.Name, remote.NamePrefix) && conn.Name != own+conn.Label().String() && !conn.Follows()
 		if foreign && (database == allDatabases || conn.Database == strconv.Itoa(database)) {
 			conns = append(conns, conn)
 		}

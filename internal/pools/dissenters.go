@@ -1,0 +1,184 @@
+package pools
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/remote"
+)
+
+// A dissenter is another proxy whose label on a server has the pool's group, but another digest. Pools with labels search for them on the
+// connections of the health checks. This only informs operators: nobody can tell which proxy is right.
+
+const (
+	// CLIENT LIST blocks a server for longer if it has many connections. So all proxies together ask it about once in a second, plus a
+	// second for each searchBytes of the reply. Each waits for about minSearchPause or more.
+	searchBytes    = 200 << 10
+	minSearchPause = 30 * time.Second
+	// maxFailedPause limits the pause after searches without a reply, which double it.
+	maxFailedPause = time.Hour
+	// recheckPause is the time between two looks at the connections of known dissenters, of which there are at most maxDissenters.
+	recheckPause  = 3 * time.Second
+	maxDissenters = 8
+)
+
+// searchRound returns the time within which each of a server's proxies may search once. size is that of the reply, in bytes.
+func searchRound(proxies, size int) time.Duration {
+	return time.Duration(proxies) * (time.Second + time.Duration(size)*time.Second/searchBytes)
+}
+
+// searchPause returns the time until a proxy's next search. random is in [0,1), and spreads proxies that have started together.
+func searchPause(round time.Duration, random float64) time.Duration {
+	return time.Duration(max(float64(minSearchPause)*(0.8+random/5), float64(round)*(0.5+random)))
+}
+
+// census is what a reply to CLIENT LIST says about the proxies on a server.
+type census struct {
+	// searchers counts the proxies, and a proxy once for each of its groups.
+	searchers int
+	// hasOwn is set if this process has a named connection, showsLabel if one has the present label, and hasPeer if another process has any.
+	hasOwn, showsLabel, hasPeer bool
+	// dissenters has the oldest connection of each, up to maxDissenters.
+	dissenters []remote.Conn
+}
+
+// takeCensus reads a reply to CLIENT LIST for the process with the name own. Dedicated connections and subscriptions keep their labels
+// in a reload, so a proxy agrees if any of its connections does.
+func takeCensus(list, own string, label remote.Label) (c census) {
+	conns := remote.ConnsIn(list)
+	processes, groups, settled := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, conn := range conns {
+		name, _, isProxy := conn.Process()
+		if !isProxy {
+			continue
+		}
+		processes[name], c.hasPeer = true, c.hasPeer || name != own
+		if shown := conn.Label(); shown.Group != "" {
+			groups[name+shown.Group] = true
+			settled[name] = settled[name] || shown == label
+		}
+	}
+	c.searchers, c.hasOwn, c.showsLabel = max(len(processes), len(groups)), processes[own], settled[own]
+	for _, conn := range conns {
+		name, _, _ := conn.Process()
+		if conn.Label().Group == label.Group && name != own && !settled[name] && !conn.Subscribes && len(c.dissenters) < maxDissenters {
+			settled[name], conn.Name = true, name
+			c.dissenters = append(c.dissenters, conn)
+		}
+	}
+	return c
+}
+
+// dissenterSearch is what a prober knows about dissenters. It is immutable once it is published. Times are those of World.Clock.
+type dissenterSearch struct {
+	stopped bool          // the server does not tell
+	round   time.Duration // see searchRound
+	due     time.Duration // of the next search
+	// found is the result of the latest search. Its connections are looked at again at the time recheck, unless that is 0.
+	found   []remote.Conn
+	recheck time.Duration
+	// lasting has those that were seen twice. A proxy needs a moment to show its labels after a reload.
+	lasting []remote.Conn
+}
+
+// searchDissenters is called after each successful probe, with p.mu locked. clientList asks the server.
+func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clientList func() (string, error)) {
+	if !h.pool.Config().UsesListedServers() {
+		return
+	}
+	var s dissenterSearch
+	if before := p.dissenters.Load(); before != nil {
+		s = *before
+	}
+	label, now := h.pool.label(h.pool.Layout(), slot), h.pool.all.world.Clock()
+	switch {
+	case s.stopped || label == remote.Label{}:
+		return
+	case now >= s.due:
+		list, err := clientList()
+		c := takeCensus(list, h.pool.connName, label)
+		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
+		if c.hasOwn && c.hasPeer && !c.showsLabel {
+			h.pool.showLabel(ctx, slot)
+		}
+	case s.recheck != 0 && now >= s.recheck:
+		var ids []string
+		for _, conn := range s.found {
+			ids = append(ids, conn.ID)
+		}
+		list, err := p.ClientsByID(ctx, ids...)
+		s.rechecked(takeCensus(list, h.pool.connName, label), err, now, rand.New(h.pool.all.world).Float64())
+	default:
+		return
+	}
+	p.dissenters.Store(new(s))
+	h.pool.logDissenters()
+}
+
+// searched takes the result of CLIENT LIST, whose reply had size bytes. random is as for searchPause.
+func (s *dissenterSearch) searched(c census, size int, err error, now time.Duration, random float64) {
+	switch {
+	case isFinalRefusal(err), err == nil && !c.hasOwn: // without names, the proxies cannot even count each other
+		*s = dissenterSearch{stopped: true}
+		return
+	case err != nil:
+		s.round = max(s.round, min(2*max(s.round, minSearchPause/2), maxFailedPause))
+	default:
+		s.lasting = slices.DeleteFunc(slices.Clone(c.dissenters), func(conn remote.Conn) bool {
+			return !slices.ContainsFunc(s.found, func(earlier remote.Conn) bool { return earlier.Name == conn.Name })
+		})
+		s.round, s.found, s.recheck = searchRound(c.searchers, size), c.dissenters, 0
+		if len(s.found) > 0 {
+			s.recheck = now + recheckPause
+		}
+	}
+	s.due = now + searchPause(s.round, random)
+}
+
+// rechecked takes the result of CLIENT LIST ID for s.found.
+func (s *dissenterSearch) rechecked(c census, err error, now time.Duration, random float64) {
+	s.recheck = now + recheckPause
+	switch {
+	case isFinalRefusal(err): // as before Redis 6.2, so only searches confirm
+		s.recheck = 0
+	case err != nil:
+	case len(c.dissenters) == 0: // but there may be others, or new connections
+		s.lasting, s.recheck = nil, 0
+		s.due = min(s.due, now+time.Duration(random*float64(s.round)))
+	default:
+		s.lasting = c.dissenters
+	}
+}
+
+// dissenters returns some of the pool's dissenters, each with the first node that shows it. Any goroutine may call it.
+func (p *pool) dissenters() (list []api.Dissenter) {
+	for slot := range p.checks.probers {
+		prober := p.checks.probers[slot].Load()
+		if prober == nil {
+			continue
+		}
+		search := prober.dissenters.Load()
+		if search == nil || p.checks.status(slot).label() != "up" {
+			continue
+		}
+		for _, conn := range search.lasting {
+			if len(list) < maxDissenters && !slices.ContainsFunc(list, func(d api.Dissenter) bool { return d.Name == conn.Name }) {
+				list = append(list, api.Dissenter{Node: prober.server.Name, Name: conn.Name, Address: conn.Address})
+			}
+		}
+	}
+	return list
+}
+
+// logDissenters warns when the pool gets its first dissenter.
+func (p *pool) logDissenters() {
+	list := p.dissenters()
+	if had := p.hasDissenters.Swap(len(list) > 0); len(list) > 0 && !had {
+		p.log.Warn("another proxy places keys differently on the same servers: "+advice.DissentHarm+". "+advice.DissentAdvice,
+			"node", list[0].Node, "proxy", list[0].Name, "address", list[0].Address)
+	}
+}

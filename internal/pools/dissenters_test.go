@@ -1,0 +1,157 @@
+package pools
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/remote"
+	"ringmain/router"
+)
+
+func TestSearchesOfAllProxiesTogetherLoadAServerLittle(t *testing.T) {
+	const period, window = 24 * time.Hour, time.Minute
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, proxies := range []int{2, 30, 1000} {
+		size := proxies * 2 * 350 // a connection for commands, and one for health checks
+		searches := make([]int, period/window)
+		for range proxies { // which all start at once
+			var s dissenterSearch
+			for s.due < period {
+				s.searched(census{searchers: proxies, hasOwn: true}, size, nil, s.due, random.Float64())
+				if s.due < period {
+					searches[s.due/window]++
+				}
+			}
+		}
+		total := 0
+		for _, n := range searches {
+			total += n
+		}
+		perSecond := float64(total) / period.Seconds()
+		if perSecond > 1 || perSecond*float64(size) > searchBytes || slices.Max(searches) > 90 {
+			t.Errorf("%d proxies: %.2f searches and %.0f bytes a second, and up to %d searches a minute",
+				proxies, perSecond, perSecond*float64(size), slices.Max(searches))
+		}
+	}
+	if pause := searchPause(searchRound(2, 1400), 0.999); pause > 30*time.Second {
+		t.Errorf("two proxies search only every %v", pause)
+	}
+}
+
+// replyError is an error reply of a server.
+type replyError string
+
+func (e replyError) Error() string { return string(e) }
+func (replyError) RedisError()     {}
+
+func TestSearchesEndOrSlowDownIfAServerDoesNotTell(t *testing.T) {
+	for _, err := range []error{replyError("NOPERM no"), nil} { // nil: the connections have no names
+		var s dissenterSearch
+		if s.searched(census{}, 0, err, 0, 0); !s.stopped {
+			t.Errorf("after the error %v, the searches go on", err)
+		}
+	}
+	var s dissenterSearch
+	for range 20 {
+		s.searched(census{}, 0, errors.New("timeout"), 0, 0.5)
+	}
+	if s.stopped || s.due != maxFailedPause {
+		t.Errorf("after many timeouts: %+v", s)
+	}
+}
+
+func TestDissenterCountsOnceItIsSeenTwice(t *testing.T) {
+	seen := census{searchers: 2, hasOwn: true, dissenters: []remote.Conn{{ID: "7", Name: "ringmain-0b"}}}
+	var s dissenterSearch
+	check := func(when string, want int) {
+		t.Helper()
+		if len(s.lasting) != want {
+			t.Fatalf("%s: %+v", when, s)
+		}
+	}
+	s.searched(seen, 0, nil, 0, 0.5)
+	check("after one search", 0)
+	s.rechecked(census{}, replyError("ERR syntax error"), s.recheck, 0.5)
+	s.searched(seen, 0, nil, s.due, 0.5)
+	check("after two searches on a server without CLIENT LIST ID", 1)
+	now := s.recheck
+	s.rechecked(census{}, nil, now, 0.5)
+	check("when its connection is gone", 0)
+	if s.recheck != 0 || s.due > now+s.round {
+		t.Errorf("no search follows soon: %+v", s)
+	}
+}
+
+func TestCensusFindsOnlyOtherDigestsOfTheGroup(t *testing.T) {
+	list := ""
+	for id, rest := range []string{
+		"ringmain-0a.11111111-aaaaaaaa", "ringmain-0a.11111111-bbbbbbbb", // this process, also from before a reload
+		"ringmain-0b.11111111-bbbbbbbb", "ringmain-0b.11111111-aaaaaaaa", // likewise
+		"ringmain-0c.22222222-bbbbbbbb",                      // another pool
+		"ringmain-0d", "ringmain-0d:00ff:1", "ringmain-0e.3", // 0.5.0
+		"ringmain-0f.11111111-bbbbbbbb sub=1", "ringmain-0f@4", // follows a plan by now
+		"ringmain-10.11111111-bbbbbbbb", "ringmain-10.11111111-bbbbbbbb", "app.11111111-bbbbbbbb",
+	} {
+		list += fmt.Sprintf("id=%d name=%s\n", id, rest)
+	}
+	c := takeCensus(list, "ringmain-0a", remote.Label{Group: "11111111", Digest: "aaaaaaaa"})
+	if !slices.Equal(c.dissenters, []remote.Conn{{ID: "10", Name: "ringmain-10"}}) || c.searchers != 7 || !c.showsLabel || !c.hasPeer {
+		t.Errorf("got %+v", c)
+	}
+}
+
+// labelOfA returns the label of the server at a:1 in a pool with these settings.
+func labelOfA(t *testing.T, pool, settings string) remote.Label {
+	t.Helper()
+	cfg, err := config.Parse("test", fmt.Appendf(nil, "pools: {%s: {%s}}", pool, settings))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, _, err := layout.New(router.Empty(), cfg, pool, 0, layout.FromFile(cfg.Pools[pool]), time.Time{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return labelsOf(l, cfg.Pools[pool])[slices.IndexFunc(l.Slots, func(s layout.Server) bool { return s.Address == "a:1" })]
+}
+
+func TestLabelDescribesThePlacementAndNotItsSpelling(t *testing.T) {
+	const a, b, c = "{name: a, address: 'a:1'}", "{name: b, address: 'b:1'}", "{name: c, address: 'c:1'}"
+	const abc, cab, onlyA = "nodes: [" + a + "," + b + "," + c + "]", "nodes: [" + c + "," + a + "," + b + "]", "nodes: [" + a + "]"
+	for _, test := range []struct {
+		one, other string
+		same       bool
+	}{
+		{abc, cab, true},
+		{abc, "nodes: [" + a + "," + b + ", {name: c, address: 'c.example:1'}]", true},
+		{onlyA, "hash_tag: '[]', distribution: jump, nodes: [{name: z, address: 'a:1'}]", true},
+		{onlyA, "spread: [], " + abc, true},
+		{"spread: [x, 'y', xz], " + abc, "spread: ['y', x], " + abc, true},
+		{abc, onlyA, false},
+		{abc, "nodes: [" + a + "," + b + "]", false},
+		{abc, "nodes: [" + a + "," + b + ", {name: d, address: 'c:1'}]", false},
+		{abc, "nodes: [" + a + "," + b + ", {name: c, address: 'c:1', weight: 2}]", false},
+		{"distribution: jump, " + abc, "distribution: jump, " + cab, false},
+		{"distribution: ketama, hash: md5, " + abc, "distribution: ketama, hash: fnv1a_64, " + abc, false},
+		{abc, "hash_tag: '[]', " + abc, false},
+		{abc, "spread: [x], " + abc, false},
+		{"spread: [x], " + abc, "spread: [x], " + cab, false}, // another anchor
+	} {
+		one, other := labelOfA(t, "main", test.one), labelOfA(t, "main", test.other)
+		if one.Group != other.Group || (one == other) != test.same {
+			t.Errorf("%s has the label %v, and %s has %v", test.one, one, test.other, other)
+		}
+	}
+	label := labelOfA(t, "main", abc)
+	if labelOfA(t, "other", abc).Group == label.Group || labelOfA(t, "main", "database: 1, "+abc).Group == label.Group {
+		t.Error("another pool or database has the same group")
+	}
+	if want := ".66572dab-e0ed9300"; label.String() != want {
+		t.Errorf("the label is %v, but other releases expect %s", label, want)
+	}
+}

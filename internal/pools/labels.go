@@ -1,0 +1,104 @@
+package pools
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/layout"
+	"ringmain/internal/pools/remote"
+	"ringmain/proxy"
+	"ringmain/router"
+)
+
+// labelKeys is the number of made-up keys in a label. If 0.2 % of all keys have other servers, it is nearly certain that one of these has.
+// Releases compare their labels, so neither the keys nor the hashes may change without another group.
+const labelKeys = 4096
+
+// labelsOf returns a label for each server slot. Only the primaries of a pool with UsesListedServers have one that is not zero.
+//
+// A digest describes the result of the settings, not their spelling: which made-up keys the server owns. These have no hash tag and cannot
+// try each prefix well, so hash_tag and spread are added, unless the server owns all keys or none.
+func labelsOf(l *layout.Layout, cfg *config.Pool) []remote.Label {
+	labels := make([]remote.Label, len(l.Slots))
+	if !cfg.UsesListedServers() {
+		return labels
+	}
+	prefixes := router.MinimalPrefixes(cfg.Spread)
+	beginnings := slices.Concat([]string{""}, prefixes)
+	owner, owned := sideIn(l, cfg).Owner, make([][]byte, l.Primaries)
+	var key []byte
+	for i := range labelKeys {
+		key = append(key[:0], beginnings[i%len(beginnings)]...)
+		key = strconv.AppendUint(key, uint64(i)*0x9e3779b97f4a7c15, 36) // similar keys would have similar hashes
+		slot := owner(key)
+		owned[slot] = append(owned[slot], byte(i>>8), byte(i))
+	}
+	group := shortHash(fmt.Appendf(nil, "%q %d", l.Pool, cfg.Database))
+	for slot, keys := range owned {
+		if l.Slots[slot].Name == "" {
+			continue
+		}
+		if n := len(keys) / 2; n > 0 && n < labelKeys {
+			keys = fmt.Appendf(keys, "%q %q", cfg.HashTag, prefixes)
+		}
+		labels[slot] = remote.Label{Group: group, Digest: shortHash(keys)}
+	}
+	return labels
+}
+
+func shortHash(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:remote.LabelDigits/2])
+}
+
+// labelled is a layout with the result of labelsOf.
+type labelled struct {
+	layout *layout.Layout
+	labels []remote.Label
+}
+
+// label returns the label of a server slot in a layout of the pool. Any goroutine may call it.
+func (p *pool) label(l *layout.Layout, slot int) remote.Label {
+	latest := p.labelled.Load()
+	if latest == nil || latest.layout != l {
+		latest = &labelled{l, labelsOf(l, p.Config())}
+		p.labelled.Store(latest)
+	}
+	return latest.labels[slot]
+}
+
+// relabel makes the connections of the event loops show the labels of the present layout soon.
+func (p *pool) relabel(ctx context.Context) {
+	l := p.Layout()
+	names := make([]string, l.Primaries)
+	for slot := range names {
+		names[slot] = p.connName + p.label(l, slot).String()
+	}
+	p.all.loops.post(ctx, func(c *proxy.Core) {
+		if ctx.Err() != nil || p.Layout() != l { // the numbers may stand for other servers by now
+			return
+		}
+		for slot, name := range names {
+			c.Servers.Server(int32(l.First + slot)).Relabel(name)
+		}
+	})
+}
+
+// showLabel makes sure that a server has a connection with its label, even if no client has needed one.
+func (p *pool) showLabel(ctx context.Context, slot int) {
+	l, loop := p.Layout(), p.all.loops.list[0]
+	name, database := p.connName+p.label(l, slot).String(), p.Config().Database
+	ioloop.PostWithRetry(ctx, loop, func() {
+		if ctx.Err() == nil && p.Layout() == l {
+			server := loop.Core.Servers.Server(int32(l.First + slot))
+			server.Relabel(name)
+			server.Conn(2, database)
+		}
+	})
+}
