@@ -135,6 +135,9 @@ var alertCases = []alertCase{
 	}},
 	{alert: "RingmainReloadRefused", samples: []sample{{`ringmain_config_reload_failed{}`, one, zero}}},
 	{alert: "RingmainUpgradeFailed", samples: []sample{{`ringmain_upgrades_failed_total{}`, "0+0x5 1+0x120", one}}},
+	{alert: "RingmainProxiesPlaceKeysDifferently", labels: `pool="main"`, shared: true, minute: 11, samples: []sample{
+		{`ringmain_pool_placement_differs{pool="main"}`, one, zero},
+	}},
 	{alert: "RingmainServersDiffer", labels: `pool="main"`, minute: 61, samples: []sample{
 		{`ringmain_topology_nodes_differ{pool="main"}`, one, zero},
 	}},

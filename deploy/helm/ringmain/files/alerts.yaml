@@ -257,6 +257,17 @@ groups:
           summary: The new version has not taken over on {{ $labels.instance }}, and the old one still runs
           action: Read in the log why the new process has ended. Correct the cause, and send SIGUSR2 again.
 
+      - alert: RingmainProxiesPlaceKeysDifferently
+        expr: max by (namespace, release, job, pool) (ringmain_pool_placement_differs) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Proxies place the keys of pool {{ $labels.pool }} differently on the same servers
+          action: >-
+            A lock can have two holders, and clients can read stale values. `ringmain status` names the other proxy. Give all proxies the same
+            list of servers and the same hash settings.
+          runbook: docs/runbooks.md#proxies-place-keys-differently
+
       - alert: RingmainServersDiffer
         expr: ringmain_topology_nodes_differ == 1
         for: 1h
