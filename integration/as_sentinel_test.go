@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,6 +19,11 @@ var (
 	// varying matches the values that differ between any two sentinels: numbers, ids, addresses and versions.
 	varying = regexp.MustCompile(`^(-?[\d.:]+|[0-9a-f]{40})$`)
 	helloID = regexp.MustCompile(`id\r\n:\d+`)
+	// clientField matches a field of CLIENT LIST that Redis 7.0 has. The value is captured if it is the same for equal clients.
+	clientField = regexp.MustCompile(`(?:^|[ :\n])((?:name|flags|db|sub|psub|ssub|multi|cmd|user|redir|resp)=\S*|` +
+		`(?:id|addr|laddr|fd|age|idle|qbuf|qbuf-free|argv-mem|multi-mem|rbs|rbp|obl|oll|omem|tot-mem|events)=)`)
+	infoSection = regexp.MustCompile(`# (Server|Clients|Stats|Sentinel)\r`)
+	infoField   = regexp.MustCompile(`\n\w+:`)
 )
 
 // shapeOf keeps the types, names and fixed texts of a reply.
@@ -28,11 +34,32 @@ func shapeOf(reply string) string {
 	})
 }
 
-func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
-	tier.Long(t)
-	tier.Needs(t, tier.Race)
-	t.Parallel()
-	reference, f := startRealSentinels(t), startSentinelFleet(t, fleetShape{})
+// essenceOf reduces the reply to a request to what must be the same on all sentinels.
+func essenceOf(request, reply string) string {
+	switch {
+	case strings.HasPrefix(reply, "-"):
+		return reply
+	case strings.HasPrefix(request, "HELLO"):
+		return strings.Replace(shapeOf(reply), "$valkey ", "$redis ", 1)
+	case request == "CLIENT INFO", strings.HasPrefix(request, "CLIENT LIST"):
+		return reply[:1] + fmt.Sprint(clientField.FindAllString(reply, -1))
+	case strings.HasPrefix(request, "INFO"):
+		return reply[:1] + fmt.Sprint(infoSection.FindAllString(reply, -1))
+	case strings.HasSuffix(request, " HELP"): // the texts are Ringmain's own
+		return reply[:1] + strings.Fields(reply)[1]
+	case strings.HasPrefix(request, "COMMAND DOCS"): // up to the first summary
+		head, _, _ := strings.Cut(reply, "summary")
+		return fmt.Sprint(reply[:2], bulkString.FindAllString(head, -1))
+	case request == "COMMAND", request == "COMMAND INFO": // in any order
+		return strings.Fields(reply)[0]
+	case strings.HasPrefix(request, "COMMAND LIST"):
+		return fmt.Sprint(slices.Sorted(slices.Values(bulkString.FindAllString(reply, -1))))
+	}
+	return shapeOf(reply)
+}
+
+// sentinelRequests returns the requests to compare with the real sentinel at an address. $ID stands for the client's id.
+func sentinelRequests(address string) []string {
 	requests := []string{
 		"SENTINEL MASTER mymaster", "SENTINEL REPLICAS mymaster", "SENTINEL SLAVES mymaster", "SENTINEL SENTINELS mymaster",
 		"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "SENTINEL GET-MASTER-ADDR-BY-NAME other", "SENTINEL MASTER other", "SENTINEL REPLICAS other",
@@ -40,7 +67,51 @@ func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
 		"SENTINEL NOTHING", "PING", "PING text", "PING a b", "GET key", "SELECT 0", "AUTH secret", "AUTH default secret", "AUTH ann secret",
 		"HELLO 4", "HELLO x", "CLIENT GETNAME", "CLIENT SETNAME ann", "CLIENT GETNAME", "UNSUBSCRIBE", "SUBSCRIBE none", "PSUBSCRIBE no*",
 		"PING", "PUNSUBSCRIBE", "UNSUBSCRIBE none",
+		"CLIENT INFO", "CLIENT LIST ID $ID", "CLIENT LIST TYPE master", "CLIENT LIST TYPE x", "CLIENT HELP", "CLIENT",
+		"CLIENT GETREDIR", "CLIENT TRACKINGINFO", "CLIENT CACHING YES", "CLIENT TRACKING", "CLIENT TRACKING MAYBE", "CLIENT TRACKING ON PREFIX a",
+		"CLIENT TRACKING ON REDIRECT 4000000000", "CLIENT TRACKING ON OPTIN", "CLIENT GETREDIR", "CLIENT CACHING NO", "CLIENT CACHING YES",
+		"CLIENT TRACKINGINFO", "PING", "CLIENT TRACKINGINFO", "CLIENT TRACKING ON BCAST", "CLIENT TRACKING OFF",
+		"CLIENT TRACKING ON BCAST PREFIX a NOLOOP", "CLIENT TRACKINGINFO", "CLIENT NO-EVICT ON", "CLIENT NO-EVICT MAYBE", "CLIENT INFO",
+		"CLIENT TRACKING OFF", "CLIENT NO-EVICT OFF", "CLIENT INFO", "CLIENT NO-TOUCH ON", "CLIENT CAPA redirect", "RESET", "ECHO a", "CONFIG GET a",
+		"CLIENT REPLY ON", "CLIENT REPLY MAYBE", "CLIENT REPLY SKIP; PING a; PING b", "CLIENT REPLY OFF; PING; GET key; CLIENT REPLY ON",
+		"CLIENT REPLY OFF; UNSUBSCRIBE", "CLIENT REPLY SKIP; CLIENT REPLY ON", "ACL WHOAMI", "ACL WHOAMI x", "ACL", "ACL NOTHING", "ACL HELP",
+		"COMMAND", "COMMAND COUNT", "COMMAND INFO", "COMMAND INFO ping role sentinel|masters get", "COMMAND DOCS get", "COMMAND DOCS get PING",
+		"COMMAND DOCS sentinel", "COMMAND LIST FILTERBY PATTERN *subscribe", "COMMAND LIST FILTERBY PATTERN command*",
+		"COMMAND LIST FILTERBY ACLCAT string", "COMMAND LIST x", "COMMAND GETKEYS get key", "COMMAND GETKEYSANDFLAGS ping a", "COMMAND HELP",
+		"SENTINEL HELP", "SENTINEL CONFIG", "SENTINEL CONFIG GET *-*", "SENTINEL CONFIG GET ANNOUNCE-I?", "SENTINEL CONFIG GET nothing",
+		"INFO", "INFO all", "INFO clients", "INFO stats server", "INFO keyspace",
 	}
+	if redistest.IsRedis70() {
+		return append(requests, "SENTINEL CONFIG GET *", "SENTINEL CONFIG GET", "SENTINEL CONFIG NOTHING a", "CLIENT LIST ID x")
+	}
+	requests = append(requests, "CLIENT SETINFO LIB-NAME tool", "CLIENT SETINFO LIB-VER 1.0", "CLIENT SETINFO lib-ver é", "CLIENT SETINFO colour red",
+		"SENTINEL CONFIG GET announce-ip announce-port")
+	if strings.Contains(askOnce(address, "INFO", "server"), "valkey_version") {
+		requests = append(requests, "SENTINEL PRIMARY mymaster", "SENTINEL PRIMARY other", "SENTINEL PRIMARY", "SENTINEL PRIMARIES x",
+			"SENTINEL GET-PRIMARY-ADDR-BY-NAME mymaster", "SENTINEL GET-PRIMARY-ADDR-BY-NAME other")
+	}
+	return requests
+}
+
+// askSentinel sends commands that are separated by semicolons, and returns the essence of the only reply.
+func askSentinel(w *wire, request string) string {
+	text := request
+	if strings.Contains(request, "$ID") {
+		text = strings.Replace(request, "$ID", strings.Trim(w.do("CLIENT", "ID"), ":\r\n"), 1)
+	}
+	list := strings.Split(text, ";")
+	for _, silent := range list[:len(list)-1] {
+		w.command(strings.Fields(silent)...)
+	}
+	return essenceOf(request, w.do(strings.Fields(list[len(list)-1])...))
+}
+
+func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Newer)
+	t.Parallel()
+	reference, f := startRealSentinels(t), startSentinelFleet(t, fleetShape{})
+	requests := sentinelRequests(reference.sentinels[1])
 	for _, protocol := range []string{"2", "3"} {
 		// A starved sentinel marks others as down for a while, which shows in the replies.
 		var difference string
@@ -49,9 +120,15 @@ func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
 			defer theirs.Close()
 			defer ours.Close()
 			for _, request := range append([]string{"HELLO " + protocol}, requests...) {
-				args := strings.Fields(request)
-				if got, want := shapeOf(ours.do(args...)), shapeOf(theirs.do(args...)); got != want {
+				if got, want := askSentinel(ours, request), askSentinel(theirs, request); got != want {
 					difference = fmt.Sprintf("%s:\n got %q\nwant %q", request, got, want)
+					return false
+				}
+			}
+			info := theirs.do("INFO")
+			for _, field := range infoField.FindAllString(ours.do("INFO", "clients", "stats"), -1) {
+				if !strings.Contains(info, field) {
+					difference = fmt.Sprintf("INFO has the unknown field %q", field)
 					return false
 				}
 			}

@@ -1,13 +1,16 @@
 package app
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
+	"ringmain/proxy/sentinel"
 	"ringmain/proxy/tenure"
 	"ringmain/resp"
 )
@@ -16,26 +19,26 @@ import (
 // for HTTP: 32 for admin.address, and 32 for admin.probe_address. Dedicated connections get another 32.
 const spareFiles = 160
 
-// clientLimit returns how many clients can connect. This is limits.clients, or a lower number if the process cannot open
-// enough files. It also sets the limit of a.files, which clients share with dedicated connections.
-func (a *App) clientLimit(cfg *config.Config) int {
-	limit := cfg.Limits.Clients
-	files, known := openFiles()
-	if !known {
-		return limit
+// setLimits sets how many clients can connect: limits.clients to the listeners for keys, and as many to the Sentinel listeners. Both
+// get less if the process cannot open enough files, which they share with dedicated connections.
+func (d *admission) setLimits(cfg *config.Config) {
+	a, limit, usable := d.app, cfg.Limits.Clients, math.MaxInt
+	if files, known := openFiles(); known {
+		// Each loop has two shared connections to each server: one for RESP2 and one for RESP3.
+		reserved := spareFiles + 2*len(a.loops)*a.pools.EstimatedServers()
+		if slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Secure.On }) {
+			reserved += 2 * a.handshakes.limit
+		}
+		usable = max(1, files-reserved)
+		a.files.SetLimit(usable)
+		if files-reserved < limit {
+			a.log.Warn("fewer clients than limits.clients can connect: the process may not open more files",
+				"limits.clients", limit, "possible", usable, "open_files", files)
+		}
 	}
-	// Each loop has two shared connections to each server: one for RESP2 and one for RESP3.
-	reserved := spareFiles + 2*len(a.loops)*a.pools.EstimatedServers()
-	if slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Secure.On }) {
-		reserved += 2 * a.handshakes.limit
-	}
-	a.files.SetLimit(max(1, files-reserved))
-	if most := files - reserved; most < limit {
-		a.log.Warn("fewer clients than limits.clients can connect: the process may not open more files",
-			"limits.clients", limit, "possible", max(1, most), "open_files", files)
-		return max(1, most)
-	}
-	return limit
+	d.usable.Store(int64(usable))
+	d.limit.Store(int64(limit))
+	d.sentinels.SetLimit(min(limit, max(1, usable/2)))
 }
 
 // connectedClients returns the number of clients' connections. Any goroutine may call it once the loops exist.
@@ -65,9 +68,20 @@ func (i *ids) next() int64 { return firstID + i.last.Add(1) }
 
 // admission distributes accepted clients over the event loops. All listeners share it.
 type admission struct {
-	app    *App
-	limit  atomic.Int64 // how many clients can connect
-	paused atomic.Int64 // how often a listener had to wait for a free file descriptor
+	app       *App
+	limit     atomic.Int64 // how many clients can connect to the listeners for keys
+	sentinels sentinel.Budget
+	usable    atomic.Int64 // the file descriptors for the clients of all listeners
+	paused    atomic.Int64 // how often a listener had to wait for a free file descriptor
+	warned    atomic.Int64 // when sentinelsFull has last logged, in Unix seconds
+}
+
+// newAdmission returns the admission for the current configuration. The loops and a.handshakes must exist.
+func (a *App) newAdmission() *admission {
+	d := &admission{app: a}
+	d.sentinels.NextID, d.sentinels.Full = a.nextID.next, d.sentinelsFull
+	d.setLimits(a.cfg())
+	return d
 }
 
 // If limits.clients clients are connected, further clients only get an error. For up to maxRefused of them at a time,
@@ -78,20 +92,26 @@ const maxRefused = 128
 // assign passes a new client to the event loop with the fewest clients. acceptedBy is the listener that has accepted
 // this client, in the tenure t, which may be nil. If there are too many clients, the new client only gets an error.
 func (d *admission) assign(c *netClient, acceptedBy *local.Listener, t *tenure.Tenure) {
-	workers, limit := d.app.loops, int(d.limit.Load())
-	best, total := workers[0], 0
-	for _, w := range workers {
-		total += w.loop.Clients()
-		if w.loop.Clients() < best.loop.Clients() {
-			best = w
-		}
+	if acceptedBy.Settings().Sentinel {
+		d.assignSentinel(c, acceptedBy)
+		return
 	}
-	if !d.app.files.AllowsClient(total) {
+	var best *worker
+	total, fewest, sentinels := 0, math.MaxInt, 0
+	for _, w := range d.app.loops {
+		others := w.sentinel.Connections()
+		n := w.loop.Clients() - others
+		if n < fewest {
+			best, fewest = w, n
+		}
+		total += n
+		sentinels += others
+	}
+	limit := min(int(d.limit.Load()), int(d.usable.Load())-min(sentinels, d.sentinels.Limit()))
+	if !d.app.files.AllowsClient(total + sentinels) {
 		limit = min(limit, total-maxRefused) // no descriptor is left to wait for the client with
 	}
 	switch {
-	case total < limit && acceptedBy.Settings().Sentinel:
-		c.Attach(best.loop, best.sentinel.NewClient(d.app.nextID.next(), acceptedBy))
 	case total < limit:
 		s := best.core.NewSession(d.app.nextID.next(), 0).Through(acceptedBy)
 		s.SetTenure(t)
@@ -102,6 +122,46 @@ func (d *admission) assign(c *netClient, acceptedBy *local.Listener, t *tenure.T
 	default:
 		d.app.refused.Add(1)
 		c.Refuse(tooMany)
+	}
+}
+
+// assignSentinel passes a new client of a Sentinel listener to an event loop, which finds it a place or refuses it. Until then, and
+// while it waits for the error, it counts as a Sentinel connection, so that it takes no place from the other listeners.
+func (d *admission) assignSentinel(c *netClient, acceptedBy *local.Listener) {
+	// Only a client's own loop can evict it, so a loop is drawn in proportion to its connections.
+	emptiest, drawn, total := d.app.loops[0], d.app.loops[0], 0
+	for _, w := range d.app.loops {
+		n := w.sentinel.Connections()
+		if n < emptiest.sentinel.Connections() {
+			emptiest = w
+		}
+		if total += n; n > 0 && rand.IntN(total) < n {
+			drawn = w
+		}
+	}
+	limit, all := d.sentinels.Limit(), d.app.connectedClients()
+	if total > limit+min(maxRefused, limit/2) || !d.app.files.AllowsClient(all) {
+		d.sentinels.CountRefusal()
+		c.Refuse(tooMany)
+		return
+	}
+	w, lacksFiles := emptiest, all >= int(d.usable.Load())
+	if lacksFiles || total >= limit {
+		w = drawn
+	}
+	if client := w.sentinel.NewClient(acceptedBy, &d.sentinels, lacksFiles); !c.Attach(w.loop, client) {
+		client.Abandon()
+	}
+}
+
+// sentinelsFull is called for each client of a Sentinel listener that finds no free place. It logs once a minute.
+func (d *admission) sentinelsFull(refused bool) {
+	if refused {
+		d.app.refused.Add(1)
+	}
+	if last, now := d.warned.Load(), time.Now().Unix(); now-last >= 60 && d.warned.CompareAndSwap(last, now) {
+		d.app.log.Warn("the Sentinel listeners are full: look for a program that leaks connections, or raise limits.clients and the open files",
+			"places", d.sentinels.Limit())
 	}
 }
 

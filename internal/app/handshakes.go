@@ -48,8 +48,9 @@ type handshakes struct {
 
 // handshake is a running TLS handshake.
 type handshake struct {
-	began  time.Time
-	cancel context.CancelCauseFunc
+	began    time.Time
+	cancel   context.CancelCauseFunc
+	sentinel bool // on a Sentinel listener
 }
 
 // newHandshakes prepares the TLS handshakes of all listeners. limit is the maximum number of
@@ -61,9 +62,9 @@ func newHandshakes(limit int, onFailure func(peer, listener string, err error)) 
 }
 
 // begin starts the handshake of c, and calls f(c) if the handshake succeeds. It does not block.
-func (h *handshakes) begin(c *netClient, listener string, cfg func() *tls.Config, f func(*netClient)) {
+func (h *handshakes) begin(c *netClient, listener string, sentinel bool, cfg func() *tls.Config, f func(*netClient)) {
 	ctx, cancel := context.WithCancelCause(h.ctx)
-	own := &handshake{time.Now(), cancel}
+	own := &handshake{time.Now(), cancel, sentinel}
 	if !h.enter(own) {
 		cancel(nil)
 		peer := c.RemoteAddr()
@@ -90,17 +91,24 @@ func (h *handshakes) begin(c *netClient, listener string, cfg func() *tls.Config
 }
 
 // enter registers a handshake. It returns false if too many other handshakes are running, and none
-// of these is slow.
+// of these is slow. Sentinel listeners get only half of the limit, and at that half replace only their own handshakes.
 func (h *handshakes) enter(own *handshake) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.running) >= h.limit {
-		oldest := h.running[0]
+	rivals, limit := h.running, h.limit
+	if own.sentinel {
+		sentinels := slices.DeleteFunc(slices.Clone(h.running), func(other *handshake) bool { return !other.sentinel })
+		if half := max(1, h.limit/2); len(sentinels) >= half {
+			rivals, limit = sentinels, half
+		}
+	}
+	if len(rivals) >= limit {
+		oldest := rivals[0]
 		if own.began.Sub(oldest.began) < slowHandshake {
 			return false
 		}
 		oldest.cancel(errHandshakeSlow)
-		h.running = h.running[1:]
+		h.running = slices.DeleteFunc(h.running, func(other *handshake) bool { return other == oldest })
 	}
 	h.running = append(h.running, own)
 	return true

@@ -23,7 +23,7 @@ func TestSlowHandshakeIsCancelledForANewClientOnlyAtTheLimit(t *testing.T) {
 		h := newHandshakes(2, nil)
 		enter := func() (own *handshake, ended *error, ok bool) {
 			var cause error
-			own = &handshake{time.Now(), func(err error) { cause = err }}
+			own = &handshake{time.Now(), func(err error) { cause = err }, false}
 			return own, &cause, h.enter(own)
 		}
 		first, firstEnd, _ := enter()
@@ -45,6 +45,22 @@ func TestSlowHandshakeIsCancelledForANewClientOnlyAtTheLimit(t *testing.T) {
 		}
 		if len(h.running) != 0 {
 			t.Errorf("%d are left", len(h.running))
+		}
+	})
+}
+
+func TestSentinelListenersGetHalfOfTheHandshakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, cancelled := newHandshakes(4, nil), ""
+		enter := func(name string, sentinel bool) bool {
+			return h.enter(&handshake{time.Now(), func(error) { cancelled += name }, sentinel})
+		}
+		if !enter("a", false) || !enter("b", true) || !enter("c", true) || enter("d", true) || !enter("e", false) {
+			t.Fatal("exactly the third handshake of a Sentinel listener must be refused")
+		}
+		time.Sleep(slowHandshake) // synctest's clock
+		if ok := enter("f", true); !ok || cancelled != "b" {
+			t.Errorf("a later one is let in: %v, and %q is cancelled", ok, cancelled)
 		}
 	})
 }
@@ -122,7 +138,7 @@ func TestStoppingEndsRunningHandshakes(t *testing.T) {
 	begun := make(chan struct{})
 	serving.Go(func() {
 		take := func(c *netClient) {
-			h.begin(c, "here", func() *tls.Config { return &tls.Config{} }, func(*netClient) { t.Error("a client is accepted without a handshake") })
+			h.begin(c, "here", false, func() *tls.Config { return &tls.Config{} }, func(*netClient) { t.Error("a client is accepted without a handshake") })
 			begun <- struct{}{}
 		}
 		if err := l.Serve(take, func(err error) { t.Error(err) }); err != nil {

@@ -80,8 +80,7 @@ func (a *App) buildListeners() error {
 
 // serveListeners starts to accept clients.
 func (a *App) serveListeners() {
-	a.admission = &admission{app: a}
-	a.admission.limit.Store(int64(a.clientLimit(a.cfg())))
+	a.admission = a.newAdmission()
 	a.onStop(a.handshakes.stop)
 	a.onStop(func() error { // runs first when the App stops, so that no clients connect while the other parts stop
 		var errs []error
@@ -139,7 +138,7 @@ func (a *App) serve(l *listener) {
 		}
 		assign := func(c *netClient) { a.admission.assign(c, l.shared, t) }
 		if certificates := l.certificates.Load(); certificates != nil {
-			a.handshakes.begin(c, l.Addr(), certificates.Config, assign)
+			a.handshakes.begin(c, l.Addr(), l.shared.Settings().Sentinel, certificates.Config, assign)
 			return
 		}
 		assign(c)

@@ -94,7 +94,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	a.reconfigureLoops(next, p.exporter.Queue())
 	p.quorums.Finish()
 	a.pools.RemoveUnused()
-	a.admission.limit.Store(int64(a.clientLimit(next))) // the limit also depends on the number of servers
+	a.admission.setLimits(next) // they also depend on the number of servers
 	if p.exporter != a.tracer.exporter {
 		a.runExporter(p.exporter)
 	}

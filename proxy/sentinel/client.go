@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"cmp"
+	"time"
 
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
@@ -15,6 +16,11 @@ const (
 	// Above maxUnread bytes of output, no further command is executed. A subscriber with maxEvents more is disconnected.
 	maxUnread = 2 * ioloop.LowWater
 	maxEvents = 4 << 20
+	// A client can track maxPrefixes prefixes, with maxPrefixBytes in all.
+	maxPrefixes    = 128
+	maxPrefixBytes = 16 << 10
+	// A longer pattern than maxPattern bytes matches no setting, because matching it would be slow.
+	maxPattern = 128
 )
 
 // requestLimits leave room for a password, and for all channels of a Sentinel in one SUBSCRIBE.
@@ -23,6 +29,7 @@ var requestLimits = resp.Limits{Request: 64 << 10, Arguments: 1 + maxSubscriptio
 // Client is the connection of one client. It implements ioloop.Handler.
 type Client struct {
 	loop    *Loop
+	budget  *Budget
 	conn    ioloop.Conn
 	remote  string // the client's host:port
 	parser  resp.Parser
@@ -33,24 +40,41 @@ type Client struct {
 
 	channels, patterns []string
 
-	needsLogin bool
-	waits      bool // for the next turn, for the client to read, or for the next View
-	awaitsView bool
-	eof, ended bool
+	opened, active time.Duration // the loop's Elapsed at the start, and at the latest command
+
+	mustReplace, hasPlace bool // see NewClient and Budget
+
+	silent      bool // CLIENT REPLY suppresses the reply to the current command
+	noEvictFlag bool
+	needsLogin  bool
+	waits       bool // for the next turn, for the client to read, or for the next View
+	awaitsView  bool
+	eof, ended  bool
 }
 
-// NewClient returns the handler for a client of a listener. id is unique in the process. Any goroutine may call NewClient.
-func (l *Loop) NewClient(id int64, listener *local.Listener) *Client {
-	return &Client{loop: l, state: local.Client{ID: id, Protocol: 2, Listener: listener}}
+// NewClient returns the handler for a client of a listener, which looks for a place in the budget when it is opened. With mustReplace, it
+// can only take that of an idle client. The caller must attach the handler to the event loop, or else call Abandon. Any goroutine may call
+// NewClient.
+func (l *Loop) NewClient(listener *local.Listener, budget *Budget, mustReplace bool) *Client {
+	l.connections.Add(1)
+	return &Client{loop: l, budget: budget, mustReplace: mustReplace, state: local.Client{Protocol: 2, Listener: listener}}
 }
+
+// Abandon undoes NewClient for a handler that the event loop has not taken. Any goroutine may call it.
+func (c *Client) Abandon() { c.loop.connections.Add(-1) }
 
 // Opened implements ioloop.Handler.
 func (c *Client) Opened(conn ioloop.Conn, err error) {
 	if err != nil {
+		c.Abandon()
 		return
 	}
 	c.conn, c.remote = conn, conn.RemoteAddr()
+	c.opened, c.active = c.loop.events.Elapsed(), c.loop.events.Elapsed()
 	c.loop.clients[c] = struct{}{}
+	if !c.findPlace() {
+		return
+	}
 	if c.needsLogin = c.settings().Users != nil; c.needsLogin {
 		c.loop.logins.Await(c, &c.login)
 	}
@@ -120,6 +144,10 @@ func (c *Client) HalfClosed() {
 // Closed implements ioloop.Handler.
 func (c *Client) Closed(error) {
 	c.ended = true
+	if c.hasPlace {
+		c.budget.taken.Add(-1)
+	}
+	c.loop.connections.Add(-1)
 	delete(c.loop.clients, c)
 	c.loop.reportDrained()
 }

@@ -37,6 +37,7 @@ type testConn struct {
 
 func (c *testConn) Write(b []byte)     { c.out = append(c.out, b...) }
 func (c *testConn) Buffered() int      { return len(c.out) }
+func (c *testConn) Kept() int          { return 0 }
 func (c *testConn) Pause()             { c.paused = true }
 func (c *testConn) Resume()            { c.paused = false }
 func (c *testConn) CloseAfterFlush()   { c.closed = true }
@@ -59,11 +60,14 @@ type fixture struct {
 	*Loop
 	clock    testLoop
 	listener *local.Listener
+	budget   Budget
 }
 
 func newFixture(settings local.ListenerSettings) *fixture {
 	settings.Sentinel = true
 	f := &fixture{listener: local.NewListener(settings)}
+	f.budget.NextID, f.budget.Full = func() int64 { return 1 }, func(bool) {}
+	f.budget.SetLimit(1000)
 	logins := login.NewLoop(&f.clock, &metric.Clients{}, slog.New(slog.DiscardHandler))
 	f.Loop = NewLoop(&f.clock, &logins, &local.Answers{RedisVersion: func() string { return "7.0.15" }}, &Directory{})
 	f.setAway("")
@@ -84,7 +88,7 @@ func (f *fixture) setAway(members string) {
 func (f *fixture) connect() *testConn { return f.connectFrom("10.0.0.9:1") }
 
 func (f *fixture) connectFrom(address string) *testConn {
-	c := &testConn{Client: f.NewClient(1, f.listener), address: address}
+	c := &testConn{Client: f.NewClient(f.listener, &f.budget, false), address: address}
 	c.Opened(c, nil)
 	return c
 }
@@ -199,7 +203,9 @@ func TestListenerListsOnlyItsCounterparts(t *testing.T) {
 func TestCommandsThatChangeSomethingAreRefused(t *testing.T) {
 	c := newFixture(local.ListenerSettings{}).connect()
 	for _, request := range []string{"SENTINEL FAILOVER main", "SENTINEL SET main quorum 1", "SENTINEL REMOVE main", "SENTINEL RESET *",
-		"SENTINEL MONITOR other 10.0.0.7 6379 1", "SENTINEL CONFIG SET a b", "SENTINEL FLUSHCONFIG", "PUBLISH +switch-master x", "SHUTDOWN"} {
+		"SENTINEL MONITOR other 10.0.0.7 6379 1", "SENTINEL CONFIG SET a b", "SENTINEL FLUSHCONFIG", "PUBLISH +switch-master x", "SHUTDOWN",
+		"SENTINEL IS-PRIMARY-DOWN-BY-ADDR 10.0.0.1 6380 1 *", "CLIENT KILL TYPE normal", "CLIENT PAUSE 10", "CLIENT UNPAUSE", "CLIENT UNBLOCK 1",
+		"ACL SETUSER ann on"} {
 		if reply := c.do(request); !strings.HasPrefix(reply, "-ERR this Sentinel is a Ringmain proxy") {
 			t.Errorf("%s returns %q", request, reply)
 		}
@@ -211,11 +217,12 @@ func TestClientMustLogInOnTime(t *testing.T) {
 	accounts.Add(users.User{Name: "ann"}, "secret", "")
 	f := newFixture(local.ListenerSettings{Users: accounts})
 	late, prompt := f.connect(), f.connect()
-	for _, request := range []string{"SENTINEL MASTERS", "SUBSCRIBE x", "INFO", "ROLE", "HELLO 3"} {
+	for _, request := range []string{"SENTINEL MASTERS", "SUBSCRIBE x", "INFO", "ROLE", "HELLO 3", "COMMAND", "CLIENT LIST", "ACL WHOAMI"} {
 		expect(t, request, late.do(request)[:7], "-NOAUTH")
 	}
 	expect(t, "a wrong password", late.do("HELLO 3 AUTH ann wrong")[:10], "-WRONGPASS")
 	expect(t, "HELLO", prompt.do("HELLO 3 AUTH ann secret")[:2], "%6")
+	expect(t, "the account", prompt.do("ACL WHOAMI"), "$3\r\nann\r\n")
 	f.clock.now += login.Timeout
 	f.logins.CloseLate()
 	if f.Reconfigure(); !late.closed || prompt.closed {
@@ -235,6 +242,12 @@ func TestClientsCannotTakeUnboundedMemory(t *testing.T) {
 	}
 	expect(t, "one more", c.do("SUBSCRIBE more")[:4], "-ERR")
 	expect(t, "a long name", f.connect().do("SUBSCRIBE " + strings.Repeat("x", maxChannel+1))[:4], "-ERR")
+	tracker := f.connect()
+	for i := range maxPrefixes {
+		expect(t, "a prefix", tracker.do(fmt.Sprintf("CLIENT TRACKING ON BCAST PREFIX %d:", i)), "+OK\r\n")
+	}
+	expect(t, "one more prefix", tracker.do("CLIENT TRACKING ON BCAST PREFIX more")[:4], "-ERR")
+	expect(t, "long prefixes", f.connect().do("CLIENT TRACKING ON BCAST PREFIX a PREFIX " + strings.Repeat("x", maxPrefixBytes))[:4], "-ERR")
 	for i := 0; i < 1000 && !c.aborted; i++ {
 		f.setAway("2")
 		f.setAway("")

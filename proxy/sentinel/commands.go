@@ -1,9 +1,6 @@
 package sentinel
 
 import (
-	"fmt"
-	"os"
-	"slices"
 	"strings"
 
 	"github.com/tidwall/redcon"
@@ -17,74 +14,90 @@ import (
 type handler struct {
 	// arity counts all words, as in Redis. If it is negative, it is the minimum.
 	arity int
-	run   func(c *Client, args [][]byte)
+	// run is nil if the command is refused, or needs a subcommand.
+	run         func(c *Client, args [][]byte)
+	subcommands map[string]handler
 	// beforeLogin and whileSubscribed say when the command is allowed besides.
 	beforeLogin, whileSubscribed bool
+	// since and summary describe a command that package command does not have.
+	since, summary string
 }
 
 func (h handler) accepts(words int) bool { return words == h.arity || h.arity < 0 && words >= -h.arity }
 
 var commands = map[string]handler{
+	"acl":          {arity: -2, subcommands: aclCommands},
 	"auth":         {arity: -2, run: (*Client).auth, beforeLogin: true},
-	"client":       {arity: -2, run: subcommand("client", clientCommands)},
+	"client":       {arity: -2, subcommands: clientCommands},
+	"command":      {arity: -1, run: (*Client).commandInfo, subcommands: commandCommands},
 	"hello":        {arity: -1, run: (*Client).hello, beforeLogin: true},
 	"info":         {arity: -1, run: (*Client).info},
 	"ping":         {arity: -1, run: (*Client).ping, whileSubscribed: true},
 	"psubscribe":   {arity: -2, run: (*Client).psubscribe, whileSubscribed: true},
-	"publish":      {arity: 3, run: (*Client).refuse},
+	"publish":      {arity: 3},
 	"punsubscribe": {arity: -1, run: (*Client).punsubscribe, whileSubscribed: true},
 	"quit":         {arity: -1, run: (*Client).ok, beforeLogin: true, whileSubscribed: true},
 	"role":         {arity: 1, run: (*Client).role},
-	"sentinel":     {arity: -2, run: subcommand("sentinel", sentinelCommands)},
-	"shutdown":     {arity: -1, run: (*Client).refuse},
+	"sentinel":     {arity: -2, subcommands: sentinelCommands, since: "2.8.4", summary: "A container for commands that find a proxy"},
+	"shutdown":     {arity: -1},
 	"subscribe":    {arity: -2, run: (*Client).subscribe, whileSubscribed: true},
 	"unsubscribe":  {arity: -1, run: (*Client).unsubscribe, whileSubscribed: true},
-}
-
-var clientCommands = map[string]handler{
-	"getname": {arity: 2, run: (*Client).getName},
-	"id":      {arity: 2, run: func(c *Client, _ [][]byte) { c.out = redcon.AppendInt(c.out, c.state.ID) }},
-	"setinfo": {arity: 4, run: (*Client).ok},
-	"setname": {arity: 3, run: (*Client).setName},
 }
 
 // execute answers a request that has at least one word.
 func (c *Client) execute(args [][]byte) {
 	name := strings.ToLower(string(args[0]))
-	switch h, known := commands[name]; {
-	case name == "post" || name == "host:":
+	if name == "post" || name == "host:" {
 		c.loop.logins.WrongProtocol(c)
 		return
-	case !known:
-		c.out = resp.AppendUnknownCommand(c.out, args)
-	case !h.accepts(len(args)):
-		c.out = resp.AppendWrongArity(c.out, name)
-	case c.needsLogin && !h.beforeLogin:
-		c.fail(resp.TextNoAuth)
-	case c.isInSubscribeMode() && !h.whileSubscribed:
-		c.fail("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT are allowed in this context")
-	default:
-		h.run(c, args)
 	}
-	c.conn.Write(c.out)
+	c.active = c.loop.events.Elapsed()
+	c.silent, c.state.ReplySkip = c.state.ReplyOff || c.state.ReplySkip, false
+	c.dispatch(name, args)
+	if t := c.state.Tracking; t != nil && name != "client" {
+		t.Caching = false
+	}
+	if resp.IsError(c.out) {
+		c.budget.errors.Add(1)
+	} else if strings.HasSuffix(name, "subscribe") { // confirmations are pushes, which CLIENT REPLY does not suppress
+		c.silent = false
+	}
+	if !c.silent {
+		c.conn.Write(c.out)
+	}
 	c.out = nil
 	if name == "quit" {
 		c.End()
 	}
 }
 
-// subcommand returns the function that executes the subcommands of a command.
-func subcommand(parent string, table map[string]handler) func(*Client, [][]byte) {
-	return func(c *Client, args [][]byte) {
-		name := strings.ToLower(string(args[1]))
-		switch h, known := table[name]; {
-		case !known:
-			c.out = resp.AppendUnknownSubcommand(c.out, strings.ToUpper(parent), args[1])
-		case !h.accepts(len(args)):
-			c.out = resp.AppendWrongArity(c.out, parent+"|"+name)
-		default:
-			h.run(c, args)
+// dispatch checks a request in the order of Redis, and appends its reply. name is its first word in lower case.
+func (c *Client) dispatch(name string, args [][]byte) {
+	h, known := commands[name]
+	if !known {
+		c.out = resp.AppendUnknownCommand(c.out, args)
+		return
+	}
+	if h.subcommands != nil && len(args) > 1 {
+		word := strings.ToLower(string(args[1]))
+		if h, known = h.subcommands[word]; !known {
+			c.out = resp.AppendUnknownSubcommand(c.out, strings.ToUpper(name), args[1])
+			return
 		}
+		name += "|" + word
+	}
+	switch {
+	case !h.accepts(len(args)):
+		c.out = resp.AppendWrongArity(c.out, name)
+	case c.needsLogin && !h.beforeLogin:
+		c.fail(resp.TextNoAuth)
+	case c.isInSubscribeMode() && !h.whileSubscribed:
+		c.fail("ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT are allowed in this context")
+	case h.run == nil:
+		c.refuse()
+	default:
+		h.run(c, args)
+		c.budget.commands.Add(1)
 	}
 }
 
@@ -97,8 +110,8 @@ func (c *Client) bulks(texts ...string) {
 	}
 }
 
-// refuse answers the commands that would change a real Sentinel.
-func (c *Client) refuse([][]byte) {
+// refuse answers the commands that would change a real Sentinel, or affect its other clients.
+func (c *Client) refuse() {
 	c.fail("ERR this Sentinel is a Ringmain proxy, which clients cannot change: edit its configuration, or run ringmain failover")
 }
 
@@ -200,30 +213,6 @@ func (c *Client) helloOptions(rest [][]byte) (ok bool) {
 	return ok
 }
 
-// rename sets the client's name, or answers with an error and returns false.
-func (c *Client) rename(name []byte) bool {
-	if slices.ContainsFunc(name, func(b byte) bool { return b < '!' || b > '~' }) {
-		c.fail(resp.TextClientName)
-		return false
-	}
-	c.state.Name = string(name)
-	return true
-}
-
-func (c *Client) setName(args [][]byte) {
-	if c.rename(args[2]) {
-		c.ok(nil)
-	}
-}
-
-func (c *Client) getName([][]byte) {
-	if c.state.Name == "" {
-		c.out = resp.AppendNull(c.out, c.state.Protocol)
-		return
-	}
-	c.bulks(c.state.Name)
-}
-
 func (c *Client) role([][]byte) {
 	c.out = redcon.AppendArray(c.out, 2)
 	c.bulks("sentinel")
@@ -231,23 +220,4 @@ func (c *Client) role([][]byte) {
 	for _, m := range c.loop.view.Masters {
 		c.bulks(m.Name)
 	}
-}
-
-// info answers INFO with the sections Server and Sentinel.
-func (c *Client) info(args [][]byte) {
-	wants := func(section string) bool {
-		return len(args) == 1 || slices.ContainsFunc(args[1:], func(arg []byte) bool {
-			return slices.Contains([]string{section, "default", "all", "everything"}, strings.ToLower(string(arg)))
-		})
-	}
-	var sections []string
-	if a := c.loop.answers; wants("server") {
-		sections = append(sections, fmt.Sprintf("# Server\r\nredis_version:%s\r\nringmain_version:%s\r\nredis_mode:sentinel\r\n"+
-			"process_id:%d\r\nrun_id:%s\r\ntcp_port:%s\r\nuptime_in_seconds:%d\r\n", a.RedisVersion(), a.Version, os.Getpid(), a.Incarnation,
-			ParseAddress(c.conn.LocalAddr()).Port, int64(c.loop.events.Now().Sub(a.Started).Seconds())))
-	}
-	if wants("sentinel") {
-		sections = append(sections, c.sentinelSection())
-	}
-	c.out = resp.AppendVerbatim(c.out, c.state.Protocol, strings.Join(sections, "\r\n"))
 }

@@ -5,6 +5,8 @@
 package sentinel
 
 import (
+	"sync/atomic"
+
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
 	"ringmain/proxy/login"
@@ -21,12 +23,18 @@ type Loop struct {
 	clients map[*Client]struct{}
 	drained func() // see Drain
 	stopped bool
+
+	connections atomic.Int64
 }
 
 // NewLoop returns the Loop for an event loop, whose limits for logins it shares. Of answers, it uses what describes the process.
 func NewLoop(events ioloop.Loop, logins *login.Loop, answers *local.Answers, directory *Directory) *Loop {
 	return &Loop{events: events, logins: logins, answers: answers, directory: directory, view: directory.View(), clients: map[*Client]struct{}{}}
 }
+
+// Connections returns how many of the event loop's clients are this Loop's, including those that are being opened or refused. Any
+// goroutine may call it.
+func (l *Loop) Connections() int { return int(l.connections.Load()) }
 
 // Refresh adopts the directory's current View, tells subscribers which proxies they must leave, and resumes the clients that wait for it.
 func (l *Loop) Refresh() {
