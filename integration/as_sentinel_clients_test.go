@@ -26,6 +26,7 @@ var sentinelClients = map[string]func(ctx context.Context, name string, sentinel
 	"ioredis":    countingProgram("node", "node/sentinel.js"),
 	"node-redis": countingProgram("node", "node/sentinel.js"),
 	"go-redis":   countWithGoRedis,
+	"rueidis":    countWithRueidis,
 }
 
 func countingProgram(interpreter, file string) func(context.Context, string, []string) string {
@@ -33,6 +34,15 @@ func countingProgram(interpreter, file string) func(context.Context, string, []s
 		out, err := exec.CommandContext(ctx, interpreter, slices.Concat([]string{clientFile(file), name}, sentinels)...).CombinedOutput()
 		return fmt.Sprintf("%s%v", out, err)
 	}
+}
+
+func countWithRueidis(ctx context.Context, name string, sentinels []string) string {
+	path, err := golangProgram()
+	if err != nil {
+		return err.Error()
+	}
+	out, err := exec.CommandContext(ctx, path, append([]string{"sentinel", name}, sentinels...)...).CombinedOutput()
+	return fmt.Sprintf("%s%v", out, err)
 }
 
 // countWithGoRedis is told only the first sentinel, because it would take the fastest. It learns the others from this one. It only

@@ -1,11 +1,13 @@
 // Command clients tests Go libraries with their default settings:
 //
 //	clients LIBRARY HOST PORT sharded|whole STEP...
+//	clients sentinel NAME HOST:PORT...
 //
 // LIBRARY is a client (go-redis, go-redis-cluster, rueidis or redigo), a lock library (redsync or redislock) or the job
 // queue asynq. "sharded" means that the keys are on several servers, and "whole" means that one server has all keys.
 //
-// Each step prints one line, "ok STEP" or "FAIL STEP: reason".
+// Each step prints one line, "ok STEP" or "FAIL STEP: reason". The second form counts up the key NAME with rueidis, which asks the
+// given sentinels for the master.
 package main
 
 import (
@@ -58,8 +60,12 @@ var libraries = map[string]func(addr string, timeout time.Duration) (library, er
 }
 
 func main() {
+	if len(os.Args) > 3 && os.Args[1] == "sentinel" {
+		fmt.Fprintln(os.Stderr, countThroughSentinels(os.Args[2], os.Args[3:]))
+		os.Exit(1)
+	}
 	if len(os.Args) < 5 {
-		fmt.Fprintln(os.Stderr, "usage: clients LIBRARY HOST PORT sharded|whole STEP...")
+		fmt.Fprintln(os.Stderr, "usage: clients LIBRARY HOST PORT sharded|whole STEP..., or clients sentinel NAME HOST:PORT...")
 		os.Exit(2)
 	}
 	addr := net.JoinHostPort(os.Args[2], os.Args[3])
