@@ -44,7 +44,7 @@ func (s *sentences) list() (list []string) {
 func elementOf(path, list, key string) (string, bool) {
 	rest, inList := strings.CutPrefix(path, list+"[")
 	name, found := strings.CutSuffix(rest, "]"+key)
-	return name, inList && found
+	return name, inList && found && !strings.Contains(name, "].") // that would be an element of a list within the element
 }
 
 // effectsOf returns sentences about what clients would notice after these changes. It leaves out keys that move, see
@@ -119,10 +119,12 @@ func (s *sentences) user(c config.Change) {
 	if name, ok := elementOf(c.Path, "users", ".key_prefix"); ok {
 		s.add("Clients that are logged in as %s are disconnected. They see other keys after their next login.", name)
 	}
-	for _, key := range []string{".access", ".allow_commands"} {
-		if name, ok := elementOf(c.Path, "users", key); ok {
-			s.add("Clients that are logged in as %s have the new permissions at once.", name)
-		}
+	name, ok := elementOf(c.Path, "users", ".access")
+	if account, _, isAllowance := strings.Cut(c.Path, ".allow_commands"); isAllowance {
+		name, ok = elementOf(account, "users", "")
+	}
+	if ok {
+		s.add("Clients that are logged in as %s have the new permissions at once.", name)
 	}
 }
 

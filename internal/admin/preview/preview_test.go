@@ -103,6 +103,7 @@ users:
   - {name: kim, password: p, access: admin}
   - {name: lea, password: old, access: admin}
   - {name: max, password: new, previous_password: old, access: admin}
+  - {name: ned, password: p, access: read, allow_commands: [keys]}
 limits: {clients: 100}
 `
 	const next = `
@@ -112,6 +113,7 @@ users:
   - {name: eve, password: new, access: admin}
   - {name: lea, password: new, previous_password: old, access: admin}
   - {name: max, password: new, access: admin}
+  - {name: ned, password: p, access: read, allow_commands: [flushdb]}
 limits: {clients: 50}
 locks: [{keys: 'l:*', quorum: q}]
 quorums: {q: {embedded: 3}}
@@ -120,7 +122,7 @@ quorums: {q: {embedded: 3}}
 	want := []string{
 		"Ringmain no longer listens on 127.0.0.1:2, and disconnects the clients there.",
 		"Clients of 127.0.0.1:3 are disconnected, because they use another pool from now on.",
-		"Clients that are logged in as ann have the new permissions at once.",
+		"Clients that are logged in as ann and ned have the new permissions at once.",
 		"Clients that are logged in as bob and kim are disconnected.",
 		"To log in as eve, clients need the new password. Those that are logged in stay connected.",
 		"Clients can log in as lea with the new or the previous password.",
