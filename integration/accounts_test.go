@@ -135,6 +135,23 @@ func TestScriptsCannotFlushUnlessTheirAccountMay(t *testing.T) {
 	}
 }
 
+func TestScriptsCannotFlushThroughAProxyThatHasNotSeenThem(t *testing.T) {
+	t.Parallel()
+	text := keysConfig(startRedis(t, 1), "hash: fnv1a_64") + flushAccounts
+	first, second := loggedIn(t, startFrom(t, text).addr, "app"), loggedIn(t, startFrom(t, text).addr, "app")
+	expect(t, "SET", first.do("SET", "k", "v"), "+OK\r\n")
+	for _, script := range []string{"return redis.call('flushall')", "return redis.call(ARGV[1])"} {
+		digest := strings.Fields(first.do("SCRIPT", "LOAD", script))[1]
+		expectBeginning(t, script, first.do("EVALSHA", digest, "1", "k", "flushall"), "-NOPERM ")
+		expectBeginning(t, script, first.do("EVAL", script, "1", "k", "flushall"), "-NOPERM ")
+		argument := pick(strings.Contains(script, "ARGV"), "flushall", "other")
+		if got := second.do("EVALSHA", digest, "1", "k", argument); !strings.HasPrefix(got, "-NO") { // NOPERM if the server shows the text
+			t.Errorf("%s: %q", script, got)
+		}
+		expect(t, "the key", second.do("GET", "k"), "$1\r\nv\r\n")
+	}
+}
+
 func TestOtherScriptsOfAnAccountThatMayNotFlushReplyAsOnRedis(t *testing.T) {
 	t.Parallel()
 	reference := dial(t, redistest.Start(t).Addr())

@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"github.com/tidwall/redcon"
+
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
@@ -152,7 +154,13 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		return fanout.Scan(&s.Session, cmd, r, size)
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
-	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
+	case command.ScriptLoad:
+		if script := s.core.Scripts.Keep(r.Args[2]); script != nil && script.IsWithheld(&s.Session) {
+			s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
+			return true
+		}
+		return fanout.Script(&s.Session, cmd, r, size)
+	case command.ScriptExists, command.ScriptFlush, command.ScriptKill:
 		return fanout.Script(&s.Session, cmd, r, size)
 	case command.Subscribe:
 		return pubsub.Subscribe(s.pubsub(), cmd, r)

@@ -11,7 +11,9 @@ import (
 func (s *Session) scriptReady(digest []byte) bool {
 	c := s.core
 	if script := c.Scripts.FindText(digest); script != nil {
-		c.Scripts.Pin(script)
+		if !script.IsWithheld(&s.Session) { // new servers get the pinned scripts
+			c.Scripts.Pin(script)
+		}
 		return true
 	}
 	d, ok := scripts.ParseDigest(digest)

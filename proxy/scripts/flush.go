@@ -71,6 +71,13 @@ func (s *Script) mayFlush() bool {
 	return a.flushes != 0 || a.anyName && a.parsed
 }
 
+// IsWithheld reports whether a script names a flush that the account of a session may not use. Servers must then only get its guarded
+// form from that session: a proxy that has not seen the text would let the account call it by its digest.
+func (s *Script) IsWithheld(from Session) bool {
+	named := s.analysed().flushes
+	return named != 0 && named&barredFor(from) != 0
+}
+
 // flushesWith returns the flushes that a call of a script or library probably uses, given those among its arguments.
 func (s *Script) flushesWith(inArguments flushSet) flushSet {
 	if a := s.analysed(); !a.anyName {

@@ -142,11 +142,15 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 		}
 		plan.Flushes = (script.flushesWith(flushesAmong(args[3:])) &^ barred).names()
 	}
+	if script == nil && flushesAmong(args[3:])&barredFor(s) != 0 {
+		plan.askForText(cmd)
+		return
+	}
 	g.checkKeys(s, plan, script, barred, keys, cmd, args)
 	if barred != 0 && plan.Name == "" {
 		g.guard(s, plan, script, guardRule{Refuse: true, Barred: barred, OnlyFlushes: true}, cmd, keys)
 	}
-	if !isStored {
+	if !isStored || plan.Original != nil && script.IsWithheld(s) {
 		plan.Original = nil
 	}
 }
@@ -174,15 +178,19 @@ func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushS
 	case rule.Spread != "" && g.codeFor(c, pool, keys.First).isWhole:
 	case script != nil:
 		g.guard(s, plan, script, rule, cmd, keys)
-	case rule.Refuse: // the server would run the script without a guard; after NOSCRIPT, the client sends its text
-		plan.Name, plan.Argument = cmd.Name, UnknownDigest
-		plan.Unproven = false
+	case rule.Refuse:
+		plan.askForText(cmd)
 	default:
 		if digest, ok := ParseDigest(args[1]); ok {
 			plan.why, plan.digest = WhyUnseen, digest
 			s.Checker().watchUnguarded(plan, nil, keys)
 		}
 	}
+}
+
+// askForText is for an EVALSHA of an unknown script, which the server must not run without a guard. After NOSCRIPT, the client sends the text.
+func (plan *Plan) askForText(cmd *command.Command) {
+	plan.Name, plan.Argument, plan.Unproven = cmd.Name, UnknownDigest, false
 }
 
 // guard adds a guard to a script, if this is possible.
