@@ -2,7 +2,9 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -16,10 +18,12 @@ var (
 // sendToOnlyServer executes a command with the policy OnlyServer.
 func (s *Session) sendToOnlyServer(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	place, reason := s.OnlyServer(cmd)
-	switch {
-	case reason != "":
+	if reason != "" {
 		s.Unsupported(session.NotSupported(cmd, reason))
 		return true
+	}
+	s.Checker().NoteNeed(s.core.Servers.Snapshot().AllPlaces(s.Scope()).Pool, metric.MixedCommand, cmd, scripts.OnlyNode, nil)
+	switch {
 	case cmd.MayBlockUnannounced():
 		return s.sendApart(place, cmd, r, size)
 	case cmd.ID() == memoryStatsID:

@@ -46,6 +46,7 @@ func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command
 		s.core.guards.Function(&s.Session, s.function, plan, keys, cmd)
 	} else {
 		s.core.guards.Script(&s.Session, plan, keys, cmd, args)
+		s.core.guards.NoteSearch(&s.Session, plan, cmd, args)
 	}
 	if plan.Edit != nil {
 		s.SetCurrentEdit(plan.Edit, true)

@@ -30,6 +30,8 @@ type Clients interface {
 	TakeFamilies() map[scripts.Family]scripts.MixedSource
 	// TakeSites returns the nodes on which scripts may have used strays since the previous call.
 	TakeSites() map[scripts.Site]bool
+	// TakeNeeds returns the requests that have needed all their keys on one node since the previous call.
+	TakeNeeds() map[scripts.Need]bool
 }
 
 const (
@@ -110,6 +112,7 @@ func (all *Pools) takePairs() {
 	if all.clients != nil {
 		all.together.memory.Add(all.clients.TakePairs(), all.world.Now())
 		all.together.memory.AddFamilies(all.clients.TakeFamilies(), all.world.Now())
+		all.together.memory.AddNeeds(all.clients.TakeNeeds(), all.world.Now())
 		all.together.sites.add(all.clients.TakeSites(), all.world.Now())
 	}
 }
@@ -194,9 +197,10 @@ func (p *pool) familyNotes(ctx context.Context) []cost.Note {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// addUses fills the fields Together and Families of a change that has its sides. After an error, the uses of other processes are missing.
+// addUses fills the fields Together, Needs and Families of a change that has its sides. After an error, the uses of other processes are missing.
 func (p *pool) addUses(ctx context.Context, change *cost.Change) (err error) {
 	change.Together, err = p.usedTogether(ctx)
+	change.Needs = p.all.together.memory.Needs(p.name)
 	if change.Before.Spread == nil && change.After.Spread == nil {
 		return err
 	}

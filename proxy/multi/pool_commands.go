@@ -55,6 +55,7 @@ func queueForPool(s Client, cmd *command.Command, r *resp.Request) (done bool) {
 		refuseQueued(s, cmd, reason)
 		return true
 	}
+	noteNeed(s, cmd, r.Args)
 	size := requestSize(r) + s.StepsSize(cmd, r.Args)
 	if cmd.Policy == command.PoolInfo && tx.Counts == nil && !tx.Aborted && tx.fits(s, size) {
 		if !acceptWithCounts(s) {

@@ -2,7 +2,9 @@ package multi
 
 import (
 	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
 
@@ -76,6 +78,21 @@ func searchPlace(s Client, cmd *command.Command, args [][]byte) (place router.Pl
 		return place, reasonRefuges
 	}
 	return f.Place(found.start), ""
+}
+
+// noteNeed records what a queued command for a whole pool needs, so that a change of the pool can name it.
+func noteNeed(s Client, cmd *command.Command, args [][]byte) {
+	found, searches := searchOf(cmd, args)
+	reach := scripts.MatchingKeys
+	switch {
+	case !searches:
+		reach = scripts.OnlyNode
+	case cmd.Policy == command.PoolInfo:
+		reach = scripts.Anchor
+	case found.isKey: // one key is always on one node
+		return
+	}
+	s.Checker().NoteNeed(s.Servers().Snapshot().AllPlaces(poolScope(s, cmd)).Pool, metric.MixedTransaction, cmd, reach, found.start)
 }
 
 // searchesApart reports whether a command searches other keys than those that are together with the transaction's. Their node may be the

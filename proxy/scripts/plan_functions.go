@@ -151,6 +151,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 	if l != nil && l.failure == nil {
 		library := g.known.Library(&l.function)
 		searches = rule.Several && library.analysed().searches
+		s.Checker().noteSearch(pool, metric.MixedFunction, l.function.Name, library)
 		used, barred := library.flushesWith(l.inArguments), barredFor(s)
 		plan.Flushes = (used &^ barred).names()
 		if used&barred != 0 || library.mayFlush() && (rule.Refuse || searches) {
@@ -242,6 +243,9 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 			for _, site := range l.sites {
 				sites.add(site)
 			}
+		}
+		if l.failure == nil {
+			c.noteSearch(pool, metric.MixedFunction, l.name, g.known.Library(&l.function))
 		}
 		if isOutdated { // the change may have reached the server after the survey
 			l.expires, l.doubts = loop.Elapsed()+surveyRetry, allDoubts

@@ -28,3 +28,6 @@ func (p *Peers) TakeFamilies() map[scripts.Family]scripts.MixedSource {
 
 // TakeSites returns the nodes on which scripts may have used strays since the previous call.
 func (p *Peers) TakeSites() map[scripts.Site]bool { return p.mixedKeys.Sites.Take() }
+
+// TakeNeeds returns the requests since the previous call that have needed all their keys on one node.
+func (p *Peers) TakeNeeds() map[scripts.Need]bool { return p.mixedKeys.Needs.Take() }

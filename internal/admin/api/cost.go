@@ -25,6 +25,7 @@ const (
 	CostLost       = "lost"
 	CostMissing    = "missing"
 	CostParted     = "parted"
+	CostEnded      = "ended"
 	CostOutsiders  = "outsiders"
 	CostWeaker     = "weaker_server"
 	CostOneMachine = "one_machine"

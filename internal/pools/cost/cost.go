@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/sample"
+	"ringmain/proxy/scripts"
 )
 
 // Change is all that is known about a change of one pool.
@@ -30,6 +31,8 @@ type Change struct {
 	Together []Use
 	// Families is only needed if a side has a Spread.
 	Families []FamilyUse
+	// Needs has the recent requests that have needed all their keys on one node.
+	Needs []scripts.Need
 	// Sample has the keys from which shares are estimated.
 	Sample sample.Sample
 	// Departures has the keys that other pools take over, and Deletions those that the operator deletes.
@@ -79,6 +82,7 @@ func Of(c Change) []api.Cost {
 	w.missing()
 	w.hidden()
 	w.parted()
+	w.ended()
 	w.outsiders()
 	w.weakerServers()
 	w.scripts()

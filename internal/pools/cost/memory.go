@@ -32,6 +32,7 @@ type Memory struct {
 	mu       sync.Mutex
 	pools    map[string]map[scripts.Pair]latestUse
 	families map[scripts.Family]latestUse
+	needs    map[scripts.Need]time.Time // with the latest use
 }
 
 type latestUse struct {
