@@ -31,10 +31,10 @@ var searchesOfTags = func() (list []string) {
 func TestTransactionsSearchKeysThatStayTogetherAsOnOneRedis(t *testing.T) {
 	t.Parallel()
 	for settings, conversations := range map[string][][]string{
-		"":                                         {searchesOfTags},
-		spreadCache + ", strict_keys: true":        {searchesOfJobs, searchesOfTags},
+		"":                                  {searchesOfTags},
+		spreadCache + ", strict_keys: true": {searchesOfJobs, searchesOfTags},
 		spreadCache + ", split_transactions: true": {searchesOfJobs, searchesOfTags},
-		"spread: []":                               {oneNodeOnKeys[:6], oneNodeOnServer[:2], searchesOfJobs},
+		"spread: []": {oneNodeOnKeys[:6], oneNodeOnServer[:2], searchesOfJobs},
 	} {
 		t.Run(settings, func(t *testing.T) {
 			r := startFrom(t, keysConfig(startRedis(t, 3), settings))
