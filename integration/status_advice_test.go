@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -221,6 +223,65 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 		storePlain(t, p.Addr())
 		p.statusIs(0, "All is well")
 	})
+}
+
+// fillWithSessions fills the node with the keys that are not spread. Jobs take the most memory, but are used together. Counters are the
+// most keys.
+func fillWithSessions(t *testing.T, w *wire, anchor *redistest.Server) {
+	t.Helper()
+	value := strings.Repeat("v", 16<<10)
+	for i := range 300 {
+		w.transact(fmt.Sprintf("SET rq:job:%d %s", i, value), fmt.Sprint("RPUSH rq:queue ", i))
+		w.do("MSET", fmt.Sprint("hits:", i), "1", fmt.Sprint("hits:", 300+i), "1")
+		if i < 200 {
+			w.do("SET", fmt.Sprint("session:", i), value)
+		}
+	}
+	storeNumbered(w, "cache:")
+	info, _ := execute(t, anchor, "INFO", "memory").(string)
+	execute(t, anchor, "CONFIG", "SET", "maxmemory", fmt.Sprint(serverinfo.Info(info).Number("used_memory")*100/94))
+}
+
+func TestAdviceForTheFullNodeOfTheKeysThatStayTogetherGivesItRoom(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 3)
+	p := startSole(t, durablePool, nodesAt(s...), spreadCache)
+	fillWithSessions(t, dial(t, p.Addr()), s[0])
+	action := p.advises("nearly_full", "add their largest prefixes to the pool's `spread`").Action
+	named := regexp.MustCompile(`("[^"]+:") \(\d+ %\)`).FindAllStringSubmatch(action, -1)
+	if len(named) != 1 || named[0][1] != `"session:"` || strings.Contains(action, "add a node") {
+		t.Fatalf("the advice is: %s", action)
+	}
+	p.change(nodesAt(s...), `spread: ["cache:", `+named[0][1]+"]")
+	p.statusIs(0, "All is well")
+}
+
+func TestAdviceNamesPrefixesOnlyToThoseWhoMaySeeKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	for _, hasToken := range []bool{false, true} {
+		s := startRedis(t, 2)
+		p := startSole(t, durablePool, nodesAt(s...), spreadCache)
+		d := p.proxies[0]
+		fillWithSessions(t, dial(t, p.Addr()), s[0])
+		if !hasToken {
+			d.head = regexp.MustCompile(`, token_file: '[^']*'`).ReplaceAllString(d.head, "")
+		}
+		d.head = "users: [{name: app, password: secret-of-app, access: write}]\n" + d.head
+		p.write(nodesAt(s...), spreadCache)
+		p.hangUp()
+		p.advises("nearly_full", "`ringmain status --prefixes` names them")
+		if _, body := d.http.get(t, "/api/status"); strings.Contains(body, "session:") {
+			t.Errorf("anybody can read: %s", body)
+		}
+		if out, _ := d.runWithin(testTimeout, "status"); strings.Contains(out, `"session:"`) == hasToken {
+			t.Errorf("with a token: %t, status prints:\n%s", hasToken, out)
+		}
+		if out, _ := d.runWithin(testTimeout, "status", "--prefixes"); !strings.Contains(out, `"session:"`) {
+			t.Errorf("with a token: %t, status --prefixes prints:\n%s", hasToken, out)
+		}
+	}
 }
 
 func TestNodeWhoseServersAllComeBackEmptyIsAFinding(t *testing.T) {

@@ -85,7 +85,7 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 	case "status":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
 			a.awaitService(r.Context())
-			reply(w, http.StatusOK, a.status())
+			reply(w, http.StatusOK, a.statusFor(r))
 		}
 	case "history":
 		a.serveHistory(w, r)

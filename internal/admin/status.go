@@ -43,6 +43,9 @@ type finding struct {
 	Action string `json:"action,omitempty"`
 	// Runbook is the section that Action names, such as docs/runbooks.md#commands-wait.
 	Runbook string `json:"runbook,omitempty"`
+	// PrefixesHidden is set if Action would name prefixes of keys to a reader who may see them. shortage then has what it needs.
+	PrefixesHidden bool `json:"prefixes_hidden,omitempty"`
+	shortage       *shortage
 }
 
 func (f finding) isLike(o finding) bool {

@@ -130,37 +130,6 @@ func (d *poolFindings) checkStates() {
 	}
 }
 
-// checkMemory leaves out servers that evict keys, because a cache is meant to be full.
-func (d *poolFindings) checkMemory(before, r *reading) {
-	uses := func(s api.ServerState, part float64) bool {
-		return r.servers[api.Server{Pool: d.Name, Node: s.Node}].Reaches(part)
-	}
-	full := func(s api.ServerState) bool {
-		name := api.Server{Pool: d.Name, Node: s.Node}
-		return !s.Replica && (r.servers[name].oom > before.servers[name].oom || uses(s, 1))
-	}
-	action := func(s api.ServerState) string {
-		return d.makeRoom(s, r.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage) + " " + runbook("A server is full")
-	}
-	d.addFor(levelCritical, "full", "full: writes fail with OOM.", action, full)
-	d.addFor(levelWarning, "nearly_full", "nearly full, with no evictions to make room.", action, func(s api.ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
-}
-
-// makeRoom returns the action for a server that is short of memory.
-func (d *poolFindings) makeRoom(s api.ServerState, u api.Usage) string {
-	switch {
-	case d.Setup == api.SetupDurable && hasReplicas(s):
-		return "Raise `maxmemory` on all servers of the node, replicas first. Then add a node. Evictions would delete data."
-	case d.Setup == api.SetupDurable:
-		return "Raise `maxmemory`, then add a node. Evictions would delete the only copy of keys."
-	case u.EvictsAnyKey():
-		return "Raise `maxmemory`: it is too low even with evictions."
-	case d.Setup == api.SetupCache:
-		return "Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its redis.conf. Or raise `maxmemory`."
-	}
-	return "Raise `maxmemory`, or have its owner do so. If it only holds a cache, set `maxmemory-policy allkeys-lru`."
-}
-
 func (d *poolFindings) checkFleet() {
 	switch {
 	case d.View != nil && d.View.PermitSeconds <= 0:

@@ -23,7 +23,7 @@ func (a *App) buildAdmin() error {
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved,
-		Store: a.pools,
+		Store: a.pools, Anchored: a.pools.Anchored,
 	})
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())

@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"ringmain/internal/admin/api"
 )
 
 var statusCommand = Command{
-	Name: "status", Arguments: "[--wait DURATION] [--json] [--config FILE]",
+	Name: "status", Arguments: "[--wait DURATION] [--prefixes] [--json] [--config FILE]",
 	Summary: "Say whether all is well, and if not, what to do",
 	Details: `Prints the verdict of the dashboard, with the most urgent finding first. The pools follow, with their
 servers and the members of their fleet, and then the quorums. The exit status is:
@@ -30,7 +31,10 @@ a coordinator. It then exits with 0, even if there are other warnings, or with 1
 Use this after a start, and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
-address if there is no config.yaml here. It needs no token.`,
+address if there is no config.yaml here. It needs no token.
+
+If the node with the keys that are not spread is full, the advice names their largest prefixes.
+Where clients must log in, only those who may reload see them. --prefixes sends the token for that.`,
 }
 
 // statusTimeout is how long ringmain status waits for the reply. Scripts that watch Ringmain must not hang with it.
@@ -54,6 +58,8 @@ type finding struct {
 	Text      string   `json:"text"`
 	Action    string   `json:"action,omitempty"`
 	Runbook   string   `json:"runbook,omitempty"`
+	// PrefixesHidden is set if Action lacks prefixes of keys, because the request was not privileged.
+	PrefixesHidden bool `json:"prefixes_hidden,omitempty"`
 }
 
 type quorumState struct {
@@ -72,6 +78,7 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	flags := NewFlags(statusCommand, stdout, stderr)
 	file := flags.Config()
 	asJSON := flags.Bool("json", false, "print JSON")
+	prefixes := flags.Bool("prefixes", false, "send the token if the advice needs it to name prefixes of keys")
 	patience := flags.Duration("wait", 0, "wait up to `DURATION`, such as 5m, for all servers and replicas")
 	rest, code, done := flags.Parse(args)
 	switch {
@@ -82,15 +89,23 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	case *patience < 0:
 		return flags.UsageError("--wait must not be negative")
 	}
-	o, err := newReader(flags, file)
+	o, err := operatorOf(flags, file, *prefixes)
 	if err != nil {
 		return flags.Fail(err)
+	}
+	if !*prefixes {
+		o.token = ""
 	}
 	var v verdict
 	if *patience > 0 {
 		v, err = o.awaitComplete(ctx, *patience)
 	} else {
 		v, err = o.verdict(ctx)
+	}
+	if err == nil {
+		if denied := o.addPrefixes(ctx, &v); *prefixes {
+			err = denied
+		}
 	}
 	if err != nil {
 		return flags.Fail(err)
@@ -149,5 +164,29 @@ func (o *operator) addStates(ctx context.Context, v *verdict) error {
 			p.Servers[k] = p.Servers[k].Here()
 		}
 	}
+	return nil
+}
+
+// addPrefixes asks again as an operator if v hides prefixes of keys. It sends the token only if o has one: status is often run in a loop,
+// and would hand it to any program that takes the address.
+func (o *operator) addPrefixes(ctx context.Context, v *verdict) error {
+	hidesPrefixes := func(f finding) bool { return f.PrefixesHidden }
+	if !slices.ContainsFunc(v.Findings, hidesPrefixes) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	via, err := o.privileged(ctx, o.token)
+	if err != nil {
+		return err
+	}
+	var whole verdict
+	switch err := o.send(ctx, via, http.MethodGet, "/api/status", &whole); {
+	case err != nil:
+		return err
+	case len(whole.Findings) == 0, slices.ContainsFunc(whole.Findings, hidesPrefixes):
+		return errors.New(o.aboutToken(http.StatusUnauthorized))
+	}
+	*v = whole
 	return nil
 }

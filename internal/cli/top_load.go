@@ -85,6 +85,9 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 				s.trouble = state.Reason
 			case now.Causes[oom] > earlier.Causes[oom], now.Full && !state.Replica:
 				s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or add a server"
+				if p.Spread != nil && p.Spread.Anchor == state.Node {
+					s.trouble = "is full and refuses writes (OOM): raise its maxmemory, or spread more keys: see ringmain status"
+				}
 			case now.Causes[refusal] > earlier.Causes[refusal]:
 				s.trouble = "refuses commands: INFO errorstats on the server shows why"
 			default:

@@ -65,7 +65,7 @@ func (p *pool) realKeys(ctx context.Context) []sample.Key {
 			return
 		}
 		_ = p.access.Load().Do(ctx, present.Servers[i].Address, func(client *redis.Client) (err error) { // a smaller sample will do
-			found[i], err = sampleOn(ctx, client, p.Config(), samplePages/asked)
+			found[i], err = sampleOn(ctx, client, p.Config(), samplePages/asked, nil)
 			return err
 		})
 		found[i] = slices.DeleteFunc(found[i], func(k sample.Key) bool {
@@ -75,8 +75,12 @@ func (p *pool) realKeys(ctx context.Context) []sample.Key {
 	return slices.Concat(found...)
 }
 
+// weigher changes the weights of some keys of a database.
+type weigher func(ctx context.Context, client *redis.Client, database int, keys []sample.Key) error
+
 // sampleOn reads about so many pages of keys from the pool's databases on a server. The order of SCAN does not depend on prefixes.
-func sampleOn(ctx context.Context, client *redis.Client, cfg *config.Pool, pages int) (keys []sample.Key, _ error) {
+// weigh may be nil.
+func sampleOn(ctx context.Context, client *redis.Client, cfg *config.Pool, pages int, weigh weigher) (keys []sample.Key, _ error) {
 	text, err := client.Info(ctx, "keyspace").Result()
 	if err != nil {
 		return nil, err
@@ -97,6 +101,11 @@ func sampleOn(ctx context.Context, client *redis.Client, cfg *config.Pool, pages
 		}
 		for _, name := range names {
 			keys = append(keys, sample.Key{Name: []byte(name), Weight: float64(database.Keys) / float64(len(names))})
+		}
+		if weigh != nil {
+			if err := weigh(ctx, client, database.Number, keys[len(keys)-len(names):]); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return keys, nil

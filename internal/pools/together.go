@@ -46,6 +46,7 @@ type together struct {
 	memory   cost.Memory
 	sites    siteMemory
 	consents consents
+	anchors  anchorSamples
 
 	mu    sync.Mutex // guards the next fields, and is never held while a server is asked
 	notes map[string]noted

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/sample"
 	"ringmain/router"
 )
@@ -44,13 +45,7 @@ func largestPrefixes(next *config.Config, contents map[string]pools.Contents) (l
 		largest := sample.Largest(parts)
 		for _, found := range largest[:min(len(largest), maxPrefixes)] {
 			p := Prefix{Pool: name, Prefix: found.Text, Share: found.Share, Spread: !placed.snapshot.IsAnchored(router.ByRoutes, []byte(found.Text))}
-			for _, use := range has.Families {
-				isAnyAnchored := use.Anchored && use.Prefix == "" // it says nothing about one prefix
-				if _, overlaps := use.Overlap(found.Text); overlaps && !isAnyAnchored {
-					p.UsedTogetherBy = use.By
-					break
-				}
-			}
+			p.UsedTogetherBy, _ = cost.UsedWithOthers(has.Families, found.Text)
 			list = append(list, p)
 		}
 		for _, prefix := range cfg.Spread {

@@ -28,6 +28,17 @@ func (u FamilyUse) Overlap(prefix string) (start string, ok bool) {
 	return u.Prefix, strings.HasPrefix(u.Prefix, prefix)
 }
 
+// UsedWithOthers returns a command, transaction or script that may have used keys with a prefix together with others.
+func UsedWithOthers(families []FamilyUse, prefix string) (by string, ok bool) {
+	for _, use := range families {
+		isAnyAnchored := use.Anchored && use.Prefix == "" // it says nothing about one prefix
+		if _, overlaps := use.Overlap(prefix); overlaps && !isAnyAnchored {
+			return use.By, true
+		}
+	}
+	return "", false
+}
+
 // AddFamilies is Add for families.
 func (m *Memory) AddFamilies(families map[scripts.Family]scripts.MixedSource, now time.Time) {
 	m.mu.Lock()
