@@ -75,7 +75,8 @@ type Listener struct {
 	// be used only once.
 	Address string `yaml:"address"`
 	// Mode is the kind of server that clients see. With `standalone`, it is a plain Redis, which refuses CLUSTER. With
-	// `sentinel`, it is a Sentinel, which serves no keys. If empty, it is a plain Redis that also answers cluster clients.
+	// `sentinel`, it is a Sentinel, which serves no keys. With `replica`, it is as with `standalone`, but
+	// [Sentinel clients take it for a replica](sentinel.md#offer-a-replica). If empty, it is a plain Redis that also answers cluster clients.
 	Mode string `yaml:"mode"`
 	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
 	// of each pool has the pool's name, and also `mymaster` if no other listener has a name.
@@ -105,6 +106,7 @@ type Listener struct {
 const (
 	ModeStandalone = "standalone"
 	ModeSentinel   = "sentinel"
+	ModeReplica    = "replica"
 )
 
 // UnmarshalText reads a listener that is written as just its address.

@@ -33,7 +33,9 @@ func (c *Config) SentinelNames() map[string]int {
 	}
 	for i, l := range c.Listeners {
 		for _, name := range l.SentinelNames {
-			names[name] = i
+			if _, taken := names[name]; !taken || !l.Secure.On { // of two, the one with TLS is a Variant
+				names[name] = i
+			}
 		}
 	}
 	named, last := map[int]bool{}, 0
@@ -56,7 +58,7 @@ func (c *Config) listenersByPool() map[string]int {
 	best, ranks := map[string]int{}, map[string]int{}
 	for i, l := range c.Listeners {
 		a, err := splitAddress(l.Address)
-		if err != nil || a.path != "" || l.IsSentinel() {
+		if err != nil || a.path != "" || l.IsSentinel() || l.IsReplica() {
 			continue
 		}
 		rank := 1
@@ -84,7 +86,7 @@ func (c *Config) listenersByPool() map[string]int {
 // sentinelListeners checks the listeners with `mode: sentinel`, and the names of the others.
 func (v *validator) sentinelListeners(c *Config) {
 	first := slices.IndexFunc(c.Listeners, Listener.IsSentinel)
-	owners := map[string]int{}
+	owners := map[string][]int{}
 	for i := range c.Listeners {
 		l, path := &c.Listeners[i], fmt.Sprintf("listeners[%d]", i)
 		switch {
@@ -102,6 +104,9 @@ func (v *validator) sentinelListeners(c *Config) {
 			v.problem(path+".auth", "is only for a listener with mode: sentinel; give the clients of this one an account in users")
 		}
 		switch {
+		case l.IsReplica():
+			v.replicaListener(path, l)
+			continue
 		case len(l.SentinelNames) == 0:
 			continue
 		case first < 0:
@@ -110,12 +115,13 @@ func (v *validator) sentinelListeners(c *Config) {
 			v.problem(path+".sentinel_names", "a Sentinel cannot name a Unix socket: move the names to a listener with a port")
 		}
 		for _, name := range l.SentinelNames {
-			if owner, taken := owners[name]; taken {
-				v.problem(path+".sentinel_names", "%q already stands for listeners[%d]: use each name once", clip(name), owner)
+			if had := owners[name]; len(had) > 1 || len(had) == 1 && !c.shareNames(c.Listeners[had[0]], *l) {
+				v.problem(path+".sentinel_names", "%q already stands for listeners[%d]: use each name once, "+
+					"or the same names on two listeners of one pool, of which one has tls", clip(name), had[0])
 			} else if name == "" || len(name) > MaxSentinelName || strings.ContainsFunc(name, notVisible) {
 				v.problem(path+".sentinel_names", "each name must be 1 to %d visible ASCII characters, is %q", MaxSentinelName, clip(name))
 			}
-			owners[name] = i
+			owners[name] = append(owners[name], i)
 		}
 	}
 	if len(owners) > MaxSentinelNames {
@@ -140,17 +146,14 @@ func (v *validator) sentinelListener(path string, l *Listener) {
 	}
 }
 
-// sentinelWarnings warns if clients on other machines would be sent to a loopback address.
+// sentinelWarnings warns if clients on other machines would be sent to a loopback address, or none to a replica.
 func (v *validator) sentinelWarnings(c *Config) {
-	isLocal := func(l Listener) bool {
-		a, err := splitAddress(l.Address)
-		return err != nil || a.local() && l.Announce == ""
-	}
-	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && !isLocal(l) }) {
+	v.replicaWarnings(c)
+	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && !l.isLocal() }) {
 		return
 	}
 	for _, i := range slices.Compact(slices.Sorted(maps.Values(c.SentinelNames()))) {
-		if l := c.Listeners[i]; isLocal(l) {
+		if l := c.Listeners[i]; l.isLocal() {
 			v.problem(fmt.Sprintf("listeners[%d].address", i), "a Sentinel listener sends clients on other machines to %s, which they cannot reach: "+
 				"use an address of this machine's network, or set announce", clip(l.Address))
 		}

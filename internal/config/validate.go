@@ -143,10 +143,11 @@ func (v *validator) listener(path string, l Listener, a address, protected bool)
 // listenerMode checks the mode of a listener, and corrects its case.
 func (v *validator) listenerMode(path string, mode *string) {
 	switch lower := strings.ToLower(*mode); lower {
-	case "", ModeStandalone, ModeSentinel:
+	case "", ModeStandalone, ModeSentinel, ModeReplica:
 		*mode = lower
 	default:
-		v.problem(path, "must be %s or %s, is %q; leave it out to serve ordinary and cluster clients alike", ModeStandalone, ModeSentinel, clip(*mode))
+		v.problem(path, "must be %s, %s or %s, is %q; leave it out to serve ordinary and cluster clients alike",
+			ModeStandalone, ModeSentinel, ModeReplica, clip(*mode))
 	}
 }
 

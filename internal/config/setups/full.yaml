@@ -12,7 +12,7 @@ listeners:
   - address: 127.0.0.1:6380
     # With standalone, clients see a plain Redis, which refuses CLUSTER. If empty, cluster
     # clients are served, too. With sentinel, it serves no keys, and tells Sentinel clients
-    # which proxy to use.
+    # which proxy to use. With replica, it is as standalone, and their replica.
     mode:
     # The names for which Sentinel listeners return this listener. If empty: its pool's name,
     # and mymaster if no other listener has a name.

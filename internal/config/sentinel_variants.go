@@ -1,0 +1,103 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Variant is a further listener that a master name stands for, with the same keys.
+type Variant string
+
+// A name's replica has TLS exactly if the master that a client is sent to has it, because clients use the same settings for both.
+const (
+	// VariantReplica is the replica of the named listener.
+	VariantReplica Variant = "replica"
+	// VariantTLS replaces a named listener without TLS for clients that ask with TLS, and VariantTLSReplica is its replica.
+	VariantTLS        Variant = "tls"
+	VariantTLSReplica Variant = "tls replica"
+)
+
+// Variants lists all of them.
+var Variants = [...]Variant{VariantReplica, VariantTLS, VariantTLSReplica}
+
+// IsReplica reports whether l tells clients that it is a replica.
+func (l Listener) IsReplica() bool { return l.Mode == ModeReplica }
+
+// SentinelVariants returns the variants of each listener in SentinelNames. All numbers are indexes of Listeners. A listener is a variant
+// of one other at most, because the members spread its clients by that one's address.
+func (c *Config) SentinelVariants() map[int]map[Variant]int {
+	named := slices.Compact(slices.Sorted(maps.Values(c.SentinelNames())))
+	taken := slices.Clone(named)
+	asksWithTLS := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && l.Secure.On })
+	all := map[int]map[Variant]int{}
+	for _, i := range named {
+		master, found := c.Listeners[i], map[Variant]int{}
+		take := func(v Variant, fits func(Listener) bool) bool {
+			for k, l := range c.Listeners {
+				if !slices.Contains(taken, k) && fits(l) {
+					found[v], taken = k, append(taken, k)
+					return true
+				}
+			}
+			return false
+		}
+		// like matches the listeners without names that serve all clients of another.
+		like := func(other Listener, isReplica, hasTLS bool) func(Listener) bool {
+			return func(l Listener) bool {
+				return l.IsReplica() == isReplica && l.Secure.On == hasTLS && len(l.SentinelNames) == 0 && !l.IsSentinel() &&
+					!strings.HasPrefix(l.Address, unixPrefix) && c.haveSameKeys(l, other) && (other.isLocal() || !l.isLocal())
+			}
+		}
+		take(VariantReplica, like(master, true, master.Secure.On))
+		if !master.Secure.On && (take(VariantTLS, func(l Listener) bool { return c.shareNames(master, l) }) ||
+			asksWithTLS && take(VariantTLS, like(master, false, true))) {
+			take(VariantTLSReplica, like(c.Listeners[found[VariantTLS]], true, true))
+		}
+		all[i] = found
+	}
+	return all
+}
+
+// isLocal reports whether Sentinel listeners would name an address that other machines cannot reach.
+func (l Listener) isLocal() bool {
+	a, err := splitAddress(l.Address)
+	return err != nil || a.local() && l.Announce == ""
+}
+
+// haveSameKeys reports whether the clients of two listeners find each key in the same pool.
+func (c *Config) haveSameKeys(a, b Listener) bool {
+	return a.Pool == b.Pool || len(c.Routes) == 0 && cmp.Or(a.Pool, c.PoolFor("")) == cmp.Or(b.Pool, c.PoolFor(""))
+}
+
+// shareNames reports whether two listeners set the same names, one of them for clients with TLS.
+func (c *Config) shareNames(a, b Listener) bool {
+	return len(a.SentinelNames) > 0 && a.Secure.On != b.Secure.On && c.haveSameKeys(a, b) &&
+		slices.Equal(slices.Sorted(slices.Values(a.SentinelNames)), slices.Sorted(slices.Values(b.SentinelNames)))
+}
+
+// replicaListener checks a listener with `mode: replica`.
+func (v *validator) replicaListener(path string, l *Listener) {
+	if strings.HasPrefix(l.Address, unixPrefix) {
+		v.problem(path+".address", "a replica needs a port, such as 127.0.0.1:6381, is %q", clip(l.Address))
+	}
+	if len(l.SentinelNames) > 0 {
+		v.problem(path+".sentinel_names", "a replica gets the names of its pool's master: move this to the listener for the master")
+	}
+}
+
+// replicaWarnings warns of listeners with `mode: replica` that no Sentinel listener lists.
+func (v *validator) replicaWarnings(c *Config) {
+	var listed []int
+	for _, variants := range c.SentinelVariants() {
+		listed = slices.AppendSeq(listed, maps.Values(variants))
+	}
+	for i, l := range c.Listeners {
+		if l.IsReplica() && !slices.Contains(listed, i) {
+			v.problem(fmt.Sprintf("listeners[%d].mode", i), "no Sentinel listener lists this replica: "+
+				"each listener with a master name can have one, with the same pool, tls and reach")
+		}
+	}
+}

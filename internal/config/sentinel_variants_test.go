@@ -1,0 +1,86 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// listenersLike returns the listeners with these settings, on the ports from 1. The words TLS and OPEN stand for further settings.
+func listenersLike(settings ...string) (list []Listener) {
+	for i, text := range settings {
+		l := Listener{Address: fmt.Sprint("127.0.0.1:", i+1)}
+		for word := range strings.FieldsSeq(text) {
+			switch key, value, _ := strings.Cut(word, "="); key {
+			case "TLS":
+				l.Secure.On = true
+			case "OPEN":
+				l.Address = fmt.Sprint(":", i+1)
+			case "pool":
+				l.Pool = value
+			case "names":
+				l.SentinelNames = strings.Split(value, ",")
+			default:
+				l.Mode = word
+			}
+		}
+		list = append(list, l)
+	}
+	return list
+}
+
+func TestNamedListenersGetVariantsWithTheSameKeysAndReach(t *testing.T) {
+	for listeners, want := range map[string]string{
+		"replica; ; sentinel":                                   "map[1:map[replica:0]]",
+		"; replica pool=main; sentinel":                         "map[0:map[replica:1]]",
+		"OPEN; replica; sentinel":                               "map[0:map[]]",
+		"; replica TLS; sentinel":                               "map[0:map[]]",
+		"TLS; replica; replica TLS; sentinel TLS":               "map[0:map[replica:2]]",
+		"; TLS; sentinel":                                       "map[0:map[]]",
+		"; TLS; replica TLS; replica; sentinel TLS":             "map[0:map[replica:3 tls:1 tls replica:2]]",
+		"OPEN; TLS; TLS OPEN; sentinel TLS":                     "map[0:map[tls:2]]",
+		"pool=main; TLS pool=other; sentinel TLS":               "map[0:map[] 1:map[]]",
+		"names=a; TLS names=b; sentinel TLS":                    "map[0:map[] 1:map[]]",
+		"TLS; TLS names=a,b; names=b,a; sentinel TLS":           "map[2:map[tls:1]]",
+		"names=a; names=b; replica; replica; TLS; sentinel TLS": "map[0:map[replica:2 tls:4] 1:map[replica:3]]",
+	} {
+		c := mustParse(t, "listeners: ['127.0.0.1:1'"+onlyPool)
+		c.Listeners = listenersLike(strings.Split(listeners, ";")...)
+		if got := fmt.Sprint(c.SentinelVariants()); got != want {
+			t.Errorf("%s\ngot %s, want %s", listeners, got, want)
+		}
+	}
+}
+
+func TestOnlyAPairWithAndWithoutTLSSharesNames(t *testing.T) {
+	for listeners, isValid := range map[string]bool{
+		"names=a; TLS names=a":                      true,
+		"names=a; names=a":                          false,
+		"names=a; TLS names=a,b":                    false,
+		"names=a; TLS names=a; TLS names=a":         false,
+		"names=a pool=main; TLS names=a pool=other": false,
+	} {
+		c, v := mustParse(t, "listeners: ['127.0.0.1:1'"+onlyPool), &validator{}
+		c.Listeners = listenersLike(strings.Split(listeners+"; sentinel", ";")...)
+		if v.sentinelListeners(c); (len(v.problems) == 0) != isValid {
+			t.Errorf("%s: %v", listeners, v.problems)
+		}
+	}
+}
+
+func TestMistakesWithReplicaListenersNameTheCure(t *testing.T) {
+	for replica, want := range map[string]string{
+		"address: 'unix:/a'":                          "a replica needs a port",
+		"address: '127.0.0.1:2', sentinel_names: [a]": "move this to the listener for the master",
+	} {
+		if got, c := messagesOf("listeners: ['127.0.0.1:1', " + aSentinel + ", {mode: replica, " + replica + "}" + onlyPool); c != nil || !strings.Contains(got, want) {
+			t.Errorf("%s\ngot %s, want an error with %q", replica, got, want)
+		}
+	}
+	for sentinel, want := range map[string]int{"": 1, ", " + aSentinel: 0} {
+		c := mustParse(t, "listeners: ['127.0.0.1:1', {address: '127.0.0.1:2', mode: Replica}"+sentinel+onlyPool)
+		if got := strings.Count(fmt.Sprint(c.Warnings), "lists this replica"); got != want {
+			t.Errorf("with %q: %v", sentinel, c.Warnings)
+		}
+	}
+}
