@@ -37,9 +37,16 @@ type Listeners struct {
 	Sentinels []string `json:"sentinels"`
 	// Agree is their setting of that name.
 	Agree bool `json:"agree,omitempty"`
+	// Variants has the further listeners of the names, by VariantKey, and Secure the positions of the Sentinels with TLS. Members of
+	// 0.5.0 lack both, so neither tells two proxies apart.
+	Variants map[string]string `json:"variants,omitempty"`
+	Secure   []int             `json:"secure,omitempty"`
 }
 
-// equal compares the addresses.
+// VariantKey returns a key of Listeners.Variants. Names have no spaces.
+func VariantKey(name string, v config.Variant) string { return name + " " + string(v) }
+
+// equal compares the addresses by which a proxy is known.
 func (l Listeners) equal(other Listeners) bool {
 	return maps.Equal(l.Masters, other.Masters) && slices.Equal(l.Sentinels, other.Sentinels)
 }
@@ -50,7 +57,10 @@ func (l Listeners) on(host string) Listeners {
 		given, port, _ := net.SplitHostPort(address)
 		return net.JoinHostPort(cmp.Or(given, host), port)
 	}
-	made := Listeners{Masters: map[string]string{}, Agree: l.Agree}
+	made := Listeners{Masters: map[string]string{}, Agree: l.Agree, Variants: maps.Clone(l.Variants), Secure: l.Secure}
+	for key, address := range l.Variants {
+		made.Variants[key] = complete(address)
+	}
 	for name, address := range l.Masters {
 		made.Masters[name] = complete(address)
 	}
@@ -64,7 +74,9 @@ func (l Listeners) on(host string) Listeners {
 func (l Listeners) usable() bool {
 	const maxNames = 2*config.MaxSentinelNames + 1 // with the default names
 	all := slices.AppendSeq(slices.Clone(l.Sentinels), maps.Values(l.Masters))
-	return len(l.Masters) <= maxNames && len(l.Sentinels) <= maxNames && !slices.ContainsFunc(all, func(address string) bool {
+	all = slices.AppendSeq(all, maps.Values(l.Variants))
+	isBounded := max(len(l.Masters), len(l.Sentinels), len(l.Secure)) <= maxNames && len(l.Variants) <= len(config.Variants)*maxNames
+	return isBounded && !slices.ContainsFunc(all, func(address string) bool {
 		host, port, _ := net.SplitHostPort(address)
 		_, err := strconv.ParseUint(port, 10, 16)
 		return err != nil || host == "" || !isWord(address)
@@ -124,8 +136,10 @@ func (e entry) place() string { return fmt.Sprint(e.Host, e.Masters) }
 func (e entry) seenFrom(host string) Listeners {
 	l := e.Listeners
 	if e.isElsewhere(host) {
-		l.Masters = maps.Clone(l.Masters)
-		maps.DeleteFunc(l.Masters, func(_, address string) bool { return tenure.IsLoopback(address) })
+		l.Masters, l.Variants = maps.Clone(l.Masters), maps.Clone(l.Variants)
+		for _, addresses := range []map[string]string{l.Masters, l.Variants} {
+			maps.DeleteFunc(addresses, func(_, address string) bool { return tenure.IsLoopback(address) })
+		}
 		if i := slices.IndexFunc(l.Sentinels, tenure.IsLoopback); i >= 0 {
 			l.Sentinels = l.Sentinels[:i] // their positions matter
 		}
@@ -265,7 +279,7 @@ func (r *roll) isNews(e entry) bool {
 	was := r.written
 	return was.Count == 0 || !e.equal(was.Listeners) || e.Host != was.Host || e.Away != was.Away || e.Leaving != was.Leaving ||
 		e.Agree != was.Agree || e.Agreed != was.Agreed || e.Patient != was.Patient || e.Stint != was.Stint || !slices.Equal(e.Ceded, was.Ceded) ||
-		e.Pulse != was.Pulse
+		e.Pulse != was.Pulse || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure)
 }
 
 // isDue reports whether this proxy should write an entry although it is no news.
