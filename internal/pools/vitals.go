@@ -1,0 +1,68 @@
+package pools
+
+import (
+	"slices"
+
+	"ringmain/health"
+	"ringmain/internal/pools/fleet"
+)
+
+// Vitals is what monitoring asks a Sentinel about some pools, as this proxy sees them at one moment.
+type Vitals struct {
+	// Serves is set if it can serve any key, and NodeDown if nobody serves the keys of some node.
+	Serves, NodeDown bool
+	// Waits is set if commands wait for a node that is down.
+	Waits bool
+	// Replicas is the lowest number of replicas in sync that any node has.
+	Replicas int
+	// Quorum is how many members the store needs. NoQuorum is set if a fleet cannot decide on a failover.
+	Quorum   int
+	NoQuorum bool
+}
+
+// Vitals returns those of the pools with these names, as far as they exist. Any goroutine may call it.
+func (all *Pools) Vitals(names []string) Vitals {
+	now, v := all.current.Load(), Vitals{Quorum: 1}
+	var replicas []int
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		p := now.pools[name]
+		if p == nil {
+			continue
+		}
+		v.Serves = v.Serves || p.reach().Serves
+		v.Waits = v.Waits || p.Config().MaxWait() > 0
+		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet {
+			v.Quorum = len(now.Config.Topology.Raft.Members)/2 + 1
+			v.NoQuorum = v.NoQuorum || !mayDecide(f)
+		}
+		l := p.Layout()
+		for slot, server := range l.Slots[:l.Primaries] {
+			s := p.checks.status(slot)
+			if server.Weight == 0 || s.rerouted {
+				continue
+			}
+			v.NodeDown = v.NodeDown || s.State == health.Down
+			n := len(s.replication.InSync())
+			if s.replication == nil && slot < len(l.Readers) { // others manage the replicas, so only those that answer reads are known
+				for _, reader := range l.Readers[slot] {
+					if k := int(reader) - l.First; l.IsReplica(k) && p.checks.status(k).State == health.Up {
+						n++
+					}
+				}
+			}
+			replicas = append(replicas, n)
+		}
+	}
+	if len(replicas) > 0 {
+		v.Replicas = slices.Min(replicas)
+	}
+	return v
+}
+
+// mayDecide reports whether a member's store answers. A follower only knows whether a majority of the servers confirms the plan.
+func mayDecide(f *fleet.Fleet) bool {
+	if s := f.State(); s != nil {
+		return s.StoreAnswers
+	}
+	return f.View().PermitSeconds > 0
+}
