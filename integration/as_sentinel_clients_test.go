@@ -25,6 +25,7 @@ var sentinelClients = map[string]func(ctx context.Context, name string, sentinel
 	"redis-rb":   countingProgram("/usr/bin/ruby", "ruby/sentinel.rb"),
 	"ioredis":    countingProgram("node", "node/sentinel.js"),
 	"node-redis": countingProgram("node", "node/sentinel.js"),
+	"Predis":     countingProgram("/usr/bin/php", "php/sentinel.php"),
 	"go-redis":   countWithGoRedis,
 	"rueidis":    countWithRueidis,
 }

@@ -14,11 +14,11 @@ import (
 	"ringmain/proxy/tenure"
 )
 
-// sentinelProxy is a Ringmain process with a listener for keys and one as a Sentinel.
+// sentinelProxy is a Ringmain process with a listener for keys, one as its replica, and one as a Sentinel.
 type sentinelProxy struct {
 	*redistest.Server
-	// keys and sentinel are the addresses that it announces, and probes is its admin.probe_address.
-	keys, sentinel, probes string
+	// keys, replica and sentinel are the addresses that it announces, and probes is its admin.probe_address.
+	keys, replica, sentinel, probes string
 	// sentinelListen is the address of the Sentinel listener itself, which sees those of its clients.
 	sentinelListen string
 }
@@ -34,7 +34,7 @@ type sentinelFleet struct {
 type fleetShape struct {
 	// cutsClients is set if the connections of clients cross the network, too.
 	cutsClients bool
-	// withoutSentinels leaves the Sentinel listeners out.
+	// withoutSentinels leaves the Sentinel and replica listeners out.
 	withoutSentinels bool
 	// agreeing is the number of members with `agree`. If all have it, the first is the one to which they send clients at 127.0.0.1.
 	agreeing int
@@ -71,6 +71,10 @@ func startSentinelFleet(t *testing.T, shape fleetShape) *sentinelFleet {
 		toKeys, toSentinel := redistest.StartRelay(t, sentinelListen), redistest.StartRelay(t, sentinelListen)
 		m := &sentinelProxy{keys: toKeys.Addr(), sentinel: toSentinel.Addr(), probes: redistest.FreeAddress(t), sentinelListen: sentinelListen}
 		second := fmt.Sprintf("{address: '%s', announce: '%s', mode: sentinel, agree: %v}", sentinelListen, m.sentinel, i < shape.agreeing)
+		replicaListen := redistest.FreeAddress(t)
+		toReplica := redistest.StartRelay(t, replicaListen)
+		m.replica = toReplica.Addr()
+		second += fmt.Sprintf(", {address: '%s', announce: '%s', mode: replica}", replicaListen, m.replica)
 		if shape.withoutSentinels {
 			second = ""
 		}
@@ -90,6 +94,7 @@ pools:
 		toKeys.SetTarget(m.Addr()) // its port is only known now
 		if shape.cutsClients {
 			f.network.Add(toKeys, m.Server)
+			f.network.Add(toReplica, m.Server)
 			f.network.Add(toSentinel, m.Server)
 		}
 		f.members = append(f.members, m)

@@ -63,6 +63,7 @@ if wants all; then
   need_file '/usr/share/rubygems-integration/all/gems/sidekiq-*' ruby-sidekiq
   need_file /usr/bin/php php-cli
   need_file '/usr/lib/php/*/redis.so' php-redis
+  need_file /usr/share/php/Predis php-predis
   need_file /usr/share/php/Malkusch/Lock php-malkusch-lock
   need_file /usr/share/php/Illuminate/Cache php-illuminate-cache
   need_file /usr/share/php/Illuminate/Redis php-illuminate-redis

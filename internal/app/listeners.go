@@ -89,6 +89,7 @@ func (a *App) serveListeners() {
 		}
 		return errors.Join(errs...)
 	})
+	a.background(a.watchVitals)
 	for i, settings := range a.settingsOfAll(a.cfg(), a.listeners) {
 		a.listeners[i].shared = local.NewListener(settings)
 		a.serve(a.listeners[i])
@@ -102,14 +103,31 @@ func (a *App) settingsOfAll(cfg *config.Config, list []*listener) (all []local.L
 	for name, i := range cfg.SentinelNames() {
 		names[i] = max(names[i], name)
 	}
+	masters := map[int]int{} // by replica
+	for i, variants := range cfg.SentinelVariants() {
+		for v, k := range variants {
+			names[k], masters[k] = names[i], i
+			if v == config.VariantTLSReplica {
+				masters[k] = variants[config.VariantTLS]
+			}
+		}
+	}
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
-			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, Users: a.users[accountsKey(i, l)], Announce: l.Announce})
+			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, TLS: l.Secure.On,
+				Users: a.users[accountsKey(i, l)], Announce: l.Announce})
 			rank++
 			continue
 		}
 		settings := a.listenerSettings(cfg, l)
 		settings.Office, settings.SentinelName = offices[i], names[i]
+		if l.IsReplica() {
+			k, isListed := masters[i]
+			if !isListed {
+				k = i
+			}
+			settings.ReplicaOf = announced(cfg.Listeners[k], list[k].Addr())
+		}
 		all = append(all, settings)
 	}
 	return all
@@ -122,7 +140,7 @@ func (a *App) listenerSettings(cfg *config.Config, l config.Listener) local.List
 		panic("unknown pool of listener " + l.Address)
 	}
 	return local.ListenerSettings{Scope: scope, Users: a.users[l.Pool], Guarded: len(cfg.Users) > 0, Announce: l.Announce,
-		Standalone: l.Mode == config.ModeStandalone}
+		Standalone: l.Mode == config.ModeStandalone || l.IsReplica()}
 }
 
 // serve accepts clients on a listener until it is stopped or closed.

@@ -28,13 +28,18 @@ type sentinels struct {
 	mu        sync.Mutex
 	names     map[string]namedListener
 	addresses []string // of the Sentinel listeners
+	secure    []int    // the positions of those with TLS
 	watches   map[pools.Charge]*runningWatch
 }
 
 // namedListener is the listener for which a name stands.
 type namedListener struct {
 	address string
-	watch   *presence.Watch // nil if it needs no tenures
+	// variants has the addresses of the name's further listeners, by presence.VariantKey.
+	variants map[string]string
+	watch    *presence.Watch // nil if it needs no tenures
+	pools    []string        // that its clients can use
+	vitals   vitals
 }
 
 type runningWatch struct {
@@ -43,7 +48,7 @@ type runningWatch struct {
 }
 
 // nameListeners gives the listeners their names in a configuration whose pools are in force. list has its listeners, in the same order. It
-// returns the Office of each, or nil.
+// returns the Office of each, or nil. A variant has that of the named listener.
 func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Office {
 	s := &a.sentinels
 	var unused []*runningWatch
@@ -56,38 +61,52 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.addresses = nil
+	s.addresses, s.secure = nil, nil
 	agree := false
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
+			if l.Secure.On {
+				s.secure = append(s.secure, len(s.addresses))
+			}
 			s.addresses = append(s.addresses, announced(l, list[i].Addr()))
 			agree = l.Agree
 		}
 	}
 	offices := make([]*tenure.Office, len(list))
-	masters, used := map[pools.Charge]map[string]string{}, map[pools.Charge][]string{}
+	told, used := map[pools.Charge]presence.Listeners{}, map[pools.Charge][]string{}
+	earlier, variants := s.names, cfg.SentinelVariants()
 	s.names = map[string]namedListener{}
 	for name, i := range cfg.SentinelNames() {
-		named := namedListener{address: announced(cfg.Listeners[i], list[i].Addr())}
-		if charge, names := a.pools.ChargeOf(cfg.Listeners[i]); charge.Pool != "" {
+		charge, names := a.pools.ChargeOf(cfg.Listeners[i])
+		named := namedListener{address: announced(cfg.Listeners[i], list[i].Addr()), variants: map[string]string{}, pools: names,
+			vitals: earlier[name].vitals}
+		named.vitals.take(a.pools.Vitals(names), time.Now())
+		if charge.Pool != "" {
 			named.watch = a.watchFor(charge)
 			offices[i] = named.watch.Office()
-			if masters[charge] == nil {
-				masters[charge] = map[string]string{}
+		}
+		for v, k := range variants[i] {
+			named.variants[presence.VariantKey(name, v)], offices[k] = announced(cfg.Listeners[k], list[k].Addr()), offices[i]
+		}
+		if charge.Pool != "" {
+			if used[charge] == nil {
+				told[charge] = presence.Listeners{Masters: map[string]string{}, Variants: map[string]string{}, Sentinels: s.addresses,
+					Secure: s.secure, Agree: agree}
 			}
-			masters[charge][name] = named.address
+			told[charge].Masters[name] = named.address
+			maps.Copy(told[charge].Variants, named.variants)
 			used[charge] = append(used[charge], names...)
 		}
 		s.names[name] = named
 	}
 	for charge, w := range s.watches {
-		if masters[charge] == nil {
+		if used[charge] == nil {
 			unused = append(unused, w)
 			delete(s.watches, charge)
 			continue
 		}
 		w.Office().SetPools(used[charge])
-		w.SetListeners(presence.Listeners{Masters: masters[charge], Sentinels: s.addresses, Agree: agree})
+		w.SetListeners(told[charge])
 	}
 	return offices
 }
@@ -129,17 +148,19 @@ func (a *App) publishNames() {
 	var bases []*tenure.Tenure
 	for _, name := range slices.Sorted(maps.Keys(s.names)) {
 		var standing presence.Standing
-		if w := s.names[name].watch; w != nil {
-			standing = w.Standing()
+		named := s.names[name]
+		if named.watch != nil {
+			standing = named.watch.Standing()
 		}
-		m := sentinel.Master{Name: name, CutOff: standing.CutOff, Own: proxyAt(a.incarnation, s.names[name].address, s.addresses, standing.Away)}
-		m.Roster = standing.Rosters[name]
+		own := presence.Peer{Incarnation: a.incarnation, Away: standing.Away, Listeners: presence.Listeners{
+			Masters: map[string]string{name: named.address}, Variants: named.variants, Sentinels: s.addresses, Secure: s.secure}}
+		m := sentinel.Master{Name: name, CutOff: standing.CutOff, Own: proxyFor(name, own), Roster: standing.Rosters[name], Health: named.vitals.health}
 		if standing.Basis != nil && !slices.Contains(bases, standing.Basis) {
 			bases = append(bases, standing.Basis)
 		}
 		for _, p := range standing.Peers {
-			if address, has := p.Masters[name]; has {
-				m.Others = append(m.Others, proxyAt(p.Incarnation, address, p.Sentinels, p.Away))
+			if _, has := p.Masters[name]; has {
+				m.Others = append(m.Others, proxyFor(name, p))
 			}
 		}
 		masters = append(masters, m)
@@ -153,9 +174,14 @@ func (a *App) publishNames() {
 	}
 }
 
-func proxyAt(id, address string, sentinels []string, away bool) sentinel.Proxy {
-	p := sentinel.Proxy{ID: id, Address: sentinel.ParseAddress(address), Away: away}
-	for _, at := range sentinels {
+// proxyFor returns what Sentinel clients of a name are told about a proxy that has it.
+func proxyFor(name string, peer presence.Peer) sentinel.Proxy {
+	variant := func(v config.Variant) sentinel.Address {
+		return sentinel.ParseAddress(peer.Variants[presence.VariantKey(name, v)])
+	}
+	p := sentinel.Proxy{ID: peer.Incarnation, Address: sentinel.ParseAddress(peer.Masters[name]), Away: peer.Away, Secure: peer.Secure,
+		Replica: variant(config.VariantReplica), TLS: variant(config.VariantTLS), TLSReplica: variant(config.VariantTLSReplica)}
+	for _, at := range peer.Sentinels {
 		p.Sentinels = append(p.Sentinels, sentinel.ParseAddress(at))
 	}
 	return p

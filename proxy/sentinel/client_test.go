@@ -79,7 +79,7 @@ func (f *fixture) setAway(members string) {
 	proxy := func(id, host string) Proxy {
 		return Proxy{ID: id, Address: Address{host, "6380"}, Sentinels: []Address{{host, "26379"}}, Away: strings.Contains(members, id)}
 	}
-	m := Master{Name: "main", Own: proxy("1", ""), Others: []Proxy{proxy("2", "10.0.0.2"), proxy("3", "10.0.0.3")}}
+	m := Master{Name: "main", Own: proxy("1", ""), Others: []Proxy{proxy("2", "10.0.0.2"), proxy("3", "10.0.0.3")}, Health: Health{Replicas: 1}}
 	m.CutOff = m.Own.Away
 	f.directory.Set([]Master{m})
 	f.Refresh()

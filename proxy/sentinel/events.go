@@ -78,23 +78,45 @@ func (c *Client) announceSwitches(earlier, m *Master) {
 	if c.subscriptions() == 0 || c.ended {
 		return
 	}
-	for _, left := range m.departures(earlier, c.remote, c.host()) {
-		c.announceSwitch(m, left)
+	left := m.departures(earlier, c.remote, c.host(), c.settings().TLS)
+	for _, p := range left {
+		c.announceSwitch(m, p)
 	}
-}
-
-// announceSwitch tells a subscriber to leave an address. node-redis only reacts to +sdown.
-func (c *Client) announceSwitch(m *Master, left Address) {
-	if c.ended {
+	c.announceReplicas(m, earlier.named(c.remote), left)
+	if len(c.out) == 0 {
 		return
 	}
-	from, to := left.on(c.host()), c.addressOf(m)
-	c.publish("+sdown", fmt.Sprintf("master %s %s %s", m.Name, from.Host, from.Port))
-	c.publish("+switch-master", fmt.Sprintf("%s %s %s %s %s", m.Name, from.Host, from.Port, to.Host, to.Port))
 	c.conn.Write(c.out)
 	c.out = nil
 	if c.conn.Buffered() > maxUnread+maxEvents {
 		c.End()
+	}
+}
+
+// announceSwitch tells a subscriber to leave a proxy. node-redis only reacts to +sdown.
+func (c *Client) announceSwitch(m *Master, left Proxy) {
+	from, _ := c.listenersOf(left)
+	to := c.addressOf(m)
+	c.publish("+sdown", fmt.Sprintf("master %s %s %s", m.Name, from.Host, from.Port))
+	c.publish("+switch-master", fmt.Sprintf("%s %s %s %s %s", m.Name, from.Host, from.Port, to.Host, to.Port))
+}
+
+// announceReplicas tells a subscriber to leave the replicas of the proxy that was named and of those that have left, and about a new one.
+// rueidis keeps its replica after a +switch-master.
+func (c *Client) announceReplicas(m *Master, was Proxy, left []Proxy) {
+	master, replica := c.listenersOf(m.named(c.remote))
+	announce := func(channel string, at Address) {
+		c.publish(channel, fmt.Sprintf("slave %s %s %s @ %s %s %s", at, at.Host, at.Port, m.Name, master.Host, master.Port))
+	}
+	told := []Address{{}, replica}
+	for _, p := range append(left, was) {
+		if _, at := c.listenersOf(p); !slices.Contains(told, at) {
+			told = append(told, at)
+			announce("+sdown", at)
+		}
+	}
+	if _, before := c.listenersOf(was); replica != before && replica != (Address{}) {
+		announce("+slave", replica)
 	}
 }
 

@@ -2,7 +2,6 @@ package sentinel
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,13 +28,24 @@ func named(answer func(*Client, *Master)) func(*Client, [][]byte) {
 	}
 }
 
+// listenersOf returns the addresses of a proxy for this client. replica is zero if it has none.
+func (c *Client) listenersOf(p Proxy) (master, replica Address) {
+	if master, replica = p.listeners(c.settings().TLS); replica != (Address{}) {
+		replica = replica.on(c.host())
+	}
+	return master.on(c.host()), replica
+}
+
 // addressOf returns the address to which this client is sent.
-func (c *Client) addressOf(m *Master) Address { return m.named(c.remote).Address.on(c.host()) }
+func (c *Client) addressOf(m *Master) Address {
+	master, _ := c.listenersOf(m.named(c.remote))
+	return master
+}
 
 // peers returns the other proxies that have a Sentinel listener for this client.
 func (c *Client) peers(m *Master) []Proxy {
 	return slices.DeleteFunc(slices.Clone(m.Others), func(p Proxy) bool {
-		_, has := p.sentinel(c.settings().SentinelRank)
+		_, has := p.sentinel(c.settings().SentinelRank, c.settings().TLS)
 		return !has
 	})
 }
@@ -60,17 +70,28 @@ func (c *Client) masters([][]byte) {
 func (c *Client) master(m *Master) {
 	c.instance(m.Name, c.addressOf(m), m.named(c.remote).ID, "master", m.isDown(c.remote),
 		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0",
-		"config-epoch", strconv.FormatUint(c.loop.view.Epoch, 10), "num-slaves", "1", "num-other-sentinels", strconv.Itoa(len(c.peers(m))),
-		"quorum", "1", "failover-timeout", "180000", "parallel-syncs", "1")
+		"config-epoch", strconv.FormatUint(c.loop.view.Epoch, 10), "num-slaves", strconv.Itoa(m.Health.Replicas),
+		"num-other-sentinels", strconv.Itoa(len(c.peers(m))), "quorum", strconv.Itoa(max(1, m.Health.Quorum)),
+		"failover-timeout", "180000", "parallel-syncs", "1")
 }
 
-// replicas lists the named proxy as its own replica, because some clients fail on an empty list.
-func (c *Client) replicas(m *Master) {
-	at := c.addressOf(m)
+// replicas answers SENTINEL REPLICAS. Without a replica listener, it lists the master, because some clients fail on an empty list.
+func (c *Client) replicas(m *Master) { c.listReplica(m, "slave") }
+
+// slaves answers SENTINEL SLAVES. It marks a master in the list as down, so that Predis reads from it without expecting a replica.
+func (c *Client) slaves(m *Master) { c.listReplica(m, "o_down,slave") }
+
+// listReplica lists the replica listener of the named proxy, or else its master with the flags standIn.
+func (c *Client) listReplica(m *Master, standIn string) {
+	p, flags := m.named(c.remote), "slave"
+	master, at := c.listenersOf(p)
+	if at == (Address{}) {
+		at, flags = master, standIn
+	}
 	c.out = redcon.AppendArray(c.out, 1)
-	c.instance(net.JoinHostPort(at.Host, at.Port), at, m.named(c.remote).ID, "slave", m.isDown(c.remote),
+	c.instance(at.String(), at, p.ID, flags, m.isDown(c.remote),
 		"info-refresh", "0", "role-reported", "slave", "role-reported-time", "0",
-		"master-link-down-time", "0", "master-link-status", "ok", "master-host", at.Host, "master-port", at.Port,
+		"master-link-down-time", "0", "master-link-status", "ok", "master-host", master.Host, "master-port", master.Port,
 		"slave-priority", "100", "slave-repl-offset", "0", "replica-announced", "1")
 }
 
@@ -78,12 +99,17 @@ func (c *Client) sentinels(m *Master) {
 	peers := c.peers(m)
 	c.out = redcon.AppendArray(c.out, len(peers))
 	for _, p := range peers {
-		at, _ := p.sentinel(c.settings().SentinelRank)
+		at, _ := p.sentinel(c.settings().SentinelRank, c.settings().TLS)
 		c.instance(p.ID, at, p.ID, "sentinel", p.Away, "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 	}
 }
 
 func (c *Client) checkQuorum(m *Master) {
+	if m.Health.NoQuorum { // without the store, a member knows of no other
+		c.fail("NOQUORUM 1 usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master. " +
+			"Not enough available Sentinels to reach the majority and authorize a failover")
+		return
+	}
 	usable := 1 + len(slices.DeleteFunc(c.peers(m), func(p Proxy) bool { return p.Away }))
 	c.out = redcon.AppendString(c.out, fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }
@@ -108,11 +134,12 @@ func (c *Client) sentinelSection() string {
 		"sentinel_scripts_queue_length:0\r\nsentinel_simulate_failure_flags:0\r\n", len(c.loop.view.Masters))
 	for i := range c.loop.view.Masters {
 		m, status := &c.loop.view.Masters[i], "ok"
-		if m.isDown(c.remote) {
+		if m.isDown(c.remote) || m.Health.NodeDown || m.Health.Unserved {
 			status = "sdown"
 		}
 		at := c.addressOf(m)
-		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s:%s,slaves=1,sentinels=%d\r\n", i, m.Name, status, at.Host, at.Port, 1+len(c.peers(m)))
+		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d\r\n", i, m.Name, status, at.Host, at.Port,
+			m.Health.Replicas, 1+len(c.peers(m)))
 	}
 	return b.String()
 }

@@ -25,7 +25,7 @@ var sentinelCommands = map[string]handler{
 	"primary":                  {arity: 3, run: named((*Client).master), since: "8.0.0", summary: "The same as MASTER"},
 	"replicas":                 {arity: 3, run: named((*Client).replicas), since: "5.0.0", summary: "Lists where clients that want a replica of a name can read"},
 	"sentinels":                {arity: 3, run: named((*Client).sentinels), since: "2.8.4", summary: "Lists the other members that serve a name"},
-	"slaves":                   {arity: 3, run: named((*Client).replicas), since: "2.8.0", summary: "The same as REPLICAS"},
+	"slaves":                   {arity: 3, run: named((*Client).slaves), since: "2.8.0", summary: "Like REPLICAS, but a master in the list is marked as down"},
 
 	"debug":                   refusedSince("7.0.0"),
 	"failover":                refusedSince("2.8.4"),

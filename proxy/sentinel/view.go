@@ -25,7 +25,10 @@ func ParseAddress(text string) Address {
 // on fills in a missing host.
 func (a Address) on(host string) Address { return Address{cmp.Or(a.Host, host), a.Port} }
 
-func (a Address) isLoopback() bool { return tenure.IsLoopback(net.JoinHostPort(a.Host, a.Port)) }
+// String returns host:port.
+func (a Address) String() string { return net.JoinHostPort(a.Host, a.Port) }
+
+func (a Address) isLoopback() bool { return tenure.IsLoopback(a.String()) }
 
 // Proxy is one proxy that serves a name.
 type Proxy struct {
@@ -33,15 +36,30 @@ type Proxy struct {
 	ID string
 	// Address is that of the listener for which the name stands.
 	Address Address
-	// Sentinels has its Sentinel listeners, in the order of its configuration.
+	// Replica, TLS and TLSReplica are those of the name's variants (see config.Variant), or zero.
+	Replica, TLS, TLSReplica Address
+	// Sentinels has its Sentinel listeners, in the order of its configuration. Secure has the positions of those known to have TLS.
 	Sentinels []Address
+	Secure    []int
 	// Away is set if its clients should use another proxy.
 	Away bool
 }
 
-// sentinel returns the address of the proxy's Sentinel listener that corresponds to listener number rank of this proxy.
-func (p Proxy) sentinel(rank int) (Address, bool) {
-	if rank >= len(p.Sentinels) {
+// listeners returns the master and the replica for a client that asks with or without TLS. replica is zero if there is none.
+func (p Proxy) listeners(hasTLS bool) (master, replica Address) {
+	if hasTLS && p.TLS != (Address{}) {
+		return p.TLS, p.TLSReplica
+	}
+	return p.Address, p.Replica
+}
+
+// sentinel returns the address of the proxy's Sentinel listener that corresponds to listener number rank of this proxy. If that has TLS, so
+// has the result, where possible.
+func (p Proxy) sentinel(rank int, hasTLS bool) (Address, bool) {
+	if hasTLS && len(p.Secure) > 0 && !slices.Contains(p.Secure, rank) {
+		rank = p.Secure[0]
+	}
+	if rank < 0 || rank >= len(p.Sentinels) {
 		return Address{}, false
 	}
 	return p.Sentinels[rank], true
@@ -57,13 +75,25 @@ type Master struct {
 	CutOff bool
 	// Roster is nil unless the members agree.
 	Roster *tenure.Roster
+	Health Health
+}
+
+// Health is this proxy's view of the pools behind a name, for monitoring.
+type Health struct {
+	// NodeDown is set if a node has been down for a while, and Unserved if this proxy has served no key at all.
+	NodeDown, Unserved bool
+	// Replicas is the lowest number of replicas in sync that any node has.
+	Replicas int
+	// Quorum is how many members a failover needs. NoQuorum is set if none can be decided now.
+	Quorum   int
+	NoQuorum bool
 }
 
 // named returns the proxy to which a client at a host:port is sent.
 func (m *Master) named(client string) Proxy {
 	if m.Roster != nil {
 		if member, ok := m.Roster.Named(client); ok {
-			return Proxy{ID: member.ID, Address: ParseAddress(member.Address)}
+			return m.proxyOf(member)
 		}
 	}
 	isAlternative := func(p Proxy) bool { return !p.Away && (m.Roster == nil || !p.Address.isLoopback()) }
@@ -73,28 +103,51 @@ func (m *Master) named(client string) Proxy {
 	return m.Own
 }
 
-// isDown reports whether no proxy is known that could serve a client.
-func (m *Master) isDown(client string) bool { return m.CutOff && m.named(client).Away }
+// proxyOf returns a member of the roster, with the addresses that all members tell.
+func (m *Master) proxyOf(member tenure.Member) (p Proxy) {
+	if i := slices.IndexFunc(m.Others, func(p Proxy) bool { return p.ID == member.ID }); i >= 0 {
+		p = m.Others[i]
+	} else if member.ID == m.Own.ID {
+		p = m.Own
+	}
+	p.ID, p.Address, p.Away = member.ID, ParseAddress(member.Address), false
+	for _, at := range []*Address{&p.Replica, &p.TLS, &p.TLSReplica} {
+		if *at != (Address{}) && m.Roster.Host.IsValid() {
+			*at = at.on(m.Roster.Host.String())
+		}
+	}
+	return p
+}
 
-// departures returns the addresses that a client must leave since the earlier state of the same name. host is where it has reached this
+// isDown reports whether no proxy is known that could serve a client. The Health of one that is away says nothing about its substitute.
+func (m *Master) isDown(client string) bool {
+	if m.Own.Away && !m.named(client).Away {
+		return false
+	}
+	return m.CutOff && m.Own.Away || m.Health.Unserved
+}
+
+// departures returns the proxies that a client must leave since the earlier state of the same name. host is where it has reached this
 // proxy.
-func (m *Master) departures(earlier *Master, client, host string) (left []Address) {
+func (m *Master) departures(earlier *Master, client, host string, hasTLS bool) (left []Proxy) {
 	was, now := earlier.named(client), m.named(client)
+	from, _ := was.listeners(hasTLS)
+	to, _ := now.listeners(hasTLS)
 	switch {
 	case now.Away:
 		return nil
-	case m.Roster != nil && was.Address.on(host) != now.Address.on(host):
-		return []Address{was.Address}
+	case m.Roster != nil && from.on(host) != to.on(host):
+		return []Proxy{was}
 	case m.Roster != nil:
 		return nil
 	}
 	if was.ID == earlier.Own.ID && now.ID != m.Own.ID {
-		left = append(left, was.Address)
+		left = append(left, was)
 	}
 	for _, was := range earlier.Others {
 		stays := func(p Proxy) bool { return p.Address == was.Address && !p.Away }
 		if !was.Away && !slices.ContainsFunc(m.Others, stays) && was.Address != now.Address {
-			left = append(left, was.Address)
+			left = append(left, was)
 		}
 	}
 	return left
