@@ -66,12 +66,21 @@ func Grow(dir string, hosts []string) (*Setup, error) {
 // acceptUsers matches the line of a Sentinel listener that lets applications log in with their own password.
 var acceptUsers = regexp.MustCompile(`(?m)^ +accept_users: true\b.*\n`)
 
+// replicaMode matches a listener with that mode in any style, but not in a comment. replicaListener matches the generated one.
+var (
+	replicaMode     = regexp.MustCompile(`(?mi)^[^#\n]*\bmode: *["']?replica\b`)
+	replicaListener = regexp.MustCompile(`(?m)^.*\bmode: replica}.*\n`)
+)
+
 // listenersLike returns the listeners of a new host. They offer no more than those in the text of an earlier machine, so that clients
 // find the same on all machines.
 func listenersLike(earlier, host string) string {
 	text := listenersOf(host)
 	if !acceptUsers.MatchString(earlier) {
 		text = acceptUsers.ReplaceAllString(text, "")
+	}
+	if !replicaMode.MatchString(earlier) {
+		text = replicaListener.ReplaceAllString(text, "")
 	}
 	return text
 }

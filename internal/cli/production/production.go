@@ -100,7 +100,8 @@ func (s *Setup) IsMember(host string) bool {
 
 // listenersOf returns the beginning of a host's configFile.
 func listenersOf(host string) string {
-	return render("listeners.yaml", "@HOST@", host, "@CLIENTS@", quotedAddress(host, 6380), "@SENTINEL@", quotedAddress(host, 26379))
+	return render("listeners.yaml", "@HOST@", host, "@CLIENTS@", quotedAddress(host, 6380), "@REPLICA@", quotedAddress(host, 6381),
+		"@SENTINEL@", quotedAddress(host, 26379))
 }
 
 // addMachine gives a host a copy of the common files, and its own ones. listeners is the beginning of its configFile, and shared the

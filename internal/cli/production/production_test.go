@@ -217,6 +217,7 @@ func TestGrowingAddsNoSettingThatTheFirstMachineLacks(t *testing.T) {
 			for _, host := range three {
 				edit(t, filepath.Join(dir, host, configFile), "strict_keys: true", "")
 				edit(t, filepath.Join(dir, host, configFile), "accept_users: true", "")
+				edit(t, filepath.Join(dir, host, configFile), `- {address: ":6381"`, `# - {address: ":6381"`)
 			}
 		}
 		grown, err := Grow(dir, []string{"db4"})
@@ -227,7 +228,8 @@ func TestGrowingAddsNoSettingThatTheFirstMachineLacks(t *testing.T) {
 		for _, host := range grown.Hosts {
 			c := configOf(t, dir, host)
 			acceptsUsers := slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.AcceptUsers })
-			if c.Pools["main"].StrictKeys == isEarlier || acceptsUsers == isEarlier {
+			_, hasReplica := c.SentinelVariants()[0][config.VariantReplica]
+			if c.Pools["main"].StrictKeys == isEarlier || acceptsUsers == isEarlier || hasReplica == isEarlier {
 				t.Errorf("from an earlier release: %t; %s has this file:\n%s", isEarlier, host, grown.folders[host][configFile].text)
 			}
 		}

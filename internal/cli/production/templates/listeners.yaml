@@ -4,6 +4,7 @@ listeners:
   - address: ":6380"      # for clients
     announce: @CLIENTS@
     mode: standalone      # like a plain Redis; remove this line for cluster clients
+  - {address: ":6381", announce: @REPLICA@, mode: replica}   # for Sentinel clients that ask for a replica
   - address: ":26379"     # tells Sentinel clients which proxy to use, as the master "mymaster"
     announce: @SENTINEL@
     mode: sentinel
