@@ -28,6 +28,8 @@ var sentinelClients = map[string]func(ctx context.Context, name string, sentinel
 	"Predis":     countingProgram("/usr/bin/php", "php/sentinel.php"),
 	"go-redis":   countWithGoRedis,
 	"rueidis":    countWithRueidis,
+
+	"rueidis-keepalive": countWithRueidis,
 }
 
 func countingProgram(interpreter, file string) func(context.Context, string, []string) string {

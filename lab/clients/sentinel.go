@@ -9,9 +9,13 @@ import (
 )
 
 // countThroughSentinels increments the key name with rueidis in Sentinel mode, until the process is killed. It only returns if the
-// client cannot start.
+// client cannot start. It has the default settings, except that "rueidis-keepalive" pings its sentinel, and so notices a silent one.
 func countThroughSentinels(name string, sentinels []string) error {
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: sentinels, ClientName: name, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}})
+	options := rueidis.ClientOption{InitAddress: sentinels, ClientName: name, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"}}
+	if name == "rueidis-keepalive" {
+		options.Sentinel.Dialer.KeepAlive = time.Second
+	}
+	c, err := rueidis.NewClient(options)
 	if err != nil {
 		return err
 	}
