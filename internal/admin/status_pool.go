@@ -37,6 +37,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkRestarts(r)
 	d.checkFleet()
 	d.checkFollowing()
+	d.checkScripts()
 	d.checkMove(r)
 	d.checkWaits()
 	d.checkFormat()

@@ -19,6 +19,7 @@ func (idleClients) Scripts() []string                                    { retur
 func (idleClients) TakePairs() map[scripts.Pair]scripts.MixedSource      { return nil }
 func (idleClients) TakeFamilies() map[scripts.Family]scripts.MixedSource { return nil }
 func (idleClients) TakeNeeds() map[scripts.Need]bool                     { return nil }
+func (idleClients) TakeMisplaced() map[scripts.Misplaced]bool            { return nil }
 func (idleClients) TakeSites() map[scripts.Site]bool                     { return nil }
 
 // consentScene is a durable pool on one of three servers, whose operator has confirmed the change to two.

@@ -43,7 +43,7 @@ func (p *pool) state() api.PoolState {
 	}
 	pool.Outlook, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Retries, outlook.Unconfirmed
 	pool.Format, pool.AllowedFormat = p.formats()
-	pool.Recorded = p.recorded()
+	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {

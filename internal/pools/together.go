@@ -30,6 +30,8 @@ type Clients interface {
 	TakeFamilies() map[scripts.Family]scripts.MixedSource
 	// TakeSites returns the nodes on which scripts may have used strays since the previous call.
 	TakeSites() map[scripts.Site]bool
+	// TakeMisplaced returns the scripts that have used keys on the wrong node since the previous call.
+	TakeMisplaced() map[scripts.Misplaced]bool
 	// TakeNeeds returns the requests that have needed all their keys on one node since the previous call.
 	TakeNeeds() map[scripts.Need]bool
 }
@@ -43,10 +45,11 @@ const (
 
 // together is what a process knows about keys that are used together. It outlives the versions of a pool.
 type together struct {
-	memory   cost.Memory
-	sites    siteMemory
-	consents consents
-	anchors  anchorSamples
+	memory    cost.Memory
+	sites     siteMemory
+	misplaced misplacedMemory
+	consents  consents
+	anchors   anchorSamples
 
 	mu    sync.Mutex // guards the next fields, and is never held while a server is asked
 	notes map[string]noted
@@ -115,6 +118,7 @@ func (all *Pools) takePairs() {
 		all.together.memory.AddFamilies(all.clients.TakeFamilies(), all.world.Now())
 		all.together.memory.AddNeeds(all.clients.TakeNeeds(), all.world.Now())
 		all.together.sites.add(all.clients.TakeSites(), all.world.Now())
+		all.addMisplaced(all.clients.TakeMisplaced())
 	}
 }
 

@@ -162,7 +162,7 @@ func checkFunction(a *analysis, rule guardRule) string {
 	if rule.OnlyFlushes {
 		return "local function check(name) " + rule.Barred.barCheck() + "end "
 	}
-	c, lookUp, verdict := keyChecks, "", fmt.Sprintf(luaReport, rule.tagOf("k"))
+	c, lookUp, verdict := keyChecks, "", fmt.Sprintf(luaReport, rule.tagOf("k"))+rule.doubtCode()
 	switch {
 	case rule.Keyless && rule.Spread == "":
 		c = keylessChecks
@@ -232,23 +232,33 @@ const reportMark = "__ringmain:uses "
 // MaxReport is more than the size of a report, in bytes.
 const MaxReport = 256
 
+// report is what a guard that does not refuse says about a call.
+type report struct {
+	// use is the first command that has broken the rule, followed by a space and its key, or nil if there is no report.
+	use []byte
+	// words has the beginnings of all such keys.
+	words [][]byte
+	// hasDoubt is set if the guard has added doubtWord.
+	hasDoubt bool
+}
+
 // cutReport separates a guard's report from the script's own reply. It only needs the first MaxReport bytes of the reply.
-// use is the first command that has broken the rule, followed by its key, or nil if there is no report. words has the beginnings of
-// all such keys. protocol is the version of RESP. The results may be slices of reply.
-func cutReport(reply []byte, protocol int) (own, use []byte, words [][]byte) {
+// protocol is the version of RESP. The results may be slices of reply.
+func cutReport(reply []byte, protocol int) (own []byte, r report) {
 	if len(reply) < len("*2\r\n") || reply[0] != '*' {
-		return reply, nil, nil
+		return reply, report{}
 	}
 	rest, found := bytes.CutPrefix(reply[len("*2"):], []byte("\r\n+"+reportMark))
 	if !found {
-		return reply, nil, nil
+		return reply, report{}
 	}
-	use, own, _ = bytes.Cut(rest, []byte("\r\n"))
+	line, own, _ := bytes.Cut(rest, []byte("\r\n"))
 	if reply[1] == '1' { // nil ends a Lua array
 		own = resp.AppendNull(nil, protocol)
 	}
-	fields := bytes.Split(use, []byte("\t"))
-	return own, bytes.TrimSpace(fields[0]), fields[1:]
+	fields := bytes.Split(line, []byte("\t"))
+	words := slices.DeleteFunc(fields[1:], func(word []byte) bool { return string(word) == doubtWord })
+	return own, report{use: fields[0], words: words, hasDoubt: len(words) < len(fields)-1}
 }
 
 // renameScript replaces the digest of a guarded script in an error reply by the name that the client knows.

@@ -42,6 +42,8 @@ type MixedList struct {
 	Families Families
 	// Sites has the nodes of the latest scripts that may use strays.
 	Sites Sites
+	// Misplaced has the latest scripts that have used keys on the wrong node.
+	Misplaced MisplacedScripts
 	// Needs has the latest requests that have needed all their keys on one node.
 	Needs Needs
 }

@@ -1,11 +1,9 @@
 package scripts
 
 import (
-	"maps"
+	"math"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
@@ -51,42 +49,14 @@ func (need Need) Fit(n, limit int) Need {
 	return need
 }
 
-// Needs collects needs until Take is called. The zero value is ready. Any goroutine may use it. Only a new need takes a lock.
-type Needs struct {
-	mu   sync.Mutex                    // for changes of seen
-	seen atomic.Pointer[map[Need]bool] // the map is immutable
-}
+// Needs collects needs until Take is called.
+type Needs struct{ takeSet[Need] }
 
-// Take returns the needs since the previous call.
-func (n *Needs) Take() map[Need]bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	taken := n.load()
-	n.seen.Store(nil)
-	return taken
-}
-
-func (n *Needs) load() map[Need]bool {
-	if m := n.seen.Load(); m != nil {
-		return *m
-	}
-	return nil
-}
-
-// Add adds a need.
+// Add adds a need. Need.Fit limits their number.
 func (n *Needs) Add(need Need) {
-	seen := n.load()
-	if seen[need] {
-		return
+	if seen := n.load(); !seen[need] {
+		n.addUpTo(math.MaxInt, need.Fit(len(seen), maxNeeds))
 	}
-	if need = need.Fit(len(seen), maxNeeds); seen[need] {
-		return
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	next := map[Need]bool{need: true}
-	maps.Copy(next, n.load())
-	n.seen.Store(&next)
 }
 
 // NoteNeed adds the Need of a command on its own, or in a transaction. It does not keep start.

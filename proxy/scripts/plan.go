@@ -217,9 +217,13 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 	if plan.Called != nil || !g.known.generated(script) {
 		plan.Original = script
 	}
+	finder, place := c.Finder, keys.Place
 	plan.Edit = func(reply []byte) []byte {
-		own, use, words := cutReport(reply, s.Client().Protocol)
-		if use != nil {
+		own, r := cutReport(reply, s.Client().Protocol)
+		if use, words := bytes.TrimSpace(r.use), r.words; r.use != nil {
+			if r.showsMisplaced(finder, place, rule.Several) {
+				s.Checker().Counter.List.Misplaced.addUpTo(maxMisplaced, Misplaced{pool, script.Digest})
+			}
 			sites.add(site)
 			s.Checker().Counter.List.Pairs.add(pool, nil, nil, metric.MixedScript, script.Digest[:])
 			families := &s.Checker().Counter.List.Families

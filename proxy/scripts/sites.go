@@ -2,9 +2,7 @@ package scripts
 
 import (
 	"bytes"
-	"maps"
-	"sync"
-	"sync/atomic"
+	"math"
 
 	"ringmain/proxy/locate"
 )
@@ -13,40 +11,17 @@ import (
 // such keys only there, even if they belong to other nodes.
 type Site struct{ Pool, Node string }
 
-// Sites collects sites until Take is called. The zero value is ready. Any goroutine may use it. Only a new site takes a lock.
-type Sites struct {
-	mu   sync.Mutex                    // for changes of seen
-	seen atomic.Pointer[map[Site]bool] // the map is immutable
-}
-
-// Take returns the sites since the previous call.
-func (s *Sites) Take() map[Site]bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	taken := s.load()
-	s.seen.Store(nil)
-	return taken
-}
-
-func (s *Sites) load() map[Site]bool {
-	if m := s.seen.Load(); m != nil {
-		return *m
-	}
-	return nil
-}
+// Sites collects sites until Take is called.
+type Sites struct{ takeSet[Site] }
 
 // lacks reports whether add would change anything. It ignores the zero Site.
 func (s *Sites) lacks(site Site) bool { return site != Site{} && !s.load()[site] }
 
+// add never drops a site, because rehome relies on them. The nodes limit their number.
 func (s *Sites) add(site Site) {
-	if !s.lacks(site) {
-		return
+	if s.lacks(site) {
+		s.addUpTo(math.MaxInt, site)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	next := map[Site]bool{site: true}
-	maps.Copy(next, s.load())
-	s.seen.Store(&next)
 }
 
 // siteOf returns where a call with these keys runs, or the zero Site if it has none. With several servers, such a script gets no keys.

@@ -31,3 +31,6 @@ func (p *Peers) TakeSites() map[scripts.Site]bool { return p.mixedKeys.Sites.Tak
 
 // TakeNeeds returns the requests since the previous call that have needed all their keys on one node.
 func (p *Peers) TakeNeeds() map[scripts.Need]bool { return p.mixedKeys.Needs.Take() }
+
+// TakeMisplaced returns the scripts that have used keys on the wrong node since the previous call.
+func (p *Peers) TakeMisplaced() map[scripts.Misplaced]bool { return p.mixedKeys.Misplaced.Take() }

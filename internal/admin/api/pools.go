@@ -50,6 +50,8 @@ type PoolState struct {
 	NoUndrain string `json:"no_undrain,omitempty"`
 	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
 	Recorded []string `json:"recorded,omitempty"`
+	// MisplacedScripts has the digests of up to eight scripts that have used undeclared keys of other nodes within a day, or probably have.
+	MisplacedScripts []string `json:"misplaced_scripts,omitempty"`
 	// Outsiders has the proxies that use the servers without following the plan. Only the members of a fleet search for them.
 	Outsiders []Outsider `json:"outsiders,omitempty"`
 	// Dissenters has up to eight proxies that place the pool's keys differently on its servers. Only pools that list their servers and are

@@ -1,0 +1,19 @@
+package admin
+
+// checkScripts finds scripts that have used keys on the wrong node.
+func (d *poolFindings) checkScripts() {
+	if len(d.MisplacedScripts) == 0 {
+		return
+	}
+	var names []string
+	for _, digest := range d.MisplacedScripts {
+		names = append(names, digest[:min(len(digest), 8)])
+	}
+	subject := "Script " + names[0] + " in pool " + d.Name + " has"
+	if len(names) > 1 {
+		subject = "Scripts " + enumerate(names) + " in pool " + d.Name + " have"
+	}
+	d.add(levelWarning, "misplaced_scripts", subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
+		"Set the pool's `strict_keys`, so that such a call fails, or a narrower `spread` that keeps these keys together. `ringmain plan` names a key. "+
+			runbook("A script uses keys on the wrong node"))
+}
