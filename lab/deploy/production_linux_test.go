@@ -125,7 +125,7 @@ func checkInstallation(s *site) {
 		`ssh db1 systemd-analyze verify --man=no ringmain.service ringmain-server@7001.service`: `^$`,
 		`ssh db1 'cd /etc/ringmain; stat -c "%a %U" *password raft.key server-login.conf'`:      `^(600 ringmain\n){5}600 ringmain-server\n$`,
 		`ssh db2 ringmain check --servers --config /etc/ringmain/config.yaml && echo passed`:    `passed\n$`,
-		`for port in 6380 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:                  `^(NOAUTH .*\n+){3}$`,
+		`for port in 6380 6381 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:             `^(NOAUTH .*\n+){4}$`,
 		`redis-cli -h db1 -p 9380 PING || true`:                                                 `Connection refused`,
 		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                   `this machine is db1 .* for db2 .*\nrefused\n$`,
 		`scp -rp production/db2 db2:

@@ -93,7 +93,7 @@ func (s *sentences) listener(c config.Change) {
 	if address, ok := elementOf(c.Path, "listeners", ".pool"); ok {
 		s.add("Clients of %s are disconnected, because they use another pool from now on.", address)
 	}
-	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && c.After == config.ModeStandalone {
+	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && (c.After == config.ModeStandalone || c.After == config.ModeReplica) {
 		s.add("Cluster clients can no longer use %s.", address)
 	}
 	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && strings.Contains(c.Before+c.After, config.ModeSentinel) {
