@@ -34,8 +34,8 @@ type sentinelFleet struct {
 type fleetShape struct {
 	// cutsClients is set if the connections of clients cross the network, too.
 	cutsClients bool
-	// withoutSentinels leaves the Sentinel and replica listeners out.
-	withoutSentinels bool
+	// withoutSentinels leaves the Sentinel and replica listeners out, and withoutReplicas only the latter.
+	withoutSentinels, withoutReplicas bool
 	// agreeing is the number of members with `agree`. If all have it, the first is the one to which they send clients at 127.0.0.1.
 	agreeing int
 	// server is the node's server, or nil for a new one.
@@ -74,7 +74,9 @@ func startSentinelFleet(t *testing.T, shape fleetShape) *sentinelFleet {
 		replicaListen := redistest.FreeAddress(t)
 		toReplica := redistest.StartRelay(t, replicaListen)
 		m.replica = toReplica.Addr()
-		second += fmt.Sprintf(", {address: '%s', announce: '%s', mode: replica}", replicaListen, m.replica)
+		if !shape.withoutReplicas {
+			second += fmt.Sprintf(", {address: '%s', announce: '%s', mode: replica}", replicaListen, m.replica)
+		}
 		if shape.withoutSentinels {
 			second = ""
 		}
