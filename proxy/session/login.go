@@ -113,7 +113,7 @@ func (s *Session) Denial(cmd *command.Command) string {
 	case cmd.ID() == command.Unlisted() || cmd.Policy == command.Refused: // allow_commands cannot have it
 		return cmd.Denied("the account's access is too low")
 	}
-	return cmd.Denied("add '"+cmd.Written()+"' to the account's allow_commands, or raise its access")
+	return cmd.Denied("add '" + cmd.Written() + "' to the account's allow_commands, or raise its access")
 }
 
 // AwaitsLogin implements login.Session.
