@@ -17,7 +17,7 @@ const placementDiffers = "ringmain_pool_placement_differs{pool=main}"
 func labelledConns(t *testing.T, s *redistest.Server) map[string]string {
 	t.Helper()
 	labels := map[string]string{}
-	pattern := regexp.MustCompile(`(?m)^id=(\d+) .* name=ringmain-[0-9a-f]+\.(\w{8}-\w{8}) `)
+	pattern := regexp.MustCompile(`(?m)^id=(\d+) .* name=ringmain-[0-9a-f]+\.(\w{8}-\w{8})[- ]`)
 	for _, match := range pattern.FindAllStringSubmatch(execute(t, s, "CLIENT", "LIST").(string), -1) {
 		labels[match[1]] = match[2]
 	}
@@ -79,6 +79,35 @@ func TestProxyThatPlacesKeysDifferentlyIsAFindingUntilAReloadCorrectsIt(t *testi
 		slices.Sort(labels)
 		return labels[0] != "" && len(slices.Compact(labels)) == 2
 	})
+}
+
+func TestProxyWithAnotherServerUnderTheSameNameIsAFindingButARestartIsNone(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 3)
+	nodes := nodesAt(s[0], s[1])
+	deployPlain(t, s[0], nodes)
+	second := deployPlain(t, s[0], nodes)
+	pattern := regexp.MustCompile(`name=ringmain-[0-9a-f]+\.\w{8}-\w{8}-(\w{8}) `)
+	awaitServersOtherThan := func(earlier string) (shown string) {
+		second.await("the second proxy shows its servers", func() bool {
+			if match := pattern.FindStringSubmatch(execute(t, s[0], "CLIENT", "LIST").(string)); match != nil {
+				shown = match[1]
+			}
+			return shown != "" && shown != "00000000" && shown != earlier
+		})
+		return shown
+	}
+	before := awaitServersOtherThan("")
+	succeed(t, s[1].Restart())
+	awaitServersOtherThan(before)
+
+	odd := deployPlain(t, s[0], nodesAt(s[0], s[2]))
+	odd.advises("dissenters", `"Proxies place keys differently"`)
+	late := deployPlain(t, s[0], nodes)
+	late.advises("dissenters", `"Proxies place keys differently"`)
+	if list := late.http.poolState(t).Dissenters; len(list) != 1 {
+		t.Errorf("the dissenters are %+v, want only the proxy with another server", list)
+	}
 }
 
 func TestIdleProxyIsSeenByAnEarlierOneUntilItEnds(t *testing.T) {

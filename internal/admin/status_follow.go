@@ -22,7 +22,7 @@ func (d *poolFindings) checkFollowing() {
 		if len(d.Dissenters) > 1 {
 			others = " So do others."
 		}
-		text := fmt.Sprintf("The proxy at %s places other keys on node %s of pool %s than this one: %s.%s",
+		text := fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but places keys differently: %s.%s",
 			first.Address, first.Node, d.Name, advice.DissentHarm, others)
 		d.add(levelWarning, "dissenters", text, sentence(advice.DissentAdvice)+" "+runbook("Proxies place keys differently"))
 		d.list[len(d.list)-1].Nodes = []string{first.Node}

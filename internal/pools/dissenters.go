@@ -8,11 +8,12 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
 )
 
-// A dissenter is another proxy whose label on a server has the pool's group, but another digest. Pools with labels search for them on the
-// connections of the health checks. This only informs operators: nobody can tell which proxy is right.
+// A dissenter is another proxy whose label on a server has the pool's group, but another digest or other servers. Pools with labels search for
+// them on the connections of the health checks. This only informs operators: nobody can tell which proxy is right.
 
 const (
 	// CLIENT LIST blocks a server for longer if it has many connections. So all proxies together ask it about once in a second, plus a
@@ -50,7 +51,8 @@ type census struct {
 // in a reload, so a proxy agrees if any of its connections does.
 func takeCensus(list, own string, label remote.Label) (c census) {
 	conns := remote.ConnsIn(list)
-	processes, groups, settled := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	processes, groups, listed := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	sameKeys, sameServers := map[string]bool{}, map[string]bool{}
 	for _, conn := range conns {
 		name, _, isProxy := conn.Process()
 		if !isProxy {
@@ -59,14 +61,20 @@ func takeCensus(list, own string, label remote.Label) (c census) {
 		processes[name], c.hasPeer = true, c.hasPeer || name != own
 		if shown := conn.Label(); shown.Group != "" {
 			groups[name+shown.Group] = true
-			settled[name] = settled[name] || shown == label
+			if shown.Group == label.Group && shown.Digest == label.Digest {
+				sameKeys[name] = true
+				sameServers[name] = sameServers[name] || shown.Servers == label.Servers || shown.Servers == remote.UnknownServers
+			}
+			c.showsLabel = c.showsLabel || name == own && shown == label
 		}
 	}
-	c.searchers, c.hasOwn, c.showsLabel = max(len(processes), len(groups)), processes[own], settled[own]
+	c.searchers, c.hasOwn = max(len(processes), len(groups)), processes[own]
 	for _, conn := range conns {
 		name, _, _ := conn.Process()
-		if conn.Label().Group == label.Group && name != own && !settled[name] && !conn.Subscribes && len(c.dissenters) < maxDissenters {
-			settled[name], conn.Name = true, name
+		shown := conn.Label()
+		differs := !sameKeys[name] || !sameServers[name] && shown.Servers != "" && label.Servers != remote.UnknownServers
+		if shown.Group == label.Group && name != own && differs && !listed[name] && !conn.Subscribes && len(c.dissenters) < maxDissenters {
+			listed[name], conn.Name = true, name
 			c.dissenters = append(c.dissenters, conn)
 		}
 	}
@@ -83,6 +91,12 @@ type dissenterSearch struct {
 	recheck time.Duration
 	// lasting has those that were seen twice. A proxy needs a moment to show its labels after a reload.
 	lasting []remote.Conn
+	// isBlind is set if the first search came before all servers were known. It is then repeated once.
+	isBlind bool
+	// hasPeer is set once a search has found another proxy. Then the connections were last given the label shown, in the layout shownIn.
+	hasPeer bool
+	shown   remote.Label
+	shownIn *layout.Layout
 }
 
 // searchDissenters is called after each successful probe, with p.mu locked. clientList asks the server.
@@ -94,16 +108,28 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	if before := p.dissenters.Load(); before != nil {
 		s = *before
 	}
-	label, now := h.pool.label(h.pool.Layout(), slot), h.pool.all.world.Clock()
-	switch {
-	case s.stopped || label == remote.Label{}:
+	l, now := h.pool.Layout(), h.pool.all.world.Clock()
+	label := h.pool.label(l, slot)
+	if s.stopped || label == (remote.Label{}) {
 		return
+	}
+	label.Servers = h.pool.serversLabel(l)
+	show := func() {
+		h.pool.showLabel(ctx, l, slot, label)
+		s.shown, s.shownIn = label, l
+	}
+	switch {
+	case s.hasPeer && (s.shown != label || s.shownIn != l): // at once, or the others would take this proxy for a dissenter
+		if show(); s.isBlind && label.Servers != remote.UnknownServers {
+			s.due, s.isBlind = now, false
+		}
 	case now >= s.due:
 		list, err := clientList()
 		c := takeCensus(list, h.pool.connName, label)
+		s.isBlind = s.due == 0 && label.Servers == remote.UnknownServers
 		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
-		if c.hasOwn && c.hasPeer && !c.showsLabel {
-			h.pool.showLabel(ctx, slot)
+		if s.hasPeer = s.hasPeer || c.hasOwn && c.hasPeer; s.hasPeer && err == nil && !c.showsLabel {
+			show()
 		}
 	case s.recheck != 0 && now >= s.recheck:
 		var ids []string

@@ -106,6 +106,23 @@ func TestCensusFindsOnlyOtherDigestsOfTheGroup(t *testing.T) {
 	}
 }
 
+func TestCensusFindsOtherServersOnlyIfBothProxiesKnowTheirs(t *testing.T) {
+	list := ""
+	for id, rest := range []string{
+		"0b.11111111-aaaaaaaa-cccccccc", "0b.11111111-aaaaaaaa-dddddddd", // also from before a server's restart
+		"0c.11111111-aaaaaaaa-00000000", "0c.11111111-aaaaaaaa-dddddddd", // misses a server now
+		"0d.11111111-aaaaaaaa",                                  // has met no other proxy yet
+		"0e.11111111-aaaaaaaa", "0e.11111111-aaaaaaaa-dddddddd", // has another server
+	} {
+		list += fmt.Sprintf("id=%d name=ringmain-%s\n", id, rest)
+	}
+	for servers, want := range map[string][]remote.Conn{"cccccccc": {{ID: "6", Name: "ringmain-0e"}}, remote.UnknownServers: nil} {
+		if c := takeCensus(list, "ringmain-0a", remote.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: servers}); !slices.Equal(c.dissenters, want) {
+			t.Errorf("with the servers %s: %+v", servers, c)
+		}
+	}
+}
+
 // labelOfA returns the label of the server at a:1 in a pool with these settings.
 func labelOfA(t *testing.T, pool, settings string) remote.Label {
 	t.Helper()

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"ringmain/internal/config"
-	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
 	"ringmain/proxy"
@@ -73,6 +72,23 @@ func (p *pool) label(l *layout.Layout, slot int) remote.Label {
 	return latest.labels[slot]
 }
 
+// serversLabel returns the value of remote.Label.Servers for a layout of the pool. Any goroutine may call it.
+func (p *pool) serversLabel(l *layout.Layout) string {
+	var processes []string
+	for slot := range l.Primaries {
+		if l.Slots[slot].Name == "" {
+			continue
+		}
+		process := p.Options[slot].Facts.Process()
+		if process == "" || p.checks.status(slot).label() != "up" {
+			return remote.UnknownServers
+		}
+		processes = append(processes, process)
+	}
+	slices.Sort(processes)
+	return shortHash(fmt.Append(nil, processes))
+}
+
 // relabel makes the connections of the event loops show the labels of the present layout soon.
 func (p *pool) relabel(ctx context.Context) {
 	l := p.Layout()
@@ -90,14 +106,15 @@ func (p *pool) relabel(ctx context.Context) {
 	})
 }
 
-// showLabel makes sure that a server has a connection with its label, even if no client has needed one.
-func (p *pool) showLabel(ctx context.Context, slot int) {
-	l, loop := p.Layout(), p.all.loops.list[0]
-	name, database := p.connName+p.label(l, slot).String(), p.Config().Database
-	ioloop.PostWithRetry(ctx, loop, func() {
-		if ctx.Err() == nil && p.Layout() == l {
-			server := loop.Core.Servers.Server(int32(l.First + slot))
-			server.Relabel(name)
+// showLabel makes sure that a server has a connection with a label, even if no client has needed one.
+func (p *pool) showLabel(ctx context.Context, l *layout.Layout, slot int, label remote.Label) {
+	name, database, first := p.connName+label.String(), p.Config().Database, p.all.loops.list[0].Core
+	p.all.loops.post(ctx, func(c *proxy.Core) {
+		if ctx.Err() != nil || p.Layout() != l {
+			return
+		}
+		server := c.Servers.Server(int32(l.First + slot))
+		if server.Relabel(name); c == first {
 			server.Conn(2, database)
 		}
 	})

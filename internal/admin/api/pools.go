@@ -89,7 +89,7 @@ type Outsider struct {
 	Address string `json:"address"`
 }
 
-// Dissenter is a proxy that places other keys on a node than this one, as CLIENT LIST shows one of its connections there.
+// Dissenter is a proxy that shares a node with this one but places keys differently, as CLIENT LIST shows one of its connections there.
 type Dissenter struct {
 	Node    string `json:"node"`
 	Name    string `json:"name"`

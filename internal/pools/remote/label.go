@@ -8,7 +8,13 @@ type Label struct {
 	// Group is the same for pools that are meant to have the same keys, and Digest if they also place the same ones on this server.
 	// Each has LabelDigits hexadecimal digits.
 	Group, Digest string
+	// Servers stands for the processes of all the pool's servers, because one name can stand for different servers in two files. It is
+	// UnknownServers while the proxy misses one, and empty in the names from before the proxy has met another.
+	Servers string
 }
+
+// UnknownServers is a value of Label.Servers that contradicts no other.
+const UnknownServers = "00000000"
 
 // LabelDigits is enough to detect accidental differences.
 const LabelDigits = 8
@@ -18,7 +24,7 @@ func (l Label) String() string {
 	if l == (Label{}) {
 		return ""
 	}
-	return "." + l.Group + "-" + l.Digest
+	return strings.TrimSuffix("."+l.Group+"-"+l.Digest+"-"+l.Servers, "-")
 }
 
 // Label returns the zero Label if the name of the connection has none.
@@ -26,8 +32,9 @@ func (c *Conn) Label() Label {
 	_, rest, ok := c.Process()
 	rest, hasDot := strings.CutPrefix(rest, ".")
 	group, digest, _ := strings.Cut(rest, "-")
-	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits {
+	digest, servers, _ := strings.Cut(digest, "-")
+	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits || servers != "" && len(servers) != LabelDigits {
 		return Label{}
 	}
-	return Label{group, digest}
+	return Label{group, digest, servers}
 }
