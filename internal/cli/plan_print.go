@@ -92,7 +92,7 @@ func printKeyUses(out *textWriter, p *preview.Preview) {
 	for _, u := range p.Unchecked {
 		unchecked = append(unchecked, fmt.Sprintf("pool %s: %s %s: %s", u.Pool, u.Kind, u.Name, u.Detail))
 	}
-	out.list("Uses of keys with different hash tags since the start, which strict_keys refuses and more servers can break", "", found)
+	out.list("Uses of keys with different hash tags since the start. If these keys are spread, strict_keys refuses that, and more servers can break it", "", found)
 	out.list("Not checked for such uses", "", unchecked)
 	printPrefixes(out, p)
 }

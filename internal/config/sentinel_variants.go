@@ -97,7 +97,7 @@ func (v *validator) replicaWarnings(c *Config) {
 	for i, l := range c.Listeners {
 		if l.IsReplica() && !slices.Contains(listed, i) {
 			v.problem(fmt.Sprintf("listeners[%d].mode", i), "no Sentinel listener lists this replica: "+
-				"each listener with a master name can have one, with the same pool, tls and reach")
+				"each listener with a master name can have one. Give it the same pool, TLS only if that has TLS, and a loopback address only if that has one")
 		}
 	}
 }

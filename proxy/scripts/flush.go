@@ -96,7 +96,7 @@ func (s *Script) hiddenFlushes() flushSet {
 
 // barredText returns the error for a flush in a script.
 func barredText(name string) string {
-	return command.Named(name).Denied("a script can only call it if the account's allow_commands has it")
+	return command.Named(name).Denied("a script can only call it if the account's allow_commands has it.")
 }
 
 // barredReply returns the error reply for the first command of a set, which must not be empty.

@@ -42,11 +42,11 @@ func isLockDigest(digest []byte) bool {
 }
 
 // isLock is for the other scripts of lock libraries, and those with another layout or other names. Their text must prove that they
-// keep to their KEYS.
+// keep to their KEYS. A library that could not release a lock must not take one.
 func (s *Script) isLock() bool {
 	if !s.provenLock {
-		_, isKnown := locks.Recognise(s.Body)
-		s.provenLock = isKnown && s.analysed().onlyKEYS && !slices.ContainsFunc(s.analysed().names, reachesBeyondKeys)
+		entry, isKnown := locks.Recognise(s.Body)
+		s.provenLock = isKnown && !entry.Publishes && s.analysed().onlyKEYS && !slices.ContainsFunc(s.analysed().names, reachesBeyondKeys)
 	}
 	return s.provenLock
 }

@@ -23,12 +23,11 @@ func TestLockScriptsRunUnlessTheyReachBeyondTheirKeys(t *testing.T) {
 		}
 		entry, _ := locks.Recognise(string(body))
 		isLock, publishes := known.IsLock(body), strings.Contains(strings.ToLower(string(body)), "publish")
-		if isLock && publishes || !isLock && entry.Class != locks.Unsupported {
+		if isLock && (publishes || entry.Libraries[0] == "Redisson") || !isLock && entry.Class != locks.Unsupported {
 			t.Errorf("a script of %v: IsLock is %t", entry.Libraries, isLock)
 		}
 		if !isLock {
 			refused++
-			t.Logf("refused: %v", entry.Libraries)
 		}
 		if known.IsLock(append([]byte("redis.call('del', ARGV[9]) "), body...)) {
 			t.Errorf("a changed script of %v passes", entry.Libraries)

@@ -171,6 +171,9 @@ func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushS
 	}
 	if rule.Spread != "" && script != nil && !isProven {
 		c.noteAnyAnchored(pool, metric.MixedScript, script.Digest[:])
+		if !keys.Implied { // the likeliest undeclared keys resemble the declared one
+			c.noteFamily(keys.First, metric.MixedScript, script.Digest[:])
+		}
 	}
 	rule.OnlySearches, rule.Barred = keys.Mixed || isProven, barred
 	switch {

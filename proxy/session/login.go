@@ -110,6 +110,8 @@ func (s *Session) Denial(cmd *command.Command) string {
 		return tenant.Denied(cmd)
 	case s.user == nil:
 		return cmd.Denied("this listener has no accounts, and others have: add one for it to users")
+	case cmd.Policy == command.Refused && cmd.Reason != "":
+		return cmd.Denied("no account has access: " + cmd.Reason)
 	case cmd.ID() == command.Unlisted() || cmd.Policy == command.Refused: // allow_commands cannot have it
 		return cmd.Denied("the account's access is too low")
 	}

@@ -214,6 +214,8 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s begins to reroute: Ringmain deletes data on its servers. Until you run `ringmain adopt`, it does not use servers that already have data.", name)
 	case key == "managed" && after.IsManaged() && !before.IsManaged():
 		s.add("Pool %s is managed from then on: no other program may use its servers, and Ringmain deletes keys on them that belong elsewhere.", name)
+	case key == "strict_keys" && after.StrictKeys && after.Spread != nil:
+		s.add("Pool %s refuses commands, transactions and scripts that use spread keys together with keys that have another hash tag.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
 	case key == "split_transactions" && after.SplitTransactions:

@@ -31,13 +31,15 @@ func (u FamilyUse) Overlap(prefix string) (start string, ok bool) {
 // UsedWithOthers returns a command, transaction or script that may have used keys with a prefix together with others.
 func UsedWithOthers(families []FamilyUse, prefix string) (by string, ok bool) {
 	for _, use := range families {
-		isAnyAnchored := use.Anchored && use.Prefix == "" // it says nothing about one prefix
-		if _, overlaps := use.Overlap(prefix); overlaps && !isAnyAnchored {
+		if _, overlaps := use.Overlap(prefix); overlaps && !use.isAnyAnchored() {
 			return use.By, true
 		}
 	}
 	return "", false
 }
+
+// isAnyAnchored reports whether the use is by a script that may use any anchored key. That says nothing about one prefix.
+func (u FamilyUse) isAnyAnchored() bool { return u.Anchored && u.Prefix == "" }
 
 // AddFamilies is Add for families.
 func (m *Memory) AddFamilies(families map[scripts.Family]scripts.MixedSource, now time.Time) {

@@ -141,6 +141,7 @@ func (w *weighing) parted() {
 	owners := append(slices.Clip(w.Via), w.After.Owner)
 	splits := w.After.Spread == nil && len(w.Together) > 0 && slices.ContainsFunc(owners, w.splits)
 	var by, examples []string
+	doubt := ""
 	addSource := func(name string) {
 		if !slices.Contains(by, name) {
 			by = append(by, name)
@@ -161,7 +162,12 @@ func (w *weighing) parted() {
 		if parts {
 			addSource(u.By)
 		}
-		if parts && start != "" {
+		switch {
+		case !parts || start == "":
+		case u.isAnyAnchored():
+			doubt = fmt.Sprintf("Ringmain cannot tell which undeclared keys %s uses: it is only harmed if some of them are newly spread, "+
+				"such as those that begin with %.64q.", u.By, start)
+		default:
 			examples = append(examples, fmt.Sprintf("keys that begin with %.64q", start))
 		}
 	}
@@ -169,7 +175,7 @@ func (w *weighing) parted() {
 		c := api.Cost{Kind: api.CostParted, Confirm: w.Confirm}
 		c.Text = "keys that were recently used together (by " + some(by) + ") will be on different servers. " +
 			"Scripts then miss their data, and commands fail with CROSSSLOT. To keep such keys together, " + w.cure() + "."
-		if len(examples) > 0 {
+		if c.Detail = doubt; len(examples) > 0 {
 			c.Detail = "Among them are " + examples[0] + "."
 		}
 		w.add(c)

@@ -90,6 +90,8 @@ type Entry struct {
 	Class     Class
 	// Why tells users why an Unsupported script is not supported, and what to do instead.
 	Why string
+	// Publishes is set if the library's script for a release publishes a message.
+	Publishes bool
 
 	// Keys is the number of keys that the script needs. If it is 0, the script accepts any number of keys, and uses the
 	// same token for all of them.

@@ -214,7 +214,7 @@ var table = []Entry{
 	// Scripts that a quorum does not support.
 	{
 		id: "unsupported/spring", Libraries: []string{"Spring Integration (pub-sub lock)"},
-		Class: Unsupported,
+		Class: Unsupported, Publishes: true,
 		Why:   "it publishes a message when it unlocks; use its lock type SPIN_LOCK, or mode: owner",
 	},
 	{
@@ -229,7 +229,7 @@ var table = []Entry{
 	},
 	{
 		id: "unsupported/redisson", Libraries: []string{"Redisson"},
-		Class: Unsupported,
+		Class: Unsupported, Publishes: true,
 		Why:   "its lock is a hash, and it publishes a message when it unlocks; use mode: owner",
 	},
 	{
