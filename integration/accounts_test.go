@@ -81,6 +81,7 @@ var flushingScripts = map[string]string{
 	"globals":      "return _G.redis.call('NAME'REST)",
 	"compiled":     `return loadstring("return redis.call('NAME'REST)")()`,
 	"unanalysable": "return redis.call('NAME'REST) --" + strings.Repeat("x", 200<<10),
+	"unparsable":   "local sixteen = 0x1p4; return redis.call(unpack(ARGV))",
 	"unstorable":   "return redis.call('NAME'REST) --" + strings.Repeat("x", 1<<20),
 }
 
@@ -144,12 +145,18 @@ func TestScriptsCannotFlushThroughAProxyThatHasNotSeenThem(t *testing.T) {
 		digest := strings.Fields(first.do("SCRIPT", "LOAD", script))[1]
 		expectBeginning(t, script, first.do("EVALSHA", digest, "1", "k", "flushall"), "-NOPERM ")
 		expectBeginning(t, script, first.do("EVAL", script, "1", "k", "flushall"), "-NOPERM ")
+		if !strings.Contains(script, "ARGV") {
+			expectBeginning(t, "in a transaction", transact(t, first, `SCRIPT LOAD "`+script+`"`), "+OK\r\n-NOPERM ")
+		}
 		argument := pick(strings.Contains(script, "ARGV"), "flushall", "other")
 		if got := second.do("EVALSHA", digest, "1", "k", argument); !strings.HasPrefix(got, "-NO") { // NOPERM if the server shows the text
 			t.Errorf("%s: %q", script, got)
 		}
 		expect(t, "the key", second.do("GET", "k"), "$1\r\nv\r\n")
 	}
+
+	digest := strings.Fields(first.do("SCRIPT", "LOAD", "if ARGV[1] == 'reset' then redis.call('flushdb') end return 5"))[1]
+	expect(t, "a script that need not flush", converse(t, second, "SCRIPT EXISTS "+digest+"; EVALSHA "+digest+" 0 other"), "*1\r\n:1\r\n:5\r\n")
 }
 
 func TestOtherScriptsOfAnAccountThatMayNotFlushReplyAsOnRedis(t *testing.T) {

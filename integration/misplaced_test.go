@@ -74,6 +74,7 @@ func TestScriptThatUsesAKeyOnTheWrongNodeIsAFinding(t *testing.T) {
 	s.run("the same hash tag", there[0], "DEL", "{"+there[0]+"}a", "{"+there[0]+"}b")
 	s.run("a key on the same node", here[0], "GET", here[1], here[1])
 	s.run("one other hash tag on the same node", here[0], "GET", "{"+here[1]+"}\x01"+long, "{"+here[1]+"}b")
+	expect(t, "a shard channel", dial(t, d.Addr()).do("EVAL", "return redis.call('spublish', ARGV[1], 'text')", "1", here[0], there[0]), ":0\r\n")
 	s.run("a long anchored key on the anchor", here[0], "GET", long)
 
 	s.run("a later key", here[0], "GET", here[1], there[0])

@@ -257,6 +257,17 @@ func TestAdviceForTheFullNodeOfTheKeysThatStayTogetherGivesItRoom(t *testing.T) 
 	p.statusIs(0, "All is well")
 }
 
+func TestAdviceForAFullNodeLeavesOutThePrefixOfAScriptWithUndeclaredKeys(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 2)
+	p := startSole(t, durablePool, nodesAt(s...), spreadCache)
+	w := dial(t, p.Addr())
+	expect(t, "the script", w.do("EVAL", "return redis.call('exists', 'session:' .. ARGV[1])", "1", "session:1", "2"), ":0\r\n")
+	fillWithSessions(t, w, s[0])
+	lacks(t, p.advises("nearly_full", "the keys that are not spread").Action, `"session:"`)
+}
+
 func TestAdviceNamesPrefixesOnlyToThoseWhoMaySeeKeys(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

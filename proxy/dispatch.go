@@ -1,8 +1,6 @@
 package proxy
 
 import (
-	"github.com/tidwall/redcon"
-
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
@@ -88,10 +86,13 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame {
 		s.core.guards.NoteLibraries(cmd)
 	}
+	if cmd.Policy == command.ScriptLoad && s.withholds(cmd, r.Args[2]) {
+		return true
+	}
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}
-		if done && scripts.IsFlush(cmd) {
+		if done && scripts.IsFlush(cmd) && !s.tx().Aborted {
 			s.logFlush(cmd.Name, "multi")
 		}
 		return done
@@ -154,13 +155,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 		return fanout.Scan(&s.Session, cmd, r, size)
 	case command.PoolInfo:
 		return s.info(cmd, r, size)
-	case command.ScriptLoad:
-		if script := s.core.Scripts.Keep(r.Args[2]); script != nil && script.IsWithheld(&s.Session) {
-			s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
-			return true
-		}
-		return fanout.Script(&s.Session, cmd, r, size)
-	case command.ScriptExists, command.ScriptFlush, command.ScriptKill:
+	case command.ScriptLoad, command.ScriptExists, command.ScriptFlush, command.ScriptKill:
 		return fanout.Script(&s.Session, cmd, r, size)
 	case command.Subscribe:
 		return pubsub.Subscribe(s.pubsub(), cmd, r)

@@ -39,6 +39,22 @@ func (s *Session) notePlan(plan *scripts.Plan, cmd *command.Command) {
 	}
 }
 
+// withholds answers SCRIPT LOAD and returns true if no server may get the script. Its calls then get the error, as in Redis. Only
+// servers can answer within a transaction, so that gets the error at once.
+func (s *Session) withholds(cmd *command.Command, body []byte) bool {
+	script := s.core.Scripts.Keep(body)
+	switch {
+	case script == nil || !script.IsWithheld(&s.Session):
+		return false
+	case s.tx().Queues(cmd):
+		s.AbortTransaction()
+		s.Fail(script.WithheldText(&s.Session))
+	default:
+		s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
+	}
+	return true
+}
+
 // planScript fills plan, which must be zero, for a valid call. If the call gets a guard, planScript also sets the Edit
 // for its reply.
 func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {

@@ -31,6 +31,8 @@ type analysis struct {
 	searches bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
 	flushes flushSet
+	// sureFlushes has those that every call reaches, unless it fails before.
+	sureFlushes flushSet
 	// reflects is set if the script can reach redis.call without naming it, through _G or code that it compiles.
 	reflects bool
 	// fields says which fields of the table redis the script names. If anyName is set, it may use others.
@@ -130,9 +132,10 @@ type value struct {
 // conclusions when it finds an assignment that matters.
 type walker struct {
 	analysis
-	locals  map[string][]value // the variables in scope; the last value of a name hides the others
-	scope   []string           // their names, in the order of their declarations
-	returns int                // return statements so far
+	locals   map[string][]value // the variables in scope; the last value of a name hides the others
+	scope    []string           // their names, in the order of their declarations
+	branches bool               // the code so far has a condition, a loop or a function
+	returns  int                // return statements so far
 	// registered has the callbacks of redis.register_function, and escaped the functions that have any other use.
 	registered, escaped map[*ast.FunctionExpr]bool
 	getsKeys            func(*ast.FunctionExpr) bool // whether the first parameter is KEYS; nil for a script
@@ -195,6 +198,10 @@ func (w *walker) block(statements []ast.Stmt) {
 }
 
 func (w *walker) statement(statement ast.Stmt) {
+	switch statement.(type) {
+	case *ast.IfStmt, *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt, *ast.DoBlockStmt:
+		w.branches = true
+	}
 	switch s := statement.(type) {
 	case *ast.LocalAssignStmt:
 		w.local(s)
@@ -339,6 +346,7 @@ func (w *walker) expression(expression ast.Expr) value {
 	case *ast.FuncCallExpr:
 		w.call(e)
 	case *ast.FunctionExpr:
+		w.branches = true
 		defer w.leave(len(w.scope))
 		for i, name := range e.ParList.Names {
 			if i == 0 && w.getsKeys != nil && w.getsKeys(e) {
@@ -357,6 +365,7 @@ func (w *walker) expression(expression ast.Expr) value {
 			w.use(field.Key, field.Value)
 		}
 	case *ast.LogicalOpExpr:
+		w.branches = true
 		w.use(e.Lhs, e.Rhs)
 	case *ast.RelationalOpExpr:
 		w.use(e.Lhs, e.Rhs)
@@ -458,6 +467,9 @@ func (w *walker) command(list []ast.Expr) {
 	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
 	w.searches = w.searches || isSearch(cmd)
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
+	if !w.branches {
+		w.sureFlushes = w.flushes
+	}
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ringmain/internal/command"
 )
@@ -65,17 +66,38 @@ func flushesQuotedIn(text string) flushSet {
 	})
 }
 
-// mayFlush reports whether a script needs a guard if its account may not flush. One that cannot be parsed only gets it on suspicion.
-func (s *Script) mayFlush() bool {
+// mayFlush reports whether a call needs a guard if its account may not flush. args are its keys and further arguments. A script that
+// cannot be parsed only gets the guard on suspicion.
+func (s *Script) mayFlush(args [][]byte) bool {
 	a := s.analysed()
-	return a.flushes != 0 || a.anyName && a.parsed
+	return a.flushes != 0 || a.anyName && (a.parsed || flushesAmong(args) != 0)
 }
 
-// IsWithheld reports whether a script names a flush that the account of a session may not use. Servers must then only get its guarded
-// form from that session: a proxy that has not seen the text would let the account call it by its digest.
+// IsWithheld reports whether each call of a script reaches a flush that the account of a session may not use. Servers must not get it
+// from that session: a proxy that has not seen the text would let the account call it by its digest.
 func (s *Script) IsWithheld(from Session) bool {
-	named := s.analysed().flushes
-	return named != 0 && named&barredFor(from) != 0
+	sure := s.analysed().sureFlushes
+	return sure != 0 && sure&barredFor(from) != 0
+}
+
+// WithheldText returns the error for a command that would give servers a script for which IsWithheld is true.
+func (s *Script) WithheldText(from Session) string {
+	return barredText((s.analysed().sureFlushes & barredFor(from)).names()[0])
+}
+
+// flushLogPause is the least time between two lines in the log about a script whose flush depends on a condition.
+const flushLogPause = time.Second
+
+// flushesToLog returns the names of the flushes that a call probably uses, and may use. now is by Loop.Elapsed.
+func (s *Script) flushesToLog(inArguments, barred flushSet, now time.Duration) []string {
+	used := s.flushesWith(inArguments) &^ barred
+	if used&(s.analysed().sureFlushes|inArguments) == 0 && used != 0 {
+		if now < s.nextFlushLog {
+			return nil
+		}
+		s.nextFlushLog = now + flushLogPause
+	}
+	return used.names()
 }
 
 // flushesWith returns the flushes that a call of a script or library probably uses, given those among its arguments.

@@ -55,11 +55,13 @@ const maxReportedKey = 64
 
 // showsMisplaced reports whether a call that f has sent to the place at is misplaced. several is guardRule.Several.
 func (r report) showsMisplaced(f locate.Finder, at router.Place, several bool) bool {
-	_, key, _ := bytes.Cut(r.use, []byte(" "))
+	name, key, _ := bytes.Cut(r.use, []byte(" "))
 	start, _, isGarbled := bytes.Cut(key, []byte("?"))
 	isWhole := !isGarbled && len(key) < maxReportedKey
 	switch {
 	case len(key) == 0:
+		return false
+	case bytes.EqualFold(name, []byte("spublish")): // subscribers listen on all servers
 		return false
 	case at.HashSlot != 0: // a Redis Cluster refuses the keys of its other nodes itself
 		return isWhole && f.Snapshot.PoolOf(f.Scope, key).Name != f.Snapshot.Servers[at.Server].Pool

@@ -134,13 +134,13 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 		script, isStored = unstored(args[1]), false
 	}
 	var barred flushSet
-	if script != nil && script.mayFlush() {
+	if script != nil && script.mayFlush(args[3:]) {
 		barred = barredFor(s)
 		if hidden := barred & script.hiddenFlushes(); hidden != 0 {
 			plan.Failure = hidden.barredReply()
 			return
 		}
-		plan.Flushes = (script.flushesWith(flushesAmong(args[3:])) &^ barred).names()
+		plan.Flushes = script.flushesToLog(flushesAmong(args[3:]), barred, g.loop.Elapsed())
 	}
 	if script == nil && flushesAmong(args[3:])&barredFor(s) != 0 {
 		plan.askForText(cmd)

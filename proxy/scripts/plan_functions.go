@@ -153,8 +153,8 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		searches = rule.Several && library.analysed().searches
 		s.Checker().noteSearch(pool, metric.MixedFunction, l.function.Name, library)
 		used, barred := library.flushesWith(l.inArguments), barredFor(s)
-		plan.Flushes = (used &^ barred).names()
-		if used&barred != 0 || library.mayFlush() && (rule.Refuse || searches) {
+		plan.Flushes = library.flushesToLog(l.inArguments, barred, g.loop.Elapsed())
+		if used&barred != 0 || library.mayFlush(nil) && (rule.Refuse || searches) {
 			rule.Barred = barred
 		}
 		if hidden := barred & library.hiddenFlushes(); hidden != 0 {
