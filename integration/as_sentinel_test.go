@@ -120,7 +120,11 @@ func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
 			defer theirs.Close()
 			defer ours.Close()
 			for _, request := range append([]string{"HELLO " + protocol}, requests...) {
-				if got, want := askSentinel(ours, request), askSentinel(theirs, request); got != want {
+				got, want := askSentinel(ours, request), askSentinel(theirs, request)
+				if newer() && strings.HasPrefix(request, "COMMAND INFO") { // for no subcommands, the latest Valkey has an array, and Redis a set
+					got, want = strings.ReplaceAll(got, "~0\r\n", "*0\r\n"), strings.ReplaceAll(want, "~0\r\n", "*0\r\n")
+				}
+				if got != want {
 					difference = fmt.Sprintf("%s:\n got %q\nwant %q", request, got, want)
 					return false
 				}
