@@ -42,14 +42,18 @@ func (s *Session) notePlan(plan *scripts.Plan, cmd *command.Command) {
 // withholds answers SCRIPT LOAD and returns true if no server may get the script. Its calls then get the error, as in Redis. Only
 // servers can answer within a transaction, so that gets the error at once.
 func (s *Session) withholds(cmd *command.Command, body []byte) bool {
-	script := s.core.Scripts.Keep(body)
+	if len(body) > scripts.MaxBody {
+		return false
+	}
+	script := s.core.Scripts.Peek(body) // a transaction may yet be discarded
 	switch {
-	case script == nil || !script.IsWithheld(&s.Session):
+	case !script.IsWithheld(&s.Session):
 		return false
 	case s.tx().Queues(cmd):
 		s.AbortTransaction()
 		s.Fail(script.WithheldText(&s.Session))
 	default:
+		s.core.Scripts.Keep(body)
 		s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
 	}
 	return true

@@ -286,6 +286,14 @@ func (k *Known) FindText(digest []byte) *Script {
 	return nil
 }
 
+// Peek returns the script with this body from the store of this loop, or else without storing it.
+func (k *Known) Peek(body []byte) *Script {
+	if known := k.current().findBody(body); known != nil {
+		return known
+	}
+	return unstored(body)
+}
+
 // Keep stores a copy of a script, and returns it. If the script is larger than MaxBody, the result is nil.
 func (k *Known) Keep(body []byte) *Script {
 	if len(body) > MaxBody {
