@@ -64,8 +64,9 @@ func TestSentinelClientsLeaveHalfOfTheOpenFiles(t *testing.T) {
 	proxy := redistest.StartProgram(t, redistest.Program{Name: "ringmain", Path: "/bin/sh", Within: testTimeout,
 		Args: func(port int, dir string) ([]string, error) {
 			file := filepath.Join(dir, "config.yaml")
-			text := fmt.Sprintf("listeners: ['127.0.0.1:%d', {address: '%s', mode: sentinel}]\nadmin: {address: ''}\nloops: 1\n"+
-				"pools: {main: {embedded: 1}}", port, sentinel)
+			// The test waits for the port of the last listener.
+			text := fmt.Sprintf("listeners: [{address: '%s', mode: sentinel}, '127.0.0.1:%d']\nadmin: {address: ''}\nloops: 1\n"+
+				"pools: {main: {embedded: 1}}", sentinel, port)
 			return []string{"-c", `ulimit -n 200 && exec "$0" --config "$1"`, path, file}, os.WriteFile(file, []byte(text), 0o600)
 		}})
 	first := dial(t, sentinel)
