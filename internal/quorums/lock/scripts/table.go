@@ -215,7 +215,7 @@ var table = []Entry{
 	{
 		id: "unsupported/spring", Libraries: []string{"Spring Integration (pub-sub lock)"},
 		Class: Unsupported, Publishes: true,
-		Why:   "it publishes a message when it unlocks; use its lock type SPIN_LOCK, or mode: owner",
+		Why: "it publishes a message when it unlocks; use its lock type SPIN_LOCK, or mode: owner",
 	},
 	{
 		id: "unsupported/python-redis-lock", Libraries: []string{"python-redis-lock"},
@@ -230,7 +230,7 @@ var table = []Entry{
 	{
 		id: "unsupported/redisson", Libraries: []string{"Redisson"},
 		Class: Unsupported, Publishes: true,
-		Why:   "its lock is a hash, and it publishes a message when it unlocks; use mode: owner",
+		Why: "its lock is a hash, and it publishes a message when it unlocks; use mode: owner",
 	},
 	{
 		id: "unsupported/redlock-universal", Libraries: []string{"redlock-universal"},
