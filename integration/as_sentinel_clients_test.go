@@ -71,8 +71,8 @@ type sentinelSystem struct {
 	network   *redistest.Network
 	// survivor has the counters after the machine has failed.
 	survivor *redistest.Server
-	// stopSentinels frees the addresses of real sentinels.
-	stopSentinels func()
+	// stopSentinel frees the address of a real sentinel.
+	stopSentinel func(i int)
 }
 
 func startRingmainAsSentinels(t *testing.T) *sentinelSystem {
@@ -91,11 +91,11 @@ func startRealSentinels(t *testing.T) *sentinelSystem {
 	port := func(r *redistest.Relay) string { return strings.TrimPrefix(r.Addr(), "127.0.0.1:") }
 	s := &sentinelSystem{name: "Sentinel", sentinels: []string{toSentinel.Addr(), list[1].Addr(), list[2].Addr()},
 		machine: []*redistest.Server{primary, list[0]}, network: &redistest.Network{}, survivor: redistest.Start(t)}
-	s.stopSentinels = func() {
-		toSentinel.Close()
-		for _, sentinel := range list {
-			sentinel.Kill()
+	s.stopSentinel = func(i int) {
+		if i == 0 {
+			toSentinel.Close()
 		}
+		list[i].Kill()
 	}
 	s.network.Add(toPrimary, primary)
 	s.network.Add(toSentinel, list[0])
@@ -117,6 +117,14 @@ func startRealSentinels(t *testing.T) *sentinelSystem {
 func (s *sentinelSystem) count(client string) int {
 	n, _ := strconv.Atoi(askOnce(s.survivor.Addr(), "GET", client)) // 0 without the key
 	return n
+}
+
+func (s *sentinelSystem) counts() map[string]int {
+	counts := map[string]int{}
+	for client := range sentinelClients {
+		counts[client] = s.count(client)
+	}
+	return counts
 }
 
 // run runs a client until stop is called, or the test ends.
@@ -175,15 +183,13 @@ func compareSentinelClients(t *testing.T, fail func(s *sentinelSystem)) {
 	tier.Linux(t)
 	t.Parallel()
 	reference, ours := startRealSentinels(t), startRingmainAsSentinels(t)
-	counts := map[*sentinelSystem]map[string]int{reference: {}, ours: {}}
+	counts := map[*sentinelSystem]map[string]int{reference: nil, ours: nil}
 	for s := range counts {
 		s.connect(t)
 	}
-	for s, before := range counts {
+	for s := range counts {
 		fail(s)
-		for client := range sentinelClients {
-			before[client] = s.count(client)
-		}
+		counts[s] = s.counts()
 	}
 	got := ours.goOn(counts[ours], 2*testTimeout)
 	wanted := reference.goOn(counts[reference], testTimeout/2)
@@ -240,11 +246,15 @@ func TestSentinelClientsComeToRingmainUnchanged(t *testing.T) {
 	former := startRealSentinels(t)
 	former.connect(t)
 	f := startSentinelFleet(t, fleetShape{server: former.machine[0]})
-	former.stopSentinels()
 	for i, address := range former.sentinels {
+		former.stopSentinel(i)
 		listener, err := redistest.NewRelayAt(address, f.members[i].sentinel)
 		succeed(t, err)
 		t.Cleanup(listener.Close)
+		// If the next sentinel ended while rueidis is turning to it, rueidis would never ask any again.
+		if clients := former.goOn(former.counts(), testTimeout); len(clients) < len(sentinelClients) {
+			t.Fatalf("after sentinel %d was replaced, only these clients go on: %v", i, clients)
+		}
 	}
 	for _, server := range []*redistest.Server{f.server, former.survivor} {
 		askOnce(server.Addr(), "CLIENT", "KILL", "TYPE", "normal")
