@@ -88,6 +88,20 @@ func (d *deployed) awaitMetric(line string) {
 	})
 }
 
+// awaitHeartbeats waits until each event loop has handled n more heartbeats.
+func (d *deployed) awaitHeartbeats(n float64) {
+	d.t.Helper()
+	before := d.http.series(d.t)
+	d.await("each loop has had its heartbeats", func() bool {
+		for name, count := range d.http.series(d.t) {
+			if strings.HasPrefix(name, "ringmain_loop_lag_seconds{") && count < before[name]+n {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 func TestSlowMachineIsNamedAsPrimaryThenAsReplicaUntilItIsReplaced(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -124,6 +138,7 @@ func TestProxyThatStandsStillNamesItselfAndNotItsServers(t *testing.T) {
 	sendInTurn(t, p.Addr(), []any{"GET", "absent"})
 	const stall = 1700 * time.Millisecond // a heartbeat is late by at least 0.7 s
 	for range 3 {
+		p.awaitHeartbeats(2) // without any between them, two stalls count as one
 		succeed(t, p.Stop())
 		<-time.After(stall)
 		succeed(t, p.Continue())
