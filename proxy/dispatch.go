@@ -92,7 +92,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)
 		s.function = scripts.Call{}
-		if done && scripts.IsFlush(cmd) && !s.tx().Aborted {
+		if done && scripts.FlushesOrSwaps(cmd) && !s.tx().Aborted {
 			s.logFlush(cmd.Name, "multi")
 		}
 		return done
@@ -107,7 +107,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	}
 	if done = s.runCommand(cmd, r, size); done {
 		s.function = scripts.Call{}
-		if scripts.IsFlush(cmd) {
+		if scripts.FlushesOrSwaps(cmd) {
 			s.logFlush(cmd.Name, "")
 		}
 	}

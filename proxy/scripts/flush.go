@@ -15,8 +15,8 @@ import (
 // flushes has these commands.
 var flushes = []*command.Command{command.ByName([]byte("flushall")), command.ByName([]byte("flushdb")), command.ByName([]byte("swapdb"))}
 
-// IsFlush reports whether a command is FLUSHALL, FLUSHDB or SWAPDB.
-func IsFlush(cmd *command.Command) bool { return slices.Contains(flushes, cmd) }
+// FlushesOrSwaps reports whether a command is FLUSHALL, FLUSHDB or SWAPDB.
+func FlushesOrSwaps(cmd *command.Command) bool { return slices.Contains(flushes, cmd) }
 
 // flushSet has a bit for each element of flushes.
 type flushSet uint8
