@@ -52,6 +52,37 @@ pools: {main: {managed: true, nodes: [{name: a, address: '%s', replicas: ['%s']}
 	awaitSentinelSays(t, sentinels[0], "INFO sentinel", "slaves=0,")
 }
 
+func TestSentinelSaysThatANodeIsDownWhileThePlanCannotChange(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 3)
+	start := func(topology string) (proxy *redistest.Server, sentinel string) {
+		sentinel = redistest.FreeAddress(t)
+		return startText(t, fmt.Sprintf(`
+listeners: ['127.0.0.1:$PORT', {address: '%s', mode: sentinel}]
+admin: {address: ''}
+loops: 1
+topology: %s
+pools: {main: {on_node_down: reroute, nodes: ['%s', '%s', '%s']}}
+`, sentinel, topology, s[0].Addr(), s[1].Addr(), s[2].Addr())), sentinel
+	}
+	raft := newRaftMembers(t, 1)
+	member, _ := start(fmt.Sprintf("{store: raft, raft: {address: '%[1]s', listen: '%s', members: ['%[1]s'], data: '%[3]s'}}",
+		raft.addresses[0], raft.listen[0], t.TempDir()))
+	follower, sentinel := start("{store: follow}")
+	const check = "SENTINEL CKQUORUM mymaster"
+	awaitSentinelSays(t, sentinel, check, "Only a member can tell")
+	eventually(t, "the follower serves all keys", func() bool { return refusals(t, follower.Addr()) == 0 })
+	awaitSentinelSays(t, sentinel, "INFO sentinel", "status=ok")
+
+	member.Kill()
+	s[2].Kill()
+	awaitSentinelSays(t, sentinel, "INFO sentinel", "status=sdown")
+	awaitSentinelSays(t, sentinel, "SENTINEL MASTER mymaster", "flags master ")
+	s[1].Kill()
+	awaitSentinelSays(t, sentinel, check, "NOQUORUM")
+}
+
 func TestSentinelSaysHowTheMasterIs(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Race)

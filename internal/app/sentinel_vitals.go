@@ -39,7 +39,7 @@ func (v *vitals) take(sample pools.Vitals, now time.Time) {
 	if sample.Waits {
 		limit = downAfterWaiting
 	}
-	v.health = sentinel.Health{Replicas: sample.Replicas, Quorum: sample.Quorum, NoQuorum: sample.NoQuorum,
+	v.health = sentinel.Health{Replicas: sample.Replicas, Quorum: sample.Quorum, NoQuorum: sample.NoQuorum, Follows: sample.Follows,
 		NodeDown: lasts(&v.nodeDown, sample.NodeDown || !sample.Serves, downAfter), Unserved: lasts(&v.unserved, !sample.Serves, limit)}
 }
 

@@ -15,9 +15,10 @@ type Vitals struct {
 	Waits bool
 	// Replicas is the lowest number of replicas in sync that any node has.
 	Replicas int
-	// Quorum is how many members the store needs. NoQuorum is set if a fleet cannot decide on a failover.
-	Quorum   int
-	NoQuorum bool
+	// Quorum is how many members the store needs. NoQuorum is set if a fleet cannot decide on a failover. If Follows is set, this proxy
+	// has no store, and only knows that while it has no permit.
+	Quorum            int
+	NoQuorum, Follows bool
 }
 
 // Vitals returns those of the pools with these names, as far as they exist. Any goroutine may call it.
@@ -31,9 +32,14 @@ func (all *Pools) Vitals(names []string) Vitals {
 		}
 		v.Serves = v.Serves || p.reach().Serves
 		v.Waits = v.Waits || p.Config().MaxWait() > 0
-		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet {
+		f, inFleet := p.rerouter.(*fleet.Fleet)
+		if inFleet {
 			v.Quorum = len(now.Config.Topology.Raft.Members)/2 + 1
-			v.NoQuorum = v.NoQuorum || !mayDecide(f)
+			if s := f.State(); s != nil {
+				v.NoQuorum = v.NoQuorum || !s.StoreAnswers
+			} else {
+				v.NoQuorum, v.Follows = v.NoQuorum || f.View().PermitSeconds <= 0, true
+			}
 		}
 		l := p.Layout()
 		for slot, server := range l.Slots[:l.Primaries] {
@@ -41,7 +47,7 @@ func (all *Pools) Vitals(names []string) Vitals {
 			if server.Weight == 0 || s.rerouted {
 				continue
 			}
-			v.NodeDown = v.NodeDown || s.State == health.Down
+			v.NodeDown = v.NodeDown || s.State == health.Down || inFleet && f.Unusable(slot) != nil // without a store, the plan stays as it is
 			n := len(s.replication.InSync())
 			if s.replication == nil && slot < len(l.Readers) { // others manage the replicas, so only those that answer reads are known
 				for _, reader := range l.Readers[slot] {
@@ -57,12 +63,4 @@ func (all *Pools) Vitals(names []string) Vitals {
 		v.Replicas = slices.Min(replicas)
 	}
 	return v
-}
-
-// mayDecide reports whether a member's store answers. A follower only knows whether a majority of the servers confirms the plan.
-func mayDecide(f *fleet.Fleet) bool {
-	if s := f.State(); s != nil {
-		return s.StoreAnswers
-	}
-	return f.View().PermitSeconds > 0
 }

@@ -110,6 +110,10 @@ func (c *Client) checkQuorum(m *Master) {
 			"Not enough available Sentinels to reach the majority and authorize a failover")
 		return
 	}
+	if m.Health.Follows {
+		c.out = redcon.AppendString(c.out, "OK 1 usable Sentinels. This follower has a valid plan. Only a member can tell whether a failover is possible")
+		return
+	}
 	usable := 1 + len(slices.DeleteFunc(c.peers(m), func(p Proxy) bool { return p.Away }))
 	c.out = redcon.AppendString(c.out, fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", usable))
 }

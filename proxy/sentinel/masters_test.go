@@ -111,6 +111,8 @@ func TestMonitoringSeesTroubleBeforeClientsRefuseTheMaster(t *testing.T) {
 		{Health{Unserved: true}, false, "s_down,master 0 1", "status=sdown,", "+OK 3 usable"},
 		{Health{Unserved: true}, true, "master 0 1", "status=sdown,", "+OK 3 usable"},
 		{Health{NoQuorum: true, Quorum: 2}, false, "master 0 2", "status=ok,", "-NOQUORUM 1 usable"},
+		{Health{Follows: true}, false, "master 0 1", "status=ok,", "+OK 1 usable Sentinels. This follower"},
+		{Health{Follows: true, NoQuorum: true}, false, "master 0 1", "status=ok,", "-NOQUORUM 1 usable"},
 	} {
 		f := newFixture(local.ListenerSettings{})
 		f.change(func(m *Master) { m.Health, m.Own.Away = test.health, test.isAway })

@@ -87,6 +87,8 @@ type Health struct {
 	// Quorum is how many members a failover needs. NoQuorum is set if none can be decided now.
 	Quorum   int
 	NoQuorum bool
+	// Follows is set if this proxy does not see the store, so that NoQuorum can be missing.
+	Follows bool
 }
 
 // named returns the proxy to which a client at a host:port is sent.
