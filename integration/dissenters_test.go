@@ -110,6 +110,20 @@ func TestProxyWithAnotherServerUnderTheSameNameIsAFindingButARestartIsNone(t *te
 	}
 }
 
+func TestProxyThatProbesSeldomDoesNotVouchForItsServers(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)
+	deployPlain(t, s[0], nodesAt(s...), "timeouts: {request: 10s, connect: 10s}", "health: {interval: 2s, timeout: 2s}")
+	seldom := deployPlain(t, s[0], nodesAt(s...), "timeouts: {request: 10s, connect: 10s}", "health: {interval: 2s, timeout: 2s}")
+	pattern := regexp.MustCompile(`name=ringmain-[0-9a-f]+\.\w{8}-\w{8}-(\w{8}) `)
+	var shown []string
+	seldom.await("the second proxy has met the first", func() bool {
+		shown = pattern.FindStringSubmatch(execute(t, s[0], "CLIENT", "LIST").(string))
+		return shown != nil
+	})
+	expect(t, "its servers", shown[1], "00000000")
+}
+
 func TestIdleProxyIsSeenByAnEarlierOneUntilItEnds(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

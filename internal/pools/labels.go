@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/layout"
@@ -72,8 +73,15 @@ func (p *pool) label(l *layout.Layout, slot int) remote.Label {
 	return latest.labels[slot]
 }
 
+// promptInterval is the longest health.interval with which a proxy renews its labels before others confirm a dissenter. That takes one
+// probe to notice a server's restart, and one for each label.
+const promptInterval = recheckPause / 2
+
 // serversLabel returns the value of remote.Label.Servers for a layout of the pool. Any goroutine may call it.
 func (p *pool) serversLabel(l *layout.Layout) string {
+	if time.Duration(p.Config().Health.Interval) > promptInterval {
+		return remote.UnknownServers
+	}
 	var processes []string
 	for slot := range l.Primaries {
 		if l.Slots[slot].Name == "" {

@@ -9,7 +9,8 @@ type Label struct {
 	// Each has LabelDigits hexadecimal digits.
 	Group, Digest string
 	// Servers stands for the processes of all the pool's servers, because one name can stand for different servers in two files. It is
-	// UnknownServers while the proxy misses one, and empty in the names from before the proxy has met another.
+	// UnknownServers while the proxy misses one, or if it probes too seldom to keep this up to date. It is empty in the names from before
+	// the proxy has met another.
 	Servers string
 }
 
