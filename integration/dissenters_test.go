@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -122,6 +123,24 @@ func TestProxyThatProbesSeldomDoesNotVouchForItsServers(t *testing.T) {
 		return shown != nil
 	})
 	expect(t, "its servers", shown[1], "00000000")
+}
+
+func TestProxyWithOtherRoutesIsAFindingUntilAReloadCorrectsIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 2)
+	route := func(d *deployed, prefix string) {
+		d.head = fmt.Sprintf("routes: [{prefix: '%s', pool: locks}, {pool: main}]\n%s", prefix, d.head[strings.Index(d.head, "listeners:"):])
+		d.head = d.head[:strings.Index(d.head, "pools:")] + fmt.Sprintf("pools:\n  locks: {nodes: ['%s']}\n  main:\n", s[1].Addr())
+		d.edit(nodesAt(s[0]))
+		d.prints("reloaded", "reload", "--force")
+	}
+	first, second := deployPlain(t, s[0], nodesAt(s[0])), deployPlain(t, s[0], nodesAt(s[0]))
+	route(second, "locks:")
+	route(first, "lock:")
+	first.advises("dissenters", "routes")
+	route(second, "lock:")
+	first.awaitEndOf("dissenters")
 }
 
 func TestIdleProxyIsSeenByAnEarlierOneUntilItEnds(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/pools/remote"
 )
 
-// A dissenter is another proxy whose label on a server has the pool's group, but another digest or other servers. Pools with labels search for
-// them on the connections of the health checks. This only informs operators: nobody can tell which proxy is right.
+// A dissenter is another proxy whose label on a server has the pool's group, but another digest, other servers or other routes. Pools with
+// labels search for them on the connections of the health checks. This only informs operators: nobody can tell which proxy is right.
 
 const (
 	// CLIENT LIST blocks a server for longer if it has many connections. So all proxies together ask it about once in a second, plus a
@@ -52,7 +52,7 @@ type census struct {
 func takeCensus(list, own string, label remote.Label) (c census) {
 	conns := remote.ConnsIn(list)
 	processes, groups, listed := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	sameKeys, sameServers := map[string]bool{}, map[string]bool{}
+	sameKeys, sameServers, sameRoutes := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, conn := range conns {
 		name, _, isProxy := conn.Process()
 		if !isProxy {
@@ -64,6 +64,7 @@ func takeCensus(list, own string, label remote.Label) (c census) {
 			if shown.Group == label.Group && shown.Digest == label.Digest {
 				sameKeys[name] = true
 				sameServers[name] = sameServers[name] || shown.Servers == label.Servers || shown.Servers == remote.UnknownServers
+				sameRoutes[name] = sameRoutes[name] || shown.Servers != "" && !label.RoutesDiffer(shown)
 			}
 			c.showsLabel = c.showsLabel || name == own && shown == label
 		}
@@ -72,7 +73,8 @@ func takeCensus(list, own string, label remote.Label) (c census) {
 	for _, conn := range conns {
 		name, _, _ := conn.Process()
 		shown := conn.Label()
-		differs := !sameKeys[name] || !sameServers[name] && shown.Servers != "" && label.Servers != remote.UnknownServers
+		differs := !sameKeys[name] || !sameServers[name] && shown.Servers != "" && label.Servers != remote.UnknownServers ||
+			!sameRoutes[name] && label.RoutesDiffer(shown)
 		if shown.Group == label.Group && name != own && differs && !listed[name] && !conn.Subscribes && len(c.dissenters) < maxDissenters {
 			listed[name], conn.Name = true, name
 			c.dissenters = append(c.dissenters, conn)
@@ -109,11 +111,10 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 		s = *before
 	}
 	l, now := h.pool.Layout(), h.pool.all.world.Clock()
-	label := h.pool.label(l, slot)
+	label := h.pool.fullLabel(l, slot)
 	if s.stopped || label == (remote.Label{}) {
 		return
 	}
-	label.Servers = h.pool.serversLabel(l)
 	show := func() {
 		h.pool.showLabel(ctx, l, slot, label)
 		s.shown, s.shownIn = label, l

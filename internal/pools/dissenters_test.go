@@ -123,6 +123,34 @@ func TestCensusFindsOtherServersOnlyIfBothProxiesKnowTheirs(t *testing.T) {
 	}
 }
 
+func TestCensusFindsOtherRoutesOnlyAmongTheSamePools(t *testing.T) {
+	labelOf := func(routes ...config.Route) remote.Label {
+		return remote.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: "cccccccc", Routes: routesLabelOf(&config.Config{Routes: routes})}
+	}
+	rest, locks := config.Route{Pool: "main"}, config.Route{Prefix: "lock:", Pool: "locks"}
+	own, other := labelOf(locks, rest), labelOf(config.Route{Prefix: "locks:", Pool: "locks"}, rest)
+	for name, test := range map[string]struct {
+		shown      []remote.Label
+		dissenters int
+	}{
+		"another prefix":          {[]remote.Label{other}, 1},
+		"and a connection before": {[]remote.Label{{Group: own.Group, Digest: own.Digest}, other}, 1},
+		"corrected by a reload":   {[]remote.Label{other, own}, 0},
+		"another order":           {[]remote.Label{labelOf(rest, locks)}, 0},
+		"a route without effect":  {[]remote.Label{labelOf(locks, rest, config.Route{Prefix: "lock:a", Pool: "locks"})}, 0},
+		"a further pool":          {[]remote.Label{labelOf(locks, rest, config.Route{Prefix: "page:", Pool: "pages"})}, 0},
+		"no routes":               {[]remote.Label{labelOf()}, 0},
+	} {
+		list := ""
+		for id, label := range test.shown {
+			list += fmt.Sprintf("id=%d name=ringmain-0b%v\n", id, label)
+		}
+		if c := takeCensus(list, "ringmain-0a", own); len(c.dissenters) != test.dissenters {
+			t.Errorf("%s: %+v", name, c)
+		}
+	}
+}
+
 // labelOfA returns the label of the server at a:1 in a pool with these settings.
 func labelOfA(t *testing.T, pool, settings string) remote.Label {
 	t.Helper()

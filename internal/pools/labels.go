@@ -77,11 +77,53 @@ func (p *pool) label(l *layout.Layout, slot int) remote.Label {
 // probe to notice a server's restart, and one for each label.
 const promptInterval = recheckPause / 2
 
+// fullLabel is label with the parts that a proxy shows once it has met another. Any goroutine may call it.
+func (p *pool) fullLabel(l *layout.Layout, slot int) remote.Label {
+	label := p.label(l, slot)
+	switch {
+	case label == remote.Label{}:
+	case time.Duration(p.Config().Health.Interval) > promptInterval:
+		label.Servers = remote.UnknownServers
+	default:
+		label.Servers, label.Routes = p.serversLabel(l), p.routesLabel()
+	}
+	return label
+}
+
+// routed is a configuration with the result of routesLabelOf.
+type routed struct {
+	config *config.Config
+	label  string
+}
+
+// routesLabel returns the value of remote.Label.Routes for the configuration in force. Any goroutine may call it.
+func (p *pool) routesLabel() string {
+	cfg, latest := p.all.cfg(), p.routed.Load()
+	if latest == nil || latest.config != cfg {
+		latest = &routed{cfg, routesLabelOf(cfg)}
+		p.routed.Store(latest)
+	}
+	return latest.label
+}
+
+// routesLabelOf ignores the order of the routes, and those without an effect.
+func routesLabelOf(cfg *config.Config) string {
+	var pools, routes []string
+	for _, r := range cfg.Routes {
+		if r.Prefix == "" || cfg.PoolFor(r.Prefix[:len(r.Prefix)-1]) != r.Pool {
+			pools, routes = append(pools, r.Pool), append(routes, fmt.Sprintf("%q %q", r.Prefix, r.Pool))
+		}
+	}
+	slices.Sort(pools)
+	slices.Sort(routes)
+	if pools = slices.Compact(pools); len(pools) < 2 {
+		return ""
+	}
+	return shortHash(fmt.Appendf(nil, "%q", pools)) + shortHash(fmt.Append(nil, routes))
+}
+
 // serversLabel returns the value of remote.Label.Servers for a layout of the pool. Any goroutine may call it.
 func (p *pool) serversLabel(l *layout.Layout) string {
-	if time.Duration(p.Config().Health.Interval) > promptInterval {
-		return remote.UnknownServers
-	}
 	var processes []string
 	for slot := range l.Primaries {
 		if l.Slots[slot].Name == "" {

@@ -59,6 +59,7 @@ type pool struct {
 	withRecord atomic.Pointer[[]string] // see recorded
 
 	labelled      atomic.Pointer[labelled] // see label
+	routed        atomic.Pointer[routed]   // see routesLabel
 	hasDissenters atomic.Bool              // see logDissenters
 }
 

@@ -12,6 +12,14 @@ type Label struct {
 	// UnknownServers while the proxy misses one, or if it probes too seldom to keep this up to date. It is empty in the names from before
 	// the proxy has met another.
 	Servers string
+	// Routes stands for the names of the pools that the proxy's routes lead to, and in its second half for the keys that each of them gets.
+	// It is empty if there is only one such pool, if the proxy probes too seldom, and whenever Servers is empty.
+	Routes string
+}
+
+// RoutesDiffer reports whether two proxies divide keys differently among the same pools. With other pools, they may do so on purpose.
+func (l Label) RoutesDiffer(other Label) bool {
+	return l.Routes != "" && l.Routes != other.Routes && strings.HasPrefix(other.Routes, l.Routes[:LabelDigits])
 }
 
 // UnknownServers is a value of Label.Servers that contradicts no other.
@@ -25,7 +33,7 @@ func (l Label) String() string {
 	if l == (Label{}) {
 		return ""
 	}
-	return strings.TrimSuffix("."+l.Group+"-"+l.Digest+"-"+l.Servers, "-")
+	return strings.TrimRight("."+l.Group+"-"+l.Digest+"-"+l.Servers+"-"+l.Routes, "-")
 }
 
 // Label returns the zero Label if the name of the connection has none.
@@ -34,8 +42,10 @@ func (c *Conn) Label() Label {
 	rest, hasDot := strings.CutPrefix(rest, ".")
 	group, digest, _ := strings.Cut(rest, "-")
 	digest, servers, _ := strings.Cut(digest, "-")
-	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits || servers != "" && len(servers) != LabelDigits {
+	servers, routes, _ := strings.Cut(servers, "-")
+	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits ||
+		servers != "" && len(servers) != LabelDigits || routes != "" && len(routes) != 2*LabelDigits {
 		return Label{}
 	}
-	return Label{group, digest, servers}
+	return Label{group, digest, servers, routes}
 }

@@ -266,7 +266,7 @@ groups:
           summary: Proxies place the keys of pool {{ $labels.pool }} differently on the same servers
           action: >-
             A lock can have two holders, and clients can read stale values. `ringmain status` names the other proxy. Give all proxies the same
-            list of servers and the same hash settings.
+            list of servers, hash settings and routes.
           runbook: docs/runbooks.md#proxies-place-keys-differently
 
       - alert: RingmainServersDiffer
