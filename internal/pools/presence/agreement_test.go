@@ -258,6 +258,19 @@ func TestSubstituteDropsClientsBeforeTheyAreSentBack(t *testing.T) {
 	}
 }
 
+func TestMemberThatGetsItsListenersLateDoesNotTakeClientsFromItsSubstitute(t *testing.T) {
+	f, a, b, _ := newAgreeingFleet(t)
+	client := clientOf(a, b)
+	a.frozen = true
+	f.run(10 * time.Second)
+	next := f.startWithoutListeners("d", a.host, true)
+	f.run(readInterval)
+	next.listenOn(a.host)
+	f.expectsAnswers(client, "bb") // the new process lets the client wait
+	f.run(10 * time.Second)
+	f.expectsAnswers(client, "ddd")
+}
+
 func TestUpgradeOfAnAgreeingMemberMovesNoClient(t *testing.T) {
 	f, a, b, _ := newAgreeingFleet(t)
 	client, seating := clientOf(a, b), b.Office().Seating()

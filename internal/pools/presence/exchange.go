@@ -35,6 +35,9 @@ func (w *Watch) exchangeEntries(ctx context.Context) {
 
 // exchange reads the register, and writes it if this member has news. again is true if another member was faster.
 func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
+	if !w.hasListeners() { // without its names, it would find no rosters, and then name itself
+		return false
+	}
 	r, asked := w.judge.roll, w.set.World.Clock()
 	text, revision, err := w.set.Register.Load(ctx)
 	if err != nil {
@@ -85,6 +88,13 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 	}
 	w.update(func(now time.Duration) { w.noteWritten(own, asked, made, now) })
 	return len(silent) > 0
+}
+
+// hasListeners reports whether SetListeners has been called, which can be after Run has begun.
+func (w *Watch) hasListeners() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.listeners.Masters) > 0
 }
 
 // observe takes the text of the register, and reports whether the others have given this member up. mu must be locked.

@@ -122,6 +122,16 @@ func (f *testFleet) startThree() (_ *testFleet, a, b, c *testProxy) {
 }
 
 func (f *testFleet) start(incarnation, host string, isMember bool) *testProxy {
+	p := f.startWithoutListeners(incarnation, host, isMember)
+	p.listenOn(host)
+	return p
+}
+
+func (p *testProxy) listenOn(host string) {
+	p.SetListeners(Listeners{Masters: map[string]string{"main": host + ":6380"}, Sentinels: []string{host + ":26379"}, Agree: p.fleet.agree})
+}
+
+func (f *testFleet) startWithoutListeners(incarnation, host string, isMember bool) *testProxy {
 	p := &testProxy{fleet: f, reach: serving, host: cmp.Or(host, "192.0.2.1")}
 	set := Settings{World: f, Pool: p, Incarnation: incarnation, Changed: func() {}, Log: slog.New(slog.DiscardHandler)}
 	if isMember {
@@ -129,7 +139,6 @@ func (f *testFleet) start(incarnation, host string, isMember bool) *testProxy {
 		set.Reign = func() uint64 { return f.reign }
 	}
 	p.Watch = New(set)
-	p.SetListeners(Listeners{Masters: map[string]string{"main": host + ":6380"}, Sentinels: []string{host + ":26379"}, Agree: f.agree})
 	p.first = p.Office().Current()
 	f.proxies = append(f.proxies, p)
 	return p
