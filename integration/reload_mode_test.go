@@ -123,7 +123,7 @@ func TestPoolBeginsToRerouteWhileAServerIsDown(t *testing.T) {
 	r := startReloadable(t, withoutRerouting.Replace(rerouting))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].Stop())
-	eventually(t, "the server is down", func() bool { return stateOf(r.addr, nodeName(1)) == "down" })
+	eventually(t, "the health checks find the server down", func() bool { return r.log.contains(`msg="server is down" pool=main node=b`) })
 	r.reload(rerouting)
 	eventually(t, "the keys of the server are rerouted", func() bool { return refusals(t, r.addr) == 0 })
 	succeed(t, list[1].Continue())
