@@ -64,7 +64,7 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 	own := w.nextEntry()
 	silent = r.silent()
 	isNews := isGone || len(silent) > 0 || r.isNews(own)
-	if !isNews && !r.isDue(own, made) || len(own.Sentinels) == 0 {
+	if !isNews && !r.isDue(own, made) {
 		w.mu.Unlock()
 		return false
 	}
