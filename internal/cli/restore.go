@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"net/netip"
-	"net/url"
 	"slices"
-	"strconv"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
@@ -101,31 +97,19 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 }
 
 func (r *restore) run(ctx context.Context) error {
-	unchanged := func(err error) error {
-		if _, isUsage := errors.AsType[usageError](err); isUsage {
-			return err
-		}
-		return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsUnchanged)
-	}
 	if err := r.prepare(ctx); err != nil {
-		return unchanged(err)
+		return unchanged(ctx, err)
 	}
 	defer r.gate.Close()
-	preview, err := r.copyAll(ctx, true)
-	if err == nil {
-		err = checkHomes(preview.Homes)
+	return r.previewAndCopy(ctx)
+}
+
+// unchanged returns the error for a failure before the first key is copied.
+func unchanged(ctx context.Context, err error) error {
+	if _, isUsage := errors.AsType[usageError](err); isUsage {
+		return err
 	}
-	if err != nil {
-		return unchanged(err)
-	}
-	result := preview
-	if r.yes {
-		if result, err = r.copyForGood(ctx); err != nil {
-			return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsIncomplete)
-		}
-	}
-	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, r.yes))
-	return err
+	return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsUnchanged)
 }
 
 func orInterrupted(ctx context.Context, err error) error {
@@ -185,80 +169,4 @@ func (r *restore) gateAddress(ctx context.Context) (string, error) {
 		}
 	}
 	return net.JoinHostPort(host, port), nil
-}
-
-// copyForGood copies the keys, and checks that the pool still has them. The running Ringmain only watches its servers during each request.
-func (r *restore) copyForGood(ctx context.Context) (*move.Strays, error) {
-	before, err := r.operator.poolByFlag(ctx, r.pool.Name)
-	if err != nil {
-		return nil, err
-	}
-	result, err := r.copyAll(ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	after, err := r.operator.poolByFlag(ctx, r.pool.Name)
-	if err != nil {
-		return nil, err
-	}
-	return result, cmp.Or(checkOut(result.Homes), checkNoLoss(before, after))
-}
-
-// checkNoLoss returns an error if a node may have lost keys between two states of its pool.
-func checkNoLoss(before, after api.PoolState) error {
-	for _, was := range before.Servers {
-		for _, is := range after.Servers {
-			if is.Node == was.Node && (is.EmptiedAt.After(was.EmptiedAt) || is.RestartedAt.After(was.RestartedAt)) {
-				return fmt.Errorf("node %q has been restarted meanwhile, and may have lost keys", is.Node)
-			}
-		}
-	}
-	return nil
-}
-
-// copyAll has the running Ringmain copy the keys of all files, or only count them, and adds its reports up.
-func (r *restore) copyAll(ctx context.Context, preview bool) (*move.Strays, error) {
-	all := &move.Strays{}
-	batches := r.inputs.Batches()
-	for i, batch := range batches {
-		if len(batches) > 1 {
-			r.operator.step = fmt.Sprintf(" (file %d of %d)", i+1, len(batches))
-		}
-		var files move.Files
-		var err error
-		r.flags.waitFor(ctx, "a local server", func(ctx context.Context) {
-			files, err = r.gate.Offer(ctx, batch, func(text string) { progress.Set(ctx, text) })
-		})
-		if err != nil {
-			return nil, err
-		}
-		query := url.Values{
-			"preview": {strconv.FormatBool(preview)}, "rate": {strconv.Itoa(r.rate)},
-			"address": {files.Address}, "certificate": {files.Certificate}, "password": {files.Password}, "file": files.Names,
-		}
-		result := api.Rehomed{Strays: &move.Strays{}}
-		if err := r.operator.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(r.pool.Name)+"/restore?"+query.Encode(), &result); err != nil {
-			return nil, err
-		}
-		all.Add(result.Strays)
-	}
-	return all, nil
-}
-
-// checkHomes returns an error if a node cannot take its keys.
-func checkHomes(homes []move.StrayHome) error {
-	for _, home := range homes {
-		if home.Room != nil && home.Bytes > *home.Room {
-			return fmt.Errorf("node %q has room for %s, but would get about %s: give its servers more memory and raise their maxmemory, or add a node",
-				home.Node, move.Size(*home.Room), move.Size(home.Bytes))
-		}
-	}
-	return checkOut(homes)
-}
-
-func checkOut(homes []move.StrayHome) error {
-	if k := slices.IndexFunc(homes, func(home move.StrayHome) bool { return home.Out }); k >= 0 {
-		return fmt.Errorf("node %q is out, and cannot take its %s: bring it back or replace it, as ringmain status says", homes[k].Node, countKeys(homes[k].Keys))
-	}
-	return nil
 }
