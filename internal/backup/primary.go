@@ -29,6 +29,9 @@ const (
 	// announcedHost is what INFO shows as the connection's host. Sentinel takes each address there for a replica, but no resolver
 	// accepts a name with an empty label.
 	announcedHost = "ringmain..backup"
+	// announcedVersion is the highest that Valkey accepts, so that each release writes its own format. For a replica without a version,
+	// it writes an old one, which cannot hold all types.
+	announcedVersion = "255.255.255"
 )
 
 // primary is a connection to the primary of a node. It never connects again, so all its replies come from one process.
@@ -212,6 +215,9 @@ func (p *primary) fetch(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	if err := p.try("REPLCONF", "ip-address", announcedHost); err != nil {
+		return err
+	}
+	if err := p.try("REPLCONF", "version", announcedVersion); err != nil { // Redis does not know it
 		return err
 	}
 	_, err := p.do("REPLCONF", "capa", "eof", "rdb-only", "1")
