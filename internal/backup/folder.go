@@ -2,7 +2,6 @@ package backup
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,9 +19,11 @@ type folder struct {
 	path string
 	// made is set if the folder did not exist.
 	made bool
-	// files has the final names of the snapshots that may exist.
-	files []string
+	snapshotNames
 }
+
+// snapshotNames has the final names of the snapshots that may exist.
+type snapshotNames struct{ files []string }
 
 // claimFolder takes a folder that is new or empty. The caller must call complete or discard.
 func claimFolder(path string) (*folder, error) {
@@ -74,7 +75,7 @@ func (f *folder) unfinished(name string) string { return filepath.Join(f.path, n
 var oddCharacters = regexp.MustCompile(`^[.-]|[^A-Za-z0-9_.-]|^(?i:con|prn|aux|nul|com\d|lpt\d)$`)
 
 // reserve returns a name for a node's snapshot that differs from all others, also where case does not count.
-func (f *folder) reserve(node string) string {
+func (f *snapshotNames) reserve(node string) string {
 	const longest = 80
 	base := cmp.Or(oddCharacters.ReplaceAllString(node, "_"), "_")
 	base = base[:min(len(base), longest)]
@@ -86,7 +87,7 @@ func (f *folder) reserve(node string) string {
 	return name
 }
 
-func (f *folder) has(name string) bool {
+func (f *snapshotNames) has(name string) bool {
 	for _, other := range f.files {
 		if strings.EqualFold(name, other) {
 			return true
@@ -99,6 +100,8 @@ func (f *folder) has(name string) bool {
 func (f *folder) create(name string) (*os.File, error) {
 	return os.OpenFile(f.unfinished(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 }
+
+func (f *folder) open(file *File, _ int) (snapshotFile, error) { return f.create(file.Name) }
 
 // clear removes the snapshots.
 func (f *folder) clear() {
@@ -121,7 +124,7 @@ func (f *folder) discard() {
 
 // complete gives the files their names. The snapshots must be on the disk, so that the manifest never gets there before them.
 func (f *folder) complete(m *Manifest) error {
-	text, err := json.MarshalIndent(m, "", "  ")
+	text, err := m.encode()
 	if err != nil {
 		return err
 	}
@@ -129,7 +132,7 @@ func (f *folder) complete(m *Manifest) error {
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(append(text, '\n'))
+	_, err = file.Write(text)
 	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
@@ -168,6 +171,7 @@ func syncFolder(path string) error {
 // explainDisk adds advice to an error of the file system.
 func explainDisk(err error) error {
 	switch {
+	case errors.As(err, new(lasting)): // it has its advice
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("the disk is full (%w): make room, or name a folder on another disk", err)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):

@@ -52,6 +52,14 @@ type File struct {
 	MayHaveStrays bool   `json:"may_have_strays,omitempty"`
 	Bytes         int64  `json:"bytes"`
 	SHA256        string `json:"sha256"`
+	// Pieces is the number of files into which an archive has split it, or 0. pieceName has their names.
+	Pieces int `json:"pieces,omitempty"`
+}
+
+// encode returns the contents of the manifest's file.
+func (m *Manifest) encode() ([]byte, error) {
+	text, err := json.MarshalIndent(m, "", "  ")
+	return append(text, '\n'), err
 }
 
 var (

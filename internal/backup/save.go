@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -25,6 +25,8 @@ import (
 type Job struct {
 	// Dir must be new or empty.
 	Dir string
+	// Archive, unless it is nil, gets the backup as a tar archive, in place of Dir.
+	Archive io.Writer
 	// Manifest has the fields Ringmain, Pool and QuorumsLeftOut of the result.
 	Manifest Manifest
 	// State returns the pool's present state in the running Ringmain.
@@ -44,9 +46,36 @@ const (
 	lookInterval = 250 * time.Millisecond
 )
 
-// Save writes a backup that has every key that the pool had during the whole call. After an error, nothing of it is left.
+// destination takes the files of a backup. Its user must call complete or discard.
+type destination interface {
+	// reserve returns the name for a node's snapshot.
+	reserve(node string) string
+	// open begins the snapshot of one of so many nodes. Several goroutines may call it at once.
+	open(f *File, nodes int) (snapshotFile, error)
+	// clear gives up the snapshots of an attempt, and discard the whole backup.
+	clear()
+	discard()
+	// complete adds the manifest, whose Files are those that open has got.
+	complete(*Manifest) error
+}
+
+// snapshotFile takes a snapshot. Sync follows the last Write of a whole one.
+type snapshotFile interface {
+	io.WriteCloser
+	Sync() error
+}
+
+func (j *Job) claim(ctx context.Context) (destination, error) {
+	if j.Archive != nil {
+		return &packer{ctx: ctx, out: j.Archive}, nil
+	}
+	return claimFolder(j.Dir)
+}
+
+// Save writes a backup that has every key that the pool had during the whole call. After an error, nothing of it is left in Dir,
+// and Archive lacks its end.
 func Save(ctx context.Context, job Job) (*Manifest, error) {
-	dir, err := claimFolder(job.Dir)
+	dir, err := job.claim(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +90,7 @@ func Save(ctx context.Context, job Job) (*Manifest, error) {
 	return m, nil
 }
 
-func (j *Job) save(ctx context.Context, dir *folder) (*Manifest, error) {
+func (j *Job) save(ctx context.Context, dir destination) (*Manifest, error) {
 	for attempt := 1; ; attempt++ {
 		before, err := j.awaitRest(ctx)
 		if err != nil {
@@ -148,7 +177,7 @@ func termOf(m *state.Marker) uint64 {
 }
 
 // fetchAll fetches the snapshots of all nodes at once, so that they are close in time. The first failure ends the others.
-func (j *Job) fetchAll(ctx context.Context, dir *folder, v *view, attempt int) ([]File, error) {
+func (j *Job) fetchAll(ctx context.Context, dir destination, v *view, attempt int) ([]File, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer context.AfterFunc(ctx, v.close)()
@@ -174,9 +203,9 @@ func (j *Job) fetchAll(ctx context.Context, dir *folder, v *view, attempt int) (
 	return files, context.Cause(ctx)
 }
 
-// fetchInto writes a snapshot to the disk, and completes its description.
-func fetchInto(ctx context.Context, dir *folder, f *File, from *primary, p *fetchProgress) error {
-	file, err := dir.create(f.Name)
+// fetchInto writes a snapshot to its destination, and completes its description.
+func fetchInto(ctx context.Context, dir destination, f *File, from *primary, p *fetchProgress) error {
+	file, err := dir.open(f, p.nodes)
 	if err != nil {
 		return err
 	}
@@ -196,7 +225,7 @@ func fetchInto(ctx context.Context, dir *folder, f *File, from *primary, p *fetc
 
 // snapshotWriter writes to a file, and keeps track of what it has written.
 type snapshotWriter struct {
-	file     *os.File
+	file     io.Writer
 	sum      hash.Hash
 	bytes    int64
 	progress *fetchProgress

@@ -26,10 +26,13 @@ import (
 )
 
 var backupCommand = Command{
-	Name: "backup", Arguments: "DIR [--pool POOL] [--wait DURATION] [--config FILE]",
-	Summary: "Save the keys of a durable pool in a new folder",
+	Name: "backup", Arguments: "DIR|- [--pool POOL] [--wait DURATION] [--config FILE]",
+	Summary: "Save the keys of a durable pool in a new folder, or as an archive",
 	Details: `DIR gets an ordinary RDB file of each node, and manifest.json with their checksums. The files come
 over the network while clients go on. ringmain restore brings their keys back.
+
+With - for DIR, a tar archive goes to standard output, and all messages to standard error. That needs
+no disk. If it fails, the archive lacks its end, and ringmain restore refuses it.
 
 The backup has every write that was acknowledged before it began. It waits while keys move or a node
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
@@ -56,6 +59,8 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.UsageError("unexpected argument %q: write --pool before the name of a pool", rest[1])
 	case *wait < 0:
 		return flags.UsageError("--wait must not be negative")
+	case rest[0] == "-" && columnsOf(stdout) > 0:
+		return flags.UsageError("an archive is not for a terminal: add > FILE, or a pipe. With ssh, docker or kubectl, leave out -t")
 	}
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
@@ -63,7 +68,13 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.Fail(err)
 	}
-	job.Dir, job.Wait = rest[0], *wait
+	job.Wait = *wait
+	place, messages := rest[0], stdout
+	if place == "-" {
+		job.Archive, place, messages = stdout, "the archive", stderr
+	} else {
+		job.Dir = place
+	}
 	var m *backup.Manifest
 	flags.waitFor(ctx, "the servers", func(ctx context.Context) {
 		job.Report = func(text string) { progress.Set(ctx, text) }
@@ -75,7 +86,7 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.Fail(fmt.Errorf("%s. No backup was made", printable(err.Error())))
 	}
-	if _, err := io.WriteString(stdout, describeBackup(job.Dir, m)); err != nil {
+	if _, err := io.WriteString(messages, describeBackup(place, m)); err != nil {
 		return flags.Fail(err)
 	}
 	return ExitOK
