@@ -27,6 +27,9 @@ var mostEntries = map[string]any{
 // this one continues. It also records the line of every value, never shows secrets, and limits the number of values
 // that aliases can repeat.
 type decoder struct {
+	// onlyPool is the argument of LoadPool, or "".
+	onlyPool string
+
 	problems Problems
 	// lines has the line of each value, by path.
 	lines map[string]int

@@ -83,6 +83,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 			d.problems = append(d.problems, f)
 		}
 	}
+	d.dropOtherPools(c)
 	d.explain(d.problems)
 	d.source.explainUnseen(d.problems)
 	d.hideReplaced(d.problems)
