@@ -34,6 +34,16 @@ func TestDashboardShowsWhereKeysStayTogether(t *testing.T) {
 	b.expectNoErrors()
 }
 
+func TestDashboardShowsTheLastBackup(t *testing.T) {
+	b := openBrowser(t)
+	p, _ := startFilled(t, 1)
+	p.begin("backup", t.TempDir(), "--warn-after", "1s").ends(0)
+	b.visit(p.http)
+	b.await("the pool has the time", shows("pools", "last backup "))
+	b.expectTopLine("warning", "has had no backup since")
+	b.expectNoErrors()
+}
+
 func TestDashboardTellsOfFullAndDeadServers(t *testing.T) {
 	b := openBrowser(t)
 	list := startRedis(t, 3)

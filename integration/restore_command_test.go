@@ -153,6 +153,7 @@ func TestRestoreFailsIfANodeComesBackEmptyBetweenTwoFiles(t *testing.T) {
 	restore := p.begin("restore", dir, "--yes", "--server", program)
 	pipe, err := os.OpenFile(proceed, os.O_WRONLY, 0)
 	succeed(t, err)
+	p.advises("restore_incomplete", "Unless its command still runs") // so a kill between two files needs no clean-up
 	list[0].Kill()
 	succeed(t, list[0].Restart())
 	p.awaitNode("a", "is back empty", func(n api.ServerState) bool { return n.State == "up" && !n.EmptiedAt.IsZero() })
@@ -233,7 +234,9 @@ func TestInterruptedRestoreLeavesNoProcessAndIsCompletedByTheNext(t *testing.T) 
 			if countPlain(t, p.Addr()) == plainKeys {
 				t.Fatal("the restore was not interrupted")
 			}
+			p.advises("restore_incomplete", "run `ringmain restore` again")
 			d.begin("restore", dir, "--yes").ends(0, "The restore is complete")
+			p.awaitEndOf("restore_incomplete")
 			expectPlain(t, p.Addr(), list...)
 		}
 	})

@@ -258,6 +258,36 @@ groups:
           summary: The new version has not taken over on {{ $labels.instance }}, and the old one still runs
           action: Read in the log why the new process has ended. Correct the cause, and send SIGUSR2 again.
 
+      - alert: RingmainBackupOverdue
+        expr: max by (namespace, release, job, pool) (ringmain_backup_due_timestamp_seconds) < time()
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The backups of pool {{ $labels.pool }} have stopped
+          action: >-
+            See why the job has failed, as with `journalctl -u ringmain-backup`. If you want no regular backups, run
+            `ringmain dismiss backup_overdue --pool {{ $labels.pool }}`.
+          runbook: docs/runbooks.md#backups-have-stopped
+
+      - alert: RingmainKeysFell
+        expr: max by (namespace, release, job, pool) (ringmain_backup_keys_fell) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The number of keys in pool {{ $labels.pool }} has fallen sharply between two backups
+          action: If that was an accident, restore an earlier backup. Otherwise, run `ringmain dismiss keys_fell --pool {{ $labels.pool }}`.
+          runbook: docs/runbooks.md#the-number-of-keys-has-fallen
+
+      # With min, because a follower does not see that a restore is copying keys.
+      - alert: RingmainRestoreIncomplete
+        expr: min by (namespace, release, job, pool) (ringmain_restore_incomplete) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A restore into pool {{ $labels.pool }} is incomplete, so keys may be missing
+          action: Unless it still runs, run `ringmain restore` again with the same files, and only then start the applications.
+          runbook: docs/runbooks.md#restore-a-backup
+
       - alert: RingmainProxiesPlaceKeysDifferently
         expr: max by (namespace, release, job, pool) (ringmain_pool_placement_differs) == 1
         for: 10m

@@ -127,6 +127,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.setFormat(w, r, pool)
 	case "rehome":
 		a.rehome(w, r, pool)
+	case "backups":
+		a.recordBackup(w, r, pool)
 	case "restore":
 		a.restore(w, r, pool)
 	case "adopt":

@@ -17,6 +17,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 const rightToken = "correct horse"
@@ -28,6 +29,7 @@ type fakeOperator struct {
 	wait        time.Duration
 	view        *api.View         // of main
 	move        *move.Status      // of main
+	backups     state.Backups     // of main
 	cluster     *api.ClusterState // of rest
 	replication *api.Replication  // of node a in main
 }
@@ -38,7 +40,7 @@ func (operator *fakeOperator) Pools() []api.PoolState {
 		rest.Servers = []api.ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
 	}
 	return []api.PoolState{
-		{Name: "main", Setup: api.SetupCache, OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Servers: []api.ServerState{
+		{Name: "main", Setup: api.SetupCache, OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Backups: operator.backups, Servers: []api.ServerState{
 			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC(), Replication: operator.replication},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},

@@ -86,6 +86,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			e.gauge(descs.dissent, oneIf(len(p.Dissenters) > 0), strings.ToValidUTF8(p.Name, "?"))
 			e.view(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.move(&p, strings.ToValidUTF8(p.Name, "?"))
+			e.backups(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.replication(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.cluster(&p, strings.ToValidUTF8(p.Name, "?"))
 		}

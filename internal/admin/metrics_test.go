@@ -20,6 +20,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -64,6 +65,7 @@ func setNumbers(v reflect.Value, next *int) {
 func withProcess(a *Admin) *Admin {
 	opt := a.opt
 	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &api.View{Epoch: 904, PermitSeconds: 0.9},
+		backups: state.Backups{LastSuccess: time.Unix(931, 0), Due: time.Unix(932, 0), Fall: state.KeyFall{From: 933}},
 		cluster: &api.ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}},
 		replication: &api.Replication{Copies: 2, MinCopies: 1, Failovers: 926, Replicas: []api.Replica{
 			{Address: "h:2", State: api.ReplicaInSync, LagBytes: new(int64(927))}, {Address: "h:3", State: api.ReplicaOut}}}}

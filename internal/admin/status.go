@@ -81,6 +81,13 @@ type lastStatus struct {
 	status
 }
 
+// expire makes the next status a new one.
+func (s *lastStatus) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.at = time.Time{}
+}
+
 // status returns the current status. Callers must not change it.
 func (a *Admin) status() status {
 	last := &a.lastStatus

@@ -35,6 +35,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkReplicaSpeed(r)
 	d.checkData(r.at)
 	d.checkRestarts(r)
+	d.checkBackups(r.at)
 	d.checkFleet()
 	d.checkFollowing()
 	d.checkScripts()

@@ -29,11 +29,22 @@ type Manifest struct {
 	// Ringmain is the version that has made it.
 	Ringmain string `json:"ringmain"`
 	Pool     string `json:"pool"`
+	// PoolID is the id in the pool's markers. Series is nil unless a Series has made the backup. 0.5.0 writes neither.
+	PoolID string       `json:"pool_id,omitempty"`
+	Series *SeriesEntry `json:"series,omitempty"`
 	// Began is a time before all snapshots. The backup has each write that was acknowledged by then.
 	Began time.Time `json:"began"`
 	Files []File    `json:"files"`
 	// QuorumsLeftOut has the names of the quorums in the configuration.
 	QuorumsLeftOut []string `json:"quorums_left_out,omitempty"`
+}
+
+// Keys returns the sum of the files' keys.
+func (m *Manifest) Keys() (keys int64) {
+	for _, f := range m.Files {
+		keys += f.Keys
+	}
+	return keys
 }
 
 // File describes the snapshot of a node.

@@ -27,7 +27,9 @@ type Job struct {
 	Dir string
 	// Archive, unless it is nil, gets the backup as a tar archive, in place of Dir.
 	Archive io.Writer
-	// Manifest has the fields Ringmain, Pool and QuorumsLeftOut of the result.
+	// MinFree is the bytes that must stay free on the disk of Dir, or RoomForServers.
+	MinFree int64
+	// Manifest has the fields Ringmain, Pool, Series and QuorumsLeftOut of the result.
 	Manifest Manifest
 	// State returns the pool's present state in the running Ringmain.
 	State func(context.Context) (api.PoolState, error)
@@ -98,8 +100,9 @@ func (j *Job) save(ctx context.Context, dir destination) (*Manifest, error) {
 		}
 		m := j.Manifest
 		m.Format = manifestFormat
+		m.PoolID = before.nodes[0].marker.ID
 		m.Began = time.Now().UTC().Truncate(time.Second)
-		m.Files, err = j.fetchAll(ctx, dir, before, attempt)
+		m.Files, err = j.fetchAll(ctx, j.leavingRoom(dir, before), before, attempt)
 		before.close()
 		if err == nil {
 			err = j.confirm(ctx, before)
@@ -192,7 +195,7 @@ func (j *Job) fetchAll(ctx context.Context, dir destination, v *view, attempt in
 		}
 		work.Go(func() {
 			err := fetchInto(ctx, dir, &files[i], n.conn, p)
-			if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk {
+			if _, isOfDisk := errors.AsType[*fs.PathError](err); isOfDisk || errors.Is(err, errTooLittleFree) {
 				fail(lasting{explainDisk(err)})
 			} else if err != nil {
 				fail(n.about(err))

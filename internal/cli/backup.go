@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ import (
 )
 
 var backupCommand = Command{
-	Name: "backup", Arguments: "DIR|- [--pool POOL] [--wait DURATION] [--config FILE]",
+	Name: "backup", Arguments: "DIR|- [--keep N] [--pool POOL] [--wait DURATION] [--config FILE]",
 	Summary: "Save the keys of a durable pool in a new folder, or as an archive",
 	Details: `DIR gets an ordinary RDB file of each node, and manifest.json with their checksums. The files come
 over the network while clients go on. ringmain restore brings their keys back.
@@ -34,13 +35,17 @@ over the network while clients go on. ringmain restore brings their keys back.
 With - for DIR, a tar archive goes to standard output, and all messages to standard error. That needs
 no disk. If it fails, the archive lacks its end, and ringmain restore refuses it.
 
+With --keep, each run adds a dated subfolder to DIR, and then deletes its own older ones. It spares the
+last one before a sharp fall in the number of keys, and leaves room on the disk for the pool's servers.
+ringmain status shows the last backup, and warns when the next is overdue.
+
 The backup has every write that was acknowledged before it began. It waits while keys move or a node
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
 Locks and counters on quorums are left out.
 
 The command logs in on the servers like the running Ringmain, so it needs its configuration. Without
 --config, that is config.yaml, or else ` + installedFile + `.
-In a fleet, run it on a member. --pool is only needed if there are several pools.`,
+In a fleet, run it on a member. --pool is only needed if there are several durable pools.`,
 }
 
 // runBackup runs `ringmain backup`.
@@ -49,6 +54,7 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	source := flags.Config()
 	pool := flags.String("pool", "", "the `POOL` to save")
 	wait := flags.Duration("wait", 10*time.Minute, "the longest `DURATION` to wait for a move to end, or a node to return")
+	regular := addRegularFlags(flags)
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
@@ -61,6 +67,9 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.UsageError("--wait must not be negative")
 	case rest[0] == "-" && columnsOf(stdout) > 0:
 		return flags.UsageError("an archive is not for a terminal: add > FILE, or a pipe. With ssh, docker or kubectl, leave out -t")
+	}
+	if err := regular.check(rest[0]); err != nil {
+		return flags.Fail(err)
 	}
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
@@ -75,10 +84,10 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	} else {
 		job.Dir = place
 	}
-	var m *backup.Manifest
+	var added *backup.Added
 	flags.waitFor(ctx, "the servers", func(ctx context.Context) {
 		job.Report = func(text string) { progress.Set(ctx, text) }
-		m, err = backup.Save(ctx, job)
+		added, err = regular.save(ctx, job)
 	})
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
@@ -86,7 +95,12 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.Fail(fmt.Errorf("%s. No backup was made", printable(err.Error())))
 	}
-	if _, err := io.WriteString(messages, describeBackup(place, m)); err != nil {
+	_, err = io.WriteString(messages, describeBackup(cmp.Or(added.Dir, place), added.Manifest)+describePruning(added))
+	regular.recordSuccess(ctx, source, added)
+	if added.PruneError != nil {
+		err = fmt.Errorf("the backup is complete, but an old one is left (%s): delete it yourself", printable(added.PruneError.Error()))
+	}
+	if err != nil {
 		return flags.Fail(err)
 	}
 	return ExitOK
@@ -126,6 +140,9 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 			"to save a server nevertheless, use redis-cli --rdb", pool.Name, pool.Setup)
 	}
 	cfg, err := source.read(ctx, true)
+	if _, isInvalid := errors.AsType[config.Problems](err); isInvalid && !source.hasInline {
+		cfg, err = config.LoadPool(source.file.Path, pool.Name)
+	}
 	if err != nil {
 		return job, err
 	}
@@ -143,15 +160,24 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	return job, nil
 }
 
-// poolByFlag returns the state of the pool that --pool names or, for "", of the only pool.
+// poolByFlag returns the state of the pool that --pool names or, for "", of the only durable pool.
 func (o *operator) poolByFlag(ctx context.Context, name string) (api.PoolState, error) {
 	var known api.PoolList
 	if err := o.ask(ctx, http.MethodGet, "/api/pools", &known); err != nil {
 		return api.PoolState{}, err
 	}
+	return choosePool(known.Pools, name)
+}
+
+// choosePool is poolByFlag for a list. If no pool is durable, all count, so that the caller can say why they do not suit.
+func choosePool(pools []api.PoolState, name string) (api.PoolState, error) {
+	durable := slices.DeleteFunc(slices.Clone(pools), func(p api.PoolState) bool { return p.Setup != api.SetupDurable })
+	if name == "" && len(durable) > 0 {
+		pools = durable
+	}
 	var names []string
-	for _, p := range known.Pools {
-		if p.Name == name || name == "" && len(known.Pools) == 1 {
+	for _, p := range pools {
+		if p.Name == name || name == "" && len(pools) == 1 {
 			return p, nil
 		}
 		names = append(names, "--pool "+printable(p.Name))

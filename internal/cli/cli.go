@@ -50,7 +50,7 @@ func Commands() []Command {
 		failoverCommand.withRun(failOver), rebuildCommand.withRun(rebuild), formatCommand.withRun(runFormat),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
 		statusCommand.withRun(runStatus), topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
-		attendCommand.withRun(runAttend), backupCommand.withRun(runBackup), restoreCommand.withRun(runRestore),
+		attendCommand.withRun(runAttend), backupCommand.withRun(runBackup), restoreCommand.withRun(runRestore), dismissCommand.withRun(runDismiss),
 	}
 }
 

@@ -14,7 +14,7 @@ var groups = []struct{ title, names string }{
 	{"Every day", "status top servers reload"},
 	{"Start", "serve demo check generate config import"},
 	{"Change servers", "plan move failover drain undrain format"},
-	{"Save and repair data", "backup restore rebuild adopt rehome clean"},
+	{"Save and repair data", "backup restore dismiss rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},
 	{"Set up locks and Kubernetes", "quorum probe scale attend"},
 }

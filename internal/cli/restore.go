@@ -34,7 +34,7 @@ the largest node. Several files that are not from one backup need their memory a
 In a fleet, the coordinator connects to this command, with TLS and a one-time password. If a firewall
 is in the way, open a port and name it with --offer, or run the command on the coordinator's machine.
 
---pool is only needed if there are several pools.` + operatorDetails,
+--pool is only needed if there are several durable pools.` + operatorDetails,
 }
 
 // One of these follows each error.

@@ -40,6 +40,7 @@ func (r *restore) copyForGood(ctx context.Context) (*move.Strays, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.recordBeginning(ctx)
 	result, err := r.copyAll(ctx, false)
 	if err != nil {
 		return nil, err
@@ -48,7 +49,11 @@ func (r *restore) copyForGood(ctx context.Context) (*move.Strays, error) {
 	if err != nil {
 		return nil, err
 	}
-	return result, cmp.Or(checkOut(result.Homes), checkNoLoss(before, after))
+	if err := cmp.Or(checkOut(result.Homes), checkNoLoss(before, after)); err != nil {
+		return nil, err
+	}
+	r.recordCompletion(ctx)
+	return result, nil
 }
 
 // checkNoLoss returns an error if a node may have lost keys between two states of its pool.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
@@ -29,6 +30,9 @@ func (v verdict) describe() string {
 		printTable(&b, fmt.Sprintf("Pool %s (%s)", p.Name, p.Setup), v.serverRows(p))
 		if p.Spread != nil {
 			fmt.Fprintf(&b, "  %s\n", printable(describeSpread(p.Spread)))
+		}
+		if last := p.Backups.LastSuccess; !last.IsZero() {
+			fmt.Fprintf(&b, "  Last backup: %s UTC, with %s.\n", last.UTC().Format(time.DateTime), countKeys(p.Backups.Keys))
 		}
 		if p.Fleet != nil {
 			printTable(&b, "Fleet of pool "+p.Name, memberRows(p.Fleet))

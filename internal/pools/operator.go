@@ -36,6 +36,9 @@ func (p *pool) state() api.PoolState {
 	outlook := p.refusedCosts()
 	if r := p.rerouter; r != nil {
 		pool.Trouble, pool.Condition, pool.Differs, pool.View = r.Trouble(), r.Obstacle(), r.Differs(), r.View()
+		if record := r.Backups(); record != nil {
+			pool.Backups = record.Backups
+		}
 		if outlook.Text == "" {
 			outlook = r.Outlook(p.Config())
 			outlook.Text = move.WithoutKeys(outlook.Text)

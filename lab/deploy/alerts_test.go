@@ -67,6 +67,13 @@ var alertCases = []alertCase{
 		{`ringmain_replica_slow{` + ofNode + `,address="b:6379"}`, one, zero},
 	}},
 	{alert: "RingmainProxySlow", samples: []sample{{`ringmain_proxy_slow{}`, "1+0x13 0 1+0x120", "0+0x13 1 0+0x120"}}},
+	{alert: "RingmainBackupOverdue", labels: `pool="main"`, shared: true, advice: "dismiss backup_overdue --pool main", samples: []sample{
+		{`ringmain_backup_due_timestamp_seconds{pool="main"}`, "300+0x120", "300+60x120"},
+	}},
+	{alert: "RingmainKeysFell", labels: `pool="main"`, shared: true, samples: []sample{{`ringmain_backup_keys_fell{pool="main"}`, one, zero}}},
+	{alert: "RingmainRestoreIncomplete", labels: `pool="main"`, shared: true, samples: []sample{
+		{`ringmain_restore_incomplete{pool="main"}`, one, "0+0x12 1+0x5 0+0x120"},
+	}},
 	{alert: "RingmainStoreSlow", samples: []sample{{`ringmain_store_slow{}`, one, zero}}},
 	{alert: "RingmainCommandsWait", labels: ofNode, samples: []sample{
 		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="replica"}`, two, "0+0x14 3 0+0x120"},

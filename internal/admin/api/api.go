@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 // Operator executes the requests of operators. Any goroutine may call its methods.
@@ -25,6 +26,8 @@ type Operator interface {
 	Adopt(ctx context.Context, pool string, empty bool) error
 	// Rehome brings the strays of a durable pool to their servers.
 	Rehome(ctx context.Context, pool string, request Rehome) (*move.Strays, error)
+	// RecordBackup adds a valid event to what a durable pool remembers of its backups and restores.
+	RecordBackup(ctx context.Context, pool string, event state.BackupEvent) error
 	// Servers returns the list of a pool's servers.
 	Servers(pool string) (*ServerList, error)
 	// ChangeServers changes the list of a pool's servers, waits until the new list is in use, and returns which keys have

@@ -23,6 +23,8 @@ type PoolState struct {
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
 	Move    *move.Status `json:"move,omitempty"`
+	// Backups is zero until a durable pool has had a backup or a restore.
+	Backups state.Backups `json:"backups,omitzero"`
 	// Spread is nil if all keys are hashed.
 	Spread *Spread `json:"spread,omitempty"`
 	// Format is that of what a managed pool stores: 4 with a Spread, else 1 without replicas, and otherwise 2 or 3.

@@ -140,7 +140,7 @@ func hasBeenUsed(p *state.Plan) bool {
 func (c *Coordinator) Resumed() state.Declaration { return c.declarationOf(c.Plan()) }
 
 func (c *Coordinator) declarationOf(p *state.Plan) state.Declaration {
-	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed}
+	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed, Backups: p.Backups}
 }
 
 // Lost reports whether this proxy is no longer the coordinator.
@@ -172,7 +172,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 	c.storePlan(func(p *state.Plan) {
 		p.Servers = state.UnusedServers(l)
 		p.Change = nil
-		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed}
+		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups}
 		p.Declare(c.declared, c.set.Refuge)
 	})
 }

@@ -30,6 +30,8 @@ type order struct {
 	// StrayOrder is the parameter of tendStrays, and Strays its result.
 	StrayOrder *topology.StrayOrder `json:"stray_order,omitempty"`
 	Strays     *move.Strays         `json:"strays,omitempty"`
+	// Backup is the parameter of recordBackup.
+	Backup *state.BackupEvent `json:"backup,omitempty"`
 	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
 	// change the list of orders.
 	Beat uint64 `json:"beat,omitempty"`
@@ -56,6 +58,8 @@ const (
 	tendSomeStrays = "tend some strays"
 	// restoreFiles is tendStrays with StrayOrder.Files, for the same reason.
 	restoreFiles = "restore files"
+	// recordBackup carries order.Backup. A coordinator of 0.5.0 refuses it.
+	recordBackup = "record backup"
 	// These stand for changeList with state.Rebuild and state.SetFormat, which a coordinator of 0.4.0 would take for a move. The format
 	// is part of the action, because members of 0.4.0 drop ListChange.Format.
 	rebuildReplica = "rebuild"
@@ -194,6 +198,8 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server))
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty)
+	case o.Action == recordBackup:
+		err = executeBackupOrder(ctx, c, o)
 	case o.isAboutStrays():
 		err = f.executeStrayOrder(ctx, c, o)
 	default:

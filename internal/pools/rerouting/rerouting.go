@@ -27,6 +27,9 @@ type Rerouter interface {
 	Adopt(ctx context.Context, empty bool) error
 	ChangeList(ctx context.Context, change state.ListChange) error
 	TendStrays(ctx context.Context, o topology.StrayOrder) (*move.Strays, error)
+	RecordBackup(ctx context.Context, event state.BackupEvent) error
+	// Backups returns Declaration.Backups of the latest plan, or nil.
+	Backups() *state.BackupRecord
 	// Slot returns the server slot of a node, or -1.
 	Slot(node string) int
 	// HealthChanged is called when the health checks consider a server down, or up again. down is zero if it is up.

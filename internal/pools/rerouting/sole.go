@@ -52,6 +52,8 @@ type Sole struct {
 	allowed        atomic.Int32
 	board          *move.Board
 	goal           pursuit
+	// backups is that of the latest call of Declare.
+	backups atomic.Pointer[state.BackupRecord]
 	// awaitsOperator is set while a server stays out until Adopt.
 	awaitsOperator atomic.Bool
 }
@@ -377,7 +379,10 @@ func (r *Sole) FinishCommands(ctx context.Context, server int) {
 func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, server, to) }
 
 // Declare implements topology.Lists.
-func (r *Sole) Declare(d state.Declaration) { r.declared, r.declaredFormat = d.Layout, d.Allowed }
+func (r *Sole) Declare(d state.Declaration) {
+	r.declared, r.declaredFormat = d.Layout, d.Allowed
+	r.backups.Store(d.Backups)
+}
 
 // AllowedFormat returns Declaration.Allowed of the plan in use.
 func (r *Sole) AllowedFormat() int { return int(r.allowed.Load()) }

@@ -33,6 +33,8 @@ type Annex struct {
 	// Copied is set while the server has whole copies of all keys that a move brings, and gets no others. It names the keys that the
 	// server has after the switch.
 	Copied string
+	// Backups is as in Declaration.
+	Backups *BackupRecord
 	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
 	node string
 }
@@ -57,6 +59,7 @@ func (a Annex) String() string {
 	add(len(a.Pending.Homes) > 0, "to="+strings.Join(a.Pending.Homes, ","))
 	add(a.Copied != "", "copied="+a.Copied)
 	add(a.Allowed != 0, "allowed="+strconv.Itoa(a.Allowed))
+	add(a.Backups != nil, "backups="+a.Backups.word())
 	add(a.node != "", "node="+a.node)
 	return text.String()
 }
@@ -82,6 +85,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Pending.Sources = strings.Split(value, ",")
 		case "to":
 			a.Pending.Homes = strings.Split(value, ",")
+		case "backups":
+			a.Backups = parseBackupRecord(value)
 		case "copied":
 			a.Copied = value
 		case "allowed":

@@ -195,6 +195,8 @@ type Declaration struct {
 	Epoch uint64
 	// Allowed is the highest format that the pool may use, or 0 for ReplicasFormat.
 	Allowed int
+	// Backups is nil until the first backup or restore. It is shared, and must not be changed.
+	Backups *BackupRecord
 }
 
 // Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order and roles.

@@ -37,6 +37,8 @@ type Plan struct {
 	Recorded uint64 `json:"recorded,omitempty"`
 	// Allowed is as in Declaration. A coordinator of 0.4.0 leaves it out.
 	Allowed int `json:"allowed,omitempty"`
+	// Backups is as in Declaration. A coordinator of 0.5.0 leaves it out.
+	Backups *BackupRecord `json:"backups,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
@@ -146,6 +148,7 @@ func (p *Plan) Declare(d Declaration, refuge int) {
 	p.ID = d.ID
 	p.Recorded = d.Epoch
 	p.Allowed = d.Allowed
+	p.Backups = d.Backups
 	p.Anchor = d.Layout.AnchorName()
 	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
 	if p.Placement = d.Layout.Hashing.Placement(refuge); p.Copies || len(p.Vacated) > 0 {

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -41,6 +42,8 @@ type Controller struct {
 	started bool   // the first view is in use
 	// allowed is as in state.Declaration. Operators can change it, see format.go.
 	allowed int
+	// backups is as in state.Declaration, but may be of another pool. Requests replace it, see backups.go.
+	backups *state.BackupRecord
 
 	latest []report  // the reports at the beginning of the turn; they belong to the task that has it
 	tick   time.Time // when tend inspects all servers next
@@ -91,6 +94,7 @@ func New(set Settings, world World) *Controller {
 		c.recorder = &refugeRecords{c: c}
 		resumed := set.Fleet.Coordinator.Resumed()
 		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
+		c.backups = resumed.Backups
 		for _, i := range resumed.Layout.Vacated {
 			c.servers[i].vacated = true
 		}
@@ -102,6 +106,7 @@ func New(set Settings, world World) *Controller {
 		c.epoch = set.Previous.epoch
 		c.id = set.Previous.id
 		c.allowed = set.Previous.allowed
+		c.backups = cmp.Or(c.backups, set.Previous.backups)
 	}
 	return c
 }

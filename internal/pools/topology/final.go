@@ -16,6 +16,7 @@ type Final struct {
 	epoch       uint64
 	id          string
 	allowed     int // see Controller.allowed
+	backups     *state.BackupRecord
 	incarnation string
 	limits      outLimits
 	// runIDs has the run ids of the servers that were in use. drained has the servers that an operator has drained. The keys of
@@ -106,6 +107,7 @@ func (c *Controller) Final() *Final {
 	f.layout = &l
 	f.id = c.id
 	f.allowed = c.allowed
+	f.backups = c.ownBackups()
 	f.released = map[string]bool{}
 	for i := range c.servers {
 		s := &c.servers[i]

@@ -101,6 +101,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	m.ID = c.id
 	m.Moves = c.moves
 	m.Allowed = c.allowed
+	m.Backups = c.ownBackups()
 	m.Awaited = c.awaited()
 	m.Pending = c.sweeper.pending
 	m.MaxOut = max(c.maxOut(), c.limits.highest)

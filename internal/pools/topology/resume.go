@@ -153,6 +153,7 @@ func (a *fleet) resumeProof(seen []*findings) {
 	c := a.c
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
+	c.learnBackups(seen)
 	if a.hasMissedAMove(seen) {
 		c.moves = state.MoveNames{c.newName()}
 	}

@@ -52,6 +52,7 @@ func (u *startup) run() bool {
 	u.findAnchor(seen)
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
+	c.learnBackups(seen)
 	if !u.findFormat(seen) {
 		return false
 	}

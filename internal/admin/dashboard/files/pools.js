@@ -146,7 +146,7 @@ function poolView(pool) {
     const waits = p.on_node_down === 'wait' ? 'commands wait for a node that is down' : 'does not reroute';
     const otherwise = failsOver ? 'fails over to replicas' : waits;
     const rule = p.on_node_down === 'reroute' ? 'reroutes if one fails' : otherwise;
-    setText(about, [`${up} of ${format.things(nodes.length, 'node')} up`, rule, ...cluster(p.cluster), ...spread(p.spread)].join(' · '));
+    setText(about, [`${up} of ${format.things(nodes.length, 'node')} up`, rule, ...cluster(p.cluster), ...spread(p.spread), ...lastBackup(p.backups)].join(' · '));
     picture.update(list, p.move);
     servers.classList.toggle('fixed', list.every((s) => s.verb === ''));
     servers.update(list.length > firstRows ? list.toSorted((a, b) => interest(b) - interest(a)) : list);
@@ -163,6 +163,11 @@ const interest = (s) => (s.word === 'up' ? Number(hasInk(keyOf(s.pool, s.node)))
 function cluster(state) {
   if (!state) return [];
   return [`Redis Cluster with ${state.hash_slots} of ${hashSlots} hash slots`, format.things(state.replicas, 'replica')];
+}
+
+function lastBackup(backups) {
+  if (!backups?.last_success) return [];
+  return [`last backup ${format.moment(new Date(backups.last_success))}`];
 }
 
 // spread says which keys are hashed, and where the others are.

@@ -1,0 +1,20 @@
+package pools
+
+import (
+	"context"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/state"
+)
+
+// RecordBackup implements api.Operator.
+func (o *operator) RecordBackup(ctx context.Context, pool string, event state.BackupEvent) error {
+	if o.pools.pool(pool) != nil && !o.pools.IsDurable(pool) {
+		return api.Refused("pool %q is not durable, so it has no backups: name another pool", pool)
+	}
+	r, err := o.controls(pool)
+	if err != nil {
+		return err
+	}
+	return r.RecordBackup(ctx, event)
+}

@@ -1,0 +1,15 @@
+package rerouting
+
+import (
+	"context"
+
+	"ringmain/internal/pools/state"
+)
+
+// RecordBackup implements Rerouter.
+func (r *Sole) RecordBackup(ctx context.Context, event state.BackupEvent) error {
+	return r.explainWithdrawal(r.controller.RecordBackup(ctx, event))
+}
+
+// Backups implements Rerouter.
+func (r *Sole) Backups() *state.BackupRecord { return r.backups.Load() }
