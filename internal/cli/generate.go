@@ -25,9 +25,9 @@ For a durable pool without a single point of failure, name three or more machine
 
   ringmain generate production db1 db2 db3 --spread cache: --maxmemory 4gb
 
-This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, new
-secrets and a script that installs them. It overwrites nothing, and says what to do next. The flags
-are for this form only. docs/production.md has the whole way.
+This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, a daily
+backup, new secrets and a script that installs them. It overwrites nothing, and says what to do next.
+The flags are for this form only. docs/production.md has the whole way.
 
 With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:

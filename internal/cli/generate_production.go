@@ -14,15 +14,17 @@ import (
 // productionFlags are the flags of `ringmain generate production`.
 type productionFlags struct {
 	out, grow, server, maxMemory, spread *string
+	keepBackups                          *int
 }
 
 func addProductionFlags(flags *Flags) productionFlags {
 	return productionFlags{
-		out:       flags.String("out", "production", "create the folder `DIR`"),
-		grow:      flags.String("grow", "", "add the hosts to the set-up in `DIR`, which stays unchanged"),
-		server:    flags.String("server", "redis-server", "the servers run `PROGRAM`, such as valkey-server"),
-		maxMemory: flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
-		spread:    flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
+		out:         flags.String("out", "production", "create the folder `DIR`"),
+		grow:        flags.String("grow", "", "add the hosts to the set-up in `DIR`, which stays unchanged"),
+		server:      flags.String("server", "redis-server", "the servers run `PROGRAM`, such as valkey-server"),
+		maxMemory:   flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
+		spread:      flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
+		keepBackups: flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer"),
 	}
 }
 
@@ -47,7 +49,7 @@ func (p productionFlags) generate(flags *Flags, hosts []string) int {
 func (p productionFlags) setup(flags *Flags, hosts []string) (*production.Setup, error) {
 	switch {
 	case *p.grow == "":
-		options := production.Options{Server: *p.server, MaxMemory: *p.maxMemory}
+		options := production.Options{Server: *p.server, MaxMemory: *p.maxMemory, KeepBackups: *p.keepBackups}
 		for prefix := range strings.SplitSeq(*p.spread, ",") {
 			if prefix = strings.TrimSpace(prefix); prefix != "" {
 				options.Spread = append(options.Spread, prefix)
@@ -58,12 +60,16 @@ func (p productionFlags) setup(flags *Flags, hosts []string) (*production.Setup,
 			return nil, usageError(err.Error())
 		}
 		return setup, nil
-	case len(hosts) == 0:
+	case len(hosts) == 0 && !flags.Given("keep-backups"):
 		return nil, usageError(fmt.Sprintf("missing argument HOST: name the machines to add to %s", *p.grow))
 	case slices.ContainsFunc([]string{"server", "maxmemory", "spread"}, flags.Given):
 		return nil, usageError(fmt.Sprintf("--grow keeps the settings: to change one, edit the files in %s", *p.grow))
 	}
-	return production.Grow(*p.grow, hosts)
+	setup, err := production.Grow(*p.grow, hosts)
+	if err == nil && flags.Given("keep-backups") {
+		err = setup.KeepBackups(*p.keepBackups)
+	}
+	return setup, err
 }
 
 // describeSetup says what runs where.
@@ -89,7 +95,21 @@ func describeSetup(s *production.Setup, dir string) string {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", host, role, strings.Join(primaries, ", "), strings.Join(replicas, ", "))
 	}
 	_ = table.Flush() // a Builder never fails
-	return text.String()
+	return text.String() + describeTimers(s)
+}
+
+// describeTimers says which machines make backups.
+func describeTimers(s *production.Setup) string {
+	var lines strings.Builder
+	for _, host := range s.Hosts {
+		if backups := s.BackupsOf(host); backups != "" {
+			fmt.Fprintf(&lines, "  %s: %s\n", host, backups)
+		}
+	}
+	if lines.Len() == 0 {
+		return "\nNo machine makes backups. For daily ones, run this command with --keep-backups 7.\n"
+	}
+	return "\nEach of these makes its own backups of the whole pool, in /var/lib/ringmain-backup:\n" + lines.String()
 }
 
 // nextSteps returns the commands that lead to a serving pool. added are the hosts of the command line.
@@ -102,15 +122,16 @@ func (p productionFlags) nextSteps(s *production.Setup, added []string) string {
 	if strings.Contains(strings.Join(s.Hosts, ""), ":") {
 		target = `"[$host]:"` // scp needs brackets around an IPv6 address
 	}
-	fmt.Fprintf(&text, `
-Install the packages of Ringmain and of Redis or Valkey on %[1]s. Then install the files, and start:
-
-  for host in %[2]s; do
-    scp -rp %[3]s/$host %[4]s
+	install := fmt.Sprintf(`  for host in %s; do
+    scp -rp %s/$host %s
     ssh $host "sudo $host/install.sh && rm -r $host"
   done
-  for host in %[5]s; do ssh $host sudo systemctl restart ringmain; done
-`, strings.Join(added, ", "), strings.Join(s.Hosts, " "), shellPath(*p.out), target, strings.Join(added, " "))
+`, strings.Join(s.Hosts, " "), shellPath(*p.out), target)
+	if len(added) == 0 {
+		return "\nInstall the files:\n\n" + install
+	}
+	fmt.Fprintf(&text, "\nInstall the packages of Ringmain and of Redis or Valkey on %s. Then install the files, and start:\n\n%s", strings.Join(added, ", "), install)
+	fmt.Fprintf(&text, "  for host in %s; do ssh $host sudo systemctl restart ringmain; done\n", strings.Join(added, " "))
 	if earlier := s.Hosts[:len(s.Hosts)-len(added)]; len(earlier) > 0 {
 		fmt.Fprintf(&text, "  for host in %s; do ssh $host 'sudo systemctl start ringmain && sudo ringmain reload'; done\n", strings.Join(earlier, " "))
 	}

@@ -45,9 +45,12 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 		checkInstallation(s)
 		follow("Connect applications")
 		follow("Back up and watch")
+		s.run(`for day in 1 2 3 4 5 6 7 8; do ssh db3 systemctl elapse ringmain-backup.timer; done
+ssh db3 ls /var/lib/ringmain-backup | wc -l | grep -x 7`)
 		// Of two machines, at least one is not the coordinator's.
 		s.run(`export REDISCLI_AUTH=$(cat production/db1/password)
-ssh db1 tar -c -C /var/backups/ringmain monday | ssh db2 tar -x
+ssh db1 ringmain backup /var/backups/ringmain/monday
+for host in db1 db2; do ssh db1 tar -c -C /var/backups/ringmain monday | ssh $host tar -x; done
 for restore in 'db1 ringmain restore /var/backups/ringmain/monday' 'db2 ringmain restore monday' \
   'db1 ringmain restore monday --offer db1:7400' 'db2 ringmain restore monday --offer db2:7400'; do
   redis-cli -h db3 -p 6380 DEL greeting | grep 1
@@ -66,6 +69,7 @@ ssh db1 ringmain status --wait 5m`)
 		s.run(`export REDISCLI_AUTH=$(cat production/db1/server-password)
 for setting in 'rdb-key-save-delay 10000' 'appendonly no' 'appendonly yes'; do redis-cli -e -h db1 -p 7003 CONFIG SET $setting; done`)
 		follow("Restart everything")
+		s.run(`for host in db1 db2 db3; do ssh $host ringmain status --wait 5m | grep 'Last backup: '; done`)
 
 		s.destroy("db2")
 		w.verify(t)
@@ -74,6 +78,10 @@ for setting in 'rdb-key-save-delay 10000' 'appendonly no' 'appendonly yes'; do r
 		// The new member has its vote, and the new servers have the data, if the pool can do without another machine.
 		s.destroy("db1")
 		w.verify(t)
+		// The timer of the new db2 makes a backup without db1, and db3 still has the earlier ones.
+		s.run(`ssh db2 systemctl elapse ringmain-backup.timer
+ssh db2 'ls /var/lib/ringmain-backup/*/*.rdb' | wc -l | grep -x 3
+ssh db3 'ringmain restore $(ls -d /var/lib/ringmain-backup/* | head -1)'`)
 		s.supply("db1")
 		s.run(replaceFirst)
 
@@ -87,6 +95,9 @@ done`)
 		s.run(`REDISCLI_AUTH=$(cat production/db1/password) redis-cli -h db4 -p 6380 GET greeting | grep hello
 ssh db1 ringmain servers main | grep '^d .*db4:7004 .* primary'
 ssh db1 ringmain servers main | grep '^d .*db1:7004 .* in_sync'`)
+		s.run(`ssh db4 test ! -e /etc/systemd/system/ringmain-backup.timer
+ssh db1 systemctl elapse ringmain-backup.timer
+ssh db1 'ls /var/lib/ringmain-backup/*/d.rdb'`)
 		if len(scripts) > 0 {
 			t.Errorf("these parts of the page are not tested: %q", slices.Collect(maps.Keys(scripts)))
 		}
@@ -123,6 +134,7 @@ func checkInstallation(s *site) {
 	s.t.Helper()
 	for script, want := range map[string]string{
 		`ssh db1 systemd-analyze verify --man=no ringmain.service ringmain-server@7001.service`: `^$`,
+		`ssh db1 systemd-analyze verify --man=no ringmain-backup.service ringmain-backup.timer`: `^$`,
 		`ssh db1 'cd /etc/ringmain; stat -c "%a %U" *password raft.key server-login.conf'`:      `^(600 ringmain\n){5}600 ringmain-server\n$`,
 		`ssh db2 ringmain check --servers --config /etc/ringmain/config.yaml && echo passed`:    `passed\n$`,
 		`for port in 6380 6381 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:             `^(NOAUTH .*\n+){4}$`,

@@ -19,7 +19,8 @@ import (
 )
 
 // Under the name systemctl, the test program stands in for systemd on the machines of a site. It runs ExecStart as the unit's user,
-// and knows ExecStop, Wants, drop-ins, templates, StateDirectory and Type=notify. It has no sandbox, and restarts nothing that fails.
+// and knows ExecStop, Wants, drop-ins, templates, StateDirectory, Type=notify and Type=oneshot. It has no sandbox, and restarts nothing
+// that fails. It has no clock either: a timer that is started only elapses with the verb elapse.
 func init() {
 	if filepath.Base(os.Args[0]) != "systemctl" {
 		return
@@ -35,6 +36,7 @@ func init() {
 const (
 	enabledUnits = "/etc/enabled-units" // has a file for each
 	runningUnits = "/run/units"         // has a file with the process ID of each
+	startedTimer = "/run/started-"      // followed by its name, is a file
 )
 
 func systemctl(verb string, names []string) error {
@@ -48,9 +50,14 @@ func systemctl(verb string, names []string) error {
 	case "cat":
 		return forUnits(func(name string) error { _, err := loadUnit(name); return err }, names)
 	case "enable":
+		if names[0] == "--now" {
+			return errors.Join(systemctl("enable", names[1:]), systemctl("start", names[1:]))
+		}
 		return forUnits(func(name string) error { return os.WriteFile(filepath.Join(enabledUnits, name), nil, 0o600) }, names)
 	case "start":
 		return forUnits(startUnit, names)
+	case "elapse":
+		return forUnits(elapseTimer, names)
 	case "stop":
 		return forUnits(stopUnit, names)
 	case "restart":
@@ -121,7 +128,21 @@ func processOf(name string) int {
 	return 0
 }
 
+// elapseTimer runs the service of a timer that is started.
+func elapseTimer(name string) error {
+	if _, err := os.Stat(startedTimer + name); err != nil {
+		return err
+	}
+	return startUnit(strings.TrimSuffix(name, ".timer"))
+}
+
 func startUnit(name string) error {
+	if strings.HasSuffix(name, ".timer") {
+		if _, err := os.Stat("/etc/systemd/system/" + name); err != nil {
+			return err
+		}
+		return os.WriteFile(startedTimer+name, nil, 0o600)
+	}
 	settings, err := loadUnit(name)
 	if err != nil {
 		return err
@@ -154,6 +175,9 @@ func startUnit(name string) error {
 	service.Dir, service.Stdout, service.Stderr = "/", log, log
 	service.Env = []string{"PATH=" + machinePath, "NOTIFY_SOCKET=" + socket}
 	service.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if settings["Type"] == "oneshot" {
+		return service.Run()
+	}
 	if err := service.Start(); err != nil {
 		return err
 	}

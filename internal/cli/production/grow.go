@@ -49,6 +49,8 @@ func Grow(dir string, hosts []string) (*Setup, error) {
 
 	common := maps.Clone(s.folders[earlier[0]])
 	maps.DeleteFunc(common, func(name string, _ file) bool { return strings.HasPrefix(name, "raft.") })
+	delete(common, backupService)
+	delete(common, backupTimer)
 	own, shared, found := strings.Cut(common[configFile].text, sharedLine)
 	if !found {
 		return nil, fmt.Errorf("%s lacks the line %q: put it back below topology", filepath.Join(first, configFile), strings.TrimSpace(sharedLine))

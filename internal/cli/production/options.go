@@ -14,6 +14,8 @@ type Options struct {
 	Server    string   // the name or absolute path of the servers' program
 	MaxMemory string   // of each server, such as 512mb or 4gb
 	Spread    []string // the prefixes of the keys that are spread over the nodes
+	// KeepBackups is the number of daily backups that each member keeps, or 0 for no timer.
+	KeepBackups int
 }
 
 var (

@@ -89,6 +89,11 @@ func New(hosts []string, o Options) (*Setup, error) {
 			maps.Copy(s.folders[host], raftKey)
 		}
 	}
+	if o.KeepBackups != 0 {
+		if err := s.KeepBackups(o.KeepBackups); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
 }
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the files of this folder on their machine, and enables the service for the next boot. It starts and stops nothing, and
+# Installs the files of this folder on their machine, and enables the service for the next boot. It starts and stops no service, and
 # can be run again after an edit. Files that it replaces are kept as FILE.~1~, FILE.~2~ and so on.
 set -eu
 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
