@@ -158,3 +158,20 @@ func TestRestoreStaysAFindingAfterTheDeathOfTheProxy(t *testing.T) {
 	p.begin("dismiss", "restore_incomplete", "--pool", "main").ends(0)
 	p.expectNoFinding("restore_incomplete")
 }
+
+func TestReleasedMemberAndFollowerUseAPlanWithABackup(t *testing.T) {
+	tier.Variant(t, "a backup in a fleet of two releases")
+	released, list := buildRelease(t, release050), startRedis(t, 2, noSyncDelay...)
+	p := startManagedFleet(t, durablePool, nodeWith(list[0], list[1]))
+	p.awaitCopies(1)
+	storePlain(t, p.Addr())
+	k := slices.IndexFunc(p.proxies, func(d *deployed) bool { return d.http.poolState(t).View.Decides })
+	p.proxies[k].backUp()
+	for _, i := range []int{3, (k + 1) % 3, (k + 2) % 3, k} { // the follower first, and the coordinator last
+		p.proxies[i].replaceBy(released)
+		p.proxies[i].await("the released proxy has all keys, and no others", func() bool {
+			return dial(t, p.proxies[i].Addr()).do("DBSIZE") == fmt.Sprintf(":%d\r\n", plainKeys)
+		})
+	}
+	p.awaitWrite("after")
+}
