@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -69,14 +68,14 @@ var versionLine = regexp.MustCompile(`(?:(Redis) s|Valkey s|S)erver v=((\d+)[.\d
 
 // examine asks a program for its version.
 func examine(ctx context.Context, path string) (Program, error) {
-	path, err := filepath.Abs(path)
+	path, err := Absolute(path)
 	if err != nil {
 		return Program{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, versionPatience)
 	defer cancel()
 	command := exec.CommandContext(ctx, path, "--version")
-	command.WaitDelay = time.Second
+	command.Env, command.WaitDelay = environment(), time.Second
 	out, err := command.Output()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return Program{}, fmt.Errorf("%s --version fails: %w", path, err)

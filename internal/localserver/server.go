@@ -34,14 +34,18 @@ type Options struct {
 	Settings string
 	// File is the absolute path of an RDB file to load, or "". The server never changes it.
 	File string
+	// AppendDir is the absolute path of a folder with appendonly.aof.manifest to load in place of File, or "". The server writes there.
+	AppendDir string
 }
 
 // Server is a running server program.
 type Server struct {
 	Address string
-	folder  string // its working directory
-	stop    context.CancelFunc
-	ended   chan struct{} // closed when the process has ended
+	// StartLog is the end of its output until it was ready.
+	StartLog string
+	folder   string // its working directory
+	stop     context.CancelFunc
+	ended    chan struct{} // closed when the process has ended
 }
 
 // StartError says why a server has ended during its start.
@@ -90,12 +94,17 @@ func freePort() (int, error) {
 
 // startOn is Start for one port. It trusts the server's log, because a connection might reach another program.
 func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, error) {
-	folder, err := os.MkdirTemp("", "ringmain-server-") // elsewhere, the server might load another dump.rdb
+	folder, err := TempDir("ringmain-server-") // elsewhere, the server might load another dump.rdb
 	if err != nil {
 		return nil, err
 	}
-	if o.File != "" {
-		if err := os.Symlink(o.File, filepath.Join(folder, "dump.rdb")); err != nil {
+	data, link := o.File, "dump.rdb"
+	if o.AppendDir != "" {
+		data, link = o.AppendDir, "appendonlydir"
+		o.Settings += "appendonly yes\n"
+	}
+	if data != "" {
+		if err := os.Symlink(data, filepath.Join(folder, link)); err != nil {
 			return nil, errors.Join(err, os.Remove(folder))
 		}
 	}
@@ -105,6 +114,7 @@ func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, err
 	command := exec.CommandContext(life, p.Path, "-")
 	command.Stdin = strings.NewReader(fmt.Sprintf(serverSettings, port, o.Password) + o.Settings) // other users can see arguments
 	command.Dir, command.Stdout, command.Stderr, command.WaitDelay = folder, log, log, time.Second
+	command.Env = environment()
 	isolate(command)
 	var exit error
 	go func() {
@@ -115,7 +125,8 @@ func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, err
 	}()
 	select {
 	case <-log.ready:
-		if o.File == "" || log.hasLoaded {
+		if data == "" || log.hasLoaded {
+			s.StartLog = string(log.text)
 			_ = os.RemoveAll(folder) // now, in case this process is killed; Windows refuses it until Kill
 			return s, nil
 		}
@@ -140,7 +151,7 @@ func (s *Server) Kill() {
 type startLog struct {
 	ready   chan struct{} // closed when the server accepts connections
 	isReady bool
-	// hasLoaded is set if the server has found its file. It no longer changes once ready is closed.
+	// hasLoaded is set if the server has found its file. Neither it nor text changes once ready is closed.
 	hasLoaded bool
 	text      []byte
 }
@@ -152,11 +163,12 @@ func (l *startLog) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	l.text = append(l.text, p...)
-	l.hasLoaded = l.hasLoaded || bytes.Contains(l.text, []byte("DB loaded from disk"))
-	if l.isReady = bytes.Contains(l.text, []byte("Ready to accept connections")); l.isReady {
+	l.hasLoaded = l.hasLoaded || bytes.Contains(l.text, []byte("DB loaded from "))
+	l.isReady = bytes.Contains(l.text, []byte("Ready to accept connections"))
+	l.text = l.text[max(0, len(l.text)-kept):]
+	if l.isReady {
 		close(l.ready)
 	}
-	l.text = l.text[max(0, len(l.text)-kept):]
 	return len(p), nil
 }
 
