@@ -21,6 +21,10 @@ type source struct {
 	marked  string
 	// missedSweep is set if it has left this pool, and its misplaced keys are proven leftovers.
 	missedSweep bool
+	// pool is the ID in its record, or "". age is 0 except for files, which come newest first: it is the index of the first file from the
+	// same pool. It counts before the epochs, because those of different pools cannot be compared.
+	pool string
+	age  int
 }
 
 // passes sorts sources by their records, the newest first, and returns the order in which their strays go home. Keys that were
@@ -31,7 +35,9 @@ func (c *Controller) passes(sources []source) (passes []move.Pass) {
 		move.Pass
 		epoch uint64
 	}
-	slices.SortStableFunc(sources, func(a, b source) int { return cmp.Compare(b.origin.written, a.origin.written) })
+	slices.SortStableFunc(sources, func(a, b source) int {
+		return cmp.Or(cmp.Compare(a.age, b.age), cmp.Compare(b.origin.written, a.origin.written))
+	})
 	var placed, strays, leftovers []dated
 	for k, s := range sources {
 		o := s.origin
@@ -60,7 +66,9 @@ func (c *Controller) passes(sources []source) (passes []move.Pass) {
 		}
 	}
 	for _, list := range [][]dated{append(placed, strays...), leftovers} {
-		slices.SortStableFunc(list, func(a, b dated) int { return cmp.Compare(b.epoch, a.epoch) })
+		slices.SortStableFunc(list, func(a, b dated) int {
+			return cmp.Or(cmp.Compare(sources[a.Source].age, sources[b.Source].age), cmp.Compare(b.epoch, a.epoch))
+		})
 		for _, d := range list {
 			passes = append(passes, d.Pass)
 		}
@@ -100,7 +108,12 @@ func (c *Controller) examineFiles(files *move.Files) (sources []source, _ error)
 			return nil, state.Refused(fmt.Sprintf("the proxy that moves the keys cannot read the files at %s (%v): run the command on "+
 				"its machine, which ringmain status names as the coordinator, or give --offer an address and port that it can reach", files.Address, err))
 		}
-		sources = append(sources, c.outsideSource(server, about))
+		s := c.outsideSource(server, about)
+		isOfSamePool := func(other source) bool { return s.marked != "" && other.marked != "" && other.pool == s.pool }
+		if s.age = slices.IndexFunc(sources, isOfSamePool); s.age < 0 {
+			s.age = i
+		}
+		sources = append(sources, s)
 	}
 	return sources, nil
 }
@@ -156,7 +169,7 @@ func (c *Controller) outsideSource(server move.Server, about move.Description) s
 		}
 		if m, ok := state.ParseMarker(about.Values[database]); ok && s.marked == "" {
 			s.origin = originOf(&findings{record: &m})
-			s.marked = m.RunID
+			s.marked, s.pool = m.RunID, m.ID
 			s.missedSweep = c.hasMissedSweep(s, &m)
 		}
 	}
