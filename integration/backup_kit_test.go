@@ -1,8 +1,10 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,6 +28,12 @@ type commandRun struct {
 
 // begin starts a command. A restore gets the tests' server program, through a script that notes each process in the file pids.
 func (d *deployed) begin(args ...string) *commandRun {
+	d.t.Helper()
+	return d.beginWith(nil, nil, args...)
+}
+
+// beginWith is begin with other standard streams, unless they are nil.
+func (d *deployed) beginWith(stdin io.Reader, stdout io.Writer, args ...string) *commandRun {
 	t := d.t
 	t.Helper()
 	r := &commandRun{t: t, output: &logBuffer{}, temp: t.TempDir(), ended: make(chan struct{})}
@@ -35,7 +43,7 @@ func (d *deployed) begin(args ...string) *commandRun {
 	ctx, cancel := context.WithCancel(context.Background())
 	r.command = exec.CommandContext(ctx, currentProgram(t), append(args, "--config", d.file)...)
 	r.command.Env = append(os.Environ(), "TMPDIR="+r.temp)
-	r.command.Stdout, r.command.Stderr = r.output, r.output
+	r.command.Stdin, r.command.Stdout, r.command.Stderr = stdin, cmp.Or(stdout, io.Writer(r.output)), r.output
 	succeed(t, r.command.Start())
 	go func() {
 		_ = r.command.Wait() // ProcessState has the result

@@ -10,10 +10,12 @@ import (
 )
 
 // buildModule returns the file of the module in testdata/module.c.
-func buildModule(t *testing.T) string {
+func buildModule(t *testing.T) string { return buildModuleFrom(t, "testdata/module.c") }
+
+func buildModuleFrom(t *testing.T, source string) string {
 	t.Helper()
 	module := filepath.Join(t.TempDir(), "shelf.so")
-	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-nostdlib", "-o", module, "testdata/module.c"); err != nil {
+	if err := compile("gcc", "-std=c11", "-O1", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", "-nostdlib", "-o", module, source); err != nil {
 		t.Fatal(err)
 	}
 	return module

@@ -36,3 +36,14 @@ type interruptibleWriter struct {
 func (w interruptibleWriter) Write(p []byte) (int, error) {
 	return unlessInterrupted(w.ctx, func() (int, error) { return w.to.Write(p) })
 }
+
+// interruptibleReader reads with unlessInterrupted.
+type interruptibleReader struct {
+	ctx  context.Context
+	from io.Reader
+}
+
+// Read implements io.Reader.
+func (r interruptibleReader) Read(p []byte) (int, error) {
+	return unlessInterrupted(r.ctx, func() (int, error) { return r.from.Read(p) })
+}

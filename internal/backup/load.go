@@ -2,19 +2,24 @@ package backup
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 
+	"ringmain/health"
 	"ringmain/internal/localserver"
 )
 
-// readerSettings has a password to fill in. The server can only be read, checks the file thoroughly, and has the most databases that
-// Ringmain supports.
+// readerSettings has a password to fill in. The server can only be read.
 const readerSettings = `user default on >%s ~* &* +@all -@write -@admin -@scripting +function|list
-sanitize-dump-payload yes
+`
+
+// loaderSettings makes a server check its files thoroughly, and have the most databases that Ringmain supports.
+const loaderSettings = `sanitize-dump-payload yes
 crash-log-enabled no
 databases 4096
 `
@@ -33,11 +38,35 @@ type Loader struct {
 // load starts a server with a file. The caller must kill it, unless there is an error.
 func (l Loader) load(ctx context.Context, in Input, password string) (s *localserver.Server, err error) {
 	o := localserver.Options{Password: password, Settings: fmt.Sprintf(readerSettings, password)}
+	ownPassword := rand.Text()
+	o.Settings += fmt.Sprintf("user %s on >%s ~* +@all -@write\n", inspector, ownPassword)
+	if o.File, err = localserver.Absolute(in.location()); err != nil {
+		return nil, err
+	}
+	if s, err = l.start(ctx, in, o); err != nil || in.notes == nil {
+		return s, err
+	}
+	in.notes.inspection.Do(func() { err = in.inspect(ctx, s, ownPassword) })
+	if err != nil {
+		s.Kill()
+		return nil, fmt.Errorf("the server that has loaded %s cannot be asked: %w", in.Path, err)
+	}
+	return s, nil
+}
+
+// connectLocal is connect for a local server.
+func connectLocal(ctx context.Context, s *localserver.Server, username, password string) (*primary, error) {
+	return connect(ctx, health.Target{Network: "tcp", Address: s.Address, Username: username, Password: func() string { return password }})
+}
+
+// start adds the modules and the common settings, and starts the first program for which an input is not too new.
+func (l Loader) start(ctx context.Context, in Input, o localserver.Options) (s *localserver.Server, err error) {
+	o.Settings += loaderSettings
 	if runtime.GOOS == "linux" {
 		o.Settings += firstToDie
 	}
 	for _, module := range l.Modules {
-		if module, err = filepath.Abs(module); err != nil {
+		if module, err = localserver.Absolute(module); err != nil {
 			return nil, err
 		}
 		if !exists(module) {
@@ -45,11 +74,8 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 		}
 		o.Settings += "loadmodule " + quoteSetting(module) + "\n"
 	}
-	if o.File, err = filepath.Abs(in.Path); err != nil {
-		return nil, err
-	}
 	var titles []string
-	for _, program := range l.Programs {
+	for i, program := range l.Programs {
 		titles = append(titles, program.Title)
 		if in.needsValkey && !program.IsValkey {
 			continue
@@ -61,6 +87,7 @@ func (l Loader) load(ctx context.Context, in Input, password string) (s *localse
 			return s, nil
 		case !hasEnded:
 			return nil, fmt.Errorf("%s cannot be loaded: %w", in.Path, err)
+		case unknownCommand.MatchString(failed.Log) && i < len(l.Programs)-1:
 		case !logHas(failed, "Can't handle RDB format version", "Wrong signature"):
 			return nil, explainLoad(in, program, failed)
 		}
@@ -98,11 +125,28 @@ func logHas(failed *localserver.StartError, texts ...string) bool {
 	return false
 }
 
+// These match a server's log, and capture a name.
+var (
+	unknownCommand = regexp.MustCompile(`(?:# Unknown|append only file \S+ error: unknown) (?:sub)?command '([^']*)'`) // not a module's call
+	earlyEnd       = regexp.MustCompile(`Unexpected end of file reading the append only file ([^.\s]*)`)
+	unknownType    = regexp.MustCompile(`no matching module (?:type )?'([^']*)'`)
+)
+
 // explainLoad says why a server has ended while it loaded a file.
 func explainLoad(in Input, program localserver.Program, failed *localserver.StartError) error {
+	command, moduleType := unknownCommand.FindStringSubmatch(failed.Log), unknownType.FindStringSubmatch(failed.Log)
 	switch {
-	case logHas(failed, "module data I can't load"):
-		return fmt.Errorf("%s has data of a module: name each module of the server that has written it with --module", in.Path)
+	case moduleType != nil:
+		return fmt.Errorf("%s has data of a module, of the type %.20q: name each module of the server that has written it with --module", in.Path, moduleType[1])
+	case command != nil && slices.Contains(strings.Fields(unloggedCommands+" sync"), strings.ToLower(command[1])):
+		return fmt.Errorf("%s has the command %q, which no server logs, so somebody has changed it: %s", in.Path, command[1], useAnother)
+	case command != nil:
+		return fmt.Errorf("%s has the command %.40q, which %s does not know: name the server that has written it with --server, and its modules with --module",
+			in.Path, command[1], program.Title)
+	case earlyEnd.MatchString(failed.Log):
+		return fmt.Errorf("%s %w: %s", in.Path, shortPart(earlyEnd.FindStringSubmatch(failed.Log)[1]), useAnother)
+	case logHas(failed, "Bad file format reading the append only file"):
+		return fmt.Errorf("%s is damaged: %s, or run redis-check-aof --fix on a copy, which cuts off all that follows the damage", in.Path, useAnother)
 	case logHas(failed, "Unexpected EOF", "Short read"):
 		return fmt.Errorf("%s is truncated or damaged, because it ends too early: %s", in.Path, useAnother)
 	case logHas(failed, "RDB CRC error", "Wrong RDB checksum", "RDB ERROR DETECTED", "Internal error in RDB"):

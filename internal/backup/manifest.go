@@ -1,5 +1,5 @@
 // Package backup saves the nodes of a durable pool as RDB files, and offers such files to a running Ringmain, which copies their keys
-// into a pool. It reads no RDB itself: local servers do that. DESIGN.md has the reasons.
+// into a pool. It decodes no keys itself: local servers do that. DESIGN.md has the reasons.
 package backup
 
 import (
@@ -127,7 +127,7 @@ func openRegular(path string) (*os.File, os.FileInfo, error) {
 		return nil, nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, nil, fmt.Errorf("%s is not a regular file: name one folder with a backup, or RDB files", path)
+		return nil, nil, fmt.Errorf("%s is not a regular file: name a folder or a file, or - to read a pipe on standard input", path)
 	}
 	file, err := os.Open(path)
 	return file, info, err

@@ -139,6 +139,11 @@ func (p *primary) do(args ...string) (string, error) {
 	if err != nil || line == "$-1" {
 		return "", err
 	}
+	return p.readString(line)
+}
+
+// readString returns the string that a line has or announces.
+func (p *primary) readString(line string) (string, error) {
 	if line[0] == '+' || line[0] == ':' {
 		return line[1:], nil
 	}
@@ -158,6 +163,33 @@ func (p *primary) try(args ...string) error {
 		return nil
 	}
 	return err
+}
+
+// tryList executes a command whose reply is a list of strings. That is empty if the server refuses.
+func (p *primary) tryList(args ...string) (list []string, _ error) {
+	if _, err := p.conn.Write(resp.AppendCommand(nil, args...)); err != nil {
+		return nil, err
+	}
+	line, err := readLine(p.in)
+	if _, refused := errors.AsType[refusal](err); refused {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	count, err := strconv.Atoi(line[1:])
+	if line[0] != '*' || err != nil || count > maxText {
+		return nil, errNotRedis
+	}
+	for range count {
+		if line, err = readLine(p.in); err == nil {
+			line, err = p.readString(line)
+		}
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, line)
+	}
+	return list, nil
 }
 
 // describe returns the server's INFO and its marker. It fails unless the server is a primary whose marker was written to this process.
@@ -210,7 +242,10 @@ func (p *primary) awaitEndOfSaving(ctx context.Context) error {
 //
 // It is no replica to the server: with rdb-only, the server keeps no writes for it, and closes it after the snapshot. It acknowledges
 // nothing, so WAIT never counts it. It names no port, which is how Ringmain tells it from replicas.
-func (p *primary) fetch(ctx context.Context, w io.Writer) error {
+func (p *primary) fetch(ctx context.Context, w io.Writer) error { return p.fetchWith(ctx, w, "SYNC") }
+
+// fetchWith is fetch for a server that may have another name for SYNC.
+func (p *primary) fetchWith(ctx context.Context, w io.Writer, syncCommand string) error {
 	if err := p.awaitEndOfSaving(ctx); err != nil {
 		return err
 	}
@@ -224,7 +259,7 @@ func (p *primary) fetch(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return p.explainRefusal("REPLCONF", err)
 	}
-	if _, err := p.conn.Write(resp.AppendCommand(nil, "SYNC")); err != nil {
+	if _, err := p.conn.Write(resp.AppendCommand(nil, syncCommand)); err != nil {
 		return err
 	}
 	return p.explainRefusal("SYNC", copySnapshot(w, p.in))

@@ -7,7 +7,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
+
+	"golang.org/x/term"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
@@ -19,9 +22,11 @@ import (
 )
 
 var restoreCommand = Command{
-	Name: "restore", Arguments: "DIR|FILE... [--pool POOL] [--yes] [--config FILE]",
-	Summary: "Copy the keys of a backup, or of RDB files, into a running durable pool",
-	Details: `DIR is a folder from ringmain backup. FILE is one of its files, or the dump.rdb of any Redis or Valkey.
+	Name: "restore", Arguments: "DIR|FILE...|- [--pool POOL] [--yes] [--config FILE]",
+	Summary: "Copy the keys of a backup, or of a server's files, into a running durable pool",
+	Details: `DIR is a folder from ringmain backup, or that of any Redis or Valkey server. FILE is a dump, an
+append-only file, or a tar archive of any of these, also with gzip. - reads such a file from standard
+input. No input is changed. Archives and append-only files need room in TMPDIR.
 The pool can have any number of nodes, and its replicas get the keys, too.
 
 The command first checks all files and the room in the pool, and prints what it would copy. With --yes,
@@ -54,6 +59,7 @@ type restore struct {
 
 	operator *operator
 	pool     api.PoolState
+	finder   backup.Finder
 	inputs   backup.Inputs
 	gate     *backup.Gate
 }
@@ -80,6 +86,8 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return flags.UsageError("missing argument DIR or FILE")
 	case len(paths) > move.MaxFiles:
 		return flags.UsageError("name at most %d files at a time", move.MaxFiles)
+	case slices.Contains(paths, "-") && term.IsTerminal(int(os.Stdin.Fd())):
+		return flags.UsageError("- reads standard input, which is a terminal: add < FILE, or a pipe. With ssh, docker or kubectl, leave out -t")
 	case r.rate < 0 || r.rate > config.MaxRate:
 		return flags.UsageError("--rate takes 1 to %d keys per second, or 0 for no limit", config.MaxRate)
 	}
@@ -97,6 +105,7 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 }
 
 func (r *restore) run(ctx context.Context) error {
+	defer r.finder.Close()
 	if err := r.prepare(ctx); err != nil {
 		return unchanged(ctx, err)
 	}
@@ -124,12 +133,6 @@ func (r *restore) prepare(ctx context.Context) (err error) {
 	if r.pool, err = r.operator.poolByFlag(ctx, r.poolName); err != nil {
 		return err
 	}
-	r.flags.waitFor(ctx, "the check of the files", func(ctx context.Context) {
-		r.inputs, err = backup.FindInputs(ctx, r.paths, func(text string) { progress.Set(ctx, text) })
-	})
-	if err != nil {
-		return err
-	}
 	programs, err := localserver.Find(ctx, r.program)
 	if err != nil {
 		return fmt.Errorf("%w.\nTo read the files, this machine %s", err, localserver.HowToInstall)
@@ -138,7 +141,15 @@ func (r *restore) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	r.gate, err = backup.OpenGate(address, backup.Loader{Programs: programs, Modules: r.modules})
+	loader := backup.Loader{Programs: programs, Modules: r.modules}
+	r.flags.waitFor(ctx, "the check of the files", func(ctx context.Context) {
+		r.finder = backup.Finder{Stdin: os.Stdin, Loader: loader, Report: func(text string) { progress.Set(ctx, text) }}
+		r.inputs, err = r.finder.Find(ctx, r.paths)
+	})
+	if err != nil {
+		return err
+	}
+	r.gate, err = backup.OpenGate(address, loader)
 	return err
 }
 

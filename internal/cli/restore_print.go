@@ -55,9 +55,16 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 			"The file has no copy of that value.\n"+
 			"To get the saved one, first copy what you need of it to another key. Then delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
+	hasLoss := false
+	for _, note := range inputs.Notes() {
+		fmt.Fprintln(&b, printable(note.Text))
+		hasLoss = hasLoss || note.IsLoss
+	}
 	switch {
 	case done && total.Conflicts > 0:
 		fmt.Fprintf(&b, "The restore is complete except for %s: decide on that, and then start the applications.\n", conflicts)
+	case done && hasLoss:
+		fmt.Fprintln(&b, "The restore is complete except for what is left out: decide on that, and then start the applications.")
 	case done:
 		fmt.Fprintln(&b, "The restore is complete: start the applications now.")
 	case total.Copied == 0 && total.Keys > 0:
