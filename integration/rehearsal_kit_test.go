@@ -36,11 +36,16 @@ type rehearsal struct {
 // rehearsalProxy is where the pages' clients connect.
 const rehearsalProxy = "127.0.0.1:6380"
 
-// rehearsalShell passes systemctl to the test, and makes redis-cli print as on a terminal.
+// rehearsalShell passes systemctl to the test, gives a restore the tests' server, and makes redis-cli print as on a terminal.
 const rehearsalShell = `
 set -o pipefail
 ssh() { if [ "$2" = systemctl ]; then echo "$*" >&3; read -r <&4; else (cd "$1"; eval "${*:2}"); fi; }
-redis-cli() { command redis-cli --no-raw "$@"; }
+ringmain() { if [ "$1" = restore ]; then set -- "$@" --server "$tested_server"; fi; command ringmain "$@"; }
+scp() { cp "$1" "${2/://}" "$3"; }
+redis-cli() {
+  if [ "$1" = -h ]; then local port=port_of_${2#redis-}; set -- -p "${!port:?}" "${@:3}"; fi
+  command redis-cli --no-raw "$@"
+}
 `
 
 var (
@@ -52,7 +57,7 @@ var (
 	// findingOrRefusal matches the output of a command whose exit status is not 0.
 	findingOrRefusal = regexp.MustCompile(`(?m)^(WARNING|CRITICAL|ringmain \w+): `)
 	// varyingFigure matches sizes, times, and the work of a move, which may begin again. Other counts must be exact.
-	varyingFigure = regexp.MustCompile(`\b\d[\d.]* ?([KMG]iB|m?s)\b|copied \d+`)
+	varyingFigure = regexp.MustCompile(`\b\d[\d.]* ?([KMG]iB|m?s)\b|copied \d+|#TS:\d+`)
 	// progressLine matches what a command prints while it takes long.
 	progressLine = regexp.MustCompile(`(?m)^\[([#.]+|\d+ of \d+ nodes)\] .*|^ringmain \w+: waiting for .*`)
 )
@@ -66,6 +71,19 @@ func newRehearsal(t *testing.T) *rehearsal {
 
 func (r *rehearsal) path() string {
 	return "PATH=" + filepath.Join(r.dir, "bin") + ":" + os.Getenv("PATH")
+}
+
+// variables returns those of rehearsalShell. It needs the ports of hosts that a loop names, which localise cannot see.
+func (r *rehearsal) variables() []string {
+	server, _ := redistest.ServerPath()
+	list := []string{r.path(), "tested_server=" + server}
+	for onPage, address := range r.addresses {
+		if name, isServer := strings.CutPrefix(strings.TrimSuffix(onPage, ":6379"), "redis-"); isServer {
+			_, port := hostPort(address)
+			list = append(list, "port_of_"+name+"="+port)
+		}
+	}
+	return list
 }
 
 // address returns the free address that stands for one of the page.
@@ -191,7 +209,7 @@ func (r *rehearsal) run(command, want string) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(4 * testTimeout); ; <-tick.C {
-		out, err := runShell(r.t, r.dir, rehearsalShell+r.localise(command), []string{r.path()}, r.control)
+		out, err := runShell(r.t, r.dir, rehearsalShell+r.localise(command), r.variables(), r.control)
 		out = r.asOnPage(out)
 		if (err != nil) == fails && pattern.MatchString(comparableOutput(out)) {
 			r.t.Logf("$ %s\n%s", command, out)

@@ -29,9 +29,11 @@ func TestTutorialPrintsWhatItsPageShows(t *testing.T) {
 
 // incident brings about what a runbook is for.
 type incident struct {
-	members int    // of the fleet; 0 for a sole proxy
-	spares  string // empty servers that the runbook has the operator start
-	cause   func(s *runbookSite)
+	members  int    // of the fleet; 0 for a sole proxy
+	spares   string // empty servers that the runbook has the operator start
+	hasNodeC bool   // in addition to those of the introduction
+	cause    func(s *runbookSite)
+	check    func(s *runbookSite) // follows the runbook's own check, unless it is nil
 }
 
 // incidents has an entry for each heading of docs/runbooks.md that has commands, and for the one in docs/moves.md to which they lead.
@@ -63,6 +65,7 @@ var incidents = map[string]incident{
 		s.run("ringmain backup backup", "…")
 		s.run("redis-cli -p 6380 FLUSHALL", "OK")
 	}},
+	"Undo a flush": {hasNodeC: true, cause: (*runbookSite).flushByMistake, check: (*runbookSite).expectWritesAroundFlush},
 	"Strays": {cause: func(s *runbookSite) {
 		s.run("redis-cli -h redis-a1 MSET session:3 other cart:1 x cart:2 y", "OK")
 		s.run("ringmain rehome", "…")
@@ -114,18 +117,32 @@ func TestRunbooksMendTheirIncidents(t *testing.T) {
 		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
 			s := startRunbookSite(t, introduction, incidents[heading])
+			s.text = text
 			incidents[heading].cause(s)
-			s.follow(text)
+			s.follow(s.text)
+			if check := incidents[heading].check; check != nil {
+				check(s)
+			}
 		})
 	}
 }
 
 // runbookSite has the hosts of docs/runbooks.md.
-type runbookSite struct{ *rehearsal }
+type runbookSite struct {
+	*rehearsal
+	text string // the runbook, in which a cause may replace the figures of an example
+}
 
 // startRunbookSite starts the pool of the page's introduction, fills it, and waits until it is healthy.
 func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSite {
-	s := &runbookSite{newRehearsal(t)}
+	s := &runbookSite{rehearsal: newRehearsal(t)}
+	nodes := 2
+	if in.hasNodeC {
+		nodes++
+		in.spares += " c1 c2"
+		const endOfB = "[redis-b2:6379]}\n"
+		introduction = strings.Replace(introduction, endOfB, endOfB+"      - {name: c, address: redis-c1:6379, replicas: [redis-c2:6379]}\n", 1)
+	}
 	for name := range strings.FieldsSeq("a1 a2 b1 b2 " + in.spares) {
 		host := "redis-" + name
 		succeed(t, os.Mkdir(filepath.Join(s.dir, host), 0o700))
@@ -138,7 +155,7 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 	} else {
 		s.start(rehearsalProxy, "ringmain")
 	}
-	const healthy = "All is well: all 2 nodes are up, with 4 servers.\n…"
+	healthy := fmt.Sprintf("All is well: all %d nodes are up, with %d servers.\n…", nodes, 2*nodes)
 	s.run("ringmain status", healthy)
 	s.run("redis-cli -p 6380 MSET $(seq 1000 | sed 's/.*/session:& user-&/')", "OK")
 	// A replica's copy is on its disk only after this rewrite.
@@ -150,7 +167,7 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 // runbookServer takes a port and a folder. On a busy machine, any command could count as slow, and "appendfsync everysec" would
 // postpone writes to the file.
 const runbookServer = "redis-server --port %s --dir %s --bind 127.0.0.1 --appendonly yes --appendfsync always --save '' " +
-	"--repl-diskless-sync-delay 0 --slowlog-log-slower-than -1"
+	"--aof-timestamp-enabled yes --repl-diskless-sync-delay 0 --slowlog-log-slower-than -1"
 
 // startMembers starts up to three Raft members. The operator works on the first.
 func (s *runbookSite) startMembers(n int) {
