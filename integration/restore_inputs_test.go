@@ -60,7 +60,7 @@ func TestBackupAndRestoreWorkThroughPipes(t *testing.T) {
 	execute(t, p.Server, "FLUSHALL")
 	p.beginWith(bytes.NewReader(archive.Bytes()[:archive.Len()-1024]), nil, "restore", "-", "--yes").ends(1, "stdin is cut off")
 	expectNoKeys(t, list...)
-	p.beginWith(&archive, nil, "restore", "-", "--yes").ends(0, "stdin:a.rdb", "The restore is complete:")
+	p.beginWith(&archive, nil, "restore", "-", "--yes").ends(0, "stdin/a.rdb", "The restore is complete:")
 	expectPlain(t, p.Addr(), list...)
 }
 

@@ -272,7 +272,7 @@ func (f *Finder) unpack(ctx context.Context, name string, stream io.Reader) (str
 	if err != nil {
 		return "", err
 	}
-	f.aliases = append(f.aliases, path+string(filepath.Separator), name+":", path, name)
+	f.aliases = append(f.aliases, path, name)
 	if err := f.space.unpack(ctx, path, stream); err != nil {
 		return "", fmt.Errorf("%s %w", name, err)
 	}

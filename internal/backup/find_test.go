@@ -78,7 +78,7 @@ func TestSearchChoosesWhatEachServerHasSavedLast(t *testing.T) {
 		"no data": {files{fileAt(1, "a", "b")}, "no dump and no append-only file"},
 	} {
 		dir := folderWith(t, c.files...)
-		for path, prefix := range map[string]string{dir: dir + "/", "-": "stdin:"} {
+		for path, prefix := range map[string]string{dir: dir + "/", "-": "stdin/"} {
 			f := Finder{Stdin: bytes.NewReader(tarOf(t, c.files...)), Report: func(string) {}}
 			inputs, err := f.collect(t.Context(), []string{path})
 			f.Close()

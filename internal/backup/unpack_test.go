@@ -186,7 +186,7 @@ func TestArchiveYieldsTheSnapshotsOfItsLastAttemptWhateverTheirSize(t *testing.T
 	defer f.Close()
 	inputs, err := f.Find(t.Context(), []string{"-"})
 	succeed(t, err)
-	for i, name := range []string{"stdin:n0-2.rdb", "stdin:n1.rdb"} {
+	for i, name := range []string{"stdin/n0-2.rdb", "stdin/n1.rdb"} {
 		if got, err := os.ReadFile(inputs[i].location()); string(got) != want[i] || inputs[i].Path != name {
 			t.Errorf("%s has %d bytes, %v", inputs[i].Path, len(got), err)
 		}
