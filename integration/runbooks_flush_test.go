@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ringmain/internal/testkit/redistest"
 )
 
 // secondOnPage is the second before the flush in the runbook "Undo a flush".
@@ -17,10 +19,14 @@ var flushInLog = regexp.MustCompile(`(?is).*#TS:(\d+)\r\n.*\nflushall\r\n`)
 
 // flushByMistake changes half of the keys in the second before a flush, and one after it. One node has its earlier writes in a rewritten file.
 func (s *runbookSite) flushByMistake() {
-	s.run("redis-cli -p 6380 SET file:1 x", "OK") // with this name, the tool of Redis 7.0 takes a log for a manifest
+	deleted := "file:1"                      // with this name, the tool of Redis 7.0 only accepts the manifest
+	if os.Getenv(redistest.Variable) != "" { // the system's tool cannot read a newer base file, so it only accepts the last part
+		deleted = "deleted"
+	}
+	s.run("redis-cli -p 6380 SET "+deleted+" x", "OK")
 	s.run("redis-cli -h redis-a1 BGREWRITEAOF", "Background …")
 	s.run("redis-cli -h redis-a1 INFO persistence", "…\naof_rewrite_in_progress:0\naof_rewrite_scheduled:0\n…")
-	s.run("redis-cli -p 6380 DEL file:1", "(integer) 1")
+	s.run("redis-cli -p 6380 DEL "+deleted, "(integer) 1")
 	w := dial(s.t, s.address(rehearsalProxy))
 	defer w.Close()
 	args := []string{"MSET"}
