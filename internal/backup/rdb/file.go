@@ -1,0 +1,102 @@
+// Package rdb finds where the keys of an RDB file begin and end. A value has the same bytes there as in a DUMP, so it can go to RESTORE
+// without being decoded. The package does not check values or the file's checksum: a real server must load the file for that.
+package rdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// File is an open RDB file. Any goroutine may use it.
+type File struct {
+	// Memory is the used_memory of the server that has written it, in bytes, or 0 if it does not say.
+	Memory int64
+	// Began is when that server has begun the snapshot, or zero.
+	Began time.Time
+	// BeginsLog is set if it is the first part of an append-only file.
+	BeginsLog bool
+
+	data io.ReaderAt
+	size int64
+	// version is that of the format. From Valkey 9 on, its types have other numbers than those of Redis.
+	version  uint16
+	isValkey bool
+}
+
+// signatureBytes is the length of "REDIS0010", and of "VALKEY080".
+const signatureBytes = 9
+
+// Open reads the header of a file with so many bytes, as far as it is valid. data must not change while the File is in use.
+func Open(data io.ReaderAt, size int64) (*File, error) {
+	f := &File{data: data, size: size}
+	r := reader{data: data, size: size}
+	signature := string(r.take(signatureBytes))
+	digits, isRedis := strings.CutPrefix(signature, "REDIS")
+	if !isRedis {
+		digits, f.isValkey = strings.CutPrefix(signature, "VALKEY")
+	}
+	version, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil || !isRedis && !f.isValkey {
+		return nil, errors.New("it is not an RDB file")
+	}
+	f.version = uint16(version)
+	for r.byte() == opAux {
+		name, value := r.appendText(nil), r.appendText(nil)
+		number, err := strconv.ParseUint(string(value), 10, 50)
+		if err != nil || number == 0 {
+			continue
+		}
+		switch string(name) {
+		case "used-mem":
+			f.Memory = int64(number)
+		case "ctime":
+			f.Began = time.Unix(int64(number), 0)
+		case "aof-preamble", "aof-base":
+			f.BeginsLog = true
+		}
+	}
+	return f, nil
+}
+
+// Index is the result of a walk through a whole file.
+type Index struct {
+	// Starts has the offset at which the keys of each database begin, for Scanner.MoveTo.
+	Starts map[int]int64
+	// Keys includes those that have expired.
+	Keys int64
+}
+
+// Index walks through the file. It fails unless it knows each part, and arrives exactly at the end.
+func (f *File) Index(ctx context.Context) (Index, error) {
+	const maxDatabases, checksumBytes = 1 << 16, 8
+	index := Index{Starts: map[int]int64{}}
+	s := f.Scanner()
+	for s.MoveTo(signatureBytes); ; {
+		for ctx.Err() == nil && s.Next() {
+			index.Keys++
+		}
+		if err := errors.Join(ctx.Err(), s.err); err != nil {
+			return Index{}, err
+		}
+		if index.Keys > 0 && len(index.Starts) == 0 {
+			return Index{}, errors.New("it has keys outside of a database")
+		}
+		if s.byte() == opEnd {
+			break
+		}
+		database := s.number()
+		if _, isKnown := index.Starts[int(database)]; isKnown || database >= maxDatabases {
+			return Index{}, fmt.Errorf("database %d is unexpected", database)
+		}
+		index.Starts[int(database)] = s.offset
+	}
+	if s.offset+checksumBytes != f.size {
+		return Index{}, errors.New("it does not end with a checksum")
+	}
+	return index, nil
+}
