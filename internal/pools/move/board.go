@@ -158,6 +158,13 @@ func (b *Board) Cancelled() bool {
 	return b.order.Cancel
 }
 
+// HasRate reports whether the rate is limited.
+func (b *Board) HasRate() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.rate() > 0
+}
+
 func (b *Board) rate() int {
 	switch {
 	case b.order.Rate != nil:

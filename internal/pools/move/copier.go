@@ -26,6 +26,8 @@ type Copier struct {
 	work    pace.Group
 	wake    chan struct{}
 	spares  bool // clients use the takers, so a key there may be theirs, see Homing
+	// leavesOut is nil, or hears of each part of a key that is not copied.
+	leavesOut func(clause string)
 
 	// Only the goroutine of Start uses the next fields.
 	dirtyBytes, silentBytes int

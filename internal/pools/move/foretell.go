@@ -13,6 +13,8 @@ type foretelling struct {
 	files []fileFigures
 	// accepted has the types of modules that a home has taken in a trial.
 	accepted map[trial]bool
+	// present has the names of all keys on each home, by its index, or nil if it has more than fewKeys.
+	present []map[string]bool
 }
 
 type trial struct {
@@ -20,40 +22,68 @@ type trial struct {
 	kind string
 }
 
-// fileFigures is about the server that has loaded a file.
-type fileFigures struct {
-	// memory is what its stored keys take in all, in bytes.
-	memory, stored int64
-	// seen keys have been examined so far, and their MEMORY USAGE adds up to seenBytes.
-	seen, seenBytes int64
-	// copied counts the keys for each home, by its index.
-	copied map[int]int64
-	// hasFieldTTLs is set if a hash has fields that expire.
-	hasFieldTTLs bool
-}
-
-const (
-	// maxOverhead limits the memory of a key that MEMORY USAGE leaves out: its TTL, and its places in two hash tables.
-	maxOverhead = 128
-	// rehashCost is what a key needs in addition while these tables grow.
-	rehashCost = 16
-)
+// fewKeys limits the keys of a home that a preview keeps in memory, so that it need not ask for each key of the files.
+const fewKeys = 1000
 
 // beginForetelling measures the homes and the files.
 func (h *Homing) beginForetelling() {
+	h.foretold = &foretelling{accepted: map[trial]bool{}, present: make([]map[string]bool, len(h.homes))}
+	for _, t := range h.c.takers {
+		present := t.listIfFew()
+		h.foretold.present[t.index] = present
+		h.measureHome(t, present != nil && len(present) == 0)
+	}
+	for _, f := range h.files {
+		h.foretold.files = append(h.foretold.files, h.measureFile(f.server))
+	}
+}
+
+// listIfFew returns the names of the clients' keys in all databases of a server, or nil if they are more than fewKeys.
+func (p *party) listIfFew() map[string]bool {
+	keyspace := p.info("keyspace")
+	if keyspace.AllKeys() > fewKeys {
+		return nil
+	}
+	names := map[string]bool{}
+	databases, _ := Databases(keyspace, 0)
+	for _, database := range databases {
+		p.mustUse(database)
+		cursor, keys := p.do("SCAN", "0", "COUNT", digits(2*fewKeys)).page()
+		if cursor != "0" {
+			return nil
+		}
+		for _, key := range slices.DeleteFunc(keys, isReserved) {
+			names[key] = true
+		}
+	}
+	return names
+}
+
+// foretellPage is the preview of a burst. It counts the small keys that nothing can be in the way of, and asks about the others.
+func (h *Homing) foretellPage(at *turn) {
 	c := h.c
+	present := make([]map[string]bool, len(h.homes))
 	for _, t := range c.takers {
-		h.homes[t.index].Room = roomOf(t.info("memory"))
+		if (at.pass == 0 || h.isDisjoint()) && t.useWithReplicas(at.database) == "" {
+			present[t.index] = h.foretold.present[t.index]
+		}
 	}
-	h.foretold = &foretelling{accepted: map[trial]bool{}}
-	for _, s := range h.sources {
-		g := c.parties[s.Server]
-		memory, keyspace := g.info("memory"), g.info("keyspace")
-		h.foretold.files = append(h.foretold.files, fileFigures{
-			memory: memory.Number("used_memory") - memory.Number("used_memory_startup"), stored: keyspace.AllKeys(),
-			copied: map[int]int64{}, hasFieldTTLs: hasFieldTTLs(keyspace),
-		})
-	}
+	var others []string
+	h.readPage(at, func(k SavedKey) {
+		home := c.job.To(k.Name)
+		if k.Size == 0 || present[home] == nil || present[home][string(k.Name)] {
+			others = append(others, string(k.Name))
+			return
+		}
+		w := weight{guessed: keyCost + int64(len(k.Name)) + k.Size}
+		if k.Expires != 0 {
+			w.guessed += ttlCost
+		}
+		h.foretold.files[at.source].note(home, w, true, true)
+		h.countCopied(at.source, home)
+	})
+	h.bringAll(at, others)
+	c.spend(float64(len(others)) * ExamineCost)
 }
 
 // hasFieldTTLs takes the section keyspace of INFO from Redis or Valkey.
@@ -72,15 +102,14 @@ func hasFieldTTLs(keyspace serverinfo.Info) bool {
 func (h *Homing) foretell(source int, items []*item) {
 	g := h.c.parties[h.sources[source].Server]
 	file := &h.foretold.files[source]
+	h.c.checkRules(g, slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil }))
 	for _, it := range items {
-		file.seen++
-		file.seenBytes += it.size
-		if it.rival != nil || it.gone {
+		if it.gone {
 			continue
 		}
-		file.copied[it.to.index]++
-		h.homes[it.to.index].Bytes += it.size
+		file.note(it.to.index, weight{exact: it.ownSize, guessed: keyCost}, !it.isRepeated, it.rival == nil)
 		switch {
+		case it.rival != nil:
 		case kinds[it.kind] == nil:
 			h.tryModuleKey(g, it)
 		case it.kind == "hash" && file.hasFieldTTLs:
@@ -129,13 +158,4 @@ func (h *Homing) tryFieldTTLs(g *party, it *item) {
 			return
 		}
 	}
-}
-
-// overhead returns the memory that the keys for a home take besides their MEMORY USAGE, judging by the servers with the files.
-func (f *foretelling) overhead(home int) (bytes int64) {
-	for _, file := range f.files {
-		each := file.memory/max(1, file.stored) - file.seenBytes/max(1, file.seen)
-		bytes += file.copied[home] * (min(max(0, each), maxOverhead) + rehashCost)
-	}
-	return bytes
 }

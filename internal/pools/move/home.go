@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,7 +29,7 @@ type Pass struct {
 	Has func(key []byte) bool
 }
 
-func (p *Pass) has(key string) bool { return p.Has == nil || p.Has([]byte(key)) }
+func (p *Pass) has(key []byte) bool { return p.Has == nil || p.Has(key) }
 
 // Homing copies strays to their servers while clients use these, in rounds. It never overwrites a key, and deletes none: its owner
 // does that between the rounds. The owner calls BeginRound, Round until it has a result, and so on, all on one goroutine.
@@ -41,6 +42,10 @@ type Homing struct {
 	// Only the goroutine of a round uses the next fields while it runs.
 	report Strays
 	homes  []StrayHome // for each server in Job.Servers
+	// In a restore, files has an element for each source, and encodings one for each home. lane is that of the latest page of a burst.
+	files     []*savedFile
+	encodings []Encodings
+	lane      int
 	// foretold is nil except in the preview of a restore.
 	foretold *foretelling
 	// turns has what remains to be scanned, in its order. It is nil before the first round.
@@ -57,7 +62,10 @@ type turn struct {
 	source   int // that of the Pass
 	database int
 	cursor   string
+	ended    bool
 }
+
+func (t *turn) advance(cursor string) { t.cursor, t.ended = cursor, cursor == "0" }
 
 // Round is the result of a round of a Homing.
 type Round struct {
@@ -123,9 +131,9 @@ func (h *Homing) Report() *Strays {
 	report := h.report
 	for i, home := range h.homes {
 		if h.foretold != nil {
-			home.Bytes += h.foretold.overhead(i)
+			h.estimate(i, &home)
 		}
-		if home.Keys > 0 {
+		if home.Keys > 0 || home.Fit != nil && home.Fit.All > 0 {
 			report.Homes = append(report.Homes, home)
 		}
 	}
@@ -140,11 +148,17 @@ func (h *Homing) runRound() {
 		h.begin()
 	}
 	for len(h.turns) > 0 && h.bytes < roundBytes && c.failure() == nil && !c.host.Board.Cancelled() {
-		h.scanSome(&h.turns[0])
-		if h.turns[0].cursor == "0" {
-			h.turns = h.turns[1:]
+		switch at := &h.turns[0]; {
+		case !h.isListed(at):
+			h.scanSome(at)
+		case h.preview:
+			h.foretellPage(at)
+		default:
+			h.sendBurst()
 		}
+		h.turns = slices.DeleteFunc(h.turns, func(t turn) bool { return t.ended })
 	}
+	h.closeFiles() // a restore has no Arrived keys, and so only one round
 	h.round.Err = c.failure()
 	h.round.Last = len(h.turns) == 0
 }
@@ -165,17 +179,31 @@ func (h *Homing) begin() {
 		}
 	}
 	c.host.Board.Update(func(s *Status) { s.Total = total })
-	if h.preview && c.job.Restores {
-		h.beginForetelling()
+	if c.job.Restores {
+		h.beginRestore()
 	}
-	if h.preview {
-		return
+	if !h.preview {
+		c.measureServers()
 	}
-	c.measureServers()
-	h.addFunctions()
+	if !h.preview || c.job.Restores {
+		h.addFunctions()
+	}
 }
 
-// addFunctions gives each home the libraries that it lacks. Like a key, a library comes from the first source that has it.
+func (h *Homing) beginRestore() {
+	h.c.leavesOut = h.report.leaveOut
+	h.greetFiles()
+	if h.isDisjoint() { // see lanes
+		slices.SortStableFunc(h.turns, func(a, b turn) int { return a.database - b.database })
+	}
+	if h.preview {
+		h.beginForetelling()
+	} else {
+		h.grantOverdrafts()
+	}
+}
+
+// addFunctions gives each home the libraries that it lacks, except in a preview. Like a key, a library comes from the first source that has it.
 func (h *Homing) addFunctions() {
 	c := h.c
 	wanted := map[string]string{}
@@ -185,12 +213,20 @@ func (h *Homing) addFunctions() {
 	for _, t := range c.takers {
 		has := t.libraries()
 		for _, name := range slices.Sorted(maps.Keys(wanted)) {
-			if _, exists := has[name]; exists {
+			code, exists := has[name]
+			if exists && code != wanted[name] && c.job.Restores {
+				h.report.leaveOut(fmt.Sprintf("the library %.64q, because the pool has other code under its name (see FUNCTION DELETE)", name))
+			}
+			if exists || h.preview {
 				continue
 			}
 			t.send("FUNCTION", "LOAD", wanted[name])
 			refusal := t.result("FUNCTION LOAD")
-			if refusal != "" && !strings.Contains(refusal, "already exists") { // by now, or its function in another library
+			isTaken := strings.Contains(refusal, "already exists") // by now, or its function in another library
+			if isTaken && c.job.Restores {
+				h.report.leaveOut(fmt.Sprintf("the library %.64q (%.100s)", name, refusal))
+			}
+			if refusal != "" && !isTaken {
 				t.stop(Impossible("node %q does not take the library %.64q (%.160s)%s",
 					t.Name, name, refusal, c.adviseOn("library", ": delete the library, or use a server that takes it")))
 			}
@@ -207,16 +243,26 @@ func (h *Homing) scanSome(at *turn) {
 	if cursor == "" {
 		g.stop(fmt.Errorf("node %q does not answer SCAN like Redis", g.Name))
 	}
-	at.cursor = cursor
+	at.advance(cursor)
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool {
-		return Belongs(key, g.index, c.job.To) || !h.passes[at.pass].has(key)
+		return Belongs(key, g.index, c.job.To) || !h.passes[at.pass].has([]byte(key))
 	})
 	if h.sources[at.source].Spared {
 		h.report.Sources[at.source].Keys += int64(len(keys))
 		h.report.Sources[at.source].Spared += int64(len(keys))
 		keys = nil
 	}
+	h.bringAll(at, keys)
+	c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
+	c.spend(float64(examined) * ExamineCost)
+}
+
+// bringAll deals with strays of a turn. No reply may be pending.
+func (h *Homing) bringAll(at *turn, keys []string) {
+	c := h.c
+	g := c.parties[h.sources[at.source].Server]
+	g.mustUse(at.database)
 	for try := 0; len(keys) > 0 && c.failure() == nil; try++ {
 		if try == maxTries {
 			g.stop(Impossible("%s on node %q keeps changing while it is copied: stop the client that writes to it there", named(keys[0]), g.Name))
@@ -224,8 +270,6 @@ func (h *Homing) scanSome(at *turn) {
 		}
 		keys = h.bring(at, keys)
 	}
-	c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
-	c.spend(float64(examined) * ExamineCost)
 }
 
 // bring deals with strays of a turn. It returns those that must be tried again.
@@ -254,9 +298,7 @@ func (h *Homing) bring(at *turn, keys []string) (again []string) {
 		if h.preview || it.differs {
 			continue
 		}
-		if !slices.Contains(h.round.Homes, it.to.index) {
-			h.round.Homes = append(h.round.Homes, it.to.index)
-		}
+		h.noteHome(it.to.index)
 		if !h.sources[at.source].Outside {
 			arrived.Keys = append(arrived.Keys, it.key)
 			h.bytes += len(it.key) + arrivedCost
@@ -282,11 +324,16 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 		}
 		items = append(items, &item{key: key, to: c.parties[home]})
 		g.send("TYPE", key)
-		g.send("MEMORY", "USAGE", key)
+		if c.job.Restores { // no client waits for this server, and five samples can be wrong by any factor
+			g.send("MEMORY", "USAGE", key, "SAMPLES", "0")
+		} else {
+			g.send("MEMORY", "USAGE", key)
+		}
 	}
 	for _, it := range items {
 		it.kind = g.expect("TYPE").text()
 		it.size = g.expect("MEMORY USAGE").number()
+		it.ownSize = it.size
 	}
 	items = slices.DeleteFunc(items, func(it *item) bool { return it.kind == "none" })
 	for _, it := range items {
@@ -302,7 +349,7 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 func (h *Homing) findRivals(at *turn, items []*item) {
 	c := h.c
 	c.askForRivals(items, func(it *item) *party { return it.to })
-	if !h.preview {
+	if !h.preview || h.isDisjoint() {
 		return
 	}
 	for _, pass := range h.passes[:at.pass] {
@@ -312,7 +359,7 @@ func (h *Homing) findRivals(at *turn, items []*item) {
 			continue
 		}
 		c.askForRivals(items, func(it *item) *party {
-			if it.rival != nil || !pass.has(it.key) {
+			if it.isRepeated || !pass.has([]byte(it.key)) {
 				return nil
 			}
 			return p
@@ -332,7 +379,8 @@ func (c *Copier) askForRivals(items []*item, where func(*item) *party) {
 	c.flushAll()
 	for n, it := range items {
 		if p := asked[n]; p != nil && p.expect("TYPE").text() != "none" {
-			it.rival = p
+			it.rival = cmp.Or(it.rival, p)
+			it.isRepeated = p != it.to
 		}
 	}
 }
@@ -346,20 +394,33 @@ func (c *Copier) flushAll() {
 
 // count adds the outcome for a stray to the report.
 func (h *Homing) count(at *turn, it *item) {
+	if it.rival == nil {
+		h.countCopied(at.source, it.to.index)
+		return
+	}
 	counts := &h.report.Sources[at.source]
 	counts.Keys++
-	switch {
-	case it.differs:
-		counts.Conflicts++
-		example := it.key
-		if h.c.job.Restores { // the operator has to find the key
-			example = fmt.Sprintf("%.32s (%s in database %d)", it.key, it.kind, at.database)
-		}
-		h.report.AddExample(at.source, example)
-	case it.rival != nil:
+	if !it.differs {
 		counts.Equal++
-	default:
-		counts.Copied++
-		h.homes[it.to.index].Keys++
+		return
+	}
+	counts.Conflicts++
+	example := it.key
+	if h.c.job.Restores { // the operator has to find the key
+		example = fmt.Sprintf("%.32s (%s in database %d)", it.key, it.kind, at.database)
+	}
+	h.report.AddExample(at.source, example)
+}
+
+func (h *Homing) countCopied(source, home int) {
+	h.report.Sources[source].Keys++
+	h.report.Sources[source].Copied++
+	h.homes[home].Keys++
+}
+
+// noteHome adds a server to Round.Homes.
+func (h *Homing) noteHome(home int) {
+	if !slices.Contains(h.round.Homes, home) {
+		h.round.Homes = append(h.round.Homes, home)
 	}
 }

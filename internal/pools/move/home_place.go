@@ -16,6 +16,10 @@ type homecoming struct {
 	// rival is the server that has a key of the same name in its way, or nil. differs is set if that key has another value.
 	rival   *party
 	differs bool
+	// isRepeated is set in a preview if an earlier Pass has the key, too.
+	isRepeated bool
+	// ownSize is item.size before a comparison has raised that to the size of the rival.
+	ownSize int64
 }
 
 // name returns the name of the copy on its taker.
@@ -56,11 +60,13 @@ func (h *Homing) place(g *party, database int, items []*item) {
 	c := h.c
 	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil })
 	c.look(items)
-	c.weigh(g, items)
+	if !c.job.Restores { // its sizes are exact
+		c.weigh(g, items)
+	}
 	for _, group := range groups(items, c.readBudget(g)) {
 		var dumped, typed []*item
 		for _, it := range group {
-			if kinds[it.kind] != nil && (it.size > pieceBytes || it.to.foreign[g] || it.to.room.isTight(dumpDemand(it, 0))) {
+			if kinds[it.kind] != nil && (it.size > pieceBytes && !it.isWholeString() || it.to.foreign[g] || it.to.room.isTight(dumpDemand(it, 0))) {
 				typed = append(typed, it)
 			} else {
 				dumped = append(dumped, it)
@@ -72,6 +78,16 @@ func (h *Homing) place(g *party, database int, items []*item) {
 			c.publish(part)
 		}
 	}
+}
+
+// maxWholeString is the size from which the allocator's rounding hides what APPEND reserves in advance.
+const maxWholeString = 8 * greedyBytes
+
+// isWholeString reports whether a large string of a restore goes in one piece. In several, it would take up to twice its former memory.
+func (it *item) isWholeString() bool {
+	r := &it.to.room
+	hasRoom := !r.limited || r.refuses || dumpDemand(it, it.size).likely <= r.spare
+	return r.restores && it.kind == "string" && it.size <= maxWholeString && hasRoom
 }
 
 // groups splits keys into parts of about budget bytes. A large key is a part of its own.

@@ -208,7 +208,7 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreign []*item) {
 	for _, it := range items {
 		args := append(make([]string, 0, 7), "RESTORE", it.key, digits(it.expires), dumps[it].text(), "ABSTTL")
-		it.to.send(append(args, it.usage...)...)
+		it.to.sendWrite(append(args, it.usage...)...)
 	}
 	for _, t := range c.takers {
 		t.flush()

@@ -36,7 +36,9 @@ type link struct {
 	// asksAhead is set from sendAhead until its reply has become early.
 	asksAhead bool
 	early     reply
-	sentAt    time.Duration // of the latest batch
+	// sentAt and batchBytes are the time and the length of the latest batch.
+	sentAt     time.Duration
+	batchBytes int
 	// unsent is how many bytes of a long batch had not left when that was last looked at.
 	unsent   int
 	database int
@@ -116,8 +118,8 @@ func dial(ctx context.Context, host Host, to Server) *link {
 	return l
 }
 
-// logIn completes the connection.
-func (l *link) logIn() {
+// awaitOpen waits for the result of dial.
+func (l *link) awaitOpen() {
 	for opened := false; !opened && l.err == nil; {
 		if !l.await(l.host.World.Clock() + 2*l.Way.Connect) {
 			l.stopForSilence()
@@ -126,6 +128,11 @@ func (l *link) logIn() {
 		opened = l.socket.opened
 		l.socket.mu.Unlock()
 	}
+}
+
+// logIn completes the connection.
+func (l *link) logIn() {
+	l.awaitOpen()
 	if l.password = l.Way.password(); l.password != "" {
 		l.do(l.Way.auth(l.password)...)
 	}
@@ -193,7 +200,7 @@ func (l *link) flush() {
 	if l.queued > 0 && l.err == nil {
 		out := resp.AppendCommand(l.out, "PING", endOfBatch)
 		l.batches = append(l.batches, l.queued)
-		l.sentAt = l.host.World.Clock()
+		l.sentAt, l.batchBytes = l.host.World.Clock(), len(out)
 		if len(out) >= longBatch {
 			l.unsent = len(out)
 		}
@@ -296,6 +303,9 @@ func (l *link) do(args ...string) reply {
 func (l *link) info(section string) serverinfo.Info {
 	return serverinfo.Info(l.do("INFO", section).text())
 }
+
+// expectInfo returns the next reply, which is to INFO.
+func (l *link) expectInfo() serverinfo.Info { return serverinfo.Info(l.expect("INFO").text()) }
 
 // use selects a database. It returns the server's error if there is no such database. No other reply may be pending.
 func (l *link) use(database int) (refusal string) {

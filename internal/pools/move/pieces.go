@@ -237,7 +237,7 @@ func (c *Copier) store(items []*item) {
 func (c *Copier) writePieces(items []*item) {
 	for _, it := range items {
 		for _, command := range it.writes {
-			it.to.send(command...)
+			it.to.sendWrite(command...)
 		}
 	}
 	for _, t := range c.takers {

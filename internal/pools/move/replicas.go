@@ -22,9 +22,11 @@ func (s *Server) replicaRefusal(commands ...[]string) string {
 }
 
 // dumpRefusal returns why a replica would skip the RESTORE of a dump, or "".
-func (s *Server) dumpRefusal(dump reply) string {
+func (s *Server) dumpRefusal(dump reply) string { return s.formatRefusal(traits.FormatOf(dump)) }
+
+func (s *Server) formatRefusal(format int) string {
 	for _, replica := range s.Replicas {
-		if !traits.ReadsDump(replica.Traits, s.Traits, traits.FormatOf(dump)) {
+		if !traits.ReadsDump(replica.Traits, s.Traits, format) {
 			return fmt.Sprintf("its replica at %s runs %s, which cannot read the DUMP", replica.Address, replica.Release)
 		}
 	}

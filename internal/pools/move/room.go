@@ -12,6 +12,7 @@ import (
 // The zero value has no limit.
 type room struct {
 	limited bool
+	limit   int64
 	// spare is how many bytes copies may still take. It can be negative. widest is its highest value so far.
 	spare, widest int64
 	// freeing is set while the server frees deleted keys in the background.
@@ -23,6 +24,13 @@ type room struct {
 	// seen is the time of the latest reply to INFO. used is set once copies have been written since.
 	seen time.Duration
 	used bool
+
+	// restores is set in a restore. refuses is then set while the server has a limit and never evicts, so a wrong estimate loses nothing.
+	restores, refuses bool
+	// granted is the result of StrayHome.Overdraft. overdraft is the part of spare that lies beyond the limit, see overdraft.go.
+	granted, overdraft int64
+	// largest is the highest demand so far. The server may keep a buffer of that size.
+	largest int64
 }
 
 // demand is the memory that the writes of an item take on its taker, in bytes.
@@ -59,29 +67,25 @@ func freeMemory(memory serverinfo.Info) (bytes int64, limited bool) {
 	return limit - memory.Number("used_memory") + memory.Number("mem_not_counted_for_evict"), limit > 0
 }
 
-// roomOf returns how many bytes of keys a server can take below its maxmemory or, without one, on its machine. It takes the section
-// memory of INFO, and returns nil if that does not tell.
-func roomOf(memory serverinfo.Info) *int64 {
-	var r room
-	if r.readMemory(memory, false); r.limited {
-		return new(max(0, r.spare))
-	}
-	if total := memory.Number("total_system_memory"); total > 0 {
-		return new(max(0, total-memory.Number("used_memory")))
-	}
-	return nil
-}
-
 // readMemory takes the section memory of INFO. If the server also gives keys, it needs room for the replies to the Copier.
 func (r *room) readMemory(memory serverinfo.Info, gives bool) {
 	r.spare, r.limited = freeMemory(memory)
-	r.spare -= reserve + memory.Number("maxmemory")/reserveShare
+	r.limit = memory.Number("maxmemory")
+	r.spare -= reserve + r.limit/reserveShare
+	r.refuses = r.restores && r.limited && memory.Text("maxmemory_policy") == "noeviction"
+	if r.overdraft = 0; r.refuses && r.granted > 0 {
+		r.overdraft = r.granted + r.largest
+		r.spare += r.overdraft
+	}
 	if gives {
 		r.spare -= pieceBytes
 	}
 	r.widest = max(r.widest, r.spare)
 	r.freeing = memory.Number("lazyfree_pending_objects") > 0
 }
+
+// belowLimit returns how many bytes copies may still take without an overdraft.
+func (r *room) belowLimit() int64 { return r.spare - r.overdraft }
 
 // readKeyspace takes the section keyspace of INFO.
 func (r *room) readKeyspace(keyspace serverinfo.Info, database int) {
@@ -146,13 +150,20 @@ func (r *room) take(d demand, first bool) bool {
 	if d.expires {
 		tables += r.nextKey(r.expiring)
 	}
-	need := 2 * d.most
-	if first {
-		need = d.likely
+	if r.refuses {
+		d.most = d.likely
 	}
-	if tables+need > r.spare {
+	need := tables + 2*d.most
+	switch {
+	case first && r.refuses: // the server decides
+		need = 0
+	case first:
+		need = tables + d.likely
+	}
+	if need > r.spare {
 		return false
 	}
+	r.largest = max(r.largest, d.likely)
 	r.spare -= tables + 2*d.most
 	if d.isNew {
 		r.keys++
@@ -164,15 +175,20 @@ func (r *room) take(d demand, first bool) bool {
 }
 
 // isTight reports whether a demand fits only if the taker packs the value as the giver does.
-func (r *room) isTight(d demand) bool { return r.limited && d.likely <= r.spare && r.spare < d.most }
+func (r *room) isTight(d demand) bool {
+	return r.limited && !r.refuses && d.likely <= r.spare && r.spare < d.most
+}
 
-// dumpDemand returns the demand of a RESTORE with a payload of so many bytes. The payload may be compressed. It passes through the
-// query buffer and the replication backlog.
+// dumpDemand returns the demand of a RESTORE with a payload of so many bytes, which may be compressed.
 func dumpDemand(it *item, payload int64) demand {
-	stored := max(it.size, payload)
-	d := demand{likely: stored + stored/4 + entryCost + 2*(payload+int64(len(it.key))), isNew: true, expires: it.expires != 0}
+	return restoreDemand(max(it.size, payload), payload+int64(len(it.key)), it.kind != "string" && it.kind != "stream", it.expires != 0)
+}
+
+// restoreDemand takes the memory of a value, and the bytes that pass through the query buffer and the replication backlog.
+func restoreDemand(stored, sent int64, mayExpand, expires bool) demand {
+	d := demand{likely: stored + stored/4 + entryCost + 2*sent, isNew: true, expires: expires}
 	d.most = d.likely
-	if it.kind != "string" && it.kind != "stream" {
+	if mayExpand {
 		d.most += expansion * stored
 	}
 	return d
@@ -206,8 +222,19 @@ func pieceDemand(it *item) demand {
 
 // readMemory takes the reply to INFO memory.
 func (c *Copier) readMemory(t *party) {
-	t.room.readMemory(serverinfo.Info(t.expect("INFO").text()), t.Gives)
+	t.room.readMemory(t.expectInfo(), t.Gives)
 	t.room.seen, t.room.used = c.host.World.Clock(), false
+}
+
+// askForRoom queues the commands whose replies readRoom takes.
+func (p *party) askForRoom() {
+	p.send("INFO", "memory")
+	p.send("INFO", "keyspace")
+}
+
+func (c *Copier) readRoom(t *party) {
+	c.readMemory(t)
+	t.room.readKeyspace(t.expectInfo(), t.database)
 }
 
 // look measures the room of the items' takers, unless they have just had no limit. No reply may be pending.
@@ -217,15 +244,13 @@ func (c *Copier) look(items []*item) {
 	for _, it := range items {
 		if t := it.to; !asked[t] && (t.room.limited || t.room.used && !c.eager || now-t.room.seen > limitAge) {
 			asked[t] = true
-			t.send("INFO", "memory")
-			t.send("INFO", "keyspace")
+			t.askForRoom()
 			t.flush()
 		}
 	}
 	for _, t := range c.takers {
 		if asked[t] {
-			c.readMemory(t)
-			t.room.readKeyspace(serverinfo.Info(t.expect("INFO").text()), t.database)
+			c.readRoom(t)
 		}
 	}
 }

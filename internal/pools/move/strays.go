@@ -30,6 +30,8 @@ type Strays struct {
 	Homes   []StrayHome   `json:"homes,omitempty"`
 	// Unsearched has the nodes that are out.
 	Unsearched []string `json:"unsearched,omitempty"`
+	// LeftOut has clauses about what a restore does not copy, up to maxLeftOut.
+	LeftOut []string `json:"left_out,omitempty"`
 	// Withdrawn is the whole answer if an operator has taken back the earlier orders.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }
@@ -62,6 +64,8 @@ type StrayHome struct {
 	// Only the preview of a restore has them.
 	Bytes int64  `json:"bytes,omitempty"`
 	Room  *int64 `json:"room,omitempty"`
+	// Fit is nil without Room, and if the result has passed a proxy of 0.5.0.
+	Fit *Fit `json:"fit,omitempty"`
 }
 
 // A fleet passes Strays through its store, so the examples are few and short.
@@ -69,6 +73,7 @@ const (
 	examplesPerSource = 3
 	maxExamples       = 30
 	exampleBytes      = 64
+	maxLeftOut        = 10
 )
 
 // AddExample adds a key to the examples of the source with this index, unless there are enough.
@@ -87,9 +92,23 @@ func (s *Strays) AddExample(source int, key string) {
 	}
 }
 
+// leaveOut adds a clause to LeftOut, unless it has that.
+func (s *Strays) leaveOut(clause string) {
+	switch {
+	case slices.Contains(s.LeftOut, clause):
+	case len(s.LeftOut) < maxLeftOut:
+		s.LeftOut = append(s.LeftOut, clause)
+	default:
+		s.LeftOut[maxLeftOut-1] = "more of the same kinds"
+	}
+}
+
 // Add adds the report about further sources. Of two figures for the room of a home, the later one counts.
 func (s *Strays) Add(more *Strays) {
 	s.Sources = append(s.Sources, more.Sources...)
+	for _, clause := range more.LeftOut {
+		s.leaveOut(clause)
+	}
 	for _, home := range more.Homes {
 		k := slices.IndexFunc(s.Homes, func(known StrayHome) bool { return known.Node == home.Node })
 		if k < 0 {
@@ -101,6 +120,14 @@ func (s *Strays) Add(more *Strays) {
 		sum.Bytes += home.Bytes
 		sum.Out = sum.Out || home.Out
 		sum.Room = home.Room
+		if sum.Fit == nil || home.Fit == nil {
+			sum.Fit = nil
+			continue
+		}
+		fit := *home.Fit
+		fit.All += sum.Fit.All
+		fit.Held += sum.Fit.Held
+		sum.Fit = &fit
 	}
 }
 

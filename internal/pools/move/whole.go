@@ -93,6 +93,9 @@ func (c *Copier) lose(g *party, it *item, what string) {
 		g.stop(Impossible("%s on node %q would lose %s: to accept this for all keys, set moves.accept_loss: true", named(it.key), g.Name, what))
 		return
 	}
+	if c.leavesOut != nil {
+		c.leavesOut(fmt.Sprintf("of %s, %s", named(it.key), what))
+	}
 	c.host.Board.Update(func(s *Status) {
 		s.Incomplete = true
 		s.Note = fmt.Sprintf("some keys are incomplete: %s loses %s", named(it.key), what)

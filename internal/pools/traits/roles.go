@@ -30,6 +30,11 @@ const (
 // FormatOf returns the format of a reply to DUMP, or 0.
 func FormatOf(reply []byte) int {
 	dump, _ := resp.Bulk(reply)
+	return FormatOfPayload(dump)
+}
+
+// FormatOfPayload is FormatOf for the string in that reply.
+func FormatOfPayload(dump []byte) int {
 	const footer = 2 + 8 // the format and a checksum
 	if len(dump) < footer {
 		return 0
