@@ -30,7 +30,7 @@ PACKAGES = $(GO) list ./... | grep -v -e /integration
 SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|quorums/(lock|counter|voting)|testkit/simredis))
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-failover bench-replicas bench-features bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-replicas bench-features bench-ab profile
 .PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
@@ -178,6 +178,9 @@ bench-large: deps ## measures the effect of very large replies on other clients
 
 bench-moves: deps ## measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
 	$(GO) run -C lab ./bench -moves $(BENCHFLAGS)
+
+bench-restore: deps ## measures a restore, beside redis-cli --pipe; needs 16 GB of memory
+	$(GO) run -C lab ./bench -restore $(BENCHFLAGS)
 
 bench-failover: deps ## measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
 	$(GO) run -C lab ./bench -failover $(BENCHFLAGS)

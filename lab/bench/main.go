@@ -15,6 +15,7 @@
 //	go run -C lab ./bench -pipelines         # the effect of very long pipelines on other clients
 //	go run -C lab ./bench -large             # the effect of very large replies on other clients
 //	go run -C lab ./bench -moves             # keys move from three servers to four, under ten minutes
+//	go run -C lab ./bench -restore           # a restore beside redis-cli --pipe, about five minutes
 //	go run -C lab ./bench -failover          # primaries and machines fail behind Ringmain, Sentinel and Redis Cluster, about ten minutes
 //	go run -C lab ./bench -idle-fleet        # the CPU time of these systems without clients, under two minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
@@ -50,6 +51,7 @@ type options struct {
 	near      bool
 	cluster   bool
 	moves     bool
+	restore   bool
 	failover  bool
 	replicas  bool
 	features  bool
@@ -126,6 +128,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runCluster
 	case o.moves:
 		mode = runMoves
+	case o.restore:
+		mode = runRestore
 	case o.failover:
 		mode = runFailover
 	case o.replicas:
@@ -156,6 +160,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
+	f.BoolVar(&o.restore, "restore", false, "compare ringmain restore with redis-cli --pipe")
 	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary or a machine fails; -only takes some of "+strings.Join(faultNames(), ","))
 	f.StringVar(&o.systems, "systems", "", "the systems of -failover and -idle-fleet (default sole,fleet,sentinel,cluster)")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
