@@ -145,12 +145,12 @@ func TestRestoreFailsIfANodeComesBackEmptyBetweenTwoFiles(t *testing.T) {
 	from, _ := startFilled(t, 2)
 	dir, list := from.backUp(), startRedis(t, 1)
 	p := startSole(t, durablePool, nodesAt(list...))
-	// The fifth run of the program loads the second file for good, after one for the version, two for the preview, and the first file.
+	// The sixth run of the program loads the second file for good, after one for the version, three for the preview, and the first file.
 	own := &commandRun{t: t, temp: t.TempDir()}
 	proceed := filepath.Join(own.temp, "proceed")
 	succeed(t, exec.Command("mkfifo", proceed).Run())
-	program := own.notingServer(fmt.Sprintf(`if [ "$(wc -l <"$pids")" -eq 5 ]; then read -r _ <'%s'; fi`, proceed))
-	restore := p.begin("restore", dir, "--yes", "--server", program)
+	program := own.notingServer(fmt.Sprintf(`if [ "$(wc -l <"$pids")" -eq 6 ]; then read -r _ <'%s'; fi`, proceed))
+	restore := p.begin("restore", dir, "--yes", "--memory", "0", "--server", program)
 	pipe, err := os.OpenFile(proceed, os.O_WRONLY, 0)
 	succeed(t, err)
 	p.advises("restore_incomplete", "Unless its command still runs") // so a kill between two files needs no clean-up
@@ -220,7 +220,7 @@ func TestInterruptedRestoreLeavesNoProcessAndIsCompletedByTheNext(t *testing.T) 
 		}
 		for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 			execute(t, p.Server, "FLUSHALL")
-			restore := d.begin("restore", dir, "--yes", "--rate", "50")
+			restore := d.begin("restore", dir, "--yes", "--memory", "0", "--rate", "50")
 			eventuallyWithin(t, 4*testTimeout, "some keys arrive", func() bool { return countPlain(t, p.Addr()) > 0 })
 			if len(restore.servers()) != 1 {
 				t.Errorf("the servers %v run, want one for the present file", restore.servers())
@@ -312,4 +312,18 @@ func TestReleasedFleetIsBackedUpButRefusesARestoreWhileItsCoordinatorIsOlder(t *
 		restore.ends(1, "The pool is unchanged")
 		return strings.Contains(restore.output.String(), "Upgrade all members first")
 	})
+}
+
+func TestRestoreNamesALibraryThatThePoolHasWithOtherCode(t *testing.T) {
+	t.Parallel()
+	const library = "#!lua name=shop\nredis.register_function('price', function() return %d end)"
+	plain := redistest.Start(t)
+	execute(t, plain, "FUNCTION", "LOAD", fmt.Sprintf(library, 1))
+	file, p := saveAs(t, "dump.rdb", dumpOf(t, plain)), startSole(t, durablePool, nodesAt(redistest.Start(t)))
+	execute(t, p.Server, "FUNCTION", "LOAD", fmt.Sprintf(library, 2))
+	p.begin("restore", file).ends(0, `Left out: the library "shop"`)
+	p.begin("restore", file, "--yes").ends(0, `Left out: the library "shop"`, "complete except")
+	execute(t, p.Server, "FUNCTION", "DELETE", "shop")
+	p.begin("restore", file, "--yes").ends(0, "The restore is complete:")
+	expect(t, "the function", fmt.Sprint(execute(t, p.Server, "FCALL", "price", 1, "key")), "1")
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bufio"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -17,13 +18,14 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/localserver"
 	"ringmain/internal/pools/move"
 )
 
 const (
-	// maxGuests limits the connections to a Gate. A proxy needs one for each file.
+	// maxGuests limits the connections to a Gate. A proxy needs two for each file.
 	maxGuests = 1024
+	// maxLoading is how many servers load their files at a time.
+	maxLoading = 4
 	// handshakeTime limits the TLS handshake of a connection.
 	handshakeTime = 10 * time.Second
 )
@@ -31,16 +33,20 @@ const (
 // Gate lets a proxy read files, also from another machine. Local servers load them, and the Gate passes connections on from one TLS
 // port, by the server name in the handshake. Its certificate and password last as long as it does. One goroutine may use it at a time.
 type Gate struct {
-	loader   Loader
 	listener net.Listener
 	// These are as in move.Files.
 	address, certificate, password string
 	stop                           context.CancelFunc
 	work                           sync.WaitGroup
 
-	mu      sync.Mutex
-	servers map[string]*localserver.Server // by server name
-	loaded  []string                       // the paths of their files
+	loaded []string // the paths of the files
+
+	mu     sync.Mutex
+	loader Loader
+	files  map[string]*offered // by server name
+	// isGreeted is set once a proxy has sent move.FileGreeting.
+	isGreeted  bool
+	overdrafts map[string]int64
 }
 
 // OpenGate listens at an address that the proxy can reach, whose port may be 0. For a host name, it listens on all addresses.
@@ -79,41 +85,93 @@ func newCertificate() (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, err
 }
 
+// OfferNothing is Offer for an empty server. A preview of it tells the Gate with which encodings to load the files.
+func (g *Gate) OfferNothing(ctx context.Context) (move.Files, error) {
+	const name = "an empty file"
+	loader := g.unload()
+	s, err := loader.start(ctx, Input{Path: name}, readerOptions(g.password))
+	if err != nil {
+		return move.Files{}, err
+	}
+	g.add(0, &offered{server: s})
+	return g.describe([]string{name}), nil
+}
+
 // Offer loads files in place of the earlier ones, unless these are the same, and returns how a proxy reads them. It calls report with
 // texts for progress.Set.
 func (g *Gate) Offer(ctx context.Context, batch Inputs, report func(string)) (move.Files, error) {
-	files := move.Files{Address: g.address, Certificate: g.certificate, Password: g.password}
-	var paths []string
+	var paths, names []string
 	for _, in := range batch {
-		paths = append(paths, in.Path)
-		files.Names = append(files.Names, in.Name())
+		paths, names = append(paths, in.location()), append(names, in.Name())
 	}
 	if slices.Equal(paths, g.loaded) {
-		return files, nil
+		return g.describe(names), nil
 	}
-	g.unload()
+	loader := g.unload()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var loading sync.WaitGroup
+	turns := make(chan struct{}, maxLoading)
 	for i, in := range batch {
-		report("a local server to load " + in.Path)
-		s, err := g.loader.load(ctx, in, g.password)
-		if err != nil {
-			return move.Files{}, err
+		if turns <- struct{}{}; ctx.Err() != nil {
+			break
 		}
-		g.mu.Lock()
-		g.servers[move.FileHost(i)] = s
-		g.mu.Unlock()
+		report("a local server to load " + in.Path)
+		loading.Go(func() {
+			defer func() { <-turns }()
+			file, err := loader.offer(ctx, in, g.password)
+			if err != nil {
+				fail(err)
+				return
+			}
+			file.facts.Disjoint = batch.areDisjoint()
+			g.add(i, file)
+		})
+	}
+	if loading.Wait(); ctx.Err() != nil {
+		return move.Files{}, context.Cause(ctx)
 	}
 	g.loaded = paths
-	return files, nil
+	return g.describe(names), nil
 }
 
-func (g *Gate) unload() {
+func (g *Gate) describe(names []string) move.Files {
+	return move.Files{Address: g.address, Certificate: g.certificate, Password: g.password, Names: names}
+}
+
+func (g *Gate) add(index int, file *offered) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, s := range g.servers {
-		s.Kill()
+	g.files[move.FileHost(index)] = file
+}
+
+// unload ends the servers, and returns the Loader for the next ones.
+func (g *Gate) unload() Loader {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, file := range g.files {
+		file.close()
 	}
-	g.servers = map[string]*localserver.Server{}
+	g.files = map[string]*offered{}
 	g.loaded = nil
+	return g.loader
+}
+
+// IsGreeted reports whether the proxy has asked for move.FileFacts, which one of 0.5.0 does not.
+func (g *Gate) IsGreeted() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.isGreeted
+}
+
+// GrantOverdrafts takes the homes of the whole preview, see move.StrayHome.Overdraft.
+func (g *Gate) GrantOverdrafts(homes []move.StrayHome) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.overdrafts = map[string]int64{}
+	for _, home := range homes {
+		g.overdrafts[home.Node] = home.Overdraft()
+	}
 }
 
 // Close ends the servers and the connections, and waits for that.
@@ -143,7 +201,7 @@ func (g *Gate) accept(ctx context.Context) {
 	}
 }
 
-// pass connects a guest to its server, until either of them or ctx ends.
+// pass connects a guest to its server or file, until either of them or ctx ends.
 func (g *Gate) pass(ctx context.Context, guest *tls.Conn) {
 	hangUp := func() { _ = guest.NetConn().Close() }
 	defer hangUp()
@@ -154,18 +212,23 @@ func (g *Gate) pass(ctx context.Context, guest *tls.Conn) {
 		return
 	}
 	g.mu.Lock()
-	s := g.servers[guest.ConnectionState().ServerName]
+	file := g.files[guest.ConnectionState().ServerName]
 	g.mu.Unlock()
-	if s == nil {
+	if file == nil {
 		return
 	}
-	server, err := new(net.Dialer).DialContext(greeting, "tcp", s.Address)
+	in := bufio.NewReaderSize(guest, maxRequest)
+	if isGreeted(in) {
+		g.serveFile(in, guest, file)
+		return
+	}
+	server, err := (&net.Dialer{Timeout: handshakeTime}).DialContext(ctx, "tcp", file.server.Address)
 	if err != nil {
 		return
 	}
 	var requests sync.WaitGroup
 	requests.Go(func() {
-		_, _ = io.Copy(server, guest) // any end is the end of both
+		_, _ = io.Copy(server, in) // any end is the end of both
 		_ = server.Close()
 	})
 	_, _ = io.Copy(guest, server)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -100,14 +99,4 @@ func (in Input) checkEntry(ctx context.Context) error {
 		return fmt.Errorf("%s is damaged, because its checksum differs from that in %s: %s", in.Path, ManifestName, useAnother)
 	}
 	return nil
-}
-
-// Batches returns the groups of files that must be loaded at the same time, because a key may be in several of them. The files of one
-// backup without strays go one by one, so that a restore needs no more memory than the largest node.
-func (inputs Inputs) Batches() []Inputs {
-	mayOverlap := func(in Input) bool { return in.entry == nil || in.entry.MayHaveStrays || in.backup != inputs[0].backup }
-	if slices.ContainsFunc(inputs, mayOverlap) {
-		return []Inputs{inputs}
-	}
-	return slices.Collect(slices.Chunk(inputs, 1))
 }

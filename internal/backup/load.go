@@ -12,10 +12,12 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/localserver"
+	"ringmain/internal/pools/move"
 )
 
-// readerSettings has a password to fill in. The server can only be read.
+// readerSettings has a password to fill in. The server can only be read, and keeps no histograms, which would count as its keys' memory.
 const readerSettings = `user default on >%s ~* &* +@all -@write -@admin -@scripting +function|list
+latency-tracking no
 `
 
 // loaderSettings makes a server check its files thoroughly, and have the most databases that Ringmain supports.
@@ -33,11 +35,29 @@ type Loader struct {
 	Programs []localserver.Program
 	// Modules has the paths of the modules that the servers load.
 	Modules []string
+
+	// encodings is those of the pool, so that the keys take the same memory as there.
+	encodings move.Encodings
+}
+
+func readerOptions(password string) localserver.Options {
+	return localserver.Options{Password: password, Settings: fmt.Sprintf(readerSettings, password)}
+}
+
+// withEncodings adds those that a program knows.
+func (l Loader) withEncodings(o localserver.Options, program localserver.Program) localserver.Options {
+	packsSets := !strings.HasPrefix(program.Title, "Redis 7.0.")
+	for name, value := range l.encodings {
+		if packsSets || !strings.HasPrefix(name, "set-max-listpack-") {
+			o.Settings += fmt.Sprintln(name, value)
+		}
+	}
+	return o
 }
 
 // load starts a server with a file. The caller must kill it, unless there is an error.
 func (l Loader) load(ctx context.Context, in Input, password string) (s *localserver.Server, err error) {
-	o := localserver.Options{Password: password, Settings: fmt.Sprintf(readerSettings, password)}
+	o := readerOptions(password)
 	ownPassword := rand.Text()
 	o.Settings += fmt.Sprintf("user %s on >%s ~* +@all -@write\n", inspector, ownPassword)
 	if o.File, err = localserver.Absolute(in.location()); err != nil {
@@ -80,7 +100,7 @@ func (l Loader) start(ctx context.Context, in Input, o localserver.Options) (s *
 		if in.needsValkey && !program.IsValkey {
 			continue
 		}
-		s, err = program.Start(ctx, o)
+		s, err = program.Start(ctx, l.withEncodings(o, program))
 		failed, hasEnded := errors.AsType[*localserver.StartError](err)
 		switch {
 		case err == nil:

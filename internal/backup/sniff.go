@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"encoding/binary"
 	"io"
 	"os"
 	"regexp"
-	"strconv"
 	"time"
+
+	"ringmain/internal/backup/rdb"
 )
 
 // kind is what a file is by its contents.
@@ -26,9 +26,8 @@ const (
 const (
 	// headSize is how many bytes of a file tell its kind.
 	headSize = 4096
-	// An RDB file begins with one of these signatures. With the version, that is rdbHeader bytes.
+	// An RDB file begins with one of these signatures.
 	redisSignature, valkeySignature = "REDIS", "VALKEY"
-	rdbHeader                       = 9
 )
 
 // head is what the beginning of a file says.
@@ -40,6 +39,8 @@ type head struct {
 	needsValkey bool
 	// recorded is when a server has begun the snapshot, or zero.
 	recorded time.Time
+	// memory is what that server has used, in bytes, or 0.
+	memory int64
 }
 
 var (
@@ -54,12 +55,12 @@ func sniff(b []byte) head {
 	switch {
 	case rdbBeginning.Match(b):
 		h := head{kind: dumpFile, needsValkey: bytes.HasPrefix(b, []byte(valkeySignature))}
-		fields := auxFields(b[rdbHeader:])
-		if seconds, err := strconv.ParseInt(fields["ctime"], 10, 40); err == nil && seconds > 0 {
-			h.recorded = time.Unix(seconds, 0)
-		}
-		if fields["aof-preamble"] == "1" || fields["aof-base"] == "1" { // it would load as a dump, without the commands that follow
-			h.kind = logFile
+		if file, err := rdb.Open(bytes.NewReader(b), int64(len(b))); err == nil {
+			h.recorded = file.Began
+			h.memory = file.Memory
+			if file.BeginsLog { // it would load as a dump, without the commands that follow
+				h.kind = logFile
+			}
 		}
 		return h
 	case logBeginning.Match(b):
@@ -70,35 +71,6 @@ func sniff(b []byte) head {
 		return head{kind: tarFile}
 	}
 	return head{}
-}
-
-// auxFields returns the named texts that follow the header of an RDB file, as far as b has them.
-func auxFields(b []byte) map[string]string {
-	const opcodeAux = 0xfa
-	fields := map[string]string{}
-	for len(b) > 0 && b[0] == opcodeAux {
-		name, rest := rdbText(b[1:])
-		fields[name], b = rdbText(rest)
-	}
-	return fields
-}
-
-// rdbText splits off a short string or a number. A compressed one counts as "". Nothing is left after any other.
-func rdbText(b []byte) (text string, rest []byte) {
-	const shortLimit, asInt8, asInt16, asInt32, compressed = 64, 0xc0, 0xc1, 0xc2, 0xc3
-	switch {
-	case len(b) > 0 && b[0] < shortLimit && len(b) > int(b[0]):
-		return string(b[1 : 1+b[0]]), b[1+b[0]:]
-	case len(b) > 1 && b[0] == asInt8:
-		return strconv.Itoa(int(int8(b[1]))), b[2:]
-	case len(b) > 2 && b[0] == asInt16:
-		return strconv.Itoa(int(int16(binary.LittleEndian.Uint16(b[1:])))), b[3:]
-	case len(b) > 4 && b[0] == asInt32:
-		return strconv.Itoa(int(int32(binary.LittleEndian.Uint32(b[1:])))), b[5:]
-	case len(b) > 2 && b[0] == compressed && b[1] < shortLimit && b[2] < shortLimit && len(b) > 2+int(b[1]):
-		return "", b[3+b[1]:]
-	}
-	return "", nil
 }
 
 func isGzip(b []byte) bool { return bytes.HasPrefix(b, []byte("\x1f\x8b\x08")) }

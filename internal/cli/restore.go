@@ -31,6 +31,7 @@ The pool can have any number of nodes, and its replicas get the keys, too.
 
 The command first checks all files and the room in the pool, and prints what it would copy. With --yes,
 it then copies the keys and functions. It never overwrites a key. After an interruption, run it again.
+Without --yes, it also says whether the files would fit after a FLUSHALL.
 Start the applications last: until the end, keys are missing, and those that they delete may return.
 
 To read the files, it starts redis-server or valkey-server on this machine, which needs the memory of
@@ -55,12 +56,14 @@ type restore struct {
 	paths, modules           []string
 	poolName, offer, program string
 	rate                     int
-	yes                      bool
+	memory                   config.Size
+	yes, force               bool
 
 	operator *operator
 	pool     api.PoolState
 	finder   backup.Finder
 	inputs   backup.Inputs
+	batches  []backup.Inputs
 	gate     *backup.Gate
 }
 
@@ -71,6 +74,11 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	source := flags.Config()
 	flags.StringVar(&r.poolName, "pool", "", "the `POOL` to fill")
 	flags.BoolVar(&r.yes, "yes", false, "copy the keys")
+	flags.BoolVar(&r.force, "force", false, "go on although a node seems too small; no key is evicted")
+	r.memory = defaultReaderMemory()
+	flags.Func("memory", "load as many files at a time as fit into `SIZE`; by default, a quarter of the free memory", func(text string) error {
+		return r.memory.UnmarshalText([]byte(text))
+	})
 	flags.IntVar(&r.rate, "rate", 0, "copy at most `N` keys per second, to spare running applications")
 	flags.StringVar(&r.program, "server", "", "the `FILE` of the server program, if not redis-server or valkey-server in PATH")
 	flags.StringVar(&r.offer, "offer", "", "the `ADDRESS` at which Ringmain reads the files here, :PORT or HOST:PORT; by default, a free port")

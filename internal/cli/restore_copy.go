@@ -17,21 +17,42 @@ import (
 
 // previewAndCopy checks that the pool can take the keys behind the gate, copies them if --yes is given, and prints the result.
 func (r *restore) previewAndCopy(ctx context.Context) error {
-	preview, err := r.copyAll(ctx, true)
-	if err == nil {
-		err = checkHomes(preview.Homes)
-	}
+	preview, err := r.preview(ctx)
 	if err != nil {
 		return unchanged(ctx, err)
 	}
 	result := preview
 	if r.yes {
+		r.gate.GrantOverdrafts(preview.Homes)
 		if result, err = r.copyForGood(ctx); err != nil {
 			return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsIncomplete)
 		}
 	}
-	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, r.yes))
+	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, preview.Homes, r.yes))
 	return err
+}
+
+// preview divides the files into batches, and counts their keys. It fails unless the pool can take them.
+func (r *restore) preview(ctx context.Context) (*move.Strays, error) {
+	nothing, err := r.gate.OfferNothing(ctx)
+	if err == nil {
+		_, err = r.request(ctx, nothing, true)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !r.gate.IsGreeted() { // the proxy would look for each key in all files of a batch
+		r.memory = 0
+	}
+	r.batches = r.inputs.Batches(int64(r.memory))
+	found, err := r.copyAll(ctx, true)
+	if err == nil && !r.force {
+		err = checkRoom(found.Homes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return found, checkOut(found.Homes)
 }
 
 // copyForGood copies the keys, and checks that the pool still has them. The running Ringmain only watches its servers during each request.
@@ -71,10 +92,9 @@ func checkNoLoss(before, after api.PoolState) error {
 // copyAll has the running Ringmain copy the keys of all files, or only count them, and adds its reports up.
 func (r *restore) copyAll(ctx context.Context, preview bool) (*move.Strays, error) {
 	all := &move.Strays{}
-	batches := r.inputs.Batches()
-	for i, batch := range batches {
-		if len(batches) > 1 {
-			r.operator.step = fmt.Sprintf(" (file %d of %d)", i+1, len(batches))
+	for i, batch := range r.batches {
+		if len(r.batches) > 1 {
+			r.operator.step = fmt.Sprintf(" (part %d of %d)", i+1, len(r.batches))
 		}
 		var files move.Files
 		var err error
@@ -84,28 +104,24 @@ func (r *restore) copyAll(ctx context.Context, preview bool) (*move.Strays, erro
 		if err != nil {
 			return nil, err
 		}
-		query := url.Values{
-			"preview": {strconv.FormatBool(preview)}, "rate": {strconv.Itoa(r.rate)},
-			"address": {files.Address}, "certificate": {files.Certificate}, "password": {files.Password}, "file": files.Names,
-		}
-		result := api.Rehomed{Strays: &move.Strays{}}
-		if err := r.operator.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(r.pool.Name)+"/restore?"+query.Encode(), &result); err != nil {
+		found, err := r.request(ctx, files, preview)
+		if err != nil {
 			return nil, err
 		}
-		all.Add(result.Strays)
+		all.Add(found)
 	}
 	return all, nil
 }
 
-// checkHomes returns an error if a node cannot take its keys.
-func checkHomes(homes []move.StrayHome) error {
-	for _, home := range homes {
-		if home.Room != nil && home.Bytes > *home.Room {
-			return fmt.Errorf("node %q has room for %s, but would get about %s: give its servers more memory and raise their maxmemory, or add a node",
-				home.Node, move.Size(*home.Room), move.Size(home.Bytes))
-		}
+// request is copyAll for the files that the gate offers now.
+func (r *restore) request(ctx context.Context, files move.Files, preview bool) (*move.Strays, error) {
+	query := url.Values{
+		"preview": {strconv.FormatBool(preview)}, "rate": {strconv.Itoa(r.rate)},
+		"address": {files.Address}, "certificate": {files.Certificate}, "password": {files.Password}, "file": files.Names,
 	}
-	return checkOut(homes)
+	result := api.Rehomed{Strays: &move.Strays{}}
+	err := r.operator.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(r.pool.Name)+"/restore?"+query.Encode(), &result)
+	return result.Strays, err
 }
 
 func checkOut(homes []move.StrayHome) error {

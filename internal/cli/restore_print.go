@@ -11,8 +11,8 @@ import (
 	"ringmain/internal/pools/move"
 )
 
-// describeRestore returns the output of ringmain restore. done is false for a preview.
-func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done bool) string {
+// describeRestore returns the output of ringmain restore. foreseen has the homes of the preview, and done is false for a preview.
+func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen []move.StrayHome, done bool) string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	copied := "TO COPY"
@@ -33,7 +33,9 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 	total := r.Total()
 	var homes []string
 	for _, home := range r.Homes {
-		homes = append(homes, fmt.Sprintf("%d to %s", home.Keys, printable(home.Node)))
+		if home.Keys > 0 {
+			homes = append(homes, fmt.Sprintf("%d to %s", home.Keys, printable(home.Node)))
+		}
 	}
 	switch {
 	case total.Keys == 0:
@@ -44,8 +46,14 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool))
 	case done:
 		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+	case describeFull(foreseen) != "":
+		fmt.Fprintf(&b, "%s would go into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
 	default:
 		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+	}
+	b.WriteString(describeFull(foreseen))
+	if !done {
+		b.WriteString(describeEmptied(foreseen))
 	}
 	conflicts := config.Count(int(total.Conflicts), "conflict")
 	if total.Conflicts > 0 {
@@ -55,7 +63,10 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, done boo
 			"The file has no copy of that value.\n"+
 			"To get the saved one, first copy what you need of it to another key. Then delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
-	hasLoss := false
+	hasLoss := len(r.LeftOut) > 0
+	for _, clause := range r.LeftOut {
+		fmt.Fprintf(&b, "Left out: %s.\n", printable(clause))
+	}
 	for _, note := range inputs.Notes() {
 		fmt.Fprintln(&b, printable(note.Text))
 		hasLoss = hasLoss || note.IsLoss
