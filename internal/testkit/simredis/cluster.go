@@ -92,11 +92,11 @@ func init() {
 	for names, keys := range map[string]keyRange{
 		"append decr decrby expire get getdel getset incr incrby llen lpop lpush lrange persist": {1, 1, 1},
 		"dump restore": {1, 1, 1},
-		"pexpire psetex pttl rpop rpush set setex setnx strlen ttl type": {1, 1, 1},
-		"del exists mget touch unlink watch":                             {1, -1, 1},
-		"mset":                                                           {1, -1, 2},
-		"blpop brpop":                                                    {1, -2, 1},
-		"blmove brpoplpush lmove rpoplpush":                              {1, 2, 1},
+		"pexpire pexpireat psetex pttl rpop rpush set setex setnx strlen ttl type": {1, 1, 1},
+		"del exists mget touch unlink watch":                                       {1, -1, 1},
+		"mset":                                                                     {1, -1, 2},
+		"blpop brpop":                                                              {1, -2, 1},
+		"blmove brpoplpush lmove rpoplpush":                                        {1, 2, 1},
 	} {
 		for name := range strings.FieldsSeq(names) {
 			keyArguments[name] = keys

@@ -35,10 +35,10 @@ func runType(c *client, args [][]byte) {
 	}
 }
 
-// expire returns the implementation of EXPIRE or PEXPIRE.
+// expire returns the implementation of EXPIRE, PEXPIRE or PEXPIREAT.
 func expire(name string) func(*client, [][]byte) {
 	unit := time.Second
-	if name == "pexpire" {
+	if name != "expire" {
 		unit = time.Millisecond
 	}
 	return func(c *client, args [][]byte) {
@@ -53,7 +53,10 @@ func expire(name string) func(*client, [][]byte) {
 			c.integer(0)
 		default:
 			v.expires = c.s.now().Add(time.Duration(n) * unit)
-			if n > 0 {
+			if name == "pexpireat" {
+				v.expires = time.UnixMilli(n)
+			}
+			if v.expires.After(c.s.now()) {
 				c.changed(args[1])
 			} else {
 				c.remove(args[1])

@@ -139,6 +139,7 @@ func init() { // not in the declaration, because the functions for scripts use t
 		"multi":        {arity: 1, loading: true, inMulti: true, noScript: true, run: runMulti},
 		"persist":      {arity: 2, writes: true, run: runPersist},
 		"pexpire":      {arity: 3, writes: true, run: expire("pexpire")},
+		"pexpireat":    {arity: 3, writes: true, run: expire("pexpireat")},
 		"ping":         {arity: -1, subscriber: true, run: runPing},
 		"psetex":       {arity: 4, writes: true, run: setFor("psetex")},
 		"psubscribe":   {arity: -2, loading: true, subscriber: true, noScript: true, run: subscribe(byPattern)},
