@@ -56,6 +56,7 @@ type moveCase struct {
 	split          bool        // the pool has split_transactions, and clients send only transactions
 	spreads        bool        // the operator also changes the setting spread
 	forgets        bool        // the cache has moves.keys: forget
+	large          bool        // those of one go in pieces
 	heavy          bool        // the values of half of the hot keys are so large that their writes wait ahead of the switch
 	faults         []moveFault // to choose from
 	mutant         moveMutant
@@ -140,6 +141,9 @@ func (r *moveRun) startClient(p *process, loop int) {
 		case kind < 5:
 			r.values++
 			args = []string{"SET", args[1], fmt.Sprint("v", r.values)}
+			if r.large && args[1] == "k0" {
+				args[2] = strings.Repeat(args[2], 400<<10/len(args[2])) // so that a mix of two values shows
+			}
 			if r.heavy && args[1] < "k4" {
 				args[2] += strings.Repeat(".", 16<<10)
 			}
@@ -463,6 +467,16 @@ func TestSoleProxyThatForgetsTheKeysThatMoveHasNoOldValues(t *testing.T) {
 	explore(t, costlySeeds(75, 20_000), func(seed uint64, trace io.Writer) error {
 		step := []string{"", "SWITCH", "SELECT"}[seed%3] // SELECT is in the handshake with a server that joins
 		_, err := runMoves(seed, trace, moveCase{forgets: true, faults: allMoveFaults, mutant: moveMutant{step: step}})
+		return err
+	})
+}
+
+func TestLargeKeysMoveWithoutMixedValuesOrLosses(t *testing.T) {
+	tier.Long(t)
+	explore(t, tier.Seeds(8, 1000), func(seed uint64, trace io.Writer) error {
+		c := caseOf(seed)
+		c.large = true
+		_, err := runMoves(seed, trace, c)
 		return err
 	})
 }

@@ -159,10 +159,13 @@ func (b *Board) Cancelled() bool {
 }
 
 // HasRate reports whether the rate is limited.
-func (b *Board) HasRate() bool {
+func (b *Board) HasRate() bool { return b.Rate() > 0 }
+
+// Rate returns the limit in keys per second, or 0 if there is none.
+func (b *Board) Rate() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.rate() > 0
+	return b.rate()
 }
 
 func (b *Board) rate() int {

@@ -71,9 +71,12 @@ func (c *Copier) noteReport(g *party, key string) {
 	}
 }
 
-// putsOff reports whether a copy of a dirty key would be in vain, because clients keep changing it.
+// putsOff reports whether a copy of a dirty key would be in vain, because clients keep changing it, or must wait for copyLarge.
 func (c *Copier) putsOff(g *party, key string) bool {
 	known, is := g.heavy[key]
+	if c.large.names[key] || is && c.skipsHeavy {
+		return true
+	}
 	return is && !c.eager && c.host.World.Clock()-known.changed < restTime
 }
 
@@ -181,7 +184,9 @@ func (c *Copier) compareWatchedStreams() {
 
 // rehearseSeal measures the work of a seal that follows a pass. withoutStreams is set if that pass takes care of the streams.
 func (c *Copier) rehearseSeal(withoutStreams bool) effort {
+	c.skipsHeavy = true // the pass takes care of them, even of those that change only now and then
 	changes := effort{c.catchUp(), tooManyWrites}
+	c.skipsHeavy = false
 	streams := c.measured(func() {
 		for _, g := range c.givers {
 			if g.blind || !withoutStreams {

@@ -33,9 +33,12 @@ type Copier struct {
 	dirtyBytes, silentBytes int
 	largeStreams            bool          // a stream above heavyBytes has been copied
 	eager                   bool          // no copy of a heavy key is put off
+	skipsHeavy              bool          // each is put off, even if eager is set
+	startsOver              bool          // a transfer ends as soon as its key has changed
 	weight                  float64       // the share of the work that counts for the rate
 	heard                   time.Duration // the time from which all proxies get the notifications of the takers
 	watched                 time.Duration // the time of the latest watch
+	large                   largeKeys
 
 	mu      sync.Mutex
 	ready   bool
@@ -53,6 +56,8 @@ type party struct {
 	index int
 	// activity is what the latest Copier.watch has seen, or nil.
 	activity *activity
+	// roundTrip is the shortest time that a reply was seen to take, or 0.
+	roundTrip time.Duration
 
 	// For a giver, dirty has the moving keys that have changed since they were read, and queue has their order. databases has all
 	// that have had keys.
@@ -71,6 +76,8 @@ type party struct {
 	blind           bool
 	// noFieldTTLs is set if the fields of its hashes cannot expire.
 	noFieldTTLs bool
+	// noRanks is set if the account lacks ZRANGE.
+	noRanks bool
 	// usage is the result of usageFor.
 	usage string
 	// unheard has the keys whose copies expire before Copier.heard.
@@ -288,6 +295,7 @@ func (c *Copier) run() error {
 		c.pass = nil
 		c.mu.Unlock()
 		c.eager = sealed != nil || p != nil || hurries
+		c.startsOver = hurries && p == nil && c.host.Hold == nil // the copy that counts begins with a fleet's last write
 		if p != nil {
 			c.makePass(p)
 			continue
@@ -320,7 +328,9 @@ func (c *Copier) run() error {
 // measureServers notes the state of their memory before the first copy.
 func (c *Copier) measureServers() {
 	for _, g := range c.givers {
+		asked := c.host.World.Clock()
 		g.usage = usageFor(g.info("memory").Text("maxmemory_policy"))
+		g.noteRoundTrip(asked)
 	}
 	for _, t := range c.takers {
 		t.evicted = t.info("stats").Number("evicted_keys")
@@ -407,6 +417,7 @@ func (c *Copier) scan() {
 		examined := len(keys)
 		c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
 		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return !c.moves(at.party, key) }))
+		c.copyLarge()
 		c.spend(float64(examined) * ExamineCost)
 		if at.cursor = cursor; cursor == "0" {
 			at.left = at.left[1:]
@@ -466,6 +477,7 @@ func (c *Copier) copyDirty(keep int) {
 			c.noteHeavy(g, items)
 		}
 	}
+	c.copyLarge()
 }
 
 // takeDirty marks the first n keys in the queue of a giver as clean, and returns them. Those that are put off go to its end instead.

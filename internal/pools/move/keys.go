@@ -30,8 +30,9 @@ type item struct {
 const pieceBytes = 128 << 10
 
 // copyKeys makes the takers' copies of moving keys equal to these keys in a database of a giver. It returns what it has found.
+// The caller must call copyLarge for those that go in pieces.
 func (c *Copier) copyKeys(g *party, database int, keys []string) []*item {
-	items := c.inspect(g, database, keys)
+	items := slices.DeleteFunc(c.inspect(g, database, keys), func(it *item) bool { return c.postponeLarge(g, it) })
 	var group []*item
 	size, budget := int64(0), c.readBudget(g)
 	flush := func() {
@@ -45,12 +46,15 @@ func (c *Copier) copyKeys(g *party, database int, keys []string) []*item {
 			c.forget(it, noRoom) // rather than fill the taker first
 			continue
 		}
+		if c.postponeLarge(g, it) { // only weigh has shown its size
+			g.pieced[it.key] = struct{}{} // its copy is missing meanwhile
+			continue
+		}
 		if it.size > pieceBytes {
 			c.blame(largeBurden(g, it.key))
 		}
 		if it.size > pieceBytes && kinds[it.kind] != nil && !c.dumpsLarge(g, it) {
-			g.pieced[it.key] = struct{}{}
-			c.copyByType(g, c.dumpExtras(g, []*item{it}))
+			c.large.waiting = append(c.large.waiting, largeKey{it, g, database})
 			continue
 		}
 		if group, size = append(group, it), size+it.size; size >= budget {
@@ -293,6 +297,7 @@ func (c *Copier) readClocks(items []*item) time.Duration {
 			}
 			t.clockAt = w.Clock()
 			t.clockLag = t.clockAt - asked
+			t.noteRoundTrip(asked)
 		}
 	}
 	return w.Clock()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/resp"
 )
@@ -16,12 +17,15 @@ type kind struct {
 	read func(it *item) []string
 	// write returns the commands that store a piece, and advances the item.
 	write func(it *item, piece reply) [][]string
+	// indexed is set if a read depends on reading.offset, and not on the previous reply.
+	indexed bool
 }
 
 // reading is the progress of a copy by type.
 type reading struct {
+	length int64  // of the key when its copy began
 	count  int64  // elements in a piece
-	offset int64  // of the next piece, in a string or a list
+	offset int64  // of the next piece, if the kind is indexed
 	cursor string // otherwise
 	done   bool   // the last piece was read
 	gone   bool   // the key has changed, and a report of that follows
@@ -32,23 +36,28 @@ type reading struct {
 	refusal  string     // why the taker lacks a part
 }
 
+func (r *reading) hasEnded() bool { return r.done || r.gone || r.refusal != "" }
+
 // maxPiece limits the elements in a piece.
 const maxPiece = 1000
 
 var kinds = map[string]*kind{
-	"string": {"STRLEN", readRange("GETRANGE"), writeString},
-	"list":   {"LLEN", readRange("LRANGE"), writeList},
-	"set":    {"SCARD", readPage("SSCAN"), writePage("SADD")},
-	"hash":   {"HLEN", readPage("HSCAN"), writePage("HSET")},
-	"zset":   {"ZCARD", readPage("ZSCAN"), writePage("ZADD")},
-	"stream": {"XLEN", readEntries, writeEntries},
+	"string": {"STRLEN", readRange("GETRANGE"), writeString, true},
+	"list":   {"LLEN", readRange("LRANGE"), writeList, true},
+	"set":    {"SCARD", readPage("SSCAN"), writePage("SADD"), false},
+	"hash":   {"HLEN", readPage("HSCAN"), writePage("HSET"), false},
+	"zset":   {"ZCARD", readPage("ZSCAN"), writePage("ZADD"), false},
+	"stream": {"XLEN", readEntries, writeEntries, false},
 }
+
+// ranked is for large sorted sets. A taker inserts members in their order about three times as fast as in that of ZSCAN.
+var ranked = &kind{"ZCARD", readRange("ZRANGE", "WITHSCORES"), writeRanks, true}
 
 func digits(n int64) string { return strconv.FormatInt(n, 10) }
 
-func readRange(command string) func(*item) []string {
+func readRange(command string, options ...string) func(*item) []string {
 	return func(it *item) []string {
-		return []string{command, it.key, digits(it.offset), digits(it.offset + it.count - 1)}
+		return append([]string{command, it.key, digits(it.offset), digits(it.offset + it.count - 1)}, options...)
 	}
 }
 
@@ -61,10 +70,29 @@ func writeString(it *item, piece reply) [][]string {
 	return [][]string{{command, it.name(), text}}
 }
 
+// oddReply is the refusal for a piece that cannot be parsed.
+const oddReply = "its present server does not reply like Redis"
+
+// wordsOf is reply.words for a piece. An invalid one must not look like the end of the key.
+func (it *item) wordsOf(piece reply, expected int64) []string {
+	words := piece.words(expected)
+	if words == nil {
+		it.refusal = oddReply
+	}
+	return words
+}
+
 func writeList(it *item, piece reply) [][]string {
-	elements := piece.texts()
+	elements := it.wordsOf(piece, it.count)
 	it.offset, it.done = it.offset+it.count, int64(len(elements)) < it.count
 	return withElements("RPUSH", it.name(), elements)
+}
+
+func writeRanks(it *item, piece reply) [][]string {
+	words := it.wordsOf(piece, 2*it.count)
+	it.offset, it.done = it.offset+it.count, int64(len(words)) < 2*it.count
+	slices.Reverse(words) // each score before its member
+	return withElements("ZADD", it.name(), words)
 }
 
 func readPage(command string) func(*item) []string {
@@ -78,10 +106,13 @@ func readPage(command string) func(*item) []string {
 
 func writePage(command string) func(*item, reply) [][]string {
 	return func(it *item, piece reply) [][]string {
-		var elements []string
-		if it.cursor, elements = piece.page(); it.cursor == "" {
-			it.refusal = "its present server does not reply like Redis"
+		words := piece.words(2 * it.count)
+		if len(words) == 0 || words[0] == "" {
+			it.refusal = oddReply
+			return nil
 		}
+		elements := words[1:]
+		it.cursor = words[0]
 		if it.done = it.cursor == "0"; command == "ZADD" {
 			slices.Reverse(elements) // each score before its member
 		}
@@ -111,14 +142,20 @@ func withElements(command, key string, elements []string) [][]string {
 	return [][]string{append([]string{command, key}, elements...)}
 }
 
-// copyByType copies keys piece by piece. Their takers must not have them, and all servers must be in their database.
+// copyByType copies keys piece by piece. Their takers must not have them, and all servers must be in their database. Large keys
+// go one after the other, each in a pipeline. Small ones share their round trips.
 func (c *Copier) copyByType(g *party, items []*item) {
 	if len(items) == 0 {
 		return
 	}
 	c.measure(g, items)
+	for _, it := range items {
+		if it.size > pieceBytes {
+			c.transfer(g, it)
+		}
+	}
 	for open := slices.Clone(items); c.failure() == nil; {
-		if open = slices.DeleteFunc(open, func(it *item) bool { return it.done || it.gone || it.refusal != "" }); len(open) == 0 {
+		if open = slices.DeleteFunc(open, (*item).hasEnded); len(open) == 0 {
 			break
 		}
 		for _, it := range open {
@@ -130,7 +167,8 @@ func (c *Copier) copyByType(g *party, items []*item) {
 				it.writes, bytes = kinds[it.kind].write(it, piece), bytes+int64(len(piece))
 			}
 		}
-		c.addFieldTTLs(g, open)
+		now := c.readClocks(open)
+		g.addFieldTTLs(g.askForFieldTTLs(open), now)
 		c.store(open)
 		c.count(0, bytes)
 	}
@@ -151,8 +189,10 @@ func (c *Copier) measure(g *party, items []*item) {
 	}
 	for _, it := range items {
 		it.gone = !it.setTTL(g.expect("PTTL").number(), now)
-		it.choosePieces(g.aboutKey(it, kinds[it.kind].length).number())
+		it.length = g.aboutKey(it, kinds[it.kind].length).number()
+		it.choosePieces(it.length)
 	}
+	g.noteRoundTrip(now)
 }
 
 // choosePieces sets the length of the pieces of a key with so many elements.
@@ -163,13 +203,19 @@ func (it *item) choosePieces(length int64) {
 	case it.size <= pieceBytes:
 		it.count = maxPiece
 	default:
-		it.count = min(max(1, length*pieceBytes/it.size), maxPiece)
+		it.count = elementsPerPiece(length, it.size)
 	}
 }
 
+// elementsPerPiece returns the length of a piece if so many elements take so many bytes.
+func elementsPerPiece(elements, bytes int64) int64 {
+	return min(max(1, elements*pieceBytes/max(1, bytes)), maxPiece)
+}
+
 // aboutKey takes the reply to a read of a key. It returns nil if the key has got another type or has lost a consumer group.
-func (p *party) aboutKey(it *item, command string) reply {
-	r := p.next()
+func (p *party) aboutKey(it *item, command string) reply { return p.checkRead(it, command, p.next()) }
+
+func (p *party) checkRead(it *item, command string, r reply) reply {
 	if refusal := r.refusal(); strings.HasPrefix(refusal, "WRONGTYPE") || strings.HasPrefix(refusal, "NOGROUP") || refusal == "ERR no such key" {
 		it.gone = true
 		return nil
@@ -180,32 +226,36 @@ func (p *party) aboutKey(it *item, command string) reply {
 	return r
 }
 
-// addFieldTTLs adds the commands for the TTLs of the fields in the present pieces of hashes.
-func (c *Copier) addFieldTTLs(g *party, items []*item) {
-	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || g.noFieldTTLs })
-	now := c.readClocks(items)
+// askForFieldTTLs queues the questions for the TTLs of the fields in the present pieces of hashes, and returns these hashes.
+func (p *party) askForFieldTTLs(items []*item) []*item {
+	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || p.noFieldTTLs })
 	for _, it := range items {
 		pairs := it.writes[0][2:]
 		ask := []string{"HPTTL", it.key, "FIELDS", strconv.Itoa(len(pairs) / 2)}
 		for pair := range slices.Chunk(pairs, 2) {
 			ask = append(ask, pair[0])
 		}
-		g.send(ask...)
+		p.send(ask...)
 	}
+	return items
+}
+
+// addFieldTTLs takes the replies to askForFieldTTLs, and adds the commands for the TTLs. asked is as for party.deadline.
+func (p *party) addFieldTTLs(items []*item, asked time.Duration) {
 	for _, it := range items {
-		r, pairs := g.next(), it.writes[0][2:]
+		r, pairs := p.next(), it.writes[0][2:]
 		switch refusal := r.refusal(); {
 		case strings.HasPrefix(refusal, "ERR") && resp.IsUnsupported(refusal):
-			g.noFieldTTLs = true
+			p.noFieldTTLs = true
 		case strings.HasPrefix(refusal, "WRONGTYPE"):
 			it.gone = true
 		default:
-			g.check("HPTTL", r)
+			p.check("HPTTL", r)
 		}
 		for i, ttl := range r.list() {
 			if ms := ttl.number(); ms != -1 && 2*i < len(pairs) { // -2: it has just expired
 				it.expiring = true
-				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms, now)), "FIELDS", "1", pairs[2*i]})
+				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms, asked)), "FIELDS", "1", pairs[2*i]})
 			}
 		}
 	}
@@ -213,22 +263,39 @@ func (c *Copier) addFieldTTLs(g *party, items []*item) {
 
 // store executes the writes of the present pieces, if their takers have room for them.
 func (c *Copier) store(items []*item) {
-	var pending []*item
+	var whole, tight []*item
+	sums := map[*party]int64{}
 	for _, it := range items {
 		if refusal := it.to.replicaRefusal(it.writes...); refusal != "" {
 			it.refusal = refusal
 			it.writes = nil
 		}
-		if len(it.writes) > 0 {
-			it.demand = pieceDemand(it)
-			it.limitLife()
-			pending = append(pending, it)
+		if len(it.writes) == 0 {
+			continue
+		}
+		it.demand = pieceDemand(it)
+		sums[it.to] += it.demand.likely
+		if _, bytes := extent(it.writes); bytes > leastSplit && it.to.room.limited && 2*sums[it.to] > it.to.room.spare {
+			tight = append(tight, it)
+		} else {
+			whole = append(whole, it)
 		}
 	}
-	for _, it := range c.writeWithinRoom(pending, c.writePieces) {
+	c.storeWhole(whole)
+	for _, it := range tight {
+		c.storeInParts(it, it.writes)
+	}
+}
+
+// storeWhole executes the writes of the present pieces whose demands fit.
+func (c *Copier) storeWhole(items []*item) {
+	for _, it := range items {
+		it.limitLife()
+	}
+	for _, it := range c.writeWithinRoom(items, c.writePieces) {
 		it.refusal = noRoom
 	}
-	for _, it := range pending {
+	for _, it := range items {
 		it.writes = nil
 	}
 }
@@ -244,16 +311,21 @@ func (c *Copier) writePieces(items []*item) {
 		t.flush()
 	}
 	for _, it := range items {
-		for _, command := range it.writes {
-			r := it.to.next()
-			if refusal := it.to.judge(command[0], r); refusal != "" && it.refusal == "" {
-				it.refusal = refusal
-			} else {
-				it.written += added(command, r)
-			}
-			if command[0][0] == 'X' && r.refusal() == "" && ChangesStreamsSilently(strings.ToLower(command[0])) {
-				it.to.ownCalls++
-			}
+		it.takeResults(it.writes)
+	}
+}
+
+// takeResults takes the taker's replies to commands that store a piece.
+func (it *item) takeResults(commands [][]string) {
+	for _, command := range commands {
+		r := it.to.next()
+		if refusal := it.to.judge(command[0], r); refusal != "" && it.refusal == "" {
+			it.refusal = refusal
+		} else {
+			it.written += added(command, r)
+		}
+		if command[0][0] == 'X' && r.refusal() == "" && ChangesStreamsSilently(strings.ToLower(command[0])) {
+			it.to.ownCalls++
 		}
 	}
 }

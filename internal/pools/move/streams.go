@@ -13,9 +13,9 @@ func readEntries(it *item) []string {
 func writeEntries(it *item, piece reply) (commands [][]string) {
 	entries := piece.list()
 	for _, entry := range entries {
-		if parts := entry.list(); len(parts) == 2 {
-			it.cursor = parts[0].text()
-			commands = append(commands, append([]string{"XADD", it.name(), it.cursor}, parts[1].texts()...))
+		if words := it.wordsOf(entry, 3); len(words) > 0 { // the id, then fields and values
+			it.cursor = words[0]
+			commands = append(commands, withElements("XADD", it.name(), words)...)
 		}
 	}
 	it.done = int64(len(entries)) < it.count
