@@ -65,13 +65,21 @@ func (p *Preview) addForecasts(current, next *config.Config, forecasts map[strin
 // pauseText says who waits at the switch, or returns "" if that is as usual.
 func pauseText(p move.Pause, limits *config.Moves, inFleet bool) string {
 	var texts, whose []string
-	about := func(d time.Duration, limit config.Duration, setting string) string {
-		text := fmt.Sprint("about ", max(d.Round(10*time.Millisecond), 10*time.Millisecond))
-		if d > time.Duration(limit) {
-			text += fmt.Sprintf(", which is more than moves.%s (%v), so the move will probably be given up", setting, time.Duration(limit))
+	// about describes work for which a limit leaves so much time. The estimate is rough, so it also warns of a narrow fit.
+	about := func(work, available time.Duration, limit move.Limit) string {
+		text := fmt.Sprint("about ", max(work.Round(10*time.Millisecond), 10*time.Millisecond))
+		switch {
+		case work > available:
+			text += fmt.Sprintf(", which is more than moves.%s (%v) allows, so the move will probably be given up: ", limit.Setting, limit.Value)
+		case work > available/2:
+			text += fmt.Sprintf(", which is close to what moves.%s (%v) allows, so the move may be given up: if so, ", limit.Setting, limit.Value)
+		default:
+			return text
 		}
-		return text
+		return text + limit.Advice(work)
 	}
+	pause := move.PauseLimit(time.Duration(limits.MaxPause), inFleet)
+	busy := move.BusyLimit(pause.Value, time.Duration(limits.MaxBusyPause), inFleet)
 	if p.BusyKeys > 0 {
 		whose = append(whose, "writes to "+config.Count(int(p.BusyKeys), "large, busy key"))
 	}
@@ -81,15 +89,13 @@ func pauseText(p move.Pause, limits *config.Moves, inFleet bool) string {
 	switch {
 	case whose == nil:
 	case inFleet:
-		texts = append(texts, fmt.Sprintf("%s make work for %v, which must fit into the fleet's pause",
-			strings.Join(whose, " and "), p.Ahead.Round(time.Millisecond)))
+		texts = append(texts, strings.Join(whose, " and ")+" make work in the fleet's pause for "+about(p.Ahead, busy.ForBusyKeys(), busy))
 	default:
-		limit := max(limits.MaxBusyPause, limits.MaxPause)
-		texts = append(texts, strings.Join(whose, " and ")+" wait for "+about(p.Ahead, limit, "max_busy_pause"))
+		texts = append(texts, strings.Join(whose, " and ")+" wait for "+about(p.Ahead, busy.ForBusyKeys(), busy))
 	}
 	if p.Seal > time.Duration(limits.MaxPause)/4 {
 		texts = append(texts, fmt.Sprintf("about %d keys must be compared, so all commands wait for %s",
-			p.Unreported, about(p.Seal, limits.MaxPause, "max_pause")))
+			p.Unreported, about(p.Seal, pause.Value, pause)))
 	}
 	if texts == nil {
 		return ""

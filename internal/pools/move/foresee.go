@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -21,9 +22,19 @@ const (
 	// foresight is how long Foresee watches the givers, and maxForeseen how many changed keys of each it looks at.
 	foresight   = 300 * time.Millisecond
 	maxForeseen = 10_000
+	// It watches for longForesight if a giver has enough data for a key above busyDumpBytes. Such a key counts as busy after one change.
+	longForesight = restTime + 100*time.Millisecond
 	// Rough speeds on an idle machine: the copy of a heavy key per MiB of memory, and the comparison of a small silent key.
-	timePerMiB, timePerComparison = 30 * time.Millisecond, 6 * time.Microsecond
+	timePerMiB, timePerComparison = 5 * time.Millisecond, 6 * time.Microsecond
+	// tripsPerPass is about how many round trips a pass takes without large keys, and tripsPerKey how many each adds besides its pieces.
+	tripsPerPass, tripsPerKey = 10, 8
 )
+
+// timePerElement is roughly what each element adds to timePerMiB, by type.
+var timePerElement = map[string]time.Duration{
+	"list": 300 * time.Nanosecond, "set": 1200 * time.Nanosecond, "hash": 1500 * time.Nanosecond, "zset": 1500 * time.Nanosecond,
+	"stream": 5 * time.Microsecond,
+}
 
 // Foresee watches the clients of the givers for a moment, and estimates the pause. It changes nothing, and takes the place of Start.
 func (c *Copier) Foresee() (p Pause, err error) {
@@ -31,6 +42,7 @@ func (c *Copier) Foresee() (p Pause, err error) {
 		return p, nil
 	}
 	changes := map[*party]map[string]int{}
+	watches := c.measureForForesight()
 	c.watch()
 	for _, g := range c.givers {
 		seen := map[string]int{}
@@ -45,7 +57,7 @@ func (c *Copier) Foresee() (p Pause, err error) {
 		g.do("CLIENT", "TRACKING", "ON", "BCAST")
 	}
 	w := c.host.World
-	for end := w.Clock() + foresight; w.Clock() < end && c.failure() == nil; c.readReports() {
+	for end := w.Clock() + watches; w.Clock() < end && c.failure() == nil; c.readReports() {
 		w.Wait(c.ctx, w.Clock()+shortRound, nil)
 	}
 	for _, g := range c.givers {
@@ -53,8 +65,10 @@ func (c *Copier) Foresee() (p Pause, err error) {
 	}
 	c.watch()
 	for _, g := range c.givers {
-		maps.DeleteFunc(changes[g], func(_ string, reports int) bool { return reports < 2 })
-		c.foreseeOn(g, slices.Collect(maps.Keys(changes[g])), &p)
+		c.foreseeOn(g, changes[g], &p)
+	}
+	if p.BusyKeys > 0 {
+		p.Ahead += tripsPerPass * slices.MaxFunc(c.all, func(a, b *party) int { return cmp.Compare(a.roundTrip, b.roundTrip) }).roundTrip
 	}
 	if p.Streams <= fewStreams {
 		p.Streams = 0
@@ -64,20 +78,67 @@ func (c *Copier) Foresee() (p Pause, err error) {
 	return p, c.failure()
 }
 
-// foreseeOn adds the keys of a giver to p. changing has those that have changed repeatedly.
-func (c *Copier) foreseeOn(g *party, changing []string, p *Pause) {
+// measureForForesight measures the round trips, and returns how long to watch.
+func (c *Copier) measureForForesight() time.Duration {
+	watches := foresight
+	for _, p := range c.all {
+		asked := c.host.World.Clock()
+		if p.info("memory").Number("used_memory") > busyDumpBytes && p.Gives {
+			watches = longForesight
+		}
+		p.noteRoundTrip(asked)
+	}
+	return watches
+}
+
+// foreseeBusy adds the busy keys in a giver's selected database to p. reports counts the changes by key.
+func (c *Copier) foreseeBusy(g *party, reports map[string]int, p *Pause) {
+	keys := slices.Sorted(maps.Keys(reports))
+	for _, key := range keys {
+		g.send("TYPE", key)
+		g.send("MEMORY", "USAGE", key)
+	}
+	var busy []*item
+	for _, key := range keys {
+		kind, size := g.expect("TYPE").text(), g.expect("MEMORY USAGE").number()
+		if size > busyDumpBytes || size > heavyBytes && reports[key] > 1 {
+			busy = append(busy, &item{key: key, kind: kind, size: size, to: cmp.Or(c.parties[c.destination(g, key)], g)})
+		}
+	}
+	for _, it := range busy {
+		if kinds[it.kind] != nil {
+			g.send(kinds[it.kind].length, it.key)
+		}
+	}
+	for _, it := range busy {
+		if kinds[it.kind] != nil {
+			it.length = g.next().number() // without it, the size must do
+		}
+		p.BusyKeys++
+		p.Ahead += copyTime(g, it)
+	}
+}
+
+// copyTime estimates how long the copy of a heavy key takes.
+func copyTime(g *party, it *item) time.Duration {
+	work := time.Duration(float64(it.size)/(1<<20)*float64(timePerMiB)) + time.Duration(it.length)*timePerElement[it.kind]
+	if it.size <= busyDumpBytes || kinds[it.kind] == nil {
+		return work
+	}
+	it.choosePieces(it.length)
+	pieces, trip := time.Duration(it.length/it.count), max(g.roundTrip, it.to.roundTrip)
+	if !kinds[it.kind].indexed && it.kind != "zset" {
+		work += pieces * g.roundTrip / maxStretch
+	}
+	return tripsPerKey*trip + max(work, pieces*trip/maxWindow)
+}
+
+// foreseeOn adds the keys of a giver to p. reports is as for foreseeBusy.
+func (c *Copier) foreseeOn(g *party, reports map[string]int, p *Pause) {
 	databases, counts := Databases(g.info("keyspace"), c.job.Refuge)
 	for i, database := range databases {
 		g.mustUse(database)
-		for _, key := range changing {
-			g.send("MEMORY", "USAGE", key)
-		}
-		for range changing {
-			if size := g.expect("MEMORY USAGE").number(); size > heavyBytes {
-				p.BusyKeys++
-				p.Ahead += time.Duration(float64(size) / (1 << 20) * float64(timePerMiB))
-			}
-		}
+		c.foreseeBusy(g, reports, p)
 		keys, each, _ := c.sampleMoving(g, counts[i])
 		for _, key := range keys {
 			g.send("TYPE", key)

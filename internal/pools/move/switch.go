@@ -21,23 +21,23 @@ type Switch struct {
 	Try func() error
 }
 
-// maxLongTries limits the tries that exceed Host.MaxBusyPause.
+// maxLongTries limits the tries that exceed the BusyLimit.
 const maxLongTries = 3
 
 // overrun is the error for a try that takes, or would take, too long.
 type overrun struct {
 	burden string
-	limit  time.Duration
-	ahead  bool // the limit is that of the pass, not of the seal
+	limit  Limit
+	work   time.Duration // the longest that a rehearsal has measured
+	ahead  bool          // it is the work of the pass, not of the seal
 }
 
 func (o *overrun) Error() string {
-	who, setting := "commands", "max_pause"
-	if o.ahead {
-		who, setting = "some writes", "max_busy_pause"
+	who := "commands"
+	if o.ahead && !o.limit.InFleet {
+		who = "some writes"
 	}
-	return fmt.Sprintf("%s would have to wait for more than %v, because %s: raise moves.%s, or try again when clients write less",
-		who, o.limit, o.burden, setting)
+	return fmt.Sprintf("%s would have to wait for more than %v, because %s: %s", who, o.limit.Value, o.burden, o.limit.Advice(o.work))
 }
 
 // switcher is a call of SwitchOver.
@@ -48,6 +48,8 @@ type switcher struct {
 	holdsScripts bool
 	// held is for how long clients have waited in the latest try.
 	held time.Duration
+	// longestPass and longestSeal are the most that the rehearsals have measured.
+	longestPass, longestSeal time.Duration
 }
 
 // SwitchOver waits for a started Copier, and switches as soon as the last changes can be copied in time.
@@ -102,11 +104,27 @@ func (s *switcher) try() error {
 	if err := s.Try(); !errors.Is(err, ErrSlow) {
 		return err
 	}
-	return &overrun{burden: s.c.State().Burden, limit: s.MaxPause()}
+	return s.slowSeal(s.c.State().Burden)
 }
 
-// busyLimit returns how long the passes of a try may take.
-func (s *switcher) busyLimit() time.Duration { return max(s.MaxPause(), s.c.host.MaxBusyPause()) }
+func (s *switcher) inFleet() bool { return s.c.host.Hold == nil }
+
+// busyLimit returns what limits the passes of a try.
+func (s *switcher) busyLimit() Limit {
+	return BusyLimit(s.MaxPause(), s.c.host.MaxBusyPause(), s.inFleet())
+}
+
+func (s *switcher) slowPass(burden string) *overrun {
+	return &overrun{burden: burden, limit: s.busyLimit(), work: s.longestPass, ahead: true}
+}
+
+func (s *switcher) slowSeal(burden string) *overrun {
+	o := &overrun{burden: burden, limit: PauseLimit(s.MaxPause(), s.inFleet()), work: s.longestSeal}
+	if s.inFleet() {
+		o.work += s.longestPass
+	}
+	return o
+}
 
 // rehearse makes a pass while no client waits, and returns an overrun if a switch has no chance.
 func (s *switcher) rehearse() (*outlook, error) {
@@ -117,11 +135,13 @@ func (s *switcher) rehearse() (*outlook, error) {
 	if err := s.await(func() bool { return p.result.Load() != nil }); err != nil {
 		return nil, err
 	}
-	switch o := p.result.Load(); {
-	case !o.needs.isEmpty() && o.ahead.time > s.busyLimit():
-		return nil, &overrun{burden: o.ahead.burden, limit: s.busyLimit(), ahead: true}
+	o := p.result.Load()
+	s.longestPass, s.longestSeal = max(s.longestPass, o.ahead.time), max(s.longestSeal, o.seal.time)
+	switch {
+	case !o.needs.isEmpty() && o.ahead.time > max(s.busyLimit().ForBusyKeys(), s.c.host.MaxBusyPause()):
+		return nil, s.slowPass(o.ahead.burden)
 	case s.c.host.Hold != nil && o.seal.time > s.MaxPause():
-		return nil, &overrun{burden: o.seal.burden, limit: s.MaxPause()}
+		return nil, s.slowSeal(o.seal.burden)
 	default:
 		return o, nil
 	}
@@ -129,7 +149,7 @@ func (s *switcher) rehearse() (*outlook, error) {
 
 // passWhileHeld makes passes until the rest fits into the seal. The hold goes on afterwards.
 func (s *switcher) passWhileHeld(latest *outlook) error {
-	end := s.Now().Add(s.busyLimit())
+	end := s.Now().Add(s.busyLimit().Value)
 	for s.Now().Before(end) {
 		held := latest.needs
 		held.scripts = s.holdsScripts
@@ -148,5 +168,5 @@ func (s *switcher) passWhileHeld(latest *outlook) error {
 		s.holdsScripts = true
 		latest = o
 	}
-	return &overrun{burden: latest.ahead.burden, limit: s.busyLimit(), ahead: true}
+	return s.slowPass(latest.ahead.burden)
 }
