@@ -53,7 +53,8 @@ func runMoves(ctx context.Context, o options) error {
 		name string
 		run  func(context.Context) error
 	}{{"speed", b.speed}, {"sole", b.soleClients}, {"fleet", b.fleetClients}, {"hash", b.bigHash}, {"busy", b.busy},
-		{"ten", b.busyFleet}, {"scale", b.scale}} {
+		{"ten", b.busyFleet}, {"large-list", b.largeList}, {"large-ranking", b.largeRanking}, {"large-members", b.largeRankingInFleet},
+		{"scale", b.scale}} {
 		if !strings.Contains(part.name, o.only) {
 			continue
 		}
@@ -207,7 +208,10 @@ func (b *moveBench) measure(ctx context.Context, c moveCase) (r moveResult, err 
 	}
 	f.nodes = append(f.nodes, fourth)
 	if c.clients {
-		if r.before, err = useKeys(ctx, f, c.keys, func() error { pauseFor(ctx, quietRun*time.Duration(c.keys+c.fields+c.size)/movedKeys); return nil }); err != nil {
+		if r.before, err = useKeys(ctx, f, c.keys, func() error {
+			pauseFor(ctx, quietRun*time.Duration(min(c.keys+c.fields+c.size, b.keys))/movedKeys)
+			return nil
+		}); err != nil {
 			return r, err
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type busyLoad struct {
 	manyKeys bool
 	// store returns the commands for an element, and write those for the client's next step.
 	store, write func(tag string, i int) [][]any
+	// pause replaces busyPause, unless it is 0.
+	pause time.Duration
 }
 
 const (
@@ -93,7 +96,7 @@ func (l *busyLoad) during(ctx context.Context, addr, tag string, size int, work 
 	ended := make(chan error, 1)
 	go func() { ended <- work() }()
 	for due := time.Now(); err == nil && len(ended) == 0; pauseFor(ctx, time.Until(due)) {
-		due = due.Add(busyPause)
+		due = due.Add(cmp.Or(l.pause, busyPause))
 		for _, command := range l.write(tag, rand.IntN(size)) {
 			began := time.Now()
 			if _, failed := c.Do(command...); failed != nil {
