@@ -34,6 +34,8 @@ type SeriesEntry struct {
 	Name string `json:"name"`
 	// Number orders the backups, because a clock can go back.
 	Number int64 `json:"number"`
+	// Dismissed is the pool's latest dismissal of a fall before this backup, or zero. It orders the two, whatever the clocks say.
+	Dismissed time.Time `json:"dismissed,omitzero"`
 }
 
 // Added is the result of Series.Add.
@@ -50,19 +52,18 @@ type Added struct {
 
 // Add makes a backup like Save, in a new subfolder instead of job.Dir. Only then does it delete old ones.
 func (s Series) Add(ctx context.Context, job Job) (*Added, error) {
-	return s.add(job.Manifest.Pool, func(dir string, entry *SeriesEntry) (*Manifest, state.Backups, error) {
-		pool, err := job.State(ctx)
-		if err != nil {
-			return nil, state.Backups{}, err
-		}
+	pool, err := job.State(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.add(job.Manifest.Pool, pool.Backups, func(dir string, entry *SeriesEntry) (*Manifest, error) {
 		job.Dir, job.Manifest.Series = dir, entry
-		m, err := Save(ctx, job)
-		return m, pool.Backups, err
+		return Save(ctx, job)
 	})
 }
 
-// add does the work of Add. save writes a backup, and also returns what the pool remembers of earlier ones.
-func (s Series) add(pool string, save func(dir string, entry *SeriesEntry) (*Manifest, state.Backups, error)) (*Added, error) {
+// add does the work of Add. known is what the pool remembers of earlier backups, and save writes the new one.
+func (s Series) add(pool string, known state.Backups, save func(dir string, entry *SeriesEntry) (*Manifest, error)) (*Added, error) {
 	prefix := seriesPrefix(pool)
 	lock, err := s.lock(prefix)
 	if err != nil {
@@ -79,9 +80,10 @@ func (s Series) add(pool string, save func(dir string, entry *SeriesEntry) (*Man
 	}
 
 	entry := s.nextEntry(prefix, earlier)
+	entry.Dismissed = known.Accepted.At
 	added := &Added{Dir: filepath.Join(s.Dir, entry.Name)}
 	draft := added.Dir + unfinished
-	m, known, err := save(draft, entry)
+	m, err := save(draft, entry)
 	if err != nil {
 		return nil, err
 	}

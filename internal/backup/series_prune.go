@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// sparedName is the file that keeps a Series from deleting a backup. It begins with the time at which it was written.
+// sparedName is the file that keeps a Series from deleting a backup. It begins with the time from which a dismissal ends that.
 const sparedName = "spared"
 
 // dated is a backup of a Series.
@@ -34,17 +34,18 @@ func spareIfKeysAreLost(earlier []dated, m *Manifest, known state.Backups) (fell
 	}
 	previous := earlier[k]
 	keys, since := previous.Keys(), previous.Began
-	if known.Accepted.At.After(since.Add(time.Second)) { // after a backup elsewhere; Began lacks its fraction
-		keys, since = min(keys, known.Accepted.Keys), known.Accepted.At
+	dismissed := known.Accepted.At
+	if dismissed.After(previous.Series.Dismissed) && dismissed.After(since.Add(time.Second)) { // Began lacks its fraction
+		keys, since = min(keys, known.Accepted.Keys), dismissed // another machine may have seen the fall first
 	}
 	if state.IsSharpFall(keys, m.Keys()) {
-		return keys, previous.spare()
+		return keys, previous.spare(dismissed)
 	}
 	// New keys can hide both of these.
 	fellElsewhere := known.Fall.At.After(since) && state.IsSharpFall(keys, known.Fall.To)
 	wasEmptied := slices.ContainsFunc(m.Files, func(f File) bool { return f.EmptiedAt.After(since) })
 	if fellElsewhere || wasEmptied {
-		return 0, previous.spare()
+		return 0, previous.spare(dismissed)
 	}
 	return 0, nil
 }
@@ -83,13 +84,18 @@ func (d dated) hasAllFiles() bool {
 	})
 }
 
-func (d dated) spare() error {
+// spare keeps the backup until a dismissal after the latest one, whose time is from another clock, and so may be in the future.
+func (d dated) spare(dismissed time.Time) error {
+	at := time.Now()
+	if !at.After(dismissed) {
+		at = dismissed.Add(time.Nanosecond)
+	}
 	file, err := os.OpenFile(filepath.Join(d.dir, sparedName), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(file, "%s\nThe pool has lost keys after this backup, so it stays until you run: ringmain dismiss keys_fell\n",
-		time.Now().UTC().Format(time.RFC3339Nano))
+		at.UTC().Format(time.RFC3339Nano))
 	return cmp.Or(err, file.Sync(), file.Close(), syncFolder(d.dir))
 }
 

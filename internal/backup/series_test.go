@@ -36,13 +36,13 @@ func (s *dailySeries) must(err error) {
 func (s *dailySeries) day(keys int64) *Added {
 	s.t.Helper()
 	time.Sleep(12 * time.Hour)
-	added, err := s.add("main", func(dir string, entry *SeriesEntry) (*Manifest, state.Backups, error) {
+	added, err := s.add("main", s.known, func(dir string, entry *SeriesEntry) (*Manifest, error) {
 		f, err := claimFolder(dir)
 		s.must(err)
 		file := File{Name: f.reserve("a"), Keys: keys, Bytes: 1, SHA256: strings.Repeat("0", 64), EmptiedAt: s.emptiedAt}
 		s.must(os.WriteFile(f.unfinished(file.Name), []byte("x"), 0o600))
 		m := &Manifest{Format: manifestFormat, Pool: "main", PoolID: s.id, Began: time.Now(), Series: entry, Files: []File{file}}
-		return m, s.known, f.complete(m)
+		return m, f.complete(m)
 	})
 	s.must(err)
 	s.must(added.PruneError)
@@ -81,8 +81,8 @@ func TestSeriesDeletesOnlyItsOwnOldBackups(t *testing.T) {
 func TestFailedOrDamagedBackupReplacesNone(t *testing.T) {
 	withSeries(t, 2, func(s *dailySeries) {
 		first, damaged := s.day(100).Dir, s.day(100).Dir
-		_, err := Series{s.Dir, 1}.add("main", func(string, *SeriesEntry) (*Manifest, state.Backups, error) {
-			return nil, s.known, errors.New("a node is down")
+		_, err := Series{s.Dir, 1}.add("main", s.known, func(string, *SeriesEntry) (*Manifest, error) {
+			return nil, errors.New("a node is down")
 		})
 		if err == nil {
 			t.Error("the failure is not reported")
@@ -108,6 +108,27 @@ func TestLastBackupBeforeEachFallStaysUntilTheFallIsAccepted(t *testing.T) {
 		s.has(small)
 		s.day(0)
 		s.has(small, s.day(0).Dir)
+	})
+}
+
+func TestEarlierDismissalHidesNoFallAfterTheClockWentBack(t *testing.T) {
+	for _, keysThen := range []int64{0, 1000} {
+		withSeries(t, 1, func(s *dailySeries) {
+			s.known.Accepted = state.AcceptedKeys{At: time.Now().AddDate(1, 0, 0), Keys: keysThen}
+			full := s.day(1000).Dir
+			s.day(0)
+			s.has(full, s.day(0).Dir)
+			s.known = state.BackupRecord{Backups: s.known}.After(state.BackupEvent{Action: state.DismissFall}, time.Now()).Backups
+			s.has(s.day(0).Dir)
+		})
+	}
+}
+
+func TestDismissalJustBeforeAFallDoesNotCoverIt(t *testing.T) {
+	withSeries(t, 1, func(s *dailySeries) {
+		full := s.day(1000).Dir
+		s.known.Accepted = state.AcceptedKeys{At: time.Now().Add(13 * time.Hour), Keys: 1000} // by a clock that is ahead
+		s.has(full, s.day(0).Dir)
 	})
 }
 

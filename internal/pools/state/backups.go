@@ -34,7 +34,7 @@ type KeyFall struct {
 	To   int64     `json:"to"`
 }
 
-// AcceptedKeys says when an operator has accepted all falls so far, and how many keys the latest backup had then.
+// AcceptedKeys says when an operator has accepted all falls so far, and how many keys the latest backup had then. At always grows.
 type AcceptedKeys struct {
 	At   time.Time `json:"at"`
 	Keys int64     `json:"keys"`
@@ -134,6 +134,9 @@ func (r BackupRecord) After(e BackupEvent, now time.Time) BackupRecord {
 		r.Due = time.Time{}
 	case DismissFall:
 		r.Fall = KeyFall{}
+		if !now.After(r.Accepted.At) { // the clock has gone back
+			now = r.Accepted.At.Add(time.Millisecond)
+		}
 		r.Accepted = AcceptedKeys{At: now, Keys: r.Keys}
 	case DismissRestores:
 		r.Restores = nil
