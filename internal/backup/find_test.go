@@ -69,6 +69,7 @@ func TestSearchChoosesWhatEachServerHasSavedLast(t *testing.T) {
 		"an old log beside its successor": {append(server(3000, 2000, write), fileAt(1, "s/my aof", logged(write))), log},
 		"two servers":                     {files{fileAt(1, "a/dump.rdb", dumpAt(1)), fileAt(1, "b/c/dump.rdb.gz", string(gzipOf([]byte(dumpAt(1)))))}, "[a/dump.rdb b/c/dump.rdb.gz]"},
 		"two dumps of one server":         {files{fileAt(1, "dump.rdb", dumpAt(2)), fileAt(1, "dump.bak", dumpAt(1))}, "name th"},
+		"an old dump in a subfolder":      {files{fileAt(2, usualLog, logged(write)), fileAt(1, "old/dump.rdb", dumpAt(1))}, "may be from different times"},
 		"no manifest":                     {server(3000, 2000, write)[1:], "whose manifest is missing"},
 		"a missing part":                  {server(3000, 2000, write)[:2], "which is missing"},
 		"the beginning of a backup":       {files{fileAt(1, noteName, noteText), fileAt(1, "a.rdb", dumpAt(1))}, "was cut off"},
@@ -89,6 +90,34 @@ func TestSearchChoosesWhatEachServerHasSavedLast(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(got, err), c.want) {
 				t.Errorf("%s in %s: got %v, %v, want %s", name, path, got, err, c.want)
 			}
+		}
+	}
+}
+
+func TestOldDumpIsNeverTakenInSilence(t *testing.T) {
+	dump := fileAt(1000, usualDump, dumpAt(1000))
+	manifest := fileAt(2000, "appendonlydir/a.manifest", "file a.1.incr.aof seq 1 type i\n")
+	part := fileAt(2000, "appendonlydir/a.1.incr.aof", logged("DEL k"))
+	withDeadLink := func(name string) string {
+		dir := folderWith(t, dump)
+		succeed(t, os.Symlink("gone", filepath.Join(dir, name)))
+		return dir
+	}
+	for _, c := range []struct{ dir, paths, want string }{
+		{withDeadLink(usualLogFolder), ".", "appendonlydir cannot be read"},
+		{withDeadLink("node-b"), ".", "node-b is left out"},
+		{withDeadLink(usualLogFolder), usualDump, "may have later writes than dump.rdb. true"},
+		{folderWith(t, dump, manifest), usualDump, "may have later writes than dump.rdb. true"},
+		{folderWith(t, dump), usualDump, "1 [] [] <nil>"},
+		{folderWith(t, fileAt(1000, "dump.rdb.gz", string(gzipOf([]byte(dump.contents)))), manifest, part), "appendonlydir dump.rdb.gz", "1 [{dump.rdb.gz of"},
+		{folderWith(t, fileAt(1000, "6379.rdb", dump.contents), manifest, part), "6379.rdb appendonlydir", "deleted keys return"},
+	} {
+		t.Chdir(c.dir)
+		f := Finder{Report: func(string) {}}
+		inputs, err := f.collect(t.Context(), strings.Fields(c.paths))
+		f.Close()
+		if got := f.show(fmt.Sprint(len(inputs), inputs.Notes(), f.skipped.list, err)); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", c.paths, got, c.want)
 		}
 	}
 }

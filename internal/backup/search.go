@@ -78,8 +78,29 @@ func (f *Finder) search(ctx context.Context, dir string, depth int) (Inputs, err
 			}
 		}
 	}
+	if len(below) > 0 && slices.ContainsFunc(own, usualNameIn(dir)) { // the subfolders of a server tend to have its old files
+		return nil, f.refuseMixture(dir, append(own, below...))
+	}
 	own, err = f.latestOf(dir, own)
 	return append(own, below...), err
+}
+
+// usualNameIn returns a test for the inputs that a server with default settings writes to a folder.
+func usualNameIn(dir string) func(Input) bool {
+	return func(in Input) bool {
+		return in.path == filepath.Join(dir, usualDump) || in.path == filepath.Join(dir, usualLog) ||
+			filepath.Dir(in.path) == filepath.Join(dir, usualLogFolder)
+	}
+}
+
+// refuseMixture returns the error for inputs that may be several states of one server.
+func (f *Finder) refuseMixture(dir string, found Inputs) error {
+	var paths []string
+	for _, in := range found {
+		paths = append(paths, in.Path)
+	}
+	return fmt.Errorf("%s has several dumps or append-only files, which may be from different times (%.1000s): %s",
+		dir, strings.Join(paths, ", "), f.advise(dir, "name those that you want"))
 }
 
 // advise completes advice to name something in dir, which may be within an archive.
@@ -108,11 +129,14 @@ func (f *Finder) backupIn(ctx context.Context, dir string) (inputs Inputs, _ err
 // dataIn returns the input for a file that a search has met, or none.
 func (f *Finder) dataIn(ctx context.Context, path string) (Inputs, error) {
 	file, err := sniffFile(path)
+	failed, isUnreadable := errors.AsType[*fs.PathError](err)
 	switch {
 	case err != nil && dataName.MatchString(path):
 		return nil, err
-	case errors.Is(err, fs.ErrPermission):
-		f.skipped.add(false, "%s is left out, because this user cannot read it.", path)
+	case isUnreadable && filepath.Base(path) == usualLogFolder:
+		return nil, fmt.Errorf("%s cannot be read (%w): if it is a link, copy the folder that it leads to, as with cp -aL", path, failed.Err)
+	case isUnreadable:
+		f.skipped.add(false, "%s is left out, because this user cannot read it (%v).", path, failed.Err)
 		return nil, nil
 	case file.kind == tarFile:
 		f.skipped.add(true, "%s is left out, because an archive is only read if you name it.", path)
@@ -146,22 +170,14 @@ func (f *Finder) latestOf(dir string, found Inputs) (Inputs, error) {
 			logs = append(logs, in)
 		}
 	}
-	hasUsualName := func(in Input) bool {
-		return in.path == filepath.Join(dir, usualDump) || in.path == filepath.Join(dir, usualLog) ||
-			filepath.Dir(in.path) == filepath.Join(dir, usualLogFolder)
-	}
+	hasUsualName := usualNameIn(dir)
 	switch {
 	case len(logs) == 1 && len(dumps) == 1:
 		return Inputs{newerOf(logs[0], dumps[0])}, nil
 	case len(dumps) == 0 && (len(logs) < 2 || !slices.ContainsFunc(logs, hasUsualName)): // renamed copies from several servers
 		return logs, nil
 	case len(logs) > 0, len(dumps) > 1 && f.space.has(dir) && slices.ContainsFunc(dumps, hasUsualName):
-		var paths []string
-		for _, in := range slices.Concat(logs, dumps) {
-			paths = append(paths, in.Path)
-		}
-		return nil, fmt.Errorf("%s has several dumps or append-only files, which may be from different times (%.1000s): %s",
-			dir, strings.Join(paths, ", "), f.advise(dir, "name those that you want"))
+		return nil, f.refuseMixture(dir, slices.Concat(logs, dumps))
 	case len(dumps) > 1 && !f.space.has(dir):
 		return nil, fmt.Errorf("%s has no %s, so it is not a complete backup: name the folder of one, or RDB files, as in %s",
 			dir, ManifestName, filepath.Join(dir, "*.rdb"))
@@ -196,14 +212,20 @@ func (f *Finder) compareNamedDumps(ctx context.Context, inputs Inputs) Inputs {
 		if _, isKnown := logs[dir]; !isKnown {
 			logs[dir] = logsOfServer(ctx, dir)
 		}
+		if folder := filepath.Join(dir, usualLogFolder); len(logs[dir]) == 0 && mayHaveFiles(folder) {
+			dump.notes.add(true, "%s is damaged or unreadable, and left out. Its append-only file may have later writes than %s.", folder, dump.Path)
+		}
 		for _, log := range logs[dir] {
 			k := slices.IndexFunc(inputs, func(in Input) bool { return os.SameFile(in.info, log.info) })
 			isUsual := filepath.Base(log.path) == usualLog || filepath.Base(filepath.Dir(log.path)) == usualLogFolder
-			if k >= 0 && isUsual && filepath.Base(dump.namedAs) == usualDump {
+			if k >= 0 && isUsual && strings.TrimSuffix(filepath.Base(dump.namedAs), ".gz") == usualDump {
 				inputs[k] = newerOf(inputs[k], dump)
 				inputs[k].namedAs = ""
 				inputs = slices.DeleteFunc(inputs, func(in Input) bool { return in.namedAs == dump.namedAs })
 				break
+			}
+			if k >= 0 && isUsual {
+				dump.notes.add(false, "%s is merged with %s. If both are from one server, deleted keys return: name only their folder.", dump.Path, log.Path)
 			}
 			if k < 0 && !log.log.endsBefore(dump.sniffed) {
 				dump.notes.add(true, "The append-only file %s is left out, although it seems to be newer than %s. For the latest writes, restore it instead.",
@@ -212,6 +234,12 @@ func (f *Finder) compareNamedDumps(ctx context.Context, inputs Inputs) Inputs {
 		}
 	}
 	return inputs
+}
+
+// mayHaveFiles is false for a folder that is absent or empty.
+func mayHaveFiles(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	return len(entries) > 0 || err != nil && exists(dir)
 }
 
 // logsOfServer returns the readable logs that a server with this folder may have written. The folder may as well be /tmp, so it only
