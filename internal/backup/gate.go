@@ -63,7 +63,7 @@ func OpenGate(address string, loader Loader) (*Gate, error) {
 	if net.ParseIP(host) == nil && host != "localhost" { // to the machine itself, its name is often a loopback address
 		address = ":" + port
 	}
-	listener, err := tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13})
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: give an address of this machine with --offer", err)
 	}
@@ -71,7 +71,9 @@ func OpenGate(address string, loader Loader) (*Gate, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	g := &Gate{loader: loader, listener: listener, certificate: hex.EncodeToString(sum[:]), password: rand.Text(), stop: stop}
 	g.address = net.JoinHostPort(host, strconv.Itoa(listener.Addr().(*net.TCPAddr).Port))
-	g.work.Go(func() { g.accept(ctx) })
+	g.work.Go(func() {
+		g.accept(ctx, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS13})
+	})
 	return g, nil
 }
 
@@ -182,7 +184,7 @@ func (g *Gate) Close() {
 	g.work.Wait()
 }
 
-func (g *Gate) accept(ctx context.Context) {
+func (g *Gate) accept(ctx context.Context, secure *tls.Config) {
 	guests := make(chan struct{}, maxGuests)
 	for {
 		conn, err := g.listener.Accept()
@@ -192,7 +194,7 @@ func (g *Gate) accept(ctx context.Context) {
 		select {
 		case guests <- struct{}{}:
 			g.work.Go(func() {
-				g.pass(ctx, conn.(*tls.Conn))
+				g.pass(ctx, conn, secure)
 				<-guests
 			})
 		default:
@@ -202,8 +204,10 @@ func (g *Gate) accept(ctx context.Context) {
 }
 
 // pass connects a guest to its server or file, until either of them or ctx ends.
-func (g *Gate) pass(ctx context.Context, guest *tls.Conn) {
-	hangUp := func() { _ = guest.NetConn().Close() }
+func (g *Gate) pass(ctx context.Context, conn net.Conn, secure *tls.Config) {
+	records := &gathering{Conn: conn}
+	guest := tls.Server(records, secure)
+	hangUp := func() { _ = conn.Close() }
 	defer hangUp()
 	defer context.AfterFunc(ctx, hangUp)()
 	greeting, cancel := context.WithTimeout(ctx, handshakeTime)
@@ -219,6 +223,7 @@ func (g *Gate) pass(ctx context.Context, guest *tls.Conn) {
 	}
 	in := bufio.NewReaderSize(guest, maxRequest)
 	if isGreeted(in) {
+		records.isOn = true
 		g.serveFile(in, guest, file)
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strconv"
 
 	"github.com/tidwall/redcon"
@@ -20,6 +21,41 @@ import (
 
 // maxRequest limits their commands, in bytes.
 const maxRequest = 4 << 10
+
+// gathering is a connection that, while isOn is set, puts writes off until the next read. TLS would wake the proxy for each 16 KiB of a
+// page. Only one goroutine may then use it.
+type gathering struct {
+	net.Conn
+	isOn   bool
+	unsent []byte
+}
+
+// Write implements io.Writer.
+func (c *gathering) Write(p []byte) (int, error) {
+	if !c.isOn {
+		return c.Conn.Write(p)
+	}
+	if c.unsent = append(c.unsent, p...); len(c.unsent) < pageBytes {
+		return len(p), nil
+	}
+	return len(p), c.flush()
+}
+
+// Read implements io.Reader.
+func (c *gathering) Read(p []byte) (int, error) {
+	if err := c.flush(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+func (c *gathering) flush() (err error) {
+	if len(c.unsent) > 0 {
+		_, err = c.Conn.Write(c.unsent)
+		c.unsent = c.unsent[:0]
+	}
+	return err
+}
 
 // isGreeted reports whether a connection begins so. It waits for no more bytes than it needs to tell.
 func isGreeted(in *bufio.Reader) bool {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -33,6 +34,8 @@ type link struct {
 	in      []byte // the beginning of the next reply
 	framer  resp.Framer
 	replies []reply
+	// nextInbox takes turns with socket.inbox.
+	nextInbox []byte
 	// asksAhead is set from sendAhead until its reply has become early.
 	asksAhead bool
 	early     reply
@@ -62,6 +65,8 @@ type socket struct {
 const (
 	// maxInbox limits the input that waits for the goroutine, in bytes.
 	maxInbox = 16 << 20
+	// keptInbox is the largest buffer for input that is used again.
+	keptInbox = 512 << 10
 	// maxReply limits a reply. Only a single huge element of a key makes it longer than a piece.
 	maxReply = 600 << 20
 	// longBatch is the size from which it may take longer than Way.Reply to send a batch.
@@ -360,8 +365,12 @@ func (l *link) read() {
 	s := &l.socket
 	s.mu.Lock()
 	b, lost := s.inbox, s.err
-	s.inbox = nil
+	s.inbox = l.nextInbox
 	s.mu.Unlock()
+	isReused := cap(b) <= keptInbox
+	if l.nextInbox = nil; isReused {
+		l.nextInbox = b[:0]
+	}
 	if len(b) > maxInbox {
 		l.post(func() { s.conn.Resume() })
 	}
@@ -371,9 +380,13 @@ func (l *link) read() {
 			l.stop(fmt.Errorf("node %q does not reply like Redis: %w", l.Name, err))
 			return
 		}
+		isPart := len(l.in) > 0 || !done
+		if !isPart && isReused { // the replies keep these bytes
+			b, isReused = slices.Clone(b), false
+		}
 		whole := b[:n]
-		if b = b[n:]; len(l.in) > 0 || !done {
-			l.in = append(l.in, whole...)
+		if b = b[n:]; isPart {
+			l.in = append(slices.Grow(l.in, n+min(max(0, l.framer.Left()), maxInbox)), whole...)
 			whole = l.in
 		}
 		switch {
