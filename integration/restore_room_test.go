@@ -243,3 +243,30 @@ func TestRestoreWorksBetweenThisReleaseAndThePreviousOne(t *testing.T) {
 	}
 	expectPlain(t, from.Addr(), list...)
 }
+
+func TestPreviewEvictsNothingAndCountsTheLargestWrite(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := redistest.Start(t, "maxmemory-policy", "allkeys-lru")
+	p := startSole(t, durablePool, nodesAt(s))
+	execute(t, s, "EVAL", "for i = 1, 3 do redis.call('RPUSH', 'queue', string.rep('x', 3e6)) end", 0)
+	file := saveAs(t, "dump.rdb", dumpOf(t, s))
+	execute(t, s, "CONFIG", "SET", "maxmemory", figureOf(t, s, "used_memory")+2<<20)
+	p.begin("restore", file).ends(0, "they count as conflicts", "would NOT fit the emptied pool", "or maxmemory-policy noeviction")
+	expect(t, "the evictions", fmt.Sprint(figureOf(t, s, "evicted_keys")), "0")
+	execute(t, s, "CONFIG", "SET", "maxmemory-policy", "noeviction")
+	execute(t, p.Server, "FLUSHALL")
+	p.begin("restore", file, "--yes").ends(0, "Restored 1 key ")
+}
+
+func TestRestoreKeepsToTheLimitsOfAServerForItsClients(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	from := redistest.Start(t, "rdbcompression", "no")
+	execute(t, from, "EVAL", "for i = 1, 1e5 do redis.call('APPEND', 'large', redis.sha1hex(i)) end", 0)
+	file := saveAs(t, "dump.rdb", dumpOf(t, from))
+	for _, limit := range []string{"maxmemory-clients", "client-query-buffer-limit"} {
+		p := startSole(t, durablePool, nodesAt(redistest.Start(t, limit, "2mb")))
+		p.begin("restore", file, "--yes").ends(0, "Restored 1 key ")
+	}
+}

@@ -48,7 +48,9 @@ func readerOptions(password string) localserver.Options {
 func (l Loader) withEncodings(o localserver.Options, program localserver.Program) localserver.Options {
 	packsSets := !strings.HasPrefix(program.Title, "Redis 7.0.")
 	for name, value := range l.encodings {
-		if packsSets || !strings.HasPrefix(name, "set-max-listpack-") {
+		if name == move.SharedIntegers {
+			o.Settings += "maxmemory-policy volatile-lru\nmaxmemory 1000000gb\n" // never reached
+		} else if packsSets || !strings.HasPrefix(name, "set-max-listpack-") {
 			o.Settings += fmt.Sprintln(name, value)
 		}
 	}

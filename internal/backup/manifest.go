@@ -57,8 +57,8 @@ type File struct {
 	Server  string `json:"server"`
 	// Keys is the number of clients' keys shortly before the snapshot.
 	Keys int64 `json:"keys"`
-	// MaxMemory is the primary's maxmemory in bytes, or 0.
-	MaxMemory int64 `json:"maxmemory,omitempty"`
+	// MaxMemory is the primary's maxmemory in bytes, or 0. It is nil in a backup of 0.5.0.
+	MaxMemory *int64 `json:"maxmemory,omitempty"`
 	// EmptiedAt is when the node has last come back without its keys, if it has.
 	EmptiedAt time.Time `json:"emptied_at,omitzero"`
 	// MayHaveStrays is set unless all keys belonged to the node, so that no other file has them.

@@ -33,8 +33,10 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 	if o.file, o.info, err = openRegular(in.location()); err != nil {
 		return nil, err
 	}
-	if in.entry != nil {
-		o.facts.Limit = in.entry.MaxMemory
+	if in.entry != nil && in.entry.MaxMemory != nil {
+		o.facts.Limit = *in.entry.MaxMemory
+	} else if in.entry != nil {
+		o.facts.LimitOf = in.entry.Node
 	}
 	var indexing sync.WaitGroup
 	var unlisted error // then the server reads all keys
@@ -48,6 +50,7 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 		_ = o.file.Close()
 		return nil, err
 	}
+	o.facts.Largest = max(min(o.index.LongestString, move.MaxWholeString), o.index.LongestElement)
 	loaded, err := os.Stat(in.location())
 	o.facts.Lists = unlisted == nil && err == nil && o.isSame(loaded) && o.serverAgrees(ctx, password)
 	return o, nil

@@ -191,7 +191,7 @@ func (j *Job) fetchAll(ctx context.Context, dir destination, v *view, attempt in
 	for i, n := range v.nodes {
 		files[i] = File{
 			Name: dir.reserve(n.name), Node: n.name, Address: n.address, Server: n.info.Release(), Keys: n.keys,
-			MayHaveStrays: n.marker.Strays, EmptiedAt: n.emptiedAt, MaxMemory: n.info.Number("maxmemory"),
+			MayHaveStrays: n.marker.Strays, EmptiedAt: n.emptiedAt, MaxMemory: new(n.info.Number("maxmemory")),
 		}
 		work.Go(func() {
 			err := fetchInto(ctx, dir, &files[i], n.conn, p)

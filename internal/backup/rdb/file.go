@@ -69,6 +69,8 @@ type Index struct {
 	Starts map[int]int64
 	// Keys includes those that have expired.
 	Keys int64
+	// LongestString is the length of the longest value of that type, and LongestElement that of the longest part of another.
+	LongestString, LongestElement int64
 }
 
 // Index walks through the file. It fails unless it knows each part, and arrives exactly at the end.
@@ -78,7 +80,11 @@ func (f *File) Index(ctx context.Context) (Index, error) {
 	s := f.Scanner()
 	for s.MoveTo(signatureBytes); ; {
 		for ctx.Err() == nil && s.Next() {
-			index.Keys++
+			if index.Keys++; s.code == typeString {
+				index.LongestString = max(index.LongestString, s.Entry.longest)
+			} else {
+				index.LongestElement = max(index.LongestElement, s.Entry.longest)
+			}
 		}
 		if err := errors.Join(ctx.Err(), s.err); err != nil {
 			return Index{}, err

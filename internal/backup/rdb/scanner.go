@@ -25,6 +25,8 @@ type Entry struct {
 	// Memory is a rough guess at what the value takes in a server, in bytes. It is not less than its length in the file.
 	Memory int64
 	Class  Class
+	// longest is the length of its longest string or block of packed elements.
+	longest int64
 }
 
 // Class says what a server needs to take a value.

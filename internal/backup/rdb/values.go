@@ -103,7 +103,11 @@ func (s *Scanner) each(skip func()) {
 }
 
 // element passes over a string that a server keeps.
-func (s *Scanner) element() { s.Entry.Memory += int64(min(s.skipString(), 1<<32)) + stringCost }
+func (s *Scanner) element() {
+	length := int64(min(s.skipString(), 1<<32))
+	s.Entry.Memory += length + stringCost
+	s.Entry.longest = max(s.Entry.longest, length)
+}
 
 func (s *Scanner) pair() {
 	s.element()

@@ -87,10 +87,24 @@ func (h *Homing) lanes() []turn {
 	return h.turns[:n]
 }
 
+// widen exempts the connection from maxmemory-clients if it may, and returns room.isWide. No reply may be pending.
+func (p *party) widen() bool {
+	limits := []string{"client-query-buffer-limit", "proto-max-bulk-len"}
+	if p.send("CLIENT", "NO-EVICT", "ON"); p.next().refusal() != "" {
+		limits = append(limits, "maxmemory-clients")
+	}
+	p.send(append([]string{"CONFIG", "GET"}, limits...)...)
+	_, values := unzip(p.next().texts())
+	return !slices.ContainsFunc(values, func(value string) bool {
+		bytes, _ := strconv.ParseInt(value, 10, 64) // a percentage counts as low
+		return value != "0" && bytes < 4*MaxWholeString
+	})
+}
+
 func (b *burst) examineHomes() {
 	c := b.h.c
 	for _, t := range c.takers {
-		b.homes[t.index].open = t.useWithReplicas(b.lanes[0].database) == ""
+		b.homes[t.index].open = t.room.isWide && t.useWithReplicas(b.lanes[0].database) == ""
 		t.askForRoom()
 		t.send("INFO", "replication")
 		t.flush()

@@ -2,6 +2,8 @@ package move
 
 import (
 	"bytes"
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -33,7 +35,11 @@ func (c *Copier) compare(g *party, items []*item) {
 		it.gone = kind == "none"
 		it.differs = kind != it.kind
 	}
-	for _, group := range groups(slices.DeleteFunc(items, (*item).isDecided), c.readBudget(g)) {
+	budget := c.readBudget(g)
+	if c.job.Restores {
+		budget = min(budget, c.spareRivals(items))
+	}
+	for _, group := range groups(slices.DeleteFunc(items, (*item).isDecided), budget) {
 		c.compareLengths(g, group)
 		c.comparePieces(g, group)
 		for _, it := range group {
@@ -42,6 +48,34 @@ func (c *Copier) compare(g *party, items []*item) {
 			}
 		}
 	}
+}
+
+// replyCost is how many times its own size a part of a key can take in a server's buffers, in the question and the reply.
+const replyCost = 4
+
+// spareRivals keeps a comparison from causing an eviction. It returns how many bytes of keys may be compared at a time.
+func (c *Copier) spareRivals(items []*item) (budget int64) {
+	c.look(items)
+	budget = math.MaxInt64
+	for _, it := range items {
+		if r := &it.rival.room; r.evicts() && !it.isDecided() {
+			budget = min(budget, r.spare/replyCost/2) // the last key of a group exceeds it
+			if it.size <= pieceBytes || kinds[it.kind] == nil {
+				c.mayAskRival(it, 2*it.size)
+			}
+		}
+	}
+	return budget
+}
+
+// mayAskRival reports whether a rival has room to show so many bytes of a key. If not, the key counts as different.
+func (c *Copier) mayAskRival(it *item, bytes int64) bool {
+	if r := &it.rival.room; !c.job.Restores || !r.evicts() || bytes*replyCost <= r.spare {
+		return true
+	}
+	it.differs = true
+	c.leavesOut(fmt.Sprintf("the comparison of some keys on node %q, which is so full that it would evict others; they count as conflicts", it.rival.Name))
+	return false
 }
 
 func (it *item) isDecided() bool { return it.done || it.gone || it.differs }
@@ -83,7 +117,7 @@ func (c *Copier) comparePieces(g *party, items []*item) {
 		size := 0
 		for n, it := range open {
 			piece := g.aboutKey(it, reads[n][0])
-			if piece == nil {
+			if piece == nil || !c.mayAskRival(it, int64(len(piece))+it.size-it.ownSize) { // the rival's excess may be one element
 				continue
 			}
 			size += len(piece)

@@ -26,8 +26,8 @@ const keyCost, ttlCost = 32, 32
 
 // fileFigures is about the server that has loaded a file.
 type fileFigures struct {
-	// memory is what its stored keys take in all, in bytes.
-	memory, stored int64
+	// memory is what its stored keys take in all, in bytes. expired keys were not loaded.
+	memory, stored, expired int64
 	// seen keys have been examined so far, and total is their weight.
 	seen  int64
 	total weight
@@ -41,7 +41,7 @@ func (h *Homing) measureFile(g *party) fileFigures {
 	memory, keyspace := g.info("memory"), g.info("keyspace")
 	return fileFigures{
 		memory: max(0, memory.Number("used_memory")-memory.Number("used_memory_startup")-memory.Number("mem_clients_normal")),
-		stored: keyspace.AllKeys(), hasFieldTTLs: hasFieldTTLs(keyspace),
+		stored: keyspace.AllKeys(), expired: g.info("persistence").Number("rdb_last_load_keys_expired"), hasFieldTTLs: hasFieldTTLs(keyspace),
 		all: make([]weight, len(h.homes)), missing: make([]weight, len(h.homes)),
 	}
 }
@@ -68,18 +68,26 @@ func (f *fileFigures) share(w weight) float64 {
 	return (exact*part(w.exact, f.total.exact) + (seen-exact)*part(w.guessed, f.total.guessed)) / memory
 }
 
-// needOf returns the memory of a whole file on a home with these encodings, and the maxmemory that is known to suffice for it.
-func needOf(measured int64, file FileFacts, home Encodings) (need, held int64) {
+// needOf returns the memory of a whole file on a home, and the maxmemory that is known to suffice for it.
+func (h *Homing) needOf(source, home int, fit Fit) (need, held int64) {
 	const emptyServer = 2 << 20
-	need = measured
-	if isAlike := home != nil && maps.Equal(home, file.Encodings); !isAlike && file.Memory > 0 {
-		need = min(measured, file.Memory) // the home is more likely to resemble the server that has written the file
+	file, figures := h.files[source], &h.foretold.files[source]
+	need = figures.memory
+	if isAlike := h.encodings[home] != nil && maps.Equal(h.encodings[home], file.Encodings); !isAlike && file.Memory > 0 {
+		// The home is more likely to resemble the server that has written the file.
+		recorded := file.Memory - max(emptyServer, fit.Limit-fit.Emptied)
+		live := float64(figures.stored) / float64(max(1, figures.stored+figures.expired))
+		need = max(min(need, file.Memory), int64(float64(recorded)*live))
+	}
+	limit := file.Limit
+	if file.LimitOf == h.homes[home].Node {
+		limit = max(fit.Limit, file.Memory*3/4) // a write that doubles a table can exceed the limit by about that much
 	}
 	switch {
 	case file.Memory == 0 || need > file.Memory*3/2: // it has only fitted with other encodings
 		return need, need + emptyServer
-	case file.Limit > 0:
-		return need, min(file.Memory, file.Limit)
+	case limit > 0:
+		return need, min(file.Memory, limit)
 	}
 	return need, file.Memory
 }
@@ -93,7 +101,11 @@ func (h *Homing) estimate(index int, home *StrayHome) {
 	}
 	for source := range h.foretold.files {
 		f := &h.foretold.files[source]
-		need, held := needOf(f.memory, h.files[source].FileFacts, h.encodings[index])
+		if f.all[index] == (weight{}) {
+			continue
+		}
+		need, held := h.needOf(source, index, fit)
+		fit.Largest = max(fit.Largest, h.files[source].Largest)
 		home.Bytes += int64(f.share(f.missing[index]) * float64(need))
 		fit.All += int64(f.share(f.all[index]) * float64(need))
 		fit.Held += int64(f.share(f.all[index]) * float64(held))
@@ -118,7 +130,10 @@ func (h *Homing) measureHome(t *party, isEmpty bool) {
 	}
 	home := &h.homes[t.index]
 	home.Room = new(besideBacklog(r.spare, info))
-	home.Fit = &Fit{Emptied: besideBacklog(emptied, info), Limit: r.limit, Evicts: r.limited && !r.refuses, Overdraws: r.refuses && t.mayOverdraw()}
+	home.Fit = &Fit{
+		Emptied: besideBacklog(emptied, info), Limit: r.limit, Backlog: backlogOf(info),
+		Evicts: r.evicts(), Overdraws: r.refuses && t.mayOverdraw(),
+	}
 }
 
 // awaitFreeing waits for as long as a server makes progress in freeing the keys of a flush.
@@ -149,8 +164,11 @@ func memoryOfKeys(info serverinfo.Info) int64 {
 
 // besideBacklog returns how much of some free memory remains for keys, while their commands fill the replication backlog.
 func besideBacklog(free int64, info serverinfo.Info) int64 {
-	if info.Number("repl_backlog_active") == 1 {
-		free -= max(0, min(info.Number("repl_backlog_size")-info.Number("repl_backlog_histlen"), free/2))
-	}
-	return max(0, free)
+	unfilled := backlogOf(info) - info.Number("repl_backlog_histlen")
+	return max(0, free-max(0, min(unfilled, free/2)))
+}
+
+// backlogOf returns the full size of a server's replication backlog, or 0. One without replicas has it for a while after a backup.
+func backlogOf(info serverinfo.Info) int64 {
+	return info.Number("repl_backlog_active") * info.Number("repl_backlog_size")
 }

@@ -192,6 +192,9 @@ func (h *Homing) begin() {
 
 func (h *Homing) beginRestore() {
 	h.c.leavesOut = h.report.leaveOut
+	for _, t := range h.c.takers {
+		t.room.restores, t.room.isWide = true, t.widen()
+	}
 	h.greetFiles()
 	if h.isDisjoint() { // see lanes
 		slices.SortStableFunc(h.turns, func(a, b turn) int { return a.database - b.database })

@@ -80,14 +80,14 @@ func (h *Homing) place(g *party, database int, items []*item) {
 	}
 }
 
-// maxWholeString is the size from which the allocator's rounding hides what APPEND reserves in advance.
-const maxWholeString = 8 * greedyBytes
+// MaxWholeString is the size from which the allocator's rounding hides what APPEND reserves in advance.
+const MaxWholeString = 8 * greedyBytes
 
 // isWholeString reports whether a large string of a restore goes in one piece. In several, it would take up to twice its former memory.
 func (it *item) isWholeString() bool {
 	r := &it.to.room
-	hasRoom := !r.limited || r.refuses || dumpDemand(it, it.size).likely <= r.spare
-	return r.restores && it.kind == "string" && it.size <= maxWholeString && hasRoom
+	hasRoom := !r.evicts() || dumpDemand(it, it.size).likely <= r.spare
+	return r.isWide && it.kind == "string" && it.size <= MaxWholeString && hasRoom
 }
 
 // groups splits keys into parts of about budget bytes. A large key is a part of its own.

@@ -15,10 +15,9 @@ func (p *party) mayOverdraw() bool {
 	return p.next().text() == "none"
 }
 
-// grantOverdrafts prepares the rooms of the homes for a restore.
+// grantOverdrafts gives the homes what the command has derived from the whole preview.
 func (h *Homing) grantOverdrafts() {
 	for _, t := range h.c.takers {
-		t.room.restores = true
 		if bytes := h.files[0].Overdrafts[t.Name]; bytes > 0 && t.mayOverdraw() {
 			t.room.granted = bytes
 		}

@@ -27,6 +27,8 @@ type room struct {
 
 	// restores is set in a restore. refuses is then set while the server has a limit and never evicts, so a wrong estimate loses nothing.
 	restores, refuses bool
+	// isWide is set in a restore if the server bears megabytes of pending commands from one client.
+	isWide bool
 	// granted is the result of StrayHome.Overdraft. overdraft is the part of spare that lies beyond the limit, see overdraft.go.
 	granted, overdraft int64
 	// largest is the highest demand so far. The server may keep a buffer of that size.
@@ -83,6 +85,9 @@ func (r *room) readMemory(memory serverinfo.Info, gives bool) {
 	r.widest = max(r.widest, r.spare)
 	r.freeing = memory.Number("lazyfree_pending_objects") > 0
 }
+
+// evicts reports whether the server must be taken to evict keys when it is full.
+func (r *room) evicts() bool { return r.limited && !r.refuses }
 
 // belowLimit returns how many bytes copies may still take without an overdraft.
 func (r *room) belowLimit() int64 { return r.spare - r.overdraft }
@@ -176,7 +181,7 @@ func (r *room) take(d demand, first bool) bool {
 
 // isTight reports whether a demand fits only if the taker packs the value as the giver does.
 func (r *room) isTight(d demand) bool {
-	return r.limited && !r.refuses && d.likely <= r.spare && r.spare < d.most
+	return r.evicts() && d.likely <= r.spare && r.spare < d.most
 }
 
 // dumpDemand returns the demand of a RESTORE with a payload of so many bytes, which may be compressed.

@@ -28,6 +28,10 @@ type FileFacts struct {
 	// Memory and Limit are the used_memory and the maxmemory of the server that has written it, or 0.
 	Memory int64 `json:"memory"`
 	Limit  int64 `json:"limit"`
+	// LimitOf is the node that has written it, if its backup does not record the Limit.
+	LimitOf string `json:"limit_of"`
+	// Largest is the length of its longest element or string that goes in one piece, or 0 if that is not known.
+	Largest int64 `json:"largest"`
 	// Encodings is those of the server that has loaded it.
 	Encodings Encodings `json:"encodings"`
 	// Overdrafts has the results of StrayHome.Overdraft, by node.
@@ -91,14 +95,11 @@ const (
 // greetFiles connects to the command, once for each file. The caller must call closeFiles.
 func (h *Homing) greetFiles() {
 	c := h.c
-	var pool Encodings
 	h.encodings = make([]Encodings, len(c.parties))
 	for _, t := range c.takers {
-		if h.encodings[t.index] = t.readEncodings(); pool == nil {
-			pool = h.encodings[t.index]
-		}
+		h.encodings[t.index] = t.readEncodings()
 	}
-	encodings, _ := json.Marshal(pool) // a map of numbers
+	encodings, _ := json.Marshal(leastCompact(h.encodings)) // a map of numbers
 	for _, s := range h.sources {
 		g := c.parties[s.Server]
 		f := &savedFile{command: dial(c.ctx, c.host, g.Server), server: g, reads: make([]formatVerdict, len(c.parties))}

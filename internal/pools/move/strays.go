@@ -127,6 +127,7 @@ func (s *Strays) Add(more *Strays) {
 		fit := *home.Fit
 		fit.All += sum.Fit.All
 		fit.Held += sum.Fit.Held
+		fit.Largest = max(fit.Largest, sum.Fit.Largest)
 		sum.Fit = &fit
 	}
 }
