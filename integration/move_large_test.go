@@ -132,7 +132,7 @@ func TestChangedKeysAreCopiedWhileALargeKeyIsOnItsWay(t *testing.T) {
 	}
 }
 
-func TestPiecesShrinkNearMaxmemory(t *testing.T) {
+func TestUnexpectedlyLongPieceIsWrittenInParts(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	// The first entries suggest pieces of a thousand. The second piece has 8 MB, and does not fit together with its buffers.
@@ -142,6 +142,21 @@ func TestPiecesShrinkNearMaxmemory(t *testing.T) {
 	p.finishMove()
 	expectNoEviction(t, s[1], staying)
 	expectEqual(t, "the entries", execute(t, s[1], "XLEN", key).(int64), 3000)
+}
+
+func TestPiecesShrinkBeforeATakerCountsAsFull(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, s, staying := retireOntoLimited(t, durablePool, bulkyData["list"], 4<<20)
+	execute(t, s[1], "CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 100_000)
+	p.refuses("raise its maxmemory", "move", "main", "--rate", "0", "--wait")
+	expectNoEviction(t, s[1], staying)
+	for _, entry := range execute(t, s[1], "SLOWLOG", "GET", -1).([]any) {
+		if command := entry.([]any)[3].([]any); command[0] == "RPUSH" && len(command) < 30 { // a whole piece has over a hundred
+			return
+		}
+	}
+	t.Error("the move has ended without a try with fewer elements")
 }
 
 // advisedSetting matches the advice for a move that is too slow.
