@@ -46,24 +46,30 @@ type Added struct {
 	FellFrom int64
 	// Deleted has the folders that are gone, and Spared those that stay because keys were lost after them.
 	Deleted, Spared []string
+	// Postponed is nil, or the reason for which no backup was to be deleted this time.
+	Postponed error
 	// PruneError says why old backups are left. The new one is complete nevertheless.
 	PruneError error
 }
 
 // Add makes a backup like Save, in a new subfolder instead of job.Dir. Only then does it delete old ones.
 func (s Series) Add(ctx context.Context, job Job) (*Added, error) {
-	pool, err := job.State(ctx)
-	if err != nil {
-		return nil, err
+	recall := func() (state.Backups, error) {
+		pool, err := job.State(ctx)
+		return pool.Backups, err
 	}
-	return s.add(job.Manifest.Pool, pool.Backups, func(dir string, entry *SeriesEntry) (*Manifest, error) {
+	return s.add(job.Manifest.Pool, recall, func(dir string, entry *SeriesEntry) (*Manifest, error) {
 		job.Dir, job.Manifest.Series = dir, entry
 		return Save(ctx, job)
 	})
 }
 
-// add does the work of Add. known is what the pool remembers of earlier backups, and save writes the new one.
-func (s Series) add(pool string, known state.Backups, save func(dir string, entry *SeriesEntry) (*Manifest, error)) (*Added, error) {
+// add does the work of Add. recall returns what the pool remembers of earlier backups, and save writes the new one.
+func (s Series) add(pool string, recall func() (state.Backups, error), save func(dir string, entry *SeriesEntry) (*Manifest, error)) (*Added, error) {
+	known, err := recall()
+	if err != nil {
+		return nil, err
+	}
 	prefix := seriesPrefix(pool)
 	lock, err := s.lock(prefix)
 	if err != nil {
@@ -96,7 +102,13 @@ func (s Series) add(pool string, known state.Backups, save func(dir string, entr
 		_ = os.RemoveAll(draft) // otherwise, the next run does
 		return nil, explainDisk(err)
 	}
-	if err = syncFolder(s.Dir); err == nil {
+	// A restore may need any of the earlier backups, and may have begun while this one was saved.
+	if latest, err := recall(); err != nil {
+		added.Postponed = fmt.Errorf("a restore may have begun meanwhile (%w)", err)
+	} else if len(known.Restores) > 0 || len(latest.Restores) > 0 {
+		added.Postponed = errors.New("an incomplete restore may need one of them")
+	}
+	if err = syncFolder(s.Dir); err == nil && added.Postponed == nil {
 		err = added.prune(earlier, s.Keep, known.Accepted.At)
 	}
 	added.PruneError = cmp.Or(err, pruneError)

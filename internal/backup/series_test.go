@@ -20,6 +20,8 @@ type dailySeries struct {
 	id        string
 	known     state.Backups
 	emptiedAt time.Time
+	// meanwhile runs during each backup, unless it is nil.
+	meanwhile func()
 }
 
 func withSeries(t *testing.T, keep int, test func(s *dailySeries)) {
@@ -33,10 +35,15 @@ func (s *dailySeries) must(err error) {
 	}
 }
 
+func (s *dailySeries) recall() (state.Backups, error) { return s.known, nil }
+
 func (s *dailySeries) day(keys int64) *Added {
 	s.t.Helper()
 	time.Sleep(12 * time.Hour)
-	added, err := s.add("main", s.known, func(dir string, entry *SeriesEntry) (*Manifest, error) {
+	added, err := s.add("main", s.recall, func(dir string, entry *SeriesEntry) (*Manifest, error) {
+		if s.meanwhile != nil {
+			s.meanwhile()
+		}
 		f, err := claimFolder(dir)
 		s.must(err)
 		file := File{Name: f.reserve("a"), Keys: keys, Bytes: 1, SHA256: strings.Repeat("0", 64), EmptiedAt: s.emptiedAt}
@@ -81,7 +88,7 @@ func TestSeriesDeletesOnlyItsOwnOldBackups(t *testing.T) {
 func TestFailedOrDamagedBackupReplacesNone(t *testing.T) {
 	withSeries(t, 2, func(s *dailySeries) {
 		first, damaged := s.day(100).Dir, s.day(100).Dir
-		_, err := Series{s.Dir, 1}.add("main", s.known, func(string, *SeriesEntry) (*Manifest, error) {
+		_, err := Series{s.Dir, 1}.add("main", s.recall, func(string, *SeriesEntry) (*Manifest, error) {
 			return nil, errors.New("a node is down")
 		})
 		if err == nil {
@@ -150,4 +157,15 @@ func TestRoomForServersCountsTheLargestNodes(t *testing.T) {
 	if got := roomForServers([]int64{30, 1, 10, 20}, 1000); got != 220 {
 		t.Errorf("got %d", got)
 	}
+}
+
+func TestSeriesDeletesNothingDuringARestore(t *testing.T) {
+	withSeries(t, 1, func(s *dailySeries) {
+		good := s.day(1000).Dir
+		s.meanwhile = func() { s.known.Restores = []state.OpenRestore{{Files: "good"}} }
+		atBeginning := s.day(775).Dir
+		s.meanwhile = func() { s.known.Restores = nil }
+		s.has(good, atBeginning, s.day(775).Dir)
+		s.has(s.day(1000).Dir)
+	})
 }

@@ -70,8 +70,16 @@ func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, added 
 	}
 	if err != nil {
 		fmt.Fprintf(r.flags.stderr, "warning: the backup is complete, but ringmain status may not show it: %v\n", err)
-	} else if pool, err := o.poolByFlag(ctx, name); err == nil && pool.Backups.LacksKeys() {
-		fall = pool.Backups.Fall
+	} else if pool, err := o.poolByFlag(ctx, name); err == nil {
+		if pool.Backups.LacksKeys() {
+			fall = pool.Backups.Fall
+		}
+		if len(pool.Backups.Restores) > 0 {
+			fmt.Fprintf(r.flags.stderr, "warning: a restore is incomplete, so this backup may lack keys: run the restore again, or %s\n", dismissRestores(name))
+		}
+	}
+	if added.Postponed != nil {
+		fmt.Fprintf(r.flags.stderr, "warning: no earlier backups are deleted, because %v\n", added.Postponed)
 	}
 	if fall.From > 0 {
 		fmt.Fprintf(r.flags.stderr, "warning: the keys of pool %s fell from %d to %d between two backups: if that was an accident, restore an earlier one\n",

@@ -48,3 +48,8 @@ func runDismiss(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return done, o.recordBackup(ctx, pool.Name, state.BackupEvent{Action: dismissal.action})
 	})
 }
+
+// dismissRestores returns the command that gives up a pool's incomplete restores.
+func dismissRestores(pool string) string {
+	return "ringmain dismiss restore_incomplete --pool " + printable(pool)
+}
