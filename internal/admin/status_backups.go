@@ -15,7 +15,8 @@ func (d *poolFindings) checkBackups(now time.Time) {
 	dismiss := func(kind string) string { return d.command("dismiss %s --pool %s", kind, d.Name) }
 	if hasIncompleteRestore(&d.PoolState) {
 		d.add(levelWarning, "restore_incomplete",
-			fmt.Sprintf("A restore into pool %s began at %s, and is incomplete: keys may be missing.", d.Name, utc(b.Restores[0].Began)),
+			fmt.Sprintf("A restore into pool %s began at %s, and is incomplete: keys of %s may be missing.",
+				d.Name, utc(b.Restores[0].Began), b.Restores[0].Source()),
 			"Unless its command still runs, it was interrupted: run `ringmain restore` again with the same files and --yes, and only then start the applications. "+
 				"To do without the remaining keys, run "+dismiss("restore_incomplete")+". "+runbook("Restore a backup"))
 	}

@@ -54,6 +54,9 @@ func (f *Finder) Find(ctx context.Context, paths []string) (Inputs, error) {
 		for k, note := range in.notes.list {
 			in.notes.list[k].Text = f.show(note.Text)
 		}
+		if err := in.takeFingerprint(); err != nil {
+			return nil, err
+		}
 		if in.log != nil {
 			f.Report("a local server to replay " + in.Path)
 			err = f.replay(ctx, in)

@@ -29,6 +29,8 @@ type Input struct {
 	log *appendLog
 	// namedAs is the path of a dump that the user has named itself, or "".
 	namedAs string
+	// fingerprint stands for the contents.
+	fingerprint string
 	// notes is nil unless a Finder has made the Input.
 	notes *notes
 }

@@ -28,7 +28,7 @@ func (r *restore) previewAndCopy(ctx context.Context) error {
 			return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsIncomplete)
 		}
 	}
-	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, preview.Homes, r.yes))
+	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, preview.Homes, r.doubts(result.Total().Keys), r.yes))
 	return err
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 // describeRestore returns the output of ringmain restore. foreseen has the homes of the preview, and done is false for a preview.
-func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen []move.StrayHome, done bool) string {
+// doubts is from restore.doubts.
+func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen []move.StrayHome, doubts []string, done bool) string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	copied := "TO COPY"
@@ -71,7 +72,12 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen
 		fmt.Fprintln(&b, printable(note.Text))
 		hasLoss = hasLoss || note.IsLoss
 	}
+	for _, doubt := range doubts {
+		fmt.Fprintln(&b, doubt)
+	}
 	switch {
+	case done && len(doubts) > 0:
+		fmt.Fprintln(&b, "These files are done, but the pool may still lack keys: decide on the above before you start the applications.")
 	case done && total.Conflicts > 0:
 		fmt.Fprintf(&b, "The restore is complete except for %s: decide on that, and then start the applications.\n", conflicts)
 	case done && hasLoss:

@@ -40,10 +40,19 @@ type AcceptedKeys struct {
 	Keys int64     `json:"keys"`
 }
 
-// OpenRestore is a restore that runs, or was interrupted. Files is as in BackupEvent.
+// OpenRestore is a restore that runs, or was interrupted. Files and Saved are as in BackupEvent.
 type OpenRestore struct {
 	Began time.Time `json:"began"`
 	Files string    `json:"files"`
+	Saved int64     `json:"saved,omitempty"`
+}
+
+// Source names the files for an operator.
+func (r OpenRestore) Source() string {
+	if r.Saved == 0 {
+		return "a backup"
+	}
+	return "the backup from " + time.Unix(r.Saved, 0).UTC().Format(time.DateTime) + " UTC"
 }
 
 const (
@@ -77,6 +86,8 @@ type BackupEvent struct {
 	WarnAfter *int64 `json:"warn_after,omitempty"`
 	// Files identifies the files of a restore, so that the restore of one node does not count for that of the pool.
 	Files string `json:"files,omitempty"`
+	// Saved is when the newest of these files was saved, by its own account, in Unix seconds. It is 0 if that is unknown.
+	Saved int64 `json:"saved,omitempty"`
 }
 
 // BackupAction is the kind of a BackupEvent.
@@ -127,7 +138,7 @@ func (r BackupRecord) After(e BackupEvent, now time.Time) BackupRecord {
 	case BackupSaved:
 		r.addSuccess(e, now)
 	case RestoreBegun:
-		r.Restores = append(others[:min(len(others), maxOpenRestores-1)], OpenRestore{Began: now, Files: e.Files})
+		r.Restores = append(others[:min(len(others), maxOpenRestores-1)], OpenRestore{Began: now, Files: e.Files, Saved: e.Saved})
 	case RestoreCompleted:
 		r.Restores = others
 	case DismissOverdue:
