@@ -43,8 +43,10 @@ func (f *Finder) Close() { f.space.remove() }
 
 // Find returns the inputs in at least one path, the newest first. It checks all that it can without loading the dumps. Call it once.
 func (f *Finder) Find(ctx context.Context, paths []string) (Inputs, error) {
-	inputs, err := f.collect(ctx, paths)
-	if err != nil {
+	inputs, err := f.collect(ctx, wholeBackups(paths))
+	if _, isShown := errors.AsType[severalBackups](err); isShown {
+		return nil, err
+	} else if err != nil {
 		return nil, errors.New(f.show(err.Error()))
 	}
 	inputs[0].notes.list = append(inputs[0].notes.list, f.skipped.list...)
@@ -67,6 +69,9 @@ func (f *Finder) Find(ctx context.Context, paths []string) (Inputs, error) {
 		if err != nil {
 			return nil, err
 		}
+	}
+	if used := f.space.substitute(); used != "" {
+		inputs[0].notes.add(false, "TMPDIR (%s) does not exist or is not writable, so %s is used instead.", os.TempDir(), used)
 	}
 	slices.SortStableFunc(inputs, func(a, b Input) int { return cmp.Or(b.Saved.Compare(a.Saved), b.changed().Compare(a.changed())) })
 	return inputs, nil

@@ -199,9 +199,12 @@ func TestFilesAreReadInAnyEnvironment(t *testing.T) {
 	succeed(t, os.Symlink(filepath.Join(dir, "real", "here"), filepath.Join(dir, "link")))
 	t.Chdir(filepath.Join(dir, "link"))
 	t.Setenv("LC_ALL", "xx_XX.UTF-8")
-	for _, temp := range []string{"absent", "."} {
+	for temp, want := range map[string]string{
+		"absent": "k=1 [{TMPDIR (absent) does not exist or is not writable, so /tmp is used instead. false}]",
+		".":      "k=1 []",
+	} {
 		t.Setenv("TMPDIR", temp)
-		if got := readKey(t, "../data"); got != "k=1 []" {
+		if got := readKey(t, "../data"); got != want {
 			t.Errorf("TMPDIR=%s: %s", temp, got)
 		}
 	}

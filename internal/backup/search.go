@@ -32,6 +32,9 @@ func (f *Finder) inputsBelow(ctx context.Context, dir string) (Inputs, error) {
 	if err == nil && len(inputs) == 0 {
 		err = fmt.Errorf("%s has no %s, no dump and no append-only file: name a backup, a server's folder, or an archive itself", dir, ManifestName)
 	}
+	if err == nil {
+		f.noteDistantTimes(inputs)
+	}
 	return inputs, err
 }
 
@@ -51,6 +54,9 @@ func (f *Finder) search(ctx context.Context, dir string, depth int) (Inputs, err
 	}
 	if f.seen += len(entries); f.seen > maxEntries || depth > maxDepth {
 		return nil, fmt.Errorf("%s is not searched, because %w: name the folder that has the data", dir, errTooMany)
+	}
+	if err := f.refuseSeveral(dir, entries); err != nil {
+		return nil, err
 	}
 	var first *Input
 	var own, below Inputs // own is of a server that has dir as its folder

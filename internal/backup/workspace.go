@@ -59,6 +59,14 @@ func (w *workspace) newPath() (_ string, err error) {
 	return filepath.Join(w.dir, strconv.Itoa(w.paths)+".input"), nil
 }
 
+// substitute returns the folder that has the workspace in place of TMPDIR, or "".
+func (w *workspace) substitute() string {
+	if w.dir == "" || isFolder(filepath.Join(os.TempDir(), filepath.Base(w.dir))) {
+		return ""
+	}
+	return filepath.Dir(w.dir)
+}
+
 func (w *workspace) remove() {
 	_ = os.RemoveAll(w.dir) // does nothing for ""
 }
