@@ -167,8 +167,13 @@ func TestRestoreStaysAFindingAfterTheDeathOfTheProxy(t *testing.T) {
 	p.begin("restore", filepath.Join(dir, "b.rdb"), "--yes").ends(0, "an earlier restore of other files is incomplete")
 	p.advises("restore_incomplete", "ringmain dismiss restore_incomplete --pool main")
 	p.awaitMetric(`ringmain_restore_incomplete{pool="main"} 1`)
-	p.begin("dismiss", "restore_incomplete", "--pool", "main").ends(0)
+	p.begin("dismiss", "restore_incomplete", "--pool", "main").ends(0, "no longer expects")
 	p.expectNoFinding("restore_incomplete")
+	p.begin("dismiss", "restore_incomplete").ends(0, "nothing to dismiss")
+	p.begin("backup", filepath.Join(t.TempDir(), "m.tar.gz"), "--warn-after", "7d").ends(0, "is a folder")
+	if b := p.http.poolState(t).Backups; b.Due.Sub(b.LastSuccess) != 7*24*time.Hour {
+		t.Errorf("got %+v, want the next backup within a week", b)
+	}
 }
 
 func TestReleasedMemberAndFollowerUseAPlanWithABackup(t *testing.T) {

@@ -31,7 +31,7 @@ func (d *poolFindings) checkBackups(now time.Time) {
 	fall := fmt.Sprintf("The keys of pool %s fell from %d to %d before its backup of %s", d.Name, b.Fall.From, b.Fall.To, utc(b.Fall.At))
 	release := "`ringmain backup --keep` spares the last backup from before until you run " + dismiss("keys_fell") + ". " + runbook("The number of keys has fallen")
 	if b.LacksKeys() {
-		d.add(levelWarning, "keys_fell", fall+".", "If that was an accident, restore an earlier backup. "+release)
+		d.add(levelWarning, "keys_fell", fall+".", "If that was an accident, restore an earlier backup. Then make a new one, which ends this warning. "+release)
 	} else {
 		d.add(levelNotice, "keys_fell", fmt.Sprintf("%s, and are back at %d.", fall, b.Keys), release)
 	}

@@ -16,7 +16,8 @@ const emptiedSpan = 24 * time.Hour
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
 		event := fmt.Sprintf("Node %s came back empty at %s UTC. If it has started without its volume, save the writes since with %s, "+
-			"and then restart it with that volume. ", s.Node, s.EmptiedAt.UTC().Format(time.DateTime), d.command("backup DIR --pool %s", d.Name))
+			"restart all its servers with their volumes, and then restore the node's file in DIR. ",
+			s.Node, s.EmptiedAt.UTC().Format(time.DateTime), d.command("backup DIR --pool %s", d.Name))
 		if address := replicaWithLostWrites(s); address != "" { // a backup would put older values in their way
 			return event + "Restore no backup yet: its server " + address + " may still have the keys. " + runbook("Rebuild a replica")
 		}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -96,6 +97,9 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.Fail(fmt.Errorf("%s. No backup was made", printable(err.Error())))
 	}
 	_, err = io.WriteString(messages, describeBackup(cmp.Or(added.Dir, place), added.Manifest)+describePruning(added))
+	if slices.Contains([]string{".tar", ".tgz", ".gz", ".zst", ".zip"}, filepath.Ext(job.Dir)) {
+		fmt.Fprintf(stderr, "note: %s is a folder. For an archive, run ringmain backup - > FILE.tar, or add | gzip before the >\n", printable(job.Dir))
+	}
 	regular.recordSuccess(ctx, source, added)
 	if added.PruneError != nil {
 		err = fmt.Errorf("the backup is complete, but an old one is left (%s): delete it yourself", printable(added.PruneError.Error()))

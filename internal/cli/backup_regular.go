@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,11 +24,24 @@ type regularFlags struct {
 func addRegularFlags(flags *Flags) *regularFlags {
 	r := &regularFlags{flags: flags}
 	flags.IntVar(&r.keep, "keep", 0, "save in a dated subfolder of DIR, and keep the newest `N` of these")
+	flags.Lookup("keep").DefValue = "" // 0 is no valid value
 	flags.Func("min-free", "fail rather than leave less than `SIZE` free on the disk, such as 10GiB", func(text string) error {
 		return r.minFree.UnmarshalText([]byte(text))
 	})
-	flags.DurationVar(&r.warnAfter, "warn-after", 0, "from now on, warn after `DURATION` without a backup; at first 36h, and 0 for never")
+	flags.Func("warn-after", "from now on, warn after `DURATION` without a backup; at first 36h, and 0 for never", r.setWarnAfter)
 	return r
+}
+
+// setWarnAfter also takes whole days.
+func (r *regularFlags) setWarnAfter(text string) (err error) {
+	number, isDays := strings.CutSuffix(text, "d")
+	if days, err := strconv.ParseUint(number, 10, 16); isDays && err == nil {
+		text = fmt.Sprintf("%dh", 24*days)
+	}
+	if r.warnAfter, err = time.ParseDuration(text); err != nil {
+		return errors.New("write a duration such as 36h or 8d")
+	}
+	return nil
 }
 
 // check returns a usageError or nil. place is the argument DIR.

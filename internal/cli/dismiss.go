@@ -44,7 +44,17 @@ func runDismiss(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		if err != nil {
 			return "", err
 		}
-		done := fmt.Sprintf("pool %s %s", printable(pool.Name), dismissal.result)
+		result := dismissal.result
+		switch b, action := pool.Backups, dismissal.action; {
+		case action == state.DismissOverdue && b.Due.IsZero():
+			result = "expects no backups, so there is nothing to dismiss"
+		case action == state.DismissRestores && len(b.Restores) == 0:
+			result = "has no incomplete restore, so there is nothing to dismiss"
+		case action == state.DismissFall && b.Fall.At.IsZero(): // a node that came back empty spares one without this finding
+			result = "has no fall to dismiss. If ringmain backup --keep has spared a backup nevertheless, it may now delete that"
+		}
+		// The event is sent in any case, because this proxy may lag behind its coordinator.
+		done := fmt.Sprintf("pool %s %s", printable(pool.Name), result)
 		return done, o.recordBackup(ctx, pool.Name, state.BackupEvent{Action: dismissal.action})
 	})
 }

@@ -24,7 +24,7 @@ func addProductionFlags(flags *Flags) productionFlags {
 		server:      flags.String("server", "redis-server", "the servers run `PROGRAM`, such as valkey-server"),
 		maxMemory:   flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
 		spread:      flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
-		keepBackups: flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer"),
+		keepBackups: flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer in a new set-up"),
 	}
 }
 
@@ -62,6 +62,9 @@ func (p productionFlags) setup(flags *Flags, hosts []string) (*production.Setup,
 		return setup, nil
 	case len(hosts) == 0 && !flags.Given("keep-backups"):
 		return nil, usageError(fmt.Sprintf("missing argument HOST: name the machines to add to %s", *p.grow))
+	case *p.keepBackups == 0:
+		return nil, usageError("--grow removes no timer: leave --keep-backups 0 out. To stop the backups, delete ringmain-backup.timer " +
+			"from the folders, and run systemctl disable --now ringmain-backup.timer on each member")
 	case slices.ContainsFunc([]string{"server", "maxmemory", "spread"}, flags.Given):
 		return nil, usageError(fmt.Sprintf("--grow keeps the settings: to change one, edit the files in %s", *p.grow))
 	}

@@ -60,9 +60,9 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen
 	if total.Conflicts > 0 {
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
-		fmt.Fprintf(&b, "%s, such as %s.\nSuch a key keeps the value that it has in the pool, or in a newer file. "+
-			"The file has no copy of that value.\n"+
-			"To get the saved one, first copy what you need of it to another key. Then delete the key, and run this command again.\n", conflicts, printable(strings.Join(examples, ", ")))
+		fmt.Fprintf(&b, "%s, such as %s.\nSuch a key keeps the value that it has in the pool, or in a newer file.\n"+
+			"To get the saved value instead, delete the key, and run this command again. "+
+			"That loses its present value, so first copy what you need of that to another key.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
 	hasLoss := len(r.LeftOut) > 0
 	for _, clause := range r.LeftOut {
