@@ -66,12 +66,15 @@ func TestFilesOfABackupAreLoadedTogetherAsFarAsTheyFit(t *testing.T) {
 	}
 	expect := func(memory int64, want ...int) {
 		t.Helper()
-		if got := inputs.Batches(memory); !slices.EqualFunc(got, want, func(batch Inputs, n int) bool { return len(batch) == n }) {
+		if got := inputs.Batches(t.Context(), memory); !slices.EqualFunc(got, want, func(batch Inputs, n int) bool { return len(batch) == n }) {
 			t.Errorf("%d bytes give %d batches, want those of %v files", memory, len(got), want)
 		}
 	}
 	expect(0, 1, 1, 1, 1, 1, 1)
 	expect(100, 2, 1, 1, 1, 1)
+	inputs[4].Path = offerRecords(t, stringRecord).file.Name()
+	inputs[4].memory = 1 << 30 // far more than its key takes
+	expect(1000, 3, 1, 2)
 	inputs[0].entry.MayHaveStrays = true
 	expect(0, 6)
 }

@@ -44,7 +44,7 @@ func (r *restore) preview(ctx context.Context) (*move.Strays, error) {
 	if !r.gate.IsGreeted() { // the proxy would look for each key in all files of a batch
 		r.memory = 0
 	}
-	r.batches = r.inputs.Batches(int64(r.memory))
+	r.flags.waitFor(ctx, "the check of the files", func(ctx context.Context) { r.batches = r.inputs.Batches(ctx, int64(r.memory)) })
 	found, err := r.copyAll(ctx, true)
 	if err == nil && !r.force {
 		err = checkRoom(found.Homes)

@@ -33,7 +33,8 @@ const restoreMethod = `# A backup is restored into an empty pool
 %s takes the median of %d alternating rounds. Half of the keys are strings of %d bytes, the others are small hashes,
 lists, sets, sorted sets and streams, and a third have a TTL. Ringmain's time is that of the whole command: it checks and loads the files,
 previews, copies, and waits for replicas and disks. For the comparison, one redis-cli for each node sends a prepared file with the same
-commands, all at once. The memory leaves out the local servers that load the files.
+commands, all at once. The memory leaves out the local servers that load the files. With too little free memory for all files at
+once, a restore loads each of them twice, and takes longer.
 
 | pool | keys | %s | %s | ratio | peak memory: command, proxy |
 |---|---|---|---|---|---|

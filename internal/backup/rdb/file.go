@@ -69,6 +69,9 @@ type Index struct {
 	Starts map[int]int64
 	// Keys includes those that have expired.
 	Keys int64
+	// Memory is a rough guess at what they take in a server, in bytes. It means nothing if HasModules is set.
+	Memory     int64
+	HasModules bool
 	// LongestString is the length of the longest value of that type, and LongestElement that of the longest part of another.
 	LongestString, LongestElement int64
 }
@@ -80,6 +83,8 @@ func (f *File) Index(ctx context.Context) (Index, error) {
 	s := f.Scanner()
 	for s.MoveTo(signatureBytes); ; {
 		for ctx.Err() == nil && s.Next() {
+			index.Memory += nodeCost + int64(len(s.Entry.Key)) + s.Entry.Memory
+			index.HasModules = index.HasModules || s.Entry.Class == Module
 			if index.Keys++; s.code == typeString {
 				index.LongestString = max(index.LongestString, s.Entry.longest)
 			} else {
