@@ -59,10 +59,10 @@ type unpacked struct {
 	said  string // output of the script that built it
 }
 
-// image builds the image once.
+// image builds the image once, as it is shipped. The flags for tests would leave libraries unoptimised, and so larger.
 var image = sync.OnceValues(func() (*unpacked, error) {
 	archive := filepath.Join(scratch, "ringmain.tar")
-	out, err := makeImage(root, archive, "IMAGE=registry.example/ringmain:test")
+	out, err := makeImage(root, archive, "IMAGE=registry.example/ringmain:test", "GOFLAGS=")
 	if err != nil {
 		return nil, err
 	}
