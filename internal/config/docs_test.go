@@ -159,7 +159,7 @@ func newPage(t *testing.T) *page {
 // readComments fills types and fields.
 func (p *page) readComments() {
 	var declarations []ast.Decl
-	for _, name := range []string{"config.go", "managed.go", "near.go", "pool.go", "quorum.go", "replicas.go", "topology.go", "raft.go", "zookeeper.go", "tracing.go"} {
+	for _, name := range []string{"config.go", "auth.go", "managed.go", "near.go", "pool.go", "quorum.go", "replicas.go", "topology.go", "raft.go", "zookeeper.go", "tracing.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			p.t.Fatal(err)

@@ -1,5 +1,11 @@
 package config
 
+import (
+	"fmt"
+	"reflect"
+	"slices"
+)
+
 // Moves is how keys move with their servers in a managed pool.
 type Moves struct {
 	// Keys is what happens to the keys that a change gives to other servers. `keep`: Ringmain copies them first. `forget`, only
@@ -18,6 +24,9 @@ type Moves struct {
 	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](moves.md#what-arrives), such as the compaction rules
 	// of time series. Otherwise, such a key ends the move.
 	AcceptLoss bool `yaml:"accept_loss"`
+	// KeepData is a list with the addresses of servers of a durable pool that keep all their keys when they leave it, such as the Redis that you
+	// move in from. Their keys do not move while other clients use them directly. Any other server is emptied when it leaves.
+	KeepData []string `yaml:"keep_data"`
 }
 
 const forget = "forget"
@@ -31,6 +40,11 @@ const MaxRate = 10_000_000
 
 // Forgets reports whether the keys that move are not copied.
 func (m *Moves) Forgets() bool { return m.Keys == forget }
+
+// KeepsData reports whether KeepData has an address, however it is spelled.
+func (m *Moves) KeepsData(address string) bool {
+	return slices.ContainsFunc(m.KeepData, func(kept string) bool { return NormalAddress(kept) == NormalAddress(address) })
+}
 
 // IsManaged reports whether Ringmain keeps markers on the pool's servers, and sweeps them. A Redis Cluster and embedded servers need
 // neither, even with `managed`.
@@ -90,8 +104,13 @@ func (v *validator) checkMoves(path string, p *Pool) {
 	case m.Forgets() && !p.Reroutes():
 		v.problem(path+".keys", "must be keep with on_node_down: %s: such a pool never gives up a key; for a cache, set on_node_down: reroute",
 			clip(p.OnNodeDown))
-	case *m != defaultMoves() && !p.Managed && !p.Reroutes():
+	case !reflect.DeepEqual(*m, defaultMoves()) && !p.Managed && !p.Reroutes():
 		v.problem(path, "is only allowed with managed: true: keys do not move with the servers of other pools; add that setting")
+	case len(m.KeepData) > 0 && (p.Setup() != "durable" || p.BySentinel()):
+		v.problem(path+".keep_data", "is only allowed in a durable pool that lists the addresses of its servers: leave it out")
+	}
+	for i, address := range m.KeepData {
+		v.serverAddress(fmt.Sprintf("%s.keep_data[%d]", path, i), address)
 	}
 }
 
