@@ -35,6 +35,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 		w.zoneWarnings(join("pools", name), c.Pools[name], &c.Topology)
 		w.machineWarnings(join("pools", name), c.Pools[name])
 		w.sharedWarnings(join("pools", name), c.Pools[name])
+		w.spreadWarnings(join("pools", name), c.Pools[name])
 	}
 	c.eachServerTLS(func(path string, t *PoolTLS) {
 		if t.Verify == VerifyNone {
