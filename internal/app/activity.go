@@ -30,7 +30,7 @@ func (a activity) Public() bool { return a.app.keysArePublic() }
 func (a *App) keysArePublic() bool {
 	cfg := a.cfg()
 	for _, l := range cfg.KeyListeners() {
-		if cfg.RequiresLogin(l) || l.Secure.ClientCAFile != "" || strings.HasPrefix(l.Address, "unix:") {
+		if cfg.RequiresLogin(l) || l.Secure.RequiresCertificate() || strings.HasPrefix(l.Address, "unix:") {
 			return false
 		}
 	}

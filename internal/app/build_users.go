@@ -35,8 +35,8 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		key, name := accountsKey(i, l), cmp.Or(l.Auth.Username, users.Default)
 		set := users.New(a.users[key])
 		if l.HasOwnLogin() {
-			set.Add(users.User{Name: name, OfSentinel: true}, l.Auth.Password.Reveal(), "")
-			followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password,
+			set.Add(users.User{Name: name, OfSentinel: true}, l.Auth.Password.Reveal(), l.Auth.PreviousPassword.Reveal())
+			followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password, Previous: l.Auth.PreviousPassword,
 				Changed: func(password, previous string) { set.SetPasswords(name, password, previous) }})
 		}
 		if l.AcceptUsers {

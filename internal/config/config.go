@@ -129,7 +129,16 @@ type ListenerTLS struct {
 	// ClientCAFile is a file with the certificates of one or more CAs. If you set it, clients need a certificate that
 	// one of these CAs has signed.
 	ClientCAFile string `yaml:"client_ca_file"`
+	// Optional also accepts clients without TLS on the same port, so that applications can switch one by one. These need no
+	// certificate, even with ClientCAFile. Remove it when `ringmain status` names no more of them.
+	Optional bool `yaml:"optional"`
 }
+
+// Required reports whether clients without TLS are refused.
+func (t ListenerTLS) Required() bool { return t.On && !t.Optional }
+
+// RequiresCertificate reports whether clients without a certificate are refused.
+func (t ListenerTLS) RequiresCertificate() bool { return t.ClientCAFile != "" && !t.Optional }
 
 func (t *ListenerTLS) turnOn() { t.On = true }
 

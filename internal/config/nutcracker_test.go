@@ -70,7 +70,7 @@ func TestImportedPoolKeepsItsSettings(t *testing.T) {
 	// string.
 	want := "modula" + "murmur" + "$$" + "0 true {500ms 1m 1m 30s} " +
 		"[{redis-1.example:6379 redis-1.example:6379  1 []} {one [::1]:6379  2 []} {10.0.0.1 10.0.0.1:11211  3 []} {sock unix:/run/redis.sock  4 []} {/run/other.sock: unix:/run/other.sock  1 []}] " +
-		"500 [{0.0.0.0:22121 standalone [] false { ***  } false   {false   } false}]" +
+		"500 [{0.0.0.0:22121 standalone [] false { ***   ***  } false   {false    false} false}]" +
 		" [{default ***   ***   admin []  }]"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -105,16 +105,16 @@ func (c *Config) readSecrets() *validator {
 	v.readToken(&c.Admin)
 	v.readHeaders(&c.Tracing)
 	for name, p := range c.Pools {
-		v.readSecret(join("pools", name)+".auth", p.Auth.source())
-		v.readSecret(join("pools", name)+".sentinel.auth", p.Sentinel.Auth.source())
+		v.readAuth(join("pools", name)+".auth", &p.Auth)
+		v.readAuth(join("pools", name)+".sentinel.auth", &p.Sentinel.Auth)
 	}
-	v.readSecret("topology.etcd.auth", c.Topology.Etcd.Auth.source())
-	v.readSecret("topology.zookeeper.auth", c.Topology.ZooKeeper.Auth.source())
+	v.readAuth("topology.etcd.auth", &c.Topology.Etcd.Auth)
+	v.readAuth("topology.zookeeper.auth", &c.Topology.ZooKeeper.Auth)
 	for name, q := range c.Quorums {
-		v.readSecret(join("quorums", name)+".auth", q.Auth.source())
+		v.readAuth(join("quorums", name)+".auth", &q.Auth)
 	}
 	for i := range c.Listeners {
-		v.readSecret(fmt.Sprintf("listeners[%d].auth", i), c.Listeners[i].Auth.source())
+		v.readAuth(fmt.Sprintf("listeners[%d].auth", i), &c.Listeners[i].Auth)
 	}
 	for i := range c.Users {
 		v.readSecret(fmt.Sprintf("users[%d]", i), c.Users[i].source())
@@ -203,7 +203,7 @@ func (s source) read() (key string, err error) {
 		if err != nil {
 			return s.key + "_file", err
 		}
-		*s.secret, *s.file = Secret{&text, *s.file}, ""
+		*s.secret, *s.file = Secret{text: &text, file: *s.file}, ""
 		return s.key + "_file", nil
 	case *s.env != "":
 		text := os.Getenv(*s.env)

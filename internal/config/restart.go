@@ -23,7 +23,7 @@ var refuges = regexp.MustCompile(`^pools\.[^.]+\.(managed|on_node_down|refuge_da
 
 // serverPasswords matches the paths of the passwords with which Ringmain logs in to servers. Config.ServerPasswords
 // returns these passwords.
-var serverPasswords = regexp.MustCompile(`\.auth\.password(_file|_env)?$`)
+var serverPasswords = regexp.MustCompile(`\.auth\.(previous_)?password(_file|_env)?$`)
 
 var (
 	// changeablePools matches the paths of settings that a reload can change in a pool while its connections stay open. For pools

@@ -124,7 +124,7 @@ func (v *validator) listeners(c *Config) {
 
 // isProtected reports whether clients of l need an account or a certificate.
 func (c *Config) isProtected(l Listener) bool {
-	return c.RequiresLogin(l) || l.Secure.ClientCAFile != ""
+	return c.RequiresLogin(l) || l.Secure.RequiresCertificate()
 }
 
 // listener checks the address of a listener. protected says whether its clients need an account or a certificate.
@@ -133,6 +133,8 @@ func (v *validator) listener(path string, l Listener, a address, protected bool)
 	case a.local():
 	case !a.ip.IsValid() && a.host != "":
 		v.problem(path, "must be an IP address or localhost, with a port, or unix:/path, is %q", clip(l.Address))
+	case !l.AllowOpen && !protected && l.Secure.ClientCAFile != "":
+		v.problem(path, "with tls.optional, other machines could connect to %q without a certificate: remove it, require a login, or set allow_open: true", clip(l.Address))
 	case !l.AllowOpen && !protected && l.IsSentinel():
 		v.problem(path, "other machines could ask %q for the addresses of the proxies without a login: set allow_open: true, as most Sentinel clients need, or set auth or tls.client_ca_file", clip(l.Address))
 	case !l.AllowOpen && !protected:

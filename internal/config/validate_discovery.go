@@ -37,7 +37,7 @@ func (v *validator) discovery(path string, p *Pool) {
 		v.problem(path+".sentinel.addresses", "must be 1 to %d with discovery: sentinel, are %d", maxSentinels, len(s.Addresses))
 	case p.BySentinel():
 		v.sentinels(path+".sentinel.addresses", s.Addresses)
-	case len(s.Addresses) > 0 || s.Auth.source().given() > 0 || s.Secure.On:
+	case len(s.Addresses) > 0 || s.Auth.source().given()+s.Auth.previousSource().given() > 0 || s.Secure.On:
 		v.problem(path+".sentinel", "is only allowed with discovery: sentinel")
 	}
 }

@@ -209,6 +209,7 @@ func (v *validator) auth(path string, a *Auth) {
 	case given == 0 && a.Username != "":
 		v.problem(path, "username requires password, password_file or password_env")
 	}
+	v.previousPassword(path, a)
 	if Size(len(a.Username)) > maxSecret {
 		v.problem(path+".username", "must be at most %v", maxSecret)
 	}

@@ -254,7 +254,7 @@ func (v *validator) quorumWarnings(c *Config, d *decoder) {
 		if !slices.ContainsFunc(patterns, func(p Pattern) bool { return p.Quorum == name }) && c.Topology.Quorum != name {
 			v.problem(path, "is used by no lock and no counter")
 		}
-		v.passwordWarning(path+".auth.password", q.Auth.Password, d)
+		v.authWarnings(path+".auth", &q.Auth, d)
 	}
 	for i, p := range patterns {
 		if before := slices.IndexFunc(patterns[:i], func(b Pattern) bool { return covers(b.Keys, p.Keys) }); before >= 0 {

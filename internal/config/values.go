@@ -151,6 +151,8 @@ type Secret struct {
 	text *string
 	// file is the path of the file that the text was read from, or "" if the text does not come from a file.
 	file string
+	// previous is the result of Previous, or nil.
+	previous *Secret
 }
 
 // NewSecret returns a secret with this text.
@@ -182,7 +184,8 @@ func (s Secret) Reread() (Secret, error) {
 	if err != nil {
 		return s, err
 	}
-	return Secret{&text, s.file}, nil
+	s.text = &text
+	return s, nil
 }
 
 const hidden = "***"

@@ -24,6 +24,8 @@ func (c *Config) warnings(d *decoder) []Problem {
 				clip(l.Address))
 		case !l.Secure.On:
 			w.problem(fmt.Sprintf("listeners[%d].address", i), "connections to %s are not encrypted, so others on the network can read passwords and data: set tls", clip(l.Address))
+		case l.Secure.Optional:
+			w.problem(fmt.Sprintf("listeners[%d].tls.optional", i), "%s also accepts connections that are not encrypted: remove this once all clients use TLS", clip(l.Address))
 		}
 	}
 	w.sentinelWarnings(c)
@@ -83,8 +85,8 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)
 	}
 	v.nearWarnings(path+".near_cache", p)
-	v.passwordWarning(path+".auth.password", p.Auth.Password, d)
-	v.passwordWarning(path+".sentinel.auth.password", p.Sentinel.Auth.Password, d)
+	v.authWarnings(path+".auth", &p.Auth, d)
+	v.authWarnings(path+".sentinel.auth", &p.Sentinel.Auth, d)
 }
 
 // passwordWarning warns about a password that is written in the configuration file itself.

@@ -16,7 +16,9 @@ type Login struct {
 	all           *Passwords
 	watchedSecret          // the current password, and the file that it comes from
 	changed       []func() // functions from OnChange; lock Passwords.mu to use this field
-	// known has the current password, followed by the earlier ones, the newest first.
+	// previous is the configured previous password, which may be empty.
+	previous watchedSecret
+	// known has the current password, followed by the configured previous one, and then by the earlier ones, the newest first.
 	known atomic.Pointer[[]string]
 	// rejected is the time when a server last rejected a password, in Unix nanoseconds.
 	rejected atomic.Int64
@@ -26,7 +28,7 @@ type Login struct {
 
 // maxKnown is the maximum number of passwords that Ringmain tries: the current one and two earlier ones. If an operator
 // first writes a wrong password to the file, and then the right one, some servers may still need the password that was
-// in the file before these two.
+// in the file before these two. A configured previous password is tried in addition.
 const maxKnown = 3
 
 // When a server rejects a password, the method Follow reads the password's file more often for the duration urgentTime.
@@ -35,14 +37,13 @@ const maxKnown = 3
 const urgentTime = 3 * time.Second
 
 // Of returns the login for a section of the configuration. path says which section, for example
-// "pools.main.auth". The first call for a section creates the login with the password s. Later calls ignore s.
+// "pools.main.auth". The first call for a section creates the login with the password s and s.Previous. Later calls ignore s.
 func (p *Passwords) Of(path string, s config.Secret) *Login {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l, ok := p.logins[path]
 	if !ok {
-		l = &Login{all: p, watchedSecret: watchedSecret{place: path, secret: s}}
-		l.known.Store(&[]string{s.Reveal()})
+		l = p.newLogin(path, s)
 		p.logins[path] = l
 	}
 	return l
@@ -53,12 +54,18 @@ func (p *Passwords) Of(path string, s config.Secret) *Login {
 func (p *Passwords) Draft(path string, s config.Secret) *Login {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l := &Login{all: p, watchedSecret: watchedSecret{place: path, secret: s}}
+	return p.newLogin(path, s)
+}
+
+// newLogin returns a login that also knows the passwords of the section's current one, if any. p.mu must be locked.
+func (p *Passwords) newLogin(path string, s config.Secret) *Login {
+	l := &Login{all: p, watchedSecret: watchedSecret{place: path, secret: s},
+		previous: watchedSecret{place: path + ".previous_password", secret: s.Previous()}}
 	l.known.Store(&[]string{s.Reveal()})
 	if former := p.logins[path]; former != nil {
 		l.known.Store(former.known.Load())
-		l.usePassword()
 	}
+	l.usePassword()
 	return l
 }
 
@@ -75,7 +82,7 @@ func (p *Passwords) Change(path string, s config.Secret) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.logins[path]; l != nil {
-		l.secret = s
+		l.secret, l.previous.secret = s, s.Previous()
 		l.usePassword()
 	}
 }
@@ -131,24 +138,29 @@ func (l *Login) rejectedLately() bool {
 	return time.Since(time.Unix(0, l.rejected.Load())) < urgentTime
 }
 
-// check reads the password's file again, if there is one. Passwords.mu must be locked.
+// check reads the files of both passwords again, if there are any. Passwords.mu must be locked.
 func (l *Login) check(log *slog.Logger) {
-	if l.watchedSecret.check(log) {
+	changed := l.watchedSecret.check(log)
+	if changed {
 		log.Info("password has changed: new connections to servers use it", "of", l.place)
+	}
+	if l.previous.check(log) || changed {
 		l.usePassword()
 	}
 }
 
-// usePassword is called when the secret has changed. It makes the new password the current one, and calls the functions
-// from OnChange. Passwords.mu must be locked.
+// usePassword is called when a secret has changed. It puts the configured passwords first, and calls the functions from OnChange
+// unless they already were. Passwords.mu must be locked.
 func (l *Login) usePassword() {
-	password, known := l.secret.Reveal(), *l.known.Load()
-	if password == known[0] {
+	configured, was := []string{l.secret.Reveal()}, *l.known.Load()
+	if previous := l.previous.secret.Reveal(); previous != "" && previous != configured[0] {
+		configured = append(configured, previous)
+	}
+	if slices.Equal(configured, was[:min(len(was), len(configured))]) {
 		return
 	}
-	former := slices.DeleteFunc(slices.Clone(known), func(p string) bool { return p == password })
-	known = append([]string{password}, former...)
-	known = known[:min(len(known), maxKnown)]
+	former := slices.DeleteFunc(slices.Clone(was), func(p string) bool { return slices.Contains(configured, p) })
+	known := append(configured, former[:min(len(former), maxKnown-1)]...)
 	l.formerLogged.Store(false)
 	l.known.Store(&known)
 	for _, f := range l.changed {

@@ -31,7 +31,7 @@ func Client(cfg *config.Config, name string, server int) (*redis.Client, error) 
 	q := cfg.Quorums[name]
 	address := q.Nodes[server]
 	t := health.Target{
-		Username: q.Auth.Username, Password: q.Auth.Password.Reveal, Timeout: time.Duration(q.Timeouts.Connect),
+		Username: q.Auth.Username, Password: q.Auth.Password.Reveal, NextPassword: q.Auth.NextPassword, Timeout: time.Duration(q.Timeouts.Connect),
 	}
 	t.Network, t.Address = health.SplitAddress(address)
 	if q.Secure.On {

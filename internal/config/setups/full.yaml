@@ -32,6 +32,12 @@ listeners:
       password_file:
       # An environment variable with the password.
       password_env:
+      # A second valid password, during a rotation. Give at most one of the three.
+      previous_password:
+      # A file with the previous password.
+      previous_password_file:
+      # An environment variable with the previous password.
+      previous_password_env:
     # The host:port that cluster and Sentinel clients are told to connect to, if they come
     # through a port mapping or a load balancer. If empty, it is the address at which they
     # were accepted.
@@ -46,6 +52,8 @@ listeners:
     #   cert_file: /etc/ringmain/server.crt
     #   key_file: /etc/ringmain/server.key
     #   client_ca_file: /etc/ringmain/clients-ca.crt
+    #   # true also accepts clients without TLS, while the applications switch.
+    #   optional: false
 
     # true lets other machines connect without a login. With false, a listener needs users or
     # tls.client_ca_file, unless its address is a loopback address.
@@ -207,6 +215,9 @@ pools:
     #     password:
     #     password_file:
     #     password_env:
+    #     previous_password:
+    #     previous_password_file:
+    #     previous_password_env:
     #   # The encryption of the connections to the sentinels, as in tls below.
     #   tls:
     #     ca_file:
@@ -375,6 +386,12 @@ pools:
       password_file:
       # The name of an environment variable with the password.
       password_env:
+      # Tried if the password is rejected, during a rotation. Give at most one of the three.
+      previous_password:
+      # A file with the previous password.
+      previous_password_file:
+      # An environment variable with the previous password.
+      previous_password_env:
     # Encrypts the connections to the servers, with TLS 1.2 or later: remove `# ` (with the
     # space) from the lines below, and delete those that you do not need. `tls: {}` is enough
     # if the system trusts the CA of the servers. The files are in PEM format, and are read
@@ -420,6 +437,9 @@ pools:
 #       password:
 #       password_file:
 #       password_env:
+#       previous_password:
+#       previous_password_file:
+#       previous_password_env:
 #     # Encrypts the connections to the servers, as in a pool.
 #     # tls:
 #     #   ca_file: /etc/ringmain/redis-ca.crt
@@ -515,6 +535,12 @@ topology:
       password_file:
       # The name of an environment variable with the password.
       password_env:
+      # Tried if the password is rejected, during a rotation. Give at most one of the three.
+      previous_password:
+      # A file with the previous password.
+      previous_password_file:
+      # An environment variable with the previous password.
+      previous_password_env:
     # Encrypts the connections: remove `# ` (with the space) from the lines below.
     # tls:
     #   ca_file: /etc/ringmain/etcd-ca.crt
@@ -561,6 +587,12 @@ topology:
       password_file:
       # The name of an environment variable with the password.
       password_env:
+      # Tried if the password is rejected, during a rotation. Give at most one of the three.
+      previous_password:
+      # A file with the previous password.
+      previous_password_file:
+      # An environment variable with the previous password.
+      previous_password_env:
     # Encrypts the connections: remove `# ` (with the space) from the lines below.
     # tls:
     #   ca_file: /etc/ringmain/zookeeper-ca.crt
