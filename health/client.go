@@ -35,6 +35,8 @@ type Target struct {
 	NameSuffix func() string
 	// TLS returns the TLS configuration for a new connection. If connections do not use TLS, it is nil.
 	TLS func() *tls.Config
+	// If OptionalTLS is set, a connection only uses TLS if the server does not answer in plain text.
+	OptionalTLS bool
 	// Resolved is called with the addresses of a host name before each connection, in the order in which they are tried. Any goroutine
 	// may call it. It can be nil.
 	Resolved func([]netip.Addr)
@@ -101,6 +103,9 @@ func (t *Target) dial(ctx context.Context) (net.Conn, error) { return t.dialWith
 
 // dialWithin is dial with another limit for the whole of it, including the TLS handshake. The socket still has t.Timeout.
 func (t *Target) dialWithin(ctx context.Context, limit time.Duration) (net.Conn, error) {
+	if t.OptionalTLS && t.TLS != nil {
+		return t.dialEither(ctx, limit)
+	}
 	forSocket := ctx
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc

@@ -1,6 +1,8 @@
 package app
 
 import (
+	"strings"
+
 	"ringmain/internal/admin/preview"
 	"ringmain/proxy/scripts"
 )
@@ -22,6 +24,9 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	p.Refused = append(p.Refused, a.pools.RefusedNow(next)...)
+	if err := a.pools.LostServers(a.reloading.checking, next); err != nil {
+		p.Refused = append(p.Refused, strings.Split(err.Error(), "\n")...)
+	}
 	p.AddCosts(a.costs(next), a.keysArePublic())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)

@@ -67,7 +67,7 @@ func childOptions(primary *Options, address string, facts *Facts, fence *Fence) 
 	return &Options{
 		Pool: primary.Pool, Address: address, Dial: primary.Dial, ClientName: primary.ClientName,
 		Connect: primary.Connect, Request: primary.Request, Slow: primary.Slow, Backoff: linkBackoff,
-		Username: primary.Username, Password: primary.Password, NextPassword: primary.NextPassword,
+		Username: primary.Username, Password: primary.Password, NextPassword: primary.NextPassword, OwnAccount: primary.OwnAccount,
 		PasswordInFile: primary.PasswordInFile, Queue: primary.Queue, Zone: primary.Zone, ZoneOf: primary.ZoneOf,
 		Facts: facts, Fence: fence, Rand: primary.Rand, Log: primary.Log, forReplica: true,
 	}

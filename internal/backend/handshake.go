@@ -2,7 +2,6 @@ package backend
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +72,7 @@ func (c *Conn) beginHandshake() {
 	h := &c.handshake
 	h.id, h.runID, h.reply, h.steps, h.next = 0, "", h.reply[:0], nil, 0
 	h.login, h.pushes = login{}, false
-	c.logIn(c.server.opt.password())
+	c.logIn(c.account().password())
 }
 
 // logIn sends the first commands of the handshake, with the given password. If the server rejects this password, logIn is
@@ -97,9 +96,9 @@ func (c *Conn) logIn(password string) {
 func (c *Conn) firstSteps(password string) (steps []step) {
 	opt := c.server.opt
 	if c.protocol == 3 {
-		steps = append(steps, step{opt.helloArgs(password), required("HELLO 3", '%')})
+		steps = append(steps, step{c.account().helloArgs(password), required("HELLO 3", '%')})
 	} else {
-		steps = append(opt.authSteps(password), c.askForPushes(password)...)
+		steps = append(c.account().authSteps(password), c.askForPushes(password)...)
 	}
 	if opt.Primary && !c.control {
 		steps = append(steps, step{[]string{"ROLE"}, c.readRole})
@@ -137,32 +136,6 @@ func (c *Conn) checkProcess() error {
 		return errOtherProcess
 	}
 	return nil
-}
-
-func (o *Options) password() string {
-	if o.Password == nil {
-		return ""
-	}
-	return o.Password()
-}
-
-// authSteps returns the login of a connection with protocol 2, if it needs one.
-func (o *Options) authSteps(password string) []step {
-	switch {
-	case password == "":
-		return nil
-	case o.Username == "":
-		return []step{{[]string{"AUTH", password}, required("AUTH", '+')}}
-	}
-	return []step{{[]string{"AUTH", o.Username, password}, required("AUTH", '+')}}
-}
-
-func (o *Options) helloArgs(password string) []string {
-	args := []string{"HELLO", "3"}
-	if password != "" {
-		args = append(args, "AUTH", cmp.Or(o.Username, "default"), password)
-	}
-	return args
 }
 
 // sendSteps sends the commands of all steps at once. Later, handshakePiece checks their replies one after the other.

@@ -37,7 +37,7 @@ func isRejection(err error) bool {
 // passwordInterval, because the file with the password may be changing at this moment. In the meantime, requests stay in
 // c.backlog. If retryLogin returns false, it will not try again, and the handshake has failed with err.
 func (c *Conn) retryLogin(err error) bool {
-	h, next := &c.handshake, c.server.opt.NextPassword
+	h, next := &c.handshake, c.account().NextPassword
 	if next == nil {
 		return false
 	}
@@ -57,7 +57,7 @@ func (c *Conn) retryLogin(err error) bool {
 // retryLoginLater waits for passwordInterval. Then it logs in again if Ringmain now knows another password. If not, the
 // handshake has failed with err.
 func (c *Conn) retryLoginLater(err error) {
-	conn, next := c.conn, c.server.opt.NextPassword
+	conn, next := c.conn, c.account().NextPassword
 	c.server.loop.After(passwordInterval, func() {
 		if c.state != handshaking || c.conn != conn {
 			return
@@ -77,7 +77,7 @@ func (c *Conn) retryLoginLater(err error) {
 func (c *Conn) dialWithPassword(at time.Duration) {
 	s := c.server
 	wait := at - s.loop.Elapsed()
-	if wait <= 0 || !slices.Contains(c.handshake.login.tried, s.opt.password()) {
+	if wait <= 0 || !slices.Contains(c.handshake.login.tried, s.password()) {
 		c.dial()
 		return
 	}

@@ -38,7 +38,7 @@ func (c *Conn) loggedIn() {
 	if l.current = l.tried[len(l.tried)-1]; l.current == "" {
 		return
 	}
-	if s.renewal.accepted = l.current; !s.renewal.runs && s.opt.NextPassword != nil {
+	if s.renewal.accepted = l.current; !s.renewal.runs && c.account().NextPassword != nil {
 		s.renewal.runs = true
 		s.loop.After(renewInterval, s.renewLogins)
 	}
@@ -50,14 +50,14 @@ func (s *Server) renewLogins() {
 		return
 	}
 	s.loop.After(renewInterval, s.renewLogins)
-	r, password, now := &s.renewal, s.opt.password(), s.loop.Elapsed()
+	r, password, now := &s.renewal, s.password(), s.loop.Elapsed()
 	if r.scout != nil && (r.accepted == password || now-r.scoutAt > max(scoutPause, s.opt.Connect)) {
 		r.scout.stop(reasonStopping)
 		r.scout = nil
 	}
 	s.eachConn(func(c *Conn) {
 		switch {
-		case c.state != ready || c.handshake.login.current == password || password == "" || !c.mayLogIn():
+		case c.state != ready || !c.atCurrentAddress() || c.handshake.login.current == password || password == "" || !c.mayLogIn():
 		case r.accepted == password && c.dedicated != nil && c.dedicated.Blocked():
 			c.dedicated.interrupt()
 		case r.accepted == password:
@@ -82,13 +82,13 @@ func (c *Conn) mayLogIn() bool {
 func (c *Conn) logInAgain() {
 	s := c.server
 	c.handshake.login.current = s.renewal.accepted
-	c.send(&entry{to: discard{}, internal: true, slow: c.pubSub != nil}, resp.AppendCommand(nil, s.opt.authSteps(s.renewal.accepted)[0].args...))
+	c.send(&entry{to: discard{}, internal: true, slow: c.pubSub != nil}, resp.AppendCommand(nil, c.account().authSteps(s.renewal.accepted)[0].args...))
 }
 
 // askForPushes returns the step that lets a connection for subscriptions log in again: a subscriber may only send AUTH in RESP3. Only a
 // password in a file can change, so other logins do without.
 func (c *Conn) askForPushes(password string) []step {
-	if c.pubSub == nil || c.protocol == 3 || password == "" || !c.server.opt.PasswordInFile {
+	if c.pubSub == nil || c.protocol == 3 || password == "" || !c.account().PasswordInFile {
 		return nil
 	}
 	return []step{{[]string{"HELLO", "3"}, func(reply []byte) error {
@@ -98,7 +98,7 @@ func (c *Conn) askForPushes(password string) []step {
 }
 
 // Renews reports whether the connection may have to log in again, so that a blocking request should have a Resumer.
-func (d *Dedicated) Renews() bool { return d.conn.server.opt.password() != "" }
+func (d *Dedicated) Renews() bool { return d.conn.server.password() != "" }
 
 // interrupt ends the blocking request if it can be resumed.
 func (d *Dedicated) interrupt() {

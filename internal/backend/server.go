@@ -59,7 +59,7 @@ type Options struct {
 	// If Primary is set, each handshake checks with ROLE that the server is a primary.
 	Primary bool
 	// If Dial is not nil, Ringmain calls it instead of the loop's method Dial. This is needed for TLS.
-	Dial func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
+	Dial DialFunc
 	// Connect is the timeout for dialling and the handshake together. It grows while handshakes are slow, see attempt.go.
 	Connect time.Duration
 	// Request is the timeout for replies to ordinary commands, counted from Send. Slow is the timeout for commands that can
@@ -76,6 +76,8 @@ type Options struct {
 	NextPassword func(rejected []string) (string, bool)
 	// PasswordInFile is set if the password can be a token that expires.
 	PasswordInFile bool
+	// OwnAccount, if not nil, returns the account of an address for which the four fields above do not apply. It must not block.
+	OwnAccount func(address string) (Account, bool)
 	// ClientName is the name of the connections on the server (CLIENT SETNAME).
 	ClientName string
 	// Backoff limits the pauses between attempts to connect. The zero value stands for the limits minBackoff and

@@ -66,12 +66,37 @@ func (c *witnessConn) Opened(conn ioloop.Conn, err error) {
 	case c.closed:
 		conn.Abort()
 	default:
-		s := c.w.s
 		c.conn = conn
-		c.send(s.opt.authSteps(s.opt.password())...)
-		c.send(step{[]string{"CLIENT", "SETNAME", s.connName()}, func([]byte) error { return nil }},
-			step{[]string{"INFO", "server"}, c.readRunID})
+		account := c.w.s.opt.AccountAt(c.w.address)
+		c.logIn(account, []string{account.password()})
 	}
+}
+
+// logIn sends the first commands, with the last of the passwords. The server has rejected the others.
+func (c *witnessConn) logIn(account Account, passwords []string) {
+	repeated := false
+	for _, auth := range account.authSteps(passwords[len(passwords)-1]) {
+		c.send(step{auth.args, func(reply []byte) error {
+			err := auth.answer(reply)
+			if !isRejection(err) || account.NextPassword == nil {
+				return err
+			}
+			next, ok := account.NextPassword(passwords)
+			if !ok {
+				return err
+			}
+			repeated = true
+			c.logIn(account, append(passwords, next))
+			return nil
+		}})
+	}
+	c.send(step{[]string{"CLIENT", "SETNAME", c.w.s.connName()}, func([]byte) error { return nil }},
+		step{[]string{"INFO", "server"}, func(reply []byte) error {
+			if repeated {
+				return nil
+			}
+			return c.readRunID(reply)
+		}})
 }
 
 func (c *witnessConn) send(steps ...step) {

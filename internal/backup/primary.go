@@ -62,12 +62,24 @@ func connect(ctx context.Context, target health.Target) (*primary, error) {
 	}
 	p := &primary{conn: conn, in: bufio.NewReaderSize(patientReader{conn}, bufferSize), username: target.Username}
 	p.release = context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if err := p.logIn(target.Password()); err != nil {
+	tried := []string{target.Password()}
+	err = p.logIn(tried[0])
+	for errors.Is(err, errLogin) && target.NextPassword != nil {
+		next, ok := target.NextPassword(tried)
+		if !ok {
+			break
+		}
+		tried = append(tried, next)
+		err = p.logIn(next)
+	}
+	if err != nil {
 		p.close()
 		return nil, err
 	}
 	return p, nil
 }
+
+var errLogin error = lasting{errors.New("it refuses the pool's login: check auth in the configuration")}
 
 func (p *primary) logIn(password string) (err error) {
 	switch {
@@ -77,7 +89,7 @@ func (p *primary) logIn(password string) (err error) {
 		_, err = p.do("AUTH", password)
 	}
 	if r, refused := errors.AsType[refusal](err); refused && (r.has("WRONGPASS") || resp.IsUnsupported(string(r))) {
-		return lasting{errors.New("it refuses the pool's login: check auth in the configuration")} // the reply may repeat the password
+		return errLogin // the reply may repeat the password
 	}
 	if err != nil {
 		return err

@@ -145,6 +145,7 @@ func (c *Config) eachServerTLS(f func(path string, t *PoolTLS)) {
 	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
 		visit(join("pools", name), &c.Pools[name].Secure)
 		visit(join("pools", name)+".sentinel", &c.Pools[name].Sentinel.Secure)
+		c.Pools[name].eachAccess(join("pools", name), func(path string, s *ServerAccess) { visit(path, &s.Secure) })
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Quorums)) {
 		visit(join("quorums", name), &c.Quorums[name].Secure)

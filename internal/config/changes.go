@@ -100,6 +100,9 @@ func (d *differ) compareValues(path string, before, after reflect.Value) {
 // compareFields compares all fields that have a configuration key (a yaml tag), and also the secrets that were read from a
 // file or a variable, such as Admin.Token.
 func (d *differ) compareFields(path string, before, after reflect.Value) {
+	if s, ok := before.Interface().(ServerAccess); ok {
+		d.add(path, s.ownSections(), after.Interface().(ServerAccess).ownSections())
+	}
 	for i := range before.NumField() {
 		field, a, b := before.Type().Field(i), before.Field(i), after.Field(i)
 		key := field.Tag.Get("yaml")
@@ -271,6 +274,8 @@ func identity(element any) string {
 		return e.Name
 	case Node:
 		return e.name()
+	case ServerAccess:
+		return e.Address
 	case Zone:
 		return e.Name
 	case Route:
@@ -316,6 +321,8 @@ func describe(element any) string {
 			text += ", replicas: [" + strings.Join(e.Replicas, ", ") + "]"
 		}
 		return text
+	case ServerAccess:
+		return e.ownSections()
 	case Zone:
 		return Count(len(e.Servers), "server")
 	case Route:

@@ -159,7 +159,7 @@ func newPage(t *testing.T) *page {
 // readComments fills types and fields.
 func (p *page) readComments() {
 	var declarations []ast.Decl
-	for _, name := range []string{"config.go", "auth.go", "managed.go", "near.go", "pool.go", "quorum.go", "replicas.go", "topology.go", "raft.go", "zookeeper.go", "tracing.go"} {
+	for _, name := range []string{"config.go", "auth.go", "managed.go", "near.go", "pool.go", "pool_access.go", "quorum.go", "replicas.go", "topology.go", "raft.go", "zookeeper.go", "tracing.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			p.t.Fatal(err)
@@ -195,6 +195,7 @@ func (p *page) findRequired() {
 	n := Node{}
 	n.setDefaults()
 	bare.Pools["NAME"].Nodes = []Node{n}
+	bare.Pools["NAME"].Addresses = []ServerAccess{{}}
 	bare.Quorums = map[string]*Quorum{"NAME": DefaultQuorum()}
 	bare.Locks, bare.Counters = []Lock{DefaultLock()}, []Counter{DefaultCounter()}
 	for _, c := range []*Config{Default(), bare} {

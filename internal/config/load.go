@@ -61,6 +61,7 @@ func parse(name string, data []byte, root fs.FS) (*Config, error) {
 
 // finish validates and resolves a configuration that d has decoded.
 func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
+	d.findOwnSections(c)
 	d.readURLs(c)
 	d.waitForFailovers(c)
 	if d.gaveUp() { // no further error would be shown, so save the time for the checks

@@ -97,6 +97,8 @@ type Pool struct {
 	// Auth is the account with which Ringmain logs in to the servers.
 	Auth   Auth    `yaml:"auth"`
 	Secure PoolTLS `yaml:"tls"`
+	// Addresses are up to 100 servers with an `auth` or `tls` of their own. This is only for `discovery: static`.
+	Addresses []ServerAccess `yaml:"addresses"`
 }
 
 // Hedge is what happens to late reads: Ringmain also sends them to another replica, and the client gets the first reply.
@@ -135,7 +137,13 @@ type PoolTLS struct {
 	// in CAFile or signed by a certificate there, which pins a self-signed certificate. `none`: nothing, so that others on the
 	// network can pose as the server.
 	Verify string `yaml:"verify"`
+	// Optional lets each server use either TLS or plain text on its port, and switch while it runs. Set it only while you turn TLS on or
+	// off, because others on the network can pose as a plain server. It is only for the servers of a pool, and not for a Redis Cluster.
+	Optional bool `yaml:"optional"`
 }
+
+// Required reports whether all connections use TLS.
+func (t PoolTLS) Required() bool { return t.On && !t.Optional }
 
 func (t *PoolTLS) turnOn() { t.On = true }
 

@@ -107,6 +107,7 @@ func (c *Config) readSecrets() *validator {
 	for name, p := range c.Pools {
 		v.readAuth(join("pools", name)+".auth", &p.Auth)
 		v.readAuth(join("pools", name)+".sentinel.auth", &p.Sentinel.Auth)
+		p.eachAccess(join("pools", name), func(path string, s *ServerAccess) { v.readAuth(path+".auth", &s.Auth) })
 	}
 	v.readAuth("topology.etcd.auth", &c.Topology.Etcd.Auth)
 	v.readAuth("topology.zookeeper.auth", &c.Topology.ZooKeeper.Auth)

@@ -100,6 +100,8 @@ func poolOf(change Change) string {
 func (c *Config) changesInPlace(next *Config, change Change) bool {
 	before, after := c.Pools[poolOf(change)], next.Pools[poolOf(change)]
 	switch {
+	case strings.HasPrefix(change.Path, "pools."+poolOf(change)+".addresses["):
+		return keepsConnections(before, after)
 	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
 		return true
 	case c.onlyChangesWaiting(next, change), zoneSettings.MatchString(change.Path):
@@ -233,6 +235,11 @@ func (c *Config) ServerPasswords() map[string]Secret {
 	all := map[string]Secret{"topology.etcd.auth": c.Topology.Etcd.Auth.Password, "topology.zookeeper.auth": c.Topology.ZooKeeper.Auth.Password}
 	for name, p := range c.Pools {
 		all["pools."+name+".auth"], all["pools."+name+".sentinel.auth"] = p.Auth.Password, p.Sentinel.Auth.Password
+		for _, s := range p.Addresses {
+			if s.OwnAuth {
+				all[s.Path(name)+".auth"] = s.Auth.Password
+			}
+		}
 	}
 	for name, q := range c.Quorums {
 		all["quorums."+name+".auth"] = q.Auth.Password

@@ -51,6 +51,9 @@ func treeOf(v reflect.Value) any {
 				all[key] = treeOf(field)
 			}
 		}
+		if s, ok := v.Interface().(ServerAccess); ok {
+			return s.tree(all)
+		}
 		return all
 	}
 	return v.Interface()

@@ -228,19 +228,27 @@ func (d *decoder) conflict(g *urlGroup, u *serverURL) error {
 	case g.database != nil && setsDatabase && u.database != *g.database:
 		return fmt.Errorf("the URL has another database than %s.database: remove one of them", g.path)
 	case u.username != first.username || u.password != first.password:
-		return fmt.Errorf("the URL has another login than the first one, but a %s has one login: create the same account on all its servers", g.kind)
+		return fmt.Errorf("the URL has another login than the first one, but a %s has one login: create the same account on all its servers%s", g.kind, g.orOwn("auth"))
 	case u.secure != first.secure:
-		return fmt.Errorf("the URL has another scheme than the first one: use TLS for all servers of the %s, or for none", g.kind)
+		return fmt.Errorf("the URL has another scheme than the first one: use TLS for all servers of the %s, or for none%s", g.kind, g.orOwn("tls"))
 	case g.database != nil && u.database != first.database:
 		return errors.New("the URL has another database than the first one: use the same number on all servers of the pool")
 	}
 	return nil
 }
 
+// orOwn returns the end of the advice for a server that needs a section of its own.
+func (g *urlGroup) orOwn(section string) string {
+	if g.kind != "pool" {
+		return ""
+	}
+	return fmt.Sprintf("; or, in a file, write this one as host:port, and give it its own %s in the pool's addresses", section)
+}
+
 // tlsConflict is like conflict, for what the parameters of a URL say about TLS.
 func (g *urlGroup) tlsConflict(asked *PoolTLS) error {
 	if g.first != nil && asked.withoutDefault() != g.tls {
-		return fmt.Errorf("the URL has other parameters for TLS than the first one: use the same on all servers of the %s", g.kind)
+		return fmt.Errorf("the URL has other parameters for TLS than the first one: use the same on all servers of the %s%s", g.kind, g.orOwn("tls"))
 	}
 	texts, written := asked.tlsTexts(), g.secure.tlsTexts()
 	for _, key := range slices.Sorted(maps.Keys(texts)) {

@@ -83,9 +83,7 @@ func (v *validator) pool(path string, p *Pool) {
 	if p.Embedded != 0 && p.Auth.source().given() == 1 {
 		v.problem(path+".auth", embeddedHasNoPassword)
 	}
-	v.serverTLS(path+".tls", &p.Secure, p.Embedded != 0, slices.IndexFunc(p.Nodes, func(n Node) bool {
-		return isUnix(n.Address) || slices.ContainsFunc(n.Replicas, isUnix)
-	}))
+	v.poolAccess(path, p)
 }
 
 // health checks the settings for the health checks of a pool.
@@ -174,9 +172,17 @@ func (v *validator) serverAddress(path, text string) {
 // isUnix reports whether an address is the path of a Unix socket.
 func isUnix(address string) bool { return strings.HasPrefix(address, unixPrefix) }
 
-// serverTLS checks the TLS settings for connections to servers. onUnix is the index of a server with a Unix
-// socket, or -1 if there is none.
+// serverTLS is tlsSettings for all servers but those of a pool.
 func (v *validator) serverTLS(path string, t *PoolTLS, embedded bool, onUnix int) {
+	v.tlsSettings(path, t, embedded, onUnix)
+	if t.Optional {
+		v.problem(path+".optional", "is only for listeners and the servers of a pool: leave it out")
+	}
+}
+
+// tlsSettings checks the TLS settings for connections to servers. onUnix is the index of a server with a Unix
+// socket, or -1 if there is none.
+func (v *validator) tlsSettings(path string, t *PoolTLS, embedded bool, onUnix int) {
 	switch {
 	case !t.On:
 		return

@@ -40,6 +40,9 @@ func (c *Config) warnings(d *decoder) []Problem {
 		w.spreadWarnings(join("pools", name), c.Pools[name])
 	}
 	c.eachServerTLS(func(path string, t *PoolTLS) {
+		if t.Optional {
+			w.problem(path+".optional", "is meant for a transition, because others on the network can pose as a server without TLS, and read passwords and data: remove it once all servers have switched")
+		}
 		if t.Verify == VerifyNone {
 			w.problem(path+".verify", "is none, so others on the network can pose as the server, and read passwords and data: put its certificate into ca_file, and set verify: ca")
 		}
@@ -84,6 +87,7 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 	case n == 0 && p.Reads != "primary" && !p.ByCluster() && !p.BySentinel():
 		v.problem(path+".reads", "%s has no effect: no node has replicas", p.Reads)
 	}
+	v.accessWarnings(path, p, d)
 	v.nearWarnings(path+".near_cache", p)
 	v.authWarnings(path+".auth", &p.Auth, d)
 	v.authWarnings(path+".sentinel.auth", &p.Sentinel.Auth, d)

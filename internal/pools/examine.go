@@ -77,6 +77,9 @@ func Examine(ctx context.Context, cfg *config.Config) []Examined {
 			p.noteDumps(ctx, list)
 		}
 		p.noteRisks(ctx, list)
+		if cfg.Topology.Shared() && p.Config().IsManaged() {
+			list = append(list, p.examinePlanned(ctx)...)
+		}
 		found[i] = list
 	})
 	return slices.Concat(found...)
@@ -176,9 +179,10 @@ func examineFailover(ctx context.Context, a *direct.Access, e *Examined) (proble
 
 // shakeHands connects like an event loop, and returns the server's version. The text of an error is a clause about the server.
 func shakeHands(ctx context.Context, loop ioloop.Loop, a *direct.Access, e *Examined) (version string, _ error) {
-	cfg := a.Config
+	cfg, account := a.Config, a.At(e.Address).Account()
 	opt := &backend.Options{
-		Pool: e.Pool, Name: e.Address, Address: e.Address, Dial: dialer(a), Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal, ClientName: a.ClientName,
+		Pool: e.Pool, Name: e.Address, Address: e.Address, Dial: dialer(a), ClientName: a.ClientName,
+		Username: account.Username, Password: account.Password, NextPassword: account.NextPassword,
 		Cluster: cfg.ByCluster(), Replica: cfg.ByCluster() && e.IsReplica, Primary: cfg.BySentinel() && !e.IsReplica, FailAtOnce: true,
 		Connect: time.Duration(cfg.Timeouts.Connect), Request: time.Duration(max(cfg.Timeouts.Connect, cfg.Timeouts.Request)),
 		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.Float64, Log: slog.New(slog.DiscardHandler),

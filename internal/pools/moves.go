@@ -152,8 +152,8 @@ func (o *operator) SteerMove(ctx context.Context, pool string, order move.Order)
 
 // wayTo returns how a copier connects to a server of a pool.
 func wayTo(a *direct.Access, address, name string) move.Way {
-	t := a.Config.Timeouts
-	return move.Way{Address: address, Name: name, Dial: dialer(a), Username: a.Config.Auth.Username, Password: a.Target(address).Password,
+	t, account := a.Config.Timeouts, a.At(address).Account()
+	return move.Way{Address: address, Name: name, Dial: dialer(a), Username: account.Username, Password: account.Password, NextPassword: account.NextPassword,
 		Connect: time.Duration(t.Connect), Reply: time.Duration(t.Slow)}
 }
 

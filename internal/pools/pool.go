@@ -1,20 +1,18 @@
 package pools
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/layout"
@@ -63,8 +61,7 @@ type pool struct {
 	hasDissenters atomic.Bool              // see logDissenters
 }
 
-// loginPath and sentinelLoginPath return the paths of the configuration sections with a pool's logins.
-func loginPath(pool string) string         { return "pools." + pool + ".auth" }
+// sentinelLoginPath returns the path of the configuration section with the login to a pool's sentinels.
 func sentinelLoginPath(pool string) string { return "pools." + pool + ".sentinel.auth" }
 
 // maxSpares is the maximum number of spare connections for each shared connection to a server.
@@ -78,7 +75,8 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 		return nil, err
 	}
 	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation}
-	a.Login, a.ClientName = all.passwords.Draft(loginPath(name), cfg.Auth.Password), p.connName
+	a = a.WithLogins(all.passwords.Draft)
+	a.ClientName = p.connName
 	if cfg.IsManaged() {
 		a.ClientName = remote.NamePrefix + remote.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
 	}
@@ -133,30 +131,9 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 	}
 	opt.ClientName += p.label(l, slot).String()
 	opt.Facts.SetIdleTimeout(backend.MinIdleTimeout)
-	opt.Dial = dialer(a)
+	opt.Dial, opt.OwnAccount = p.dial, p.ownAccount
 	p.source.complete(opt, l.IsReplica(slot))
 	return opt
-}
-
-// dialer returns the value for backend.Options.Dial.
-func dialer(a *direct.Access) dialFunc {
-	if a.Primaries != nil {
-		return throughSentinels(a, hostDialer(a))
-	}
-	return hostDialer(a)
-}
-
-// hostDialer is dialer for ordinary addresses.
-func hostDialer(a *direct.Access) dialFunc {
-	switch through := a.Config.Through; {
-	case a.Certificates != nil:
-		return a.Certificates.Dialer(&a.Config.Secure)
-	case through != nil:
-		return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
-			loop.Dial(cmp.Or(through[address], address), timeout, h)
-		}
-	}
-	return nil
 }
 
 // place is called when the pipeline has planned the pool.
@@ -183,14 +160,9 @@ func (p *pool) open(from rerouting.Handover, former *pool) {
 
 // start is called when the event loops have got the pool. It starts all that runs beside it.
 func (p *pool) start() {
-	login := p.access.Load().Login
-	login.Use()
-	login.OnChange(func() { // ask again soon, because servers may accept the new password
-		for slot := range p.Options {
-			p.checks.monitor.Suspect(slot, false)
-		}
-		p.source.soon()
-	})
+	for _, login := range p.access.Load().Logins() {
+		p.useLogin(login)
+	}
 	if p.sidecar != nil {
 		p.checks.tellAll(p.watching.ctx)
 	}
@@ -264,14 +236,18 @@ func (p *pool) Join(s *layout.Step) {
 	}
 }
 
-// configure gives a pool that stays the settings of a new configuration.
-func (p *pool) configure(cfg *config.Pool) {
-	a := *p.access.Load()
-	old := a.Config
-	a.Config = cfg
-	p.access.Store(&a)
-	if old.Health != cfg.Health || old.Timeouts != cfg.Timeouts || old.Auth.Username != cfg.Auth.Username {
+// configure gives a pool that stays the settings of a new configuration. a is from admitAddresses.
+func (p *pool) configure(a *direct.Access) {
+	old, cfg := p.access.Swap(a).Config, a.Config
+	sameEntries := slices.EqualFunc(old.Addresses, cfg.Addresses, config.ServerAccess.SameButForPasswords)
+	if old.Health != cfg.Health || old.Timeouts != cfg.Timeouts || old.Auth.Username != cfg.Auth.Username || !sameEntries {
 		p.checks.configure(p.watching.ctx)
+	}
+	if !sameEntries {
+		select {
+		case p.replicas.changed <- struct{}{}: // watchReplicas then connects anew
+		default:
+		}
 	}
 }
 
@@ -280,7 +256,9 @@ func (p *pool) configure(cfg *config.Pool) {
 func (p *pool) stop(c *Change) *topology.Final {
 	p.watching.stop()
 	final := p.endRerouting(c)
-	p.all.passwords.Forget(loginPath(p.name))
+	for path := range p.access.Load().Logins() {
+		p.all.passwords.Forget(path)
+	}
 	p.all.passwords.Forget(sentinelLoginPath(p.name))
 	return final
 }

@@ -22,12 +22,13 @@ import (
 type Change struct {
 	// Change.Next has the primaries in use, see primaries.go. written is the configuration that comes into force.
 	copies.Change
-	written *config.Config
-	all     *Pools
-	from    *version
-	made    map[string]*pool // the pools that the change adds or replaces
-	forced  bool             // the operator has used --force
-	keeps   map[string]bool  // the pools of a sole proxy whose keys move with the change
+	written  *config.Config
+	all      *Pools
+	from     *version
+	made     map[string]*pool // the pools that the change adds or replaces
+	forced   bool             // the operator has used --force
+	upgrades bool             // a new process will use the configuration
+	keeps    map[string]bool  // the pools of a sole proxy whose keys move with the change
 
 	plan      *pipeline.Change // from Prepare on
 	next      *version         // from Prepare on
@@ -46,9 +47,11 @@ func (all *Pools) newChange(next *config.Config) (*Change, error) {
 	fresh := c.from.NewPools(next)
 	for name, cfg := range c.Next.Pools {
 		if !slices.Contains(fresh, name) {
-			a := *c.from.pools[name].access.Load()
-			a.Config, a.Login = cfg, all.passwords.Draft(loginPath(name), cfg.Auth.Password)
-			c.Access[name] = &a
+			a, err := c.from.pools[name].access.Load().WithAddresses(cfg, all.log)
+			if err != nil {
+				return nil, err
+			}
+			c.Access[name] = a.WithLogins(all.passwords.Draft)
 			continue
 		}
 		p, err := all.newPool(name, next)
@@ -103,6 +106,7 @@ func (all *Pools) CheckUpgrade(ctx context.Context, next *config.Config) (*Chang
 	if err != nil {
 		return nil, err
 	}
+	c.upgrades = true
 	if err := c.checkRecordIsFound(); err != nil {
 		return nil, err
 	}
@@ -122,10 +126,15 @@ func (c *Change) check(ctx context.Context) error {
 			}
 		}
 	}
+	c.findMoved(ctx)
+	if !c.forced { // first, because the other checks would only find that servers do not answer
+		if err := c.tryAccess(ctx); err != nil {
+			return err
+		}
+	}
 	if err := cmp.Or(c.checkGivenAway(), c.checkNodesStayWhole(), c.checkNewRefuges(ctx, c.forced)); err != nil {
 		return err
 	}
-	c.findMoved(ctx)
 	if err := c.findKeeping(ctx); err != nil {
 		return err
 	}
@@ -228,9 +237,12 @@ func (all *Pools) apply(c *Change) {
 	for _, p := range c.replaced() {
 		finals[p.name] = p.stop(c)
 	}
+	kept := map[string]*direct.Access{}
 	for name, p := range inOrder(c.from.pools) {
 		if c.Next.Pools[name] == nil {
 			p.watching.stop() // a new pool that reroutes the same servers would mistake the health checks for another proxy
+		} else if c.made[name] == nil {
+			kept[name] = p.admitAddresses(accessWith(c.Access[name], c.written.Pools[name]))
 		}
 	}
 	committed := all.pipeline.Apply(c.plan, func() {
@@ -249,7 +261,7 @@ func (all *Pools) apply(c *Change) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 		if p := c.next.pools[name]; c.made[name] == nil {
-			p.configure(c.written.Pools[name])
+			p.configure(kept[name])
 		} else {
 			p.start()
 		}

@@ -109,17 +109,11 @@ func (p *pool) sentinels() topology.Sentinels {
 	return found
 }
 
-// dialFunc is the type of backend.Options.Dial.
-type dialFunc = func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler)
-
 // locatePoll is how often a connection looks whether the sentinels have named a new node's primary.
 const locatePoll = 20 * time.Millisecond
 
-// throughSentinels returns a function that calls dial with the present primary. dial can be nil, as in backend.Options.
-func throughSentinels(a *direct.Access, dial dialFunc) dialFunc {
-	if dial == nil {
-		dial = ioloop.Loop.Dial
-	}
+// throughSentinels returns a function that calls dial with the present primary.
+func throughSentinels(a *direct.Access, dial backend.DialFunc) backend.DialFunc {
 	return func(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
 		var try func(waited time.Duration)
 		try = func(waited time.Duration) {

@@ -404,6 +404,14 @@ pools:
     #   key_file: /etc/ringmain/client.key
     #   server_name: redis.internal
     #   verify: full
+    #   optional: false  # true also accepts servers without TLS, while you switch them
+
+    # Servers with a login or encryption of their own, with the same keys as above. `auth: {}` means
+    # no login. Keep an entry until its server has left the pool.
+    # addresses:
+    #   - address: old.internal:6379
+    #     auth: {password_file: /etc/ringmain/old-password}
+    #     tls: false
 
 # The rules that decide which pool stores a key (at most 1000). If several prefixes match a key,
 # the longest one applies. One route must have no prefix: it applies to all keys that match no

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/config"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
@@ -39,7 +40,7 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 			return fmt.Sprintf("does not let Ringmain select database %d: %v", p.Database, err), false
 		}
 	}
-	return outcome.Reason + tlsHint(p.Secure.On, ConditionOf(outcome.Reason)), found.Replica && !p.ByCluster()
+	return outcome.Reason + tlsHint(a.At(address).Secure, ConditionOf(outcome.Reason)), found.Replica && !p.ByCluster()
 }
 
 // isClusterNode is for servers whose INFO is refused, or does not have their mode.
@@ -68,13 +69,13 @@ func ConditionOf(reason string) state.Condition {
 }
 
 // tlsHint returns a hint to append to a server's problem if that suggests that only one side uses TLS, and otherwise "".
-func tlsHint(usesTLS bool, problem state.Condition) string {
+func tlsHint(secure config.PoolTLS, problem state.Condition) string {
 	switch {
-	case usesTLS && problem.Code == state.NoAnswer:
+	case secure.Required() && problem.Code == state.NoAnswer:
 		return "; perhaps it does not use TLS on this port"
-	case usesTLS && strings.Contains(problem.Detail, "x509:"): // from package crypto/x509
+	case secure.On && strings.Contains(problem.Detail, "x509:"): // from package crypto/x509
 		return "; to trust this certificate, put it into tls.ca_file, and set tls.verify: ca (without a file, ringmain config prints one)"
-	case !usesTLS && problem.Code == state.Unreachable:
+	case !secure.On && problem.Code == state.Unreachable:
 		return "; perhaps it expects TLS on this port"
 	}
 	return ""

@@ -4,7 +4,6 @@ package direct
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -30,14 +29,18 @@ type Access struct {
 	Certificates *credentials.Certificates // nil if the pool does not use TLS
 	Sentinels    *credentials.Certificates // nil if its sentinels do not
 	Primaries    *discovery.Directory      // nil unless the pool is managed, and has Sentinel
-	// Login has the passwords. If it is nil, only the password in Config is used.
+	// Login has the passwords. If it is nil, only those in Config are used.
 	Login      *credentials.Login
 	ClientName string
+
+	pool        string
+	own         map[string]Endpoint // the entries of addresses, by config.NormalAddress; see At
+	ofSentinels bool
 }
 
 // Read returns an Access with all fields but Login and ClientName. It fails if the certificates cannot be read.
 func Read(w World, pool string, cfg *config.Pool, log *slog.Logger) (a *Access, err error) {
-	a = &Access{World: w, Config: cfg}
+	a = &Access{World: w, Config: cfg, pool: pool}
 	if cfg.Secure.On {
 		a.Certificates, err = credentials.ReadCertificates("pools."+pool+".tls", cfg.Secure.Files(), log, credentials.ForServers)
 	}
@@ -47,7 +50,10 @@ func Read(w World, pool string, cfg *config.Pool, log *slog.Logger) (a *Access, 
 	if cfg.BySentinel() && cfg.IsManaged() {
 		a.Primaries = discovery.NewDirectory(a.SentinelSettings(log))
 	}
-	return a, err
+	if err != nil {
+		return nil, err
+	}
+	return a.WithAddresses(cfg, log)
 }
 
 // Of is Read for a command that does not log.
@@ -57,15 +63,16 @@ func Of(cfg *config.Config, pool string) (*Access, error) {
 
 // Target returns the settings for a connection to the server at an address.
 func (a *Access) Target(address string) health.Target {
-	cfg := a.Config
-	t := health.Target{Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal, ClientName: a.ClientName, Timeout: time.Duration(cfg.Health.Timeout)}
-	if a.Login != nil {
-		t.Password, t.NextPassword = a.Login.Password, a.Login.NextInFile
+	e := a.At(address)
+	account := e.Account()
+	t := health.Target{
+		Username: account.Username, Password: account.Password, NextPassword: account.NextPassword,
+		TLS: e.tlsFor(address), OptionalTLS: e.Secure.Optional, ClientName: a.ClientName, Timeout: time.Duration(a.Config.Health.Timeout),
 	}
-	t.Network, t.Address = health.SplitAddress(cmp.Or(cfg.Through[address], address))
-	if a.Certificates != nil {
-		t.TLS = func() *tls.Config { return a.Certificates.For(address, &cfg.Secure) }
+	if e.login != nil {
+		t.NextPassword = e.login.NextInFile
 	}
+	t.Network, t.Address = health.SplitAddress(cmp.Or(a.Config.Through[address], address))
 	t.Dial = a.World.Dialer(t)
 	if _, ok := config.MasterAt(address); ok {
 		a.throughSentinels(&t, address)

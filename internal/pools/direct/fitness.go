@@ -12,11 +12,11 @@ import (
 	"ringmain/internal/pools/replio"
 )
 
-// Unfit is replio.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool uses it.
+// Unfit is replio.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool requires it.
 func (a *Access) Unfit(ctx context.Context, address string) (reason string, err error) {
 	err = a.Do(ctx, address, func(client *redis.Client) error {
 		why, err := replio.Unfit(AskerOf(ctx, client))
-		if reason = advice.Clause(advice.Subject{}, why); reason != "" || err != nil || !a.Config.Secure.On {
+		if reason = advice.Clause(advice.Subject{}, why); reason != "" || err != nil || !a.At(address).Secure.Required() {
 			return err
 		}
 		setting, err := client.ConfigGet(ctx, "tls-replication").Result()

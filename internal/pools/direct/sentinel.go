@@ -19,7 +19,7 @@ import (
 func (a *Access) SentinelSettings(log *slog.Logger) discovery.Settings {
 	cfg := &a.Config.Sentinel
 	s := discovery.Settings{
-		Sentinels: cfg.Addresses, Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal,
+		Sentinels: cfg.Addresses, Username: cfg.Auth.Username, Password: cfg.Auth.Password.Reveal, NextPassword: cfg.Auth.NextPassword,
 		ClientName: a.ClientName, Timeout: time.Duration(a.Config.Health.Timeout), Log: log,
 	}
 	if certificates := a.Sentinels; certificates != nil {

@@ -17,6 +17,20 @@ import (
 // a configuration, and describes the differences. It returns "" if there are none. It also returns "" if no majority of the
 // servers answers before ctx ends, because the list is then not known. It writes nothing to the servers.
 func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) string {
+	follower := askOnce(ctx, p, targetAt)
+	if follower.Until() == 0 {
+		return ""
+	}
+	return Differences(rerouting.ListOf(p), follower.Plan().List())
+}
+
+// ReadPlan returns the latest plan that the servers of a pool show, even without a majority, or nil. It writes nothing to them.
+func ReadPlan(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) *state.Plan {
+	return askOnce(ctx, p, targetAt).Plan()
+}
+
+// askOnce returns a follower that has seen the notices of the servers in a configuration, and of those in their plan.
+func askOnce(ctx context.Context, p *config.Pool, targetAt func(address string) health.Target) *coordination.Follower {
 	follower := coordination.NewFollower(rerouting.LayoutOf(p).Hashing, p.Refuge(), 1) // the length of the permit does not matter: Until only shows whether a majority has answered
 	asked := map[string]bool{}
 	// ask asks the given servers for the plan, but no server twice. It returns false if all of them were already asked.
@@ -41,10 +55,7 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 	for more := ask(rerouting.ListOf(p)); more && follower.Plan() != nil; {
 		more = ask(follower.Plan().List())
 	}
-	if follower.Until() == 0 {
-		return ""
-	}
-	return Differences(rerouting.ListOf(p), follower.Plan().List())
+	return follower
 }
 
 // readNotice asks the server at an address for the plan of its pool. refuge is the number of the database that contains the

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -139,7 +140,7 @@ func (l *link) awaitOpen() {
 func (l *link) logIn() {
 	l.awaitOpen()
 	if l.password = l.Way.password(); l.password != "" {
-		l.do(l.Way.auth(l.password)...)
+		l.authenticate()
 	}
 	l.send("HELLO", "3")
 	if r := l.next(); resp.IsUnsupported(r.refusal()) {
@@ -152,6 +153,22 @@ func (l *link) logIn() {
 	if l.RunID != "" && l.about.RunID() != l.RunID {
 		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
 	}
+}
+
+// authenticate sends AUTH with l.password, and then with the earlier passwords while the server rejects them.
+func (l *link) authenticate() {
+	l.send(l.Way.auth(l.password)...)
+	r := l.next()
+	for rejected := []string{l.password}; strings.HasPrefix(r.refusal(), "WRONGPASS") && l.Way.NextPassword != nil; {
+		next, ok := l.Way.NextPassword(rejected)
+		if !ok {
+			break
+		}
+		rejected = append(rejected, next)
+		l.send(l.Way.auth(next)...)
+		r = l.next()
+	}
+	l.check("AUTH", r)
 }
 
 // renewLogin logs in again if the password has changed, because a token may expire. No reply may be pending.

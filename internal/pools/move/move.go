@@ -60,6 +60,8 @@ type Way struct {
 	Username string
 	// Password returns the present password, or "". It can be nil.
 	Password func() string
+	// NextPassword returns another password than those that the server has rejected, if there is one. It can be nil.
+	NextPassword func(rejected []string) (string, bool)
 	// Pin is zero for a server with the pool's login and TLS settings.
 	Pin Pin
 	// Name is the name of the connection, by which a successor finds and closes it.

@@ -88,7 +88,9 @@ func CompleteWay(w *move.Way, opt *backend.Options) {
 		w.Dial, w.Connect, w.Reply = credentials.PinnedDialer(w.Pin.Host, w.Pin.Certificate), patience, max(opt.Slow, 6*patience)
 		return
 	}
-	w.Dial, w.Username, w.Password, w.Connect, w.Reply = opt.Dial, opt.Username, opt.Password, opt.Connect, opt.Slow
+	account := opt.AccountAt(w.Address)
+	w.Username, w.Password, w.NextPassword = account.Username, account.Password, account.NextPassword
+	w.Dial, w.Connect, w.Reply = opt.Dial, opt.Connect, opt.Slow
 }
 
 // LoopPlan returns the plan with which event loops use servers in this way. first is the number of the first one, and ownKeys is how
