@@ -30,7 +30,7 @@ func systemd(t *testing.T) map[string][]string {
 func TestSystemdUnitRunsTheProgramWithoutPrivilegesAndAllowsForTheDrain(t *testing.T) {
 	settings := systemd(t)
 	for name, want := range map[string]string{
-		"Service.Type": "notify", "Service.NotifyAccess": "main", "Service.Restart": "on-failure",
+		"Service.Type": "notify", "Service.NotifyAccess": "main", "Service.Restart": "on-failure", "Unit.StartLimitIntervalSec": "0",
 		"Service.ExecStart":   "/usr/local/bin/ringmain serve --config /etc/ringmain/config.yaml",
 		"Service.DynamicUser": "yes", "Service.NoNewPrivileges": "yes", "Service.ProtectSystem": "strict",
 		"Service.PrivateTmp": "yes", "Service.CapabilityBoundingSet": "", "Service.RuntimeDirectory": "ringmain", "Service.StateDirectory": "ringmain",
