@@ -56,3 +56,27 @@ func TestReloadMovesTheHTTPServers(t *testing.T) {
 	r.reload(text("", ""))
 	eventually(t, "all HTTP servers are closed", func() bool { return !slices.ContainsFunc(after, lives) })
 }
+
+func TestChangedTokenFileHoldsAtOnce(t *testing.T) {
+	t.Parallel()
+	token := filepath.Join(t.TempDir(), "token")
+	succeed(t, os.WriteFile(token, []byte("first\n"), 0o600))
+	r := startReloadable(t, "listeners: ['127.0.0.1:0']\nadmin: {address: '127.0.0.1:0', token_file: '"+token+"'}\npools: {main: {embedded: 1}}\n")
+	accepts := func(text string) bool {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+r.app.AdminAddresses()[0]+"/api/reload", nil)
+		succeed(t, err)
+		request.Header.Set("Authorization", "Bearer "+text)
+		response, err := http.DefaultClient.Do(request)
+		succeed(t, err)
+		succeed(t, response.Body.Close())
+		return response.StatusCode != http.StatusUnauthorized
+	}
+	for _, step := range []struct{ file, refused, accepted string }{
+		{"second\n", "first", "second"}, {"", "", "second"}, {"not valid", "not valid", "second"}, {"third", "second", "third"},
+	} {
+		succeed(t, os.WriteFile(token, []byte(step.file), 0o600))
+		if accepts(step.refused) || !accepts(step.accepted) {
+			t.Errorf("with %q in the file, the token is not %q", step.file, step.accepted)
+		}
+	}
+}

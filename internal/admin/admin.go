@@ -7,7 +7,6 @@ package admin
 
 import (
 	"context"
-	"crypto/sha256"
 	"log/slog"
 	"maps"
 	"net"
@@ -104,8 +103,8 @@ type Admin struct {
 	keyReader   *reader[hotkeys.Counts]
 	registry    *prometheus.Registry
 	phase       atomic.Int32
-	all, probes http.Handler                      // the handlers for Serve and ServeProbes
-	token       atomic.Pointer[[sha256.Size]byte] // SHA-256 of the token, nil if there is none
+	all, probes http.Handler          // the handlers for Serve and ServeProbes
+	token       atomic.Pointer[token] // nil if there is none
 	last        lastFigures
 	lastStatus  lastStatus
 	history     history
@@ -140,16 +139,6 @@ func New(opt Options) *Admin {
 	maps.Copy(everything, probes)
 	a.all = addSafetyHeaders(localOnly(a.withAPI(guard(everything))))
 	return a
-}
-
-// SetToken replaces Options.Token.
-func (a *Admin) SetToken(token string) {
-	if token == "" {
-		a.token.Store(nil)
-		return
-	}
-	digest := sha256.Sum256([]byte(token))
-	a.token.Store(&digest)
 }
 
 // ServeProbes is like Serve, but the address of l can be reachable from other machines. ServeProbes

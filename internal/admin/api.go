@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -289,8 +287,7 @@ func (a *Admin) authorize(r *http.Request) (status int, _ error) {
 	given := r.Header.Values("Authorization")
 	if len(given) == 1 {
 		scheme, token, _ := strings.Cut(given[0], " ")
-		digest := sha256.Sum256([]byte(token))
-		if strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], wanted[:]) == 1 {
+		if strings.EqualFold(scheme, "Bearer") && wanted.matches(token) {
 			return http.StatusOK, nil
 		}
 	}

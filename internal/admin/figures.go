@@ -44,7 +44,9 @@ func (a *Admin) readFigures() api.Figures {
 	total := sum(readings, len(a.opt.Families), len(servers))
 	f := api.Figures{Version: a.opt.Version, At: time.Now().UTC(), Servers: []api.ServerFigures{}}
 	f.Protected = !a.activityIsPublic()
-	f.HasToken = a.token.Load() != nil
+	if t := a.token.Load(); t != nil {
+		f.HasToken, f.TokenFile = true, t.file
+	}
 	for i := range metric.Bounded {
 		f.Bounds = append(f.Bounds, metric.Bound(i))
 	}

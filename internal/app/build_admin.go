@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/config"
+	"ringmain/internal/credentials"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/proxy"
@@ -19,12 +20,13 @@ import (
 func (a *App) buildAdmin() error {
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
-		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Token: a.cfg().Admin.Token.Reveal(), Log: a.log,
+		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Log: a.log,
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved,
 		Store: a.pools, Anchored: a.pools.Anchored,
 	})
+	a.useToken(a.cfg().Admin.Token)
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())
 	if err != nil {
@@ -32,6 +34,15 @@ func (a *App) buildAdmin() error {
 	}
 	a.useHTTP(a.cfg(), servers)
 	return nil
+}
+
+// useToken sets the token of the operators, which may be empty.
+func (a *App) useToken(token config.Secret) {
+	if token.File() == "" {
+		a.admin.SetToken(token.Reveal())
+		return
+	}
+	a.admin.FollowToken(token.File(), credentials.NewToken(token, a.log).Current)
 }
 
 // startTasks starts all goroutines that serve neither clients nor HTTP.

@@ -125,7 +125,7 @@ func (a *App) useSettings(next *config.Config) {
 		a.proxy.Local.Records.SetSlowLog(time.Duration(next.Slowlog.Threshold), next.Slowlog.Entries)
 	}
 	a.proxy.Memory.SetLimit(int(next.Limits.Memory))
-	a.admin.SetToken(next.Admin.Token.Reveal())
+	a.useToken(next.Admin.Token)
 	for login, password := range next.ServerPasswords() {
 		a.passwords.Change(login, password)
 	}

@@ -14,6 +14,8 @@ type Figures struct {
 	Protected bool `json:"activity_needs_token"`
 	// HasToken is set if a token is configured. Without one, nothing that needs it can be had over HTTP.
 	HasToken bool `json:"has_token"`
+	// TokenFile is the path of the token, if it comes from a file.
+	TokenFile string `json:"token_file,omitempty"`
 	Clients  struct {
 		Connected int    `json:"connected"`
 		Accepted  uint64 `json:"accepted"`

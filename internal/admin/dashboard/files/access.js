@@ -6,5 +6,6 @@ let stats = {};
 export function setAccess(latest) { stats = latest; }
 
 export const mayChange = () => Boolean(stats.has_token);
+export const tokenFile = () => stats.token_file ?? '';
 export const watchingNeedsToken = () => Boolean(stats.activity_needs_token);
 export const mayWatch = () => !watchingNeedsToken() || mayChange();

@@ -1,5 +1,6 @@
 // The dialog that confirms a change, and asks for the token if it is not known yet.
 
+import { tokenFile } from './access.js';
 import { hasToken, setToken, Refusal } from './api.js';
 import { setHidden, setText, visible } from './dom.js';
 
@@ -18,9 +19,17 @@ export function propose(next) {
   setText(confirm, next.verb);
   setText(error, '');
   token.value = '';
+  showTokenSource();
   setPending(false);
   dialog.showModal();
   (hasToken() ? cancel : token).focus();
+}
+
+function showTokenSource() {
+  const file = tokenFile();
+  const argument = /^[\w./-]+$/.test(file) ? file : `'${file.replaceAll("'", "'\\''")}'`;
+  setText(byID('token-place'), file ? "On the proxy's machine, run" : "It is in the proxy's environment: see");
+  setText(byID('token-source'), file ? `sudo cat ${argument}` : 'admin.token_env');
 }
 
 // forgetToken is called if the token is no longer valid, or if the user wants the page to forget it.
