@@ -19,7 +19,7 @@ var failoverCommand = Command{
 	Summary: "Make a replica the primary of its node",
 	Details: `Ringmain holds the node's commands for a moment, promotes a replica in sync, and attaches the former
 primary as a replica. No command fails, and the configuration need not change. POOL is only needed
-if several pools have a node of this name.
+if several pools have such a node with replicas.
 
 With --from ADDRESS, nothing changes unless that server is the primary. Run this before you stop it.
 
@@ -110,7 +110,7 @@ func (o *operator) failoverScope(ctx context.Context, names []string, f api.Fail
 	case balance:
 		return names[0], "", nil
 	}
-	pool, node, err = o.find(ctx, names[0])
+	pool, node, err = o.findFitting(ctx, names[0], hasReplicas)
 	if f.From == "" || f.To != "" || err == nil && !origin(f.From).isMachine() {
 		return pool, node, err
 	}

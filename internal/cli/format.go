@@ -72,7 +72,7 @@ func (o *operator) format(ctx context.Context, args []string, force bool) (strin
 	if force && to != "3" {
 		return "", usageError("--force is only for format 3")
 	}
-	pool, err := o.pool(ctx, args)
+	pool, err := o.pool(ctx, args, isDurable)
 	switch i := indexOf(pool); {
 	case err != nil:
 		return "", err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -59,7 +60,15 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
-	pool, err := o.pool(ctx, rest)
+	if len(rest) == 0 && query == "" && !*wait && !*asJSON {
+		if managed := slices.DeleteFunc(o.pools(ctx), func(p api.PoolState) bool { return !p.Managed }); len(managed) > 1 {
+			for _, p := range managed {
+				printMove(stdout, p.Name, p.Move)
+			}
+			return ExitOK
+		}
+	}
+	pool, err := o.pool(ctx, rest, isManaged, hasMove, isMoving)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -76,15 +85,22 @@ func runMove(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return flags.Fail(err)
 	case *asJSON:
 		_ = json.NewEncoder(stdout).Encode(map[string]any{"move": status})
-	case status == nil:
-		fmt.Fprintf(stdout, "pool %s: no keys have moved since Ringmain was started\n", printable(pool))
 	default:
-		fmt.Fprintln(stdout, printable(describeMove(pool, status)))
+		printMove(stdout, pool, status)
 	}
 	if *wait && status != nil && status.Phase != move.Done {
 		return ExitError
 	}
 	return ExitOK
+}
+
+// printMove prints a line about a pool's move. status is nil if there has been none.
+func printMove(w io.Writer, pool string, status *move.Status) {
+	if status == nil {
+		fmt.Fprintf(w, "pool %s: no keys have moved since Ringmain was started\n", printable(pool))
+		return
+	}
+	fmt.Fprintln(w, printable(describeMove(pool, status)))
 }
 
 // watchMove returns the status of a pool's move. If wait is set, it first waits for its end.

@@ -41,7 +41,7 @@ data on these servers, and prints the number of keys.` + poolDetails + operatorD
 const operatorDetails = `
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
-address if there is no config.yaml here. Run it as root or as Ringmain's user. If Ringmain has a
+address if there is none. Run it as root or as Ringmain's user. If Ringmain has a
 token (admin.token_file or admin.token_env), the command needs that instead.`
 
 // drain runs `ringmain drain`.
@@ -80,7 +80,7 @@ func adopt(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(adoptCommand, stdout, stderr)
 	empty := flags.Bool("empty", false, "delete all data on these servers")
 	return operatorCommand(flags, args, "", func(o *operator, rest []string) (string, error) {
-		pool, err := o.pool(ctx, rest)
+		pool, err := o.pool(ctx, rest, func(p api.PoolState) bool { return !*empty && awaitsAdoption(p) })
 		if err != nil {
 			return "", err
 		}
@@ -118,11 +118,16 @@ func operatorCommand(flags *Flags, args []string, required string, send func(o *
 
 // find returns the pool and the name of a node that the user has written as NODE or POOL/NODE.
 func (o *operator) find(ctx context.Context, name string) (pool, node string, err error) {
+	return o.findFitting(ctx, name, func(api.ServerState) bool { return true })
+}
+
+// findFitting is find for a command that only some nodes suit. Of several with the name, it takes the only one that fits.
+func (o *operator) findFitting(ctx context.Context, name string, fits func(api.ServerState) bool) (pool, node string, err error) {
 	var known api.PoolList
 	if err := o.ask(ctx, http.MethodGet, "/api/pools", &known); err != nil {
 		return "", "", err
 	}
-	var pools []string
+	var pools, fitting []string
 	for _, p := range known.Pools {
 		for _, s := range p.Servers {
 			if p.Name+"/"+s.Node == name {
@@ -130,8 +135,14 @@ func (o *operator) find(ctx context.Context, name string) (pool, node string, er
 			}
 			if s.Node == name {
 				pools = append(pools, p.Name)
+				if fits(s) {
+					fitting = append(fitting, p.Name)
+				}
 			}
 		}
+	}
+	if len(fitting) > 0 {
+		pools = fitting
 	}
 	switch len(pools) {
 	case 0:

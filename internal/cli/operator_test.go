@@ -29,6 +29,7 @@ type fakeOperator struct {
 	replication   *api.Replication // of server a
 	only          string           // the name of the only pool, or "" for the pools main and rest
 	machines      *fakeMachines    // has the pools, unless it is nil
+	pools         []api.PoolState  // likewise
 }
 
 func (f *fakeOperator) Pools() []api.PoolState {
@@ -40,6 +41,9 @@ func (f *fakeOperator) Pools() []api.PoolState {
 	}
 	if f.machines != nil {
 		return f.machines.read()
+	}
+	if f.pools != nil {
+		return f.pools
 	}
 	if f.only != "" {
 		return []api.PoolState{{Name: f.only, Servers: nodes("a", "b")}}

@@ -12,7 +12,7 @@ import (
 // poolDetails is for the help of commands with an optional POOL.
 const poolDetails = `
 
-POOL is only needed if there are several pools.`
+POOL is only needed if several pools could be meant.`
 
 // usageError is an error in the command line that only shows when the running Ringmain has answered.
 type usageError string
@@ -22,15 +22,42 @@ func (e usageError) Error() string { return string(e) }
 
 // pool returns the pool that a command is for: the first of its arguments or, without any, the only pool. A name is never replaced,
 // not even an empty or unknown one, so that a mistake selects nothing.
-func (o *operator) pool(ctx context.Context, args []string) (string, error) {
+//
+// Each of the tests narrows several pools down, until one would leave none. Commands that delete keys give no test.
+func (o *operator) pool(ctx context.Context, args []string, tests ...func(api.PoolState) bool) (string, error) {
 	if len(args) > 0 {
 		return args[0], nil
 	}
-	names, err := o.poolNames(ctx)
-	if err != nil {
+	var known api.PoolList
+	if err := o.ask(ctx, http.MethodGet, "/api/pools", &known); err != nil {
 		return "", err
 	}
+	pools := known.Pools
+	for _, fits := range tests {
+		fitting := slices.DeleteFunc(slices.Clone(pools), func(p api.PoolState) bool { return !fits(p) })
+		if len(fitting) == 0 {
+			break
+		}
+		pools = fitting
+	}
+	var names []string
+	for _, p := range pools {
+		names = append(names, p.Name)
+	}
 	return onlyPool(names)
+}
+
+func isDurable(p api.PoolState) bool { return p.Setup == api.SetupDurable }
+func isManaged(p api.PoolState) bool { return p.Managed }
+func hasMove(p api.PoolState) bool   { return p.Move != nil }
+func isMoving(p api.PoolState) bool  { return p.Move.Active() }
+
+func awaitsAdoption(p api.PoolState) bool {
+	return p.Condition.SuggestsAdoption() || slices.ContainsFunc(p.Servers, func(s api.ServerState) bool { return s.Condition.SuggestsAdoption() })
+}
+
+func hasReplicas(s api.ServerState) bool {
+	return s.Replication != nil && len(s.Replication.Replicas) > 0
 }
 
 func (o *operator) poolNames(ctx context.Context) (names []string, err error) {

@@ -3,6 +3,10 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/move"
+	"ringmain/internal/pools/state"
 )
 
 func TestOnlyPoolNeedsNoName(t *testing.T) {
@@ -49,6 +53,31 @@ func TestOnlyPoolNeedsNoName(t *testing.T) {
 			got := strings.Join(f.requests, ",")
 			if code != want || !strings.Contains(stderr, c.complaint) || !strings.HasPrefix(got, c.request) || c.request == "" && got != "" {
 				t.Errorf("exit code %d, requests %q, errors %q", code, got, stderr)
+			}
+		})
+	}
+}
+
+func TestCommandsTakeTheOnlyPoolThatFits(t *testing.T) {
+	replicated := &api.Replication{Replicas: []api.Replica{{Address: "h:2", State: api.ReplicaInSync}}}
+	pools := []api.PoolState{
+		{Name: "cache", Setup: api.SetupCache, Managed: true, Move: &move.Status{Phase: move.Copying},
+			Servers: []api.ServerState{{Node: "a", Condition: state.Condition{Code: state.ForeignData, Unadopted: true}}}},
+		{Name: "main", Setup: api.SetupDurable, Managed: true, Move: &move.Status{Phase: move.Done},
+			Servers: []api.ServerState{{Node: "a", State: "up", Replication: replicated}}},
+	}
+	for line, want := range map[string]string{
+		"failover a": "failover main a", "rebuild a h:2": "rebuild main a", "rehome": "rehome main", "format": "Pool main", "adopt": "adopt cache false",
+		"move --cancel": "move cache", "move": "\npool main:", "servers": "\nPool main:\n",
+		"adopt --empty": "missing argument POOL", "clean --yes": "missing argument POOL", "servers remove a --yes": "missing argument POOL",
+		"drain a": "write cache/a or main/a",
+	} {
+		t.Run(line, func(t *testing.T) {
+			f := &fakeOperator{pools: pools}
+			startAPI(t, f, token, token)
+			_, stdout, stderr := callHere(t, strings.Fields(line)...)
+			if got := strings.Join(f.requests, ",") + stdout + stderr; !strings.Contains(got, want) {
+				t.Errorf("no %q in %s", want, got)
 			}
 		})
 	}

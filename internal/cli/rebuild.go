@@ -53,7 +53,7 @@ func rebuild(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func (o *operator) rebuild(ctx context.Context, names []string, address string, apply bool, w io.Writer) (err error) {
 	pool, node := names[0], names[len(names)-1]
 	if len(names) == 1 {
-		if pool, node, err = o.find(ctx, node); err != nil {
+		if pool, node, err = o.findFitting(ctx, node, hasReplicas); err != nil {
 			return err
 		}
 	}

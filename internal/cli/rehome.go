@@ -72,7 +72,7 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return flags.Fail(err)
 	}
-	pool, err := o.pool(ctx, rest)
+	pool, err := o.pool(ctx, rest, isDurable)
 	if err != nil {
 		return flags.Fail(err)
 	}

@@ -20,7 +20,7 @@ import (
 var serversCommand = Command{
 	Name: "servers", Arguments: "[POOL] [ACTION NAME [VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
-	Details: `Without an action, it prints the servers of the pool, with their shares of the keys. Actions:
+	Details: `Without an action, it prints the servers of the pool, or of all, with their shares of the keys. Actions:
 
   add [NAME] ADDRESS   add a server, with --weight N (1 by default); without a name, it is called
                        by its address, like those of --node
@@ -95,6 +95,12 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	o, err := connect(flags, file)
 	if err != nil {
 		return flags.Fail(err)
+	}
+	if len(rest) == 0 && !*asJSON {
+		if err := o.listAllServers(ctx, stdout); err != nil {
+			return flags.Fail(err)
+		}
+		return ExitOK
 	}
 	pool, err := o.serversPool(ctx, name, action)
 	if err != nil {
@@ -197,6 +203,24 @@ func (o *operator) listServers(ctx context.Context, path string, asJSON bool, w 
 		fmt.Fprintf(w, "\nPool %s: %s.\n", printable(list.Pool), printable(list.Outlook))
 	}
 	return nil
+}
+
+// listAllServers prints the servers of each pool, under its name if there are several.
+func (o *operator) listAllServers(ctx context.Context, w io.Writer) error {
+	names, err := o.poolNames(ctx)
+	if err == nil && len(names) == 0 {
+		_, err = onlyPool(names)
+	}
+	for i, name := range names {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		if len(names) > 1 {
+			fmt.Fprintf(w, "Pool %s:\n", printable(name))
+		}
+		err = errors.Join(err, o.listServers(ctx, "/api/pools/"+url.PathEscape(name)+"/servers", false, w))
+	}
+	return err
 }
 
 // changeServers changes the list of a pool's servers, and prints which keys have moved. If apply is false, it only prints

@@ -45,7 +45,7 @@ func TestChangesOfTheListAreOnlyPreviewedWithoutYes(t *testing.T) {
 		"servers main drop c":                 "",
 		"servers main --yes":                  "",
 		"servers main remove c --weight 2":    "",
-		"servers":                             "",
+		"servers --json":                      "",
 	} {
 		t.Run(line, func(t *testing.T) {
 			f := &fakeOperator{}
