@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -56,7 +57,7 @@ func interrupts() (ctx, drainCtx context.Context, stop func()) {
 var (
 	serveCommand = cli.Command{
 		Name: "serve", Arguments: "[--config FILE [--watch] | --node URL…]", Summary: "Run the proxy (the default command)",
-		Details: "With --node or RINGMAIN_NODES, it needs no file. A URL is redis://user:password@host:6379/0, or\nrediss://… for TLS. If RINGMAIN_CLIENT_PASSWORD is set, clients must log in with it.\n\nWith --data or RINGMAIN_DATA, too, it is the member of a fleet: sidecars with the same URLs follow\nit, and keys move when ringmain servers adds a server.\n\nWithout URLs and --config, it reads config.yaml in the working directory. If there is no such\nfile, it serves three embedded servers to try Ringmain out.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
+		Details: "With --node or RINGMAIN_NODES, it needs no file. A URL is redis://user:password@host:6379/0, or\nrediss://… for TLS. If RINGMAIN_CLIENT_PASSWORD is set, clients must log in with it.\n\nWith --data or RINGMAIN_DATA, too, it is the member of a fleet: sidecars with the same URLs follow\nit, and keys move when ringmain servers adds a server.\n\nWithout URLs and --config, it reads config.yaml in the working directory. If there is no such\nfile, it serves three embedded servers to try Ringmain out. Unlike other commands, it leaves\n/etc/ringmain/config.yaml to the service, unless --config names it.\n\nSIGHUP makes it read the configuration again, like the command reload. With --watch, it does so\nwhenever the file changes. SIGUSR2 starts the program again, and the new process\ntakes over without refusing clients.",
 	}
 	versionCommand = cli.Command{Name: "version", Summary: "Print the versions of Ringmain and Go, and the platform"}
 )
@@ -96,10 +97,18 @@ func run(ctx, drainCtx context.Context, args []string, stdout, stderr io.Writer)
 // help prints the help of the program, or of the command in args.
 func help(ctx, drainCtx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && args[0] != "help" && args[0] != "" && args[0][0] != '-' {
-		return run(ctx, drainCtx, []string{args[0], "--help"}, stdout, stderr)
+		return run(ctx, drainCtx, slices.Concat(formOf(args), []string{"--help"}), stdout, stderr)
 	}
 	cli.PrintUsage(stdout, commands(drainCtx))
 	return cli.ExitOK
+}
+
+// formOf returns the command in args, with the next argument unless that is a flag, as in "generate config".
+func formOf(args []string) []string {
+	if len(args) > 1 && !strings.HasPrefix(args[1], "-") {
+		return args[:2]
+	}
+	return args[:1]
 }
 
 func version(_ context.Context, args []string, stdout, stderr io.Writer) int {
@@ -121,7 +130,7 @@ func version(_ context.Context, args []string, stdout, stderr io.Writer) int {
 func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writer, io.Writer) int {
 	return func(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := cli.NewFlags(serveCommand, stdout, stderr)
-		file := flags.Config()
+		file := flags.ConfigToServe()
 		watch := flags.Bool("watch", false, "reload the configuration when the file changes")
 		rest, code, done := flags.Parse(args)
 		if done {

@@ -18,6 +18,33 @@ import (
 	"ringmain/internal/cli"
 )
 
+// TestMain keeps the commands from finding a Ringmain that is installed on this machine.
+func TestMain(m *testing.M) {
+	if err := os.Setenv(cli.InstalledVariable, "not-installed.yaml"); err != nil {
+		panic(err)
+	}
+	m.Run()
+}
+
+func TestHelpShowsOnlyTheFlagsThatMatter(t *testing.T) {
+	for line, want := range map[string]struct{ shown, hidden string }{
+		"serve --help": {"config node members watch", ""}, "status --help": {"config admin wait", "node listen allow-open data members member"},
+		"explain -h": {"config node", "admin data"}, "config -h": {"node data", "config"}, "quorum init -h": {"at-once", "from"},
+		"generate production --help": {"spread out", "config"}, "generate config --help": {"", "spread out"}, "help generate config": {"", "spread"},
+	} {
+		var out bytes.Buffer
+		if code := run(t.Context(), t.Context(), strings.Fields(line), &out, &out); code != cli.ExitOK {
+			t.Errorf("%s: exit code %d", line, code)
+		}
+		shown := strings.Fields(want.shown)
+		for i, name := range append(shown, strings.Fields(want.hidden)...) {
+			if strings.Contains(out.String(), "\n  --"+name) != (i < len(shown)) {
+				t.Errorf("%s is wrong about --%s:\n%s", line, name, &out)
+			}
+		}
+	}
+}
+
 func TestErrorsHaveAnExitCodeAndAMessage(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name, text string) string {

@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 	if err == nil {
 		err = linkValkeyTools(dir)
 	}
+	if err == nil { // commands must not find a Ringmain that is installed on this machine
+		err = os.Setenv("RINGMAIN_INSTALLED_CONFIG", filepath.Join(dir, "not-installed.yaml"))
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"net/http"
 	"os"
@@ -44,8 +43,7 @@ The backup has every write that was acknowledged before it began. It waits while
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
 Locks and counters on quorums are left out.
 
-The command logs in on the servers like the running Ringmain, so it needs its configuration. Without
---config, that is config.yaml, or else ` + installedFile + `.
+The command logs in on the servers like the running Ringmain, so it needs its configuration.
 In a fleet, run it on a member. --pool is only needed if there are several durable pools.`,
 }
 
@@ -53,6 +51,7 @@ In a fleet, run it on a member. --pool is only needed if there are several durab
 func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(backupCommand, stdout, stderr)
 	source := flags.Config()
+	flags.show("node")
 	pool := flags.String("pool", "", "the `POOL` to save")
 	wait := flags.Duration("wait", 10*time.Minute, "the longest `DURATION` to wait for a move to end, or a node to return")
 	regular := addRegularFlags(flags)
@@ -119,17 +118,11 @@ func untilAnyEnding(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, endings...)
 }
 
-// installedFile is the configuration of the service from a package. Unlike other commands for a running Ringmain, a backup needs its logins.
-const installedFile = "/etc/ringmain/config.yaml"
-
 // backupJob returns the fields of a job that come from the configuration and the running Ringmain.
 func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (job backup.Job, _ error) {
 	if !flags.Given("config") && !source.hasInline && !source.hasFile() {
-		if _, err := os.Stat(installedFile); errors.Is(err, fs.ErrNotExist) {
-			return job, fmt.Errorf("there is no %s here, and no %s: name the file of the running Ringmain with --config, or repeat its flags",
-				config.DefaultFile, installedFile)
-		}
-		source.file.Path = installedFile
+		return job, fmt.Errorf("there is no %s here, and no %s: name the file of the running Ringmain with --config, or repeat its flags",
+			config.DefaultFile, installedPath())
 	}
 	o, err := newReader(flags, source)
 	if err != nil {

@@ -33,6 +33,7 @@ With --acl, it only prints the ACL SETUSER command for the servers of each pool.
 func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(checkCommand, stdout, stderr)
 	file := flags.Config()
+	flags.show(proxyFlags...)
 	offline := flags.Bool("offline", false, "do not connect to any server")
 	servers := flags.Bool("servers", false, "also check the servers of pools")
 	acl := flags.Bool("acl", false, "print the permissions that Ringmain needs on the servers")
@@ -169,7 +170,7 @@ func replicaCount(cfg *config.Config) string {
 // invalid prints the error that load has returned for a configuration file. It returns the exit code.
 func (f *Flags) invalid(file string, err error) int {
 	problems := config.Problems(nil)
-	if !errors.As(err, &problems) {
+	if !errors.As(err, &problems) || f.needsSudo(err) {
 		return f.Fail(err)
 	}
 	for _, one := range problems {

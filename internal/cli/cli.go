@@ -71,13 +71,15 @@ type Flags struct {
 	*flag.FlagSet
 	command        Command
 	stdout, stderr io.Writer
-	source         *Source // nil unless the command reads a configuration
+	source         *Source         // nil unless the command reads a configuration
+	hidden         []string        // the flags that the help leaves out
+	forms          map[string]form // by first argument; may be nil
 }
 
 // NewFlags returns an empty set of flags for a command. The caller adds the flags with the methods of flag.FlagSet. The
 // Flags write help to stdout, and errors to stderr.
 func NewFlags(c Command, stdout, stderr io.Writer) *Flags {
-	f := &Flags{flag.NewFlagSet(c.Name, flag.ContinueOnError), c, stdout, stderr, nil}
+	f := &Flags{FlagSet: flag.NewFlagSet(c.Name, flag.ContinueOnError), command: c, stdout: stdout, stderr: stderr}
 	f.SetOutput(io.Discard)
 	return f
 }
@@ -125,6 +127,9 @@ func (f *Flags) Parse(args []string) (rest []string, code int, done bool) {
 			}
 			return append(rest, args...), 0, false
 		}
+		if len(rest) == 0 {
+			f.narrow(args[0])
+		}
 		rest, args = append(rest, args[0]), args[1:]
 	}
 }
@@ -166,13 +171,13 @@ func (f *Flags) Fail(err error) int {
 	if errors.As(err, &output) && errors.Is(output.Err, syscall.EPIPE) {
 		return ExitError
 	}
-	fmt.Fprintf(f.stderr, "ringmain %s: %s\n", f.command.Name, config.HideLogins(err.Error()))
+	fmt.Fprintf(f.stderr, "ringmain %s: %s\n%s", f.command.Name, config.HideLogins(err.Error()), f.nextStep(err))
 	return ExitError
 }
 
 func (f *Flags) help() {
 	if to, ok := f.stdout.(*flagReceiver); ok {
-		to.flags = f.FlagSet
+		to.flags = f.shown()
 		return
 	}
 	c := f.command
@@ -180,13 +185,10 @@ func (f *Flags) help() {
 	if c.Details != "" {
 		fmt.Fprintf(f.stdout, "\n%s\n", c.Details)
 	}
-	first := true
-	f.VisitAll(func(one *flag.Flag) {
-		if first {
+	for i, d := range f.shown() {
+		if i == 0 {
 			fmt.Fprintln(f.stdout, "\nFlags:")
-			first = false
 		}
-		d := describeFlag(one)
 		fmt.Fprintf(f.stdout, "  %s\n      %s\n", d.usage(), d.explanation())
-	})
+	}
 }

@@ -19,12 +19,16 @@ passwords. The command asks the nodes whether they are a Redis Cluster.`,
 func printConfig(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(configCommand, stdout, stderr)
 	source := flags.Config()
+	flags.show(proxyFlags...)
+	flags.hide("config")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
 		return code
 	case len(rest) > 0:
 		return flags.Unexpected(rest[0])
+	case source.isInstalled:
+		return flags.UsageError("the configuration already is a file, %s: to print another one, give --node or RINGMAIN_NODES", source)
 	case !source.hasInline:
 		return flags.UsageError("missing flag --node, or variable RINGMAIN_NODES")
 	}

@@ -1,13 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
-	"os"
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
@@ -21,6 +21,9 @@ type operator struct {
 	flags          *Flags       // for saying what a request waits for; may be nil
 	costs          *costPrinter // may be nil
 	step           string       // follows each report of progress
+	// fileErr is why the installed file gives no token, and perhaps no address, and tokenErr why its token cannot be read. They are
+	// only reported if that turns out to matter.
+	fileErr, tokenErr error
 }
 
 // newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other
@@ -32,12 +35,16 @@ func newReader(flags *Flags, s *Source) (*operator, error) { return operatorOf(f
 
 func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error) {
 	file := source.String()
-	section, found, err := source.admin()
-	if err == nil && withToken {
-		err = section.ReadToken()
+	section, found, fileErr := source.admin()
+	var tokenErr error
+	if fileErr == nil && withToken {
+		tokenErr = section.ReadToken()
 	}
-	if err != nil {
+	if err := cmp.Or(fileErr, tokenErr); err != nil && !source.isInstalled {
 		return nil, err
+	}
+	if fileErr != nil {
+		section = installedAddresses(section, fileErr)
 	}
 	if section.Address == "" {
 		return nil, fmt.Errorf("%s has no admin.address, which this command needs: set it, then send SIGHUP to Ringmain", file)
@@ -46,7 +53,10 @@ func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error)
 	if err != nil {
 		return nil, err
 	}
-	o := &operator{address: at, token: section.Token.Reveal(), flags: flags}
+	o := &operator{address: at, flags: flags, fileErr: fileErr, tokenErr: tokenErr}
+	if withToken {
+		o.token = section.Token.Reveal()
+	}
 	if found {
 		o.file = file
 	}
@@ -87,7 +97,7 @@ func (o *operator) privileged(ctx context.Context, token string) (route, error) 
 		var socket admin.Socket
 		err := o.send(ctx, route{}, http.MethodGet, admin.SocketPath, &socket)
 		if statusOf(err) == http.StatusNotFound {
-			return route{token: token}, nil
+			return route{token: token}, cmp.Or(o.fileErr, o.tokenErr)
 		}
 		if err != nil {
 			return route{}, err
@@ -107,9 +117,12 @@ func (o *operator) privileged(ctx context.Context, token string) (route, error) 
 
 // unreachable returns the error for a failure to connect to admin.address.
 func (o *operator) unreachable(cause error) error {
-	if _, err := os.Stat(installedFile); o.file == "" && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: see systemctl status ringmain, "+
-			"or give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
+	if o.fileErr != nil {
+		return fmt.Errorf("no Ringmain answers at %s, and its file cannot be used: %w", o.address, o.fileErr)
+	}
+	if o.file == installedPath() {
+		return fmt.Errorf("cannot connect to a running Ringmain at the admin.address of %s: %w. See systemctl status ringmain, "+
+			"or give the file of another Ringmain with --config", o.file, cause)
 	}
 	if o.file == "" {
 		return fmt.Errorf("there is no %s here, and no Ringmain at the default admin.address, %s: give the configuration file of the running Ringmain with --config", config.DefaultFile, o.address)
@@ -118,15 +131,23 @@ func (o *operator) unreachable(cause error) error {
 		"Start Ringmain, or send it SIGHUP if it still has an earlier admin.address", cause)
 }
 
+// howToHangUp returns the end of the advice to send SIGHUP.
+func (o *operator) howToHangUp() string {
+	if o.file != installedPath() {
+		return ""
+	}
+	return ", with sudo systemctl reload ringmain. Its user must be able to read the token"
+}
+
 // aboutToken returns the advice for a request over TCP that Ringmain has refused with the status 401 or 403.
 func (o *operator) aboutToken(status int) string {
 	switch {
 	case status == http.StatusUnauthorized && o.token != "":
-		return "wrong token: the running Ringmain uses another one. If the file has changed, send SIGHUP to Ringmain"
+		return "wrong token: the running Ringmain uses another one. If the file has changed, send SIGHUP to Ringmain" + o.howToHangUp()
 	case status == http.StatusUnauthorized && o.file == "":
 		return "the running Ringmain requires its token: give its configuration file with --config"
 	case status == http.StatusUnauthorized:
-		return o.file + " has no token, but the running Ringmain requires one. If you have removed it from the file, send SIGHUP to Ringmain"
+		return o.file + " has no token, but the running Ringmain requires one. If you have removed it from the file, send SIGHUP to Ringmain" + o.howToHangUp()
 	case o.token != "":
 		return "the running Ringmain has no token: send it SIGHUP, so that it reads the file again"
 	}

@@ -36,6 +36,8 @@ const nextShown = 3
 func explain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(explainCommand, stdout, stderr)
 	file := flags.Config()
+	flags.show("node")
+	flags.hide("admin")
 	listener := flags.Int("listener", 0, "for clients of listeners[`N`]")
 	pool := flags.String("pool", "", "for the pool `NAME`, ignoring the routes")
 	asJSON := flags.Bool("json", false, "print a JSON object for each key, with all servers in the order of choice")

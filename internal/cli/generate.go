@@ -14,29 +14,47 @@ import (
 var generateCommand = Command{
 	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish",
 	Summary: "Make a configuration, the files for production, the man page or shell completions",
-	Details: `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
+	Details: setupDetails + "\n\n" + productionDetails + "\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails,
+}
+
+const setupDetails = `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
 
   cache          Forgets rather than fails: the other servers take over from one that is down.
   durable        Replicas, failover and moves, for data such as sessions and queues.
   pass-through   A hosted server, Sentinel or a Redis Cluster, whose owner keeps control.
-  full           All settings, with their defaults and explanations. This is the default.
+  full           All settings, with their defaults and explanations. This is the default.`
 
-For a durable pool without a single point of failure, name three or more machines:
+const productionDetails = `For a durable pool without a single point of failure, name three or more machines:
 
   ringmain generate production db1 db2 db3 --spread cache: --maxmemory 4gb
 
 This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, a daily
 backup, new secrets and a script that installs them. It overwrites nothing, and says what to do next.
-The flags are for this form only. docs/production.md has the whole way.
+docs/production.md has the whole way.`
 
-With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
+const schemaDetails = `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:
 
-  # yaml-language-server: $schema=ringmain.schema.json
+  # yaml-language-server: $schema=ringmain.schema.json`
 
-Packages install the man page and the completions. To try the completions in bash:
+const shellDetails = `Packages install the man page and the completions. To try the completions in bash:
 
-  source <(ringmain generate bash)`,
+  source <(ringmain generate bash)`
+
+// generateForms returns the forms of ringmain generate. All flags are for production.
+func generateForms(flags *Flags) map[string]form {
+	var all []string
+	flags.VisitAll(func(f *flag.Flag) { all = append(all, f.Name) })
+	help := func(arguments, summary, details string) Command {
+		return Command{Name: generateCommand.Name, Arguments: arguments, Summary: summary, Details: details}
+	}
+	shells := form{help("man|bash|zsh|fish", "Print the man page or shell completions", shellDetails), all}
+	return map[string]form{
+		"production": {help: help("production HOST... [FLAGS]", "Make the files for a pool on several machines", productionDetails)},
+		"config":     {help("config [cache|durable|pass-through|full]", "Print a configuration to start from", setupDetails), all},
+		"schema":     {help("schema", "Print the JSON Schema of the configuration", schemaDetails), all},
+		"man":        shells, "bash": shells, "zsh": shells, "fish": shells,
+	}
 }
 
 // Generate returns the command that makes a configuration, the files for production, the schema, the man page and the shell completions. list
@@ -45,6 +63,7 @@ func Generate(list func() []Command) Command {
 	return generateCommand.withRun(func(_ context.Context, args []string, stdout, stderr io.Writer) int {
 		flags := NewFlags(generateCommand, stdout, stderr)
 		production := addProductionFlags(flags)
+		flags.forms = generateForms(flags)
 		rest, code, done := flags.Parse(args)
 		if done {
 			return code
@@ -124,7 +143,7 @@ func (f describedFlag) takesFile() bool { return f.argument == "FILE" }
 
 // flagReceiver can be passed to a command as its standard output. If the command is called with --help, it then stores its
 // flags in the flagReceiver instead of printing help.
-type flagReceiver struct{ flags *flag.FlagSet }
+type flagReceiver struct{ flags []describedFlag }
 
 func (*flagReceiver) Write(p []byte) (int, error) { return len(p), nil }
 
@@ -140,9 +159,7 @@ func inspect(c Command) described {
 	c.Run(context.Background(), []string{"--help"}, &help, io.Discard)
 	positional := flagInUsage.ReplaceAllString(c.Arguments, "")
 	d := described{Command: c, words: fixedWord.FindAllString(positional, -1), files: strings.Contains(positional, "FILE")}
-	if help.flags != nil {
-		help.flags.VisitAll(func(f *flag.Flag) { d.flags = append(d.flags, describeFlag(f)) })
-	}
+	d.flags = help.flags
 	return d
 }
 

@@ -39,8 +39,9 @@ With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
 .SH FILES
 .TP
 .I config.yaml
-The configuration, in the working directory. The service uses
-.IR /etc/ringmain/config.yaml .
+The configuration, in the working directory. If there is none, all commands but serve use that of the service,
+.IR /etc/ringmain/config.yaml ,
+or the file that RINGMAIN_INSTALLED_CONFIG names in its place.
 .B ringmain generate config full
 prints a file that explains all settings.
 `, ExitOK, ExitError, ExitUsage, ExitWarning, ExitCritical)

@@ -61,7 +61,9 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 func probeAddress(source *Source) (string, error) {
 	file := source.String()
 	admin, _, err := source.admin()
-	if err != nil {
+	if err != nil && source.isInstalled {
+		admin = installedAddresses(admin, err)
+	} else if err != nil {
 		return "", err
 	}
 	at := admin.ProbeAddress

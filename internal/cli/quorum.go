@@ -34,7 +34,9 @@ const changeTimeout = 10 * time.Second
 // runQuorum runs `ringmain quorum`.
 func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(quorumCommand, stdout, stderr)
-	file := flags.String("config", config.DefaultFile, "the configuration `FILE`") // only a file has quorums
+	file := flags.String("config", "", configUsage) // only a file has quorums
+	*file = defaultFile()
+	flags.forms = map[string]form{"init": {hidden: []string{"from"}}, "change": {hidden: []string{"at-once"}}}
 	from := flags.String("from", "", "for change: the configuration `FILE` that the servers use now")
 	atOnce := flags.Bool("at-once", false, "for init: grant locks at once, because no earlier lock of these servers can still be held")
 	rest, code, done := flags.Parse(args)

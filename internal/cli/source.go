@@ -25,12 +25,29 @@ type Source struct {
 	hasInline bool     // inline is used instead of file
 	notes     []string // about what is not used
 	kind      atomic.Int32
+
+	serves          bool   // the command is serve
+	isInstalled     bool   // findInstalled has chosen file
+	unusedInstalled string // for serve, a note if other commands would use the installed file
 }
 
-// Config defines the flags that select the configuration.
+// configUsage explains --config for commands that find the installed file.
+const configUsage = "instead of config.yaml here, or else " + installedFile + ": the configuration `FILE`"
+
+// ConfigToServe is Config for serve, which reads the installed file only if --config names it.
+func (f *Flags) ConfigToServe() *Source {
+	s := f.Config()
+	s.serves = true
+	f.Lookup("config").Usage = "instead of config.yaml here: the configuration `FILE`"
+	f.show(proxyFlags...)
+	return s
+}
+
+// Config defines the flags that select the configuration. The help only shows those that find a running Ringmain.
 func (f *Flags) Config() *Source {
 	s := &Source{}
-	f.StringVar(&s.file.Path, "config", config.DefaultFile, "the configuration `FILE`")
+	f.StringVar(&s.file.Path, "config", "", configUsage)
+	s.file.Path = config.DefaultFile
 	f.Func("node", "instead of a file: the `URL` of a server, repeated for more (RINGMAIN_NODES, with commas)", func(url string) error {
 		nodes := config.TypedNodes(url, false)
 		if len(nodes) == 0 {
@@ -46,6 +63,7 @@ func (f *Flags) Config() *Source {
 	s.members = f.list("members", "with --data, for three or five members: their `ADDRESSES`, as HOST:PORT with commas (RINGMAIN_MEMBERS)")
 	f.StringVar(&s.inline.Member, "member", "", "with --members: this member's own `HOST:PORT`, on which it listens (RINGMAIN_MEMBER)")
 	f.source = s
+	f.hide(proxyFlags...)
 	return s
 }
 
@@ -65,6 +83,9 @@ func (s *Source) choose(f *Flags) error {
 		value, exists := os.LookupEnv(name)
 		return value == "" && (!exists || name != "RINGMAIN_NODES" || s.hasFile()) // an empty list must not start embedded servers
 	})
+	if !flagged && s.file.Optional {
+		s.findInstalled(set)
+	}
 	switch {
 	case forMember && !s.file.Optional:
 		return errors.New("--config cannot be used with --data, --members or --member: write topology.raft in the file")

@@ -31,7 +31,7 @@ a coordinator. It then exits with 0, even if there are other warnings, or with 1
 Use this after a start, and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default
-address if there is no config.yaml here. It needs no token.
+address if there is none. It needs no token.
 
 If the node with the keys that are not spread is full, the advice names their largest prefixes.
 Where clients must log in, only those who may reload see them. --prefixes sends the token for that.`,
@@ -92,9 +92,6 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	o, err := operatorOf(flags, file, *prefixes)
 	if err != nil {
 		return flags.Fail(err)
-	}
-	if !*prefixes {
-		o.token = ""
 	}
 	var v verdict
 	if *patience > 0 {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,7 +15,7 @@ import (
 )
 
 var topCommand = Command{
-	Name: "top", Arguments: "[--interval DURATION] [--config FILE]",
+	Name: "top", Arguments: "[--interval DURATION] [--keys] [--config FILE]",
 	Summary: "Show the load of the running Ringmain and of its servers, live",
 	Details: `Shows each server's state, load, errors, hit rate, memory, keys and evictions, then the keys with
 the most commands, and refreshes them every second. Press q to quit. Servers report their own
@@ -24,9 +25,9 @@ If the output is not a terminal, it prints a line per server and interval: time,
 commands/s, p50 and p99 in ms, errors/s, pending requests, hit rate in %, memory in bytes and in %
 of maxmemory, keys, evictions/s. With replicas, the copies and the largest lag in bytes follow.
 
-The command connects to the running Ringmain at admin.address in the configuration. If there is no
-config.yaml in the working directory, it uses the default address. If clients need a login, only
-root and Ringmain's user see the keys, and only if Ringmain has no token.`,
+The command connects to the running Ringmain at admin.address in the configuration. If there is none,
+it uses the default address. If clients need a login, only root and Ringmain's user see the keys.
+If Ringmain also has a token, add --keys.`,
 }
 
 // minTopInterval is the shortest interval of `ringmain top`. A shorter interval would be useless, because
@@ -38,6 +39,7 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(topCommand, stdout, stderr)
 	file := flags.Config()
 	interval := flags.Duration("interval", time.Second, "how often the figures are refreshed")
+	withKeys := flags.Bool("keys", false, "send the token if the hot keys need it")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
@@ -47,7 +49,10 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case *interval < minTopInterval:
 		return flags.UsageError("--interval must be at least %v", minTopInterval)
 	}
-	o, err := newReader(flags, file)
+	o, err := operatorOf(flags, file, *withKeys)
+	if err == nil && *withKeys {
+		err = cmp.Or(o.fileErr, o.tokenErr)
+	}
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -79,14 +84,18 @@ func (o *operator) load(ctx context.Context) (*topFigures, error) {
 	return f, o.ask(ctx, http.MethodGet, "/api/pools", &f.PoolList)
 }
 
-// loadKeys reads the hot keys, if this user may see them. It never sends the token: top keeps asking, and would hand it to any
-// program that takes the address while Ringmain restarts.
+// loadKeys reads the hot keys, if this user may see them. o only has the token with --keys: top keeps asking, and would hand it to
+// any program that takes the address while Ringmain restarts.
 func (o *operator) loadKeys(ctx context.Context, keys *api.KeyList) error {
 	const path = "/api/keys"
 	if err := o.ask(ctx, http.MethodGet, path, keys); !denies(statusOf(err)) {
 		return err
 	}
-	if via, err := o.privileged(ctx, ""); err == nil && via.socket != nil {
+	via, err := o.privileged(ctx, o.token)
+	if via.token != "" {
+		return o.send(ctx, via, http.MethodGet, path, keys)
+	}
+	if err == nil && via.socket != nil {
 		_ = o.send(ctx, via, http.MethodGet, path, keys) // the other figures are useful without them
 	}
 	return nil

@@ -20,15 +20,16 @@ type topFigures struct {
 
 // topLoad is the load between two readings of the figures. All rates are per second.
 type topLoad struct {
-	version   string
-	clients   int
-	buffers   int // bytes
-	commands  float64
-	errors    float64
-	durations latency
-	servers   []serverLoad
-	keys      api.KeyList
-	polled    bool // a hit rate is left out, see admin.PollsDominate
+	version       string
+	clients       int
+	buffers       int // bytes
+	commands      float64
+	errors        float64
+	durations     latency
+	servers       []serverLoad
+	keys          api.KeyList
+	keysNeedToken bool // and are missing for that reason
+	polled        bool // a hit rate is left out, see admin.PollsDominate
 }
 
 // serverLoad is the load of a server. All rates are per second.
@@ -55,6 +56,7 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 		before = &topFigures{}
 	}
 	l := &topLoad{version: f.Version, clients: f.Clients.Connected, buffers: f.Buffers.Bytes, keys: f.Keys}
+	l.keysNeedToken = f.Protected && f.HasToken && f.Keys.ByCommands == nil && f.Keys.Seconds == 0
 	l.commands = float64(f.Commands.Duration.Count-before.Commands.Duration.Count) / seconds
 	l.durations = f.latencySince(f.Commands.Duration, before.Commands.Duration)
 	for name, n := range f.Commands.Results {

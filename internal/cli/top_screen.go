@@ -105,7 +105,11 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 	if l.polled {
 		line("No HITS where clients read too little to outweigh the fleet's own reads.", plain.Dim(true))
 	}
-	for i, text := range keyLines(l.keys, height-y) {
+	lines := keyLines(l.keys, height-y)
+	if l.keysNeedToken && y < height {
+		lines = []string{"The hot keys need the token: sudo ringmain top --keys"}
+	}
+	for i, text := range lines {
 		if i == 0 {
 			line(text, plain.Reverse(true))
 		} else {
