@@ -29,6 +29,9 @@ func (d *admission) setLimits(cfg *config.Config) {
 		if slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Secure.On }) {
 			reserved += 2 * a.handshakes.limit
 		}
+		if slices.ContainsFunc(cfg.Listeners, func(l config.Listener) bool { return l.Secure.Optional }) {
+			reserved += 2 * a.handshakes.undecided.limit
+		}
 		usable = max(1, files-reserved)
 		a.files.SetLimit(usable)
 		if files-reserved < limit {
@@ -115,6 +118,7 @@ func (d *admission) assign(c *netClient, acceptedBy *local.Listener, t *tenure.T
 	case total < limit:
 		s := best.core.NewSession(d.app.nextID.next(), 0).Through(acceptedBy)
 		s.SetTenure(t)
+		s.Client().Plain = !c.HasTLS()
 		c.Attach(best.loop, s)
 	case total < limit+maxRefused:
 		d.app.refused.Add(1)
@@ -149,7 +153,9 @@ func (d *admission) assignSentinel(c *netClient, acceptedBy *local.Listener) {
 	if lacksFiles || total >= limit {
 		w = drawn
 	}
-	if client := w.sentinel.NewClient(acceptedBy, &d.sentinels, lacksFiles); !c.Attach(w.loop, client) {
+	client := w.sentinel.NewClient(acceptedBy, &d.sentinels, lacksFiles)
+	client.Client().Plain = !c.HasTLS()
+	if !c.Attach(w.loop, client) {
 		client.Abandon()
 	}
 }

@@ -41,6 +41,8 @@ type handshakes struct {
 	ctx       context.Context // all handshakes end when this context ends
 	cancel    context.CancelCauseFunc
 	work      sync.WaitGroup
+	// undecided has the clients that may still begin a handshake. They take no place among the running ones.
+	undecided firstBytes
 
 	mu      sync.Mutex
 	running []*handshake // the oldest first
@@ -56,7 +58,7 @@ type handshake struct {
 // newHandshakes prepares the TLS handshakes of all listeners. limit is the maximum number of
 // handshakes at the same time. onFailure is called after each failed handshake, on any goroutine.
 func newHandshakes(limit int, onFailure func(peer, listener string, err error)) *handshakes {
-	h := &handshakes{limit: limit, onFailure: onFailure}
+	h := &handshakes{limit: limit, onFailure: onFailure, undecided: firstBytes{limit: limit, timeout: handshakeTimeout}}
 	h.ctx, h.cancel = context.WithCancelCause(context.Background())
 	return h
 }
@@ -128,12 +130,14 @@ func (h *handshakes) leave(own *handshake) {
 func (h *handshakes) finish() {
 	timeout := time.AfterFunc(finishTimeout, func() { h.cancel(errStopping) })
 	defer timeout.Stop()
+	h.undecided.finish()
 	h.work.Wait()
 }
 
 // stop cancels all handshakes.
 func (h *handshakes) stop() error {
 	h.cancel(errStopping)
+	h.undecided.finish()
 	h.work.Wait()
 	return nil
 }

@@ -114,7 +114,7 @@ func (a *App) settingsOfAll(cfg *config.Config, list []*listener) (all []local.L
 	}
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
-			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, TLS: l.Secure.On,
+			all = append(all, local.ListenerSettings{Sentinel: true, SentinelRank: rank, TLS: l.Secure.On, OptionalTLS: l.Secure.Optional,
 				Users: a.users[accountsKey(i, l)], Announce: l.Announce})
 			rank++
 			continue
@@ -140,27 +140,13 @@ func (a *App) listenerSettings(cfg *config.Config, l config.Listener) local.List
 		panic("unknown pool of listener " + l.Address)
 	}
 	return local.ListenerSettings{Scope: scope, Users: a.users[l.Pool], Guarded: len(cfg.Users) > 0, Announce: l.Announce,
-		Standalone: l.Mode == config.ModeStandalone || l.IsReplica()}
+		Standalone: l.Mode == config.ModeStandalone || l.IsReplica(), TLS: l.Secure.On, OptionalTLS: l.Secure.Optional}
 }
 
 // serve accepts clients on a listener until it is stopped or closed.
 func (a *App) serve(l *listener) {
 	l.stopped = make(chan struct{})
-	accepted := func(c *netClient) {
-		var t *tenure.Tenure
-		if office := l.shared.Settings().Office; office != nil {
-			if t = office.Current(); t == nil { // the connection may have waited in the kernel's queue during a freeze
-				c.Refuse(nil)
-				return
-			}
-		}
-		assign := func(c *netClient) { a.admission.assign(c, l.shared, t) }
-		if certificates := l.certificates.Load(); certificates != nil {
-			a.handshakes.begin(c, l.Addr(), l.shared.Settings().Sentinel, certificates.Config, assign)
-			return
-		}
-		assign(c)
-	}
+	accepted := func(c *netClient) { a.accept(l, c) }
 	a.work.Go(func() {
 		defer close(l.stopped)
 		if err := l.Serve(accepted, a.admission.pausing); err != nil {
@@ -176,6 +162,36 @@ func (a *App) serve(l *listener) {
 		pool = a.cfg().PoolFor("") // the only pool
 	}
 	a.log.Info("listening", "address", l.Addr(), "pool", cmp.Or(pool, "by routes"), "tls", l.cfg.Secure.On, "loops", len(a.loops))
+}
+
+// accept passes a new client of l to an event loop, after its handshake if it has one. It does not block.
+func (a *App) accept(l *listener, c *netClient) {
+	certificates := l.certificates.Load() // first, because a reload stores them after the settings
+	settings := l.shared.Settings()
+	var t *tenure.Tenure
+	if settings.Office != nil {
+		if t = settings.Office.Current(); t == nil { // the connection may have waited in the kernel's queue during a freeze
+			c.Refuse(nil)
+			return
+		}
+	}
+	if certificates == nil || !settings.TLS {
+		a.admission.assign(c, l.shared, t)
+		return
+	}
+	assign := func(c *netClient) {
+		if t != nil && !t.Valid() { // the loop would end this tenure again, and reset the server connections of later clients
+			c.Refuse(nil)
+			return
+		}
+		a.admission.assign(c, l.shared, t)
+	}
+	secure := func(c *netClient) { a.handshakes.begin(c, l.Addr(), settings.Sentinel, certificates.Config, assign) }
+	if settings.OptionalTLS {
+		a.handshakes.undecided.await(c, secure, assign)
+	} else {
+		secure(c)
+	}
 }
 
 // stopAccepting closes a listener. Some new connections may still be waiting in the kernel's queue. The kernel would

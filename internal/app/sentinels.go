@@ -63,17 +63,19 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 	defer s.mu.Unlock()
 	s.addresses, s.secure = nil, nil
 	agree := false
+	var asked []config.Listener
 	for i, l := range cfg.Listeners {
 		if l.IsSentinel() {
 			if l.Secure.On {
 				s.secure = append(s.secure, len(s.addresses))
 			}
 			s.addresses = append(s.addresses, announced(l, list[i].Addr()))
-			agree = l.Agree
+			agree, asked = l.Agree, append(asked, l)
 		}
 	}
 	offices := make([]*tenure.Office, len(list))
 	told, used := map[pools.Charge]presence.Listeners{}, map[pools.Charge][]string{}
+	reached := map[pools.Charge][]config.Listener{} // to which clients are sent
 	earlier, variants := s.names, cfg.SentinelVariants()
 	s.names = map[string]namedListener{}
 	for name, i := range cfg.SentinelNames() {
@@ -85,7 +87,9 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 			named.watch = a.watchFor(charge)
 			offices[i] = named.watch.Office()
 		}
+		reached[charge] = append(reached[charge], cfg.Listeners[i])
 		for v, k := range variants[i] {
+			reached[charge] = append(reached[charge], cfg.Listeners[k])
 			named.variants[presence.VariantKey(name, v)], offices[k] = announced(cfg.Listeners[k], list[k].Addr()), offices[i]
 		}
 		if charge.Pool != "" {
@@ -106,9 +110,16 @@ func (a *App) nameListeners(cfg *config.Config, list []*listener) []*tenure.Offi
 			continue
 		}
 		w.Office().SetPools(used[charge])
-		w.SetListeners(told[charge])
+		w.SetListeners(withTransport(told[charge], slices.Concat(asked, reached[charge])))
 	}
 	return offices
+}
+
+// withTransport returns told with OnlyTLS and OnlyPlain, which follow from all listeners in it.
+func withTransport(told presence.Listeners, all []config.Listener) presence.Listeners {
+	told.OnlyTLS = !slices.ContainsFunc(all, func(l config.Listener) bool { return !l.Secure.Required() })
+	told.OnlyPlain = !slices.ContainsFunc(all, func(l config.Listener) bool { return l.Secure.On })
+	return told
 }
 
 // watchFor returns the Watch for a charge, and starts it if it is new. sentinels.mu must be locked.
@@ -180,6 +191,7 @@ func proxyFor(name string, peer presence.Peer) sentinel.Proxy {
 		return sentinel.ParseAddress(peer.Variants[presence.VariantKey(name, v)])
 	}
 	p := sentinel.Proxy{ID: peer.Incarnation, Address: sentinel.ParseAddress(peer.Masters[name]), Away: peer.Away, Secure: peer.Secure,
+		OnlyTLS: peer.OnlyTLS, OnlyPlain: peer.OnlyPlain,
 		Replica: variant(config.VariantReplica), TLS: variant(config.VariantTLS), TLSReplica: variant(config.VariantTLSReplica)}
 	for _, at := range peer.Sentinels {
 		p.Sentinels = append(p.Sentinels, sentinel.ParseAddress(at))

@@ -33,7 +33,7 @@ func (c *Config) SentinelNames() map[string]int {
 	}
 	for i, l := range c.Listeners {
 		for _, name := range l.SentinelNames {
-			if _, taken := names[name]; !taken || !l.Secure.On { // of two, the one with TLS is a Variant
+			if k, taken := names[name]; !taken || l.transport() < c.Listeners[k].transport() { // of two, the one with TLS is a Variant
 				names[name] = i
 			}
 		}

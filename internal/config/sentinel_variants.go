@@ -11,11 +11,12 @@ import (
 // Variant is a further listener that a master name stands for, with the same keys.
 type Variant string
 
-// A name's replica has TLS exactly if the master that a client is sent to has it, because clients use the same settings for both.
+// A name's replica accepts the same clients as the master that they are sent to, because clients use the same settings for both.
 const (
 	// VariantReplica is the replica of the named listener.
 	VariantReplica Variant = "replica"
 	// VariantTLS replaces a named listener without TLS for clients that ask with TLS, and VariantTLSReplica is its replica.
+	// A listener with tls.optional is its own VariantTLS if the two kinds of clients need different replicas.
 	VariantTLS        Variant = "tls"
 	VariantTLSReplica Variant = "tls replica"
 )
@@ -29,36 +30,86 @@ func (l Listener) IsReplica() bool { return l.Mode == ModeReplica }
 // SentinelVariants returns the variants of each listener in SentinelNames. All numbers are indexes of Listeners. A listener is a variant
 // of one other at most, because the members spread its clients by that one's address.
 func (c *Config) SentinelVariants() map[int]map[Variant]int {
-	named := slices.Compact(slices.Sorted(maps.Values(c.SentinelNames())))
-	taken := slices.Clone(named)
-	asksWithTLS := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && l.Secure.On })
+	return c.variantsOf(c.SentinelNames())
+}
+
+// variantsOf returns the variants of the listeners that have these names.
+func (c *Config) variantsOf(names map[string]int) map[int]map[Variant]int {
+	named := slices.Compact(slices.Sorted(maps.Values(names)))
+	search := variantSearch{c, slices.Clone(named)}
 	all := map[int]map[Variant]int{}
 	for _, i := range named {
-		master, found := c.Listeners[i], map[Variant]int{}
-		take := func(v Variant, fits func(Listener) bool) bool {
-			for k, l := range c.Listeners {
-				if !slices.Contains(taken, k) && fits(l) {
-					found[v], taken = k, append(taken, k)
-					return true
-				}
-			}
-			return false
-		}
-		// like matches the listeners without names that serve all clients of another.
-		like := func(other Listener, isReplica, hasTLS bool) func(Listener) bool {
-			return func(l Listener) bool {
-				return l.IsReplica() == isReplica && l.Secure.On == hasTLS && len(l.SentinelNames) == 0 && !l.IsSentinel() &&
-					!strings.HasPrefix(l.Address, unixPrefix) && c.haveSameKeys(l, other) && (other.isLocal() || !l.isLocal())
-			}
-		}
-		take(VariantReplica, like(master, true, master.Secure.On))
-		if !master.Secure.On && (take(VariantTLS, func(l Listener) bool { return c.shareNames(master, l) }) ||
-			asksWithTLS && take(VariantTLS, like(master, false, true))) {
-			take(VariantTLSReplica, like(c.Listeners[found[VariantTLS]], true, true))
-		}
-		all[i] = found
+		all[i] = search.variants(i)
 	}
 	return all
+}
+
+// variantSearch gives each listener to one named listener at most.
+type variantSearch struct {
+	*Config
+	taken []int
+}
+
+// variants takes the variants of listener number i.
+func (s *variantSearch) variants(i int) map[Variant]int {
+	master, found := s.Listeners[i], map[Variant]int{}
+	take := func(v Variant, fits func(Listener) bool) bool {
+		for k, l := range s.Listeners {
+			if !slices.Contains(s.taken, k) && fits(l) {
+				found[v], s.taken = k, append(s.taken, k)
+				return true
+			}
+		}
+		return false
+	}
+	takeReplica := func(v Variant, of Listener, best transport) bool {
+		return take(v, s.like(of, true, best)) || take(v, s.like(of, true, plainOrTLS))
+	}
+	own := master.transport()
+	servesAll := takeReplica(VariantReplica, master, own)
+	if own == onlyTLS {
+		return found
+	}
+	servesPlain := servesAll || take(VariantReplica, s.like(master, true, onlyPlain))
+	asksWithTLS := slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.IsSentinel() && l.Secure.On })
+	switch {
+	case take(VariantTLS, func(l Listener) bool { return s.shareNames(master, l) }),
+		asksWithTLS && take(VariantTLS, s.like(master, false, onlyTLS)),
+		asksWithTLS && own == onlyPlain && take(VariantTLS, s.like(master, false, plainOrTLS)):
+		takeReplica(VariantTLSReplica, s.Listeners[found[VariantTLS]], onlyTLS)
+	case own == plainOrTLS && !servesAll:
+		if takeReplica(VariantTLSReplica, master, onlyTLS) || servesPlain {
+			found[VariantTLS] = i
+		}
+	}
+	return found
+}
+
+// like matches the listeners without names that have the keys and the reach of another.
+func (s *variantSearch) like(other Listener, isReplica bool, t transport) func(Listener) bool {
+	return func(l Listener) bool {
+		return l.IsReplica() == isReplica && l.transport() == t && len(l.SentinelNames) == 0 && !l.IsSentinel() &&
+			!strings.HasPrefix(l.Address, unixPrefix) && s.haveSameKeys(l, other) && (other.isLocal() || !l.isLocal())
+	}
+}
+
+// transport says which clients a listener accepts. The values are in the order in which TLS is turned on.
+type transport int
+
+const (
+	onlyPlain transport = iota
+	plainOrTLS
+	onlyTLS
+)
+
+func (l Listener) transport() transport {
+	switch {
+	case l.Secure.Required():
+		return onlyTLS
+	case l.Secure.On:
+		return plainOrTLS
+	}
+	return onlyPlain
 }
 
 // isLocal reports whether Sentinel listeners would name an address that other machines cannot reach.
@@ -74,7 +125,7 @@ func (c *Config) haveSameKeys(a, b Listener) bool {
 
 // shareNames reports whether two listeners set the same names, one of them for clients with TLS.
 func (c *Config) shareNames(a, b Listener) bool {
-	return len(a.SentinelNames) > 0 && a.Secure.On != b.Secure.On && c.haveSameKeys(a, b) &&
+	return len(a.SentinelNames) > 0 && a.transport() != b.transport() && c.haveSameKeys(a, b) &&
 		slices.Equal(slices.Sorted(slices.Values(a.SentinelNames)), slices.Sorted(slices.Values(b.SentinelNames)))
 }
 

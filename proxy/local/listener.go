@@ -36,8 +36,8 @@ type ListenerSettings struct {
 	// Sentinel is set if the listener answers as a Sentinel. SentinelRank is then the number of such listeners before it.
 	Sentinel     bool
 	SentinelRank int
-	// TLS is set for a Sentinel listener that has it.
-	TLS bool
+	// TLS is set if the listener has it, and OptionalTLS if it also accepts clients without it.
+	TLS, OptionalTLS bool
 	// Closed is set when the listener is no longer in the configuration. Its clients are disconnected.
 	Closed bool
 }

@@ -33,6 +33,8 @@ type Client struct {
 	ReplyOff, ReplySkip bool
 	// Subscribed is set while the client has any subscription.
 	Subscribed bool
+	// Plain is set if the connection has no TLS.
+	Plain bool
 }
 
 // UserName returns the name of the client's account.

@@ -78,7 +78,8 @@ func (c *Client) announceSwitches(earlier, m *Master) {
 	if c.subscriptions() == 0 || c.ended {
 		return
 	}
-	left := m.departures(earlier, c.remote, c.host(), c.settings().TLS)
+	earlier, m = c.reachable(earlier), c.reachable(m)
+	left := m.departures(earlier, c.remote, c.host(), c.hasTLS())
 	for _, p := range left {
 		c.announceSwitch(m, p)
 	}

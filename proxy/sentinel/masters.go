@@ -30,7 +30,7 @@ func named(answer func(*Client, *Master)) func(*Client, [][]byte) {
 
 // listenersOf returns the addresses of a proxy for this client. replica is zero if it has none.
 func (c *Client) listenersOf(p Proxy) (master, replica Address) {
-	if master, replica = p.listeners(c.settings().TLS); replica != (Address{}) {
+	if master, replica = p.listeners(c.hasTLS()); replica != (Address{}) {
 		replica = replica.on(c.host())
 	}
 	return master.on(c.host()), replica
@@ -38,14 +38,14 @@ func (c *Client) listenersOf(p Proxy) (master, replica Address) {
 
 // addressOf returns the address to which this client is sent.
 func (c *Client) addressOf(m *Master) Address {
-	master, _ := c.listenersOf(m.named(c.remote))
+	master, _ := c.listenersOf(c.reachable(m).named(c.remote))
 	return master
 }
 
 // peers returns the other proxies that have a Sentinel listener for this client.
 func (c *Client) peers(m *Master) []Proxy {
 	return slices.DeleteFunc(slices.Clone(m.Others), func(p Proxy) bool {
-		_, has := p.sentinel(c.settings().SentinelRank, c.settings().TLS)
+		_, has := p.sentinel(c.settings().SentinelRank, c.hasTLS())
 		return !has
 	})
 }
@@ -68,7 +68,7 @@ func (c *Client) masters([][]byte) {
 }
 
 func (c *Client) master(m *Master) {
-	c.instance(m.Name, c.addressOf(m), m.named(c.remote).ID, "master", m.isDown(c.remote),
+	c.instance(m.Name, c.addressOf(m), c.reachable(m).named(c.remote).ID, "master", m.isDown(c.remote),
 		"info-refresh", "0", "role-reported", "master", "role-reported-time", "0",
 		"config-epoch", strconv.FormatUint(c.loop.view.Epoch, 10), "num-slaves", strconv.Itoa(m.Health.Replicas),
 		"num-other-sentinels", strconv.Itoa(len(c.peers(m))), "quorum", strconv.Itoa(max(1, m.Health.Quorum)),
@@ -83,7 +83,7 @@ func (c *Client) slaves(m *Master) { c.listReplica(m, "o_down,slave") }
 
 // listReplica lists the replica listener of the named proxy, or else its master with the flags standIn.
 func (c *Client) listReplica(m *Master, standIn string) {
-	p, flags := m.named(c.remote), "slave"
+	p, flags := c.reachable(m).named(c.remote), "slave"
 	master, at := c.listenersOf(p)
 	if at == (Address{}) {
 		at, flags = master, standIn
@@ -99,7 +99,7 @@ func (c *Client) sentinels(m *Master) {
 	peers := c.peers(m)
 	c.out = redcon.AppendArray(c.out, len(peers))
 	for _, p := range peers {
-		at, _ := p.sentinel(c.settings().SentinelRank, c.settings().TLS)
+		at, _ := p.sentinel(c.settings().SentinelRank, c.hasTLS())
 		c.instance(p.ID, at, p.ID, "sentinel", p.Away, "last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0")
 	}
 }

@@ -41,6 +41,8 @@ type Proxy struct {
 	// Sentinels has its Sentinel listeners, in the order of its configuration. Secure has the positions of those known to have TLS.
 	Sentinels []Address
 	Secure    []int
+	// OnlyTLS and OnlyPlain are set if it is known to refuse all other clients.
+	OnlyTLS, OnlyPlain bool
 	// Away is set if its clients should use another proxy.
 	Away bool
 }

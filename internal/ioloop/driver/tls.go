@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -34,4 +35,22 @@ func RefuseTLS(c HalfCloser, err error) {
 	}
 	_ = c.CloseWrite()
 	_, _ = io.CopyN(io.Discard, c, refuseInput)
+}
+
+// TLSHandshake is the first byte from a client that uses TLS. No request begins with it.
+const TLSHandshake = 0x16
+
+// ReadUntil calls read, which reads from c, and makes it fail with os.ErrDeadlineExceeded when ctx ends. c has no deadline afterwards.
+func ReadUntil(ctx context.Context, c interface{ SetReadDeadline(time.Time) error }, read func() error) error {
+	interrupted := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(interrupted)
+		_ = c.SetReadDeadline(time.Unix(1, 0))
+	})
+	err := read()
+	if !stop() {
+		<-interrupted
+		_ = c.SetReadDeadline(time.Time{})
+	}
+	return err
 }

@@ -181,7 +181,10 @@ func (c *conn) CloseNow() {
 // socketOf returns the connection without TLS.
 func socketOf(c net.Conn) net.Conn {
 	if secure, ok := c.(*tls.Conn); ok {
-		return secure.NetConn()
+		c = secure.NetConn()
+	}
+	if p, ok := c.(*peeked); ok {
+		return p.TCPConn
 	}
 	return c
 }

@@ -41,6 +41,9 @@ type Listeners struct {
 	// 0.5.0 lack both, so neither tells two proxies apart.
 	Variants map[string]string `json:"variants,omitempty"`
 	Secure   []int             `json:"secure,omitempty"`
+	// OnlyTLS is set if all these listeners require TLS, and OnlyPlain if none has it. Members of 0.5.0 set neither.
+	OnlyTLS   bool `json:"only_tls,omitempty"`
+	OnlyPlain bool `json:"only_plain,omitempty"`
 }
 
 // VariantKey returns a key of Listeners.Variants. Names have no spaces.
@@ -57,7 +60,8 @@ func (l Listeners) on(host string) Listeners {
 		given, port, _ := net.SplitHostPort(address)
 		return net.JoinHostPort(cmp.Or(given, host), port)
 	}
-	made := Listeners{Masters: map[string]string{}, Agree: l.Agree, Variants: maps.Clone(l.Variants), Secure: l.Secure}
+	made := Listeners{Masters: map[string]string{}, Agree: l.Agree, Variants: maps.Clone(l.Variants), Secure: l.Secure,
+		OnlyTLS: l.OnlyTLS, OnlyPlain: l.OnlyPlain}
 	for key, address := range l.Variants {
 		made.Variants[key] = complete(address)
 	}
@@ -279,7 +283,8 @@ func (r *roll) isNews(e entry) bool {
 	was := r.written
 	return was.Count == 0 || !e.equal(was.Listeners) || e.Host != was.Host || e.Away != was.Away || e.Leaving != was.Leaving ||
 		e.Agree != was.Agree || e.Agreed != was.Agreed || e.Patient != was.Patient || e.Stint != was.Stint || !slices.Equal(e.Ceded, was.Ceded) ||
-		e.Pulse != was.Pulse || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure)
+		e.Pulse != was.Pulse || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure) ||
+		e.OnlyTLS != was.OnlyTLS || e.OnlyPlain != was.OnlyPlain
 }
 
 // isDue reports whether this proxy should write an entry although it is no news.
