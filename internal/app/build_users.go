@@ -37,7 +37,8 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		if l.HasOwnLogin() {
 			set.Add(users.User{Name: name, OfSentinel: true}, l.Auth.Password.Reveal(), l.Auth.PreviousPassword.Reveal())
 			followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password, Previous: l.Auth.PreviousPassword,
-				Changed: func(password, previous string) { set.SetPasswords(name, password, previous) }})
+				PreviousIn: func(next *config.Config) config.Secret { return previousOfListener(next, l) },
+				Changed:    func(password, previous string) { set.SetPasswords(name, password, previous) }})
 		}
 		if l.AcceptUsers {
 			set.Accept(ofKeyListeners...)
@@ -51,7 +52,7 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 // accountsKey returns the key of listener number i in the result of useAccounts. A Sentinel listener has an account of its own.
 func accountsKey(i int, l config.Listener) string {
 	if l.IsSentinel() {
-		return listenerPath(i) // no pool has such a name
+		return listenerPath(i) + l.Address // no pool has such a name, and no listener that takes this position
 	}
 	return l.Pool
 }
@@ -66,9 +67,30 @@ func addAccounts(set *users.Set, cfg *config.Config, pool string) (accounts []cr
 		account := users.User{Name: u.Name, Access: accesses[u.Access], Allowed: u.Allowed(), KeyPrefix: u.KeyPrefix}
 		set.Add(account, u.Password.Reveal(), u.PreviousPassword.Reveal())
 		accounts = append(accounts, credentials.Account{Place: fmt.Sprintf("users[%d]", i), Password: u.Password, Previous: u.PreviousPassword,
-			Changed: func(password, previous string) { set.SetPasswords(u.Name, password, previous) }})
+			PreviousIn: func(next *config.Config) config.Secret { return previousOfUser(next, u.Name, pool) },
+			Changed:    func(password, previous string) { set.SetPasswords(u.Name, password, previous) }})
 	}
 	return accounts
+}
+
+// previousOfUser returns the previous password of the account with a name on the listeners of a pool.
+func previousOfUser(cfg *config.Config, name, pool string) config.Secret {
+	for _, u := range cfg.Users {
+		if u.Name == name && u.ValidFor(pool) {
+			return u.PreviousPassword
+		}
+	}
+	return config.Secret{}
+}
+
+// previousOfListener returns the previous password of a Sentinel listener from another configuration.
+func previousOfListener(cfg *config.Config, running config.Listener) config.Secret {
+	for _, l := range cfg.Listeners {
+		if config.SameAddress(l.Address, running.Address) && l.HasOwnLogin() && l.Auth.Username == running.Auth.Username {
+			return l.Auth.PreviousPassword
+		}
+	}
+	return config.Secret{}
 }
 
 var accesses = map[string]command.Access{"read": command.AccessRead, "write": command.AccessWrite, "admin": command.AccessAdmin}

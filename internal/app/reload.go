@@ -21,6 +21,8 @@ import (
 type Source struct {
 	// Load reads the configuration again.
 	Load func() (*config.Config, error)
+	// Path is the file that Load reads, or "".
+	Path string
 	// CanLoad returns an error if neither Load nor a new process can read the configuration again. It may be nil.
 	CanLoad func() error
 	// Log applies the settings of the log.
@@ -57,7 +59,12 @@ type reloading struct {
 }
 
 // ReloadFrom lets operators reload the configuration. Call it before Run.
-func (a *App) ReloadFrom(s Source) { a.reloading.Source = s }
+func (a *App) ReloadFrom(s Source) {
+	a.reloading.Source = s
+	if s.Path != "" {
+		a.passwords.SetUpcoming(func() *config.Config { return config.LoadPreviousPasswords(s.Path) })
+	}
+}
 
 // Reload reads the configuration again, and applies it completely or not at all. It returns what has changed. When Reload
 // returns without an error, all event loops use the new configuration. If clients would see old copies of keys with the

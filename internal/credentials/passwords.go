@@ -17,13 +17,15 @@ type Passwords struct {
 	mu       sync.Mutex
 	logins   map[string]*Login // logins to servers; the key is the path in the configuration
 	accounts []*account
+	upcoming func() *config.Config // see SetUpcoming
 	// rejections has an element when a server has rejected a password. This element wakes the method Follow.
 	rejections chan struct{}
 }
 
 // NewPasswords returns a Passwords without any passwords.
 func NewPasswords(log *slog.Logger) *Passwords {
-	return &Passwords{log: log, logins: map[string]*Login{}, rejections: make(chan struct{}, 1)}
+	return &Passwords{log: log, logins: map[string]*Login{}, rejections: make(chan struct{}, 1),
+		upcoming: func() *config.Config { return nil }}
 }
 
 // watchedSecret is a secret from the configuration. If the secret comes from a file, check reads this file again.
@@ -40,6 +42,8 @@ type Account struct {
 	Password config.Secret
 	// Previous is a second password that is also valid. It is empty if there is none.
 	Previous config.Secret
+	// PreviousIn returns the previous password that another configuration gives this account. It may be nil.
+	PreviousIn func(*config.Config) config.Secret
 	// When a file with one of the two passwords has changed, Changed is called with both passwords.
 	Changed func(password, previous string)
 }
@@ -48,17 +52,30 @@ type Account struct {
 type account struct {
 	password, previous watchedSecret
 	changed            func(password, previous string)
+	previousIn         func(*config.Config) config.Secret
 }
 
-// SetAccounts replaces the list of accounts.
+// SetUpcoming sets the function that reads the accounts of the next reload, or returns nil. It must not use Passwords.
+func (p *Passwords) SetUpcoming(read func() *config.Config) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.upcoming = read
+}
+
+// SetAccounts replaces the list of accounts, and calls Changed for each. The files may have changed since the configuration was
+// read, and the earlier list may have reported that.
 func (p *Passwords) SetAccounts(list []Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.accounts = nil
 	for _, a := range list {
-		p.accounts = append(p.accounts, &account{changed: a.Changed,
+		p.accounts = append(p.accounts, &account{changed: a.Changed, previousIn: a.PreviousIn,
 			password: watchedSecret{place: a.Place, secret: a.Password},
 			previous: watchedSecret{place: a.Place + ".previous_password", secret: a.Previous}})
+	}
+	p.checkAccounts()
+	for _, a := range p.accounts {
+		a.changed(a.password.secret.Reveal(), a.previous.secret.Reveal())
 	}
 }
 
@@ -103,22 +120,43 @@ func (p *Passwords) check(allFiles bool) (rejected bool) {
 		}
 	}
 	if allFiles {
-		for _, a := range p.accounts {
-			a.check(p.log)
-		}
+		p.checkAccounts()
 	}
 	return rejected
 }
 
-// check reads the two files of an account again. To change the password, an operator first writes the old password to
-// previous_password_file, and then the new one to password_file. check reads the two files in the opposite order. So if
-// it finds the new password, it also finds the old one in previous_password_file. The old password stays valid all the
-// time.
-func (a *account) check(log *slog.Logger) {
-	changed := a.password.check(log)
-	if a.previous.check(log) || changed {
+// checkAccounts reads the files of all accounts again. p.mu must be locked.
+//
+// To change a password, an operator first writes the old one to previous_password_file, then the configuration that names this file,
+// and then the new one to password_file. checkAccounts reads that last file first. So if it finds the new password, it also finds
+// the old one, which stays valid all the time.
+func (p *Passwords) checkAccounts() {
+	was := make([]string, len(p.accounts))
+	for i, a := range p.accounts {
+		was[i] = a.password.secret.Reveal()
+		a.password.check(p.log)
+	}
+	upcoming := sync.OnceValue(p.upcoming)
+	for i, a := range p.accounts {
+		isReplaced := a.password.secret.Reveal() != was[i]
+		if !a.previous.check(p.log) && !isReplaced {
+			continue
+		}
+		if isReplaced && a.previous.secret.Reveal() != was[i] {
+			a.keepValid(was[i], upcoming())
+		}
 		a.changed(a.password.secret.Reveal(), a.previous.secret.Reveal())
-		log.Info("password has changed: new logins of clients can use it", "of", a.password.place)
+		p.log.Info("password has changed: new logins of clients can use it", "of", a.password.place)
+	}
+}
+
+// keepValid makes a replaced password the previous one, if the next reload would do so. upcoming may be nil.
+func (a *account) keepValid(replaced string, upcoming *config.Config) {
+	if upcoming == nil || a.previousIn == nil {
+		return
+	}
+	if previous := a.previousIn(upcoming); previous.Reveal() == replaced {
+		a.previous.secret = previous
 	}
 }
 
