@@ -233,6 +233,9 @@ func (s *Session) applyCall(call *local.Call) {
 	if s.Client().User != s.User() {
 		s.changeUser(s.Client().User)
 	}
+	if call.LoggedIn {
+		s.core.Logins.NoteLogin(&s.Session)
+	}
 	if call.WrongPassword {
 		s.core.Logins.WrongPassword(&s.Session)
 	}

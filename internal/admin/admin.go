@@ -74,6 +74,8 @@ type Options struct {
 	Awaited func() string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
 	Unserved func() string
+	// OutdatedClients returns the clients that the end of a change would refuse. Any goroutine may call it. It may be nil.
+	OutdatedClients func() []api.OutdatedClients
 	// MayHaveLogin reports whether an argument of a request may contain a password. Any goroutine may call it. It may be nil.
 	MayHaveLogin func(text string) bool
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.

@@ -96,6 +96,9 @@ func (a *Admin) status() status {
 	if time.Since(last.at) >= figuresAge {
 		r := a.read()
 		r.slowDisks, _ = a.opt.slowDisks()
+		if a.opt.OutdatedClients != nil && !r.blocked {
+			r.outdated = a.opt.OutdatedClients()
+		}
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
@@ -145,6 +148,7 @@ func diagnose(before, r *reading) (list []finding) {
 	if r.stopping {
 		list = append(list, finding{Level: levelNotice, Kind: "stopping", Text: "Ringmain is stopping."})
 	}
+	list = append(list, diagnoseClients(r.outdated)...)
 	if len(list) == 0 {
 		return []finding{allWell(r)}
 	}

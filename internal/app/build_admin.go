@@ -23,7 +23,7 @@ func (a *App) buildAdmin() error {
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Log: a.log,
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
-		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved,
+		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
 		Store: a.pools, Anchored: a.pools.Anchored,
 	})
 	a.useToken(a.cfg().Admin.Token)

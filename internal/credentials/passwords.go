@@ -3,7 +3,9 @@ package credentials
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ringmain/internal/config"
@@ -18,6 +20,7 @@ type Passwords struct {
 	logins   map[string]*Login // logins to servers; the key is the path in the configuration
 	accounts []*account
 	upcoming func() *config.Config // see SetUpcoming
+	rotates  atomic.Bool           // readable while a file hangs
 	// rejections has an element when a server has rejected a password. This element wakes the method Follow.
 	rejections chan struct{}
 }
@@ -148,6 +151,10 @@ func (p *Passwords) checkAccounts() {
 		a.changed(a.password.secret.Reveal(), a.previous.secret.Reveal())
 		p.log.Info("password has changed: new logins of clients can use it", "of", a.password.place)
 	}
+	p.rotates.Store(slices.ContainsFunc(p.accounts, func(a *account) bool {
+		previous := a.previous.secret.Reveal()
+		return previous != "" && previous != a.password.secret.Reveal()
+	}))
 }
 
 // keepValid makes a replaced password the previous one, if the next reload would do so. upcoming may be nil.
@@ -178,3 +185,6 @@ func (f *watchedSecret) check(log *slog.Logger) bool {
 	f.secret = renewed
 	return changed
 }
+
+// Rotates reports whether any account has two different passwords.
+func (p *Passwords) Rotates() bool { return p.rotates.Load() }

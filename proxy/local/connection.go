@@ -84,15 +84,16 @@ func (a *Answers) authenticate(c *Call, name, password []byte) bool {
 		return true
 	}
 	var u *users.User
+	var mark users.Mark
 	if accounts != nil {
-		u = accounts.Authenticate(name, password)
+		u, mark = accounts.LogIn(name, password)
 	}
 	if u == nil {
 		c.WrongPassword = true
 		c.fail(resp.TextWrongPassword)
 		return false
 	}
-	c.Client.User = u
+	c.Client.User, c.Client.Password, c.LoggedIn = u, mark, true
 	return true
 }
 

@@ -35,6 +35,8 @@ type Client struct {
 	Subscribed bool
 	// Plain is set if the connection has no TLS.
 	Plain bool
+	// Password is that of the login as User.
+	Password users.Mark
 }
 
 // UserName returns the name of the client's account.
@@ -46,7 +48,7 @@ func (c *Client) UserName() string {
 }
 
 // Call has a command and the result of its handler. The handler appends the reply to Out. It can also set Quit,
-// ForceReply, WrongPassword, SettingsChanged and Slow.
+// ForceReply, WrongPassword, LoggedIn, SettingsChanged and Slow.
 type Call struct {
 	Command    *command.Command
 	Args       [][]byte // the caller has checked their number
@@ -54,9 +56,9 @@ type Call struct {
 	Out        []byte
 	Quit       bool // the connection ends after the reply
 	ForceReply bool // the client gets this reply, even if CLIENT REPLY has switched replies off
-	// WrongPassword is set after a failed login.
-	WrongPassword   bool
-	SettingsChanged bool // CONFIG SET has changed something
+	// WrongPassword is set after a failed login, and LoggedIn after a successful one.
+	WrongPassword, LoggedIn bool
+	SettingsChanged         bool // CONFIG SET has changed something
 	// Slow is set if the command keeps the event loop busy for long.
 	Slow bool
 	// Session is the client's session.

@@ -66,6 +66,7 @@ type Loop struct {
 	unauthenticated []awaited  // clients that must still log in; CloseLate removes those that have done so
 	wrongProtocols  limitedLog // clients that sent HTTP or TLS
 	wrongPasswords  limitedLog
+	arrivals        []arrivals // of outdated clients, the oldest first
 }
 
 type awaited struct {

@@ -75,6 +75,7 @@ func (c *Client) Opened(conn ioloop.Conn, err error) {
 	if !c.findPlace() {
 		return
 	}
+	c.loop.logins.NoteConnection(c)
 	if c.needsLogin = c.settings().Users != nil; c.needsLogin {
 		c.loop.logins.Await(c, &c.login)
 	}

@@ -63,6 +63,15 @@ func (l *Loop) Reconfigure() {
 	}
 }
 
+// CountOutdated adds the clients to a census.
+func (l *Loop) CountOutdated(census login.Census) {
+	for c := range l.clients {
+		if !c.ended {
+			census.Count(c)
+		}
+	}
+}
+
 // Drain publishes the pending events, and then disconnects all clients. It calls done once they are gone.
 func (l *Loop) Drain(done func()) {
 	l.Refresh()

@@ -160,6 +160,7 @@ func (s *Session) Opened(conn ioloop.Conn, err error) {
 	s.openedAt = s.Loop.Elapsed()
 	s.lastInput = s.openedAt
 	s.Loop.addSession(s)
+	s.Loop.Logins.NoteConnection(s)
 	s.Identify(nil)
 	l := s.listener()
 	s.followOffice(l.Office)

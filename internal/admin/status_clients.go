@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"fmt"
+
+	"ringmain/internal/admin/api"
+)
+
+// diagnoseClients reports the clients for which a rotation, or the change to TLS, cannot be finished yet.
+func diagnoseClients(outdated []api.OutdatedClients) (list []finding) {
+	for _, c := range outdated {
+		what, advice := "use a previous password", "Give them the new password before you remove the previous one."
+		if c.Kind == api.PlainClients {
+			what, advice = "connect without TLS", "Switch them to TLS before you remove `tls.optional`."
+		}
+		if len(c.Accounts) > 0 {
+			what += ", as " + enumerate(c.Accounts)
+		}
+		text := fmt.Sprintf("Clients still %s: %d connected now, %d new in the last %.0f s", what, c.Connected, c.Arrived, c.Span.Seconds())
+		if len(c.Addresses) > 0 {
+			text += ", such as " + enumerate(c.Addresses)
+		}
+		f := finding{Level: levelNotice, Kind: c.Kind, Text: text + ".", Action: advice + " " + runbook("Clients use an old password or no TLS")}
+		f.linkRunbook()
+		list = append(list, f)
+	}
+	return list
+}
