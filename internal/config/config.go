@@ -56,6 +56,8 @@ type Config struct {
 	Counters []Counter `yaml:"counters"`
 	Topology Topology  `yaml:"topology"`
 
+	// PoolOrder has the names of the pools in the order of the file.
+	PoolOrder []string `yaml:"-"`
 	// URLs has the addresses of the servers that flags or variables have named. It is nil for a file.
 	URLs []string `yaml:"-"`
 	// Notes are messages for the log, for example about values that Load or Parse has lowered. Each message is one
@@ -79,7 +81,7 @@ type Listener struct {
 	// [Sentinel clients take it for a replica](sentinel.md#offer-a-replica). If empty, it is a plain Redis that also answers cluster clients.
 	Mode string `yaml:"mode"`
 	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
-	// of each pool has the pool's name, and also `mymaster` if no other listener has a name.
+	// of each pool has the pool's name. That of the default route's pool, or else of `main`, or else of the first pool, also has `mymaster`.
 	SentinelNames []string `yaml:"sentinel_names"`
 	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](sentinel.md#let-the-members-agree), so
 	// that a short stall costs no connection. It takes effect once all members have it, and has none on other proxies.

@@ -33,6 +33,8 @@ type decoder struct {
 	problems Problems
 	// lines has the line of each value, by path.
 	lines map[string]int
+	// pools has the names of the pools, in the order of the file.
+	pools []string
 	// given has the paths of the keys that have a value.
 	given map[string]bool
 	// broken has the paths of the values that the decoder could not read. Only the first error about such a value is
@@ -351,6 +353,9 @@ func (d *decoder) decodeMap(n ast.Node, v reflect.Value, path string) {
 		value := reflect.New(v.Type().Elem().Elem())
 		d.element(e.value, value, join(path, e.key))
 		m.SetMapIndex(reflect.ValueOf(e.key), value)
+		if path == "pools" {
+			d.pools = append(d.pools, e.key)
+		}
 	}
 	v.Set(m)
 }

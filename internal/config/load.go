@@ -64,6 +64,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	d.findOwnSections(c)
 	d.readURLs(c)
 	d.waitForFailovers(c)
+	c.PoolOrder = d.pools
 	if d.gaveUp() { // no further error would be shown, so save the time for the checks
 		c = Default()
 	}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,10 +26,17 @@ func (c *Config) KeyListeners() []Listener {
 // SentinelNames returns the index of the listener for each name that clients can ask a Sentinel listener for. It is empty without
 // such a listener.
 func (c *Config) SentinelNames() map[string]int {
-	names := map[string]int{}
 	if !slices.ContainsFunc(c.Listeners, Listener.IsSentinel) {
-		return names
+		return map[string]int{}
 	}
+	names := c.chosenNames()
+	c.addKeptNames(names)
+	return names
+}
+
+// chosenNames returns the names that the file sets, and the implicit ones that no other listener competes for.
+func (c *Config) chosenNames() map[string]int {
+	names := map[string]int{}
 	for i, l := range c.Listeners {
 		for _, name := range l.SentinelNames {
 			if k, taken := names[name]; !taken || l.transport() < c.Listeners[k].transport() { // of two, the one with TLS is a Variant
@@ -40,7 +46,7 @@ func (c *Config) SentinelNames() map[string]int {
 	}
 	named, last := map[int]bool{}, 0
 	for pool, i := range c.listenersByPool() {
-		if _, taken := names[pool]; !taken {
+		if _, taken := names[pool]; !taken && !c.setsNames(pool) {
 			names[pool] = i
 		}
 	}
@@ -51,36 +57,6 @@ func (c *Config) SentinelNames() map[string]int {
 		names[usualMasterName] = last
 	}
 	return names
-}
-
-// listenersByPool returns the index of the listener that each pool's name stands for, unless another one has set this name.
-func (c *Config) listenersByPool() map[string]int {
-	best, ranks := map[string]int{}, map[string]int{}
-	for i, l := range c.Listeners {
-		a, err := splitAddress(l.Address)
-		if err != nil || a.path != "" || l.IsSentinel() || l.IsReplica() {
-			continue
-		}
-		rank := 1
-		if len(l.SentinelNames) > 0 { // the operator has chosen it, so no other listener of the pool gets a name unasked
-			rank += 4
-		}
-		if !a.local() || l.Announce != "" {
-			rank += 2
-		}
-		if l.Pool != "" {
-			rank++
-		}
-		if pool := cmp.Or(l.Pool, c.PoolFor("")); rank > ranks[pool] {
-			best[pool], ranks[pool] = i, rank
-		}
-	}
-	for pool, i := range best {
-		if len(c.Listeners[i].SentinelNames) > 0 {
-			delete(best, pool)
-		}
-	}
-	return best
 }
 
 // sentinelListeners checks the listeners with `mode: sentinel`, and the names of the others.
@@ -152,7 +128,7 @@ func (v *validator) sentinelWarnings(c *Config) {
 	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && !l.isLocal() }) {
 		return
 	}
-	for _, i := range slices.Compact(slices.Sorted(maps.Values(c.SentinelNames()))) {
+	for _, i := range slices.Compact(slices.Sorted(maps.Values(c.chosenNames()))) {
 		if l := c.Listeners[i]; l.isLocal() {
 			v.problem(fmt.Sprintf("listeners[%d].address", i), "a Sentinel listener sends clients on other machines to %s, which they cannot reach: "+
 				"use an address of this machine's network, or set announce", clip(l.Address))

@@ -17,9 +17,9 @@ func TestEachSentinelNameStandsForOneListener(t *testing.T) {
 		"'127.0.0.1:1'" + onlyPool: "map[]",
 		aSentinel + ", 'unix:/a', '127.0.0.1:1', '127.0.0.1:2'" + onlyPool:                         "map[main:2 mymaster:2]",
 		aSentinel + ", '127.0.0.1:1', {address: ':2', allow_open: true}" + onlyPool:                "map[main:2 mymaster:2]",
-		aSentinel + ", '127.0.0.1:1', {address: '127.0.0.1:2', sentinel_names: [shop]}" + onlyPool: "map[shop:2]",
+		aSentinel + ", '127.0.0.1:1', {address: '127.0.0.1:2', sentinel_names: [shop]}" + onlyPool: "map[main:1 mymaster:1 shop:2]",
 
-		aSentinel + ", {address: '127.0.0.1:1', pool: jobs}, {address: '127.0.0.1:2', pool: cache}" + jobsAndCache: "map[cache:2 jobs:1]",
+		aSentinel + ", {address: '127.0.0.1:1', pool: jobs}, {address: '127.0.0.1:2', pool: cache}" + jobsAndCache: "map[cache:2 jobs:1 mymaster:1]",
 		aSentinel + ", {address: '127.0.0.1:1', pool: jobs}, {address: 'unix:/a', pool: cache}" + jobsAndCache:     "map[jobs:1 mymaster:1]",
 		aSentinel + ", '127.0.0.1:1'" + jobsAndCache + "\nroutes: [{prefix: c, pool: cache}, {pool: jobs}]":        "map[jobs:1 mymaster:1]",
 	} {

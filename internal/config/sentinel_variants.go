@@ -36,6 +36,13 @@ func (c *Config) SentinelVariants() map[int]map[Variant]int {
 // variantsOf returns the variants of the listeners that have these names.
 func (c *Config) variantsOf(names map[string]int) map[int]map[Variant]int {
 	named := slices.Compact(slices.Sorted(maps.Values(names)))
+	turn := func(i int) (n int) { // a listener that is added with names takes no variant from one with implicit names
+		if c.Listeners[i].isLocal() {
+			n = 2
+		}
+		return n + min(1, len(c.Listeners[i].SentinelNames))
+	}
+	slices.SortStableFunc(named, func(a, b int) int { return cmp.Compare(turn(a), turn(b)) })
 	search := variantSearch{c, slices.Clone(named)}
 	all := map[int]map[Variant]int{}
 	for _, i := range named {
@@ -120,7 +127,9 @@ func (l Listener) isLocal() bool {
 
 // haveSameKeys reports whether the clients of two listeners find each key in the same pool.
 func (c *Config) haveSameKeys(a, b Listener) bool {
-	return a.Pool == b.Pool || len(c.Routes) == 0 && cmp.Or(a.Pool, c.PoolFor("")) == cmp.Or(b.Pool, c.PoolFor(""))
+	pool := c.poolOfListener(a)
+	leadsElsewhere := func(r Route) bool { return r.Pool != pool }
+	return a.Pool == b.Pool || pool == c.poolOfListener(b) && !slices.ContainsFunc(c.Routes, leadsElsewhere)
 }
 
 // shareNames reports whether two listeners set the same names, one of them for clients with TLS.

@@ -41,7 +41,7 @@ func TestNamedListenersGetVariantsWithTheSameKeysAndReach(t *testing.T) {
 		"OPEN; TLS; TLS OPEN; sentinel TLS":                     "map[0:map[tls:2]]",
 		"pool=main; TLS pool=other; sentinel TLS":               "map[0:map[] 1:map[]]",
 		"names=a; TLS names=b; sentinel TLS":                    "map[0:map[] 1:map[]]",
-		"TLS; TLS names=a,b; names=b,a; sentinel TLS":           "map[2:map[tls:1]]",
+		"TLS; TLS names=a,b; names=b,a; sentinel TLS":           "map[0:map[] 2:map[tls:1]]",
 		"names=a; names=b; replica; replica; TLS; sentinel TLS": "map[0:map[replica:2 tls:4] 1:map[replica:3]]",
 	} {
 		c := mustParse(t, "listeners: ['127.0.0.1:1'"+onlyPool)

@@ -54,6 +54,16 @@ func (l Listeners) equal(other Listeners) bool {
 	return maps.Equal(l.Masters, other.Masters) && slices.Equal(l.Sentinels, other.Sentinels)
 }
 
+// includes is like equal, but l may have further names.
+func (l Listeners) includes(other Listeners) bool {
+	for name, address := range other.Masters {
+		if l.Masters[name] != address {
+			return false
+		}
+	}
+	return slices.Equal(l.Sentinels, other.Sentinels)
+}
+
 // on returns a copy in which host replaces the missing hosts.
 func (l Listeners) on(host string) Listeners {
 	complete := func(address string) string {
@@ -129,8 +139,11 @@ func (e entry) isElsewhere(host string) bool { return e.Host != "" && host != ""
 // isSameProxy reports whether two entries can be from successive processes of one proxy. Only members with `agree` tell equal loopback
 // addresses apart, because only they keep these from clients.
 func (e entry) isSameProxy(other entry) bool {
-	areTwins := e.Agree && other.Agree && e.isElsewhere(other.Host) && slices.ContainsFunc(e.Sentinels, tenure.IsLoopback)
-	return e.equal(other.Listeners) && !areTwins
+	areTwins := e.isElsewhere(other.Host) && slices.ContainsFunc(e.Sentinels, tenure.IsLoopback)
+	if e.Agree && other.Agree { // a further name needs a new stint
+		return e.equal(other.Listeners) && !areTwins
+	}
+	return e.includes(other.Listeners) || other.includes(e.Listeners) // 0.5.0 finds fewer implicit names in the same file
 }
 
 // place is the same for the processes of a proxy that get the same clients.
