@@ -1,9 +1,12 @@
 package app
 
 import (
+	"context"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/config"
 	"ringmain/proxy/scripts"
 )
 
@@ -36,6 +39,16 @@ func (a *App) Preview() (any, error) {
 		}
 	}
 	return p, nil
+}
+
+// tellLosses logs what clients lose with the next configuration, tells the operator, and returns it.
+func (a *App) tellLosses(ctx context.Context, next *config.Config) []api.Cost {
+	losses := preview.Losses(a.cfg(), next)
+	for _, c := range losses {
+		a.log.Warn("the change has a cost for clients", "kind", c.Kind, "cost", c.Text)
+	}
+	api.TellCosts(ctx, losses)
+	return losses
 }
 
 func keyUses(findings []scripts.Finding) (uses []preview.KeyUse) {

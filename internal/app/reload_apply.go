@@ -85,6 +85,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 		return nil, nil, err
 	}
 	// From here on, nothing can fail.
+	p.costs = append(p.costs, a.tellLosses(ctx, next)...)
 	progress.Set(ctx, "the end of the commands that clients have sent under the earlier configuration")
 	a.useSettings(next)
 	p.quorums.Use()

@@ -32,6 +32,13 @@ const (
 	CostScripts    = "scripts"
 )
 
+// The kinds of a Cost that clients bear. They have no Pool, and never stop a reload.
+const (
+	CostListener     = "listener"
+	CostLogin        = "login"
+	CostSentinelName = "sentinel_name"
+)
+
 // String returns the cost for an operator who may see keys and clients.
 func (c Cost) String() string {
 	text := strings.TrimSpace(c.Text + " " + c.Detail)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 )
 
@@ -13,9 +14,12 @@ import (
 type sentences struct {
 	texts []string // in order, with %s for the names of the settings that have changed
 	names map[string][]string
+	kinds map[string]string // of api.Cost, for the texts that say what clients lose
 }
 
-func newSentences() *sentences { return &sentences{names: map[string][]string{}} }
+func newSentences() *sentences {
+	return &sentences{names: map[string][]string{}, kinds: map[string]string{}}
+}
 
 // add adds a sentence about a setting. In the sentence, %s stands for the names of all settings with this effect.
 func (s *sentences) add(sentence, name string) {
@@ -50,13 +54,7 @@ func elementOf(path, list, key string) (string, bool) {
 // effectsOf returns sentences about what clients would notice after these changes. It leaves out keys that move, see
 // keysThatMove.
 func effectsOf(current, next *config.Config, changes []config.Change) []string {
-	s := newSentences()
-	s.logins(current, next)
-	for _, c := range changes {
-		s.listener(c)
-		s.user(c)
-		s.passwords(current, next, c)
-	}
+	s := accessEffects(current, next, changes)
 	s.patterns(current, next)
 	s.limits(current, next)
 	for _, c := range changes {
@@ -65,59 +63,33 @@ func effectsOf(current, next *config.Config, changes []config.Change) []string {
 	return s.list()
 }
 
-// logins adds sentences about listeners whose clients now need a login, or no longer need one.
-func (s *sentences) logins(current, next *config.Config) {
-	for _, l := range next.Listeners {
-		i := slices.IndexFunc(current.Listeners, func(old config.Listener) bool { return old.Address == l.Address })
-		if i < 0 {
-			continue
-		}
-		switch before, after := current.RequiresLogin(current.Listeners[i]), next.RequiresLogin(l); {
-		case after && !before:
-			s.add("Clients of %s must log in before they can do anything else.", l.Address)
-		case before && !after:
-			s.add("Clients of %s no longer need a login.", l.Address)
-		}
-	}
-}
-
 // listener adds sentences about a change of a listener.
 func (s *sentences) listener(c config.Change) {
 	if address, ok := elementOf(c.Path, "listeners", ""); ok {
 		if c.After == "" {
-			s.add("Ringmain no longer listens on %s, and disconnects the clients there.", address)
+			s.lose(api.CostListener, "Ringmain no longer listens on %s, and disconnects the clients there.", address)
 		} else if c.Before == "" {
 			s.add("Ringmain also listens on %s.", address)
 		}
 	}
 	if address, ok := elementOf(c.Path, "listeners", ".pool"); ok {
-		s.add("Clients of %s are disconnected, because they use another pool from now on.", address)
+		s.lose(api.CostListener, "Clients of %s are disconnected, because they use another pool from now on.", address)
 	}
-	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && (c.After == config.ModeStandalone || c.After == config.ModeReplica) {
-		s.add("Cluster clients can no longer use %s.", address)
+	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && c.Before == "" && (c.After == config.ModeStandalone || c.After == config.ModeReplica) {
+		s.lose(api.CostListener, "Cluster clients can no longer use %s.", address)
 	}
 	if address, ok := elementOf(c.Path, "listeners", ".mode"); ok && strings.Contains(c.Before+c.After, config.ModeSentinel) {
-		s.add("Clients of %s are disconnected, because a Sentinel serves no keys.", address)
-	}
-	if address, ok := elementOf(c.Path, "listeners", ".tls"); ok {
-		if c.After == "on" {
-			s.add("New clients of %s must connect with TLS.", address)
-		} else {
-			s.add("New clients of %s must connect without TLS.", address)
-		}
-	}
-	if address, ok := elementOf(c.Path, "listeners", ".tls.client_ca_file"); ok && c.Before == "" {
-		s.add("New clients of %s need a certificate.", address)
+		s.lose(api.CostListener, "Clients of %s are disconnected, because a Sentinel serves no keys.", address)
 	}
 }
 
 // user adds sentences about a change of an account, except for its passwords.
-func (s *sentences) user(c config.Change) {
-	if name, ok := elementOf(c.Path, "users", ""); ok && c.After == "" {
-		s.add("Clients that are logged in as %s are disconnected.", name)
+func (s *sentences) user(next *config.Config, c config.Change) {
+	if name, ok := elementOf(c.Path, "users", ""); ok && c.After == "" && !hasUser(next, strings.Fields(name)[0]) {
+		s.lose(api.CostLogin, "Clients that are logged in as %s are disconnected.", name)
 	}
 	if name, ok := elementOf(c.Path, "users", ".key_prefix"); ok {
-		s.add("Clients that are logged in as %s are disconnected. They see other keys after their next login.", name)
+		s.lose(api.CostLogin, "Clients that are logged in as %s are disconnected. They see other keys after their next login.", name)
 	}
 	name, ok := elementOf(c.Path, "users", ".access")
 	if account, _, isAllowance := strings.Cut(c.Path, ".allow_commands"); isAllowance {
@@ -140,16 +112,23 @@ func (s *sentences) passwords(current, next *config.Config, c config.Change) {
 	if !ok || before < 0 || after < 0 {
 		return
 	}
-	was, is := current.Users[before], next.Users[after]
+	s.changedPasswords(name, current.Users[before], next.Users[after])
+}
+
+// changedPasswords adds a sentence about two versions of an account. name is what the sentence calls it.
+func (s *sentences) changedPasswords(name string, was, is config.User) {
+	if was.Password.Reveal() == is.Password.Reveal() && was.PreviousPassword.Reveal() == is.PreviousPassword.Reveal() {
+		return
+	}
 	valid := func(password config.Secret) bool {
 		return password.Reveal() == "" || password.Reveal() == is.Password.Reveal() || password.Reveal() == is.PreviousPassword.Reveal()
 	}
 	switch {
 	case !valid(was.Password):
-		s.add("To log in as %s, clients need the new password. Those that are logged in stay connected.", name)
+		s.lose(api.CostLogin, "To log in as %s, clients need the new password. Those that are logged in stay connected.", name)
 	case !valid(was.PreviousPassword):
-		s.add("The previous password of %s is no longer valid. Clients that are logged in stay connected.", name)
-	default:
+		s.lose(api.CostLogin, "The previous password of %s is no longer valid. Clients that are logged in stay connected.", name)
+	case is.PreviousPassword.Reveal() != "" && is.PreviousPassword.Reveal() != is.Password.Reveal():
 		s.add("Clients can log in as %s with the new or the previous password.", name)
 	}
 }

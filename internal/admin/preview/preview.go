@@ -22,9 +22,9 @@ type Preview struct {
 	Refused []string `json:"refused"`
 	// Warnings are about settings that may be mistakes. The list leaves out warnings that the configuration in use has, too.
 	Warnings []string `json:"warnings"`
-	// Costs says what the change would cost. Only a running Ringmain fills this list.
+	// Costs says what the change would cost. Without a running Ringmain, it only has the Losses.
 	Costs []api.Cost `json:"costs,omitempty"`
-	// Effects are sentences about what clients and operators would notice, beginning with the Costs.
+	// Effects are sentences about what clients and operators would notice, including the Costs.
 	Effects []string `json:"effects"`
 	// Pools are the pools with keys that would move.
 	Pools []Pool `json:"pools"`
@@ -68,6 +68,7 @@ type Running struct {
 func CompareRunning(current, next *config.Config, known Running) (*Preview, error) {
 	changes := current.Changes(next)
 	p := &Preview{Changes: []api.ConfigChange{}, Refused: []string{}, Warnings: newWarnings(current, next), Effects: []string{}, Pools: []Pool{}}
+	p.Costs = Losses(current, next)
 	refused := newSentences()
 	for _, c := range changes {
 		p.Changes = append(p.Changes, api.ConfigChange{Key: c.Path, Before: c.Before, After: c.After})
