@@ -36,6 +36,7 @@ func (a *Admin) config(w http.ResponseWriter, r *http.Request) {
 func (a *Admin) reload(w http.ResponseWriter, r *http.Request) {
 	a.withParameter(w, r, "force", func(force bool) {
 		a.execute(w, r, func(ctx context.Context) (any, error) {
+			defer a.lastStatus.expire() // the next step of a change depends on the findings
 			changes, err := a.opt.Configuration.Reload(ctx, force)
 			if err != nil {
 				return nil, err

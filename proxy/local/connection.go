@@ -84,16 +84,15 @@ func (a *Answers) authenticate(c *Call, name, password []byte) bool {
 		return true
 	}
 	var u *users.User
-	var mark users.Mark
 	if accounts != nil {
-		u, mark = accounts.LogIn(name, password)
+		u = accounts.Authenticate(name, password)
 	}
 	if u == nil {
 		c.WrongPassword = true
 		c.fail(resp.TextWrongPassword)
 		return false
 	}
-	c.Client.User, c.Client.Password, c.LoggedIn = u, mark, true
+	c.Client.User, c.Client.Password, c.LoggedIn = u, users.MarkOf(password), true
 	return true
 }
 

@@ -154,8 +154,8 @@ func (c *Client) authenticate(name, password []byte) bool {
 		return true
 	}
 	if accounts != nil {
-		if u, mark := accounts.LogIn(name, password); u != nil {
-			c.state.User, c.state.Password = u, mark
+		if u := accounts.Authenticate(name, password); u != nil {
+			c.state.User, c.state.Password = u, users.MarkOf(password)
 			c.loop.logins.NoteLogin(c)
 			c.needsLogin = false
 			return true

@@ -1,9 +1,15 @@
 package users
 
-// Mark tells which password a client has logged in with. It is short, because each client has one, and it grants nothing.
-type Mark [4]byte
+import "hash/maphash"
 
-func (d digest) mark() Mark { return Mark(d[:]) }
+// Mark tells which password a client has logged in with. It is short, because each client has one, and it grants nothing.
+type Mark uint32
+
+// markSeed is the same for all Sets, so that a Mark outlasts reloads.
+var markSeed = maphash.MakeSeed()
+
+// MarkOf returns the Mark of a password, which means nothing outside this process.
+func MarkOf(password []byte) Mark { return Mark(maphash.Bytes(markSeed, password)) }
 
 // IsPrevious reports whether a login with this name and password works now, but would fail without previous passwords. s may be nil.
 func (s *Set) IsPrevious(name string, m Mark) bool {
@@ -24,6 +30,6 @@ func (s *Set) matches(name string, m Mark) (current, previous bool) {
 	if a == nil {
 		return false, false
 	}
-	valid := a.digests.Load()
-	return valid[0].mark() == m, valid[1].mark() == m
+	valid := a.marks.Load()
+	return valid[0] == m, valid[1] == m
 }

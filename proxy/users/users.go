@@ -37,6 +37,7 @@ type User struct {
 type account struct {
 	User
 	digests atomic.Pointer[digests]
+	marks   atomic.Pointer[[2]Mark] // of the same passwords
 }
 
 // digests has one digest for each of the two passwords that an account can have. If there is only one password, both
@@ -46,12 +47,10 @@ type digests [2]digest
 // digest is stored instead of a password.
 type digest [sha256.Size]byte
 
-// key is random, so that digests are useless outside this process. All Sets share it, so that a Mark outlasts reloads.
-var key = []byte(rand.Text())
-
 // Set is a set of accounts. It does not store their passwords. Once all accounts have been added, any goroutine may use
 // the Set and change passwords.
 type Set struct {
+	key         [sha256.Size]byte // random, so that digests are useless outside this process
 	byName      map[string]*account
 	tenants     map[string]*tenant.Tenant // by prefix
 	unknownUser account                   // Authenticate uses it for unknown names; its digests are random, so no password matches them
@@ -64,9 +63,11 @@ type Set struct {
 func New(previous *Set) *Set {
 	s := &Set{byName: map[string]*account{}, tenants: map[string]*tenant.Tenant{}, previous: previous}
 	if previous != nil {
+		s.key = previous.key
 		s.unknownUser.digests.Store(previous.unknownUser.digests.Load())
 		return s
 	}
+	_, _ = rand.Read(s.key[:]) // never fails
 	var random digests
 	_, _ = rand.Read(random[0][:])
 	_, _ = rand.Read(random[1][:])
@@ -136,7 +137,8 @@ func (s *Set) Find(u *User) *User {
 // SetPasswords changes the passwords of an account in the set. previous is a second valid password, or "" if there is
 // none. Clients that are logged in stay logged in.
 func (s *Set) SetPasswords(name, password, previous string) {
-	s.byName[name].digests.Store(&digests{digestOf([]byte(password)), digestOf([]byte(cmp.Or(previous, password)))})
+	s.byName[name].marks.Store(&[2]Mark{MarkOf([]byte(password)), MarkOf([]byte(cmp.Or(previous, password)))})
+	s.byName[name].digests.Store(&digests{s.digest([]byte(password)), s.digest([]byte(cmp.Or(previous, password)))})
 }
 
 // Knows reports whether an account exists. A nil Set has only the default account.
@@ -150,22 +152,16 @@ func (s *Set) Knows(name string) bool {
 // Authenticate returns the account with this name and password, or nil. The time that it takes does not show whether
 // the name exists, or whether the account has one password or two.
 func (s *Set) Authenticate(name, password []byte) *User {
-	u, _ := s.LogIn(name, password)
-	return u
-}
-
-// LogIn is Authenticate, and also returns the Mark of the password.
-func (s *Set) LogIn(name, password []byte) (*User, Mark) {
-	given := digestOf(password)
-	found := s.authenticate(name, given)
+	found := s.authenticate(name, password)
 	for _, other := range s.accepted {
-		found = cmp.Or(found, other.authenticate(name, given))
+		found = cmp.Or(found, other.authenticate(name, password))
 	}
-	return found, given.mark()
+	return found
 }
 
 // authenticate is Authenticate without the accepted Sets.
-func (s *Set) authenticate(name []byte, given digest) *User {
+func (s *Set) authenticate(name, password []byte) *User {
+	given := s.digest(password)
 	u, known := s.byName[string(name)]
 	if !known {
 		u = &s.unknownUser
@@ -177,9 +173,9 @@ func (s *Set) authenticate(name []byte, given digest) *User {
 	return &u.User
 }
 
-// digestOf returns the digest of a password. The Set stores this digest, and not the password.
-func digestOf(password []byte) (d digest) {
-	mac := hmac.New(sha256.New, key)
+// digest returns the digest of a password. The Set stores this digest, and not the password.
+func (s *Set) digest(password []byte) (d digest) {
+	mac := hmac.New(sha256.New, s.key[:])
 	_, _ = mac.Write(password) // never fails
 	mac.Sum(d[:0])
 	return d

@@ -401,7 +401,7 @@ func TestNobodyIsSentToTheLoopbackAddressOfAnotherMachine(t *testing.T) {
 	c.SetListeners(Listeners{Masters: map[string]string{"main": "localhost:6381"}, Sentinels: []string{"10.0.0.3:26379"}, Agree: true})
 	f.run(5 * time.Second)
 	f.expectsAnswers("127.0.0.1:1", "abc")
-	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[] [] true map[] []} b false} {{map[] [10.0.0.3:26379] true map[] []} c false}]" {
+	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[] [] true map[] [] false false} b false} {{map[] [10.0.0.3:26379] true map[] [] false false} c false}]" {
 		t.Errorf("the peers are %s", got)
 	}
 	b.SetListeners(Listeners{Masters: map[string]string{"main": "10.0.0.2:6380"}, Sentinels: []string{"10.0.0.2:26379"}, Agree: true})

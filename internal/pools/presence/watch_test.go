@@ -388,7 +388,7 @@ func TestListenersOnAllInterfacesGetTheHostTowardTheServers(t *testing.T) {
 	a := f.start("a", "10.0.0.1", true)
 	f.start("b", "", true)
 	f.run(time.Second)
-	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[main:192.0.2.1:6380] [192.0.2.1:26379] false map[] []} b false}]" {
+	if got := fmt.Sprint(a.Standing().Peers); got != "[{{map[main:192.0.2.1:6380] [192.0.2.1:26379] false map[] [] false false} b false}]" {
 		t.Errorf("the peers are %s", got)
 	}
 }
