@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/testkit/pagetest"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 //   - yaml: write config.yaml.
 //   - diff: edit it.
-//   - console: run each line that begins with "$ ", and compare its output with the lines below, see outputPattern. A command that
+//   - console: run each line that begins with "$ ", and compare its output with the lines below, see package pagetest. A command that
 //     ends in "&" starts a server or a proxy.
 //
 // The page's addresses stand for free ports, and its hosts for folders.
@@ -49,17 +50,10 @@ redis-cli() {
 `
 
 var (
-	fencedBlock = regexp.MustCompile("(?ms)^( *)```(\\w*)\n(.*?)^ *```$")
 	// addressOnPage also matches the options that name a server.
 	addressOnPage = regexp.MustCompile(`(?:127\.0\.0\.1|redis-[a-z]\d):\d+|(-p|--port) (\d+)|-h (redis-[a-z]\d)`)
 	// observes matches commands that change nothing, and so can be repeated until their output matches.
 	observes = regexp.MustCompile(`^(ringmain (status|plan|check)\b.*|ringmain rehome|redis-cli .* (GET|DBSIZE|INFO)\b.*)$`)
-	// findingOrRefusal matches the output of a command whose exit status is not 0.
-	findingOrRefusal = regexp.MustCompile(`(?m)^(WARNING|CRITICAL|ringmain \w+): `)
-	// varyingFigure matches sizes, times, and the work of a move, which may begin again. Other counts must be exact.
-	varyingFigure = regexp.MustCompile(`\b\d[\d.]* ?([KMG]iB|m?s)\b|copied \d+|#TS:\d+`)
-	// progressLine matches what a command prints while it takes long.
-	progressLine = regexp.MustCompile(`(?m)^\[([#.]+|\d+ of \d+ nodes)\] .*|^ringmain \w+: waiting for .*`)
 )
 
 func newRehearsal(t *testing.T) *rehearsal {
@@ -156,21 +150,19 @@ func (r *rehearsal) control(words []string) {
 // follow carries out all blocks in a part of a page.
 func (r *rehearsal) follow(text string) {
 	r.t.Helper()
-	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
-		content := strings.ReplaceAll("\n"+block[3], "\n"+block[1], "\n")[1:] // without the indentation of a list
-		switch block[2] {
+	for _, block := range pagetest.Blocks(text) {
+		switch block.Language {
 		case "yaml":
-			r.file = content
+			r.file = block.Content
 			r.writeFile(".", rehearsalProxy, r.file)
 		case "diff":
-			r.patch(content)
+			r.patch(block.Content)
 		case "console":
-			for _, step := range strings.Split("\n"+content, "\n$ ")[1:] {
-				command, want, _ := strings.Cut(step, "\n")
-				r.run(command, want)
+			for _, step := range block.Steps() {
+				r.run(step.Command, step.Output)
 			}
 		default:
-			r.t.Fatalf("this block would not be tested:\n%s", block[0])
+			r.t.Fatalf("this block would not be tested:\n%s", block.Content)
 		}
 	}
 }
@@ -204,14 +196,12 @@ func (r *rehearsal) run(command, want string) {
 		r.start(onPage, r.localise(background))
 		return
 	}
-	fails := findingOrRefusal.MatchString(want)
-	pattern := outputPattern(want)
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(4 * testTimeout); ; <-tick.C {
 		out, err := runShell(r.t, r.dir, rehearsalShell+r.localise(command), r.variables(), r.control)
 		out = r.asOnPage(out)
-		if (err != nil) == fails && pattern.MatchString(comparableOutput(out)) {
+		if pagetest.Matches(want, out, err) {
 			r.t.Logf("$ %s\n%s", command, out)
 			return
 		}
@@ -219,30 +209,6 @@ func (r *rehearsal) run(command, want string) {
 			r.t.Fatalf("$ %s\n%s(error: %v), but the page has:\n%s", command, out, err, want)
 		}
 	}
-}
-
-// comparableOutput drops what may differ from the page: progress, empty lines, the widths of columns, and varying figures.
-func comparableOutput(text string) (lines string) {
-	text = progressLine.ReplaceAllString(text, "")
-	for line := range strings.Lines(varyingFigure.ReplaceAllString(text, "N")) {
-		if words := strings.Fields(line); len(words) > 0 {
-			lines += strings.Join(words, " ") + "\n"
-		}
-	}
-	return lines
-}
-
-// outputPattern matches the whole of a comparableOutput. On the page, … stands for any text in its line, or alone for any lines.
-func outputPattern(want string) *regexp.Regexp {
-	pattern := "^"
-	for line := range strings.Lines(comparableOutput(want)) {
-		if line == "…\n" {
-			pattern += `(.*\n)*`
-		} else {
-			pattern += strings.ReplaceAll(regexp.QuoteMeta(line), "…", ".*")
-		}
-	}
-	return regexp.MustCompile(pattern + "$")
 }
 
 // runShell runs a script in dir until a command fails, and returns its output. For each line that the script writes to descriptor 3,

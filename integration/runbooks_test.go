@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
+	"ringmain/internal/testkit/pagetest"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -36,7 +36,7 @@ type incident struct {
 	check    func(s *runbookSite) // follows the runbook's own check, unless it is nil
 }
 
-// incidents has an entry for each heading of docs/runbooks.md that has commands, and for the one in docs/moves.md to which they lead.
+// incidents has an entry for each heading of testdata/runbooks_by_hand.md, and for the one in docs/moves.md to which they lead.
 var incidents = map[string]incident{
 	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"All servers of a node were down": {cause: (*runbookSite).cutPower},
@@ -80,20 +80,16 @@ var incidents = map[string]incident{
 	}},
 }
 
-// runbooks returns the introduction of the page, and the text below each heading that has commands.
+// runbooks returns the steps for a set-up that is made by hand. lab/deploy follows docs/runbooks.md itself, on generated machines.
 func runbooks(t *testing.T) (introduction string, sections map[string]string) {
-	parts := regexp.MustCompile(`(?m)^##+ `).Split(pageText(t, "runbooks.md"), -1)
-	sections = map[string]string{}
-	for _, part := range parts[1:] {
-		if heading, text, _ := strings.Cut(part, "\n"); strings.Contains(text, "```") {
-			sections[heading] = text
-		}
-	}
-	_, grow, found := strings.Cut(pageText(t, "moves.md"), "\n## Grow a pool\n")
-	if grow, _, _ = strings.Cut(grow, "\n## "); found && strings.Contains(grow, "```") {
+	page, err := os.ReadFile("testdata/runbooks_by_hand.md")
+	succeed(t, err)
+	introduction, sections = pagetest.Sections(string(page))
+	_, moves := pagetest.Sections(pageText(t, "moves.md"))
+	if grow, found := moves["Grow a pool"]; found {
 		sections["Grow a pool"] = grow
 	}
-	return parts[0], sections
+	return introduction, sections
 }
 
 func TestEveryRunbookHasAnIncident(t *testing.T) {
@@ -127,7 +123,7 @@ func TestRunbooksMendTheirIncidents(t *testing.T) {
 	}
 }
 
-// runbookSite has the hosts of docs/runbooks.md.
+// runbookSite has the hosts of testdata/runbooks_by_hand.md.
 type runbookSite struct {
 	*rehearsal
 	text string // the runbook, in which a cause may replace the figures of an example
