@@ -104,11 +104,18 @@ func TestBackupPageSavesAndRestoresAPool(t *testing.T) {
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{})
-	backUp, rest, _ := strings.Cut(pageText(t, "backup.md"), "## Restore\n")
-	restore, _, _ := strings.Cut(rest, "\n## ")
+	backUp, _, _ := strings.Cut(pageText(t, "backup.md"), "## Restore\n")
 	s.follow(backUp)
 	s.run("redis-cli -p 6380 FLUSHALL", "OK")
-	s.follow(restore)
+	s.run("ringmain restore backups/monday", `FILE SAVED (UTC) KEYS TO COPY EQUAL IN POOL CONFLICTS
+backups/monday/a.rdb … 491 491 0 0
+backups/monday/b.rdb … 509 509 0 0
+1000 keys would go into pool main, which has room for them: 491 to a, 509 to b.
+The files would fit the emptied pool.
+…`)
+	s.run("ringmain restore backups/monday --yes", `…
+Restored 1000 keys into pool main: 491 to a, 509 to b.
+The restore is complete: start the applications now.`)
 	s.run("redis-cli -p 6380 DBSIZE", "(integer) 1000")
 }
 
@@ -204,10 +211,17 @@ func restoreNodeWithReplicas(t *testing.T, file, commands string) {
 	})
 }
 
-func TestScriptOfTheReplicasPageRestartsAllServersWithoutAFailedCommand(t *testing.T) {
+func TestServersRestartOneByOneWithoutAFailedCommand(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	script := strings.ReplaceAll(blocksOf(t, "../docs/replicas.md", "sh")[0], "$host:6379", "127.0.0.1:$(cat $host.port)")
+	const script = `for host in redis-a redis-b; do
+  address=127.0.0.1:$(cat $host.port)
+  until ringmain failover main a --from $address; do sleep 1; done
+  ssh $host systemctl stop redis
+  while ringmain servers main | grep -q "$address .* in_sync"; do sleep 1; done
+  ssh $host systemctl start redis
+  until ringmain status --wait 5m; do sleep 1; done
+done`
 	inBothTopologies(t, func(t *testing.T, start starter) {
 		b := &backupSite{managedPool: &managedPool{t: t}, hosts: map[string]*redistest.Server{}, dir: t.TempDir()}
 		nodes, list := b.nodesIn("name: a, address: redis-a:6379, replicas: [redis-b:6379]")

@@ -36,7 +36,7 @@ type incident struct {
 	check    func(s *runbookSite) // follows the runbook's own check, unless it is nil
 }
 
-// incidents has an entry for each heading of testdata/runbooks_by_hand.md, and for the one in docs/moves.md to which they lead.
+// incidents has an entry for each heading of testdata/runbooks_by_hand.md.
 var incidents = map[string]incident{
 	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"All servers of a node were down": {cause: (*runbookSite).cutPower},
@@ -84,12 +84,7 @@ var incidents = map[string]incident{
 func runbooks(t *testing.T) (introduction string, sections map[string]string) {
 	page, err := os.ReadFile("testdata/runbooks_by_hand.md")
 	succeed(t, err)
-	introduction, sections = pagetest.Sections(string(page))
-	_, moves := pagetest.Sections(pageText(t, "moves.md"))
-	if grow, found := moves["Grow a pool"]; found {
-		sections["Grow a pool"] = grow
-	}
-	return introduction, sections
+	return pagetest.Sections(string(page))
 }
 
 func TestEveryRunbookHasAnIncident(t *testing.T) {
