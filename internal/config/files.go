@@ -16,36 +16,61 @@ import (
 // neither folder, findFiles returns an error for this file.
 func (c *Config) findFiles(dir string) Problems {
 	v := &validator{}
-	v.findFiles(reflect.ValueOf(c).Elem(), "", dir)
+	eachFile(reflect.ValueOf(c), "", func(path, key string, field reflect.Value) {
+		isSecret := strings.HasSuffix(key, "password_file") || key == "token_file" || key == "headers_file"
+		if found, err := findFile(field.String(), dir, isSecret); err != nil {
+			v.problem(join(path, key), "%v", err)
+		} else {
+			field.SetString(found)
+		}
+	})
 	return v.problems
 }
 
-// findFiles does the work of Config.findFiles for the part of the configuration in value. It changes the paths in all
-// keys that end in _file, and reports missing files.
-func (v *validator) findFiles(value reflect.Value, path, dir string) {
+// ParseStaged is Parse for a configuration whose files are not in their places yet. locate gets the path of each file that the
+// configuration names, and returns the one to read instead.
+func ParseStaged(name string, data []byte, locate func(file string) string) (*Config, error) {
+	c, d := decodeFile(data)
+	eachFile(reflect.ValueOf(c), "", func(_, _ string, field reflect.Value) {
+		if file := field.String(); file != "" {
+			field.SetString(locate(file))
+		}
+	})
+	return d.finish(c, name, os.DirFS("/"))
+}
+
+// PlainText returns the text of a file as an editor on Linux would have saved it: in UTF-8, without a byte order mark or CRLF.
+// Binary data stays as it is.
+func PlainText(data []byte) string {
+	text := decodeText(data)
+	if strings.Contains(text, "\x00") {
+		return string(data)
+	}
+	return strings.ReplaceAll(text, "\r\n", "\n")
+}
+
+// eachFile calls visit for each key that ends in _file, in the part of a configuration that is at path.
+func eachFile(value reflect.Value, path string, visit func(path, key string, field reflect.Value)) {
 	switch value.Kind() {
 	case reflect.Pointer:
 		if !value.IsNil() {
-			v.findFiles(value.Elem(), path, dir)
+			eachFile(value.Elem(), path, visit)
 		}
 	case reflect.Map:
 		for name, one := range value.Seq2() {
-			v.findFiles(one, join(path, name.String()), dir)
+			eachFile(one, join(path, name.String()), visit)
 		}
 	case reflect.Slice:
 		for i := range value.Len() {
-			v.findFiles(value.Index(i), fmt.Sprintf("%s[%d]", path, i), dir)
+			eachFile(value.Index(i), fmt.Sprintf("%s[%d]", path, i), visit)
 		}
 	case reflect.Struct:
 		index, keys := fieldsOf(value.Type())
 		for _, key := range keys {
-			field := value.Field(index[key])
-			if !strings.HasSuffix(key, "_file") {
-				v.findFiles(field, join(path, key), dir)
-			} else if found, err := findFile(field.String(), dir, strings.HasSuffix(key, "password_file") || key == "token_file" || key == "headers_file"); err != nil {
-				v.problem(join(path, key), "%v", err)
+			if field := value.Field(index[key]); strings.HasSuffix(key, "_file") {
+				visit(path, key, field)
 			} else {
-				field.SetString(found)
+				eachFile(field, join(path, key), visit)
 			}
 		}
 	}

@@ -36,6 +36,16 @@ type Options struct {
 	File string
 	// AppendDir is the absolute path of a folder with appendonly.aof.manifest to load in place of File, or "". The server writes there.
 	AppendDir string
+	// WholeConfig returns the whole redis.conf for a port of 127.0.0.1, in place of all other options. It can be nil.
+	WholeConfig func(port int) string
+}
+
+// config returns the redis.conf of a server on a port.
+func (o Options) config(port int) string {
+	if o.WholeConfig != nil {
+		return o.WholeConfig(port)
+	}
+	return fmt.Sprintf(serverSettings, port, o.Password) + o.Settings
 }
 
 // Server is a running server program.
@@ -112,7 +122,7 @@ func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, err
 	s := &Server{Address: fmt.Sprint("127.0.0.1:", port), folder: folder, stop: stop, ended: make(chan struct{})}
 	log := &startLog{ready: make(chan struct{})}
 	command := exec.CommandContext(life, p.Path, "-")
-	command.Stdin = strings.NewReader(fmt.Sprintf(serverSettings, port, o.Password) + o.Settings) // other users can see arguments
+	command.Stdin = strings.NewReader(o.config(port)) // other users can see arguments
 	command.Dir, command.Stdout, command.Stderr, command.WaitDelay = folder, log, log, time.Second
 	command.Env = environment()
 	isolate(command)
