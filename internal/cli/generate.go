@@ -14,7 +14,7 @@ import (
 var generateCommand = Command{
 	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish",
 	Summary: "Make a configuration, the files for production, the man page or shell completions",
-	Details: setupDetails + "\n\n" + productionDetails + "\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails,
+	Details: setupDetails + "\n\n" + productionDetails + "\n\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails,
 }
 
 const setupDetails = `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
@@ -30,7 +30,11 @@ const productionDetails = `For a durable pool without a single point of failure,
 
 This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, a daily
 backup, new secrets and a script that installs them. It overwrites nothing, and says what to do next.
-docs/production.md has the whole way.`
+docs/production.md has the whole way, and docs/move-in.md that from a running Redis.
+
+Later, --update changes these files, as docs/changes.md shows:
+
+  ringmain generate production --update production --maxmemory 8gb`
 
 const schemaDetails = `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:
@@ -50,7 +54,7 @@ func generateForms(flags *Flags) map[string]form {
 	}
 	shells := form{help("man|bash|zsh|fish", "Print the man page or shell completions", shellDetails), all}
 	return map[string]form{
-		"production": {help: help("production HOST... [FLAGS]", "Make the files for a pool on several machines", productionDetails)},
+		"production": {help: help("production [HOST...] [FLAGS]", "Make the files for a pool on several machines", productionDetails)},
 		"config":     {help("config [cache|durable|pass-through|full]", "Print a configuration to start from", setupDetails), all},
 		"schema":     {help("schema", "Print the JSON Schema of the configuration", schemaDetails), all},
 		"man":        shells, "bash": shells, "zsh": shells, "fish": shells,
@@ -72,7 +76,7 @@ func Generate(list func() []Command) Command {
 			return flags.UsageError("missing argument config, production, schema, man, bash, zsh or fish")
 		}
 		if rest[0] == "production" {
-			return production.generate(flags, rest[1:])
+			return production.generate(rest[1:])
 		}
 		if flags.NFlag() > 0 {
 			return flags.UsageError("only ringmain generate production has flags")

@@ -1,156 +1,165 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
-	"regexp"
+	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"ringmain/internal/cli/production"
+	"ringmain/internal/config"
 )
 
 // productionFlags are the flags of `ringmain generate production`.
 type productionFlags struct {
-	out, grow, server, maxMemory, spread *string
-	keepBackups                          *int
+	*Flags
+	out, update, grow                *string
+	server, maxMemory, spread, cache *string
+	moveIn, certificates, rotate     *string
+	tls, next, back                  *bool
+	keepBackups                      *int
 }
 
 func addProductionFlags(flags *Flags) productionFlags {
 	return productionFlags{
-		out:         flags.String("out", "production", "create the folder `DIR`"),
-		grow:        flags.String("grow", "", "add the hosts to the set-up in `DIR`, which stays unchanged"),
-		server:      flags.String("server", "redis-server", "the servers run `PROGRAM`, such as valkey-server"),
-		maxMemory:   flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
-		spread:      flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
-		keepBackups: flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer in a new set-up"),
+		Flags:        flags,
+		out:          flags.String("out", "production", "create the folder `DIR`"),
+		update:       flags.String("update", "", "change the set-up in `DIR` as the other flags say, and add the hosts to it"),
+		grow:         flags.String("grow", "", "add the hosts to a copy of the set-up in `DIR`, which stays unchanged"),
+		server:       flags.String("server", "redis-server", "the servers run `PROGRAM`, such as valkey-server"),
+		maxMemory:    flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
+		spread:       flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
+		cache:        flags.String("cache", "", "also run a cache that evicts keys, with `SIZE` on each machine"),
+		moveIn:       flags.String("move-in", "", "begin in front of the server at `URL`, and later move its keys in"),
+		tls:          flags.Bool("tls", false, "encrypt all connections, with certificates of a new authority"),
+		certificates: flags.String("certificates", "", "use TLS with your own files in `DIR`: ca.crt, and HOST.crt and HOST.key for each machine"),
+		rotate:       flags.list("rotate", "with --update, replace `SECRETS`: passwords, the name of a password's file, certificates, authority, raft"),
+		next:         flags.Bool("continue", false, "with --update, take the next step of the change that is under way"),
+		back:         flags.Bool("back", false, "with --update, take back the latest step of the change that is under way"),
+		keepBackups:  flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer in a new set-up"),
 	}
 }
 
+func (p productionFlags) isNew() bool { return *p.update == "" && *p.grow == "" }
+
 // generate runs `ringmain generate production`.
-func (p productionFlags) generate(flags *Flags, hosts []string) int {
-	if *p.out == "" || flags.Given("grow") && *p.grow == "" { // perhaps an unset variable of a script
-		return flags.UsageError("--out and --grow need a folder")
+func (p productionFlags) generate(hosts []string) int {
+	if err := p.check(hosts); err != nil {
+		return p.UsageError("%v", err)
 	}
-	setup, err := p.setup(flags, hosts)
-	if err == nil {
-		err = setup.Write(*p.out)
+	spread, err := config.ParseSpread(*p.spread)
+	if err != nil {
+		return p.UsageError("%v", err)
 	}
+	var setup *production.Setup
+	if p.isNew() {
+		setup, err = production.New(hosts, production.Options{Server: *p.server, MaxMemory: *p.maxMemory, Spread: spread,
+			KeepBackups: *p.keepBackups, TLS: *p.tls, Certificates: *p.certificates, Cache: *p.cache, MoveIn: *p.moveIn})
+		if err != nil {
+			return p.UsageError("%v", err)
+		}
+	} else if setup, err = p.change(hosts, spread); err != nil {
+		return p.Fail(err)
+	}
+	dir := filepath.Clean(cmp.Or(*p.update, *p.out))
+	done, err := p.write(setup, dir)
 	if err == nil {
-		_, err = io.WriteString(flags.stdout, describeSetup(setup, *p.out)+p.nextSteps(setup, hosts))
+		_, err = io.WriteString(p.stdout, done+p.describe(setup, dir, hosts))
 	}
 	if err != nil {
-		return flags.Fail(err)
+		return p.Fail(err)
 	}
 	return ExitOK
 }
 
-func (p productionFlags) setup(flags *Flags, hosts []string) (*production.Setup, error) {
-	switch {
-	case *p.grow == "":
-		options := production.Options{Server: *p.server, MaxMemory: *p.maxMemory, KeepBackups: *p.keepBackups}
-		for prefix := range strings.SplitSeq(*p.spread, ",") {
-			if prefix = strings.TrimSpace(prefix); prefix != "" {
-				options.Spread = append(options.Spread, prefix)
-			}
+// given returns those of some flags that the command line has.
+func (p productionFlags) given(names ...string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !p.Given(name) })
+}
+
+// check returns an error if the flags do not go together.
+func (p productionFlags) check(hosts []string) error {
+	// An empty value may be an unset variable of a script.
+	for _, name := range p.given("out", "grow", "update", "certificates") {
+		if p.Lookup(name).Value.String() == "" {
+			return usageError("--out, --update, --grow and --certificates need a folder")
 		}
-		setup, err := production.New(hosts, options)
-		if err != nil {
-			return nil, usageError(err.Error())
+	}
+	for name, value := range map[string]string{"move-in": *p.moveIn, "cache": *p.cache, "rotate": strings.Trim(*p.rotate, ", ")} {
+		if p.Given(name) && value == "" {
+			return fmt.Errorf("--%s needs a value", name)
 		}
-		return setup, nil
-	case len(hosts) == 0 && !flags.Given("keep-backups"):
-		return nil, usageError(fmt.Sprintf("missing argument HOST: name the machines to add to %s", *p.grow))
+	}
+	steps := p.given("rotate", "continue", "back")
+	switch onlyNew := p.given("move-in", "server"); {
+	case *p.update == "" && len(steps) > 0:
+		return fmt.Errorf("--%s changes a set-up: name its folder, as in --update production", steps[0])
+	case p.isNew():
+		return nil
+	case *p.update != "" && len(p.given("grow", "out")) > 0:
+		return usageError("--update changes the folder itself: leave --grow and --out out")
+	case *p.grow != "" && len(hosts) == 0 && !p.Given("keep-backups"):
+		return fmt.Errorf("missing argument HOST: name the machines to add to %s, or change it with --update instead", *p.grow)
+	case *p.grow != "" && len(p.given("server", "maxmemory", "spread", "cache", "tls")) > 0:
+		return usageError("--grow keeps the settings: change them with --update")
+	case len(onlyNew) > 0:
+		return fmt.Errorf("--%s is only for a new set-up", onlyNew[0])
 	case *p.keepBackups == 0:
-		return nil, usageError("--grow removes no timer: leave --keep-backups 0 out. To stop the backups, delete ringmain-backup.timer " +
+		return usageError("--keep-backups 0 removes no timer. To stop the backups, delete ringmain-backup.timer " +
 			"from the folders, and run systemctl disable --now ringmain-backup.timer on each member")
-	case slices.ContainsFunc([]string{"server", "maxmemory", "spread"}, flags.Given):
-		return nil, usageError(fmt.Sprintf("--grow keeps the settings: to change one, edit the files in %s", *p.grow))
 	}
-	setup, err := production.Grow(*p.grow, hosts)
-	if err == nil && flags.Given("keep-backups") {
-		err = setup.KeepBackups(*p.keepBackups)
+	// Each of these needs all machines to have the files from before it.
+	exclusive := len(steps) + len(p.given("cache")) + min(len(hosts), 1)
+	if *p.tls || *p.certificates != "" && len(hosts) == 0 {
+		exclusive++
 	}
-	return setup, err
+	if exclusive > 1 {
+		return usageError("make and apply one of these changes at a time: hosts, --cache, --tls or --certificates, --rotate, --continue, --back")
+	}
+	return nil
 }
 
-// describeSetup says what runs where.
-func describeSetup(s *production.Setup, dir string) string {
-	var text strings.Builder
-	fmt.Fprintf(&text, "Created %s. Keep it, and keep it secret: it has the passwords, and you need it to add or replace a machine.\n\n", printable(dir))
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "MACHINE\tPROXY\tPRIMARY OF\tREPLICA OF")
-	for _, host := range s.Hosts {
-		role := "follower"
-		if s.IsMember(host) {
-			role = "Raft member"
-		}
-		var primaries, replicas []string
-		for _, n := range s.Nodes {
-			switch server := fmt.Sprintf("%s (port %d)", printable(n.Name), n.Port); host {
-			case n.Primary:
-				primaries = append(primaries, server)
-			case n.Replica:
-				replicas = append(replicas, server)
-			}
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", host, role, strings.Join(primaries, ", "), strings.Join(replicas, ", "))
+// change returns the set-up of --update or --grow, with the changes that the flags ask for.
+func (p productionFlags) change(hosts, spread []string) (*production.Setup, error) {
+	open := production.Open
+	if *p.back {
+		open = production.OpenEarlier
 	}
-	_ = table.Flush() // a Builder never fails
-	return text.String() + describeTimers(s)
-}
-
-// describeTimers says which machines make backups.
-func describeTimers(s *production.Setup) string {
-	var lines strings.Builder
-	for _, host := range s.Hosts {
-		if backups := s.BackupsOf(host); backups != "" {
-			fmt.Fprintf(&lines, "  %s: %s\n", host, backups)
+	s, err := open(cmp.Or(*p.update, *p.grow))
+	if err != nil {
+		return nil, err
+	}
+	for _, edit := range []struct {
+		isWanted bool
+		make     func() error
+	}{
+		{p.Given("maxmemory"), func() error { return s.SetMemory(*p.maxMemory) }},
+		{p.Given("spread"), func() error { return s.SetSpread(spread) }},
+		{p.Given("keep-backups"), func() error { return s.KeepBackups(*p.keepBackups) }},
+		{p.Given("cache"), func() error { return s.SetCache(*p.cache) }},
+		{len(hosts) > 0, func() error { return s.AddHosts(hosts, *p.certificates) }},
+		{len(hosts) == 0 && (*p.tls || *p.certificates != ""), func() error { return s.UseTLS(*p.certificates) }},
+		{p.Given("rotate"), func() error { return s.Rotate(strings.Fields(strings.ReplaceAll(*p.rotate, ",", " "))) }},
+		{*p.next, s.Continue},
+	} {
+		if edit.isWanted && err == nil {
+			err = edit.make()
 		}
 	}
-	if lines.Len() == 0 {
-		return "\nNo machine makes backups. For daily ones, run this command with --keep-backups 7.\n"
-	}
-	return "\nEach of these makes its own backups of the whole pool, in /var/lib/ringmain-backup:\n" + lines.String()
+	return s, err
 }
 
-// nextSteps returns the commands that lead to a serving pool. added are the hosts of the command line.
-func (p productionFlags) nextSteps(s *production.Setup, added []string) string {
-	var text strings.Builder
-	if *p.grow == "" && *p.spread == "" {
-		text.WriteString("\nAll keys will share node a, until you name the prefixes of independent keys in spread: see docs/keys.md.\n")
+// write stores a set-up in dir, and returns lines that say so.
+func (p productionFlags) write(s *production.Setup, dir string) (done string, _ error) {
+	// Mere growth keeps the script of an earlier release, because the machines may still run that release.
+	if (*p.update != "" || p.Given("keep-backups")) && s.Modernise() {
+		done = "install.sh is replaced, without any edits of yours. The machines need this version of Ringmain for it.\n"
 	}
-	target := "$host:"
-	if strings.Contains(strings.Join(s.Hosts, ""), ":") {
-		target = `"[$host]:"` // scp needs brackets around an IPv6 address
+	if *p.update == "" {
+		return fmt.Sprintf("Created %s. Keep it, and keep it secret: it has the passwords, and you need it for every change.\n%s", printable(dir), done), s.Write(dir)
 	}
-	install := fmt.Sprintf(`  for host in %s; do
-    scp -rp %s/$host %s
-    ssh $host "sudo $host/install.sh && rm -r $host"
-  done
-`, strings.Join(s.Hosts, " "), shellPath(*p.out), target)
-	if len(added) == 0 {
-		return "\nInstall the files:\n\n" + install
-	}
-	fmt.Fprintf(&text, "\nInstall the packages of Ringmain and of Redis or Valkey on %s. Then install the files, and start:\n\n%s", strings.Join(added, ", "), install)
-	fmt.Fprintf(&text, "  for host in %s; do ssh $host sudo systemctl restart ringmain; done\n", strings.Join(added, " "))
-	if earlier := s.Hosts[:len(s.Hosts)-len(added)]; len(earlier) > 0 {
-		fmt.Fprintf(&text, "  for host in %s; do ssh $host 'sudo systemctl start ringmain && sudo ringmain reload'; done\n", strings.Join(earlier, " "))
-	}
-	fmt.Fprintf(&text, "  ssh %s sudo ringmain status --wait 5m\n\ndocs/production.md shows how to connect applications.\n", s.Hosts[0])
-	return text.String()
-}
-
-var plainPath = regexp.MustCompile(`^[\w./][\w./-]*$`)
-
-// shellPath returns a local path as an argument for scp in a shell.
-func shellPath(path string) string {
-	if plainPath.MatchString(path) {
-		return path
-	}
-	if !strings.HasPrefix(path, "/") {
-		path = "./" + path // neither a flag nor a host
-	}
-	return "'" + strings.ReplaceAll(printable(path), "'", `'\''`) + "'"
+	earlier, err := s.Update(dir)
+	return fmt.Sprintf("Updated %s. Its earlier files are in %s.\n%s", printable(dir), printable(earlier), done), err
 }

@@ -4,23 +4,38 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ringmain/internal/config"
 )
 
-// maxFile limits the bytes of a file that read accepts.
-const maxFile = 1 << 20
+// The limits of a folder: the bytes of each file, and their number.
+const (
+	maxFile  = 1 << 20
+	maxFiles = 1000
+)
+
+// EarlierFolder is in a set-up's folder. It has a copy of the set-up from before each step, under the number in its StepFile.
+const EarlierFolder = ".earlier"
+
+// topNames are the generator's files and folders beside those of the machines.
+var topNames = []string{ApplyScript, authorityCertificate, authorityKey, changeFile, strings.TrimSuffix(nextFolder, "/")}
 
 // Write creates dir, with a folder for each host that only the owner can enter. It fails if dir exists. After an error, nothing is left.
 func (s *Setup) Write(dir string) error {
 	dir = filepath.Clean(dir)
 	if _, err := os.Lstat(dir); err == nil {
-		return fmt.Errorf("%s exists, and may have the only copy of a pool's secrets: name a new folder with --out", dir)
+		return fmt.Errorf("%s exists, and may have the only copy of a pool's secrets: change it with --update, or name a new folder with --out", dir)
 	}
 	draft, err := os.MkdirTemp(filepath.Dir(dir), ".ringmain-")
 	if err == nil {
 		defer func() { _ = os.RemoveAll(draft) }() // finds nothing after the rename
-		if err = s.writeFolders(draft); err == nil {
+		if err = s.writeFiles(draft); err == nil {
 			err = os.Rename(draft, dir)
 		}
 	}
@@ -33,63 +48,187 @@ func (s *Setup) Write(dir string) error {
 	return nil
 }
 
-func (s *Setup) writeFolders(dir string) error {
-	for host, files := range s.folders {
-		if err := os.Mkdir(filepath.Join(dir, host), 0o700); err != nil {
-			return err
+// The folders of an Update that is under way, or was interrupted: the files that are to come, and those that have made room.
+const (
+	updateFolder = ".update"
+	comingFolder = updateFolder + "/new"
+	goneFolder   = updateFolder + "/old"
+)
+
+// Update replaces the set-up in dir, and returns where the earlier one is. Other files in dir stay. After an error, nothing has changed.
+func (s *Setup) Update(dir string) (earlier string, err error) {
+	before, err := Open(dir)
+	if err != nil {
+		return "", err
+	}
+	work, coming, gone := filepath.Join(dir, updateFolder), filepath.Join(dir, comingFolder), filepath.Join(dir, goneFolder)
+	if err := os.Mkdir(work, 0o700); err != nil {
+		return "", err
+	}
+	earlier = filepath.Join(dir, EarlierFolder, strconv.Itoa(before.stepCount()))
+	var moves []move
+	for _, name := range slices.Concat(topNames, before.Hosts) {
+		moves = append(moves, move{filepath.Join(dir, name), filepath.Join(gone, name)})
+	}
+	for _, name := range slices.Concat(topNames, s.Hosts) {
+		moves = append(moves, move{filepath.Join(coming, name), filepath.Join(dir, name)})
+	}
+	// No earlier copy is deleted, because the machines may have its secrets.
+	moves = append(moves, move{earlier, UnusedName(earlier)}, move{gone, earlier})
+	isWhole := true
+	if err = errors.Join(s.writeFiles(coming), os.Mkdir(gone, 0o700), os.MkdirAll(filepath.Dir(earlier), 0o700)); err == nil {
+		isWhole, err = moveAll(moves)
+	}
+	if isWhole {
+		err = errors.Join(err, os.RemoveAll(work))
+	}
+	return earlier, err
+}
+
+// UnusedName returns path with the first suffix such as .~1~ that no file has.
+func UnusedName(path string) string {
+	for n := 1; ; n++ {
+		name := fmt.Sprintf("%s.~%d~", path, n)
+		if _, err := os.Lstat(name); err != nil {
+			return name
 		}
-		for name, f := range files {
-			if err := os.WriteFile(filepath.Join(dir, host, name), []byte(f.text), f.mode); err != nil {
-				return err
+	}
+}
+
+type move struct{ from, to string }
+
+// moveAll renames those of the files that exist. After an error, it moves them back. isWhole is false if that has failed, too.
+func moveAll(moves []move) (isWhole bool, _ error) {
+	var done []move
+	for _, m := range moves {
+		if _, err := os.Lstat(m.from); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := os.Rename(m.from, m.to); err != nil {
+			for _, m := range slices.Backward(done) {
+				if errBack := os.Rename(m.to, m.from); errBack != nil {
+					return false, errors.Join(err, errBack)
+				}
 			}
+			return true, err
+		}
+		done = append(done, m)
+	}
+	return true, nil
+}
+
+func (s *Setup) writeFiles(dir string) error {
+	all := maps.Clone(s.top)
+	followers := slices.DeleteFunc(slices.Clone(s.Hosts), s.IsMember)
+	all[ApplyScript] = file{render(ApplyScript, "@MEMBERS@", strings.Join(s.members(), " "), "@FOLLOWERS@", strings.Join(followers, " ")), executable}
+	for host, files := range s.folders {
+		for name, f := range files {
+			all[host+"/"+name] = f
+		}
+	}
+	for name, f := range all {
+		if err := f.write(filepath.Join(dir, name)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// read returns the Hosts and the files of a set-up that Write has created. It ignores other folders, such as .git.
+func (f file) write(path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(f.text), f.mode)
+}
+
+// Open returns the Hosts and the files of a set-up that Write has created. It ignores other folders, such as .git.
+func Open(dir string) (*Setup, error) {
+	if _, err := os.Stat(filepath.Join(dir, updateFolder)); err == nil {
+		return nil, fmt.Errorf("another --update of %s is running, or was interrupted: then move all that is in %s back, and delete %s",
+			dir, filepath.Join(dir, goneFolder), filepath.Join(dir, updateFolder))
+	}
+	s, err := read(dir)
+	if err != nil {
+		return nil, fmt.Errorf("%w; name the folder that the machines were installed from", err)
+	}
+	return s, nil
+}
+
+// OpenEarlier returns the set-up in dir as it was before its latest step.
+func OpenEarlier(dir string) (*Setup, error) {
+	s, err := Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if !s.IsChanging() {
+		return nil, errors.New("no change is under way, so there is no step to take back")
+	}
+	earlier, err := read(filepath.Join(dir, EarlierFolder, strconv.Itoa(s.stepCount()-1)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s has no files from before this step", dir)
+	}
+	return earlier, err
+}
+
 func read(dir string) (*Setup, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Setup{folders: map[string]folder{}}
+	s := &Setup{folders: map[string]folder{}, top: folder{}}
 	for _, entry := range entries {
-		host := entry.Name()
-		if _, err := os.Stat(filepath.Join(dir, host, machineFile)); !entry.IsDir() || errors.Is(err, fs.ErrNotExist) {
-			continue
+		name := entry.Name()
+		switch _, errMachine := os.Stat(filepath.Join(dir, name, MachineFile)); {
+		case entry.IsDir() && !errors.Is(errMachine, fs.ErrNotExist):
+			s.Hosts, s.folders[name] = append(s.Hosts, name), folder{}
+			err = s.folders[name].read(filepath.Join(dir, name), ".")
+		case slices.Contains(topNames, name):
+			err = s.top.read(dir, name)
 		}
-		s.Hosts = append(s.Hosts, host)
-		if s.folders[host], err = readFolder(filepath.Join(dir, host)); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
 	if len(s.Hosts) < 3 {
 		return nil, fmt.Errorf("%s has the files of %d machines, not of three or more", dir, len(s.Hosts))
 	}
-	return s, nil
+	return s, checkHosts(s.Hosts) // they become part of a script
 }
 
-func readFolder(dir string) (folder, error) {
-	entries, err := os.ReadDir(dir)
+// read adds the file or folder with a name in dir.
+func (f folder) read(dir, name string) error {
+	return fs.WalkDir(os.DirFS(dir), name, func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", dir, err)
+		case len(f) >= maxFiles:
+			return fmt.Errorf("%s has more than %d files", dir, maxFiles)
+		case !entry.IsDir():
+			f[name], err = readFile(filepath.Join(dir, name))
+		}
+		return err
+	})
+}
+
+// readFile is ReadText with the file's mode.
+func readFile(path string) (file, error) {
+	info, err := os.Stat(path)
 	if err != nil {
-		return nil, err
+		return file{}, err
 	}
-	files := folder{}
-	for _, entry := range entries {
-		name := filepath.Join(dir, entry.Name())
-		info, err := os.Stat(name)
-		if err != nil {
-			return nil, err
-		}
-		if !info.Mode().IsRegular() || info.Size() > maxFile {
-			return nil, fmt.Errorf("%s is not a file of at most 1 MiB", name)
-		}
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		files[entry.Name()] = file{string(text), info.Mode().Perm()}
+	if !info.Mode().IsRegular() || info.Size() > maxFile {
+		return file{}, fmt.Errorf("%s is not a file of at most 1 MiB", path)
 	}
-	return files, nil
+	mode := info.Mode().Perm()
+	if filepath.Base(path) == installScript { // also after a stay on Windows
+		mode = executable
+	}
+	data, err := os.ReadFile(path)
+	return file{config.PlainText(data), mode}, err
+}
+
+// ReadText reads a file of a set-up, whichever line endings an editor has given it.
+func ReadText(path string) (string, error) {
+	f, err := readFile(path)
+	return f.text, err
 }

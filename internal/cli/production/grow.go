@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,80 +12,94 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// Grow returns the set-up in dir with further hosts, each with a follower and a new node. The earlier machines keep their secrets,
-// their servers and the edits in their files.
-func Grow(dir string, hosts []string) (*Setup, error) {
-	s, err := read(dir)
-	if err != nil {
-		return nil, fmt.Errorf("%w; --grow needs the folder that the machines were installed from", err)
-	}
-	earlier := s.Hosts
-	s.Hosts = slices.Concat(earlier, hosts)
+// AddHosts adds machines, each with a follower and a new node. The earlier ones keep their secrets, their servers and the edits in their
+// files. certificates is a folder with the operator's own for the new machines, or "".
+func (s *Setup) AddHosts(hosts []string, certificates string) error {
 	for _, host := range hosts {
-		if slices.Contains(earlier, host) {
-			return nil, fmt.Errorf("%s is in %s already: name only the new hosts", host, dir)
+		if slices.Contains(s.Hosts, host) {
+			return fmt.Errorf("%s is in the set-up already: name only the new hosts", host)
 		}
 	}
-	if err := checkHosts(s.Hosts); err != nil {
-		return nil, err
+	if err := errors.Join(checkHosts(slices.Concat(s.Hosts, hosts)), s.checkNoChange()); err != nil {
+		return err
 	}
-	first := filepath.Join(dir, earlier[0])
-	before, err := nodesIn(s.folders[earlier[0]][configFile].text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(first, configFile), err)
+	if err := s.listNodesOn(hosts); err != nil {
+		return err
 	}
-	s.Nodes = addNodes(before, earlier, hosts)
-	for _, host := range earlier {
-		f := s.folders[host]
-		text := strings.TrimRight(f[configFile].text, "\n") + "\n" + nodeLines(s.Nodes[len(before):])
-		if after, err := nodesIn(text); err != nil || !slices.Equal(after, s.Nodes) {
-			return nil, fmt.Errorf("%s: the nodes of pool main must be the same on all machines, and end the file, with one line each",
-				filepath.Join(dir, host, configFile))
-		}
-		f[configFile], f[serversFile] = file{text, f[configFile].mode}, s.serversOf(host)
+	model, common := s.Hosts[0], maps.Clone(s.first())
+	for _, name := range []string{raftCertificate, raftKey, BackupService, BackupTimer, ServersFile} {
+		delete(common, name)
 	}
-
-	common := maps.Clone(s.folders[earlier[0]])
-	maps.DeleteFunc(common, func(name string, _ file) bool { return strings.HasPrefix(name, "raft.") })
-	delete(common, backupService)
-	delete(common, backupTimer)
-	own, shared, found := strings.Cut(common[configFile].text, sharedLine)
+	own, shared, found := strings.Cut(common[ConfigFile].text, sharedLine)
 	if !found {
-		return nil, fmt.Errorf("%s lacks the line %q: put it back below topology", filepath.Join(first, configFile), strings.TrimSpace(sharedLine))
+		return fmt.Errorf("%s of %s lacks the line %q: put it back below topology", ConfigFile, model, strings.TrimSpace(sharedLine))
 	}
-	words := strings.Fields(common[machineFile].text)
+	words := strings.Fields(common[MachineFile].text)
 	if len(words) == 0 {
-		return nil, fmt.Errorf("%s is empty: copy it from /etc/ringmain on that machine", filepath.Join(first, machineFile))
+		return fmt.Errorf("the file %s of %s is empty: copy it from /etc/ringmain on that machine", MachineFile, model)
 	}
 	for _, host := range hosts {
-		s.addMachine(host, words[len(words)-1], nil, common, listenersLike(own, host), shared)
+		listeners, err := listenersLike(own, host)
+		if err != nil {
+			return fmt.Errorf("%s of %s: %w", ConfigFile, model, err)
+		}
+		s.addMachine(host, words[len(words)-1], nil, common, listeners, shared)
 	}
-	return s, nil
+	s.Hosts = slices.Concat(s.Hosts, hosts)
+	if s.HasTLS() || certificates != "" {
+		return s.certify(hosts, certificates)
+	}
+	return nil
 }
 
-// acceptUsers matches the line of a Sentinel listener that lets applications log in with their own password.
-var acceptUsers = regexp.MustCompile(`(?m)^ +accept_users: true\b.*\n`)
-
-// replicaMode matches a listener with that mode in any style, but not in a comment. replicaListener matches the generated one.
-var (
-	replicaMode     = regexp.MustCompile(`(?mi)^[^#\n]*\bmode: *["']?replica\b`)
-	replicaListener = regexp.MustCompile(`(?m)^.*\bmode: replica}.*\n`)
-)
-
-// listenersLike returns the listeners of a new host. They offer no more than those in the text of an earlier machine, so that clients
-// find the same on all machines.
-func listenersLike(earlier, host string) string {
-	text := listenersOf(host)
-	if !acceptUsers.MatchString(earlier) {
-		text = acceptUsers.ReplaceAllString(text, "")
+// listNodesOn adds the nodes of new hosts to Nodes, and to the files of the earlier ones.
+func (s *Setup) listNodesOn(hosts []string) error {
+	before, err := nodesIn(s.first()[ConfigFile].text)
+	if err != nil {
+		return fmt.Errorf("%s of %s: %w", ConfigFile, s.Hosts[0], err)
 	}
-	if !replicaMode.MatchString(earlier) {
-		text = replicaListener.ReplaceAllString(text, "")
-	}
-	return text
+	s.Nodes = addNodes(before, s.Hosts, hosts)
+	return s.editConfigs(func(host string, d *document) {
+		for _, n := range s.Nodes[len(before):] {
+			d.add(mainPool+".nodes", n.inYAML())
+			if s.HasCache() && d.has(cachePool) {
+				d.add(cachePool+".nodes", cacheNode(n.Primary))
+			}
+		}
+		if after, err := nodesIn(d.text); err != nil || !slices.Equal(after, s.Nodes) {
+			d.fail(errors.New("the nodes of pool main must be the same on all machines"))
+		}
+		s.wantServers(host)
+	})
 }
 
-// nodesIn returns the nodes in the text of a configFile.
+// listenersLike returns the section listeners of a new host. It is that in the text of an earlier machine, so that clients find the same on
+// all, but without that machine's addresses.
+func listenersLike(earlier, host string) (string, error) {
+	d := &document{text: earlier}
+	for _, listener := range d.children("listeners") {
+		if announced, port, _ := net.SplitHostPort(d.get(listener + ".announce")); announced != "" {
+			d.set(listener+".announce", quoted(net.JoinHostPort(host, port)))
+		}
+		address := listener + ".address"
+		if !d.has(address) {
+			address = listener
+		}
+		bound, port, _ := net.SplitHostPort(d.get(address))
+		switch {
+		case !net.ParseIP(bound).IsGlobalUnicast():
+		case net.ParseIP(host) != nil:
+			d.set(address, quoted(net.JoinHostPort(host, port)))
+		default:
+			d.set(address, quoted(":"+port))
+			d.remove(listener + ".allow_open") // was meant for one network
+		}
+	}
+	section := d.section("listeners")
+	return section, d.err
+}
+
+// nodesIn returns the nodes in the text of a ConfigFile.
 func nodesIn(text string) (nodes []Node, _ error) {
 	var c struct {
 		Pools struct {
@@ -106,8 +118,8 @@ func nodesIn(text string) (nodes []Node, _ error) {
 		host, digits, _ := net.SplitHostPort(listed.Address) // after an error, digits is no number
 		port, err := strconv.Atoi(digits)
 		if err == nil && len(listed.Replicas) == 1 {
-			replica, replicaPort, _ := net.SplitHostPort(listed.Replicas[0])
-			if replicaPort == digits && port >= firstPort && port <= lastPort {
+			replica, samePort, _ := net.SplitHostPort(listed.Replicas[0])
+			if samePort == digits && port >= firstPort && port <= lastPort {
 				nodes = append(nodes, Node{Name: listed.Name, Primary: host, Replica: replica, Port: port})
 				continue
 			}

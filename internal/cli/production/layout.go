@@ -5,6 +5,15 @@ import (
 	"slices"
 )
 
+// The ports of each proxy's listeners, and that of each machine's server of a cache.
+const (
+	clientPort      = 6380
+	replicaPort     = 6381
+	cacheClientPort = 6382
+	sentinelPort    = 26379
+	cacheServerPort = 7000
+)
+
 const (
 	// firstPort is the port of the first node. It avoids 6379, where the distribution's own server may run.
 	firstPort = 7001

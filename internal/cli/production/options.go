@@ -16,6 +16,11 @@ type Options struct {
 	Spread    []string // the prefixes of the keys that are spread over the nodes
 	// KeepBackups is the number of daily backups that each member keeps, or 0 for no timer.
 	KeepBackups int
+	// TLS encrypts all connections. Certificates is a folder with the operator's own, and implies TLS.
+	TLS          bool
+	Certificates string
+	Cache        string // the size of each server of a cache, or "" for none
+	MoveIn       string // the URL of the server whose data the pool takes over, or ""
 }
 
 var (
@@ -33,9 +38,9 @@ func (o Options) checkServer() error {
 	return nil
 }
 
-// mebibytes returns MaxMemory as a number.
-func (o Options) mebibytes() (int, error) {
-	if match := memorySize.FindStringSubmatch(strings.ToLower(o.MaxMemory)); match != nil {
+// mebibytes returns the size that a flag has as a number.
+func mebibytes(flag, size string) (int, error) {
+	if match := memorySize.FindStringSubmatch(strings.ToLower(size)); match != nil {
 		n, _ := strconv.Atoi(match[1]) // has at most six digits
 		if match[2] == "g" {
 			n *= 1024
@@ -44,13 +49,13 @@ func (o Options) mebibytes() (int, error) {
 			return n, nil
 		}
 	}
-	return 0, fmt.Errorf("--maxmemory must be a size from %dmb, such as 512mb or 4gb, is %.80q", leastMemory, o.MaxMemory)
+	return 0, fmt.Errorf("%s must be a size from %dmb, such as 512mb or 4gb, is %.80q", flag, leastMemory, size)
 }
 
-// spreadList returns Spread as a list in YAML, in which nothing stands for a variable.
-func (o Options) spreadList() (string, error) {
-	if err := config.CheckSpread(o.Spread); err != nil {
+// spreadList returns prefixes as a list in YAML, in which nothing stands for a variable.
+func spreadList(prefixes []string) (string, error) {
+	if err := config.CheckSpread(prefixes); err != nil {
 		return "", fmt.Errorf("--spread: %w", err)
 	}
-	return strings.ReplaceAll(append(config.Prefixes{}, o.Spread...).String(), "${", "$${"), nil
+	return strings.ReplaceAll(append(config.Prefixes{}, prefixes...).String(), "${", "$${"), nil
 }

@@ -14,12 +14,15 @@ import (
 	"strings"
 )
 
-// Setup is the files of all machines, in memory.
+// Setup is the files of all machines, in memory. After an error of a method, it must not be written. It is for one goroutine.
 type Setup struct {
 	Hosts []string
-	Nodes []Node
+	// Nodes are those of the durable pool. They are only known after New and AddHosts.
+	Nodes    []Node
+	Progress Progress
 
 	folders map[string]folder // by host
+	top     folder            // the files beside these folders, which no machine gets
 }
 
 // folder has the files of a machine, by name.
@@ -30,6 +33,14 @@ type file struct {
 	mode fs.FileMode
 }
 
+func (f folder) has(name string) bool {
+	_, exists := f[name]
+	return exists
+}
+
+// secret returns the password in a file.
+func (f file) secret() string { return strings.TrimRight(f.text, "\n") }
+
 // The modes of files.
 const (
 	secret     fs.FileMode = 0o600
@@ -37,14 +48,32 @@ const (
 	executable fs.FileMode = 0o755
 )
 
-// The files that differ between machines.
+// Installed is where a machine has the files of its folder, except for those of systemd.
+const Installed = "/etc/ringmain/"
+
+// The files in a machine's folder.
 const (
-	configFile  = "config.yaml"
-	serversFile = "servers.conf"
-	machineFile = "machine" // "HOST in set-up ID", by which install.sh recognises a wrong folder
+	ConfigFile  = "config.yaml"
+	ServersFile = "servers.conf" // a drop-in for ringmain.service
+	MachineFile = "machine"      // "HOST in set-up ID", by which a machine recognises a wrong folder
+	StepFile    = "step"         // how many steps the set-up has taken in all its changes; 0 if it is missing
+
+	installScript  = "install.sh"
+	serverUnit     = "ringmain-server@.service"
+	serverSettings = "server.conf"
 )
 
-// sharedLine divides configFile into the part for one machine, and the part for all.
+// The files beside the machines' folders.
+const (
+	ApplyScript = "apply.sh"
+	changeFile  = ".change" // while a change is under way: the number of steps taken, and then its names, in a line each
+	nextFolder  = ".next/"  // the files that its further steps need
+)
+
+// mainPool is the path of the durable pool in ConfigFile.
+const mainPool = "pools.main"
+
+// sharedLine divides ConfigFile into the part for one machine, and the part for all.
 const sharedLine = "# From here on, the file is the same on all machines.\n"
 
 //go:embed templates
@@ -62,54 +91,69 @@ func New(hosts []string, o Options) (*Setup, error) {
 	if err := o.checkServer(); err != nil {
 		return nil, err
 	}
-	memory, err := o.mebibytes()
+	memory, err := mebibytes("--maxmemory", o.MaxMemory)
 	if err != nil {
 		return nil, err
 	}
-	spread, err := o.spreadList()
+	spread, err := spreadList(o.Spread)
 	if err != nil {
 		return nil, err
 	}
-	raftKey, err := newRaftKey()
+	forRaft, err := newRaftKey()
 	if err != nil {
 		return nil, err
 	}
 	common := newPasswords()
-	common["server.conf"] = file{render("server.conf",
-		"@MEMORY@", strconv.Itoa(memory), "@BUFFER@", strconv.Itoa(memory/2), "@BACKLOG@", strconv.Itoa(memory/16)), plain}
-	common["ringmain-server@.service"] = file{render("server.service", "@PROGRAM@", o.Server), plain}
-	common["install.sh"] = file{render("install.sh"), executable}
+	common[serverSettings] = file{render(serverSettings, "@MEMORY@", strconv.Itoa(memory), "@BUFFERS@", strings.Join(bufferLines(memory), "\n")), plain}
+	common[serverUnit] = file{render("server.service", "@PROGRAM@", o.Server), plain}
+	common[installScript] = file{render(installScript), executable}
 
-	s := &Setup{Hosts: hosts, Nodes: addNodes(nil, nil, hosts), folders: map[string]folder{}}
+	s := &Setup{Hosts: hosts, Nodes: addNodes(nil, nil, hosts), folders: map[string]folder{}, top: folder{}}
 	members, id := raftMembers(hosts), rand.Text()[:8]
-	shared := render("shared.yaml", "@SPREAD@", spread) + nodeLines(s.Nodes)
+	shared := render("shared.yaml", "@SPREAD@", spread) + nodeLines(s.Nodes, "      ")
 	for _, host := range hosts {
 		s.addMachine(host, id, members, common, listenersOf(host), shared)
 		if slices.Contains(members, host) {
-			maps.Copy(s.folders[host], raftKey)
+			maps.Copy(s.folders[host], forRaft)
 		}
 	}
+	return s, s.addOptions(o)
+}
+
+// addOptions gives a new set-up the parts that not all have.
+func (s *Setup) addOptions(o Options) (err error) {
 	if o.KeepBackups != 0 {
-		if err := s.KeepBackups(o.KeepBackups); err != nil {
-			return nil, err
-		}
+		err = s.KeepBackups(o.KeepBackups)
 	}
-	return s, nil
+	if err == nil && (o.TLS || o.Certificates != "") {
+		err = s.beginWithTLS(o.Certificates)
+	}
+	if err == nil && o.Cache != "" {
+		err = s.SetCache(o.Cache)
+	}
+	if err == nil && o.MoveIn != "" {
+		err = s.moveIn(o.MoveIn)
+	}
+	return err
 }
 
 // IsMember reports whether the proxy on a host is a Raft member. Otherwise, it is a follower.
-func (s *Setup) IsMember(host string) bool {
-	_, has := s.folders[host]["raft.key"]
-	return has
+func (s *Setup) IsMember(host string) bool { return s.folders[host].has(raftKey) }
+
+func (s *Setup) members() []string {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool { return !s.IsMember(host) })
 }
 
-// listenersOf returns the beginning of a host's configFile.
+// first returns the folder that stands for all, where these are the same.
+func (s *Setup) first() folder { return s.folders[s.Hosts[0]] }
+
+// listenersOf returns the section listeners of a host's ConfigFile.
 func listenersOf(host string) string {
-	return render("listeners.yaml", "@HOST@", host, "@CLIENTS@", quotedAddress(host, 6380), "@REPLICA@", quotedAddress(host, 6381),
-		"@SENTINEL@", quotedAddress(host, 26379))
+	return render("listeners.yaml", "@CLIENTS@", quotedAddress(host, clientPort), "@REPLICA@", quotedAddress(host, replicaPort),
+		"@SENTINEL@", quotedAddress(host, sentinelPort))
 }
 
-// addMachine gives a host a copy of the common files, and its own ones. listeners is the beginning of its configFile, and shared the
+// addMachine gives a host a copy of the common files, and its own ones. listeners is that section of its ConfigFile, and shared the
 // text below sharedLine.
 func (s *Setup) addMachine(host, id string, members []string, common folder, listeners, shared string) {
 	topology := render("follower.yaml")
@@ -120,29 +164,40 @@ func (s *Setup) addMachine(host, id string, members []string, common folder, lis
 		}
 		topology = render("member.yaml", "@ADDRESS@", quotedAddress(host, raftPort), "@MEMBERS@", strings.Join(addresses, ", "), "@NAME@", raftName)
 	}
+	title := "# Ringmain on " + host + ". All settings: `ringmain generate config full`.\n\n"
 	f := maps.Clone(common)
-	f[configFile] = file{listeners + topology + sharedLine + shared, plain}
-	f[serversFile] = s.serversOf(host)
-	f[machineFile] = file{host + " in set-up " + id + "\n", plain}
+	f[ConfigFile] = file{title + listeners + "\n" + topology + sharedLine + shared, plain}
+	f[MachineFile] = file{host + " in set-up " + id + "\n", plain}
 	s.folders[host] = f
+	s.wantServers(host)
 }
 
-func (s *Setup) serversOf(host string) file {
-	text := "# A drop-in for ringmain.service. It starts this machine's servers, which keep running when Ringmain stops.\n[Unit]\n"
+// wantServers makes a host start all its servers.
+func (s *Setup) wantServers(host string) {
+	f := s.folders[host]
 	for _, port := range portsOn(host, s.Nodes) {
-		text += fmt.Sprintf("Wants=ringmain-server@%d.service\nAfter=ringmain-server@%[1]d.service\n", port)
+		f.want(serverUnit, port)
 	}
-	return file{text, plain}
+	if f.has(cacheUnit) {
+		f.want(cacheUnit, cacheServerPort)
+	}
 }
 
 // nodeLines returns the elements of a pool's nodes.
-func nodeLines(nodes []Node) string {
+func nodeLines(nodes []Node, indent string) string {
 	var lines strings.Builder
 	for _, n := range nodes {
-		fmt.Fprintf(&lines, "      - {name: %q, address: %s, replicas: [%s]}\n", n.Name, quotedAddress(n.Primary, n.Port), quotedAddress(n.Replica, n.Port))
+		fmt.Fprintf(&lines, "%s- %s\n", indent, n.inYAML())
 	}
 	return lines.String()
 }
+
+func (n Node) inYAML() string {
+	return fmt.Sprintf("{name: %q, address: %s, replicas: [%s]}", n.Name, quotedAddress(n.Primary, n.Port), quotedAddress(n.Replica, n.Port))
+}
+
+// quoted returns a text in YAML, in which nothing stands for a variable.
+func quoted(text string) string { return strings.ReplaceAll(strconv.Quote(text), "${", "$${") }
 
 // quotedAddress returns host:port as a text in YAML.
 func quotedAddress(host string, port int) string {

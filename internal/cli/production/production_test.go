@@ -39,7 +39,7 @@ func written(t *testing.T, s *Setup) string {
 // configOf parses a machine's file, as if its folder were installed.
 func configOf(t *testing.T, dir, host string) *config.Config {
 	t.Helper()
-	name := filepath.Join(dir, host, configFile)
+	name := filepath.Join(dir, host, ConfigFile)
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +49,14 @@ func configOf(t *testing.T, dir, host string) *config.Config {
 		t.Fatal(err)
 	}
 	return c
+}
+
+func grow(dir string, hosts []string) (*Setup, error) {
+	s, err := Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	return s, s.AddHosts(hosts, "")
 }
 
 func edit(t *testing.T, name, from, to string) {
@@ -78,7 +86,7 @@ func TestEachMachineHasOnePrimaryAndAnothersReplica(t *testing.T) {
 			if pool := c.Pools["main"]; len(pool.Nodes) != count || pool.Spread.String() != "[]" {
 				t.Errorf("%s of %d has %d nodes, and spreads %v", host, count, len(pool.Nodes), pool.Spread)
 			}
-			if n := s.Nodes[i]; n.Primary != host || n.Replica == host || strings.Count(s.folders[host][serversFile].text, "Wants=") != 2 {
+			if n := s.Nodes[i]; n.Primary != host || n.Replica == host || strings.Count(s.folders[host][ServersFile].text, "Wants=") != 2 {
 				t.Errorf("%s of %d has %+v, and the servers %v", host, count, n, portsOn(host, s.Nodes))
 			}
 		}
@@ -92,7 +100,7 @@ func TestSecretsAreNewAndOnlyTheirOwnerCanReadThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen []string
-	for _, name := range []string{"password", "admin-password", "sentinel-password", "server-password", "raft.key"} {
+	for _, name := range []string{"password", "admin-password", "sentinel-password", "server-password", "token", "raft.key"} {
 		text := strings.TrimSpace(s.folders["db1"][name].text)
 		if len(text) < 26 || slices.Contains(seen, text) || strings.Contains(other.folders["db1"][name].text, text) {
 			t.Errorf("%s is short or not new", name)
@@ -166,7 +174,7 @@ func TestWriteOverwritesNothingAndLeavesNothingAfterAnError(t *testing.T) {
 	if err := s.Write(dir); err == nil || !strings.Contains(err.Error(), "exists") {
 		t.Errorf("an existing folder: %v", err)
 	}
-	s.folders["db1"]["no/such/folder"] = file{"", plain}
+	s.folders["db1"]["password/is-no-folder"] = file{"", plain}
 	if err := s.Write(filepath.Join(dir, "out")); err == nil {
 		t.Error("a file that cannot be written is no error")
 	}
@@ -179,12 +187,13 @@ func TestGrowingKeepsSecretsServersAndEdits(t *testing.T) {
 	s := mustNew(t, three, usual)
 	dir := written(t, s)
 	for _, host := range three {
-		edit(t, filepath.Join(dir, host, configFile), "spread: []", "spread: [edited]")
+		edit(t, filepath.Join(dir, host, ConfigFile), "spread: []", "spread: [edited]")
+		edit(t, filepath.Join(dir, host, ConfigFile), "db1:7003\"]}\n", "db1:7003\"]}\nloops: 1\n")
 	}
 	for _, step := range []struct{ hosts, replicas []string }{
 		{[]string{"db4"}, []string{"10.0.0.2"}}, {[]string{"db5"}, []string{"db4"}}, {[]string{"db6", "db7"}, []string{"db7", "db6"}},
 	} {
-		grown, err := Grow(dir, step.hosts)
+		grown, err := grow(dir, step.hosts)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +201,7 @@ func TestGrowingKeepsSecretsServersAndEdits(t *testing.T) {
 			t.Fatalf("%v has become %v", s.Nodes, grown.Nodes)
 		}
 		for i, n := range grown.Nodes[len(s.Nodes):] {
-			if n.Primary != step.hosts[i] || n.Replica != step.replicas[i] || !strings.Contains(grown.folders[n.Replica][serversFile].text, fmt.Sprint("@", n.Port)) {
+			if n.Primary != step.hosts[i] || n.Replica != step.replicas[i] || !strings.Contains(grown.folders[n.Replica][ServersFile].text, fmt.Sprint("@", n.Port)) {
 				t.Errorf("%v brings %+v", step.hosts, n)
 			}
 		}
@@ -200,7 +209,7 @@ func TestGrowingKeepsSecretsServersAndEdits(t *testing.T) {
 		for host, files := range grown.folders {
 			c, isMember := configOf(t, dir, host), slices.Contains(three, host)
 			if pool := c.Pools["main"]; len(pool.Nodes) != len(grown.Hosts) || pool.Spread.String() != `["edited"]` || c.Topology.InRaft() != isMember {
-				t.Errorf("%s has this file:\n%s", host, files[configFile].text)
+				t.Errorf("%s has this file:\n%s", host, files[ConfigFile].text)
 			}
 			if files["server-password"] != s.folders["db1"]["server-password"] || grown.IsMember(host) != isMember {
 				t.Errorf("%s has other secrets: %v", host, slices.Sorted(maps.Keys(files)))
@@ -215,12 +224,12 @@ func TestGrowingAddsNoSettingThatTheFirstMachineLacks(t *testing.T) {
 		dir := written(t, mustNew(t, three, usual))
 		if isEarlier {
 			for _, host := range three {
-				edit(t, filepath.Join(dir, host, configFile), "strict_keys: true", "")
-				edit(t, filepath.Join(dir, host, configFile), "accept_users: true", "")
-				edit(t, filepath.Join(dir, host, configFile), `- {address: ":6381"`, `# - {address: ":6381"`)
+				edit(t, filepath.Join(dir, host, ConfigFile), "strict_keys: true", "")
+				edit(t, filepath.Join(dir, host, ConfigFile), "accept_users: true", "")
+				edit(t, filepath.Join(dir, host, ConfigFile), `- {address: ":6381"`, `# - {address: ":6381"`)
 			}
 		}
-		grown, err := Grow(dir, []string{"db4"})
+		grown, err := grow(dir, []string{"db4"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -230,7 +239,7 @@ func TestGrowingAddsNoSettingThatTheFirstMachineLacks(t *testing.T) {
 			acceptsUsers := slices.ContainsFunc(c.Listeners, func(l config.Listener) bool { return l.AcceptUsers })
 			_, hasReplica := c.SentinelVariants()[0][config.VariantReplica]
 			if c.Pools["main"].StrictKeys == isEarlier || acceptsUsers == isEarlier || hasReplica == isEarlier {
-				t.Errorf("from an earlier release: %t; %s has this file:\n%s", isEarlier, host, grown.folders[host][configFile].text)
+				t.Errorf("from an earlier release: %t; %s has this file:\n%s", isEarlier, host, grown.folders[host][ConfigFile].text)
 			}
 		}
 	}
@@ -240,18 +249,17 @@ func TestGrowingRefusesWhatItCannotExtend(t *testing.T) {
 	for _, c := range []struct{ host, from, to, want string }{
 		{"db1", "", "", "only the new hosts"},
 		{"DB1", "", "", "same machine"},
-		{"db4", "db1:7003\"]}\n", "db1:7003\"]}\nloops: 1\n", "end the file"},
 		{"db4", "db1:7003", "db9:7003", "the same on all machines"},
 		{"db4", "db1:7003", "db1:6379", "not as generated"},
 		{"db4", sharedLine, "", "lacks the line"},
 	} {
 		dir := written(t, mustNew(t, three, usual))
-		edit(t, filepath.Join(dir, "10.0.0.2", configFile), c.from, c.to)
-		if _, err := Grow(dir, []string{c.host}); err == nil || !strings.Contains(err.Error(), c.want) {
+		edit(t, filepath.Join(dir, "10.0.0.2", ConfigFile), c.from, c.to)
+		if _, err := grow(dir, []string{c.host}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	if _, err := Grow(t.TempDir(), []string{"db4"}); err == nil {
+	if _, err := grow(t.TempDir(), []string{"db4"}); err == nil {
 		t.Error("an empty folder is accepted")
 	}
 }

@@ -1,5 +1,3 @@
-# Ringmain on @HOST@. All settings: `ringmain generate config full`.
-
 listeners:
   - address: ":6380"      # for clients
     announce: @CLIENTS@
@@ -9,6 +7,5 @@ listeners:
     announce: @SENTINEL@
     mode: sentinel
     agree: true           # all members give a client the same answer
-    auth: {password_file: /etc/ringmain/sentinel-password}
+    auth: {password_file: /etc/ringmain/sentinel-password, previous_password_file: /etc/ringmain/previous-sentinel-password}
     accept_users: true    # also the applications' password: some clients have only one for both
-

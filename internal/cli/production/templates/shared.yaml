@@ -1,13 +1,16 @@
 
+# A previous password is valid, too. Its file has the present one, except during a rotation.
 users:
   - name: default           # for applications
     access: write
     allow_commands: [keys, flushdb, client list, client no-evict, config get, function load]   # frameworks use these
     password_file: /etc/ringmain/password
-  - {name: admin, access: admin, password_file: /etc/ringmain/admin-password}
+    previous_password_file: /etc/ringmain/previous-password
+  - {name: admin, access: admin, password_file: /etc/ringmain/admin-password, previous_password_file: /etc/ringmain/previous-admin-password}
 
 admin:
-  address: 127.0.0.1:9380   # the dashboard; only root and Ringmain's user can change anything
+  address: 127.0.0.1:9380   # the dashboard
+  token_file: /etc/ringmain/token   # changes need it; commands with sudo find it by themselves
   probe_address: ":9381"    # probes and metrics, for load balancers and Prometheus
 
 drain: {delay: 2s}          # Sentinel clients change to another proxy before this one stops
@@ -21,5 +24,5 @@ pools:
     strict_keys: true
     # A transaction with spread keys, such as Django's set_many, is atomic on each node instead of being refused.
     split_transactions: true
-    auth: {password_file: /etc/ringmain/server-password}
-    nodes:                  # `ringmain generate production --grow` appends to this list, so keep it last
+    auth: {password_file: /etc/ringmain/server-password, previous_password_file: /etc/ringmain/previous-server-password}
+    nodes:
