@@ -12,7 +12,7 @@ import (
 // groups has the names of the commands, in the order of the usage text.
 var groups = []struct{ title, names string }{
 	{"Every day", "status top servers reload"},
-	{"Start", "serve demo check generate config import"},
+	{"Start", "serve demo check generate install config import"},
 	{"Change servers", "plan move failover drain undrain format"},
 	{"Save and repair data", "backup restore dismiss rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},

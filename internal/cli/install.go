@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/cli/installer"
+	"ringmain/internal/cli/production"
+	"ringmain/internal/config"
+)
+
+var installCommand = Command{
+	Name: "install", Arguments: "DIR [--check] [--force]",
+	Summary: "Install a machine's folder from ringmain generate production: all of it, or nothing",
+	Details: `The generated install.sh and apply.sh run this command, as root. It first checks the configuration,
+each file that it names, the units, and the servers' settings, with a server on a loopback port. It
+refuses a folder with which clients could no longer log in, or proxies would lose a server.
+
+It then creates the users, installs the files, and enables the service and the backup timer. Files
+that it replaces are kept as FILE.~1~, FILE.~2~ and so on. Running servers get their changed settings
+at once, and it names those that need a restart.
+
+It starts no service. Afterwards, run systemctl restart ringmain on a new machine. On others, run
+systemctl start ringmain, which starts added servers, and then ringmain reload. apply.sh does all that.`,
+}
+
+// runInstall runs `ringmain install`.
+func runInstall(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	flags := NewFlags(installCommand, stdout, stderr)
+	o := installer.Options{Ask: askBeforeInstalling, Out: stdout}
+	flags.BoolVar(&o.CheckOnly, "check", false, "only check the folder")
+	flags.BoolVar(&o.Force, "force", false, "accept that clients or proxies may be locked out")
+	flags.StringVar(&o.Save, "save", "", "first copy the installed files to the new folder `DIR`, for the way back")
+	rest, code, done := flags.Parse(args)
+	switch {
+	case done:
+		return code
+	case len(rest) == 0:
+		return flags.UsageError("missing argument DIR")
+	case len(rest) > 1:
+		return flags.UsageError("unexpected argument %q", rest[1])
+	}
+	o.Dir = rest[0]
+	if err := installer.Run(ctx, o); err != nil {
+		return flags.invalid(filepath.Join(o.Dir, production.ConfigFile), err)
+	}
+	return ExitOK
+}
+
+// askBeforeInstalling implements installer.Options.Ask.
+func askBeforeInstalling(ctx context.Context, admin config.Admin) (*installer.Proxy, error) {
+	proxy := &installer.Proxy{Servers: map[string][]string{}}
+	if admin.Address == "" { // it may run, but tells nothing
+		return proxy, nil
+	}
+	o := &operator{address: admin.Address, file: production.Installed + production.ConfigFile}
+	v, err := o.verdict(ctx)
+	if failed, ok := errors.AsType[*net.OpError](err); ok && errors.Is(failed, syscall.ECONNREFUSED) {
+		return nil, nil
+	}
+	for _, f := range v.Findings {
+		switch f.Kind {
+		case api.PlainClients:
+			proxy.PlainClients = strings.TrimSpace(proxy.PlainClients + " " + printable(f.Text))
+		case api.PreviousPassword:
+			proxy.PreviousPassword = strings.TrimSpace(proxy.PreviousPassword + " " + printable(f.Text))
+		}
+	}
+	for _, p := range v.Pools {
+		for _, s := range p.Servers {
+			if s.Address != "" {
+				proxy.Servers[p.Name] = append(proxy.Servers[p.Name], s.Address)
+			}
+			if s.Replication != nil {
+				for _, r := range s.Replication.Replicas {
+					proxy.Servers[p.Name] = append(proxy.Servers[p.Name], r.Address)
+				}
+			}
+		}
+	}
+	return proxy, err
+}

@@ -1,0 +1,155 @@
+package installer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ringmain/internal/cli/production"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
+)
+
+// checkHarm returns an error if a valid folder would lock clients or proxies out.
+func (c *change) checkHarm(ctx context.Context) error {
+	if c.before.config == nil {
+		return c.checkServersElsewhere(ctx)
+	}
+	proxy, err := c.Ask(ctx, c.before.config.Admin)
+	if err != nil {
+		return fmt.Errorf("the running proxy does not say what it uses (%w): try again", err)
+	}
+	if err := c.checkSteps(proxy != nil); err != nil {
+		return err
+	}
+	for _, u := range c.updates {
+		if u.harm != nil {
+			return u.harm
+		}
+	}
+	if proxy == nil {
+		return nil
+	}
+	if err := c.checkClients(proxy); err != nil {
+		return err
+	}
+	for _, pool := range slices.Sorted(maps.Keys(proxy.Servers)) {
+		if err := c.checkServersInUse(ctx, pool, proxy.Servers[pool]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSteps returns an error unless the folder is at most a step from the machine. One whose proxy is off may catch up at once.
+func (c *change) checkSteps(isRunning bool) error {
+	switch is, wanted := c.before.steps(), c.after.steps(); {
+	case wanted < is-1:
+		return errors.New("the folder is older than this machine's passwords or certificates: use the one that was applied last")
+	case wanted > is+1 && isRunning:
+		return fmt.Errorf("this machine has missed a step of a change. If all have, first run %s/%d/%s in the set-up's folder. "+
+			"If only this one has, because it was down, add --force", production.EarlierFolder, is+1, production.ApplyScript)
+	}
+	return nil
+}
+
+// checkServersElsewhere returns an error if a new machine cannot use a server with a login of its own, such as the one to move in from.
+func (c *change) checkServersElsewhere(ctx context.Context) error {
+	for _, pool := range c.after.config.Pools {
+		for _, own := range pool.Addresses {
+			if !slices.ContainsFunc(pool.Nodes, func(n config.Node) bool { return n.Address == own.Address }) {
+				continue
+			}
+			client, err := connect(ctx, pool, own.Address, own.Address)
+			if err != nil {
+				return fmt.Errorf("this machine cannot use %s (%w): let it through that server's firewall. If the URL was wrong, "+
+					"and no machine is installed yet, delete the set-up's folder, and generate it again", own.Address, err)
+			}
+			_ = client.Close()
+		}
+	}
+	return nil
+}
+
+// checkServersInUse returns an error if the proxy would lose one of the servers that a pool uses now.
+func (c *change) checkServersInUse(ctx context.Context, pool string, addresses []string) error {
+	is, wanted := c.before.config.Pools[pool], c.after.config.Pools[pool]
+	if is == nil || wanted == nil {
+		return nil
+	}
+	for _, kept := range is.Moves.KeepData {
+		if slices.Contains(addresses, kept) && !slices.Contains(wanted.Moves.KeepData, kept) {
+			return fmt.Errorf("pool %s still uses %s, which the folder no longer has in moves.keep_data: wait until the keys have moved, "+
+				"and see ringmain status for what they wait for", pool, kept)
+		}
+	}
+	before, errBefore := direct.Of(c.before.config, pool)
+	after, errAfter := direct.Of(c.after.config, pool)
+	if err := errors.Join(errBefore, errAfter); err != nil {
+		return err
+	}
+	return direct.TryAccess(ctx, before, after, addresses)
+}
+
+// passwords are those that a login accepts. Both are the same if it has only one.
+type passwords struct{ present, previous string }
+
+func (p passwords) accept(password string) bool {
+	return password == p.present || password == p.previous
+}
+
+// loginsOf returns the logins of clients, by a name for messages.
+func loginsOf(cfg *config.Config) map[string]passwords {
+	logins := map[string]passwords{}
+	add := func(name string, present, previous config.Secret) {
+		if previous.Reveal() == "" {
+			previous = present
+		}
+		logins[name] = passwords{present.Reveal(), previous.Reveal()}
+	}
+	for _, u := range cfg.Users {
+		name := "user " + u.Name
+		if u.Pool != "" {
+			name += " of pool " + u.Pool
+		}
+		add(name, u.Password, u.PreviousPassword)
+	}
+	for _, l := range cfg.Listeners {
+		if l.HasOwnLogin() {
+			add("listener "+l.Address, l.Auth.Password, l.Auth.PreviousPassword)
+		}
+	}
+	return logins
+}
+
+// checkClients returns an error if clients could not connect again as they do now. It allows the removal of a login or a listener.
+func (c *change) checkClients(proxy *Proxy) error {
+	before, after := loginsOf(c.before.config), loginsOf(c.after.config)
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		is := before[name]
+		switch wanted, stays := after[name]; {
+		case !stays:
+		case !wanted.accept(is.present) && !is.accept(wanted.present):
+			return fmt.Errorf("%s would refuse its present password at once: put that back, and use --rotate of ringmain generate production", name)
+		case !wanted.accept(is.previous) && proxy.PreviousPassword != "":
+			return fmt.Errorf("%s would refuse its previous password. %s Restart these clients with the new one, and try again", name, proxy.PreviousPassword)
+		case wanted.present != is.present && wanted.previous == is.present && c.after.steps() == c.before.steps():
+			c.printf("warning: %s accepts its old password, too, until previous_password_file has the new one", name)
+		}
+	}
+	for _, is := range c.before.config.Listeners {
+		requiresTLS := slices.ContainsFunc(c.after.config.Listeners, func(l config.Listener) bool {
+			return l.Address == is.Address && l.Secure.On && !l.Secure.Optional
+		})
+		switch {
+		case requiresTLS && !is.Secure.On:
+			return fmt.Errorf("listener %s would refuse all its present clients: first give its tls the setting optional: true, "+
+				"as --tls of ringmain generate production does", is.Address)
+		case requiresTLS && is.Secure.Optional && proxy.PlainClients != "":
+			return fmt.Errorf("the listeners would require TLS. %s Turn it on in these clients, and try again", proxy.PlainClients)
+		}
+	}
+	return nil
+}

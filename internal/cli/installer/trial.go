@@ -1,0 +1,130 @@
+package installer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/localserver"
+	"ringmain/internal/pools/direct"
+)
+
+// patience limits each wait for a server, which may be on a slow machine.
+const patience = 30 * time.Second
+
+// ofTrial has the settings that keep a trial server away from the files and ports of the real one.
+var ofTrial = map[string]string{
+	"bind": "127.0.0.1", "logfile": `""`, "loglevel": "notice", "pidfile": `""`, "unixsocket": `""`, "supervised": "no", "syslog-enabled": "no",
+}
+
+// startTrial starts a server with the staged settings of another one, in an empty folder. The caller must kill it.
+func (s *fileSet) startTrial(ctx context.Context, one *server) (*localserver.Server, error) {
+	programs, err := localserver.Find(ctx, one.program)
+	if err != nil {
+		return nil, fmt.Errorf("%w: install it, or name another program in %s", err, one.unit)
+	}
+	if !one.hasTLS() && one.last("port") != one.port {
+		return nil, fmt.Errorf("%s: ExecStart needs --port %%i, or --tls-port %%i", s.pathOf(one.unit))
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	trial, err := programs[0].Start(ctx, localserver.Options{WholeConfig: func(port int) string {
+		text := fmt.Sprintf("include %q\n%s\n", one.main, one.flags)
+		for name, value := range ofTrial {
+			text += name + " " + value + "\n"
+		}
+		switch {
+		case one.hasTLS():
+			return text + fmt.Sprintf("port 0\ntls-port %d\n", port)
+		case one.last("tls-port") != "": // otherwise, the program may not know this directive
+			text += "tls-port 0\n"
+		}
+		return text + fmt.Sprintf("port %d\n", port)
+	}})
+	if failure, ok := errors.AsType[*localserver.StartError](err); ok {
+		_, log, _ := strings.Cut(failure.Error(), "\n")
+		return nil, fmt.Errorf("%s does not start with %s, or with a file that it includes. Correct what it names:\n%s",
+			programs[0].Title, s.pathOf(one.main[strings.LastIndexByte(one.main, '/')+1:]), s.unstage(log))
+	}
+	return trial, err
+}
+
+// poolOf returns the pool whose login a server needs, and the addresses of the node's other servers. One that no node lists is for main.
+func (s *fileSet) poolOf(one *server) (_ *config.Pool, peers []string) {
+	if s.config == nil {
+		return nil, nil
+	}
+	address := s.addressOf(one)
+	for _, name := range slices.Sorted(maps.Keys(s.config.Pools)) {
+		for _, n := range s.config.Pools[name].Nodes {
+			if servers := n.Servers(); slices.Contains(servers, address) {
+				return s.config.Pools[name], slices.DeleteFunc(slices.Clone(servers), func(other string) bool { return other == address })
+			}
+		}
+	}
+	return s.config.Pools["main"], nil
+}
+
+var errNoPool = errors.New("no pool of the configuration has this server")
+
+// connect logs in to a server as a proxy with these files would, but at the address at. The caller must close the client.
+func (s *fileSet) connect(ctx context.Context, one *server, at string) (*redis.Client, error) {
+	pool, _ := s.poolOf(one)
+	if pool == nil {
+		return nil, errNoPool
+	}
+	return connect(ctx, pool, s.addressOf(one), at)
+}
+
+func connect(ctx context.Context, pool *config.Pool, address, at string) (*redis.Client, error) {
+	diverted := *pool
+	diverted.Through, diverted.Health.Timeout = map[string]string{address: at}, config.Duration(patience)
+	access, err := direct.Read(direct.Real{}, "", &diverted, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	client := health.NewClient(access.Target(address))
+	if err := client.Info(ctx, "server").Err(); err != nil { // unlike PING, it works while a server loads
+		_ = client.Close()
+		return nil, err
+	}
+	return client, nil
+}
+
+// tryServer checks that a server starts with the folder's settings, and lets the proxy in. If it is running, it gets an update.
+func (c *change) tryServer(ctx context.Context, s *server) error {
+	trial, err := c.after.startTrial(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer trial.Kill()
+	model, err := c.after.connect(ctx, s, trial.Address)
+	if errors.Is(err, errNoPool) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("the proxy could not use the server on port %s (%w): the password and TLS in the server's files must match the pool's auth and tls", s.port, err)
+	}
+	defer func() { _ = model.Close() }()
+	u, err := c.planUpdate(ctx, s, model)
+	if err != nil || u == nil || !u.admitsOthers {
+		return err
+	}
+	// Until their turn, the other machines have what is installed here.
+	others, err := c.before.connect(ctx, s, trial.Address)
+	if err != nil {
+		u.harm = fmt.Errorf("the other proxies would lose the server on port %s (%w): change passwords and TLS in steps, "+
+			"with --rotate or --tls of ringmain generate production", s.port, err)
+		return nil
+	}
+	return others.Close()
+}
