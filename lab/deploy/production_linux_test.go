@@ -1,22 +1,15 @@
 package deploy
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
 
 	"ringmain/internal/testkit/tier"
 )
@@ -25,6 +18,8 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		t, scripts := s.t, scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
+		changes := scriptsOfPage(t, read(t, root, "docs", "changes.md"))
+		scripts["Change a setting"], scripts["Add machines"] = changes["Change a setting"], changes["Add machines"]
 		replaceFirst := strings.ReplaceAll(scripts["Replace a machine"], "db2", "db1")
 		var w *ledger
 		follow := func(heading string) {
@@ -43,6 +38,7 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 
 		follow("Set up")
 		checkInstallation(s)
+		checkMistakesChangeNothing(s)
 		follow("Connect applications")
 		follow("Back up and watch")
 		s.run(`for day in 1 2 3 4 5 6 7 8; do ssh db3 systemctl elapse ringmain-backup.timer; done
@@ -57,7 +53,7 @@ for restore in 'db1 ringmain restore /var/backups/ringmain/monday' 'db2 ringmain
   ssh $restore --yes
   redis-cli -h db3 -p 6380 GET greeting | grep hello
 done`)
-		w = startLedger(t, filepath.Join(s.home, "production", "db1"))
+		w = startLedger(t, redis.NewFailoverClient(new(sentinelOptions(t, filepath.Join(s.home, "production", "db1")))))
 		w.verify(t)
 		follow("Reboot the machines")
 		// The stop of a further machine would cost the majority, although all servers are in sync.
@@ -109,6 +105,15 @@ var fencedBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")
 // scriptsOfPage returns the blocks of each section as a shell script, by heading.
 func scriptsOfPage(t *testing.T, page string) map[string]string {
 	scripts := map[string]string{}
+	for heading, blocks := range blocksOfPage(t, page) {
+		scripts[heading] = strings.Join(blocks, "")
+	}
+	return scripts
+}
+
+// blocksOfPage returns each block as a shell script, by the heading of its section.
+func blocksOfPage(t *testing.T, page string) map[string][]string {
+	scripts := map[string][]string{}
 	for section := range strings.SplitSeq(page, "\n## ") {
 		heading, _, _ := strings.Cut(section, "\n")
 		blocks := fencedBlock.FindAllStringSubmatch(section, -1)
@@ -118,9 +123,9 @@ func scriptsOfPage(t *testing.T, page string) map[string]string {
 		for _, block := range blocks {
 			switch block[1] {
 			case "sh":
-				scripts[heading] += block[2]
+				scripts[heading] = append(scripts[heading], block[2])
 			case "python":
-				scripts[heading] += "/usr/bin/python3 - <<'END'\n" + block[2] + "END\n"
+				scripts[heading] = append(scripts[heading], "/usr/bin/python3 - <<'END'\n"+block[2]+"END\n")
 			default:
 				t.Errorf("this block would not be tested:\n%s", block[0])
 			}
@@ -133,13 +138,13 @@ func scriptsOfPage(t *testing.T, page string) map[string]string {
 func checkInstallation(s *site) {
 	s.t.Helper()
 	for script, want := range map[string]string{
-		`ssh db1 systemd-analyze verify --man=no ringmain.service ringmain-server@7001.service`: `^$`,
-		`ssh db1 systemd-analyze verify --man=no ringmain-backup.service ringmain-backup.timer`: `^$`,
-		`ssh db1 'cd /etc/ringmain; stat -c "%a %U" *password raft.key server-login.conf'`:      `^(600 ringmain\n){5}600 ringmain-server\n$`,
-		`ssh db2 ringmain check --servers --config /etc/ringmain/config.yaml && echo passed`:    `passed\n$`,
-		`for port in 6380 6381 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:             `^(NOAUTH .*\n+){4}$`,
-		`redis-cli -h db1 -p 9380 PING || true`:                                                 `Connection refused`,
-		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                   `this machine is db1 .* for db2 .*\nrefused\n$`,
+		`ssh db1 systemd-analyze verify --man=no ringmain.service ringmain-server@7001.service`:  `^$`,
+		`ssh db1 systemd-analyze verify --man=no ringmain-backup.service ringmain-backup.timer`:  `^$`,
+		`ssh db1 'cd /etc/ringmain; stat -c "%a %U" *password token raft.key server-login.conf'`: `^(600 ringmain\n){10}600 ringmain-server\n$`,
+		`ssh db2 ringmain check --servers --config /etc/ringmain/config.yaml && echo passed`:     `passed\n$`,
+		`for port in 6380 6381 26379 7001; do redis-cli -h db1 -p $port ROLE; done`:              `^(NOAUTH .*\n+){4}$`,
+		`redis-cli -h db1 -p 9380 PING || true`:                                                  `Connection refused`,
+		`scp -rp production/db2 db1:; ssh db1 db2/install.sh || echo refused`:                    `this machine is db1 .* for db2 .*\nrefused\n$`,
 		`scp -rp production/db2 db2:
 ssh db2 'echo mistake: 1 >>db2/config.yaml; db2/install.sh; rm -r db2; grep -c mistake /etc/ringmain/config.yaml || true'`: `(?s)mistake.*\n0\n$`,
 		`scp -rp production/db3 db3:
@@ -148,81 +153,6 @@ cd /etc/ringmain; stat -c %a admin-password.~1~; cat admin-password.~1~'`: `^600
 		`ringmain generate production db1 db2 db3 --out other >/dev/null; scp -rp other/db3 db3:
 ssh db3 'db3/install.sh || echo refused; rm -r db3'`: `this machine is db3 .* for db3 .*\nrefused\n$`,
 	} {
-		if out := s.run(script); !regexp.MustCompile(want).MatchString(out) {
-			s.t.Errorf("%s\nprints this, which does not match %q:\n%s", script, want, out)
-		}
+		s.expect(script, want)
 	}
-}
-
-// ledger is a Sentinel client that keeps writing new keys, and remembers which were acknowledged.
-type ledger struct {
-	client *redis.Client
-	writes [2]atomic.Int64 // acknowledged ones, of the keys that are spread and of the others
-
-	mu           sync.Mutex
-	acknowledged []string // the keys, which are also their values
-	failures     int
-}
-
-// startLedger writes until the test ends. folder has the passwords.
-func startLedger(t *testing.T, folder string) *ledger {
-	logging.Disable() // of each failed connection
-	l := &ledger{client: redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: "mymaster", SentinelAddrs: []string{"db1:26379", "db2:26379", "db3:26379"},
-		Password: strings.TrimSpace(read(t, folder, "password")), SentinelPassword: strings.TrimSpace(read(t, folder, "sentinel-password")),
-		DialTimeout: 2 * time.Second, ReadTimeout: 10 * time.Second,
-	})}
-	var writers sync.WaitGroup
-	t.Cleanup(func() {
-		_ = l.client.Close() // interrupts the writers
-		writers.Wait()
-	})
-	for i, prefix := range []string{"cache:", "session:"} {
-		writers.Go(func() { l.write(t.Context(), prefix, &l.writes[i]) })
-	}
-	return l
-}
-
-func (l *ledger) write(ctx context.Context, prefix string, count *atomic.Int64) {
-	for n := 0; ctx.Err() == nil; n++ {
-		key := prefix + strconv.Itoa(n)
-		err := l.client.Set(ctx, key, key, 0).Err()
-		l.mu.Lock()
-		if err == nil {
-			l.acknowledged = append(l.acknowledged, key)
-			count.Add(1)
-		} else {
-			l.failures++
-		}
-		l.mu.Unlock()
-		time.Sleep(10 * time.Millisecond) // leaves the CPU to other tests
-	}
-}
-
-// verify waits for further writes, and then reads all that were acknowledged.
-func (l *ledger) verify(t *testing.T) {
-	t.Helper()
-	for i := range l.writes {
-		enough := l.writes[i].Load() + 30
-		until(t, "writes go on", func() error {
-			if l.writes[i].Load() < enough {
-				return errors.New("too few are acknowledged")
-			}
-			return nil
-		})
-	}
-	l.mu.Lock()
-	keys, failures := slices.Clone(l.acknowledged), l.failures
-	l.mu.Unlock()
-	var values []any
-	until(t, "all keys can be read", func() (err error) {
-		values, err = l.client.MGet(t.Context(), keys...).Result()
-		return err
-	})
-	for i, key := range keys {
-		if fmt.Sprint(values[i]) != key {
-			t.Fatalf("%s was acknowledged, but has the value %v", key, values[i])
-		}
-	}
-	t.Logf("all %d acknowledged writes are there; %d others have failed", len(keys), failures)
 }

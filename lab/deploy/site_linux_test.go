@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -144,4 +145,12 @@ func (s *site) run(script string) string {
 		s.t.Fatalf("%v: %s\n%s\nhas this output:\n%s", err, lines[len(lines)-1], script, out[max(0, len(out)-8000):])
 	}
 	return out
+}
+
+// expect is run for a script whose output must match a pattern.
+func (s *site) expect(script, want string) {
+	s.t.Helper()
+	if out := s.run(script); !regexp.MustCompile(want).MatchString(out) {
+		s.t.Errorf("%s\nprints this, which does not match %.200q:\n%s", script, want, out)
+	}
 }
