@@ -70,6 +70,8 @@ type Options struct {
 	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
 	// Anchored estimates the keys that a pool does not spread, or returns false. Any goroutine may call it. It may be nil.
 	Anchored func(ctx context.Context, pool string) (api.Anchored, bool)
+	// Certificates returns the certificates in use. Any goroutine may call it. It may be nil.
+	Certificates func() []Certificate
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.

@@ -67,6 +67,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	if c.opt.Process != nil {
 		e.process(c.opt.Process())
 	}
+	e.certificates(c.opt.certificates())
 	e.stalls(c.stalls.report())
 	e.store(c.opt, c.speeds.isStoreSlow())
 	for i, r := range readings {

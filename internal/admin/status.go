@@ -99,6 +99,7 @@ func (a *Admin) status() status {
 		if a.opt.OutdatedClients != nil && !r.blocked {
 			r.outdated = a.opt.OutdatedClients()
 		}
+		r.certificates = a.opt.certificates()
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
@@ -141,6 +142,7 @@ func diagnose(before, r *reading) (list []finding) {
 		}
 		list = append(list, f)
 	}
+	list = append(list, diagnoseCertificates(r.certificates, r.at)...)
 	if r.reloads.LastFailed {
 		list = append(list, finding{Level: levelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
 			Action: "`ringmain reload` tries again, and prints the cause."})

@@ -54,12 +54,15 @@ type App struct {
 	refusedTLS atomic.Int64 // clients whose TLS handshake failed
 	handshakes *handshakes
 	passwords  *credentials.Passwords
-	users      map[string]*users.Set // the accounts for the listeners, by accountsKey
-	proxy      *proxy.Config         // the settings that the event loops use; once the App is ready, only reloads may use this field
-	peers      proxy.Peers
-	reloading  reloading
-	tracer     tracer
-	sentinels  sentinels
+
+	certificates *credentials.CertificateWatch
+
+	users     map[string]*users.Set // the accounts for the listeners, by accountsKey
+	proxy     *proxy.Config         // the settings that the event loops use; once the App is ready, only reloads may use this field
+	peers     proxy.Peers
+	reloading reloading
+	tracer    tracer
+	sentinels sentinels
 
 	pools   *pools.Pools
 	sidecar *pools.Sidecar // nil unless the configuration is from URLs, and may have to follow a plan

@@ -18,13 +18,14 @@ import (
 // buildAdmin starts the HTTP servers and the background tasks. When Ringmain stops, the HTTP servers and the tasks
 // continue until all clients are disconnected. If an address is already in use, buildAdmin returns an error.
 func (a *App) buildAdmin() error {
+	a.certificates = credentials.NewCertificateWatch(a.tlsSections, a.log)
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Log: a.log,
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
-		Store: a.pools, Anchored: a.pools.Anchored,
+		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds,
 	})
 	a.useToken(a.cfg().Admin.Token)
 	a.startTasks()
@@ -61,6 +62,7 @@ func (a *App) startTasks() {
 	a.runExporter(a.tracer.exporter)
 	a.pools.Start(ctx, a.poolLoops())
 	a.background(a.quorums.SearchPools)
+	a.background(a.certificates.Run)
 	a.background(a.admin.Record)
 }
 

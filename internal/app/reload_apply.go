@@ -107,6 +107,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 		}
 	}
 	a.current.Store(next)
+	a.certificates.Refresh()
 	return changes, p.costs, nil
 }
 

@@ -23,10 +23,10 @@ servers and the members of their fleet, and then the quorums. The exit status is
   0  all is well, or there are only notices, such as a move
   1  Ringmain does not answer
   3  warning: clients are served, but somebody should look
-  4  critical: commands fail
+  4  critical: commands fail, or a certificate is about to end
 
 With --wait, it first waits until all servers are up, all replicas are in sync, each full copy
-is on disk, and nothing is critical. On a member of a fleet, it also waits for the other members and
+is on disk, and no commands fail. On a member of a fleet, it also waits for the other members and
 a coordinator. It then exits with 0, even if there are other warnings, or with 1 if the time is up.
 Use this after a start, and before you stop the next machine.
 

@@ -56,10 +56,10 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 var cannotFailOver = []string{"store_silent", "members", "no_coordinator", "trouble"}
 
 // missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
-// that of different versions during an upgrade.
+// that of different versions during an upgrade. Nor does a certificate, whose renewal waits for this.
 func (v verdict) missing() string {
 	for _, f := range v.Findings {
-		if f.Level == "critical" || f.Kind == "stopping" {
+		if f.Level == "critical" && f.Kind != "certificate_ends" || f.Kind == "stopping" {
 			return "all commands to work (" + strings.TrimSuffix(f.Text, ".") + ")"
 		}
 	}

@@ -58,3 +58,9 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 		t.Errorf("a negative duration: exit code %d, %q", code, stderr)
 	}
 }
+
+func TestStatusDoesNotWaitForACertificate(t *testing.T) {
+	if missing := (verdict{Findings: []finding{{Level: "critical", Kind: "certificate_ends"}}}).missing(); missing != "" {
+		t.Errorf("it waits for %s", missing)
+	}
+}

@@ -173,12 +173,12 @@ func (c *Config) readCertificate(v *validator, path string, f CertificateFiles) 
 	}
 	for _, pair := range loaded.Certificates {
 		leaf := pair.Leaf
-		c.Certificates = append(c.Certificates, Certificate{path + ".cert_file", nameOf(leaf), leaf.NotBefore, leaf.NotAfter})
+		c.Certificates = append(c.Certificates, Certificate{path + ".cert_file", CertificateName(leaf), leaf.NotBefore, leaf.NotAfter})
 	}
 }
 
-// nameOf returns one of the names that a certificate is valid for.
-func nameOf(leaf *x509.Certificate) string {
+// CertificateName returns one of the names that a certificate is valid for.
+func CertificateName(leaf *x509.Certificate) string {
 	switch {
 	case len(leaf.DNSNames) > 0:
 		return clip(leaf.DNSNames[0])

@@ -6,42 +6,40 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"ringmain/internal/config"
 )
 
-// checkInterval is the time between two checks of a password file. Certificate files are only checked
-// when Certificates.Config is called, for example for a new TLS connection, and at most once in this
-// time.
+// checkInterval is the time between two checks of a file with a password or certificates.
 const checkInterval = time.Second
 
 // Certificates are the certificates for a listener, or for connections to the servers of a pool or
 // a quorum. Any goroutine may use them.
 type Certificates struct {
-	place string // path in the configuration
-	files config.CertificateFiles
+	*pemFiles
+	place string                                // path in the configuration
 	make  func(*config.Credentials) *tls.Config // ForClients or ForServers
 	log   *slog.Logger
 
-	current atomic.Pointer[tls.Config]
+	made atomic.Pointer[madeConfig]
+}
 
-	// checking is locked while a goroutine checks the files. Other goroutines do not wait for it, but
-	// use the current TLS configuration.
-	checking sync.Mutex
-	checked  time.Time
-	have     config.PEM // the contents of the files that the current TLS configuration comes from
-	logged   string     // the last logged error, "" if the files are valid
+// madeConfig is the TLS configuration for one version of the files.
+type madeConfig struct {
+	from   *contents
+	config *tls.Config
 }
 
 // ReadCertificates reads the files for the first time. place is the path of the files in the
 // configuration. newConfig is ForClients or ForServers.
 func ReadCertificates(place string, files config.CertificateFiles, log *slog.Logger,
 	newConfig func(*config.Credentials) *tls.Config) (*Certificates, error) {
-	c := &Certificates{place: place, files: files, make: newConfig, log: log, checked: time.Now()}
-	if _, err := c.read(); err != nil {
+	c := &Certificates{pemFiles: filesAt(files), place: place, make: newConfig, log: log}
+	c.checking.Lock()
+	defer c.checking.Unlock()
+	if err := c.read(place, log); err != nil {
 		return nil, fmt.Errorf("%s: %w", place, err)
 	}
 	return c, nil
@@ -52,43 +50,24 @@ func ReadCertificates(place string, files config.CertificateFiles, log *slog.Log
 // files.
 func (c *Certificates) Config() *tls.Config {
 	if c.checking.TryLock() {
-		defer c.checking.Unlock()
-		if now := time.Now(); now.Sub(c.checked) >= checkInterval {
-			c.checked = now
-			c.check()
+		if time.Since(c.checked) >= checkInterval {
+			c.check(c.place, c.log)
+		}
+		c.checking.Unlock()
+	}
+	current := c.current.Load()
+	if made := c.made.Load(); made != nil && made.from == current {
+		return made.config
+	}
+	cfg := c.make(current.Credentials)
+	if cfg.ClientCAs != nil {
+		cfg.VerifyConnection = func(state tls.ConnectionState) error {
+			current.noteClient(state.VerifiedChains)
+			return nil
 		}
 	}
-	return c.current.Load()
-}
-
-// check reads the files again, and logs changes and errors.
-func (c *Certificates) check() {
-	changed, err := c.read()
-	switch {
-	case err == nil:
-		c.logged = ""
-		if changed {
-			c.log.Info("certificates have changed: new connections use them", "of", c.place)
-		}
-	case err.Error() != c.logged:
-		c.logged = err.Error()
-		c.log.Error("certificates have changed, but cannot be used: the earlier ones stay in use", "of", c.place, "cause", err)
-	}
-}
-
-// read reads the files. If their contents have changed and are valid, new connections use them.
-func (c *Certificates) read() (changed bool, err error) {
-	p, err := c.files.Read()
-	if err != nil || p == c.have && c.current.Load() != nil {
-		return false, err
-	}
-	credentials, err := c.files.Credentials(p)
-	if err != nil {
-		return false, err
-	}
-	c.have = p
-	c.current.Store(c.make(credentials))
-	return true, nil
+	c.made.Store(&madeConfig{current, cfg})
+	return cfg
 }
 
 // ForClients returns the TLS configuration of a listener.

@@ -20,15 +20,20 @@ func (c *Certificates) For(address string, settings *config.PoolTLS) *tls.Config
 	cfg := c.Config().Clone()
 	host, _, _ := net.SplitHostPort(address) // the address is valid, because the configuration was checked
 	cfg.ServerName = cmp.Or(settings.ServerName, host)
-	if cfg.InsecureSkipVerify = !settings.ChecksName(); settings.Verify == config.VerifyCA {
-		cfg.VerifyConnection = func(state tls.ConnectionState) error {
+	cfg.InsecureSkipVerify = !settings.ChecksName()
+	cfg.VerifyConnection = func(state tls.ConnectionState) (err error) {
+		chains := state.VerifiedChains
+		if settings.Verify == config.VerifyCA {
 			options := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool()}
 			for _, issuer := range state.PeerCertificates[1:] { // crypto/tls has checked that there is a certificate
 				options.Intermediates.AddCert(issuer)
 			}
-			_, err := state.PeerCertificates[0].Verify(options)
-			return err
+			chains, err = state.PeerCertificates[0].Verify(options)
 		}
+		if len(chains) > 0 {
+			c.servers.note(serverName{address, settings.ServerName}, longestLasting(chains))
+		}
+		return err
 	}
 	return cfg
 }

@@ -140,6 +140,12 @@ var alertCases = []alertCase{
 		{`ringmain_loop_lag_seconds_bucket{loop="0",le="1"}`, growing, growing},
 		{`ringmain_loop_lag_seconds_bucket{loop="0",le="+Inf"}`, growing, growing},
 	}},
+	{alert: "RingmainCertificateEndsSoon", labels: `setting="pools.main.tls",server="h:1"`, samples: []sample{
+		{`ringmain_certificate_urgency{setting="pools.main.tls",server="h:1"}`, one, zero},
+	}},
+	{alert: "RingmainCertificateEnds", labels: `setting="pools.main.tls",server="h:1"`, samples: []sample{
+		{`ringmain_certificate_urgency{setting="pools.main.tls",server="h:1"}`, two, zero},
+	}},
 	{alert: "RingmainReloadRefused", samples: []sample{{`ringmain_config_reload_failed{}`, one, zero}}},
 	{alert: "RingmainUpgradeFailed", samples: []sample{{`ringmain_upgrades_failed_total{}`, "0+0x5 1+0x120", one}}},
 	{alert: "RingmainProxiesPlaceKeysDifferently", labels: `pool="main"`, shared: true, minute: 11, samples: []sample{

@@ -251,6 +251,24 @@ groups:
           summary: "{{ $labels.instance }} still uses an earlier configuration, because the latest one was refused"
           action: Run `ringmain check` there, correct the errors, and run `ringmain reload`.
 
+      - alert: RingmainCertificateEndsSoon
+        expr: ringmain_certificate_urgency == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate that {{ $labels.instance }} needs for {{ $labels.setting }} ends soon
+          action: Renew it, because new connections fail after its end. `ringmain status` there names it, with the date.
+          runbook: docs/runbooks.md#a-certificate-ends-soon
+
+      - alert: RingmainCertificateEnds
+        expr: ringmain_certificate_urgency == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A certificate that {{ $labels.instance }} needs for {{ $labels.setting }} is about to end, or has ended
+          action: Renew it, because new connections fail after its end. `ringmain status` there names it, with the date.
+          runbook: docs/runbooks.md#a-certificate-ends-soon
+
       - alert: RingmainUpgradeFailed
         expr: increase(ringmain_upgrades_failed_total[15m]) > 0
         labels: {severity: warning}
