@@ -103,6 +103,7 @@ func (a *Admin) status() status {
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
+		nameServerCLI(findings)
 		last.at = time.Now()
 		last.status = status{
 			Level: findings[0].Level, Findings: findings, Now: pointBetween(before, r), Servers: serverPoints(before, r),

@@ -3,12 +3,30 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"os/exec"
+	"regexp"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 )
 
 // runbook returns the sentence that refers to a section of the manual's runbooks.
 func runbook(section string) string { return fmt.Sprintf("See %q in docs/runbooks.md.", section) }
+
+// serverCommand matches the commands that advice gives for a server, rather than for the shell.
+var serverCommand = regexp.MustCompile("`(CONFIG SET|SLOWLOG GET|SCRIPT KILL)|run BGREWRITEAOF")
+
+// nameServerCLI says how to send such commands on a generated machine, where a plain redis-cli lacks the password and TLS.
+func nameServerCLI(list []finding) {
+	for i := range list {
+		if !serverCommand.MatchString(list[i].Action) {
+			continue
+		}
+		if _, err := exec.LookPath(advice.ServerCLI); err == nil {
+			list[i].Action += " To send a server a command, run `sudo " + advice.ServerCLI + " -h HOST -p PORT COMMAND`."
+		}
+	}
+}
 
 // serverName returns a server's name, with its address if that differs.
 func serverName(s api.ServerState) string {

@@ -22,7 +22,7 @@ func (d *poolFindings) checkBackups(now time.Time) {
 	}
 	if b.IsOverdue(now) {
 		d.add(levelWarning, "backup_overdue", fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
-			"See why the job has failed, as with `journalctl -u ringmain-backup`, and run it again. If you want no regular backups, run "+
+			"See why the job has failed, as with `sudo journalctl -u ringmain-backup` on a machine that makes backups, and run it again. If you want no regular backups, run "+
 				dismiss("backup_overdue")+". "+runbook("Backups have stopped"))
 	}
 	if b.Fall.At.IsZero() {

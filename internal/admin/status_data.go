@@ -58,7 +58,7 @@ func replicaWithLostWrites(s api.ServerState) string {
 func (d *poolFindings) checkRestarts(r *reading) {
 	action := func(s api.ServerState) string {
 		return fmt.Sprintf("Node %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
-			"Give it an append-only file (`CONFIG SET appendonly yes`, also in its redis.conf). This warning ends then, or after a day. %s",
+			"Give it an append-only file (`CONFIG SET appendonly yes`, also in its configuration file). This warning ends then, or after a day. %s",
 			s.Node, s.RestartedAt.UTC().Format(time.DateTime), runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "from_dump", "back from a dump: acknowledged writes may be lost.", action, func(s api.ServerState) bool {

@@ -52,14 +52,22 @@ type shortage struct {
 // makeRoom returns the action. prefixes is the sentence about the largest prefixes of the keys that are not spread.
 func (s shortage) makeRoom(prefixes string) string {
 	if !s.hasAnchor {
-		return s.raise() + " " + runbook("A server is full")
+		return s.raise() + " " + s.pages()
 	}
 	cure := "add their largest prefixes to the pool's `spread`"
 	if countNodes(s.pool.Servers) == 1 {
 		cure += ", together with a second node"
 	}
 	return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew: %s. %s "+
-		"Before the reload, `ringmain plan` shows what that costs. %s", s.raise(), s.pool.Spread.Anchor, cure, prefixes, runbook("A server is full"))
+		"Before the reload, `ringmain plan` shows what that costs. %s", s.raise(), s.pool.Spread.Anchor, cure, prefixes, s.pages())
+}
+
+// pages returns the end of the action, which refers to the manual.
+func (s shortage) pages() string {
+	if !s.pool.Managed {
+		return runbook("A server is full")
+	}
+	return "More memory needs no restart (docs/changes.md#raise-the-memory). " + runbook("A server is full")
 }
 
 // raise returns what gives the servers room without a change to the pool's spread.
@@ -76,7 +84,7 @@ func (s shortage) raise() string {
 	case s.usage.EvictsAnyKey():
 		return "Raise `maxmemory`: it is too low even with evictions."
 	case s.pool.Setup == api.SetupCache:
-		return "Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its redis.conf. Or raise `maxmemory`."
+		return "Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its configuration file. Or raise `maxmemory`."
 	}
 	return "Raise `maxmemory`, or have its owner do so. If it only holds a cache, set `maxmemory-policy allkeys-lru`."
 }
@@ -98,7 +106,7 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
 		return s.makeRoom("")
 	case len(keys.Prefixes) == 0:
 		return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew. They are used together, or have no "+
-			"common prefix for `spread`: give the node more memory, or an application its own pool. %s", s.raise(), s.pool.Spread.Anchor, runbook("A server is full"))
+			"common prefix for `spread`: give the node more memory, or an application its own pool. %s", s.raise(), s.pool.Spread.Anchor, s.pages())
 	}
 	var named []string
 	for _, p := range keys.Prefixes[:min(len(keys.Prefixes), shownPrefixes)] {

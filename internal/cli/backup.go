@@ -134,7 +134,7 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	}
 	if pool.Setup != api.SetupDurable && pool.Setup != "" { // earlier releases do not state it
 		return job, fmt.Errorf("pool %q is a %s pool, and only a durable one can be saved and restored: "+
-			"to save a server nevertheless, use redis-cli --rdb", pool.Name, pool.Setup)
+			"to save a server nevertheless, use redis-cli --rdb (on a generated machine: sudo ringmain-server-cli -h HOST -p PORT --rdb FILE)", pool.Name, pool.Setup)
 	}
 	cfg, err := source.read(ctx, true)
 	if _, isInvalid := errors.AsType[config.Problems](err); isInvalid && !source.hasInline {

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"net"
 	"strings"
 
 	"ringmain/internal/pools/state"
@@ -142,10 +143,22 @@ func ofFirstFile(_ Subject, c state.Condition) string {
 	return ""
 }
 
+// ServerCLI is the program on generated machines that runs redis-cli with the servers' password and TLS.
+const ServerCLI = "ringmain-server-cli"
+
+// dumpCommand returns how to save the keys of the server at an address.
+func dumpCommand(address string) string {
+	server := "-s " + strings.TrimPrefix(address, "unix:")
+	if host, port, err := net.SplitHostPort(address); err == nil && host != "unix" {
+		server = "-h " + host + " -p " + port
+	}
+	return fmt.Sprintf("redis-cli %s --rdb FILE (on a generated machine: sudo %s %[1]s --rdb FILE)", server, ServerCLI)
+}
+
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
-	choice := fmt.Sprintf("If you need its %s, save them with redis-cli --rdb FILE, and add those that the pool lacks: ringmain restore FILE. "+
-		"Then replace them by a copy of the primary's: %s", keys, rebuildCommand(about, c.Address))
+	choice := fmt.Sprintf("If you need its %s, save them with %s, and add those that the pool lacks: ringmain restore FILE --pool %s. "+
+		"Then replace them by a copy of the primary's: %s", keys, dumpCommand(c.Address), about.Pool, rebuildCommand(about, c.Address))
 	switch c.Code {
 	case state.AttachFailed:
 		return "cannot be attached: " + c.Detail

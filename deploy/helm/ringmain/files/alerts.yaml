@@ -175,7 +175,8 @@ groups:
             Set maxmemory-policy allkeys-lru, so that it evicts keys instead of refusing writes.
             {{- else if eq $labels.setup "durable" -}}
             Raise maxmemory on it and its replicas, or add a server. Do not let it evict, because that loses data.
-            If it has the keys that are not spread, add the prefixes that ringmain status names to the pool's spread instead of a server.
+            More memory needs no restart: see docs/changes.md#raise-the-memory.
+            If it has the keys that are not spread, add the prefixes that `ringmain status --prefixes` names to the pool's spread instead of a server.
             {{- else -}}
             Raise its maxmemory. If it holds only a cache, set maxmemory-policy allkeys-lru.
             {{- end }}
@@ -188,7 +189,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Server {{ $labels.node }} of pool {{ $labels.pool }} refuses commands ({{ $labels.cause }})
-          action: For oom, raise its maxmemory, or follow the advice of `ringmain status`. Otherwise, run `INFO errorstats` on the server.
+          action: >-
+            For oom, raise its maxmemory, or follow the advice of `ringmain status`. Otherwise, run `INFO errorstats` on the server
+            (on a generated machine, with `sudo ringmain-server-cli -h HOST -p PORT`).
           runbook: docs/runbooks.md#a-server-is-full
 
       # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
@@ -283,8 +286,8 @@ groups:
         annotations:
           summary: The backups of pool {{ $labels.pool }} have stopped
           action: >-
-            See why the job has failed, as with `journalctl -u ringmain-backup`. If you want no regular backups, run
-            `ringmain dismiss backup_overdue --pool {{ $labels.pool }}`.
+            See why the job has failed, as with `sudo journalctl -u ringmain-backup` on a machine that makes backups. If you want no regular backups, run
+            `ringmain dismiss backup_overdue --pool {{ $labels.pool }}`, in a fleet on a member.
           runbook: docs/runbooks.md#backups-have-stopped
 
       - alert: RingmainKeysFell
@@ -293,7 +296,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The number of keys in pool {{ $labels.pool }} has fallen sharply between two backups
-          action: If that was an accident, restore an earlier backup. Otherwise, run `ringmain dismiss keys_fell --pool {{ $labels.pool }}`.
+          action: If that was an accident, restore an earlier backup. Otherwise, run `ringmain dismiss keys_fell --pool {{ $labels.pool }}`, in a fleet on a member.
           runbook: docs/runbooks.md#the-number-of-keys-has-fallen
 
       # With min, because a follower does not see that a restore is copying keys.
