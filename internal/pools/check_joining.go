@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
@@ -59,9 +60,12 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 			return err
 		}
 		hasOne := len(databases) == 1
-		if hasOne && state.IsNote(direct.Marker(ctx, client, databases[0])) {
-			cleaned, err = direct.HasOnlyOwnKeys(ctx, client, databases[0])
-			return err
+		if hasOne {
+			if text := direct.Marker(ctx, client, databases[0]); state.IsNote(text) {
+				marker = text
+				cleaned, err = direct.HasOnlyOwnKeys(ctx, client, databases[0])
+				return err
+			}
 		}
 		if cfg.Refuge() != 0 || slices.Contains(databases, 0) { // the client cannot return to database 0
 			marker = direct.Marker(ctx, client, cfg.Refuge())
@@ -102,6 +106,8 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		return hasData{fmt.Errorf("%s is a Ringmain, not a Redis server: correct the address", node), true}
 	case admission == topology.RefusedAsMember:
 		return hasData{fmt.Errorf("%s is the same server as node %s: correct the address", node, twin), true}
+	case admission == topology.RefusedWithKeptData:
+		return hasData{fmt.Errorf("%s %s", node, advice.KeptData), true}
 	case cfg.Reroutes():
 		return hasData{state.Forcible(fmt.Errorf("%s already has data, and its values may be old. "+copies.UnlessCurrent+"delete its %s with "+
 			"ringmain clean %s --yes, then reload again", node, countKeys(info), pool)), false}

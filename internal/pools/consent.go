@@ -12,8 +12,9 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// With reload --force, an operator consents that one change parts keys. The consent outlasts restarts and failed attempts, and reaches the
-// coordinator, as cost.Confirmations. It ends when the pool has the new layout, the move is cancelled, or another change takes its place.
+// With reload --force, an operator consents that one change parts keys, or leaves direct clients behind. The consent outlasts restarts
+// and failed attempts, and reaches the coordinator, as cost.Confirmations.
+// It ends when the pool has the new layout, the move is cancelled, or another change takes its place.
 
 // consents has the consent of each pool, by name. It outlives the versions of a pool.
 type consents struct {

@@ -108,6 +108,9 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 	change.Departures = c.departures(ctx, p)
 	change.Hidden = c.hidden(ctx, p)
 	costs := cost.Of(change)
+	if change.Copies && isDurable(next) && next.IsManaged() {
+		costs = append(costs, p.leavingCosts(next, rerouting.LayoutOf(next), change.Stays)...)
+	}
 	if waits(costs, api.CostParted) && p.hasConsent(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
 		costs = confirmed(costs, api.CostParted)
 	}
@@ -199,6 +202,11 @@ func (all *Pools) reviewForced(ctx context.Context, costs *Costs) (c *Change, to
 			return nil, nil, err
 		}
 		told = c.skippedHandovers(ctx)
+	}
+	for name, p := range inOrder(c.from.pools) {
+		if next := costs.next.Pools[name]; c.isMovable(name) {
+			p.acceptDirectClients(ctx, next, rerouting.LayoutOf(next))
+		}
 	}
 	for _, one := range costs.All() {
 		if one.Kind == api.CostParted && one.Confirm != "" {

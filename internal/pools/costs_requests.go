@@ -26,7 +26,11 @@ func (p *pool) listCosts(ctx context.Context, from state.Layout, step state.List
 		change.Confirm = fmt.Sprintf("ringmain servers %s %v --yes --force", p.name, step)
 	}
 	p.askAbout(ctx, &change, p.access.Load(), p.all.cfg())
-	return append(cost.Of(change), p.listedRiskCosts(ctx, step)...), nil
+	costs := cost.Of(change)
+	if isDurable(p.Config()) {
+		costs = append(costs, p.leavingCosts(p.Config(), to, change.Stays)...)
+	}
+	return append(costs, p.listedRiskCosts(ctx, step)...), nil
 }
 
 // drainCosts returns the costs of draining a node, or of putting it back into use.

@@ -116,6 +116,9 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		return nil, api.Refused("%s", refusal)
 	}
 	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
+	if servers, _, _, err := next.Apply(f.List()); err == nil && change.Force {
+		p.acceptDirectClients(ctx, p.Config(), state.Layout{Hashing: f.Layout().Hashing, Servers: servers})
+	}
 	next.Stopped = change.Force && f.IsOut(next.Name)
 	return moves, c.ChangeList(ctx, next)
 }

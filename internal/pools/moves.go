@@ -77,7 +77,7 @@ func (all *Pools) TakeUp(ctx context.Context) {
 
 func (p *pool) settle(ctx context.Context, force bool) error {
 	if p.rerouter != nil {
-		return p.rerouter.Settle(ctx, force)
+		return p.settleUnlessAwaited(ctx, force)
 	}
 	if p.arrival != nil && !p.all.world.Wait(ctx, pace.Never, p.arrival.swept) {
 		return ctx.Err()
@@ -189,6 +189,9 @@ func (all *Pools) Forecasts(ctx context.Context, next *config.Config) map[string
 			if f.Refusal = c.checkNewServers(ctx, name); f.Refusal == nil && !cfg.Reroutes() {
 				f.Refusal = c.checkAllUp(p)
 			}
+		}
+		if err := c.checkKeepDataIn(p); err != nil {
+			f.Refusal = err
 		}
 		found[name] = f
 	}

@@ -54,7 +54,8 @@ type pool struct {
 	handovers atomic.Pointer[move.Board]
 	arrival   *arrival
 
-	withRecord atomic.Pointer[[]string] // see recorded
+	withRecord    atomic.Pointer[[]string] // see recorded
+	directClients clientMemory
 
 	labelled      atomic.Pointer[labelled] // see label
 	routed        atomic.Pointer[routed]   // see routesLabel

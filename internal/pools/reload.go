@@ -132,7 +132,7 @@ func (c *Change) check(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := cmp.Or(c.checkGivenAway(), c.checkNodesStayWhole(), c.checkNewRefuges(ctx, c.forced)); err != nil {
+	if err := cmp.Or(c.checkGivenAway(), c.checkNodesStayWhole(), c.checkKeepData(), c.checkNewRefuges(ctx, c.forced)); err != nil {
 		return err
 	}
 	if err := c.findKeeping(ctx); err != nil {

@@ -12,6 +12,7 @@ type Client struct {
 	LocalAddress                       string // the server's end
 	Subscribes                         bool   // to a channel, pattern or shard channel
 	Idle                               int    // seconds since its last command
+	Command                            string // its last one, such as get or client|list
 }
 
 // Clients yields the connections in the reply to CLIENT LIST.
@@ -50,6 +51,8 @@ func readClient(line string) (c Client) {
 			c.Database = value
 		case "flags":
 			c.Flags = value
+		case "cmd":
+			c.Command = value
 		case "idle":
 			c.Idle, _ = strconv.Atoi(value) // 0 if it is no number
 		case "sub", "psub", "ssub":

@@ -27,6 +27,7 @@ const (
 	CostParted     = "parted"
 	CostEnded      = "ended"
 	CostOutsiders  = "outsiders"
+	CostLeaves     = "leaves"
 	CostWeaker     = "weaker_server"
 	CostOneMachine = "one_machine"
 	CostScripts    = "scripts"

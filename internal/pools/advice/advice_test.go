@@ -27,7 +27,7 @@ func TestEveryCodeHasWords(t *testing.T) {
 	unknown := func(code state.Code) string { return "has the condition " + string(code) }
 	for _, code := range state.Codes() {
 		text := Clause(about, example(code))
-		if code == state.AwaitsCluster || code == state.AwaitsOutsiders { // no server has them
+		if code == state.AwaitsCluster || code == state.AwaitsOutsiders || code == state.AwaitsClients { // no server has them
 			text = MoveWaits(example(code))
 		}
 		if text == "" || strings.Contains(text, unknown(code)) || strings.Contains(text, "%!") {

@@ -15,6 +15,8 @@ func MoveWaits(c state.Condition) string {
 		return ""
 	case state.AwaitsCluster:
 		return keysStay + "until a node of the Redis Cluster answers"
+	case state.AwaitsClients:
+		return ClientsStopMove(c.Detail)
 	case state.AwaitsOutsiders:
 		return "no key moves while " + c.Detail + ". " + OutsiderAdvice + ". The move then goes on by itself"
 	}

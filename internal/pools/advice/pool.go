@@ -51,6 +51,10 @@ func Obstacle(about Subject, c state.Condition) string {
 		return fmt.Sprintf("node %q at %s is called %q in a pool with the servers %s, which may be somebody else's. Correct the "+
 			"address, or if that pool is yours, give this node its name there. Then restart Ringmain", c.Node, c.Address, c.Name, c.Servers)
 	case state.NodesRetired:
+		if c.Keys > 0 {
+			return fmt.Sprintf("its nodes have been retired, and their keys have moved to %s. List the present servers, then restart Ringmain. "+
+				"Or go back to the %s that they have kept, without any write since the move, with: %s", c.Servers, Counted(c.Keys, "key"), adoptCommand(about))
+		}
 		return fmt.Sprintf("its nodes have been retired, and their keys have moved to %s. List the present "+
 			"servers, then restart Ringmain. Or begin a new, empty pool with: %s", c.Servers, adoptCommand(about))
 	case state.NodeWaits:

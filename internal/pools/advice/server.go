@@ -201,6 +201,8 @@ func ofDoubt(_ Subject, c state.Condition) string {
 		return "still had leftovers of an earlier list when the refuge_database changed"
 	case state.FailedAtNewRefuge:
 		return "failed or was restarted while the refuge_database changed"
+	case state.LeftWithData:
+		return "has left a pool with its keys, and has missed all later writes"
 	case state.ExposesHiddenKeys:
 		return "has come back with data from before the latest move, which has copies or strays that clients would now see"
 	}

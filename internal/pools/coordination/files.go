@@ -25,6 +25,8 @@ type Files struct {
 	Expected int  `json:"expected,omitempty"`
 	// Goal is the agreed list until it is in use.
 	Goal *state.Goal `json:"goal,omitempty"`
+	// KeepsData is set if the members had moves.keep_data when they agreed on the goal. files_keep.go encodes it.
+	KeepsData bool `json:"-"`
 	// Move is the status of the coordinator's latest move, and Order what operators want of it.
 	Move  *move.Status `json:"move,omitempty"`
 	Order *move.Order  `json:"order,omitempty"`
@@ -36,6 +38,8 @@ type MemberFile struct {
 	// Name is for operators, and stays the same when the member restarts in the same place.
 	Name string `json:"name"`
 	List string `json:"list"`
+	// KeepData has its moves.keep_data. files_keep.go encodes it.
+	KeepData state.Addresses `json:"-"`
 	// Since the files last agreed, the member has either appeared with this list (Joined), or changed to it (Edited).
 	Joined bool `json:"joined,omitempty"`
 	Edited bool `json:"edited,omitempty"`
@@ -112,6 +116,7 @@ const (
 	AwaitsMissing                // members with other lists may only be missing for a moment
 	OldFile                      // the fleet has left this list behind, and nothing shows that an operator wants it back
 	Agreed
+	AwaitsKeepData // live members have the list, but lack addresses that others have in moves.keep_data
 )
 
 // Judge decides about the list in the file of a live member. live has the incarnations of all live members, and used is the list
@@ -136,6 +141,9 @@ func (f *Files) Judge(file, used state.Layout, live []string) (v Verdict, awaite
 	}
 	if len(awaited) > 0 {
 		return AwaitsFiles, awaited
+	}
+	if lacking := f.WithoutKeepData(live); len(lacking) > 0 && list != state.Fingerprint(used) {
+		return AwaitsKeepData, lacking
 	}
 	for i, m := range f.Members {
 		if !m.Gone && m.List != list && f.latest(m.Name) == i {
@@ -208,5 +216,6 @@ func (f *Files) agree(file, used state.Layout) {
 	f.Standing, f.Goal = []string{state.Fingerprint(file)}, nil
 	if state.Fingerprint(file) != state.Fingerprint(used) {
 		f.Goal = &state.Goal{From: state.WithKeys(used.Servers), To: file.Servers, Hashing: file.Hashing}
+		f.KeepsData = f.KeepData() != ""
 	}
 }

@@ -55,6 +55,12 @@ func heirs(before, after []Server) []int {
 	return list
 }
 
+// Stays reports whether the server at an address keeps its keys in the pool, also if it gets another address.
+func (c *Change) Stays(address string) bool {
+	i := slices.IndexFunc(c.Before.Servers, func(s Server) bool { return s.Address == address })
+	return i >= 0 && heirs(c.Before.Servers, c.After.Servers)[i] >= 0
+}
+
 // Keeps returns a function that reports whether a key of a server before the change, given by its index, is also at its place in
 // the side after.
 func Keeps(before, after Side) func(server int, key []byte) bool {

@@ -169,7 +169,7 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, control *rerouting.Control) topology.Settings {
 	return topology.Settings{
 		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: state.Layout.Owner, Refuge: f.refuge,
-		Moves:       f.moves(func() context.Context { return ctx }, f.board),
+		Moves:       f.coordinatorMoves(ctx),
 		MaxOut:      f.cfg.MaxDownInFleet,
 		Incarnation: remote.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
 		Flush: f.cfg.OnNodeReturn == "flush",

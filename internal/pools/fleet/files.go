@@ -35,10 +35,11 @@ type files struct {
 	member   string         // see MemberName
 	began    state.Layout   // that of its file at the start
 
-	free    chan struct{}                // has an element unless changeFiles is running
-	known   atomic.Pointer[string]       // the latest text of the register; it replaces one that the store has lost
-	live    atomic.Pointer[liveMembers]  // set by exchange
-	planned atomic.Pointer[state.Layout] // see findList
+	free    chan struct{}                      // has an element unless changeFiles is running
+	known   atomic.Pointer[string]             // the latest text of the register; it replaces one that the store has lost
+	decoded atomic.Pointer[coordination.Files] // the same as a record, which must not be changed
+	live    atomic.Pointer[liveMembers]        // set by exchange
+	planned atomic.Pointer[state.Layout]       // see findList
 }
 
 // liveMembers has the incarnations of the members that were live at a time of backend.Clock.
@@ -98,11 +99,12 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.
 				return nil, err
 			}
 		}
-		file := rerouting.LayoutOf(f.file())
+		cfg := f.file()
+		file := rerouting.LayoutOf(cfg)
 		if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
 			record.Enter(f.incarnation, f.files.member, f.files.began)
 		}
-		record.Enter(f.incarnation, f.files.member, file)
+		f.enterFile(record, cfg)
 		edit(record, file)
 		if encodeFiles(record) != text {
 			record.Version++
@@ -114,6 +116,7 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.
 			}
 		}
 		f.files.known.Store(&text)
+		f.files.decoded.Store(record)
 		return record, nil
 	}
 }

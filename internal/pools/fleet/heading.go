@@ -22,7 +22,7 @@ func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 		return state.Fingerprint(file) != state.Fingerprint(rerouting.LayoutOf(f.file()))
 	}
 	record := decodeFiles(*known)
-	record.Enter(f.incarnation, f.files.member, file)
+	f.enterFile(record, cfg)
 	verdict, _ := record.Judge(file, f.Layout(), f.files.liveAt(f.world.Clock()))
 	return isFor(record.Goal, file) || verdict != coordination.NoEdit
 }

@@ -96,6 +96,9 @@ const (
 
 // Drain implements rerouting.Rerouter.
 func (f *Fleet) Drain(ctx context.Context, server int) error {
+	if err := f.checkKeepData(); err != nil {
+		return err
+	}
 	return f.request(ctx, order{Action: drain, Server: server, Node: f.nodeAt(server)})
 }
 
@@ -115,6 +118,12 @@ func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
 // ChangeList implements rerouting.Rerouter. It waits until this proxy uses the new list, too. Otherwise, this proxy would still check
 // the operator's next request against the old list.
 func (f *Fleet) ChangeList(ctx context.Context, change state.ListChange) error {
+	switch change.Action {
+	case state.AddServer, state.RemoveServer, state.MoveServer, state.WeighServer:
+		if err := f.checkKeepData(); err != nil {
+			return err
+		}
+	}
 	err := f.request(ctx, orderFor(change))
 	if err == nil {
 		f.catchUp(ctx)

@@ -21,7 +21,7 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 		return rerouting.Outlook{}
 	case known != nil && live != nil:
 		record := decodeFiles(*known)
-		record.Enter(f.incarnation, f.files.member, file)
+		f.enterFile(record, cfg)
 		return outlook(f.pool, record, file, used, live)
 	case state.Fingerprint(file) == state.Fingerprint(used):
 		return rerouting.Outlook{}
@@ -74,6 +74,8 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
 	case verdict == coordination.AwaitsFiles:
 		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, config.Count(unnamed, "member"))
+	case verdict == coordination.AwaitsKeepData:
+		return change + " " + whenAllKeepData(record, named)
 	case verdict == coordination.AwaitsMissing && len(named) > 0:
 		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, coordination.GoneAfter, some(named))
 	case verdict == coordination.AwaitsMissing:

@@ -111,8 +111,9 @@ func (s *Status) trouble() state.Condition {
 
 // UnrelatedTo returns a condition if the server has keys that nothing connects to a primary. s must be the result of Inspect.
 func (s *Status) UnrelatedTo(primary *Status) state.Condition {
-	hasOnlyItsWrites := s.position(primary.ReplID) >= s.Offset // otherwise, it has been promoted and written to
-	if s.Keys == 0 || s.Marker != nil || hasOnlyItsWrites || primary.position(s.ReplID) >= 0 {
+	hasOnlyItsWrites := s.position(primary.ReplID) >= s.Offset           // otherwise, it has been promoted and written to
+	isKept := s.Marker != nil && s.Marker.KeepsData && s.record() == nil // it has left the pool, and has missed its note
+	if s.Keys == 0 || s.Marker != nil && !isKept || hasOnlyItsWrites || primary.position(s.ReplID) >= 0 {
 		return state.Condition{}
 	}
 	return state.Condition{Code: state.UnrelatedData, Keys: s.Keys}

@@ -126,6 +126,8 @@ func (r *Sole) pursue(ctx context.Context) {
 		until := pace.Never
 		if err == nil || errors.Is(err, topology.ErrSuperseded) {
 			pause = firstRetry
+		} else if topology.AwaitsClients(err) {
+			until = w.Clock() + firstRetry
 		} else if !topology.NeedsOperator(err) {
 			until = w.Clock() + pause
 			pause = min(2*pause, lastRetry)

@@ -54,7 +54,7 @@ func NewBoard(pool Pool) *move.Board {
 // Moves returns the topology.Moves of a pool. Its copiers end with the result of ctx.
 func (s *Settings) Moves(ctx func() context.Context, board *move.Board) *topology.Moves {
 	return &topology.Moves{
-		Board: board, Clock: s.World.Clock, Now: s.World.Now, Sentinels: s.Sentinels,
+		Board: board, Clock: s.World.Clock, Now: s.World.Now, Sentinels: s.Sentinels, KeepData: keepDataOf(s.Pool),
 		Forgets:  func() bool { return s.Pool.Config().Moves.Forgets() },
 		MaxPause: func() time.Duration { return time.Duration(s.Pool.Config().Moves.MaxPause) },
 		Open: func(job move.Job) (*move.Copier, error) {

@@ -98,6 +98,8 @@ type Pool interface {
 	// Permit returns an error if no key may move towards a layout yet. If topology.NeedsOperator, it names the command that confirms
 	// the change. It may ask the servers.
 	Permit(ctx context.Context, to state.Layout) error
+	// FindClients is for topology.KeepData.
+	FindClients(ctx context.Context, addresses []string, to state.Layout) (clause string, accepted bool)
 	// Relist gives the pool this layout. commit must make the event loops use them. It gets their Listing, or
 	// nil if that stays the same, and the numbers of the new servers. left has the server slots of the servers that have left. If
 	// the list is invalid, nothing changes.

@@ -14,8 +14,10 @@ import (
 type Annex struct {
 	// ID is the identity of the pool, or "" in a marker of 0.3.0.
 	ID string
-	// Retired is set if the marker is only the note on a server that has left the pool without keys.
+	// Retired is set if the marker is only the note on a server that has left the pool. It has no keys, unless KeepsData is set.
 	Retired bool
+	// KeepsData is as in Holdings.
+	KeepsData bool
 
 	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
 	Moves  MoveNames
@@ -50,6 +52,7 @@ func (a Annex) String() string {
 	add(a.ID != "", "id="+a.ID)
 	add(a.Retired, "retired")
 	add(a.Moves.Latest() != UnnamedMove, "moves="+strings.Join(a.Moves, ","))
+	add(a.KeepsData, "keeps")
 	add(a.Lacks, "lacks")
 	add(a.Strays, "strays="+strconv.FormatUint(a.Origin, 10))
 	add(a.EmptiedAt != 0, "emptied="+strconv.FormatInt(a.EmptiedAt, 10))
@@ -91,6 +94,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Copied = value
 		case "allowed":
 			a.Allowed, _ = strconv.Atoi(value) // 0 allows no later format
+		case "keeps":
+			a.KeepsData = true
 		case "lacks":
 			a.Lacks = true
 		case "emptied":

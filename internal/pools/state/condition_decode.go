@@ -16,7 +16,7 @@ var codes = []Code{
 	MarkerUnconfirmed, LoadedOtherData, TakenByOtherPool, OtherLayout, OtherPool, ReusedByOtherPool, ForeignData, ForeignRefuge,
 	OtherNodesData, PossiblyStale, Stale, MarkerMissing, NeverMarked, Replaced, UnprovenCopy, ReplacesOutServer, MayHaveMissedMove,
 	TooFewMarkers, OutAtLastRun, OutAtStart, OutWithoutRecord, OutWithFlush, KeysOfOtherNode, Relisted, UnusedBeforeReload,
-	OtherServerAtReload, UnsweptLeftovers, NewInPool, Unsearched, UnsweptAtNewRefuge, FailedAtNewRefuge, ExposesHiddenKeys,
+	OtherServerAtReload, UnsweptLeftovers, NewInPool, Unsearched, UnsweptAtNewRefuge, FailedAtNewRefuge, ExposesHiddenKeys, LeftWithData,
 
 	PrimaryLost, PrimaryDemoted, Superseded, SwitchingOver, AwaitsServer, UnprovenReplica, NoPrimary, PrimaryEmptied, PrimaryBehind,
 	KeysElsewhere, MixedNodes, NotAttached, PromotedByOther, FollowsFormer, LinkLost, Lagging, CannotLoadCopy, CannotConnect,
@@ -30,7 +30,7 @@ var codes = []Code{
 
 	SecuringFails, AwaitsAnswer, AwaitsReturn, AwaitsLoading, AwaitsReplicas, AwaitsLostReplica, AwaitsFullCopy, AwaitsAOF,
 	AOFUnwritable, AwaitsSnapshot, AwaitsOwnSnapshot, SnapshotFails, AwaitsSentinels, AwaitsPromotable, AwaitsFailover, AwaitsCluster,
-	AwaitsOutsiders,
+	AwaitsOutsiders, AwaitsClients,
 }
 
 // Codes returns the codes that this release knows.

@@ -24,4 +24,5 @@ const (
 const (
 	AwaitsCluster   Code = "awaits_cluster"
 	AwaitsOutsiders Code = "awaits_outsiders" // Detail names them
+	AwaitsClients   Code = "awaits_clients"   // of a server that leaves with its data; Detail names them
 )

@@ -6,7 +6,7 @@ const (
 	// OtherServers.
 	MixedPools        Code = "mixed_pools"
 	StrangeRecord     Code = "strange_record" // the Node at Address has the Name in a pool with the Servers
-	NodesRetired      Code = "nodes_retired"  // their keys are on the Servers
+	NodesRetired      Code = "nodes_retired"  // their keys are on the Servers; they have kept so many Keys
 	LayoutUndecided   Code = "layout_undecided"
 	NodeWaits         Code = "node_waits"  // the Node has the Cause
 	NodeSilent        Code = "node_silent" // Node

@@ -89,4 +89,5 @@ const (
 	UnsweptAtNewRefuge  Code = "unswept_at_new_refuge"
 	FailedAtNewRefuge   Code = "failed_at_new_refuge"
 	ExposesHiddenKeys   Code = "exposes_hidden_keys"
+	LeftWithData        Code = "left_with_data"
 )

@@ -131,6 +131,17 @@ func Steps(list, to []Listed) (steps []ListChange) {
 	return steps
 }
 
+// AfterSteps returns the servers of the list to, in the order that the Steps from another list give them.
+func AfterSteps(list, to []Listed) []Listed {
+	list = WithKeys(list)
+	for _, step := range Steps(list, to) {
+		if next, _, _, err := step.Apply(list); err == nil {
+			list = WithKeys(next)
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(to), func(a, b Listed) int { return Find(list, a.Name) - Find(list, b.Name) })
+}
+
 // String returns the change as the arguments of ringmain servers, such as "add d 10.0.0.4:6379".
 func (c ListChange) String() string {
 	words := []string{c.Action, c.Name}

@@ -36,6 +36,9 @@ func (m *Marker) IsIdle() bool {
 	return m.Retired || m.Layout != nil && m.Node().Weight == 0 && m.Phase == Settled && !m.Leftovers && !m.Strays
 }
 
+// HasLeftWithData reports whether the marker's server has given its keys to others, and has kept its copies.
+func (m *Marker) HasLeftWithData() bool { return m.KeepsData && m.Node().Weight == 0 }
+
 // MarkerKey is the key of the marker in a server's refuge. From the markers, a starting process finds out which servers
 // have current data.
 const MarkerKey = "__ringmain:marker"

@@ -16,6 +16,8 @@ type Holdings struct {
 	RestartedAt int64 `json:"restarted_at,omitempty"`
 	// Foreign is set if it belongs to another pool, so that nothing may be written there.
 	Foreign bool `json:"foreign,omitempty"`
+	// KeepsData is set if it keeps its keys when it leaves the pool.
+	KeepsData bool `json:"keeps_data,omitempty"`
 }
 
 // MayHaveStrays reports whether commands on all keys must expect some.

@@ -17,7 +17,8 @@ type attempt struct {
 	// states is the result of roster.states when the copy was planned.
 	states string
 	// copier is nil until the copy begins, and if the keys are forgotten.
-	copier *move.Copier
+	copier  *move.Copier
+	clients clientSearch
 }
 
 // run has up to three parts: new servers join without keys, keys move to other servers, and servers without keys leave. At most one

@@ -52,6 +52,7 @@ type situation struct {
 
 	// For an arrival in a durable pool:
 	exposes      bool   // see standing
+	keptData     bool   // it has left a pool with its keys, and no operator has asked for them
 	otherRecord  bool   // see contradicts
 	onlyRecorded bool   // neither the file nor an earlier Controller names the server, but a record, which may be old
 	markerName   string // the name that the marker has for its own server

@@ -23,6 +23,12 @@ var durableTable = table{
 		do:   useAndSearch,
 	},
 	{
+		on: arrival, name: "has left with its data",
+		when:  func(s situation) bool { return s.keptData },
+		do:    awaitOperator,
+		waits: doubting(state.LeftWithData),
+	},
+	{
 		on: arrival, name: "another node's data",
 		when: func(s situation) bool { return s.isCopy() && s.otherName && !(s.keyless && s.onlyCopies) },
 		do:   awaitOperator,

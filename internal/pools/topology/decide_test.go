@@ -111,6 +111,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 			{"adopted empty", situation{adopted: adoptEmpty, otherPool: poolX, adoptable: true}, emptyAdopted, "adopt --empty"},
 			{"adopted", restarted(situation{adopted: adoptData, otherAddress: true, exposes: true}), useAndSearch, ""},
 			{"unproven copy", restarted(situation{otherAddress: true, otherRecord: true, keys: 7}), awaitOperator, "to delete its 7 keys"},
+			{"has left with its data", restarted(situation{keptData: true}), awaitOperator, "has missed all later writes"},
 			{"hidden keys would show", restarted(situation{exposes: true, unswept: true}), awaitOperator, "clients would now see"},
 			{"another record", situation{otherRecord: true, sameProcess: true}, awaitOperator, "has another record"},
 			{"empty", situation{onlyRecorded: true}, use, ""},

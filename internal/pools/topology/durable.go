@@ -22,6 +22,7 @@ func (c *Controller) inspectDurable(i int) {
 	s := &c.servers[i]
 	c.recountStrays(i)
 	c.tidyCounter(i)
+	c.reviewKeepData(i)
 	text, err := c.callString(i, homeDatabase, "GET", state.MarkerKey)
 	if err != nil {
 		return

@@ -130,6 +130,9 @@ func (e *errand) prepare() (err error) {
 	if err := e.move.awaitSweep(); err != nil {
 		return err
 	}
+	if err := c.checkKeptAreGone(); err != nil {
+		return err
+	}
 	if len(c.inUse()) == 0 {
 		return state.Refused("no node is in use: ringmain servers " + c.set.Pool + " shows what they wait for")
 	}

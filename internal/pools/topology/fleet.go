@@ -90,6 +90,7 @@ func (a *fleet) resume() bool {
 		s.emptiedAt = p.EmptiedAt
 		s.restartedAt = p.RestartedAt
 		s.foreign = p.Foreign
+		s.keepsData = p.KeepsData
 		s.hadKeys = p.Weight == 0 && p.Leftovers && a.resumed.Intent == nil
 		switch {
 		case p.Rerouted:
@@ -224,7 +225,7 @@ func (*fleet) admit(int) {}
 
 // release leaves a note or the marker, by which a fleet recognises a former server, and the notice, which leads followers to the others.
 func (a *fleet) release(slot int) {
-	if a.c.servers[slot].hadKeys {
+	if s := &a.c.servers[slot]; s.hadKeys || s.keepsData {
 		a.c.retire(slot)
 	}
 }

@@ -53,15 +53,35 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	case !more:
 		return nil, nil
 	default:
-		if err = c.changeList(step, true); err != nil {
-			err = fmt.Errorf("%v: %w", step, err)
-		}
+		err = c.stepTowards(g, step)
 	}
 	rest = &state.Goal{From: state.WithKeys(c.list()), To: g.To, Hashing: g.Hashing}
 	if err != nil {
 		StopGoal(rest, err)
 	}
 	return rest, err
+}
+
+// stepTowards takes the next step towards a goal. If a server leaves with its data, all keys move at once instead: a step that adds a
+// node would sweep that server, and one that replaces it would need a node with room for all its keys.
+func (c *Controller) stepTowards(g state.Goal, step state.ListChange) error {
+	to := g.Layout()
+	if named, _ := c.keepSetting(); len(named) > 0 || len(c.leavingWithData(g.To)) > 0 {
+		to.Servers = state.AfterSteps(c.list(), g.To)
+	}
+	if err := c.checkKeepData(to); err != nil {
+		return err
+	}
+	if len(c.leavingWithData(g.To)) > 0 {
+		steps := state.Steps(c.list(), g.To)
+		if step = steps[0]; step.Action != state.SetReplicas && (len(steps) > 1 || g.Hashing != c.hashing) {
+			return c.changeListAtOnce(to)
+		}
+	}
+	if err := c.changeList(step, true); err != nil {
+		return fmt.Errorf("%v: %w", step, err)
+	}
+	return nil
 }
 
 // StopGoal notes in a goal why its next step has failed, and whether it waits for an operator.

@@ -167,19 +167,23 @@ func (u *startup) findRetired(seen []*findings) *state.Condition {
 		return nil
 	}
 	var note *state.Marker
+	var kept int64
 	for _, g := range seen {
 		switch {
 		case g == nil:
-		case g.marked || g.data:
+		case g.marked || g.data && !g.hasKeptData():
 			return nil
 		case g.retired && g.record.Pool == c.set.Pool && (note == nil || g.record.Epoch > note.Epoch):
 			note = g.record
+		}
+		if g != nil {
+			kept += g.keys
 		}
 	}
 	if note == nil {
 		return nil
 	}
-	return &state.Condition{Code: state.NodesRetired, Servers: note.Identity().String()}
+	return &state.Condition{Code: state.NodesRetired, Servers: note.Identity().String(), Keys: kept}
 }
 
 // setObstacle publishes why the start waits. o is nil if nothing is in its way.
@@ -215,14 +219,14 @@ func (c *Controller) Obstacle() state.Condition {
 }
 
 // retire leaves a note on a server that leaves the pool without keys, and reports whether it has done so. A start then knows that
-// its file is outdated. In all other respects, the server counts as empty.
+// its file is outdated. In all other respects, the server counts as empty, unless it keeps its data.
 func (c *Controller) retire(slot int) bool {
 	s := &c.servers[slot]
 	if c.set.Moves == nil || s.state != up {
 		return false
 	}
 	g, err := c.examineAgain(func() (*findings, error) { return c.examine(slot) })
-	if err != nil || g.data || g.runID != s.runID {
+	if err != nil || g.data && !s.keepsData || g.runID != s.runID {
 		return false
 	}
 	if g.counting > 0 && c.deleteCounter(slot) != nil {

@@ -20,6 +20,7 @@ type Joiner struct {
 	// ReplicaOf is the name of the node with replicas whose marker it has, or "". It is only for advice.
 	ReplicaOf string
 
+	hasLeft      bool // see Marker.HasLeftWithData
 	marked       bool // it has a marker of the pool
 	onlyCopies   bool // see marker.hasOnlyCopies
 	missedSwitch bool // its marker is from a switch that the pool has revoked or left behind
@@ -31,6 +32,7 @@ type Joiner struct {
 func (s Joiner) WithMarker(text, pool string) Joiner {
 	m, ok := state.ReadMarker(text, pool)
 	s.marked = ok && !m.Retired
+	s.hasLeft = m.HasLeftWithData()
 	s.onlyCopies = s.marked && m.HasOnlyCopies()
 	s.missedSwitch = s.marked && s.ForDurable && m.Phase == state.Switching
 	if s.marked && m.Replication != nil {
@@ -51,6 +53,8 @@ const (
 	// RefusedWithOwnData: the data is from the pool, but may be the only copy, or old.
 	RefusedWithOwnData
 	RefusedWithOtherData
+	// RefusedWithKeptData: it has left with its data, which is outdated, and must not be deleted.
+	RefusedWithKeptData
 )
 
 // Admission is the rule for joining.
@@ -62,6 +66,8 @@ func (s Joiner) Admission() Admission {
 		return RefusedAsMember
 	case s.IsReplica:
 		return RefusedAsReplica
+	case s.HasData && s.hasLeft:
+		return RefusedWithKeptData
 	case !s.HasData, s.isDisposable(), s.marked && s.replaces:
 		return Admitted
 	case s.marked:
@@ -75,7 +81,7 @@ func (s Joiner) isDisposable() bool { return s.onlyCopies || s.missedSwitch || s
 
 // candidate returns what the findings alone say about a joining server.
 func (g *findings) candidate() Joiner {
-	return Joiner{HasData: g.data, marked: g.marked, onlyCopies: g.marker.HasOnlyCopies()}
+	return Joiner{HasData: g.data, marked: g.marked, hasLeft: g.hasKeptData(), onlyCopies: g.marker.HasOnlyCopies()}
 }
 
 // candidate adds what the list says.
@@ -122,6 +128,8 @@ func (a *attempt) mayJoin(g *findings, new state.Listed) error {
 		return nil
 	case RefusedAsMember:
 		return refuse("is the server of node %q: correct the address", c.servers[twin].Name)
+	case RefusedWithKeptData:
+		return refuse("%s", advice.KeptData)
 	case RefusedAsReplica:
 		return refuse("is a replica: promote it first, with FAILOVER on its primary")
 	}

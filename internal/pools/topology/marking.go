@@ -130,6 +130,7 @@ func (all *markers) of(slot int, s *server) string {
 	m.RunID = s.runID
 	m.Leftovers = s.leftovers
 	m.Lacks = s.lacks
+	m.KeepsData = s.keepsData
 	m.Copied = s.copied
 	m.EmptiedAt = s.emptiedAt
 	m.RestartedAt = s.restartedAt

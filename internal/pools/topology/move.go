@@ -25,6 +25,8 @@ type Moves struct {
 	Forgets func() bool
 	// MaxPause returns how long a Seal may take.
 	MaxPause func() time.Duration
+	// KeepData is nil if no server can keep its data.
+	KeepData *KeepData
 	// Sentinels is nil unless the pool has Sentinel.
 	Sentinels Sentinels
 }
@@ -71,6 +73,8 @@ type plannedMove struct {
 	c     *Controller
 	phase state.MovePhase
 	keeps bool // it tries to copy the keys, and is on the Board
+	// leavesData is set if a server leaves with its data.
+	leavesData bool
 	// takesAll is set once a key has moved to a server for which the sample had none.
 	takesAll bool
 	// admitted is set if admitStops has let a primary hand over during the present attempt, which then does not count.
@@ -100,10 +104,10 @@ func (c *Controller) phase() state.MovePhase {
 
 // carryOut makes a move, of which only the fields up to superseded are set.
 func (c *Controller) carryOut(m *plannedMove) error {
-	if _, err := m.plan(); err != nil { // so that a change that is refused has no effect
+	m.c = c
+	if err := m.mayBegin(); err != nil { // so that a change that is refused has no effect
 		return err
 	}
-	m.c = c
 	c.move = m
 	moves := c.set.Moves
 	m.keeps = moves != nil && !moves.Forgets()
@@ -113,12 +117,30 @@ func (c *Controller) carryOut(m *plannedMove) error {
 		return err
 	}
 	moves.Board.Begin(m.what, moves.Now())
-	c.intent = m.intent
+	if !m.leavesData { // a coordinator of 0.5.0 would take the intent up, and empty the server
+		c.intent = m.intent
+	}
 	c.lastMove.began = true
 	c.lastMove.lost = ""
 	err := m.persist()
 	m.conclude(err)
 	return err
+}
+
+// mayBegin returns an error if the move is refused before its first attempt. The turn can end in between.
+func (m *plannedMove) mayBegin() error {
+	c := m.c
+	ch, err := m.plan()
+	if err == nil {
+		err = c.checkKeepData(ch.next)
+	}
+	if err != nil || len(c.leavingWithData(ch.next.Servers)) == 0 {
+		return err
+	}
+	m.leavesData = true
+	c.move = m
+	defer func() { c.move = nil }()
+	return c.refuseDirectClients(ch.next, m.adviseOnClients)
 }
 
 // changeAtOnce makes the change without the keys.

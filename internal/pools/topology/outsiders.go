@@ -37,7 +37,7 @@ func (c *Controller) refuseOutsiders() error {
 	return err
 }
 
-// errOutsiders ends an attempt that has met outsiders. It does not count, and the next one waits for them.
+// errOutsiders ends an attempt that has met outsiders or direct clients. It does not count, and the next one waits for them.
 var errOutsiders = errors.New("a proxy that does not follow the plan was connected")
 
 // outsiderPause is the time between two searches while a move waits for outsiders.

@@ -94,6 +94,7 @@ func (c *Controller) takeStanding(i int, g *findings, searches bool) {
 	s.strayHomes = nil
 	s.unsearched = g.data && !s.leftovers && (searches || g.marker.Strays || g.marker.Leftovers || !c.sweeper.pending.IsZero())
 	s.origin = originOf(g)
+	c.learnKeepsData(i, g)
 	if g.hasValidMarker() {
 		s.emptiedAt = g.marker.EmptiedAt
 		s.restartedAt = g.marker.RestartedAt

@@ -23,6 +23,13 @@ func (u *startup) examineRecorded() (seen []*findings, reached bool) {
 	if o != nil {
 		return nil, false
 	}
+	switch record, isSilent := u.findKeptRecord(seen); {
+	case isSilent:
+		u.setUndecided(true, seen)
+		return seen, false
+	case record != nil && u.follow(*record.Layout):
+		seen, reached = u.examineAll()
+	}
 	for hops := 0; c.records() && seen != nil; hops++ {
 		l, decided := u.findRecord(seen)
 		if l == nil || !u.follow(*l) {

@@ -30,15 +30,8 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 	if step.Action == state.SetReplicas {
 		return c.setReplicas(step)
 	}
-	if step.Replicas != "" && !c.hasReplicas() { // the format has meant nothing until now
-		if err := c.spareEarlierProxies(c.inUse()); err != nil {
-			return err
-		}
-	}
-	if step.Hashing.Spread != "" && c.hashing.Spread == "" {
-		if err := c.mayBeginSpread(); err != nil {
-			return err
-		}
+	if err := c.prepareFormat(step.Replicas != "", step.Hashing); err != nil {
+		return err
 	}
 	var intent *state.ListChange
 	var abandoned map[string]bool
@@ -75,6 +68,34 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 		c.set.Log.Info("the list of servers has changed", "pool", c.set.Pool, "change", step.Action, "node", step.Name, "servers", c.count())
 	}
 	return err
+}
+
+// changeListAtOnce gives a fleet another layout in one move, like Reach. The servers still join and leave one plan at a time.
+func (c *Controller) changeListAtOnce(to state.Layout) error {
+	hasReplicas := slices.ContainsFunc(to.Servers, func(s state.Listed) bool { return s.Replicas != "" })
+	if err := c.prepareFormat(hasReplicas, to.Hashing); err != nil {
+		return err
+	}
+	return c.carryOut(&plannedMove{what: state.Differences(c.layout(), to), plan: func() (*change, error) {
+		ch, err := c.changeTo(to, nil)
+		if err == nil {
+			ch.next.Order = nil // a plan only has the order of the slots
+		}
+		return ch, err
+	}})
+}
+
+// prepareFormat is called before a fleet gets other hash settings or nodes, which may have replicas.
+func (c *Controller) prepareFormat(withReplicas bool, hashing state.Hashing) error {
+	if withReplicas && !c.hasReplicas() { // the format has meant nothing until now
+		if err := c.spareEarlierProxies(c.inUse()); err != nil {
+			return err
+		}
+	}
+	if hashing.Spread != "" && c.hashing.Spread == "" {
+		return c.mayBeginSpread()
+	}
+	return nil
 }
 
 func (c *Controller) checkValid(next state.Layout) error {

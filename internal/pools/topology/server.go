@@ -106,6 +106,8 @@ type server struct {
 	copied string
 	// saving follows the snapshot that has the server's proof, from the switch until the sweep begins there.
 	saving *Securing
+	// keepsData is as in Holdings, see keep_data.go.
+	keepsData bool
 	// hadKeys is set if the server is leaving, rather than has failed to join.
 	hadKeys bool
 
@@ -146,7 +148,7 @@ func (s *server) mayReturn() bool {
 func (s *server) needsSweep() bool { return s.state == up && (s.leftovers || s.unsearched) }
 
 // mustLeave reports whether the server must leave the list, because it has no weight, no leftovers that can be swept, and no strays
-// that can be shown.
+// that can be shown. One that keeps its data leaves at once.
 func (s *server) mustLeave() bool {
-	return s.Name != "" && s.Weight == 0 && (s.state != up || !s.leftovers && !s.mayHaveStrays())
+	return s.Name != "" && s.Weight == 0 && (s.state != up || s.keepsData || !s.leftovers && !s.mayHaveStrays())
 }

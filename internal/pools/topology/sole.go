@@ -56,6 +56,10 @@ func (a *sole) release(slot int) {
 	c := a.c
 	s := &c.servers[slot]
 	delete(c.known, c.member(slot))
+	if s.keepsData { // without its note, the marker says that it has left
+		c.retire(slot)
+		return
+	}
 	// If a move has failed, the servers in the file keep their record, which leads a restarted proxy to the keys.
 	if s.state != up || c.records() && state.HasAddress(c.file, s.Address) {
 		return

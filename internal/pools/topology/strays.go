@@ -13,7 +13,9 @@ import (
 )
 
 func (s *server) holdings() state.Holdings {
-	return state.Holdings{Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign}
+	return state.Holdings{
+		Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign, KeepsData: s.keepsData,
+	}
 }
 
 func (s *server) mayHaveStrays() bool { return s.holdings().MayHaveStrays() }

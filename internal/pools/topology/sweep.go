@@ -30,6 +30,8 @@ type sweeper struct {
 	unsecured map[int]*Securing // by slot, see secureLater
 	securing  state.Condition   // what the sweep waits for
 	pending   state.Pending     // the strays that clean spares
+	// followsKeptData is set from the switch of a server that keeps its data, until its keys are secured elsewhere.
+	followsKeptData bool
 	// swept is finished when no leftovers remain, and is nil from then on. The outcome of the move is then published.
 	swept  *request
 	logged string // the latest outcome in the log
@@ -211,7 +213,7 @@ func (w *sweeper) report() {
 	}
 	leaves := func(s server) bool { return s.mustLeave() || s.Weight == 0 && s.needsSweep() }
 	waits := w.checkUnsecured()
-	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, leaves) || w.expectsGiver(); {
+	switch sweeps := c.hasLeftovers() || slices.ContainsFunc(c.servers, leaves) || w.expectsGiver() || w.securesWithoutSweep(); {
 	case sweeps && w.swept == nil:
 		w.swept = newRequest(nil, false)
 		if !m.Board.Status().Active() {

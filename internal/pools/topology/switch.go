@@ -15,8 +15,9 @@ import (
 func (a *attempt) switchOver() (err error) {
 	c := a.c
 	terms := c.agreement.terms()
+	defer a.clients.stop()
 	mayBegin := func() bool {
-		return !a.move.isHandingOver() && !c.agreement.findsBusy() && a.move.allFollow() && !c.turns.isInterrupted()
+		return !a.move.isHandingOver() && !c.agreement.findsBusy() && a.move.allFollow() && a.clientsAreGone() && !c.turns.isInterrupted()
 	}
 	await := func(ready func() bool) error {
 		c.mon.Lock()
@@ -41,6 +42,10 @@ func (a *attempt) switchOver() (err error) {
 // copier, the keys that move are forgotten. After an error, the previous layout is in force again.
 func (a *attempt) giveKeys() error {
 	c := a.c
+	if err := c.checkKeepData(a.next); err != nil { // the setting can have changed during the copy
+		return err
+	}
+	watched, _ := c.watchedForClients(a.next)
 	before := slices.Clone(c.servers)
 	was := c.layout()
 	heir := a.heir()
@@ -51,7 +56,7 @@ func (a *attempt) giveKeys() error {
 		return err
 	}
 	if heir < 0 {
-		if err := a.move.checkFollowers(); err != nil {
+		if err := cmp.Or(a.move.checkFollowers(), a.checkDirectClients(watched)); err != nil {
 			a.cancelGiveKeys(before, was, false)
 			return err
 		}
@@ -89,6 +94,9 @@ func (a *attempt) enterNext(was state.Layout) (giving []int) {
 			gives := a.copier != nil && a.copier.Gives(i)
 			forgets := a.copier == nil && next.Weight > 0 && !c.isDurable()
 			s.leftovers = s.leftovers || gives || forgets
+			if s.keepsData && next.Weight == 0 {
+				s.leftovers = false // no marker and no plan ever has the proof for a sweep
+			}
 			s.hadKeys = true
 		}
 		s.cleaning = nil // with the new list, different keys are leftovers
@@ -148,6 +156,10 @@ func (a *attempt) completeSwitch() {
 	c.sweeper.secureLater(func(s *server) bool { return s.receives })
 	for i := range c.servers {
 		s := &c.servers[i]
+		if s.leavesWithData() && s.state == up {
+			c.sweeper.followsKeptData = true
+			c.lastMove.lost = cmp.Or(c.lastMove.lost, "the server at "+s.Address+" has left, and keeps its data")
+		}
 		if s.receives && !a.copier.Gives(i) {
 			s.leftovers = false // all its keys belong there now
 		}
@@ -204,6 +216,7 @@ func (a *attempt) handOver(i, replaced int) error {
 	old.strays = 0
 	old.unsearched = false
 	old.hadKeys = false
+	old.keepsData = false
 	c.log(i).Info("server has a new address, and keeps its data")
 	return nil
 }

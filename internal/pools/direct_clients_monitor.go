@@ -1,0 +1,126 @@
+package pools
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/serverinfo"
+	"ringmain/resp"
+)
+
+const (
+	// maxOverheard is after how many bytes MONITOR is given up, because it slows a busy server down.
+	maxOverheard = 256 << 20
+	// maxOwnAddresses limits the connections of Ringmain that overhear keeps track of.
+	maxOwnAddresses = 100_000
+)
+
+// overhear listens with MONITOR on the server at an address, for at most a time. It returns the address of the first application that
+// uses data there, or "". client is another connection to that server. No key or value is kept.
+func overhear(ctx context.Context, a *direct.Access, address string, client *redis.Client, limit time.Duration) (string, error) {
+	own := ownAddresses{}
+	if err := own.addListed(ctx, client); err != nil { // those that end right after MONITOR has begun
+		return "", err
+	}
+	target := a.Target(address)
+	conn, err := target.Connect(ctx)
+	if err != nil {
+		return "", err
+	}
+	listening, cancel := a.World.WithTimeout(ctx, limit)
+	defer cancel()
+	end := func() { _ = conn.Close() }
+	defer end()
+	defer a.World.AfterFunc(listening, end)()
+
+	commands := [][]string{{"CLIENT", "SETNAME", remote.NamePrefix + remote.FollowerName}, {"MONITOR"}}
+	if target.Password != nil && target.Password() != "" {
+		commands = append([][]string{{"AUTH", cmp.Or(target.Username, "default"), target.Password()}}, commands...)
+	}
+	lines := monitorReader{Reader: bufio.NewReaderSize(conn, 64<<10)}
+	for _, command := range commands {
+		if _, err := conn.Write(resp.AppendCommand(nil, command...)); err != nil {
+			return "", err
+		}
+		if reply, err := lines.next(); err != nil || !strings.HasPrefix(reply, "+OK") {
+			return "", errors.New("the server refuses " + command[0])
+		}
+	}
+	if err := own.addListed(ctx, client); err != nil {
+		return "", err
+	}
+	for {
+		line, err := lines.next()
+		switch {
+		case listening.Err() != nil:
+			return "", ctx.Err()
+		case err != nil:
+			return "", err
+		}
+		if from := own.applicationIn(line); from != "" {
+			return from, nil
+		}
+	}
+}
+
+// monitorReader reads the lines of MONITOR.
+type monitorReader struct {
+	*bufio.Reader
+	total int // bytes
+}
+
+// next returns the beginning of the next line.
+func (r *monitorReader) next() (head string, _ error) {
+	const enough = 256
+	for r.total < maxOverheard {
+		part, err := r.ReadSlice('\n')
+		if r.total += len(part); head == "" {
+			head = string(part[:min(len(part), enough)])
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return head, err
+		}
+	}
+	return "", errors.New("the server is too busy for MONITOR")
+}
+
+// ownAddresses has the connections to a server that are not from applications.
+type ownAddresses map[string]bool
+
+func (own ownAddresses) addListed(ctx context.Context, client *redis.Client) error {
+	list, err := client.ClientList(ctx).Result()
+	for c := range serverinfo.Clients(list) {
+		if coordination.IsInfrastructure(c) {
+			own[c.Address] = true
+		}
+		if coordination.IsInfrastructure(c) && strings.Contains(c.Flags, "U") { // MONITOR has one name for all clients of a Unix socket
+			own["unix:"+strings.TrimSuffix(c.Address, ":0")] = true
+		}
+	}
+	return err
+}
+
+// applicationIn takes a line such as +1700000000.1 [0 10.0.0.7:51234] "get" "k". It returns the address if an application uses data.
+func (own ownAddresses) applicationIn(line string) string {
+	_, rest, _ := strings.Cut(line, " [")
+	origin, words, isWhole := strings.Cut(rest, `] "`)
+	_, address, _ := strings.Cut(origin, " ")
+	name, _, _ := strings.Cut(words, `"`)
+	switch {
+	case !isWhole, address == "lua", own[address]:
+	case strings.HasPrefix(strings.ToLower(words), `client" "setname" "`+remote.NamePrefix) && len(own) < maxOwnAddresses:
+		own[address] = true
+	case coordination.UsesData(name):
+		return address
+	}
+	return ""
+}

@@ -1,0 +1,56 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/topology"
+)
+
+// The members share their moves.keep_data through coordination.Files, so it counts whichever of them coordinates.
+
+// enterFile enters a configuration of this member into a record.
+func (f *Fleet) enterFile(record *coordination.Files, cfg *config.Pool) {
+	record.Enter(f.incarnation, f.files.member, rerouting.LayoutOf(cfg))
+	record.EnterKeepData(f.incarnation, state.NewAddresses(cfg.Moves.KeepData...))
+}
+
+// coordinatorMoves returns the topology.Moves of a coordinator, whose role ends with ctx.
+func (f *Fleet) coordinatorMoves(ctx context.Context) *topology.Moves {
+	moves := f.moves(func() context.Context { return ctx }, f.board)
+	moves.KeepData.Setting = f.keepSetting
+	return moves
+}
+
+// keepSetting is topology.KeepData.Setting for the files of all members.
+func (f *Fleet) keepSetting(list []state.Listed) (named []string, wanted []state.Listed) {
+	cfg, record := f.file(), f.files.decoded.Load()
+	if record == nil {
+		return rerouting.SpelledAs(list, cfg.Moves.KeepData), nil
+	}
+	if wanted = rerouting.ListOf(cfg); record.Goal != nil {
+		wanted = record.Goal.To
+	}
+	return rerouting.SpelledAs(list, append(record.KeepData().List(), cfg.Moves.KeepData...)), wanted
+}
+
+// checkKeepData refuses an order that moves keys while a member lacks the setting. It may run 0.5.0, and be the coordinator.
+func (f *Fleet) checkKeepData() error {
+	if record := f.files.decoded.Load(); record != nil {
+		if names := record.WithoutKeepData(f.files.liveAt(f.world.Clock())); len(names) > 0 {
+			return api.Refused("pool %q: keys only move %s", f.pool, whenAllKeepData(record, names))
+		}
+	}
+	return nil
+}
+
+// whenAllKeepData says that a change waits for the members with some names.
+func whenAllKeepData(record *coordination.Files, names []string) string {
+	return fmt.Sprintf("when these members have %s in moves.keep_data, too: %s. Edit their files, then reload them. Ringmain 0.5.0 needs an upgrade first",
+		some(record.KeepData().List()), some(names))
+}
