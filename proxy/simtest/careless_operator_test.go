@@ -88,6 +88,8 @@ func stepOf(d *disk, args []string, byCopier bool) string {
 		return args[0]
 	case args[0] != "SET" || args[1] != state.MarkerKey:
 		return ""
+	case strings.Contains(args[2], " retired") && strings.Contains(args[2], " keeps"):
+		return "NOTE"
 	case strings.Contains(args[2], `"phase":"copying"`):
 		return "RECORD"
 	case strings.Contains(args[2], `"phase":"switching"`):
@@ -164,7 +166,7 @@ func (r *carelessRun) reloadAll(force bool) bool {
 	if slices.ContainsFunc(r.deployed(), func(p *process) bool { return !p.serves || p.reloading }) {
 		return false
 	}
-	file := fileWith(r.nodes, r.shared)
+	file := r.presentFile()
 	r.noteStart()
 	for _, p := range r.deployed() {
 		p.reloading = true

@@ -30,14 +30,15 @@ type carelessRun struct {
 	neighbour *poolRun
 	disks     []*disk // in the order of servers
 
-	nodes   nodeList   // in the present file
-	meant   nodeList   // the latest ones without a mistake
-	files   []nodeList // all earlier ones
-	backups []backup
-	traps   []*trap
-	orders  int              // that have no answer yet
-	answer  string           // to the latest ringmain servers
-	tended  move.StraySource // the result of the latest tendAndWait
+	nodes    nodeList   // in the present file
+	meant    nodeList   // the latest ones without a mistake
+	files    []nodeList // all earlier ones
+	backups  []backup
+	keepData []string // the setting in the present file
+	traps    []*trap
+	orders   int              // that have no answer yet
+	answer   string           // to the latest ringmain servers
+	tended   move.StraySource // the result of the latest tendAndWait
 	// repairing is set once the operator has become sensible.
 	repairing bool
 	counts    map[string]int
@@ -201,6 +202,12 @@ func fileWith(nodes nodeList, fleet bool) *config.Config {
 	return cfg
 }
 
+func (r *carelessRun) presentFile() *config.Config {
+	file := fileWith(r.nodes, r.shared)
+	file.Pools["main"].Moves.KeepData = r.keepData
+	return file
+}
+
 // deployed returns the processes that are meant to run.
 func (r *carelessRun) deployed() []*process {
 	if r.shared {
@@ -211,7 +218,7 @@ func (r *carelessRun) deployed() []*process {
 
 // startAll starts the processes that do not run, with the present file.
 func (r *carelessRun) startAll() {
-	file := fileWith(r.nodes, r.shared)
+	file := r.presentFile()
 	if !slices.ContainsFunc(r.processes, func(p *process) bool { return p.runs }) {
 		r.started = r.w.Now()
 		r.hasBegun = false
