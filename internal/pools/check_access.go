@@ -40,7 +40,7 @@ func (c *Change) tryAccess(ctx context.Context) error {
 }
 
 func (c *Change) tryServers(ctx context.Context, p *pool) error {
-	trial := direct.Trial{Before: p.access.Load(), After: c.Access[p.name], Serving: map[string]bool{}}
+	trial := direct.Trial{Before: p.access.Load(), After: c.drafts[p.name], Serving: map[string]bool{}}
 	if c.upgrades || c.made[p.name] != nil {
 		for _, m := range p.members() {
 			trial.Serving[m.Address] = m.Name != "" && m.label() == "up"

@@ -29,6 +29,9 @@ type Change struct {
 	forced   bool             // the operator has used --force
 	upgrades bool             // a new process will use the configuration
 	keeps    map[string]bool  // the pools of a sole proxy whose keys move with the change
+	// drafts has the Access that each pool gets. Change.Access also has removed entries of addresses, so that no check sends the pool's
+	// password to a server that leaves.
+	drafts map[string]*direct.Access
 
 	plan      *pipeline.Change // from Prepare on
 	next      *version         // from Prepare on
@@ -60,6 +63,12 @@ func (all *Pools) newChange(next *config.Config) (*Change, error) {
 		}
 		c.made[name] = p
 		c.Access[name] = accessWith(p.access.Load(), cfg)
+	}
+	c.drafts = maps.Clone(c.Access)
+	for name, draft := range c.drafts {
+		if p := c.from.pools[name]; p != nil && draft.Config.Discovery == "static" {
+			c.Access[name] = draft.Remembering(p.access.Load())
+		}
 	}
 	all.guard.Review(&c.Change)
 	return c, nil
@@ -242,7 +251,7 @@ func (all *Pools) apply(c *Change) {
 		if c.Next.Pools[name] == nil {
 			p.watching.stop() // a new pool that reroutes the same servers would mistake the health checks for another proxy
 		} else if c.made[name] == nil {
-			kept[name] = p.admitAddresses(accessWith(c.Access[name], c.written.Pools[name]))
+			kept[name] = p.admitAddresses(accessWith(c.drafts[name], c.written.Pools[name]))
 		}
 	}
 	committed := all.pipeline.Apply(c.plan, func() {

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"maps"
+	"slices"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
@@ -98,6 +99,25 @@ func (a *Access) Including(next *Access) *Access {
 	maps.Copy(with.own, a.own)
 	maps.Copy(with.own, next.own)
 	return &with
+}
+
+// Remembering returns a copy of a that also has the entries of former for the addresses that a does not mention at all.
+func (a *Access) Remembering(former *Access) *Access {
+	with := *a
+	with.own = map[string]Endpoint{}
+	maps.Copy(with.own, a.own)
+	for address, e := range former.own {
+		if _, has := a.own[address]; !has && !a.lists(e.Address) {
+			with.own[address] = e
+		}
+	}
+	return &with
+}
+
+// lists reports whether the nodes have an address, in any spelling.
+func (a *Access) lists(address string) bool {
+	isSame := func(other string) bool { return config.NormalAddress(other) == config.NormalAddress(address) }
+	return slices.ContainsFunc(a.Config.Nodes, func(n config.Node) bool { return slices.ContainsFunc(n.Servers(), isSame) })
 }
 
 // loginPath returns the path of the section auth that applies to e.

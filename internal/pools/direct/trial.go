@@ -53,7 +53,7 @@ func (t Trial) try(ctx context.Context, address string) error {
 	before, after := t.Before, t.After
 	worksToday := func() bool { return t.Serving[address] || before.logIn(ctx, address) == nil }
 	was, is := before.At(address), after.At(address)
-	if was.OwnAuth && !is.OwnAuth && !after.Config.Lists(address) && !sameLogin(was.Auth, is.Auth) { // it must not get the pool's password
+	if was.OwnAuth && !is.OwnAuth && !after.lists(address) && !sameLogin(was.Auth, is.Auth) { // it must not get the pool's password
 		if !worksToday() {
 			return nil
 		}
@@ -130,7 +130,7 @@ func (a *Access) explain(ctx context.Context, address string, err error) (o *Obs
 		o = a.explainTLS(ctx, address, err)
 	}
 	e := a.At(address)
-	if o == nil || a.Config.Discovery != "static" || a.Config.Lists(address) || e.OwnAuth && e.OwnTLS {
+	if o == nil || a.Config.Discovery != "static" || a.lists(address) || e.OwnAuth && e.OwnTLS {
 		return o
 	}
 	setting := "auth: {ITS LOGIN}"
@@ -149,7 +149,7 @@ func (a *Access) explainReply(address string, err error) *Obstacle {
 	path, text := a.loginPath(a.At(address)), err.Error()
 	switch {
 	case strings.HasPrefix(text, "NOAUTH"):
-		return &Obstacle{path, "it asks for a password", "Set its password there"}
+		return &Obstacle{path, "it asks for a password", "Add its password to this section"}
 	case strings.HasPrefix(text, "WRONGPASS"), strings.HasPrefix(text, "ERR invalid password"):
 		return &Obstacle{path, "it rejects the user or the password",
 			"Correct them, or give the server this login first. During a rotation, keep the old password as previous_password"}
