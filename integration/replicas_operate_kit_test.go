@@ -88,6 +88,7 @@ func incrementThrough(t *testing.T, addresses []string) (finish func()) {
 					_, _ = conn.Do("DEL", address) // a key that stays fails the test
 					return
 				case <-tick.C:
+					_ = conn.SetDeadline(time.Now().Add(2 * testTimeout)) // Do fails, too
 				}
 				if got, err := conn.Do("INCR", address); got != want {
 					t.Errorf("%s: INCR through %s returns %v, %v, want %d", time.Now().Format("15:04:05.000"), address, got, err, want)
