@@ -114,7 +114,7 @@ func (c *Change) Check(ctx context.Context) error {
 	f, placement := c.tryToFollow(ctx), follow.PlacementOf(c.Next)
 	c.undoes = f.undoes()
 	for _, name := range c.Gaining {
-		if f.covers(name) || c.g.badges.wasCleaned(name, placement) && f.othersUse(placement) {
+		if f.covers(name) || c.g.badges.wasCleaned(name, placement) && f.othersUse(placement) || c.joinsFleet(ctx, name) {
 			continue
 		}
 		if err := c.checkCopies(ctx, name); err != nil {
@@ -197,7 +197,7 @@ func (c *Change) Clean(ctx context.Context, pool string, remove bool) ([]api.Cop
 	}
 	f, placement := c.tryToFollow(ctx), follow.PlacementOf(next)
 	switch {
-	case f.covers(pool):
+	case f.covers(pool), c.joinsFleet(ctx, pool):
 		return nil, api.Refused("do not clean pool %q: another proxy already uses the new configuration, so its clients use these keys. Run ringmain reload instead", pool)
 	case !remove || f.undoes():
 	case f.othersUse(placement):
