@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// listenersLike returns the listeners with these settings, on the ports from 1. The words TLS and OPEN stand for further settings.
+// listenersLike returns the listeners with these settings, on the ports from 1. The words TLS, BOTH and OPEN stand for further settings.
 func listenersLike(settings ...string) (list []Listener) {
 	for i, text := range settings {
 		l := Listener{Address: fmt.Sprint("127.0.0.1:", i+1)}
@@ -14,6 +14,8 @@ func listenersLike(settings ...string) (list []Listener) {
 			switch key, value, _ := strings.Cut(word, "="); key {
 			case "TLS":
 				l.Secure.On = true
+			case "BOTH":
+				l.Secure.On, l.Secure.Optional = true, true
 			case "OPEN":
 				l.Address = fmt.Sprint(":", i+1)
 			case "pool":
@@ -43,6 +45,13 @@ func TestNamedListenersGetVariantsWithTheSameKeysAndReach(t *testing.T) {
 		"names=a; TLS names=b; sentinel TLS":                    "map[0:map[] 1:map[]]",
 		"TLS; TLS names=a,b; names=b,a; sentinel TLS":           "map[0:map[] 2:map[tls:1]]",
 		"names=a; names=b; replica; replica; TLS; sentinel TLS": "map[0:map[replica:2 tls:4] 1:map[replica:3]]",
+
+		"names=a; ; replica; sentinel":             "map[0:map[] 1:map[replica:2]]",
+		"BOTH; replica BOTH; sentinel BOTH":        "map[0:map[replica:1]]",
+		"TLS; replica BOTH; sentinel BOTH":         "map[0:map[replica:1]]",
+		"BOTH; replica; sentinel BOTH":             "map[0:map[replica:1 tls:0]]",
+		"BOTH; replica TLS; sentinel BOTH":         "map[0:map[tls:0 tls replica:1]]",
+		"TLS names=a; BOTH names=a; sentinel BOTH": "map[1:map[tls:0]]",
 	} {
 		c := mustParse(t, "listeners: ['127.0.0.1:1'"+onlyPool)
 		c.Listeners = listenersLike(strings.Split(listeners, ";")...)
