@@ -123,6 +123,7 @@ func TestDashboardTrustsNeitherClientsNorWrongTokens(t *testing.T) {
 	b.expectNoErrors()
 
 	b.click("button[aria-label='Drain b']")
+	b.await("the dialog says where the token is", "document.getElementById('token-hint').textContent.includes('admin.token_env')")
 	b.write("#token", "wrong")
 	b.click("#change-confirm")
 	b.await("the token is refused", "document.getElementById('change-error').textContent === 'This token is wrong.'")

@@ -62,6 +62,7 @@ func TestChangedTokenFileHoldsAtOnce(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	succeed(t, os.WriteFile(token, []byte("first\n"), 0o600))
 	r := startReloadable(t, "listeners: ['127.0.0.1:0']\nadmin: {address: '127.0.0.1:0', token_file: '"+token+"'}\npools: {main: {embedded: 1}}\n")
+	r.awaitPage(t, "/api/stats", `"token_file":"`+token+`"`)
 	accepts := func(text string) bool {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+r.app.AdminAddresses()[0]+"/api/reload", nil)
 		succeed(t, err)

@@ -28,7 +28,7 @@ nothing, so it also works on another machine.`,
 func plan(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(planCommand, stdout, stderr)
 	running := flags.Config()
-	flags.Lookup("config").Usage += " of the running Ringmain"
+	flags.Lookup("config").Usage = "for the running Ringmain: " + configUsage
 	asJSON := flags.Bool("json", false, "print JSON")
 	rest, code, done := flags.Parse(args)
 	if done {

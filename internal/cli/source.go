@@ -32,13 +32,13 @@ type Source struct {
 }
 
 // configUsage explains --config for commands that find the installed file.
-const configUsage = "instead of config.yaml here, or else " + installedFile + ": the configuration `FILE`"
+const configUsage = "the configuration `FILE` (default config.yaml, or else " + installedFile + ")"
 
 // ConfigToServe is Config for serve, which reads the installed file only if --config names it.
 func (f *Flags) ConfigToServe() *Source {
 	s := f.Config()
 	s.serves = true
-	f.Lookup("config").Usage = "instead of config.yaml here: the configuration `FILE`"
+	f.Lookup("config").Usage = "the configuration `FILE` (default config.yaml)"
 	f.show(proxyFlags...)
 	return s
 }

@@ -76,6 +76,24 @@ func TestTopWorksWithoutTheKeysIfTheyNeedAToken(t *testing.T) {
 	}
 }
 
+func TestTopSendsTheTokenOnlyWithKeys(t *testing.T) {
+	var sent atomic.Bool
+	port := startHTTPServer(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") == "Bearer "+token {
+			sent.Store(true)
+		} else if status := map[string]int{"/api/keys": 401, "/api/socket": 404, "/api/pools": 500}[r.URL.Path]; status != 0 {
+			w.WriteHeader(status)
+		}
+		_, _ = w.Write([]byte(`{"error": "this ends top"}`))
+	})
+	configure(t, "127.0.0.1:"+port, token)
+	for _, args := range [][]string{{"top"}, {"top", "--keys"}} {
+		if callHere(t, args...); sent.Load() != (len(args) > 1) {
+			t.Errorf("%s: sent is %v", args, sent.Load())
+		}
+	}
+}
+
 func TestTopShowsTheLoadBetweenTwoReadings(t *testing.T) {
 	o := newBusyRingmain(t).operator()
 	before, err := o.load(t.Context())
