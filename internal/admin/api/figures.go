@@ -16,7 +16,7 @@ type Figures struct {
 	HasToken bool `json:"has_token"`
 	// TokenFile is the path of the token, if it comes from a file.
 	TokenFile string `json:"token_file,omitempty"`
-	Clients  struct {
+	Clients   struct {
 		Connected int    `json:"connected"`
 		Accepted  uint64 `json:"accepted"`
 		Refused   uint64 `json:"refused"`
