@@ -6,12 +6,15 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -86,7 +89,7 @@ func TestAddressGetsItsOwnLoginInTheReloadThatAddsIt(t *testing.T) {
 	t.Parallel()
 	certs := newTestCerts(t)
 	first, other := startGuarded(t, certs, "of-pool", 1)[0], startGuarded(t, certs, "own", 1)[0]
-	d := startPassThrough(t, []string{nodeAt("a", first, 1)}, poolLogin, "preconnect: true")
+	d := startPassThrough(t, []string{nodeAt("a", first, 1)}, poolLogin)
 	file := fileWithSecret(t, "own")
 	secure := startGuarded(t, certs, "", 1)[0]
 	secure.turnTLSOn()
@@ -185,7 +188,7 @@ func TestFleetTurnsTLSOnWithoutAFailedCommand(t *testing.T) {
 			d.head = top + "routes: [{prefix: '127.', pool: cache}, {prefix: plain, pool: cache}, {pool: main}]\npools:\n  cache:\n    " +
 				strings.Join([]string{cachePool, unhurried, poolLogin, tls}, "\n    ") + "\n" + nodes(servers(cache...)) + "  main:\n"
 		}
-		p.change(inPairs(durable), poolLogin, tls)
+		p.change(inPairs(durable), unhurried, poolLogin, tls)
 	}
 	reloadWith("tls: false")
 	p.awaitCopies(replicas)
@@ -232,4 +235,23 @@ func TestFleetTurnsTLSOnWithoutAFailedCommand(t *testing.T) {
 			return true
 		})
 	}
+}
+
+func TestCommandsOfAReplacedPoolWaitForTheSlowerHandshakesOfAMajority(t *testing.T) {
+	tier.Long(t)
+	list := startRedis(t, 3)
+	slow := []*redistest.Relay{redistest.StartRelay(t, list[1].Addr()), redistest.StartRelay(t, list[2].Addr())}
+	nodes := []string{nodeAt("a", list[0], 1), nodeAt("b", slow[0], 1), nodeAt("c", slow[1], 1)}
+	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet, inFleet(nil)}, nodes, nil)
+	follower := p.proxies[1]
+	finish := incrementThrough(t, []string{follower.Addr()})
+	for _, r := range slow {
+		r.Filter(redistest.ToClient, func(*redistest.Link) redistest.Filter {
+			delay := sync.OnceFunc(func() { time.Sleep(400 * time.Millisecond) }) // longer than a round, and shorter than a permit
+			return func(reply []byte) []byte { delay(); return reply }
+		})
+	}
+	p.write(nodes, "preconnect: false")
+	follower.prints("reloaded: 1 change", "reload")
+	finish()
 }

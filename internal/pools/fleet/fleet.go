@@ -288,6 +288,7 @@ func (f *Fleet) apply(ctx context.Context) {
 	}
 	if f.applied.Load() == nil {
 		f.renewPermits() // commands may have waited for this plan, and need the permit at once
+		f.awaitFirstPermits()
 	}
 	if p != f.applied.Load() {
 		if err := f.use(ctx, p); err != nil { // possible if the coordinator runs another version of Ringmain, because that version may allow more servers

@@ -62,6 +62,17 @@ func (f *Fleet) renewPermits() {
 	}
 }
 
+// awaitFirstPermits gives commands as much time as if the first plan had come with its permits. After a start or a reload, that plan is
+// from the server with the quickest handshake, and the others may need a few more rounds.
+func (f *Fleet) awaitFirstPermits() {
+	due := f.world.Clock() + fleetPermit
+	f.lapse.since = max(f.lapse.since, due)
+	for i := range f.permits {
+		f.permits[i].since = max(f.permits[i].since, due)
+		f.permits[i].Await(due) // until reviewNodes decides
+	}
+}
+
 // revokePermits is for a plan that event loops cannot use.
 func (f *Fleet) revokePermits() {
 	f.permit.Set(0)
