@@ -111,6 +111,8 @@ func TestServerThatHasLeftWithItsDataDoesNotRejoinUnasked(t *testing.T) {
 	p.write(after, keeping(old.Addr()))
 	p.prints("has left, and keeps its data", "reload")
 
+	p.write(before, keeping(old.Addr()))
+	p.refuses("its values are outdated", "reload")
 	p.write(before)
 	p.refuses("has left a pool with its keys", "reload")
 	p.refuses("has left a pool with its keys", "reload", "--force")

@@ -94,7 +94,7 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 		change.Copies = c.isMovable(p.name) && !next.Moves.Forgets() || c.from.Config.HandsOver(c.Next, p.name)
 		change.Claims = c.BeginsToReroute(p.name)
 		if c.isMovable(p.name) && c.Next.Topology.Shared() {
-			change.Via = stepsBetween(p.rerouter, rerouting.LayoutOf(next))
+			change.Via = p.stepsTo(next, rerouting.LayoutOf(next))
 		}
 		if isDurable(next) {
 			change.Abandon = c.abandonCommand(p.name)
@@ -275,9 +275,12 @@ func (p *pool) refusedCosts() rerouting.Outlook {
 // cause is unconfirmed without the name of the pool.
 func cause(c api.Cost) string { return strings.TrimPrefix(unconfirmed(c), "pool "+c.Pool+": ") }
 
-// stepsBetween returns the owners in the layouts through which a fleet goes to another one.
-func stepsBetween(r rerouting.Rerouter, to state.Layout) (owners []cost.Owner) {
-	l := r.Layout()
+// stepsTo returns the owners in the layouts through which a fleet goes to another one, under the configuration next.
+func (p *pool) stepsTo(next *config.Pool, to state.Layout) (owners []cost.Owner) {
+	if len(p.leavingWithData(next, to)) > 0 { // all keys move at once
+		return nil
+	}
+	l := p.rerouter.Layout()
 	l = state.Layout{Hashing: to.Hashing, Servers: l.WithKeys()}.WithAnchorOf(l)
 	for _, step := range state.Steps(l.Servers, to.Servers) {
 		servers, _, _, err := step.Apply(l.Servers)

@@ -266,7 +266,7 @@ func (h host) Permit(ctx context.Context, to state.Layout) error {
 		return nil
 	}
 	if h.all.cfg().Topology.Shared() {
-		change.Via = stepsBetween(h.rerouter, to)
+		change.Via = h.stepsTo(h.Config(), to)
 	}
 	for _, c := range cost.Of(change) {
 		if c.Kind == api.CostParted && c.Confirm != "" && !h.hasConsent(ctx, to) {

@@ -35,7 +35,7 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string) rerouting.Outlook {
 	if g := record.Goal; g != nil {
 		var o rerouting.Outlook
-		if g.Trouble != "" {
+		if g.Trouble != "" && !(record.KeepsData && record.Move.Active()) { // the direct clients have gone
 			o = rerouting.Stopped("the change of the list has stopped: ", g)
 		} else if state.Fingerprint(used) != state.Fingerprint(g.Layout()) {
 			o.Text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, g.Layout()))

@@ -209,7 +209,8 @@ func (r *Sole) Settle(ctx context.Context, force bool) error {
 func (r *Sole) Outlook(*config.Pool) Outlook {
 	r.goal.mu.Lock()
 	defer r.goal.mu.Unlock()
-	if r.goal.trouble == nil || r.Layout().Reaches(r.goal.file) {
+	clientsHaveGone := topology.AwaitsClients(r.goal.trouble) && r.board.Status().Active()
+	if r.goal.trouble == nil || clientsHaveGone || r.Layout().Reaches(r.goal.file) {
 		return Outlook{}
 	}
 	var stopped state.Goal

@@ -34,8 +34,9 @@ type clientSearch struct {
 	shown string
 }
 
-// clientSearchLasts is for how long after a search without a finding a switch may begin.
-const clientSearchLasts = 10 * time.Second
+// clientSearchLasts is for how long after a search without a finding a switch may begin. That includes its rehearsals, in which
+// some writes wait, and would also wait for another search.
+const clientSearchLasts = time.Minute
 
 // watchedForClients returns the servers in use that leave with their data in the change to a layout.
 func (c *Controller) watchedForClients(next state.Layout) (slots []int, addresses []string) {

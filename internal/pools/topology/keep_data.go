@@ -120,11 +120,21 @@ func CheckKeepData(from, to state.Layout, named []string) error {
 			return state.Refused(fmt.Sprintf("the server at %s is in moves.keep_data, but would stay in the pool and lose keys to other nodes. "+
 				"Remove it from nodes in the same change, or remove it from moves.keep_data", s.Address))
 		case !isNamed && unknown >= 0 && (next < 0 || !to.HasKeys(next)):
-			return state.Refused(fmt.Sprintf("the server at %s would be emptied, while moves.keep_data names %s, which the pool does not use. "+
-				"Correct that address, or remove it", s.Address, named[unknown]))
+			return refuseUnknownAddress(named[unknown], s, to)
 		}
 	}
 	return nil
+}
+
+// refuseUnknownAddress returns the Refusal of a change to a layout that empties a server, while the setting has an address that is not in use.
+func refuseUnknownAddress(address string, emptied state.Listed, to state.Layout) error {
+	remedy := "Correct that address, or remove it"
+	if state.HasAddress(to.Servers, address) {
+		remedy = "If this file is from before that server has left, its values are outdated: list the present servers. " +
+			"To move back, delete its keys with FLUSHALL there, and remove it from moves.keep_data"
+	}
+	return state.Refused(fmt.Sprintf("the server at %s would be emptied, while moves.keep_data names %s, which the pool does not use. %s",
+		emptied.Address, address, remedy))
 }
 
 // losesKeys reports whether a sample has a key that leaves a server, which has the slots before and after in two layouts.
