@@ -22,7 +22,7 @@ func checkMistakesChangeNothing(s *site) {
 	const edited = "rm -rf wrong; cp -rp production wrong; ringmain generate production --update wrong --maxmemory 3gb --rotate admin-password >/dev/null\n"
 	unchanged := "^" + regexp.QuoteMeta(s.run(stateOfMachines)) + "$"
 	for mistake, want := range map[string]string{
-		`echo mistake: 1 >>config.yaml`:                           `config.yaml:\d+: mistake`,
+		`echo mistake: 1 >>config.yaml`:                           `config.yaml:\d+:1: mistake`,
 		`sed -i s,/token,/missing, config.yaml`:                   `db1/missing: file does not exist`,
 		`: >sentinel-password`:                                    `db1/sentinel-password" is empty`,
 		`echo maxmemroy 1gb >>server.conf`:                        `(?s)db1/server.conf.*maxmemroy`,
