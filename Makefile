@@ -103,7 +103,7 @@ test-shipped: deps ## repeats some of them with the program that `make build` ma
 test-lab: deps ## tests the packages, the image, the chart and the benchmarks
 	@$(LAB) -Quiet
 
-test-production: deps ## follows docs/production.md on three simulated machines, which need a quiet one
+test-production: deps ## follows the production pages and the runbooks on simulated machines, which need a quiet one
 	@$(LAB) +Quiet
 
 release-check: ## runs what the gate leaves out: the next six targets, in turn

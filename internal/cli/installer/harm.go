@@ -134,7 +134,7 @@ func (c *change) checkClients(proxy *Proxy) error {
 		case !wanted.accept(is.present) && !is.accept(wanted.present):
 			return fmt.Errorf("%s would refuse its present password at once: put that back, and use --rotate of ringmain generate production", name)
 		case !wanted.accept(is.previous) && proxy.PreviousPassword != "":
-			return fmt.Errorf("%s would refuse its previous password. %s Restart these clients with the new one, and try again", name, proxy.PreviousPassword)
+			return fmt.Errorf("%s would refuse its previous password. %s Restart these clients with the new one, and try again 10 s later", name, proxy.PreviousPassword)
 		case wanted.present != is.present && wanted.previous == is.present && c.after.steps() == c.before.steps():
 			c.printf("warning: %s accepts its old password, too, until previous_password_file has the new one", name)
 		}
@@ -148,7 +148,7 @@ func (c *change) checkClients(proxy *Proxy) error {
 			return fmt.Errorf("listener %s would refuse all its present clients: first give its tls the setting optional: true, "+
 				"as --tls of ringmain generate production does", is.Address)
 		case requiresTLS && is.Secure.Optional && proxy.PlainClients != "":
-			return fmt.Errorf("the listeners would require TLS. %s Turn it on in these clients, and try again", proxy.PlainClients)
+			return fmt.Errorf("the listeners would require TLS. %s Turn it on in these clients, and try again 10 s later", proxy.PlainClients)
 		}
 	}
 	return nil
