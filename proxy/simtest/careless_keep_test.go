@@ -102,6 +102,6 @@ func keepMutants() []sourceMutant {
 		{"only the file says which server keeps its data", "pools/topology/marking.go", "m.KeepsData = «s.keepsData»", "false",
 			keepScene{step: "RESTORE", fault: restartWithoutKeepData}.run, errNotKept},
 		{"kept data passes for any data", "pools/topology/keep_data.go", "return «g.data» && g.record != nil", "false",
-			keepScene{}.run, errRejoined},
+			keepScene{}.run, errNewPool},
 	}
 }
