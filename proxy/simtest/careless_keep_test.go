@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,7 +63,15 @@ func (s keepScene) run(seed uint64, trace io.Writer) error {
 		}
 		r.keepData = []string{old.Address()}
 		r.moveTo(pick(r, []string{"a1", "x1"}), "b2", "c3")
-		if !r.soon(90*time.Second, func() bool { return hasFailed && r.isRepaired() }) {
+		// In any move, a taker needs adopt if it restarts between the markers of the switch, and has not told that it saves its copies.
+		missedSwitch := func() bool { return s.step == "SWITCH" && strings.Contains(r.messages(), "from before the latest move") }
+		isDone := func() bool { return hasFailed && r.isRepaired() }
+		if r.soon(90*time.Second, func() bool { return isDone() || missedSwitch() }); missedSwitch() {
+			r.settleDown()
+			r.pause(2 * time.Second)
+			r.adopt(false)
+		}
+		if !r.soon(30*time.Second, isDone) {
 			return fmt.Errorf("%w (the fault has happened: %v): %s", errStuck, hasFailed, r.messages())
 		}
 		if missing, err := r.eachKey(r.processes[0], carelessKeys, carelessKey, "$5\r\nfirst\r\n", "GET", ""); err != nil || missing != nil {
