@@ -64,7 +64,9 @@ func (s keepScene) run(seed uint64, trace io.Writer) error {
 		r.keepData = []string{old.Address()}
 		r.moveTo(pick(r, []string{"a1", "x1"}), "b2", "c3")
 		// In any move, a taker needs adopt if it restarts between the markers of the switch, and has not told that it saves its copies.
-		missedSwitch := func() bool { return s.step == "SWITCH" && strings.Contains(r.messages(), "from before the latest move") }
+		missedSwitch := func() bool {
+			return s.step == "SWITCH" && strings.Contains(r.messages(), "from before the latest move")
+		}
 		isDone := func() bool { return hasFailed && r.isRepaired() }
 		if r.soon(90*time.Second, func() bool { return isDone() || missedSwitch() }); missedSwitch() {
 			r.settleDown()
