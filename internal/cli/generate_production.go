@@ -37,7 +37,7 @@ func addProductionFlags(flags *Flags) productionFlags {
 		certificates: flags.String("certificates", "", "use TLS with your own files in `DIR`: ca.crt, and HOST.crt and HOST.key for each machine"),
 		rotate:       flags.list("rotate", "with --update, replace `SECRETS`: passwords, the name of a password's file, certificates, authority, raft"),
 		next:         flags.Bool("continue", false, "with --update, take the next step of the change that is under way"),
-		back:         flags.Bool("back", false, "with --update, take back the latest step of the change that is under way"),
+		back:         flags.Bool("back", false, "with --update, take back the latest step"),
 		keepBackups:  flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer in a new set-up"),
 	}
 }

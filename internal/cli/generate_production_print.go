@@ -34,7 +34,7 @@ func (p productionFlags) describe(s *production.Setup, dir string, added []strin
 		}
 	}
 	if *p.back {
-		text.WriteString("\nThe files are as before the latest step, without the edits since. First take back what you have changed in applications.\n")
+		text.WriteString("\nThe files are as before the latest step. If that was applied, first take back what you have changed in applications.\n")
 	}
 	return text.String() + nextSteps(s, dir, added)
 }

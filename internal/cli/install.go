@@ -35,7 +35,7 @@ func runInstall(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags := NewFlags(installCommand, stdout, stderr)
 	o := installer.Options{Ask: askBeforeInstalling, Out: stdout}
 	flags.BoolVar(&o.CheckOnly, "check", false, "only check the folder")
-	flags.BoolVar(&o.Force, "force", false, "accept that clients or proxies may be locked out")
+	flags.BoolVar(&o.Force, "force", false, "accept the harm that a run without this flag names")
 	flags.StringVar(&o.Save, "save", "", "first copy the installed files to the new folder `DIR`, for the way back")
 	rest, code, done := flags.Parse(args)
 	switch {

@@ -186,6 +186,7 @@ for host in db1 db2 db3; do ssh $host 'echo 10.0.0.254 old >>/etc/hosts'; done`)
 func (y *firstYear) moveIn() {
 	t, old := y.t, y.startOldServer()
 	y.writes = startLedger(t, redis.NewClient(new(old)))
+	y.run("ssh db2 mkdir -p /var/lib/ringmain-server/lost+found") // as on a disk for the data
 	y.follow("Start in front of the old server")
 	old.ClientName = "forgotten"
 	forgotten := redis.NewClient(new(old))
@@ -198,7 +199,7 @@ func (y *firstYear) moveIn() {
 	if out, _ := y.try(y.next("Move the keys")); !strings.Contains(out, "forgotten") {
 		t.Fatalf("the client of the old server is not named:\n%s", out)
 	}
-	y.expect(`cp -rp production early; ringmain generate production --update early --continue; early/apply.sh || true`, `still uses old:6390`)
+	y.expect(`cp -rp production early; ringmain generate production --update early --continue; early/apply.sh --force || true`, `still uses old:6390`)
 	early := y.writes.keys()
 	if err := forgotten.Set(t.Context(), "late", "yes", 0).Err(); err != nil || forgotten.Close() != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ const stateOfMachines = `for host in db1 db2 db3; do ssh $host '
 done
 for command in 'CONFIG GET maxmemory' 'ACL GETUSER default'; do ssh db1 ringmain-server-cli -p 7001 $command; done`
 
-// checkMistakesChangeNothing installs folders with a valid change and a mistake on a running set-up.
+// checkMistakesChangeNothing installs folders with a valid change and a mistake on a running set-up. The folder other has another set-up.
 func checkMistakesChangeNothing(s *site) {
 	const edited = "rm -rf wrong; cp -rp production wrong; ringmain generate production --update wrong --maxmemory 3gb --rotate admin-password >/dev/null\n"
 	unchanged := "^" + regexp.QuoteMeta(s.run(stateOfMachines)) + "$"
@@ -34,9 +34,18 @@ func checkMistakesChangeNothing(s *site) {
 		`sed -i s/^Restart=/Restrat=/ ringmain-server@.service`:   `ringmain-server@.service:\d+: .*Restrat`,
 		`sed -i s/=redis-server/=other/ ringmain-server@.service`: `there is no program other`,
 		`rm servers.conf`:                                         `servers.conf: file does not exist`,
+		`sed -i s/7003/7030/ servers.conf`:                        `lists db1:7003, but servers.conf starts no server`,
+		`echo bind 127.0.0.1 >>server.conf`:                       `only loopback addresses`,
+		`echo appendonly no >>server.conf`:                        `would lose writes in a restart`,
+		`echo requirepass two words >server-login.conf`:           `'requirepass …\n`,
+		`sed -i 's/ --dir .*//' ringmain-server@.service`:         `would restart without its data`,
+		`sed -i 's/":6381"/"10.9.9.9:6381"/' config.yaml`:         `lacks that address`,
+		`cp ../db2/config.yaml .`:                                 `is the Raft member db1:7390`,
+		`cp ../../other/db1/raft.* .`:                             `would not accept each other's certificates`,
 		`echo 2 >step`:                                            `has missed a step`,
 
 		`echo requirepass other >server-login.conf; echo other >server-password`: `other proxies would lose the server`,
+		`sed -i s,/etc/ringmain/token,/home/operator/db1/token, config.yaml`:     `ringmain cannot read /home`,
 		// Here, the machine fails when the files and the servers have changed already.
 		`ssh db1 mount -o bind,ro /etc/enabled-units /etc/enabled-units`: `the earlier files are in place`,
 	} {
@@ -46,6 +55,7 @@ ssh db1 'db1/install.sh || echo refused; umount -q /etc/enabled-units; rm -r db1
 	}
 	for mistake, want := range map[string]string{
 		`echo mistake: 1 >>wrong/db3/config.yaml`: `db3 refuses its folder. Nothing has changed`,
+		`echo other >wrong/db3/password`:          `db1/password and db3/password differ`,
 		`echo loops: 7 >>wrong/db3/config.yaml`:   `db3 refuses the reload, so the pool keeps its earlier files`,
 	} {
 		s.expect(edited+mistake+"; wrong/apply.sh || echo refused", want+`.*\nrefused\n$`)
@@ -84,13 +94,17 @@ ssh db1 ringmain servers main | grep '^d .*db4:7004 .* primary'`)
 		stop := keepVisiting(s.t, options)
 		s.run(`ringmain generate production --update production --rotate passwords --maxmemory 2gb; production/apply.sh`)
 		s.expect(`REDISCLI_AUTH=$(cat production/db1/password) redis-cli -h db4 -p 6380 GET cache:early`, `^yes\n$`)
-		s.run(`ringmain generate production --update production --back; production/apply.sh`)
+		s.expect(`ringmain generate production --update production --back; production/apply.sh || true`, `would refuse clients that have its new password`)
+		s.run(`production/apply.sh --force`)
 		s.run(`ringmain generate production --update production --tls; production/apply.sh`)
 		for _, step := range []string{"--continue", "--back"} {
 			s.run(`ringmain generate production --update production ` + step + `; production/apply.sh`)
 			s.expect(onAllServers("PING"), `^(PONG\n){6}$`)
 		}
 		stop()
+		s.destroy("db4")
+		s.run(`for file in production/*/config.yaml; do echo loops: 3 >>$file; done; production/apply.sh --restart db1 db2 db3`)
+		s.expect(`ssh db3 ringmain reload`, `nothing has changed`)
 		w.verify(s.t)
 	})
 }

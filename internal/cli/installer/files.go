@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,8 +22,9 @@ type fileSet struct {
 	pathOf func(name string) string // where a file is read from
 	stage  string                   // a folder with copies that name each other
 
-	files    map[string]*file // by name
-	config   *config.Config   // names the copies; nil after an error
+	files    map[string]*file  // by name
+	config   *config.Config    // names the copies; nil after an error
+	outside  map[string]string // the user who needs each file that is elsewhere, by path
 	servers  []*server
 	warnings []string
 }
@@ -53,7 +55,7 @@ func placeOf(name string) string {
 
 // load reads and stages the files. After an error, the result has those that could be read.
 func load(pathOf func(name string) string, stage string) (*fileSet, error) {
-	s := &fileSet{pathOf: pathOf, stage: stage + "/", files: map[string]*file{}}
+	s := &fileSet{pathOf: pathOf, stage: stage + "/", files: map[string]*file{}, outside: map[string]string{}}
 	if _, err := s.add(production.MachineFile); err != nil {
 		return s, fmt.Errorf("%w; this is not a machine's folder from ringmain generate production", err)
 	}
@@ -68,9 +70,13 @@ func (s *fileSet) add(name string) (*file, error) {
 	if f := s.files[name]; f != nil {
 		return f, nil
 	}
-	text, err := production.ReadText(s.pathOf(name))
+	return s.addFrom(name, s.pathOf(name))
+}
+
+func (s *fileSet) addFrom(name, path string) (*file, error) {
+	text, err := production.ReadText(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w", s.pathOf(name), fs.ErrNotExist)
+		return nil, fmt.Errorf("%s: %w", path, fs.ErrNotExist)
 	}
 	if err != nil {
 		return nil, err
@@ -79,32 +85,41 @@ func (s *fileSet) add(name string) (*file, error) {
 	return s.files[name], writePrivate(s.stage+name, text)
 }
 
-// addNamed adds the file with a path in a setting, and returns where it can be read now. The file is nil if the folder is not to bring
-// it: if it belongs elsewhere, or only the machine has it.
-func (s *fileSet) addNamed(path string) (_ *file, readable string, _ error) {
+// addNamed adds the file with a path in a setting, which a user needs, and returns where it can be read now. The file is nil if it is
+// elsewhere on the machine, and stays there.
+func (s *fileSet) addNamed(path, user string) (_ *file, readable string, _ error) {
 	name := strings.TrimPrefix(filepath.Clean(path), production.Installed)
 	if !filepath.IsLocal(name) {
+		s.outside[path] = user
 		return nil, path, nil
 	}
 	f, err := s.add(name)
-	if _, errPlace := os.Stat(placeOf(name)); errors.Is(err, fs.ErrNotExist) && errPlace == nil {
-		warning := fmt.Sprintf("the folder lacks %s, so %s stays: copy it to the folder, or a replacement of this machine will lack it", name, placeOf(name))
-		if !slices.Contains(s.warnings, warning) {
-			s.warnings = append(s.warnings, warning)
-		}
+	installed, errPlace := os.Lstat(placeOf(name))
+	switch {
+	case !errors.Is(err, fs.ErrNotExist) || errPlace != nil:
+	case installed.Mode()&fs.ModeSymlink != 0:
+		s.outside[placeOf(name)] = user
 		return nil, placeOf(name), nil
+	default:
+		s.warnings = append(s.warnings,
+			fmt.Sprintf("the folder lacks %s, so %s stays: copy it to the folder, or a replacement of this machine will lack it", name, placeOf(name)))
+		f, err = s.addFrom(name, placeOf(name))
 	}
 	return f, s.stage + name, err
 }
+
+// inlineSecret matches a password in the file of a proxy or a server.
+var inlineSecret = regexp.MustCompile(`(?mi)^[^#\n]*(password["']?:|://\S*@)|^\s*(requirepass|masterauth|primaryauth|user|\S+-pass)\s`)
 
 func (s *fileSet) loadConfig() error {
 	main, err := s.add(production.ConfigFile)
 	if err != nil {
 		return err
 	}
+	main.forProxy = inlineSecret.MatchString(main.text)
 	var unreadable error
 	cfg, err := config.ParseStaged(s.pathOf(main.name), []byte(main.text), func(path string) string {
-		f, readable, err := s.addNamed(path)
+		f, readable, err := s.addNamed(path, proxyUser)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(path):
 			return path // may be a password, which package config does not quote

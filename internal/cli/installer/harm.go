@@ -12,35 +12,66 @@ import (
 	"ringmain/internal/pools/direct"
 )
 
-// checkHarm returns an error if a valid folder would lock clients or proxies out.
+// checkHarm returns an error if a valid folder would lock clients or proxies out, or put data at risk. It names all causes at once,
+// because Force accepts them all.
 func (c *change) checkHarm(ctx context.Context) error {
-	if c.before.config == nil {
-		return c.checkServersElsewhere(ctx)
-	}
-	proxy, err := c.Ask(ctx, c.before.config.Admin)
-	if err != nil {
-		return fmt.Errorf("the running proxy does not say what it uses (%w): try again", err)
-	}
-	if err := c.checkSteps(proxy != nil); err != nil {
-		return err
-	}
-	for _, u := range c.updates {
-		if u.harm != nil {
-			return u.harm
+	var proxy *Proxy
+	var harms []error
+	if c.before.config != nil {
+		var err error
+		if proxy, err = c.Ask(ctx, c.before.config.Admin); err != nil {
+			harms = append(harms, fmt.Errorf("the running proxy does not say what it uses (%w): try again", err))
 		}
 	}
+	if err := c.checkMovedIn(proxy); err != nil || c.Force {
+		return err
+	}
+	if c.before.config == nil {
+		harms = append(harms, c.checkServersElsewhere(ctx))
+	} else if err := c.checkSteps(proxy != nil); err != nil {
+		return err // all else follows from it
+	}
+	harms = append(harms, c.checkRestart(ctx))
+	for _, u := range c.updates {
+		harms = append(harms, u.harms...)
+	}
+	if proxy != nil {
+		harms = append(harms, c.checkLogins(proxy), c.checkEncryption(proxy))
+		for _, pool := range slices.Sorted(maps.Keys(proxy.Servers)) {
+			harms = append(harms, c.checkServersInUse(ctx, pool, proxy.Servers[pool]))
+		}
+	}
+	if err := errors.Join(harms...); err != nil {
+		return fmt.Errorf("%s\nIf you accept that, add --force", c.after.unstage(err.Error()))
+	}
+	return nil
+}
+
+// checkMovedIn returns an error if the folder forgets the server that a pool still has to move in from. proxy can be nil.
+func (c *change) checkMovedIn(proxy *Proxy) error {
 	if proxy == nil {
 		return nil
 	}
-	if err := c.checkClients(proxy); err != nil {
-		return err
-	}
-	for _, pool := range slices.Sorted(maps.Keys(proxy.Servers)) {
-		if err := c.checkServersInUse(ctx, pool, proxy.Servers[pool]); err != nil {
-			return err
+	for name, is := range c.before.config.Pools {
+		wanted := c.after.config.Pools[name]
+		for _, kept := range is.Moves.KeepData {
+			if wanted != nil && slices.Contains(proxy.Servers[name], kept) && hasOwnAccess(is, kept) && !hasOwnAccess(wanted, kept) {
+				return fmt.Errorf("pool %s still uses %s, whose login the folder no longer has. Take this step back with --back in place of "+
+					"--continue, apply that, and go on when the keys have moved", name, kept)
+			}
 		}
 	}
 	return nil
+}
+
+// hasOwnAccess reports whether a server is in a pool's addresses.
+func hasOwnAccess(pool *config.Pool, address string) bool {
+	for _, own := range pool.Addresses {
+		if own.Address == address {
+			return true
+		}
+	}
+	return false
 }
 
 // checkSteps returns an error unless the folder is at most a step from the machine. One whose proxy is off may catch up at once.
@@ -78,12 +109,6 @@ func (c *change) checkServersInUse(ctx context.Context, pool string, addresses [
 	is, wanted := c.before.config.Pools[pool], c.after.config.Pools[pool]
 	if is == nil || wanted == nil {
 		return nil
-	}
-	for _, kept := range is.Moves.KeepData {
-		if slices.Contains(addresses, kept) && !slices.Contains(wanted.Moves.KeepData, kept) {
-			return fmt.Errorf("pool %s still uses %s, which the folder no longer has in moves.keep_data: wait until the keys have moved, "+
-				"and see ringmain status for what they wait for", pool, kept)
-		}
 	}
 	before, errBefore := direct.Of(c.before.config, pool)
 	after, errAfter := direct.Of(c.after.config, pool)
@@ -124,8 +149,8 @@ func loginsOf(cfg *config.Config) map[string]passwords {
 	return logins
 }
 
-// checkClients returns an error if clients could not connect again as they do now. It allows the removal of a login or a listener.
-func (c *change) checkClients(proxy *Proxy) error {
+// checkLogins returns an error if clients could not log in again as they do now. It allows the removal of a login.
+func (c *change) checkLogins(proxy *Proxy) error {
 	before, after := loginsOf(c.before.config), loginsOf(c.after.config)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		is := before[name]
@@ -133,17 +158,28 @@ func (c *change) checkClients(proxy *Proxy) error {
 		case !stays:
 		case !wanted.accept(is.present) && !is.accept(wanted.present):
 			return fmt.Errorf("%s would refuse its present password at once: put that back, and use --rotate of ringmain generate production", name)
+		case !wanted.accept(is.present) && c.after.steps() < c.before.steps():
+			return fmt.Errorf("the folder is from before the latest rotation, so %s would refuse clients that have its new password", name)
 		case !wanted.accept(is.previous) && proxy.PreviousPassword != "":
 			return fmt.Errorf("%s would refuse its previous password. %s Restart these clients with the new one, and try again 10 s later", name, proxy.PreviousPassword)
 		case wanted.present != is.present && wanted.previous == is.present && c.after.steps() == c.before.steps():
 			c.printf("warning: %s accepts its old password, too, until previous_password_file has the new one", name)
 		}
 	}
+	return nil
+}
+
+// checkEncryption returns an error if clients could not connect again with or without TLS, as they do now. It allows the removal of a listener.
+func (c *change) checkEncryption(proxy *Proxy) error {
 	for _, is := range c.before.config.Listeners {
-		requiresTLS := slices.ContainsFunc(c.after.config.Listeners, func(l config.Listener) bool {
-			return l.Address == is.Address && l.Secure.On && !l.Secure.Optional
-		})
-		switch {
+		i := slices.IndexFunc(c.after.config.Listeners, func(l config.Listener) bool { return l.Address == is.Address })
+		if i < 0 {
+			continue
+		}
+		wanted := c.after.config.Listeners[i].Secure
+		switch requiresTLS := wanted.On && !wanted.Optional; {
+		case is.Secure.On && !wanted.On:
+			return fmt.Errorf("listener %s would refuse clients that use TLS", is.Address)
 		case requiresTLS && !is.Secure.On:
 			return fmt.Errorf("listener %s would refuse all its present clients: first give its tls the setting optional: true, "+
 				"as --tls of ringmain generate production does", is.Address)

@@ -68,7 +68,9 @@ func Run(ctx context.Context, o Options) error {
 	if err := c.read(stage); err != nil {
 		return err
 	}
-	if err := c.check(ctx); err != nil || o.CheckOnly {
+	if err := c.check(ctx); ctx.Err() != nil {
+		return errors.New("interrupted before anything has changed")
+	} else if err != nil || o.CheckOnly {
 		return err
 	}
 	if o.Save != "" {
@@ -113,13 +115,7 @@ func (c *change) check(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.Force {
-		return ctx.Err()
-	}
-	if err := c.checkHarm(ctx); err != nil {
-		return fmt.Errorf("%s. --force installs the folder anyway", strings.TrimSuffix(c.after.unstage(err.Error()), "."))
-	}
-	return ctx.Err()
+	return c.checkHarm(ctx)
 }
 
 // install changes the machine, and takes all back after an error.

@@ -1,6 +1,7 @@
 package installer
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -83,7 +84,7 @@ func (s *fileSet) addSettings(one *server, path string, depth int) (string, erro
 	if depth > maxIncludes || !filepath.IsAbs(path) {
 		return "", fmt.Errorf("%.200q includes itself, or is no absolute path", path)
 	}
-	f, readable, err := s.addNamed(path)
+	f, readable, err := s.addNamed(path, serverUser)
 	if err != nil {
 		return "", err
 	}
@@ -92,7 +93,7 @@ func (s *fileSet) addSettings(one *server, path string, depth int) (string, erro
 		return "", err
 	}
 	if f != nil {
-		f.isSettings, f.forServers = true, depth > 0
+		f.isSettings, f.forServers = true, depth > 0 || inlineSecret.MatchString(text)
 	}
 	if text, err = s.readDirectives(one, s.unstage(readable), text, depth); err != nil {
 		return "", err
@@ -119,9 +120,9 @@ func (s *fileSet) readDirectives(one *server, place, text string, depth int) (st
 		case err != nil:
 		case name == "include":
 			staged, err = s.addSettings(one, unquote(value), depth+1)
-		case strings.HasPrefix(unquote(value), production.Installed) && (strings.HasSuffix(name, "-file") || name == "aclfile"):
+		case filepath.IsAbs(unquote(value)) && (strings.HasSuffix(name, "-file") || name == "aclfile"):
 			var f *file
-			if f, staged, err = s.addNamed(unquote(value)); f != nil {
+			if f, staged, err = s.addNamed(unquote(value), serverUser); f != nil {
 				f.forServers = true
 			}
 		}
@@ -140,6 +141,9 @@ func (s *fileSet) readDirectives(one *server, place, text string, depth int) (st
 	return strings.Join(lines, "\n"), nil
 }
 
+// neededCommand matches arguments that begin with a command without which failovers, moves or backups fail.
+var neededCommand = regexp.MustCompile(`^(acl|client|config|dump|eval|info|p?sync|replconf|replicaof|restore|scan|script|unlink)\b`)
+
 // checkDirective refuses what a server accepts, but with which it is of no use to the pool.
 func checkDirective(name, value string) error {
 	switch value = strings.ToLower(value); {
@@ -148,6 +152,8 @@ func checkDirective(name, value string) error {
 		(name == "replica-serve-stale-data" || name == "slave-serve-stale-data") && value == "no",
 		name == "cluster-enabled" && value == "yes":
 		return fmt.Errorf("remove %s, because Ringmain sets up the replication", name)
+	case name == "rename-command" && neededCommand.MatchString(value):
+		return errors.New("remove this line, because Ringmain needs the command: limit applications with access in users instead")
 	case name == "daemonize" && value == "yes":
 		return fmt.Errorf("remove %s, because systemd would take the server for dead", name)
 	}

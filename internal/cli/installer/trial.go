@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,9 @@ const patience = 30 * time.Second
 var ofTrial = map[string]string{
 	"bind": "127.0.0.1", "logfile": `""`, "loglevel": "notice", "pidfile": `""`, "unixsocket": `""`, "supervised": "no", "syslog-enabled": "no",
 }
+
+// secretArguments matches a directive with a password, as a server quotes it in an error.
+var secretArguments = regexp.MustCompile(`(?i)\b(requirepass|masterauth|primaryauth|user|file-pass)[ \t].*`)
 
 // startTrial starts a server with the staged settings of another one, in an empty folder. The caller must kill it.
 func (s *fileSet) startTrial(ctx context.Context, one *server) (*localserver.Server, error) {
@@ -53,7 +57,7 @@ func (s *fileSet) startTrial(ctx context.Context, one *server) (*localserver.Ser
 	if failure, ok := errors.AsType[*localserver.StartError](err); ok {
 		_, log, _ := strings.Cut(failure.Error(), "\n")
 		return nil, fmt.Errorf("%s does not start with %s, or with a file that it includes. Correct what it names:\n%s",
-			programs[0].Title, s.pathOf(one.main[strings.LastIndexByte(one.main, '/')+1:]), s.unstage(log))
+			programs[0].Title, s.pathOf(one.main[strings.LastIndexByte(one.main, '/')+1:]), secretArguments.ReplaceAllString(s.unstage(log), "$1 …"))
 	}
 	return trial, err
 }
@@ -122,8 +126,8 @@ func (c *change) tryServer(ctx context.Context, s *server) error {
 	// Until their turn, the other machines have what is installed here.
 	others, err := c.before.connect(ctx, s, trial.Address)
 	if err != nil {
-		u.harm = fmt.Errorf("the other proxies would lose the server on port %s (%w): change passwords and TLS in steps, "+
-			"with --rotate or --tls of ringmain generate production", s.port, err)
+		u.harms = append(u.harms, fmt.Errorf("the other proxies would lose the server on port %s (%w): change passwords and TLS in steps, "+
+			"with --rotate or --tls of ringmain generate production", s.port, err))
 		return nil
 	}
 	return others.Close()

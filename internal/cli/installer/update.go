@@ -30,8 +30,8 @@ type update struct {
 	needRestart []string
 	// admitsOthers is set if the server accepts proxies with the installed files.
 	admitsOthers bool
-	// harm is why the update needs Force, or nil.
-	harm      error
+	// harms say why the update needs Force.
+	harms     []error
 	isApplied bool
 }
 
@@ -121,6 +121,7 @@ func (u *update) plan(ctx context.Context, before *server, model *redis.Client, 
 	if u.present.hashes, err = passwordsOf(ctx, u.client); err != nil {
 		return err
 	}
+	u.checkDurability()
 	return u.checkRoom(ctx)
 }
 
@@ -159,7 +160,19 @@ func passwordsOf(ctx context.Context, client *redis.Client) (hashes []string, _ 
 	return hashes, err
 }
 
-// checkRoom sets harm if the update would make a server of a durable pool refuse writes.
+// checkDurability adds harms if the update lets a server lose keys that it keeps now.
+func (u *update) checkDurability() {
+	for _, rule := range []struct{ name, safe, effect string }{
+		{"appendonly", "yes", "lose writes in a restart"},
+		{"maxmemory-policy", "noeviction", "evict keys: for such keys, use --cache of ringmain generate production"},
+	} {
+		if wanted := u.wanted.values[rule.name]; u.present.values[rule.name] == rule.safe && wanted != rule.safe {
+			u.harms = append(u.harms, fmt.Errorf("with %s %s, the server on port %s would %s", rule.name, wanted, u.server.port, rule.effect))
+		}
+	}
+}
+
+// checkRoom adds a harm if the update would make a server of a durable pool refuse writes.
 func (u *update) checkRoom(ctx context.Context) error {
 	limit, _ := strconv.ParseInt(u.wanted.values["maxmemory"], 10, 64)
 	present, _ := strconv.ParseInt(u.present.values["maxmemory"], 10, 64)
@@ -168,8 +181,8 @@ func (u *update) checkRoom(ctx context.Context) error {
 	}
 	text, err := u.client.Info(ctx, "memory").Result()
 	if info := serverinfo.Info(text); info.Text("maxmemory_policy") == "noeviction" && info.Number("used_memory") > limit {
-		u.harm = fmt.Errorf("the server on port %s uses %s, so it would refuse writes with a maxmemory of %v: choose a larger one",
-			u.server.port, info.Text("used_memory_human"), config.Size(limit))
+		u.harms = append(u.harms, fmt.Errorf("the server on port %s uses %s, so it would refuse writes with a maxmemory of %v: choose a larger one",
+			u.server.port, info.Text("used_memory_human"), config.Size(limit)))
 	}
 	return err
 }

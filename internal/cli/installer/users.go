@@ -9,15 +9,21 @@ import (
 	"strings"
 )
 
-// owners are the users of the proxy and of the servers.
+// The users of the proxy and of the servers.
+const (
+	proxyUser  = "ringmain"
+	serverUser = "ringmain-server"
+)
+
+// owners has their numbers.
 type owners struct{ proxy, servers account }
 
 type account struct{ user, group int }
 
 // addUsers creates the users that are missing.
 func addUsers(ctx context.Context) (owners, error) {
-	proxy, errProxy := addUser(ctx, "ringmain")
-	servers, errServers := addUser(ctx, "ringmain-server")
+	proxy, errProxy := addUser(ctx, proxyUser)
+	servers, errServers := addUser(ctx, serverUser)
 	return owners{proxy, servers}, errors.Join(errProxy, errServers)
 }
 

@@ -54,8 +54,8 @@ func (s *Setup) addCacheTo(host string, d *document) {
 		d.set("routes", "[{pool: main}]")
 	}
 	listener := fmt.Sprintf(`{address: ":%d", announce: %s, mode: standalone, pool: cache`, cacheClientPort, quotedAddress(host, cacheClientPort))
-	pool := "\non_node_down: reroute\nsplit_transactions: true\nauth:\n  password_file: " + Installed + serverPasswordFile
-	if previous := previousOf(serverPasswordFile); s.folders[host].has(previous) {
+	pool := "\non_node_down: reroute\nsplit_transactions: true\nauth:\n  password_file: " + Installed + ServerPasswordFile
+	if previous := previousOf(ServerPasswordFile); s.folders[host].has(previous) {
 		pool += "\n  previous_password_file: " + Installed + previous
 	}
 	if s.HasTLS() {

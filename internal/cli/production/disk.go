@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"ringmain/internal/config"
@@ -20,11 +19,8 @@ const (
 	maxFiles = 1000
 )
 
-// EarlierFolder is in a set-up's folder. It has a copy of the set-up from before each step, under the number in its StepFile.
-const EarlierFolder = ".earlier"
-
 // topNames are the generator's files and folders beside those of the machines.
-var topNames = []string{ApplyScript, authorityCertificate, authorityKey, changeFile, strings.TrimSuffix(nextFolder, "/")}
+var topNames = []string{ApplyScript, authorityCertificate, authorityKey, changeFile, sumFile, strings.TrimSuffix(nextFolder, "/")}
 
 // Write creates dir, with a folder for each host that only the owner can enter. It fails if dir exists. After an error, nothing is left.
 func (s *Setup) Write(dir string) error {
@@ -48,77 +44,11 @@ func (s *Setup) Write(dir string) error {
 	return nil
 }
 
-// The folders of an Update that is under way, or was interrupted: the files that are to come, and those that have made room.
-const (
-	updateFolder = ".update"
-	comingFolder = updateFolder + "/new"
-	goneFolder   = updateFolder + "/old"
-)
-
-// Update replaces the set-up in dir, and returns where the earlier one is. Other files in dir stay. After an error, nothing has changed.
-func (s *Setup) Update(dir string) (earlier string, err error) {
-	before, err := Open(dir)
-	if err != nil {
-		return "", err
-	}
-	work, coming, gone := filepath.Join(dir, updateFolder), filepath.Join(dir, comingFolder), filepath.Join(dir, goneFolder)
-	if err := os.Mkdir(work, 0o700); err != nil {
-		return "", err
-	}
-	earlier = filepath.Join(dir, EarlierFolder, strconv.Itoa(before.stepCount()))
-	var moves []move
-	for _, name := range slices.Concat(topNames, before.Hosts) {
-		moves = append(moves, move{filepath.Join(dir, name), filepath.Join(gone, name)})
-	}
-	for _, name := range slices.Concat(topNames, s.Hosts) {
-		moves = append(moves, move{filepath.Join(coming, name), filepath.Join(dir, name)})
-	}
-	// No earlier copy is deleted, because the machines may have its secrets.
-	moves = append(moves, move{earlier, UnusedName(earlier)}, move{gone, earlier})
-	isWhole := true
-	if err = errors.Join(s.writeFiles(coming), os.Mkdir(gone, 0o700), os.MkdirAll(filepath.Dir(earlier), 0o700)); err == nil {
-		isWhole, err = moveAll(moves)
-	}
-	if isWhole {
-		err = errors.Join(err, os.RemoveAll(work))
-	}
-	return earlier, err
-}
-
-// UnusedName returns path with the first suffix such as .~1~ that no file has.
-func UnusedName(path string) string {
-	for n := 1; ; n++ {
-		name := fmt.Sprintf("%s.~%d~", path, n)
-		if _, err := os.Lstat(name); err != nil {
-			return name
-		}
-	}
-}
-
-type move struct{ from, to string }
-
-// moveAll renames those of the files that exist. After an error, it moves them back. isWhole is false if that has failed, too.
-func moveAll(moves []move) (isWhole bool, _ error) {
-	var done []move
-	for _, m := range moves {
-		if _, err := os.Lstat(m.from); errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err := os.Rename(m.from, m.to); err != nil {
-			for _, m := range slices.Backward(done) {
-				if errBack := os.Rename(m.to, m.from); errBack != nil {
-					return false, errors.Join(err, errBack)
-				}
-			}
-			return true, err
-		}
-		done = append(done, m)
-	}
-	return true, nil
-}
-
 func (s *Setup) writeFiles(dir string) error {
 	all := maps.Clone(s.top)
+	if s.Progress.Steps > 0 {
+		all[sumFile] = file{s.checksum(), secret}
+	}
 	followers := slices.DeleteFunc(slices.Clone(s.Hosts), s.IsMember)
 	all[ApplyScript] = file{render(ApplyScript, "@MEMBERS@", strings.Join(s.members(), " "), "@FOLLOWERS@", strings.Join(followers, " ")), executable}
 	for host, files := range s.folders {
@@ -154,22 +84,6 @@ func Open(dir string) (*Setup, error) {
 	return s, nil
 }
 
-// OpenEarlier returns the set-up in dir as it was before its latest step.
-func OpenEarlier(dir string) (*Setup, error) {
-	s, err := Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if !s.IsChanging() {
-		return nil, errors.New("no change is under way, so there is no step to take back")
-	}
-	earlier, err := read(filepath.Join(dir, EarlierFolder, strconv.Itoa(s.stepCount()-1)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no files from before this step", dir)
-	}
-	return earlier, err
-}
-
 func read(dir string) (*Setup, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -192,7 +106,15 @@ func read(dir string) (*Setup, error) {
 	if len(s.Hosts) < 3 {
 		return nil, fmt.Errorf("%s has the files of %d machines, not of three or more", dir, len(s.Hosts))
 	}
-	return s, checkHosts(s.Hosts) // they become part of a script
+	if err := checkHosts(s.Hosts); err != nil { // they become part of a script
+		return nil, err
+	}
+	for _, host := range s.Hosts {
+		if owner, _, _ := strings.Cut(s.folders[host][MachineFile].text, " "); owner != host && s.folders[owner] != nil {
+			return nil, fmt.Errorf("%s is a copy of the folder %s: move it elsewhere", filepath.Join(dir, host), owner)
+		}
+	}
+	return s, nil
 }
 
 // read adds the file or folder with a name in dir.

@@ -95,6 +95,9 @@ func (d *document) find(path string) ast.Node {
 			return nil
 		}
 		node = entries[i].value
+		if anchor, ok := node.(*ast.AnchorNode); ok {
+			node = anchor.Value
+		}
 	}
 	return node
 }

@@ -67,7 +67,8 @@ const (
 const (
 	ApplyScript = "apply.sh"
 	changeFile  = ".change" // while a change is under way: the number of steps taken, and then its names, in a line each
-	nextFolder  = ".next/"  // the files that its further steps need
+	sumFile     = ".sum"    // the checksum of the machines' files after the latest step
+	nextFolder  = ".next/"  // the files that further steps need
 )
 
 // mainPool is the path of the durable pool in ConfigFile.

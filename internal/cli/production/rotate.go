@@ -69,7 +69,7 @@ func loginsIn(d *document) []string {
 
 // ownPools returns the paths of the pools whose servers the set-up runs.
 func ownPools(d *document) []string {
-	return slices.DeleteFunc(d.children("pools"), func(pool string) bool { return fileAt(d, pool+".auth.password_file") != serverPasswordFile })
+	return slices.DeleteFunc(d.children("pools"), func(pool string) bool { return fileAt(d, pool+".auth.password_file") != ServerPasswordFile })
 }
 
 // fileAt returns the name that the file of a setting has in a machine's folder.
@@ -92,7 +92,7 @@ func previousOf(name string) string { return path.Join(path.Dir(name), "previous
 
 func passwordSteps(name string) []step {
 	add := step{edit: func(s *Setup) error { return s.addPassword(name) }, does: name + " is new, and the old one stays valid."}
-	if name != serverPasswordFile {
+	if name != ServerPasswordFile {
 		add.then = "Give all clients their new passwords, from any machine's folder."
 	}
 	return []step{add, {edit: func(s *Setup) error { return s.dropPassword(name) }, does: "The old " + name + " is no longer valid."}}
@@ -112,7 +112,7 @@ func (s *Setup) addPassword(name string) error {
 	}
 	s.put(previousOf(name), file{present.text, secret})
 	s.put(name, next)
-	if name == serverPasswordFile {
+	if name == ServerPasswordFile {
 		if err := s.setServerLogin(fmt.Sprintf("user default on %q %q ~* &* +@all", ">"+next.secret(), ">"+present.secret())); err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func (s *Setup) dropPassword(name string) error {
 	}
 	present := s.first()[name]
 	s.put(previousOf(name), present)
-	if name == serverPasswordFile {
+	if name == ServerPasswordFile {
 		return s.setServerLogin(fmt.Sprintf("requirepass %q", present.secret()))
 	}
 	return nil

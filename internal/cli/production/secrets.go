@@ -12,7 +12,7 @@ const raftName = "ringmain-raft"
 
 // The files with secrets that need special care.
 const (
-	serverPasswordFile = "server-password"
+	ServerPasswordFile = "server-password"
 	serverLoginFile    = "server-login.conf" // the same password, for the servers
 	tokenFile          = "token"
 	raftCertificate    = "raft.crt"
@@ -25,11 +25,11 @@ func newPassword() file { return file{rand.Text() + "\n", secret} }
 // newPasswords returns the files with the passwords of a set-up.
 func newPasswords() folder {
 	f := folder{tokenFile: newPassword()}
-	for _, name := range []string{"password", "admin-password", "sentinel-password", serverPasswordFile} {
+	for _, name := range []string{"password", "admin-password", "sentinel-password", ServerPasswordFile} {
 		f[name] = newPassword()
 		f[previousOf(name)] = f[name]
 	}
-	f[serverLoginFile] = file{"requirepass " + f[serverPasswordFile].text, secret}
+	f[serverLoginFile] = file{"requirepass " + f[ServerPasswordFile].text, secret}
 	return f
 }
 

@@ -47,7 +47,7 @@ func takeAllSteps(t *testing.T, dir string, begin func(*Setup) error) (first, la
 func checkAccepts(t *testing.T, proxy, other folder) {
 	t.Helper()
 	login := other[serverLoginFile].text
-	if !strings.Contains(login, proxy[serverPasswordFile].secret()) && !strings.Contains(login, proxy[previousOf(serverPasswordFile)].secret()) {
+	if !strings.Contains(login, proxy[ServerPasswordFile].secret()) && !strings.Contains(login, proxy[previousOf(ServerPasswordFile)].secret()) {
 		t.Error("the server has none of the proxy's passwords")
 	}
 	d, isEncrypted := document{text: proxy[ConfigFile].text}, strings.Contains(other[serverUnit].text, "--tls-port")
@@ -193,5 +193,33 @@ func TestGrowingReadsFilesFromWindows(t *testing.T) {
 		if !maps.Equal(files, got.folders[host]) {
 			t.Errorf("%s gets other files", host)
 		}
+	}
+}
+
+func TestGoingBackLosesNoLaterEdit(t *testing.T) {
+	dir := written(t, mustNew(t, three, usual))
+	first, _ := takeAllSteps(t, dir, func(s *Setup) error { return s.Rotate([]string{"password"}) })
+	if s, err := OpenEarlier(dir); err != nil || !s.IsChanging() || s.first()["previous-password"] != first["password"] {
+		t.Errorf("the last step cannot be taken back (%v)", err)
+	}
+	edit(t, filepath.Join(dir, "db1", ConfigFile), "spread: []", "spread: [edited]")
+	if _, err := OpenEarlier(dir); err == nil {
+		t.Error("an edit would be lost")
+	}
+}
+
+func TestUpdateKeepsLinksAndNoticesCopiedAndMissingFolders(t *testing.T) {
+	dir := written(t, mustNew(t, append(slices.Clone(three), "db4"), usual))
+	must(t, os.Symlink(raftCertificate, dir+"/db1/link"))
+	takeAllSteps(t, dir, func(s *Setup) error { return s.SetMemory("2gb") })
+	_, err := os.Readlink(dir + "/db1/link")
+	must(t, err)
+	must(t, os.RemoveAll(dir+"/db4"))
+	if _, err := mustOpen(t, dir).Update(dir); err == nil || !strings.Contains(err.Error(), "lacks the folder") {
+		t.Errorf("without a folder: %v", err)
+	}
+	must(t, os.CopyFS(dir+"/db1.bak", os.DirFS(dir+"/db1")))
+	if _, err := Open(dir); err == nil || !strings.Contains(err.Error(), "is a copy") {
+		t.Errorf("with a copy: %v", err)
 	}
 }

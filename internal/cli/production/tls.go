@@ -166,7 +166,7 @@ func (s *Setup) offerTLS() error {
 				d.set(listener+".tls.optional", "true")
 			}
 		}
-		if d.has(mainPool+".tls") || fileAt(d, mainPool+".auth.password_file") != serverPasswordFile {
+		if d.has(mainPool+".tls") || fileAt(d, mainPool+".auth.password_file") != ServerPasswordFile {
 			d.fail(errors.New("pool main has its own tls or auth, so go on by hand: see docs/deploy.md"))
 		}
 		for _, pool := range ownPools(d) {

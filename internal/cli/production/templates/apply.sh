@@ -42,12 +42,19 @@ for host in $members $followers; do
 done
 
 work=.ringmain-apply-$$ # in the home folder on each machine
-copied='' new='' installed='' reloaded=''
+copied='' new='' installed='' reloaded='' restarted=''
 trap 'for host in $copied; do ssh "$host" "sudo rm -rf $work || rm -rf $work" </dev/null || true; done' EXIT
 trap 'fail "interrupted: run this again to finish"' HUP INT TERM
 
 # on HOST COMMAND
 on() { ssh "$1" "$2" </dev/null; }
+
+# restart_proxy HOST: returns when the next one can follow. With named hosts, others may be down, so the pool cannot become complete.
+restart_proxy() {
+  await='ringmain status --wait 5m'
+  if [ -n "$named" ]; then await="timeout 300 sh -c 'until ringmain probe ready 2>&1; do sleep 1; done'"; fi
+  on "$1" "sudo systemctl restart ringmain && sudo $await >/dev/null"
+}
 
 # take_back CAUSE: gives the machines their earlier files, and fails.
 take_back() {
@@ -59,9 +66,21 @@ take_back() {
   done
   # The signal also works if the earlier files have no token.
   for host in $reloaded; do on "$host" "sudo ringmain reload || sudo systemctl reload ringmain" || stuck="$stuck $host"; done
+  for host in $restarted; do restart_proxy "$host" || stuck="$stuck $host"; done
   [ -z "$stuck" ] || fail "$1, and the change could not be taken back on$stuck. Correct the cause, and run this again."
   fail "$1, so the pool keeps its earlier files. Correct the cause, and run this again. If the advice above is --force or a restart, add --force or --restart to this command."
 }
+
+# A client or a proxy that one machine accepts must be welcome on all.
+model=${members%% *}
+for file in "$model"/*password "$model/step" "$model/ca.crt"; do
+  for host in $members $followers; do
+    other=$host/${file##*/}
+    if [ -e "$file" ] && [ -e "$other" ] && [ "$(tr -cd '!-~' <"$file")" != "$(tr -cd '!-~' <"$other")" ]; then
+      fail "$file and $other differ: give all machines the same file. Nothing has changed."
+    fi
+  done
+done
 
 for host in $hosts; do
   echo "== $host: check"
@@ -72,7 +91,7 @@ for host in $hosts; do
   on "$host" "sudo ringmain install --help >/dev/null" || fail "$host needs Ringmain's current package, and sudo without a password. Nothing has changed."
   on "$host" "cd $work && sudo ringmain install --check $force $host" || fail "$host refuses its folder. Nothing has changed."
   # Until its first restart, a new machine runs with the package's file.
-  answer=$(on "$host" "if [ ! -e /var/lib/ringmain-server ]; then echo is-new; fi")
+  answer=$(on "$host" "sudo sh -c 'ls /etc/ringmain/machine /var/lib/ringmain-server/[0-9]* >/dev/null 2>&1 || echo is-new'")
   case $answer in *is-new*) new="$new $host" ;; esac
 done
 [ -z "$check" ] || exit 0
@@ -91,8 +110,8 @@ for host in $hosts; do
   is_among "$host" "$new" && continue
   if [ -n "$restart" ]; then
     echo "== $host: restart"
-    on "$host" "sudo systemctl restart ringmain && sudo ringmain status --wait 5m >/dev/null" ||
-      fail "$host has not come back (see journalctl -u ringmain there). Correct the cause, and run this again."
+    restarted="$host $restarted"
+    restart_proxy "$host" || take_back "$host has not come back (see journalctl -u ringmain there)"
     continue
   fi
   echo "== $host: reload"
