@@ -144,7 +144,7 @@ func TestReloadIsRefusedIfItsSettingsWouldLoseAServer(t *testing.T) {
 			t.Errorf("the plan lacks %q:\n%s", want, out)
 		}
 	}
-	d.settings = []string{"auth: {password: not-yet}", certs.requiredTLS()}
+	d.settings = []string{"auth: {password_file: '" + fileWithSecret(t, "not-yet") + "'}", certs.requiredTLS()}
 	d.edit(nodes)
 	d.prints("reloaded", "reload") // only this process remembers the earlier password
 	succeed(t, syscall.Kill(d.Pid(), syscall.SIGUSR2))

@@ -29,6 +29,7 @@ type reading struct {
 
 	outdated     []api.OutdatedClients // not in the history
 	certificates []Certificate         // not in the history
+	reliances    []Reliance
 
 	buffers, bufferLimit int // bytes
 	blocked, stopping    bool

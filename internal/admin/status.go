@@ -100,6 +100,9 @@ func (a *Admin) status() status {
 			r.outdated = a.opt.OutdatedClients()
 		}
 		r.certificates = a.opt.certificates()
+		if a.opt.Reliances != nil {
+			r.reliances = a.opt.Reliances()
+		}
 		before := a.history.before(r)
 		r.carryOver(before)
 		findings := diagnose(before, r)
@@ -144,6 +147,7 @@ func diagnose(before, r *reading) (list []finding) {
 		list = append(list, f)
 	}
 	list = append(list, diagnoseCertificates(r.certificates, r.at)...)
+	list = append(list, diagnoseReliances(r.reliances)...)
 	if r.reloads.LastFailed {
 		list = append(list, finding{Level: levelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
 			Action: "`ringmain reload` tries again, and prints the cause."})

@@ -54,6 +54,7 @@ type App struct {
 	refusedTLS atomic.Int64 // clients whose TLS handshake failed
 	handshakes *handshakes
 	passwords  *credentials.Passwords
+	earlier    earlierPasswords
 
 	certificates *credentials.CertificateWatch
 

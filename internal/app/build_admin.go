@@ -25,7 +25,7 @@ func (a *App) buildAdmin() error {
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
-		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds,
+		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, Reliances: a.reliances,
 	})
 	a.useToken(a.cfg().Admin.Token)
 	a.startTasks()
@@ -63,6 +63,7 @@ func (a *App) startTasks() {
 	a.pools.Start(ctx, a.poolLoops())
 	a.background(a.quorums.SearchPools)
 	a.background(a.certificates.Run)
+	a.background(a.watchPasswords)
 	a.background(a.admin.Record)
 }
 

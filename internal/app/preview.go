@@ -30,7 +30,13 @@ func (a *App) Preview() (any, error) {
 	if err := a.pools.LostServers(a.reloading.checking, next); err != nil {
 		p.Refused = append(p.Refused, strings.Split(err.Error(), "\n")...)
 	}
-	p.AddCosts(a.costs(next), a.keysArePublic())
+	costs := a.costs(next)
+	if warnings, err := a.tryCredentials(next); err != nil {
+		p.Refused = append(p.Refused, strings.Split(err.Error(), "\n")...)
+	} else {
+		costs.Others = append(costs.Others, warnings...)
+	}
+	p.AddCosts(costs, a.keysArePublic())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)
 	if !a.keysArePublic() { // a preview needs no token, so it must not have names of keys

@@ -173,6 +173,11 @@ func (a *App) checkCopies() (badge string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if warnings, err := a.tryCredentials(next); err != nil {
+		return "", err
+	} else if len(warnings) > 0 { // the new process knows no earlier passwords
+		return "", errors.New(warnings[0].Text)
+	}
 	costs := a.costs(next)
 	if err := costs.Refusal(); err != nil {
 		return "", err

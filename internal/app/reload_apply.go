@@ -80,12 +80,20 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	if err := a.canChangeTo(next); err != nil {
 		return nil, nil, err
 	}
+	warnings, err := a.tryCredentials(next)
+	if err != nil && !force {
+		return nil, nil, err
+	}
 	p, err := a.prepare(ctx, next, changes, force)
 	if err != nil {
 		return nil, nil, err
 	}
 	// From here on, nothing can fail.
-	p.costs = append(p.costs, a.tellLosses(ctx, next)...)
+	p.costs = slices.Concat(p.costs, a.tellLosses(ctx, next), warnings)
+	api.TellCosts(ctx, warnings)
+	if force {
+		a.certificates.Enforce()
+	}
 	progress.Set(ctx, "the end of the commands that clients have sent under the earlier configuration")
 	a.useSettings(next)
 	p.quorums.Use()
@@ -108,6 +116,9 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	}
 	a.current.Store(next)
 	a.certificates.Refresh()
+	if len(warnings)+len(a.earlier.list()) > 0 { // so that the status is right at once
+		a.findEarlierPasswords(a.reloading.checking)
+	}
 	return changes, p.costs, nil
 }
 

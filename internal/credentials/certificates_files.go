@@ -18,6 +18,7 @@ type pemFiles struct {
 	paths   config.CertificateFiles
 	current atomic.Pointer[contents] // nil until the files have been valid
 	servers presented
+	adopted sync.Map // from peer to adoption, for the servers that a CertificateWatch knows
 
 	// checking is locked while a goroutine reads the files. Connections do not wait for it, but use current.
 	checking sync.Mutex

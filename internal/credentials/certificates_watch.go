@@ -26,6 +26,7 @@ type CertificateWatch struct {
 type watchedSection struct {
 	config.TLSSection
 	certificates *Certificates
+	peers        []peer
 }
 
 type askedServer struct{ section, address string }
@@ -44,14 +45,21 @@ func NewCertificateWatch(list func() []config.TLSSection, log *slog.Logger) *Cer
 	return w
 }
 
-// Refresh reads all files. When it returns, new connections use their contents, if these are valid.
+// Refresh reads all files. When it returns, new connections use their contents, if these are valid and lose no server.
 func (w *CertificateWatch) Refresh() {
 	w.refreshing.Lock()
 	defer w.refreshing.Unlock()
 	var sections []watchedSection
-	isRead := map[*pemFiles]bool{}
+	isRead, stays := map[*pemFiles]bool{}, map[peer]bool{}
 	for _, s := range w.list() {
 		f := filesAt(s.Files)
+		peers := f.peersOf(s)
+		for _, p := range peers {
+			stays[p] = true
+			if current := f.current.Load(); current != nil {
+				f.adopted.LoadOrStore(p, adoption{contents: current})
+			}
+		}
 		if !isRead[f] {
 			isRead[f] = true
 			f.checking.Lock()
@@ -63,9 +71,14 @@ func (w *CertificateWatch) Refresh() {
 		}
 		s.Servers = slices.Compact(slices.Sorted(slices.Values(s.Servers)))
 		if f.current.Load() != nil {
-			sections = append(sections, watchedSection{s, &Certificates{pemFiles: f, place: s.Path, make: ForServers, log: w.log}})
+			sections = append(sections, watchedSection{s, &Certificates{pemFiles: f, place: s.Path, make: ForServers, log: w.log}, peers})
 		}
 	}
+	w.eachPeer(func(c *Certificates, p peer) {
+		if !stays[p] {
+			c.adopted.Delete(p)
+		}
+	})
 	w.sections.Store(&sections)
 }
 
@@ -73,6 +86,7 @@ func (w *CertificateWatch) Refresh() {
 func (w *CertificateWatch) Run(ctx context.Context) error {
 	for {
 		w.Refresh()
+		w.settle(ctx, urgentAsking)
 		w.askServers(ctx, time.Now())
 		select {
 		case <-ctx.Done():

@@ -15,9 +15,13 @@ import (
 )
 
 // For returns the TLS configuration for connections to a server. address is the host:port of the server.
-// settings has the TLS settings of its pool or quorum.
+// settings has the TLS settings of its pool or quorum. It may block while it reads the files, or tries changed ones.
 func (c *Certificates) For(address string, settings *config.PoolTLS) *tls.Config {
-	cfg := c.Config().Clone()
+	return c.complete(c.configFor(peer{address, *settings}).Clone(), address, settings)
+}
+
+// complete adds the name and the check of a server to cfg, and returns it.
+func (c *Certificates) complete(cfg *tls.Config, address string, settings *config.PoolTLS) *tls.Config {
 	host, _, _ := net.SplitHostPort(address) // the address is valid, because the configuration was checked
 	cfg.ServerName = cmp.Or(settings.ServerName, host)
 	cfg.InsecureSkipVerify = !settings.ChecksName()

@@ -49,6 +49,13 @@ func (p *Passwords) Of(path string, s config.Secret) *Login {
 	return l
 }
 
+// InForce is like Of, but returns nil if the section has no login.
+func (p *Passwords) InForce(path string, _ config.Secret) *Login {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.logins[path]
+}
+
 // Draft returns a login with the password s for a section of a new configuration. It also knows the earlier passwords of this
 // section, because servers may not have the new one yet. Nothing else changes until Use is called.
 func (p *Passwords) Draft(path string, s config.Secret) *Login {
@@ -104,6 +111,7 @@ func (l *Login) Next(rejected []string) (next string, ok bool) {
 	if i < 0 {
 		return "", false
 	}
+	l.all.doubts.Add(1)
 	if i > 0 && !l.formerLogged.Swap(true) {
 		l.all.log.Warn("a server rejects the new password: trying the previous one", "of", l.place)
 	}
@@ -149,12 +157,21 @@ func (l *Login) check(log *slog.Logger) {
 	}
 }
 
+// configured returns the passwords that a new process would know. Passwords.mu must be locked.
+func (l *Login) configured() []string {
+	list := []string{l.secret.Reveal()}
+	if previous := l.previous.secret.Reveal(); previous != "" && previous != list[0] {
+		list = append(list, previous)
+	}
+	return list
+}
+
 // usePassword is called when a secret has changed. It puts the configured passwords first, and calls the functions from OnChange
 // unless they already were. Passwords.mu must be locked.
 func (l *Login) usePassword() {
-	configured, was := []string{l.secret.Reveal()}, *l.known.Load()
-	if previous := l.previous.secret.Reveal(); previous != "" && previous != configured[0] {
-		configured = append(configured, previous)
+	configured, was := l.configured(), *l.known.Load()
+	if !slices.Equal(configured, was) {
+		l.all.doubts.Add(1)
 	}
 	if slices.Equal(configured, was[:min(len(was), len(configured))]) {
 		return

@@ -21,6 +21,7 @@ type Passwords struct {
 	accounts []*account
 	upcoming func() *config.Config // see SetUpcoming
 	rotates  atomic.Bool           // readable while a file hangs
+	doubts   atomic.Uint64         // see Doubts
 	// rejections has an element when a server has rejected a password. This element wakes the method Follow.
 	rejections chan struct{}
 }

@@ -40,7 +40,7 @@ func (c *Change) tryAccess(ctx context.Context) error {
 }
 
 func (c *Change) tryServers(ctx context.Context, p *pool) error {
-	trial := direct.Trial{Before: p.access.Load(), After: c.drafts[p.name], Serving: map[string]bool{}}
+	trial := direct.Trial{Before: p.access.Load(), After: c.drafts[p.name], Config: c.Next, Serving: map[string]bool{}}
 	if c.upgrades || c.made[p.name] != nil {
 		for _, m := range p.members() {
 			trial.Serving[m.Address] = m.Name != "" && m.label() == "up"
@@ -139,4 +139,40 @@ func (p *pool) examinePlanned(ctx context.Context) []Examined {
 		}
 	})
 	return slices.DeleteFunc(lost, func(e Examined) bool { return e.Problem == "" })
+}
+
+// LoginTrials returns a trial for each server and sentinel in use. Any goroutine may call it.
+func (all *Pools) LoginTrials() (trials []credentials.LoginTrial) {
+	for _, p := range inOrder(all.current.Load().pools) {
+		var addresses []string
+		for _, s := range p.Layout().Slots {
+			addresses = append(addresses, s.Address)
+		}
+		if p.rerouter != nil {
+			for _, s := range p.rerouter.Layout().Servers {
+				addresses = append(addresses, s.Servers()...)
+			}
+		}
+		trials = append(trials, loginTrials(p.access.Load(), addresses, all.passwords.InForce)...)
+	}
+	return trials
+}
+
+// NextLoginTrials is LoginTrials for the time after a reload. It changes nothing.
+func (all *Pools) NextLoginTrials(ctx context.Context, next *config.Config) (trials []credentials.LoginTrial) {
+	c, err := all.newChange(next)
+	if err != nil { // Check reports it
+		return nil
+	}
+	c.findMoved(ctx)
+	for name, p := range inOrder(c.from.pools) {
+		if c.Next.Pools[name] != nil { // Access, unlike drafts, keeps the pool's password from a server that had its own
+			trials = append(trials, loginTrials(c.Access[name], c.addressesAfter(p), all.passwords.Draft)...)
+		}
+	}
+	return trials
+}
+
+func loginTrials(a *direct.Access, addresses []string, ofSentinels func(string, config.Secret) *credentials.Login) []credentials.LoginTrial {
+	return append(a.LoginTrials(addresses), a.OfSentinels().WithLogins(ofSentinels).LoginTrials(a.Config.Sentinel.Addresses)...)
 }

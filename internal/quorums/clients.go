@@ -28,10 +28,16 @@ func PersistenceOf(q *config.Quorum) voting.Persistence {
 // Client returns a client for one server of the quorum with the given name, outside of the event loops. server is
 // the server's index in the configuration. The client connects when it is first used. The caller must close it.
 func Client(cfg *config.Config, name string, server int) (*redis.Client, error) {
+	auth := &cfg.Quorums[name].Auth
+	return clientWith(cfg, name, server, auth.Password.Reveal, auth.NextPassword)
+}
+
+// clientWith is Client with other passwords, as in health.Target.
+func clientWith(cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) (*redis.Client, error) {
 	q := cfg.Quorums[name]
 	address := q.Nodes[server]
 	t := health.Target{
-		Username: q.Auth.Username, Password: q.Auth.Password.Reveal, NextPassword: q.Auth.NextPassword, Timeout: time.Duration(q.Timeouts.Connect),
+		Username: q.Auth.Username, Password: password, NextPassword: next, Timeout: time.Duration(q.Timeouts.Connect),
 	}
 	t.Network, t.Address = health.SplitAddress(address)
 	if q.Secure.On {
@@ -48,4 +54,25 @@ func Client(cfg *config.Config, name string, server int) (*redis.Client, error) 
 // to examine and initialise the server to which the client connects.
 func AskThrough(ctx context.Context, client *redis.Client) voting.Ask {
 	return func(args ...any) (any, error) { return client.Do(ctx, args...).Result() }
+}
+
+// LoginTrials returns a trial for each server of the quorums in cfg. loginOf is a method of credentials.Passwords.
+func LoginTrials(cfg *config.Config, loginOf func(path string, s config.Secret) *credentials.Login) (trials []credentials.LoginTrial) {
+	for name, q := range cfg.Quorums {
+		login := loginOf((&runner{name: name}).login(), q.Auth.Password)
+		for i, address := range q.Nodes {
+			ping := func(ctx context.Context, password string) error {
+				client, err := clientWith(cfg, name, i, func() string { return password }, nil)
+				if err != nil {
+					return err
+				}
+				end := func() { _ = client.Close() }
+				defer end()
+				defer context.AfterFunc(ctx, end)()
+				return client.Ping(ctx).Err()
+			}
+			trials = append(trials, credentials.LoginTrial{Login: login, Server: address, Ping: ping})
+		}
+	}
+	return trials
 }

@@ -31,6 +31,8 @@ const (
 	CostWeaker     = "weaker_server"
 	CostOneMachine = "one_machine"
 	CostScripts    = "scripts"
+
+	CostEarlierPassword = "earlier_password"
 )
 
 // The kinds of a Cost that clients bear. They have no Pool, and never stop a reload.

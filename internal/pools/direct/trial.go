@@ -31,6 +31,8 @@ func TryAccess(ctx context.Context, before, after *Access, addresses []string) e
 // Trial is TryAccess with what only a running proxy knows.
 type Trial struct {
 	Before, After *Access
+	// Config is the configuration of After. If it is nil, the pool has the needs of a fleet.
+	Config *config.Config
 	// Serving has the addresses of nodes that serve now, and need new connections after the change. They count as working even if Before
 	// cannot connect there.
 	Serving map[string]bool
@@ -61,7 +63,10 @@ func (t Trial) try(ctx context.Context, address string) error {
 			"Keep its entry until ringmain status no longer lists the server", after.pool, address)
 	}
 	err := after.logIn(ctx, address)
-	if err == nil || !worksToday() {
+	if err == nil {
+		return t.tryAccount(ctx, address)
+	}
+	if !worksToday() {
 		return nil
 	}
 	o := after.explain(ctx, address, err)

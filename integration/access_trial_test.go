@@ -1,0 +1,115 @@
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/preview"
+	"ringmain/internal/testkit/redistest"
+)
+
+const withStatus = "listeners: ['127.0.0.1:0']\nadmin: {address: '127.0.0.1:0'}\n"
+
+// refusesWith expects that both the plan and the reload refuse a configuration with this cause.
+func (r *reloadable) refusesWith(cause, text string) {
+	r.Helper()
+	r.text = text
+	plan, err := r.app.Preview()
+	succeed(r.T, err)
+	_, err = r.app.Reload(r.Context(), false)
+	if refused := fmt.Sprint(plan.(*preview.Preview).Refused); !strings.Contains(refused, cause) || !strings.Contains(fmt.Sprint(err), cause) {
+		r.Fatalf("plan: %s, reload: %v, want %q", refused, err, cause)
+	}
+}
+
+func TestPasswordThatOnlyWorksUntilARestartIsRefusedOrReported(t *testing.T) {
+	t.Parallel()
+	for kind, n := range map[string]int{"pool": 1, "quorum": 3} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			list := startRedis(t, n, append([]string{"requirepass", "good"}, durable...)...)
+			text := func(auth string) string {
+				if kind == "pool" {
+					return withStatus + plainPool(list[0]) + "    auth: {" + auth + "}\n"
+				}
+				return withStatus + fmt.Sprintf("pools: {main: {embedded: 1}}\nquorums: {q: {nodes: [%s, %s, %s], auth: {%s}}}\n",
+					list[0].Addr(), list[1].Addr(), list[2].Addr(), auth)
+			}
+			file, write := passwordFile(t)
+			inFile := "password_file: '" + file + "'"
+			r := startReloadable(t, text("password: good"))
+			r.refusesWith("the password is rejected", text("password: typo"))
+			write("next")
+			r.warnsOf("", text(inFile+", previous_password: good"), false)
+			r.refusesWith("the password is rejected", text(inFile))
+			write("good")
+			r.warnsOf("", text(inFile), false)
+
+			write("next")
+			r.awaitPage(t, "/api/status", `"warning","kind":"earlier_password"`)
+			r.warnsOf("a restart of Ringmain forgets", text(inFile), false)
+			for _, s := range list {
+				changePassword(t, s, "good", "next")
+			}
+			if kind == "pool" {
+				r.awaitPage(t, "/api/status", "All is well")
+			}
+			r.warnsOf("", text(inFile), false)
+		})
+	}
+}
+
+func TestCertificatesThatChangeInPlaceLoseNoServer(t *testing.T) {
+	t.Parallel()
+	for _, changed := range []string{"authority", "client", "forced"} {
+		t.Run(changed, func(t *testing.T) {
+			t.Parallel()
+			old, next, own := newTestCerts(t), newTestCerts(t), newTestCerts(t)
+			install := func(authority, client *testCerts) {
+				copyOver(t, own.ca, authority.ca)
+				copyOver(t, own.cert, client.cert)
+				copyOver(t, own.key, client.key)
+			}
+			install(old, old)
+			server := redistest.StartTLS(t, old.files())
+			operator := dialTLS(t, server.Addr(), old.client(t, old.cert, old.key))
+			r := startReloadable(t, withStatus+own.pool(server))
+			c := dial(t, r.addr)
+			expectReplies(t, c, [2]string{"SET k v", "+OK"})
+			reconnects := func(reply string) {
+				t.Helper()
+				operator.do(killAll...)
+				eventually(t, "GET returns "+reply, func() bool { return strings.Contains(c.do("GET", "k"), reply) })
+			}
+			authority, client := next, old
+			if changed == "client" {
+				authority, client = old, next
+			}
+			install(authority, client)
+			r.refusesWith(server.Addr()+" would be lost: TLS fails", r.text)
+			r.awaitPage(t, "/api/status", `"warning","kind":"earlier_certificates"`)
+			reconnects(bulk("v"))
+			if changed == "forced" {
+				r.force(r.text)
+				reconnects("CLUSTERDOWN")
+			}
+			expect(t, "the renewal", operator.do("CONFIG", "SET", "tls-cert-file", authority.cert, "tls-key-file", authority.key,
+				"tls-ca-cert-file", client.ca), "+OK\r\n")
+			reconnects(bulk("v"))
+			r.reload(r.text)
+		})
+	}
+}
+
+func TestReloadRefusesAnAccountThatLacksWhatThePoolNeeds(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 1)
+	executeOn(t, list[0], []string{"ACL", "SETUSER", "limited", "on", ">secret", "+@all"})
+	p := startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodesAt(list[0]), nil)
+	storePlain(t, p.Addr())
+	p.write(nodesAt(list[0]), "auth: {username: limited, password: secret}")
+	p.refuses("it refuses this account EXISTS, GET, SET", "reload")
+	executeOn(t, list[0], []string{"ACL", "SETUSER", "limited", "~*"}) // the pool can do without channels
+	p.prints("reloaded", "reload")
+}

@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Reliance is a server that only works with an earlier password or earlier certificates, which a restart forgets.
+type Reliance struct {
+	// Setting is the path of the section auth or tls, and Server an address.
+	Setting, Server string
+	Certificates    bool
+}
+
+// diagnoseReliances returns at most one finding for passwords, and one for certificates.
+func diagnoseReliances(all []Reliance) (list []finding) {
+	add := func(certificates bool, kind, what, action string) {
+		var settings, servers []string
+		for _, r := range all {
+			if r.Certificates == certificates {
+				settings, servers = append(settings, r.Setting), append(servers, r.Server)
+			}
+		}
+		if servers = slices.Compact(slices.Sorted(slices.Values(servers))); len(servers) > 0 {
+			list = append(list, finding{Level: levelWarning, Kind: kind, Addresses: servers, Action: action,
+				Text: fmt.Sprintf("Ringmain only reaches %s with the earlier %s of %s, which a restart forgets.",
+					enumerate(servers), what, enumerate(slices.Compact(settings)))})
+		}
+	}
+	add(false, "earlier_password", "password", "Correct the password, give it to the servers, or name the earlier one as `previous_password_file`.")
+	add(true, "earlier_certificates", "certificates", "Correct the files, or finish the renewal on the servers. `ringmain plan` prints the cause.")
+	return list
+}

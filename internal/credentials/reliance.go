@@ -1,0 +1,88 @@
+package credentials
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"ringmain/internal/config"
+)
+
+// This file finds the servers that only work with a password which is no longer configured.
+
+// Reliance is a server that only works with an earlier password or earlier certificates, which a restart forgets.
+type Reliance struct {
+	// Setting is the path of the section auth or tls.
+	Setting, Server string
+	// Cause says how the new certificates fail, and TLS has their settings. Both are empty for a password.
+	Cause string
+	TLS   config.PoolTLS
+}
+
+// LoginTrial tries the passwords of a login on one server.
+type LoginTrial struct {
+	Login  *Login
+	Server string
+	// Ping sends PING on a new connection, with only this password. It must have a time limit.
+	Ping func(ctx context.Context, password string) error
+}
+
+// Path returns the path of the login's section.
+func (l *Login) Path() string { return l.place }
+
+// Doubts returns a number that grows whenever a server may have begun to rely on an earlier password. It does not block.
+func (p *Passwords) Doubts() uint64 { return p.doubts.Load() }
+
+// TryLogins returns the servers that reject the configured passwords, and accept an earlier one. A login without earlier passwords
+// causes no connection.
+func TryLogins(ctx context.Context, trials []LoginTrial) []Reliance {
+	found := make([]Reliance, len(trials))
+	inParallel(len(trials), func(i int) {
+		if t := trials[i]; t.Login != nil && t.needsEarlier(ctx) {
+			found[i] = Reliance{Setting: t.Login.place, Server: t.Server}
+		}
+	})
+	return inOrder(slices.DeleteFunc(found, func(r Reliance) bool { return r.Server == "" }))
+}
+
+func (t LoginTrial) needsEarlier(ctx context.Context) bool {
+	t.Login.all.mu.Lock()
+	configured, known := t.Login.configured(), *t.Login.known.Load()
+	t.Login.all.mu.Unlock()
+	mayWork := func(password string) bool {
+		return !mentions(t.Ping(ctx, password), "WRONGPASS", "NOAUTH", "invalid password", "without any password", "no password is set")
+	}
+	works := func(password string) bool {
+		err := t.Ping(ctx, password)
+		return err == nil || mentions(err, "NOPERM", "LOADING", "BUSY", "MASTERDOWN") // these come after the login
+	}
+	earlier := known[len(configured):]
+	return len(earlier) > 0 && !slices.ContainsFunc(configured, mayWork) && slices.ContainsFunc(earlier, works)
+}
+
+func mentions(err error, texts ...string) bool {
+	return err != nil && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(err.Error(), text) })
+}
+
+// inOrder sorts a list, and removes duplicates.
+func inOrder(list []Reliance) []Reliance {
+	slices.SortFunc(list, func(a, b Reliance) int {
+		return cmp.Or(cmp.Compare(a.Setting, b.Setting), cmp.Compare(a.Server, b.Server))
+	})
+	return slices.Compact(list)
+}
+
+// inParallel calls f with each number below n, for up to maxAsked at a time, and waits.
+func inParallel(n int, f func(i int)) {
+	var work sync.WaitGroup
+	for first := range min(n, maxAsked) {
+		work.Go(func() {
+			for i := first; i < n; i += maxAsked {
+				f(i)
+			}
+		})
+	}
+	work.Wait()
+}
