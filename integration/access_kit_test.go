@@ -50,11 +50,6 @@ func (s *guardedServer) turnTLSOn() {
 	s.do("CONFIG", "SET", "port", 0, "tls-port", s.Port(), "tls-replication", "yes")
 }
 
-func (s *guardedServer) turnTLSOff() {
-	s.t.Helper()
-	s.do("CONFIG", "SET", "tls-port", 0, "port", s.Port(), "tls-replication", "no")
-}
-
 // addTLSPort opens a second port, and returns its address.
 func (s *guardedServer) addTLSPort() string {
 	s.t.Helper()

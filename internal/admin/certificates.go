@@ -45,7 +45,8 @@ func diagnoseCertificates(all []Certificate, now time.Time) []finding {
 		return cmp.Or(b.Urgency-a.Urgency, a.End.Compare(b.End), cmp.Compare(a.Server, b.Server))
 	})
 	first := ending[0]
-	f := finding{Level: levelWarning, Kind: "certificate_ends", Action: "Replace its file: Ringmain needs no reload for that. "}
+	f := finding{Level: levelWarning, Kind: "certificate_ends", Action: "Replace its file, which needs no reload. " +
+		"In a generated set-up, renew it in the folder instead, and apply that. "}
 	if first.Urgency > 1 {
 		f.Level = levelCritical
 	}

@@ -207,7 +207,7 @@ func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
 	case s.Replication.CannotSave:
 		step = "It cannot rejoin before the primary saves again."
 	default:
-		step = "Once it works, Ringmain attaches it again by itself. If it stays dead, " + d.replicaReplacement(s, r.Address) + "."
+		step = "Start it if it has stopped: Ringmain attaches it again by itself. If it stays dead, " + d.replicaReplacement(s, r.Address) + "."
 	}
 	return joinSentences(text, r.History(), step, replicaRunbook(r.Condition))
 }

@@ -172,7 +172,7 @@ func (v *validator) accessWarnings(path string, p *Pool, d *decoder) {
 	p.eachAddress("", func(_, address string) { listed[NormalAddress(address)] = true })
 	p.eachAccess(path, func(at string, s *ServerAccess) {
 		v.authWarnings(at+".auth", &s.Auth, d)
-		if !listed[NormalAddress(s.Address)] {
+		if !listed[NormalAddress(s.Address)] && !p.Moves.KeepsData(s.Address) {
 			v.problem(at+".address", "%s is not in nodes: remove this entry once that server has left the pool, or else write its address as it is there", clip(s.Address))
 		}
 	})

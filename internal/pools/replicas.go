@@ -234,6 +234,9 @@ func (p *pool) replication() map[int]*api.Replication {
 	}
 	nodes := map[int]*api.Replication{}
 	for slot, s := range p.rerouter.Layout().Servers {
+		if s.Replicas == "" && cfg.MinCopies <= 1 && cfg.Moves.KeepsData(s.Address) { // it is about to leave, so it needs no replica
+			continue
+		}
 		if s.Weight > 0 || s.Replicas != "" { // also while a node joins or leaves
 			nodes[slot] = p.replicas.describe(s, p.checks.status(slot), cfg.ZoneOf)
 			nodes[slot].Configured = configured[s.Name]

@@ -140,12 +140,12 @@ func holdsLess(s, other Server) string {
 	if !s.Memory.isSmallerThan(other.Memory) {
 		return ""
 	}
-	than := "no limit"
+	than, cure := "no limit", "see that the keys fit, or set maxmemory as there"
 	if other.Memory.Limit > 0 {
-		than = mebibytes(other.Memory.Limit)
+		than, cure = mebibytes(other.Memory.Limit), "set maxmemory as there"
 	}
-	return fmt.Sprintf("has a maxmemory of %s, but %s has %s. So it is full sooner: set maxmemory as there.",
-		mebibytes(s.Memory.Limit), other.Address, than)
+	return fmt.Sprintf("has a maxmemory of %s, but %s has %s. So it is full sooner: %s.",
+		mebibytes(s.Memory.Limit), other.Address, than, cure)
 }
 
 func announcesLess(s, other Server) string {
