@@ -55,6 +55,8 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"production db4 --update production --tls", cli.ExitUsage, "one of these changes at a time"},
 		{"production --update production --tls", cli.ExitOK, "step 1 of 3"},
 		{"production --update production --rotate passwords", cli.ExitError, "another change is under way (tls)"},
+		{"production --update more --tls", cli.ExitOK, "step 1 of 3"},
+		{"production --update more --rotate certificates", cli.ExitOK, "Updated more."},
 		{"production --update production --back", cli.ExitOK, "as before the latest step"},
 		{"production --update production --rotate passwords", cli.ExitOK, "  ringmain generate production --update production --continue\n"},
 		{"production --update production --continue", cli.ExitOK, "step 2 of 2"},

@@ -204,7 +204,10 @@ func (y *firstYear) moveIn() {
 	if err := forgotten.Set(t.Context(), "late", "yes", 0).Err(); err != nil || forgotten.Close() != nil {
 		t.Fatal(err)
 	}
-	y.run(`while ssh db1 ringmain servers main | grep '^a .*old:6390'; do sleep 0.5; done; production/apply.sh`)
+	// The move begins by itself.
+	y.expect(`until ssh db1 ringmain status | tee -a said | grep 'db3:7003 .* primary' >/dev/null; do sleep 0.2; done
+grep 'Give node a a replica' said || true`, `^$`)
+	y.run(`production/apply.sh`)
 	y.follow("Leave the old server")
 	y.expect(`REDISCLI_AUTH=$REDIS_PASSWORD redis-cli -h db2 -p 6380 GET late`, `^yes\n$`)
 	y.expect(`for host in db1 db2 db3; do ssh $host grep -rl p@ss /var/lib/ringmain /var/lib/ringmain-server /var/log/units || true; done`, `^$`)

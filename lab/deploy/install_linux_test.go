@@ -54,9 +54,10 @@ ssh db1 'db1/install.sh || echo refused; umount -q /etc/enabled-units; rm -r db1
 		s.expect(stateOfMachines, unchanged)
 	}
 	for mistake, want := range map[string]string{
-		`echo mistake: 1 >>wrong/db3/config.yaml`: `db3 refuses its folder. Nothing has changed`,
-		`echo other >wrong/db3/password`:          `db1/password and db3/password differ`,
-		`echo loops: 7 >>wrong/db3/config.yaml`:   `db3 refuses the reload, so the pool keeps its earlier files`,
+		`echo mistake: 1 >>wrong/db3/config.yaml`:       `db3 refuses its folder. Nothing has changed`,
+		`echo other >wrong/db3/password`:                `db1/password and db3/password differ`,
+		`sed -i s/cache:/cahce:/ wrong/db2/config.yaml`: `differ in their pools`,
+		`echo loops: 7 >>wrong/db3/config.yaml`:         `db3 refuses the reload, so the pool keeps its earlier files`,
 	} {
 		s.expect(edited+mistake+"; wrong/apply.sh || echo refused", want+`.*\nrefused\n$`)
 		s.expect(stateOfMachines, unchanged)

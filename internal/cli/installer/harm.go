@@ -95,8 +95,8 @@ func (c *change) checkServersElsewhere(ctx context.Context) error {
 			}
 			client, err := connect(ctx, pool, own.Address, own.Address)
 			if err != nil {
-				return fmt.Errorf("this machine cannot use %s (%w): let it through that server's firewall. If the URL was wrong, "+
-					"and no machine is installed yet, delete the set-up's folder, and generate it again", own.Address, err)
+				return fmt.Errorf("this machine cannot use %s (%w). If its URL was wrong, and no machine is installed yet, delete the set-up's "+
+					"folder, and generate it again. If it does not answer, let this machine through its firewall", own.Address, err)
 			}
 			_ = client.Close()
 		}

@@ -16,7 +16,7 @@ var moveInSteps = []step{
 	{edit: (*Setup).awaitNodes, does: "The proxies serve the keys of the old server, which applications can still use directly.",
 		then: "Switch the applications to Ringmain, one by one."},
 	{edit: (*Setup).listNodes, does: "The keys move to the new servers, once no other client uses the old one. It keeps its copies.",
-		then: "See with ringmain status that the keys have moved."},
+		then: "If that names clients of the old server, switch or stop them, and run it again."},
 	{edit: (*Setup).forgetOldServer, does: "The files no longer name the old server. You can turn it off."},
 }
 

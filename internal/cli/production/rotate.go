@@ -10,7 +10,7 @@ import (
 
 // Rotate begins to replace secrets. Each name is that of a password's file, or one of passwords, token, certificates, authority and raft.
 func (s *Setup) Rotate(names []string) error {
-	if err := s.checkNoChange(); err != nil {
+	if err := s.checkNoChange(); err != nil && !slices.Equal(names, []string{"certificates"}) {
 		return err
 	}
 	passwords, err := s.passwordFiles()
@@ -52,6 +52,7 @@ func (s *Setup) Rotate(names []string) error {
 
 func (s *Setup) replaceToken() error {
 	s.put(tokenFile, newPassword())
+	s.Progress.Does = append(s.Progress.Does, "token is new, and the old one is no longer valid.")
 	return s.editConfigs(func(_ string, d *document) {
 		d.remove("admin.token_env")
 		d.set("admin.token_file", Installed+tokenFile)

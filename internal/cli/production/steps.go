@@ -70,7 +70,7 @@ func (s *Setup) Continue() error {
 
 // takeStep takes the step with an index in each of the changes that has one.
 func (s *Setup) takeStep(index int, changes ...string) error {
-	p := Progress{Step: index + 1}
+	p := Progress{Step: index + 1, Does: s.Progress.Does}
 	for _, change := range changes {
 		steps := stepsOf(change)
 		if p.Steps = max(p.Steps, len(steps)); index >= len(steps) {

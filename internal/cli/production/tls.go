@@ -1,9 +1,11 @@
 package production
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -41,11 +43,8 @@ func (s *Setup) HasTLS() bool { return s.first().has(serverTLSFile) }
 // UseTLS begins to turn TLS on, with the operator's certificates in dir, or with a new authority if dir is "". If TLS is on already, it
 // changes to the certificates in dir.
 func (s *Setup) UseTLS(dir string) error {
-	if err := s.checkNoChange(); err != nil {
-		return err
-	}
 	if s.HasTLS() && dir == "" {
-		return errors.New("TLS is on already: for new certificates, use --rotate certificates")
+		return cmp.Or(s.checkNoChange(), errors.New("TLS is on already: for new certificates, use --rotate certificates"))
 	}
 	c, err := newCertificates(s.Hosts, dir)
 	if err != nil {
@@ -53,6 +52,9 @@ func (s *Setup) UseTLS(dir string) error {
 	}
 	if s.HasTLS() && c[authorityCertificate] == bundle(s.first()[authorityCertificate]) {
 		return s.certify(s.Hosts, dir)
+	}
+	if err := s.checkNoChange(); err != nil {
+		return err
 	}
 	s.prepare(c)
 	if s.HasTLS() {
@@ -81,6 +83,8 @@ func (s *Setup) certify(hosts []string, dir string) error {
 	switch {
 	case !s.HasTLS():
 		err = errNoTLS
+	case slices.Contains(strings.Fields(s.top[changeFile].text), changeAuthority): // during other changes, a renewal need not wait
+		err = s.checkNoChange()
 	case dir != "":
 		c, err = readCertificates(hosts, dir)
 	case !s.top.has(authorityKey):

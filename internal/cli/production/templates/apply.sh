@@ -82,6 +82,14 @@ for file in "$model"/*password "$model/step" "$model/ca.crt"; do
   done
 done
 
+# pools_of HOST: prints the section pools, without comments, spaces and quotes.
+pools_of() { sed -n '/^pools:/,/^[a-z]/{/^ /p;}' "$1/config.yaml" | sed 's/ #.*//' | tr -d " \r\"'" | grep . | sort; }
+for host in $members $followers; do
+  if [ -z "$force" ] && [ -d "$host" ] && [ -d "$model" ] && [ "$(pools_of "$model")" != "$(pools_of "$host")" ]; then
+    fail "$model/config.yaml and $host/config.yaml differ in their pools: make the same edit for all machines, or add --force. Nothing has changed."
+  fi
+done
+
 for host in $hosts; do
   echo "== $host: check"
   [ -d "$host" ] || fail "the folder $host is missing: put it back, or name the other hosts. Nothing has changed."
@@ -121,7 +129,7 @@ for host in $hosts; do
   if is_among "$host" "$members" && on "$host" "sudo ringmain status --json | grep -q '\"reload_refused\"'"; then
     take_back "$host refuses the reload"
   fi
-  fail "the files are installed, but the change is not complete on $host. Correct the cause, and run this again."
+  fail "the files are installed, but the change is not complete on $host. Correct the cause, and run this again. If the advice above is --force, add that to this command."
 done
 
 for host in $hosts; do
