@@ -36,6 +36,9 @@ func (a *App) Preview() (any, error) {
 	} else {
 		costs.Others = append(costs.Others, warnings...)
 	}
+	if err := a.cfg().CheckImplicitNames(next); err != nil {
+		p.Refused = append(p.Refused, err.Error())
+	}
 	p.AddCosts(costs, a.keysArePublic())
 	found, unchecked := a.peers.MixedKeys()
 	p.MixedKeys, p.Unchecked = keyUses(found), keyUses(unchecked)

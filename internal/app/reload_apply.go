@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -50,7 +51,11 @@ func (a *App) prepare(ctx context.Context, next *config.Config, changes []config
 	// The check continues even if the operator who has requested the reload no longer waits. The check only ends early if
 	// Ringmain stops.
 	costs := a.costs(next)
-	if p.pools, p.costs, err = a.pools.Review(a.reloading.checking, costs, force); err != nil {
+	p.pools, p.costs, err = a.pools.Review(a.reloading.checking, costs, force)
+	if refusal := a.cfg().CheckImplicitNames(next); refusal != nil && !force {
+		err = errors.Join(err, refusal)
+	}
+	if err != nil {
 		api.TellCosts(ctx, p.costs) // --force would accept these, too
 		return nil, err
 	}

@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -38,17 +40,65 @@ func (c *Config) originalPool(byPool map[string]int) string {
 			served = append(served, c.poolOfListener(l))
 		}
 	}
-	for _, pool := range []string{c.PoolFor(""), usualPoolName} {
-		if slices.Contains(served, pool) {
+	if len(served) == 0 || slices.Contains(served, c.PoolFor("")) {
+		return c.PoolFor("")
+	}
+	keepsKeys := func(pool string) bool { return c.Pools[pool] != nil && !c.Pools[pool].Reroutes() }
+	first := served[0]
+	if keepsKeys(first) || slices.Index(c.PoolOrder, first) == 0 && !keepsKeys(usualPoolName) {
+		return first
+	}
+	for _, pool := range served {
+		if has(byPool, pool) && keepsKeys(pool) {
 			return pool
 		}
 	}
-	for _, pool := range c.PoolOrder { // a cache, or a pool with names of its own, needs the first listener, too
-		if p := c.Pools[pool]; slices.Index(served, pool) == 0 || has(byPool, pool) && p != nil && !p.Reroutes() {
-			return pool
+	return first
+}
+
+// guessedNameWarning warns if mymaster stands for a pool although the file gives reasons for another one.
+func (v *validator) guessedNameWarning(c *Config) {
+	i, found := c.SentinelNames()[usualMasterName]
+	if !found || has(c.chosenNames(), usualMasterName) {
+		return
+	}
+	pool, byPool := c.poolOfListener(c.Listeners[i]), c.listenersByPool()
+	if pool == c.PoolFor("") || c.Pools[pool] == nil {
+		return
+	}
+	for place, other := range c.PoolOrder {
+		k, isServed := byPool[other]
+		if !isServed || other == pool || c.Pools[other] == nil {
+			continue
+		}
+		isEarlier := k < i || place < slices.Index(c.PoolOrder, pool)
+		if isEarlier || other == usualPoolName || c.Pools[pool].Reroutes() && !c.Pools[other].Reroutes() {
+			v.problem(fmt.Sprintf("listeners[%d]", i), "the Sentinel name %s stands for pool %s, but its clients may expect pool %s: "+
+				"list it in sentinel_names of the right listener, with the name of that pool", usualMasterName, clip(pool), clip(other))
+			return
 		}
 	}
-	return ""
+}
+
+// CheckImplicitNames returns an error if next gives a Sentinel name to a listener of another pool without saying so, while it still
+// serves the pool that the name stands for in c.
+func (c *Config) CheckImplicitNames(next *Config) error {
+	before, after := c.SentinelNames(), next.SentinelNames()
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		i, stays := after[name]
+		if !stays {
+			continue
+		}
+		was, is := c.Listeners[before[name]], next.Listeners[i]
+		from, to := c.poolOfListener(was), next.poolOfListener(is)
+		isMeant := slices.Contains(is.SentinelNames, name) || SameAddress(was.Address, is.Address)
+		servesFormer := func(l Listener) bool { return l.canBeNamed() && next.poolOfListener(l) == from }
+		if from != to && !isMeant && slices.ContainsFunc(next.Listeners, servesFormer) {
+			return fmt.Errorf("the Sentinel name %s would lead to the data of pool %s instead of %s: list it in sentinel_names of the "+
+				"right listener, with the name of that pool. To make the change nevertheless, run ringmain reload --force", name, to, from)
+		}
+	}
+	return nil
 }
 
 // listenersByPool returns the index of the best listener without sentinel_names for each pool that has one.

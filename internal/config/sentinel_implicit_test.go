@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -34,5 +35,39 @@ func TestMymasterDoesNotPassToAnotherPoolWhenItsListenerSetsNames(t *testing.T) 
 	c := mustParse(t, "listeners: ["+aSentinel+", {address: '127.0.0.1:1', pool: jobs, sentinel_names: [a]}, {address: '127.0.0.1:2', pool: cache}"+jobsAndCache)
 	if got := fmt.Sprint(c.SentinelNames()); got != "map[a:1 cache:2]" {
 		t.Errorf("the names are %s", got)
+	}
+}
+
+// withTwoPools returns a configuration with a listener for the pool shop and then one for another pool. pools has their order.
+func withTwoPools(t *testing.T, other string, pools ...any) *Config {
+	return mustParse(t, "listeners: ["+aSentinel+", {address: '127.0.0.1:1', pool: shop}, {address: '127.0.0.1:2', pool: "+other+"}]\n"+
+		fmt.Sprintf("pools: {%s: {nodes: ['h:1']}, %s: {nodes: ['h:2']}}", pools...))
+}
+
+func TestMymasterStaysWithTheFirstListenerAndWarnsOfDoubt(t *testing.T) {
+	for c, warns := range map[*Config]bool{
+		withTwoPools(t, "cache", "cache", "shop"): true,
+		withTwoPools(t, "main", "shop", "main"):   true,
+		withTwoPools(t, "cache", "shop", "cache"): false,
+	} {
+		if c.SentinelNames()["mymaster"] != 1 || strings.Contains(fmt.Sprint(c.Warnings), "mymaster") != warns {
+			t.Errorf("%v: the names are %v, with the warnings %v", c.PoolOrder, c.SentinelNames(), c.Warnings)
+		}
+	}
+}
+
+func TestImplicitNameMustNotPassToAnotherPool(t *testing.T) {
+	before, next := withTwoPools(t, "jobs", "shop", "jobs"), withTwoPools(t, "jobs", "shop", "jobs")
+	next.Listeners[1], next.Listeners[2] = next.Listeners[2], next.Listeners[1]
+	if err := before.CheckImplicitNames(next); !strings.Contains(fmt.Sprint(err), "pool jobs instead of shop") {
+		t.Errorf("with another order: %v", err)
+	}
+	next.Listeners[1].SentinelNames = []string{"mymaster"}
+	if err := before.CheckImplicitNames(next); err != nil {
+		t.Errorf("with sentinel_names: %v", err)
+	}
+	next.Listeners[1].SentinelNames, next.Listeners = nil, next.Listeners[:2]
+	if err := before.CheckImplicitNames(next); err != nil {
+		t.Errorf("without the former pool: %v", err)
 	}
 }

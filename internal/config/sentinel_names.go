@@ -125,6 +125,7 @@ func (v *validator) sentinelListener(path string, l *Listener) {
 // sentinelWarnings warns if clients on other machines would be sent to a loopback address, or none to a replica.
 func (v *validator) sentinelWarnings(c *Config) {
 	v.replicaWarnings(c)
+	v.guessedNameWarning(c)
 	if !slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.IsSentinel() && !l.isLocal() }) {
 		return
 	}
