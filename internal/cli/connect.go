@@ -44,7 +44,10 @@ func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error)
 		return nil, err
 	}
 	if fileErr != nil {
-		section = installedAddresses(section, fileErr)
+		var err error
+		if section, err = installedAddresses(section, fileErr); err != nil {
+			return nil, err
+		}
 	}
 	if section.Address == "" {
 		return nil, fmt.Errorf("%s has no admin.address, which this command needs: set it, then send SIGHUP to Ringmain", file)
@@ -52,6 +55,9 @@ func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error)
 	at, err := reachable(file, section.Address, "give admin.address a port, then send SIGHUP to Ringmain")
 	if err != nil {
 		return nil, err
+	}
+	if fileErr != nil && withToken {
+		fmt.Fprintf(flags.stderr, "warning: this command goes to the Ringmain at %s, but the installed file cannot be used: %v\n", at, fileErr)
 	}
 	o := &operator{address: at, flags: flags, fileErr: fileErr, tokenErr: tokenErr}
 	if withToken {

@@ -62,8 +62,9 @@ func probeAddress(source *Source) (string, error) {
 	file := source.String()
 	admin, _, err := source.admin()
 	if err != nil && source.isInstalled {
-		admin = installedAddresses(admin, err)
-	} else if err != nil {
+		admin, err = installedAddresses(admin, err)
+	}
+	if err != nil {
 		return "", err
 	}
 	at := admin.ProbeAddress

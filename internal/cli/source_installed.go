@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -52,13 +54,33 @@ func (s *Source) findInstalled(set []string) {
 }
 
 // installedAddresses returns where to look for the service if its file has the error err, or cannot be read. read is what is known of
-// the section. Most commands need nothing else, and they must work while the file is being edited.
-func installedAddresses(read *config.Admin, err error) *config.Admin {
+// the section. Most commands need nothing else, and they must work while the file is being edited. It returns err if the file has an
+// address that cannot be used, because the default one may belong to another Ringmain.
+func installedAddresses(read *config.Admin, err error) (*config.Admin, error) {
 	problems, _ := errors.AsType[config.Problems](err)
-	if len(problems) == 0 || slices.ContainsFunc(problems, func(p config.Problem) bool { return !strings.HasPrefix(p.Path, "admin.token") }) {
-		return &config.Default().Admin
+	if len(problems) > 0 && !slices.ContainsFunc(problems, func(p config.Problem) bool { return !strings.HasPrefix(p.Path, "admin.token") }) {
+		return &config.Admin{Address: read.Address, ProbeAddress: read.ProbeAddress}, nil
 	}
-	return &config.Admin{Address: read.Address, ProbeAddress: read.ProbeAddress}
+	text, _ := config.ReadFile(installedPath()) // a file that cannot be read names no address
+	address, found := evidentAdminAddress(string(text))
+	if !found {
+		return &config.Default().Admin, nil
+	}
+	if _, _, invalid := net.SplitHostPort(address); invalid != nil || strings.Contains(address, "$") {
+		return nil, err
+	}
+	return &config.Admin{Address: address}, nil
+}
+
+// evidentAdminAddress finds admin.address in a text that need not be valid YAML.
+func evidentAdminAddress(text string) (address string, found bool) {
+	text = regexp.MustCompile(`(?m)(^|[ \t])#.*`).ReplaceAllString(text, "")
+	section := regexp.MustCompile(`(?m)^["']?admin\b.*(\n([ \t\r].*|address:.*)?)*`).FindString(text)
+	match := regexp.MustCompile(`\baddress\b["']?:?\s*["']?([^\s"',}]*)`).FindStringSubmatch(section)
+	if match == nil {
+		return "", false
+	}
+	return match[1], true
 }
 
 // needsSudo reports whether a command with a configuration has failed because its user may not open a file. It goes by the text, which

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"ringmain/internal/config"
 )
 
 // moveToInstalled makes the config.yaml of the current folder the installed file, and changes to an empty folder. It returns the former.
@@ -102,4 +104,22 @@ func TestUnreadableFilesAskForSudo(t *testing.T) {
 	expectPrinted(t, ExitError, "run it with sudo", "check")
 	forbid(".")
 	expectPrinted(t, ExitError, "run it with sudo", "status")
+}
+
+func TestBrokenInstalledFileDoesNotSilentlySelectTheDefaultAddress(t *testing.T) {
+	for text, want := range map[string]string{
+		"admin: {address: '127.0.0.1:1', tokn: x}":                                         "127.0.0.1:1",
+		"pools: [\nadmin:\n# address: h:2\n\n  probe_address: h:3\n  address: 127.0.0.1:1": "127.0.0.1:1",
+		"admin: {address: '${ONLY_THE_SERVICE_HAS_THIS}:1'}":                               "",
+		"admin: {}\nlisteners: [{address: 'h:2'":                                           config.Default().Admin.Address,
+	} {
+		call(t, text, "check", "--offline")
+		moveToInstalled(t)
+		var stderr strings.Builder
+		flags := NewFlags(Command{}, io.Discard, &stderr)
+		o, err := newOperator(flags, &Source{file: config.File{Path: installedPath()}, isInstalled: true})
+		if (err != nil) != (want == "") || err == nil && (o.address != want || !strings.Contains(stderr.String(), want)) {
+			t.Errorf("%q: %+v, %v, and the warning %q", text, o, err, &stderr)
+		}
+	}
 }
