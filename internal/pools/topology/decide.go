@@ -32,6 +32,7 @@ type situation struct {
 	// For an arrival: marked, hasData and refugeKeys are as in findings.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
+	keptData                    bool  // it has left a pool with its keys, and no operator has asked for them
 	// For an arrival or a comeback: otherPool is zero, or names the pool that the server belongs to. adoptable is set if an
 	// operator may take it.
 	otherPool state.Condition
@@ -52,7 +53,6 @@ type situation struct {
 
 	// For an arrival in a durable pool:
 	exposes      bool   // see standing
-	keptData     bool   // it has left a pool with its keys, and no operator has asked for them
 	otherRecord  bool   // see contradicts
 	onlyRecorded bool   // neither the file nor an earlier Controller names the server, but a record, which may be old
 	markerName   string // the name that the marker has for its own server

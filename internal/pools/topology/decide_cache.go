@@ -39,6 +39,12 @@ var cacheTable = table{
 
 	otherPoolsServer,
 	{
+		on: arrival, name: "has left with its data",
+		when:  func(s situation) bool { return s.keptData && s.adopted == notAdopted },
+		do:    awaitOperator,
+		waits: doubting(state.LeftWithData),
+	},
+	{
 		on: arrival, name: "adopted with foreign keys in the refuge",
 		when:  func(s situation) bool { return s.adopted == adoptData && !s.marked && s.refugeKeys },
 		do:    awaitOperator,

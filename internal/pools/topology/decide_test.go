@@ -62,6 +62,7 @@ func TestEachRowForCaches(t *testing.T) {
 			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
 				awaitOperator, "foreign keys in database 15"},
 			{"current", situation{marked: true, hasData: true, refugeKeys: true, known: true}, use, ""},
+			{"has left with its data", situation{keptData: true, hasData: true, neverRerouted: true}, awaitOperator, "has missed all later writes"},
 			{"blank", situation{doubt: doubt, known: true}, use, ""},
 			{"adopted empty", situation{doubt: doubt, hasData: true, adopted: adoptEmpty}, emptyAdopted, "adopt --empty"},
 			{"adopted after a flush", situation{doubt: doubt, hasData: true, adopted: adoptData, recordLost: flushedByClient},

@@ -130,7 +130,7 @@ func CheckKeepData(from, to state.Layout, named []string) error {
 func refuseUnknownAddress(address string, emptied state.Listed, to state.Layout) error {
 	remedy := "Correct that address, or remove it"
 	if state.HasAddress(to.Servers, address) {
-		remedy = "If this file is from before that server has left, its values are outdated: list the present servers. " +
+		remedy = "If the keys of that server have moved already, its values are outdated, and so is this file: list the present servers. " +
 			"To move back, delete its keys with FLUSHALL there, and remove it from moves.keep_data"
 	}
 	return state.Refused(fmt.Sprintf("the server at %s would be emptied, while moves.keep_data names %s, which the pool does not use. %s",

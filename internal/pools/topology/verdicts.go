@@ -46,6 +46,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.sameProcess = g.runID == s.runID
 	at.recordLost = s.recordLost
 	at.keys = g.keys
+	at.keptData = g.retired && g.hasKeptData() && (c.started || !c.startup.operatorDecides)
 	if g.foreign {
 		at.otherPool = foreignCondition(g.record)
 		at.adoptable = c.mayAdoptForeign(g)
@@ -61,7 +62,6 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.exposes = c.standingOf(i, g).exposes
 	at.otherRecord = g.marked && c.contradicts(&g.marker)
 	at.onlyRecorded = c.set.Previous == nil && !state.HasAddress(c.set.Servers, s.Address) && !state.HasAddress(c.file, s.Address)
-	at.keptData = g.retired && g.hasKeptData() && (c.started || !c.startup.operatorDecides)
 	at.markerName = self.Name
 	at.otherName = self.Name != s.Name
 	at.otherAddress = !self.Has(s.Address)
