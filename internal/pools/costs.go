@@ -110,6 +110,7 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 	costs := cost.Of(change)
 	if change.Copies && isDurable(next) && next.IsManaged() {
 		costs = append(costs, p.leavingCosts(next, rerouting.LayoutOf(next), change.Stays)...)
+		p.showAcceptedClients(ctx, costs, rerouting.LayoutOf(next))
 	}
 	if waits(costs, api.CostParted) && p.hasConsent(ctx, rerouting.LayoutOf(c.written.Pools[p.name])) {
 		costs = confirmed(costs, api.CostParted)
@@ -206,6 +207,7 @@ func (all *Pools) reviewForced(ctx context.Context, costs *Costs) (c *Change, to
 	for name, p := range inOrder(c.from.pools) {
 		if next := costs.next.Pools[name]; c.isMovable(name) {
 			p.acceptDirectClients(ctx, next, rerouting.LayoutOf(next))
+			p.showAcceptedClients(ctx, costs.Others, rerouting.LayoutOf(next))
 		}
 	}
 	for _, one := range costs.All() {

@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -13,20 +14,19 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
 
 // This file finds the applications that still use a server which is about to leave with its data. CLIENT LIST shows those that stay
-// connected. The server's statistics show whether others connect for a moment, and MONITOR then tells them from health checks.
+// connected. MONITOR shows those that connect for a moment, or whose latest command is a PING.
 
 const (
 	// watchTime is for how long a server must be without direct clients. Once one has connected for a moment, it is longWatchTime, so
 	// that repeated searches do not fall between two of its visits.
 	watchTime, longWatchTime = 3 * time.Second, 10 * time.Second
-	// listenTime is the least time for which MONITOR must show no application.
-	listenTime = 5 * time.Second
 	// watchInterval is the pause between two looks.
 	watchInterval = time.Second
 )
@@ -35,6 +35,8 @@ const (
 type clientMemory struct {
 	mu      sync.Mutex // never held while a server is asked
 	servers map[string]seenClients
+	// notes has the time of each recent noteOnClients, because servers can refuse or lose notes.
+	notes map[cost.Note]time.Time
 }
 
 // seenClients is the clientMemory of one server.
@@ -61,7 +63,7 @@ func (m *clientMemory) set(address string, seen seenClients) {
 
 // FindClients implements rerouting.Pool.
 func (h host) FindClients(ctx context.Context, addresses []string, to state.Layout) (clause string, accepted bool) {
-	if h.hasConsent(ctx, to) {
+	if h.acceptsClients(ctx, to) {
 		return "", true
 	}
 	found := make([]string, len(addresses))
@@ -78,8 +80,11 @@ func (h host) FindClients(ctx context.Context, addresses []string, to state.Layo
 		h.directClients.set(w.address, w.seenClients)
 	})
 	found = slices.DeleteFunc(found, func(text string) bool { return text == "" })
-	if len(found) > 0 && h.hasConsent(ctx, to) { // it was given meanwhile
+	if len(found) > 0 && h.acceptsClients(ctx, to) { // it was given meanwhile
 		return "", true
+	}
+	if len(found) > 0 && ctx.Err() == nil {
+		h.noteOnClients(ctx, cost.ClientsAwaited(h.name, state.Fingerprint(to)))
 	}
 	return strings.Join(found, ", and "), false
 }
@@ -93,70 +98,43 @@ type clientWatch struct {
 
 // run returns a clause about the first clients that it finds, or "" if there were none for some seconds.
 func (w *clientWatch) run(ctx context.Context, client *redis.Client) (string, error) {
-	world, length := w.access.World, watchTime
-	if w.hadVisits {
-		length = longWatchTime
+	if _, found, err := w.look(ctx, client); found != "" || err != nil {
+		return found, err
 	}
-	var first int64
-	for look, end := 0, world.Clock()+length; ; look++ {
-		list, err := client.ClientList(ctx).Result()
-		if err != nil {
-			return "", fmt.Errorf("the account of Ringmain needs CLIENT LIST: %w", err)
-		}
-		if w.connected = coordination.DirectClientsIn(list, w.connected); len(w.connected) > 0 {
-			return w.describe(describeClients(w.connected)), nil
-		}
-		info, err := client.Info(ctx, "all").Result()
-		if err != nil {
-			return "", err
-		}
-		visits := countVisits(serverinfo.Info(info), list)
-		if look == 0 {
-			first = visits
-		}
-		isOver := world.Clock() >= end
-		if visits-first > 1 || visits > first && isOver { // a single one can be Ringmain's own, in its handshake
-			return w.identifyVisitors(ctx, client, visits-first, max(end-world.Clock(), listenTime))
-		}
-		if isOver {
-			return "", nil
-		}
-		if world.Wait(ctx, world.Clock()+watchInterval, nil); ctx.Err() != nil {
-			return "", ctx.Err()
-		}
+	address, err := overhear(ctx, w.access, w.address, client, w.length())
+	if err != nil {
+		return w.runWithoutMonitor(ctx, client)
 	}
-}
-
-// countVisits returns a number that grows with each connection that has ended without a name. Ringmain names all of its own. It is 0
-// if the server has no such statistics.
-func countVisits(info serverinfo.Info, clientList string) int64 {
-	all, named := info.Number("total_connections_received"), info.Calls("client|setname")
-	if all == 0 || named == 0 {
-		return 0
-	}
-	visits := all - named
-	for c := range serverinfo.Clients(clientList) {
-		if c.Name == "" {
-			visits--
-		}
-	}
-	return visits
-}
-
-// identifyVisitors is run for a server that has had some short connections. It listens for at most a time.
-func (w *clientWatch) identifyVisitors(ctx context.Context, client *redis.Client, visits int64, limit time.Duration) (string, error) {
-	address, err := overhear(ctx, w.access, w.address, client, limit)
-	switch {
-	case err == nil && address == "":
-		return "", nil
-	case err == nil:
-		w.hadVisits = true
-		return w.describe("short connections from " + clientHost(address)), nil
-	case visits < 2 && !w.hadVisits:
-		return "", ctx.Err()
+	list, found, err := w.look(ctx, client)
+	if address == "" {
+		return found, err
 	}
 	w.hadVisits = true
-	return w.describe("short connections, which may also be health checks: without MONITOR, the server does not tell"), nil
+	if i := slices.IndexFunc(list, func(c serverinfo.Client) bool { return c.Address == address }); i >= 0 && found == "" {
+		w.connected = list[i : i+1]
+		found = w.describe(describeClients(w.connected))
+	}
+	return cmp.Or(found, w.describe("short connections from "+clientHost(address))), nil
+}
+
+// length returns for how long the server must be without direct clients.
+func (w *clientWatch) length() time.Duration {
+	if w.hadVisits {
+		return longWatchTime
+	}
+	return watchTime
+}
+
+// look returns all connections of the server, and a clause about those of applications, or "".
+func (w *clientWatch) look(ctx context.Context, client *redis.Client) (all []serverinfo.Client, found string, _ error) {
+	list, err := client.ClientList(ctx).Result()
+	if err != nil {
+		return nil, "", fmt.Errorf("the account of Ringmain needs CLIENT LIST: %w", err)
+	}
+	if w.connected = coordination.DirectClientsIn(list, w.connected); len(w.connected) > 0 {
+		found = w.describe(describeClients(w.connected))
+	}
+	return slices.Collect(serverinfo.Clients(list)), found, nil
 }
 
 func (w *clientWatch) describe(who string) string {

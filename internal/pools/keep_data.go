@@ -83,7 +83,7 @@ func (p *pool) leavingCosts(next *config.Pool, to state.Layout, stays func(addre
 		case slices.ContainsFunc(to.WithKeys(), s.Overlaps), !p.isUp(s.Name), stays(s.Address):
 			continue
 		case slices.ContainsFunc(kept, s.Overlaps):
-			text += "keeps its data, which gets no later writes. The move waits while other clients use that server."
+			text += "keeps its data, which gets no later writes. " + waitsForClients
 		case next.BySentinel():
 			text += "is emptied when its keys have moved."
 		default:
@@ -92,13 +92,6 @@ func (p *pool) leavingCosts(next *config.Pool, to state.Layout, stays func(addre
 		costs = append(costs, api.Cost{Pool: p.name, Kind: api.CostLeaves, Text: text})
 	}
 	return costs
-}
-
-// acceptDirectClients records an operator's --force for the change to a layout, if that would wait for direct clients.
-func (p *pool) acceptDirectClients(ctx context.Context, next *config.Pool, to state.Layout) {
-	if len(p.leavingWithData(next, to)) > 0 {
-		p.giveConsent(ctx, to)
-	}
 }
 
 // clientsPatience is for how long a reload waits at a switch that waits for direct clients. They may have gone a moment ago.
@@ -117,7 +110,7 @@ func (p *pool) settleUnlessAwaited(ctx context.Context, force bool) error {
 	for since := world.Clock(); !world.Wait(context.Background(), world.Clock()+clientsPatience/10, settled); {
 		if s := p.move(); !s.Active() || s.Condition.Code != state.AwaitsClients {
 			since = world.Clock()
-		} else if world.Clock()-since > clientsPatience && !force {
+		} else if world.Clock()-since > clientsPatience && !p.acceptsClients(ctx, rerouting.LayoutOf(p.file())) {
 			cancel()
 			world.Wait(context.Background(), pace.Never, settled)
 			return errors.New(s.Note)

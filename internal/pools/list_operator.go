@@ -115,10 +115,12 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 		api.TellCosts(ctx, slices.Delete(costs, refusing, refusing+1))
 		return nil, api.Refused("%s", refusal)
 	}
-	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
 	if servers, _, _, err := next.Apply(f.List()); err == nil && change.Force {
-		p.acceptDirectClients(ctx, p.Config(), state.Layout{Hashing: f.Layout().Hashing, Servers: servers})
+		to := state.Layout{Hashing: f.Layout().Hashing, Servers: servers}
+		p.acceptDirectClients(ctx, p.Config(), to)
+		p.showAcceptedClients(ctx, costs, to)
 	}
+	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
 	next.Stopped = change.Force && f.IsOut(next.Name)
 	return moves, c.ChangeList(ctx, next)
 }

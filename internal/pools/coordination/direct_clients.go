@@ -54,6 +54,11 @@ func DirectClientsIn(clientList string, earlier []serverinfo.Client) (found []se
 	return found
 }
 
+// MayHideUse reports whether the latest command of a connection is one with which applications test it between their other commands.
+func MayHideUse(c serverinfo.Client) bool {
+	return !IsInfrastructure(c) && slices.Contains([]string{"ping", "echo"}, strings.ToLower(c.Command))
+}
+
 func isOpening(c serverinfo.Client) bool {
 	return slices.Contains(openingCommands, strings.ToLower(c.Command))
 }

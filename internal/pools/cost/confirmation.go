@@ -31,10 +31,20 @@ func Confirmation(pool string, n int, layout string) []Note {
 	return []Note{confirmationFor(pool, n, layout), confirmationGiven(pool, n), Confirmed(pool, layout)}
 }
 
+// ClientsAwaited says that the change to a layout has waited for direct clients, and has named them.
+func ClientsAwaited(pool, layout string) Note {
+	return Note(fmt.Sprintf("pool %q: layout %s waits for clients", pool, layout))
+}
+
+// ClientsAccepted says that the confirmation of a layout has followed ClientsAwaited, and so includes these clients.
+func ClientsAccepted(pool, layout string) Note {
+	return Note(fmt.Sprintf("pool %q: layout %s may leave clients behind", pool, layout))
+}
+
 // ConfirmationNotes returns all notes that the first n confirmations of a pool can have left about some layouts.
 func ConfirmationNotes(pool string, n int, layouts ...string) (notes []Note) {
 	for _, layout := range layouts {
-		notes = append(notes, Confirmed(pool, layout))
+		notes = append(notes, Confirmed(pool, layout), ClientsAwaited(pool, layout), ClientsAccepted(pool, layout))
 	}
 	for k := 1; k <= n; k++ {
 		notes = append(notes, confirmationGiven(pool, k), ConfirmationEnded(pool, k))

@@ -1,0 +1,72 @@
+package pools
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/state"
+)
+
+// --force has many reasons. So a consent only includes direct clients if it is given after its change has waited for them.
+
+// The last sentence of the cost of a server that leaves with its data.
+const (
+	waitsForClients = "The move waits while other clients use that server."
+	leavesClients   = "Because of --force, the move does not wait for other clients of that server, and leaves their later writes behind."
+)
+
+// acceptDirectClients records an operator's --force for the change to a layout, if that has waited for direct clients.
+func (p *pool) acceptDirectClients(ctx context.Context, next *config.Pool, to state.Layout) {
+	layout := state.Fingerprint(to)
+	if len(p.leavingWithData(next, to)) > 0 && p.hasNoteOnClients(ctx, cost.ClientsAwaited(p.name, layout)) {
+		p.noteOnClients(ctx, cost.ClientsAccepted(p.name, layout))
+		p.giveConsent(ctx, to)
+	}
+}
+
+// acceptsClients reports whether the change to a layout may leave direct clients behind.
+func (p *pool) acceptsClients(ctx context.Context, to state.Layout) bool {
+	return p.hasConsent(ctx, to) && p.hasNoteOnClients(ctx, cost.ClientsAccepted(p.name, state.Fingerprint(to)))
+}
+
+// showAcceptedClients corrects the costs of the change to a layout in place, if it no longer waits for direct clients.
+func (p *pool) showAcceptedClients(ctx context.Context, costs []api.Cost, to state.Layout) {
+	for i, c := range costs {
+		if text, found := strings.CutSuffix(c.Text, waitsForClients); found && c.Pool == p.name && p.acceptsClients(ctx, to) {
+			costs[i].Text = text + leavesClients
+		}
+	}
+}
+
+// noteOnClients leaves a note in this process and on the servers in use.
+func (p *pool) noteOnClients(ctx context.Context, note cost.Note) {
+	m, now := &p.directClients, p.all.world.Now()
+	m.mu.Lock()
+	if m.notes == nil {
+		m.notes = map[cost.Note]time.Time{}
+	}
+	maps.DeleteFunc(m.notes, func(_ cost.Note, at time.Time) bool { return now.Sub(at) >= cost.Recent })
+	m.notes[note] = now
+	m.mu.Unlock()
+	if err := note.Write(ctx, p.access.Load(), p.addressesInUse(), now); err != nil {
+		p.log.Debug("only this proxy has a note on direct clients", "cause", err)
+	}
+}
+
+// hasNoteOnClients reports whether any process has recently called noteOnClients.
+func (p *pool) hasNoteOnClients(ctx context.Context, note cost.Note) bool {
+	m, now := &p.directClients, p.all.world.Now()
+	m.mu.Lock()
+	at, found := m.notes[note]
+	m.mu.Unlock()
+	if found && now.Sub(at) < cost.Recent {
+		return true
+	}
+	found, _ = note.Read(ctx, p.access.Load(), p.addressesInUse(), now, cost.RecentDays) // after an error, the move goes on waiting
+	return found
+}
