@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
@@ -63,7 +64,7 @@ type Pools struct {
 	world       World
 	passwords   *credentials.Passwords
 	incarnation string
-	member      string // the name of this proxy in a fleet
+	member      coordination.Naming // the name of this proxy in a fleet
 	release     string
 	background  func(func(context.Context) error)
 	log         *slog.Logger
@@ -97,7 +98,7 @@ type version struct {
 // method Start completes. Close must be called even after an error.
 func New(set Settings) (*Pools, error) {
 	all := &Pools{world: set.World, passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
-	all.member = cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation))
+	all.member = fleet.NamingOf(set.Config, cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation)))
 	all.release = set.Release
 	all.clients = set.Clients
 	all.sidecar, all.files = set.Sidecar, set.Files

@@ -31,9 +31,9 @@ const (
 // files is a member's access to coordination.Files. It has a register of its own, because members of cd8b19c4 drop unknown fields
 // from the others.
 type files struct {
-	register store.Register // nil if this proxy only follows
-	member   string         // see MemberName
-	began    state.Layout   // that of its file at the start
+	register store.Register      // nil if this proxy only follows
+	member   coordination.Naming // only changeFiles uses it
+	began    state.Layout        // that of its file at the start
 
 	free    chan struct{}                      // has an element unless changeFiles is running
 	known   atomic.Pointer[string]             // the latest text of the register; it replaces one that the store has lost
@@ -56,6 +56,14 @@ func MemberName(cfg *config.Config, incarnation string) string {
 		return host + "/" + incarnation[:min(8, len(incarnation))]
 	}
 	return host + "/" + listeners[0].Address
+}
+
+// NamingOf returns the names of a member whose usual name is from MemberName.
+func NamingOf(cfg *config.Config, usual string) coordination.Naming {
+	if t := &cfg.Topology; t.InRaft() && t.Raft.Address != "" {
+		return coordination.Naming{Usual: usual, Distinct: usual + "@" + t.Raft.Address}
+	}
+	return coordination.Naming{Usual: usual}
 }
 
 // liveAt returns the incarnations of the live members, or nil if the store has not answered lately.
@@ -102,9 +110,10 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.
 		cfg := f.file()
 		file := rerouting.LayoutOf(cfg)
 		if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
-			record.Enter(f.incarnation, f.files.member, f.files.began)
+			record.Enter(f.incarnation, f.files.member.NameIn(record), f.files.began)
 		}
 		f.enterFile(record, cfg)
+		f.files.member.Review(record, f.incarnation, f.files.liveAt(f.world.Clock()), f.world.Clock())
 		edit(record, file)
 		if encodeFiles(record) != text {
 			record.Version++

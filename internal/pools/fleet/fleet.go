@@ -98,8 +98,8 @@ type Fleet struct {
 const maxHold = 5 * time.Second
 
 // New prepares the fleet of a pool. The fleet does nothing until its method Run is called. If this proxy only follows
-// others, shared is nil. member is the result of MemberName, and release the version of the program.
-func New(set rerouting.Settings, shared store.Store, member, release string) *Fleet {
+// others, shared is nil. member is the result of NamingOf, and release the version of the program.
+func New(set rerouting.Settings, shared store.Store, member coordination.Naming, release string) *Fleet {
 	set.SealChannel = proxyservers.SealChannel
 	name, pool := set.Name, set.Pool.Config()
 	scope, _ := set.Snapshot.ScopeOf(name)

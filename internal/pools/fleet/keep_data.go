@@ -16,7 +16,7 @@ import (
 
 // enterFile enters a configuration of this member into a record.
 func (f *Fleet) enterFile(record *coordination.Files, cfg *config.Pool) {
-	record.Enter(f.incarnation, f.files.member, rerouting.LayoutOf(cfg))
+	record.Enter(f.incarnation, f.files.member.NameIn(record), rerouting.LayoutOf(cfg))
 	record.EnterKeepData(f.incarnation, state.NewAddresses(cfg.Moves.KeepData...))
 }
 
