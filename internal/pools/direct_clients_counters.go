@@ -16,30 +16,27 @@ import (
 // orHealthChecks continues the description of such connections.
 const orHealthChecks = ", which may also be health checks: without MONITOR, the server does not tell"
 
-// runWithoutMonitor is run by the server's statistics. These cannot tell short connections with a name from Ringmain's own. But those
-// are rare, so it looks for a watchTime in which no connection ends.
+// runWithoutMonitor is run by the server's statistics. These cannot tell short connections with a name from Ringmain's own. But nearly
+// all of those last long enough to be listed, so it looks for a watchTime without any other new connection.
 func (w *clientWatch) runWithoutMonitor(ctx context.Context, client *redis.Client) (string, error) {
 	world := w.access.World
 	began := world.Clock()
-	quietSince, wasQuiet := began, false
-	var first, latest endedConnections
+	const quietLooks = int(watchTime / watchInterval)
+	var counts []visitCount // one for each look
+	own, wasQuiet := map[string]bool{}, false
 	for look := 0; ctx.Err() == nil; look++ {
 		list, found, err := w.look(ctx, client)
 		if found != "" || err != nil {
 			return found, err
 		}
-		ended, err := countEnded(ctx, client, list)
+		count, err := countVisits(ctx, client, list, own)
 		if err != nil {
 			return "", err
 		}
 		now := world.Clock()
-		if look == 0 {
-			first = ended
-		} else if ended.all != latest.all {
-			quietSince = now
-		}
-		latest, wasQuiet = ended, wasQuiet || now-quietSince >= watchTime
-		unnamed, isOver := ended.unnamed-first.unnamed, now-began >= w.length()
+		counts = append(counts, count)
+		wasQuiet = wasQuiet || look >= quietLooks && count.unknown <= counts[look-quietLooks].unknown
+		unnamed, isOver := count.unnamed-counts[0].unnamed, now-began >= w.length()
 		pinging := slices.DeleteFunc(list, func(c serverinfo.Client) bool { return !coordination.MayHideUse(c) })
 		switch {
 		case len(pinging) > 0:
@@ -56,28 +53,36 @@ func (w *clientWatch) runWithoutMonitor(ctx context.Context, client *redis.Clien
 	return "", ctx.Err()
 }
 
-// endedConnections has numbers that grow with each connection that ends. unnamed stays 0 if the server does not count names.
-type endedConnections struct{ all, unnamed int64 }
+// visitCount has numbers of which only the growth matters.
+type visitCount struct {
+	unknown int64 // connections that were not seen to be Ringmain's own, or a replica's
+	unnamed int64 // connections that have ended without a name; 0 if the server does not count names
+}
 
-// countEnded asks a server that has the connections in open.
-func countEnded(ctx context.Context, client *redis.Client, open []serverinfo.Client) (ended endedConnections, _ error) {
+// countVisits asks a server that has the connections in open. It adds the ids of those that are not from applications to own.
+func countVisits(ctx context.Context, client *redis.Client, open []serverinfo.Client, own map[string]bool) (count visitCount, _ error) {
 	text, err := client.Info(ctx, "all").Result()
 	if err != nil {
-		return ended, err
+		return count, err
 	}
 	info := serverinfo.Info(text)
 	received, named := info.Number("total_connections_received"), info.Calls("client|setname")
 	if received <= 0 {
-		return ended, errors.New("the account of Ringmain needs MONITOR, because INFO does not count connections")
+		return count, errors.New("the account of Ringmain needs MONITOR, because INFO does not count connections")
 	}
-	ended.all = received - int64(len(open))
+	for _, c := range open {
+		if coordination.IsInfrastructure(c) {
+			own[c.ID] = true
+		}
+	}
+	count.unknown = received - int64(len(own))
 	if named > 0 {
-		ended.unnamed = received - named
+		count.unnamed = received - named
 		for _, c := range open {
 			if c.Name == "" {
-				ended.unnamed--
+				count.unnamed--
 			}
 		}
 	}
-	return ended, nil
+	return count, nil
 }
