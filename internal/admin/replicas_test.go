@@ -47,7 +47,7 @@ func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
 		kind, says        string
 	}{
 		{2, 2, []api.Replica{inSync}, levelOK, "ok", "all 3 nodes are up, with 4 servers"},
-		{1, 1, []api.Replica{dead}, levelWarning, "one_copy", "Replica r:3 of node a refuses connections. Once it works"},
+		{1, 1, []api.Replica{dead}, levelWarning, "one_copy", "Replica r:3 of node a refuses connections. Start it"},
 		{1, 1, []api.Replica{joining}, levelWarning, "one_copy", "Replica r:2 of node a is joining. If it does not catch up"},
 		{1, 1, nil, levelWarning, "one_copy", "Give node a a replica"},
 		{1, 2, []api.Replica{dead}, levelCritical, "too_few_copies", "writes are refused"},
