@@ -43,7 +43,7 @@ func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
 // Dialer returns connections that only connect in their first Write, because the client library dials on a goroutine of its own.
 func (w *simWorld) Dialer(t health.Target) func(context.Context) (net.Conn, error) {
 	return func(context.Context) (net.Conn, error) {
-		return &directConn{world: w, address: t.Address, timeout: t.Timeout, news: make(chan struct{}, 1)}, nil
+		return &directConn{world: w, address: t.Address, timeout: t.Timeout, noDeadline: true, news: make(chan struct{}, 1)}, nil
 	}
 }
 
@@ -100,6 +100,8 @@ type directConn struct {
 	world   *simWorld
 	address string
 	timeout time.Duration
+	// noDeadline lets reads wait without a limit, until the caller sets a deadline.
+	noDeadline bool
 	// These two, if set, are as in the patientConn of package health.
 	grace func() time.Duration
 	heard *bool
@@ -143,6 +145,9 @@ func (c *directConn) Write(b []byte) (int, error) {
 func (c *directConn) Read(b []byte) (int, error) {
 	const overslept = 20 * time.Millisecond
 	until, hasInput := c.world.Clock()+c.timeout, func() bool { return len(c.in) > 0 }
+	if c.noDeadline {
+		until = pace.Never
+	}
 	err := c.await(until, hasInput)
 	if err == os.ErrDeadlineExceeded && c.grace != nil && c.world.Clock()-until >= overslept {
 		err = c.await(c.world.Clock()+c.grace(), hasInput)
@@ -169,9 +174,13 @@ func (c *directConn) Close() error {
 
 func (*directConn) LocalAddr() net.Addr              { return &net.TCPAddr{} }
 func (*directConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
-func (*directConn) SetDeadline(time.Time) error      { return nil }
-func (*directConn) SetReadDeadline(time.Time) error  { return nil }
+func (c *directConn) SetDeadline(at time.Time) error { return c.SetReadDeadline(at) }
 func (*directConn) SetWriteDeadline(time.Time) error { return nil }
+
+func (c *directConn) SetReadDeadline(time.Time) error {
+	c.noDeadline = false
+	return nil
+}
 
 func (c *directConn) Opened(conn ioloop.Conn, err error) {
 	switch {

@@ -177,6 +177,7 @@ func (c *client) call(cmd command, args [][]byte) bool {
 	}
 	c.s.executed[strings.ToLower(string(args[0]))]++
 	c.s.calls[cmd.name]++
+	c.showToMonitors(args)
 	if c.s.Cost != nil {
 		c.s.spend(c.s.Cost(args))
 	}

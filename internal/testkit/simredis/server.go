@@ -85,6 +85,7 @@ type Server struct {
 	dbs      [databases]database
 	clients  []*client // sorted by id
 	nextID   int64
+	monitors []*client // some may have left
 	runID    string
 	started  time.Time
 	executed map[string]int

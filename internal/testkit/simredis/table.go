@@ -136,6 +136,7 @@ func init() { // not in the declaration, because the functions for scripts use t
 		"memory":       {arity: -2, sub: map[string]command{"usage": {arity: -3, run: runMemoryUsage}}},
 		"mget":         {arity: -2, read: allKeys, run: runMGet},
 		"mset":         {arity: -3, writes: true, run: runMSet},
+		"monitor":      {arity: 1, loading: true, run: runMonitor},
 		"multi":        {arity: 1, loading: true, inMulti: true, noScript: true, run: runMulti},
 		"persist":      {arity: 2, writes: true, run: runPersist},
 		"pexpire":      {arity: 3, writes: true, run: expire("pexpire")},
