@@ -290,6 +290,9 @@ pools:
       max_busy_pause: 3s
       # true: a durable pool also moves keys of which a part cannot be copied, such as compaction rules.
       accept_loss: false
+      # The servers that keep their keys when they leave a durable pool. Others are emptied.
+      # keep_data: [old.example.com:6379]
+
     # What happens to the keys of a server that is down. With fail, commands on these keys
     # return an error until the server is back. With wait, for queues and sessions, they wait for
     # the server instead, and a client is disconnected where it would get CLUSTERDOWN or UNCERTAIN.
