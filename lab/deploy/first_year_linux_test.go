@@ -31,6 +31,7 @@ type firstYear struct {
 
 func TestProductionPagesLeadThroughTheFirstYear(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
+	t.Parallel()
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		y := &firstYear{site: s, blocks: blocksOfPage(s.t, read(s.t, root, "docs", "move-in.md")+read(s.t, root, "docs", "changes.md"))}
 		y.moveIn()

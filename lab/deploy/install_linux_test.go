@@ -66,6 +66,7 @@ ssh db1 'db1/install.sh || echo refused; umount -q /etc/enabled-units; rm -r db1
 
 func TestFoldersOfAnEarlierReleaseInstallGrowAndChange(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
+	t.Parallel()
 	const release050 = "0c6de66c"
 	earlier, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
 	if err != nil {
