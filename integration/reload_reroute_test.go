@@ -137,7 +137,8 @@ func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
 	}
 	r := startReloadable(t, text(""))
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
-	r.reload(text(", tls: true"))
+	r.refusesWith("would be lost", text(", tls: true"))
+	r.force(text(", tls: true"))
 	if refusals(t, r.addr) == 0 {
 		t.Error("Ringmain reaches the servers in spite of the mistake")
 	}

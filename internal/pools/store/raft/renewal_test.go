@@ -24,7 +24,7 @@ func (c *cluster) useFiles(i int, dir string) *credentials.CertificateWatch {
 	succeed(c.t, err)
 	set.ServerTLS, set.ClientTLS = server.Config, func(address string) *tls.Config { return client.For(address, settings) }
 	return credentials.NewCertificateWatch(func() []config.TLSSection {
-		return []config.TLSSection{{Path: "tls", Files: settings.Files(), Settings: settings, Servers: set.Members}}
+		return []config.TLSSection{{Path: "topology.raft.tls", Files: settings.Files(), Settings: settings, Servers: set.Members}}
 	}, set.Log)
 }
 
