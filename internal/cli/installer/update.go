@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/health"
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/serverinfo"
 )
 
@@ -251,7 +251,10 @@ func (c *change) finish(ctx context.Context, u *update) {
 // once, without a full copy. That needs TLS on both ends, so it is left to the node's last server.
 func (c *change) renewLinks(ctx context.Context, u *update) error {
 	pool, peers := c.after.poolOf(u.server)
-	if slices.ContainsFunc(peers, func(peer string) bool { return answersPlainText(ctx, peer) }) {
+	isPlain := func(peer string) bool {
+		return direct.AnswersPlainText(ctx, health.Target{Network: "tcp", Address: peer, Timeout: patience})
+	}
+	if slices.ContainsFunc(peers, isPlain) {
 		return nil
 	}
 	if len(peers) > 1 { // the primary can be elsewhere, with links that this server has no part in
@@ -262,18 +265,4 @@ func (c *change) renewLinks(ctx context.Context, u *update) error {
 		}
 	}
 	return errors.Join(u.client.ClientKillByFilter(ctx, "TYPE", "master").Err(), u.client.ClientKillByFilter(ctx, "TYPE", "replica").Err())
-}
-
-// answersPlainText reports whether the server at an address runs without TLS.
-func answersPlainText(ctx context.Context, address string) bool {
-	conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.Close() }()
-	var first [1]byte
-	_ = conn.SetDeadline(time.Now().Add(patience)) // after an error, the read fails, too
-	_, _ = io.WriteString(conn, "PING\r\n")
-	_, err = conn.Read(first[:])
-	return err == nil && (first[0] == '+' || first[0] == '-')
 }

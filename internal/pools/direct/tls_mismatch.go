@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/serverinfo"
 )
 
 const lacksTLS = "it does not use TLS on this port"
@@ -28,17 +30,23 @@ func TLSMismatch(ctx context.Context, target health.Target) string {
 		}
 		return "it expects TLS, which the pool does not use"
 	}
-	target.TLS = nil
+	if AnswersPlainText(ctx, target) {
+		return lacksTLS
+	}
+	return ""
+}
+
+// AnswersPlainText reports whether a server answers without TLS, whatever the target says about that. It sends no password.
+func AnswersPlainText(ctx context.Context, target health.Target) bool {
+	target.TLS, target.OptionalTLS = nil, false
 	conn, err := target.Connect(ctx)
 	if err != nil {
-		return ""
+		return false
 	}
 	defer func() { _ = conn.Close() }()
-	var first [1]byte
 	_ = conn.SetDeadline(time.Now().Add(target.Timeout)) // after an error, the read fails, too
-	_, _ = io.WriteString(conn, "PING\r\n")
-	if _, err := conn.Read(first[:]); err != nil || first[0] != '+' && first[0] != '-' {
-		return ""
-	}
-	return lacksTLS
+	_, _ = io.WriteString(conn, serverinfo.PlainPing)
+	line, _ := bufio.NewReaderSize(conn, serverinfo.MaxPong).ReadSlice('\n')
+	pong := serverinfo.ReadPong(line)
+	return pong == serverinfo.Plain || pong == serverinfo.PlainRefusal
 }
