@@ -15,7 +15,7 @@ import (
 )
 
 var statusCommand = Command{
-	Name: "status", Arguments: "[--wait DURATION] [--prefixes] [--json] [--config FILE]",
+	Name: "status", Arguments: "[--wait DURATION [--extend]] [--prefixes] [--json] [--config FILE]",
 	Summary: "Say whether all is well, and if not, what to do",
 	Details: `Prints the verdict of the dashboard, with the most urgent finding first. The pools follow, with their
 servers and the members of their fleet, and then the quorums. The exit status is:
@@ -80,6 +80,7 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	asJSON := flags.Bool("json", false, "print JSON")
 	prefixes := flags.Bool("prefixes", false, "send the token if the advice needs it to name prefixes of keys")
 	patience := flags.Duration("wait", 0, "wait up to `DURATION`, such as 5m, for all servers and replicas")
+	extends := flags.Bool("extend", false, "with --wait: start the time anew whenever a load, a copy or a save makes progress")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
@@ -88,6 +89,8 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.Unexpected(rest[0])
 	case *patience < 0:
 		return flags.UsageError("--wait must not be negative")
+	case *extends && *patience == 0:
+		return flags.UsageError("--extend needs --wait, as in --wait 5m --extend")
 	}
 	o, err := operatorOf(flags, file, *prefixes)
 	if err != nil {
@@ -95,7 +98,7 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	}
 	var v verdict
 	if *patience > 0 {
-		v, err = o.awaitComplete(ctx, *patience)
+		v, err = o.awaitComplete(ctx, *patience, *extends)
 	} else {
 		v, err = o.verdict(ctx)
 	}

@@ -16,10 +16,14 @@ import (
 // statusInterval is the pause between the requests of ringmain status --wait.
 const statusInterval = 250 * time.Millisecond
 
-// awaitComplete returns the first status in which nothing is missing. After patience, it returns an error that says what still is.
-func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v verdict, _ error) {
-	limited, cancel := context.WithTimeout(ctx, patience)
+// awaitComplete returns the first status in which nothing is missing. After patience, it returns an error that says what still is. If
+// extends is set, the patience begins anew whenever a server gets further with a load, a copy or a save.
+func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, extends bool) (v verdict, _ error) {
+	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
+	timeout := time.AfterFunc(patience, cancel)
+	defer timeout.Stop()
+	reached := ""
 	quiet := *o
 	quiet.flags = nil // only the waitFor below reports
 	response := "a response of the Ringmain at " + o.address
@@ -34,6 +38,10 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration) (v
 			}
 			if missing == "" {
 				return
+			}
+			if now := api.ProgressOfCopies(v.Pools); extends && now != "" && now != reached {
+				reached = now
+				timeout.Reset(patience)
 			}
 			progress.Set(ctx, missing)
 			select {

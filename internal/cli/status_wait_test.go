@@ -2,11 +2,13 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // completeStatus has a warning, but all servers and members.
@@ -56,6 +58,35 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 	}
 	if code, _, stderr := callHere(t, "status", "--wait", "-1s"); code != ExitUsage {
 		t.Errorf("a negative duration: exit code %d, %q", code, stderr)
+	}
+}
+
+func TestExtendedWaitLastsWhileACopyMakesProgress(t *testing.T) {
+	const patience = time.Second
+	steps := int64(2 * patience / statusInterval) // the copy takes at least twice the patience
+	for _, c := range []struct {
+		name   string
+		flags  []string
+		copied func(asked int64) int64
+		want   int
+	}{
+		{"progress", []string{"--extend"}, func(asked int64) int64 { return asked }, ExitOK},
+		{"no progress", []string{"--extend"}, func(int64) int64 { return 1 }, ExitError},
+		{"progress, but a fixed time", nil, func(asked int64) int64 { return asked }, ExitError},
+	} {
+		var asked atomic.Int64
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			reply := completeStatus
+			if n := asked.Add(1); n <= steps {
+				reply = strings.Replace(reply, `"in_sync"`, fmt.Sprintf(`"joining", "condition": {"code": "needs_full_copy", "progress": "%d MB"}`, c.copied(n)), 1)
+			}
+			_, _ = w.Write([]byte(reply))
+		}))
+		t.Cleanup(server.Close)
+		configure(t, server.Listener.Addr().String(), "")
+		if code, _, stderr := callHere(t, append([]string{"status", "--wait", patience.String()}, c.flags...)...); code != c.want {
+			t.Errorf("%s: exit code %d after %d requests, %q", c.name, code, asked.Load(), stderr)
+		}
 	}
 }
 

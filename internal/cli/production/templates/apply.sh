@@ -51,7 +51,7 @@ on() { ssh "$1" "$2" </dev/null; }
 
 # restart_proxy HOST: returns when the next one can follow. With named hosts, others may be down, so the pool cannot become complete.
 restart_proxy() {
-  await='ringmain status --wait 5m'
+  await='ringmain status --wait 5m --extend'
   if [ -n "$named" ]; then await="timeout 300 sh -c 'until ringmain probe ready 2>&1; do sleep 1; done'"; fi
   on "$1" "sudo systemctl restart ringmain && sudo $await >/dev/null"
 }
@@ -137,7 +137,7 @@ for host in $hosts; do
   if [ -n "$named" ]; then
     on "$host" "sudo ringmain status" || true # the other machines may be down
   else
-    on "$host" "sudo ringmain status --wait 5m" || fail "the files are in effect, but the pool is not complete yet."
+    on "$host" "sudo ringmain status --wait 5m --extend" || fail "the files are in effect, but the pool is not complete yet."
   fi
   break
 done
