@@ -9,9 +9,9 @@ import (
 // diagnoseClients reports the clients for which a rotation, or the change to TLS, cannot be finished yet.
 func diagnoseClients(outdated []api.OutdatedClients) (list []finding) {
 	for _, c := range outdated {
-		what, advice := "use a previous password", "Give them the new password before you remove the previous one."
+		what, advice := "use a previous password", "Give them the new password before you finish the rotation."
 		if c.Kind == api.PlainClients {
-			what, advice = "connect without TLS", "Switch them to TLS before you remove `tls.optional`."
+			what, advice = "connect without TLS", "Switch them to TLS before you require it."
 		}
 		if len(c.Accounts) > 0 {
 			what += ", as " + enumerate(c.Accounts)

@@ -25,7 +25,8 @@ func (c *Config) warnings(d *decoder) []Problem {
 		case !l.Secure.On:
 			w.problem(fmt.Sprintf("listeners[%d].address", i), "connections to %s are not encrypted, so others on the network can read passwords and data: set tls", clip(l.Address))
 		case l.Secure.Optional:
-			w.problem(fmt.Sprintf("listeners[%d].tls.optional", i), "%s also accepts connections that are not encrypted: remove this once all clients use TLS", clip(l.Address))
+			w.problem(fmt.Sprintf("listeners[%d].tls.optional", i), "%s also accepts connections that are not encrypted: once all clients use TLS, "+
+				"remove this (in a generated set-up, --continue does)", clip(l.Address))
 		}
 	}
 	w.sentinelWarnings(c)
@@ -41,7 +42,8 @@ func (c *Config) warnings(d *decoder) []Problem {
 	}
 	c.eachServerTLS(func(path string, t *PoolTLS) {
 		if t.Optional {
-			w.problem(path+".optional", "is meant for a transition, because others on the network can pose as a server without TLS, and read passwords and data: remove it once all servers have switched")
+			w.problem(path+".optional", "is meant for a transition, because others on the network can pose as a server without TLS, and read passwords and data: "+
+				"once all servers have switched, remove it (in a generated set-up, --continue does)")
 		}
 		if t.Verify == VerifyNone {
 			w.problem(path+".verify", "is none, so others on the network can pose as the server, and read passwords and data: put its certificate into ca_file, and set verify: ca")
