@@ -81,7 +81,7 @@ type Listener struct {
 	// [Sentinel clients take it for a replica](sentinel.md#offer-a-replica). If empty, it is a plain Redis that also answers cluster clients.
 	Mode string `yaml:"mode"`
 	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
-	// of each pool has the pool's name. That of the default route's pool, or else of `main`, or else of the first pool, also has `mymaster`.
+	// of each pool has the pool's name. That of the default route's pool, or else usually of the first listener's pool, also has `mymaster`.
 	SentinelNames []string `yaml:"sentinel_names"`
 	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](sentinel.md#let-the-members-agree), so
 	// that a short stall costs no connection. It takes effect once all members have it, and has none on other proxies.
