@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 const withStatus = "listeners: ['127.0.0.1:0']\nadmin: {address: '127.0.0.1:0'}\n"
@@ -112,4 +114,29 @@ func TestReloadRefusesAnAccountThatLacksWhatThePoolNeeds(t *testing.T) {
 	p.refuses("it refuses this account EXISTS, GET, SET", "reload")
 	executeOn(t, list[0], []string{"ACL", "SETUSER", "limited", "~*"}) // the pool can do without channels
 	p.prints("reloaded", "reload")
+}
+
+func TestFleetRefusesNewServersThatAMemberOrASidecarCouldNotUse(t *testing.T) {
+	tier.Long(t)
+	certs := newTestCerts(t)
+	old, fresh := startGuarded(t, certs, "of-old", 1)[0], startGuarded(t, certs, "of-pool", 1)[0]
+	const oldLogin = "auth: {password: of-old}"
+	own, after := fmt.Sprintf("addresses: [{address: '%s', %s}]", old.Addr(), oldLogin), []string{nodeAt("b", fresh, 1)}
+	p := startMemberOf(t, durablePool, nodesAt(old.Server), oldLogin)
+	storePlain(t, p.Addr())
+	p.write(after, oldLogin)
+	p.refuses("the new server at "+fresh.Addr()+" could not be used: it rejects the user or the password", "reload")
+
+	sidecar := startURLProxy(t, currentProgram(t), "redis://:of-old@"+old.Addr())
+	sidecar.awaitPlan()
+	eventually(t, "the sidecar checks the server", func() bool { return strings.Contains(old.do("CLIENT", "LIST"), remote.JoinedName) })
+	p.write(after, poolLogin, own)
+	p.refuses("has its login and TLS from a URL", "reload")
+	sidecar.findsAllKeys()
+
+	sidecar.Kill()
+	p.change(after, poolLogin, own)
+	if n := countPlain(t, p.Addr()); n != plainKeys {
+		t.Errorf("%d of %d keys are left", n, plainKeys)
+	}
 }

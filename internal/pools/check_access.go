@@ -33,7 +33,7 @@ func (c *Change) tryAccess(ctx context.Context) error {
 	var errs []error
 	for name, p := range inOrder(c.from.pools) {
 		if next := c.Next.Pools[name]; next != nil && next.Embedded == 0 && p.embedded == nil {
-			errs = append(errs, c.tryServers(ctx, p), c.trySentinels(ctx, p))
+			errs = append(errs, c.tryServers(ctx, p), c.tryJoining(ctx, p), c.trySentinels(ctx, p))
 		}
 	}
 	return errors.Join(errs...)

@@ -40,12 +40,27 @@ type Trial struct {
 
 // Run returns the result of TryAccess.
 func (t Trial) Run(ctx context.Context, addresses []string) error {
+	return t.After.tryEach(ctx, addresses, t.try)
+}
+
+// TryNew is TryAccess for servers that are about to be used, so it does not matter whether they work today.
+func (a *Access) TryNew(ctx context.Context, addresses []string) error {
+	return a.tryEach(ctx, addresses, func(ctx context.Context, address string) error {
+		if o := a.Obstacle(ctx, address); o != nil {
+			return fmt.Errorf("%s: the new server at %s could not be used: %s. %s", o.Path, address, o.Cause, o.Fix)
+		}
+		return nil
+	})
+}
+
+// tryEach calls try for all addresses at once, and joins the first errors.
+func (a *Access) tryEach(ctx context.Context, addresses []string, try func(ctx context.Context, address string) error) error {
 	addresses = slices.Compact(slices.Sorted(slices.Values(addresses)))
 	errs := make([]error, len(addresses))
-	Each(t.After.World, addresses, func(i int) { errs[i] = t.try(ctx, addresses[i]) })
+	Each(a.World, addresses, func(i int) { errs[i] = try(ctx, addresses[i]) })
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if more := len(errs) - maxLost; more > 0 {
-		errs = append(errs[:maxLost], fmt.Errorf("pools.%s: %s would be lost, too", t.After.pool, config.Count(more, "other server")))
+		errs = append(errs[:maxLost], fmt.Errorf("pools.%s: %s would fail, too", a.pool, config.Count(more, "other server")))
 	}
 	return cmp.Or(errors.Join(errs...), ctx.Err())
 }
@@ -82,7 +97,12 @@ func (t Trial) try(ctx context.Context, address string) error {
 // SameAt reports whether a and other have the same login and TLS settings for an address.
 func (a *Access) SameAt(other *Access, address string) bool {
 	one, two := a.At(address), other.At(address)
-	return one.Secure == two.Secure && one.OwnAuth == two.OwnAuth && sameLogin(one.Auth, two.Auth)
+	return one.OwnAuth == two.OwnAuth && one.IsLike(two)
+}
+
+// IsLike reports whether two endpoints have the same login and TLS settings.
+func (e Endpoint) IsLike(other Endpoint) bool {
+	return e.Secure == other.Secure && sameLogin(e.Auth, other.Auth)
 }
 
 func sameLogin(a, b config.Auth) bool {
