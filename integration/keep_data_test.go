@@ -158,6 +158,27 @@ func TestMoveWaitsForDirectClientsAcrossARestartAndAtItsSwitch(t *testing.T) {
 	expectKept(t, old)
 }
 
+func TestServerThatKeepsItsDataDoesNotLeaveByAFailoverUnasked(t *testing.T) {
+	tier.Long(t)
+	list := startRedis(t, 2, noSyncDelay...)
+	old, replica := list[0], list[1]
+	storePlain(t, old.Addr())
+	both, after := []string{nodeAt("a", old, 1) + " " + replica.Addr()}, []string{nodeAt("a", replica, 1)}
+	p := startMemberOf(t, durablePool, []string{nodeAt("a", old, 1)}, keeping(old.Addr()))
+	p.change(both, keeping(old.Addr()))
+	p.awaitCopies(1)
+
+	const cause = "does not wait for clients that use it directly"
+	p.write(after, keeping(old.Addr()))
+	p.refuses(cause, "reload", "--force")
+	p.write(both, keeping(old.Addr()))
+	p.prints("", "failover", "--from", old.Addr(), "--wait", "1m")
+	p.refuses(cause, "servers", "main", "replicas", "a", "none", "--yes")
+	p.change(after)
+	expectKept(t, old)
+	expectKept(t, p.Server)
+}
+
 func TestServerThatHidesItsClientsStopsTheMove(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

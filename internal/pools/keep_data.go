@@ -57,11 +57,22 @@ func (c *Change) checkKeepDataIn(p *pool) error {
 		return fmt.Errorf("pool %s: the server at %s is in moves.keep_data, but a cache or a move to a Redis Cluster can empty it. "+
 			"To accept that, first remove the setting, in a reload of its own", p.name, kept[0].Address)
 	}
-	if !c.isMovable(p.name) || !c.relocates(p) {
+	if !c.isMovable(p.name) {
 		return nil
 	}
 	from, to := rerouting.LayoutOf(p.served()), rerouting.LayoutOf(next)
-	if err := topology.CheckKeepData(from, to, rerouting.SpelledAs(from.Servers, next.Moves.KeepData)); err != nil {
+	named := rerouting.SpelledAs(from.Servers, next.Moves.KeepData)
+	for _, wanted := range to.Servers {
+		if slot := state.FindNode(from.Servers, wanted); slot >= 0 {
+			if err := topology.CheckKeptReplicas(from.Servers[slot], wanted, named); err != nil {
+				return fmt.Errorf("pool %s: %w", p.name, err)
+			}
+		}
+	}
+	if !c.relocates(p) {
+		return nil
+	}
+	if err := topology.CheckKeepData(from, to, named); err != nil {
 		return fmt.Errorf("pool %s: %w", p.name, err)
 	}
 	findsKeys := c.Next.Topology.Shared() || len(next.Moves.KeepData) > 0 ||

@@ -126,6 +126,18 @@ func CheckKeepData(from, to state.Layout, named []string) error {
 	return nil
 }
 
+// CheckKeptReplicas returns a Refusal if a server in the setting would leave a node that stays. No keys move then, so nothing would wait
+// for its direct clients. named is as from KeepData.Setting.
+func CheckKeptReplicas(node, wanted state.Listed, named []string) error {
+	for _, address := range named {
+		if node.Has(address) && !wanted.Has(address) {
+			return state.Refused(fmt.Sprintf("the server at %s is in moves.keep_data, but would leave node %q to its other servers, which does not wait "+
+				"for clients that use it directly. Switch these to Ringmain, and remove it from moves.keep_data: it keeps its keys all the same", address, node.Name))
+		}
+	}
+	return nil
+}
+
 // refuseUnknownAddress returns the Refusal of a change to a layout that empties a server, while the setting has an address that is not in use.
 func refuseUnknownAddress(address string, emptied state.Listed, to state.Layout) error {
 	remedy := "Correct that address, or remove it"

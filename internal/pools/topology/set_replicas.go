@@ -93,7 +93,8 @@ func (c *Controller) mayRestaff(slot int, wanted state.Listed) error {
 			return state.Refused(fmt.Sprintf("a new server of node %q still belongs to node %q: remove it there first", s.Name, other.Name))
 		}
 	}
-	return nil
+	named, _ := c.keepSetting()
+	return CheckKeptReplicas(s.Listed, wanted, named)
 }
 
 // listServers gives a node in use the servers at some addresses, which must include its primary. A move must be in progress.
