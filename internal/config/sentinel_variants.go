@@ -36,11 +36,11 @@ func (c *Config) SentinelVariants() map[int]map[Variant]int {
 // variantsOf returns the variants of the listeners that have these names.
 func (c *Config) variantsOf(names map[string]int) map[int]map[Variant]int {
 	named := slices.Compact(slices.Sorted(maps.Values(names)))
-	turn := func(i int) (n int) { // a listener that is added with names takes no variant from one with implicit names
+	turn := func(i int) int { // apart from this, the order of the file decides, so that a later listener takes no variant away
 		if c.Listeners[i].isLocal() {
-			n = 2
+			return 1
 		}
-		return n + min(1, len(c.Listeners[i].SentinelNames))
+		return 0
 	}
 	slices.SortStableFunc(named, func(a, b int) int { return cmp.Compare(turn(a), turn(b)) })
 	search := variantSearch{c, slices.Clone(named)}

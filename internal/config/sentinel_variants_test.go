@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -31,6 +32,13 @@ func listenersLike(settings ...string) (list []Listener) {
 	return list
 }
 
+// withListeners returns a configuration with the pool main and listenersLike these settings.
+func withListeners(t *testing.T, settings ...string) *Config {
+	c := mustParse(t, "listeners: ['127.0.0.1:1'"+onlyPool)
+	c.Listeners = listenersLike(settings...)
+	return c
+}
+
 func TestNamedListenersGetVariantsWithTheSameKeysAndReach(t *testing.T) {
 	for listeners, want := range map[string]string{
 		"replica; ; sentinel":                                   "map[1:map[replica:0]]",
@@ -46,7 +54,7 @@ func TestNamedListenersGetVariantsWithTheSameKeysAndReach(t *testing.T) {
 		"TLS; TLS names=a,b; names=b,a; sentinel TLS":           "map[0:map[] 2:map[tls:1]]",
 		"names=a; names=b; replica; replica; TLS; sentinel TLS": "map[0:map[replica:2 tls:4] 1:map[replica:3]]",
 
-		"names=a; ; replica; sentinel":             "map[0:map[] 1:map[replica:2]]",
+		"names=a; ; replica; sentinel":             "map[0:map[replica:2] 1:map[]]",
 		"BOTH; replica BOTH; sentinel BOTH":        "map[0:map[replica:1]]",
 		"TLS; replica BOTH; sentinel BOTH":         "map[0:map[replica:1]]",
 		"BOTH; replica; sentinel BOTH":             "map[0:map[replica:1 tls:0]]",
@@ -90,6 +98,17 @@ func TestMistakesWithReplicaListenersNameTheCure(t *testing.T) {
 		c := mustParse(t, "listeners: ['127.0.0.1:1', {address: '127.0.0.1:2', mode: Replica}"+sentinel+onlyPool)
 		if got := strings.Count(fmt.Sprint(c.Warnings), "lists this replica"); got != want {
 			t.Errorf("with %q: %v", sentinel, c.Warnings)
+		}
+	}
+}
+
+func TestListenerAddedAfterANamedOneTakesNoneOfItsVariants(t *testing.T) {
+	for first, added := range map[string]string{"names=a": "", "": "names=a"} {
+		for at := 1; at <= 4; at++ {
+			c := withListeners(t, slices.Insert([]string{first, "replica", "TLS", "sentinel BOTH"}, at, added)...)
+			if got := c.SentinelVariants()[0]; !has(got, VariantReplica) || !has(got, VariantTLS) {
+				t.Errorf("with %q at %d, %q has the variants %v", added, at, first, got)
+			}
 		}
 	}
 }

@@ -143,7 +143,7 @@ func keysBelow(value ast.Node) map[string]int {
 // endOfNumber matches what follows the comma in {request: 1,5s} or {clients: 10,000}.
 var endOfNumber = regexp.MustCompile(`^\d{1,3}\w{0,3}$`)
 
-func has(keys map[string]int, key string) bool {
+func has[K comparable](keys map[K]int, key K) bool {
 	_, known := keys[key]
 	return known
 }
