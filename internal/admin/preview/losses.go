@@ -125,7 +125,8 @@ func hasUser(c *config.Config, name string) bool {
 
 // sentinelNames adds sentences about the names that are gone, or stand for something else.
 func (s *sentences) sentinelNames(current, next *config.Config) {
-	before, after, variants := current.SentinelNames(), next.SentinelNames(), next.SentinelVariants()
+	before, after := current.SentinelNames(), next.SentinelNames()
+	earlier, variants := current.SentinelVariants(), next.SentinelVariants()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		i, stays := after[name]
 		if !stays {
@@ -142,7 +143,32 @@ func (s *sentences) sentinelNames(current, next *config.Config) {
 			s.add("Sentinel clients of %s are sent to the listener "+literal(is.Address)+".", name)
 			s.transport(api.CostSentinelName, "the Sentinel name "+name, was.Secure, is.Secure)
 		}
+		s.variants(name, was, is, earlier[before[name]], variants[i])
 	}
+}
+
+// variants adds sentences about the variants that a name loses. It stands for the listener was, and then for is.
+func (s *sentences) variants(name string, was, is config.Listener, before, after map[config.Variant]int) {
+	_, hadTLS := before[config.VariantTLS]
+	if _, hasTLS := after[config.VariantTLS]; hadTLS && !hasTLS && !is.Secure.On {
+		s.lose(api.CostSentinelName, "Sentinel clients of %s lose their listener with TLS. To keep one, give it the same "+
+			"sentinel_names as the plain listener.", name)
+	}
+	losesReplica := func(withTLS bool) bool { return hasReplica(before, withTLS) && !hasReplica(after, withTLS) }
+	if !was.Secure.Required() && losesReplica(false) || (was.Secure.On || hadTLS) && losesReplica(true) {
+		s.lose(api.CostSentinelName, "Sentinel clients of %s lose their replica. To keep one, add a listener with mode: replica, "+
+			"and the pool and TLS of their master.", name)
+	}
+}
+
+// hasReplica reports whether a client that asks with or without TLS finds a replica among the variants of a name.
+func hasReplica(variants map[config.Variant]int, withTLS bool) bool {
+	replica := config.VariantReplica
+	if _, found := variants[config.VariantTLS]; found && withTLS {
+		replica = config.VariantTLSReplica
+	}
+	_, found := variants[replica]
+	return found
 }
 
 // otherPool returns the pools in which the clients of two listeners find some key. They are equal if there is no difference, apart from
