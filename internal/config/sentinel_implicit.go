@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // This file has the names that listeners get without sentinel_names. Adding something to a file must not take them away, not even after
@@ -80,25 +81,52 @@ func (v *validator) guessedNameWarning(c *Config) {
 	}
 }
 
-// CheckImplicitNames returns an error if next gives a Sentinel name to a listener of another pool without saying so, while it still
-// serves the pool that the name stands for in c.
+// CheckImplicitNames returns an error if next gives a Sentinel name to another listener without saying so, and that harms its clients.
+// The names themselves cannot avoid this: files of 0.5.0 must keep theirs, and a client may ask without TLS for a listener with TLS.
 func (c *Config) CheckImplicitNames(next *Config) error {
 	before, after := c.SentinelNames(), next.SentinelNames()
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		i, stays := after[name]
-		if !stays {
+		if !stays || slices.Contains(next.Listeners[i].SentinelNames, name) {
 			continue
 		}
-		was, is := c.Listeners[before[name]], next.Listeners[i]
-		from, to := c.poolOfListener(was), next.poolOfListener(is)
-		isMeant := slices.Contains(is.SentinelNames, name) || SameAddress(was.Address, is.Address)
-		servesFormer := func(l Listener) bool { return l.canBeNamed() && next.poolOfListener(l) == from }
-		if from != to && !isMeant && slices.ContainsFunc(next.Listeners, servesFormer) {
-			return fmt.Errorf("the Sentinel name %s would lead to the data of pool %s instead of %s: list it in sentinel_names of the "+
-				"right listener, with the name of that pool. To make the change nevertheless, run ringmain reload --force", name, to, from)
+		if harm := c.harmOfPassing(before[name], next, i); harm != "" {
+			// sentinel_names ends all implicit names of a listener, so the advice lists them all.
+			all := slices.DeleteFunc(slices.Sorted(maps.Keys(before)), func(other string) bool { return before[other] != before[name] })
+			return fmt.Errorf("the Sentinel name %s would lead to %s: set sentinel_names: [%s] on the listener that has it now. "+
+				"To make the change nevertheless, run ringmain reload --force", name, harm, strings.Join(all, ", "))
 		}
 	}
 	return nil
+}
+
+// harmOfPassing describes where a name leads if it passes from listener i of c to listener k of next. It returns "" if that is as good
+// for its clients, or if next no longer offers what they had.
+func (c *Config) harmOfPassing(i int, next *Config, k int) string {
+	was, is := c.Listeners[i], next.Listeners[k]
+	from, to := c.poolOfListener(was), next.poolOfListener(is)
+	servesFormer := func(l Listener) bool { return l.canBeNamed() && next.poolOfListener(l) == from }
+	isFormer := func(l Listener) bool { return servesFormer(l) && SameAddress(l.Address, was.Address) }
+	switch {
+	case SameAddress(was.Address, is.Address):
+		return ""
+	case from != to && slices.ContainsFunc(next.Listeners, servesFormer):
+		return fmt.Sprintf("the data of pool %s instead of %s", to, from)
+	case !slices.ContainsFunc(next.Listeners, isFormer):
+		return ""
+	case is.Secure.Required() && !was.Secure.Required():
+		return is.Address + ", which refuses clients without TLS"
+	case is.Secure.RequiresCertificate() && !was.Secure.RequiresCertificate():
+		return is.Address + ", which refuses clients without a certificate"
+	case c.offersTLS(i) && !next.offersTLS(k):
+		return is.Address + ", which refuses clients with TLS"
+	}
+	return ""
+}
+
+// offersTLS reports whether the names of listener i can lead to a listener with TLS.
+func (c *Config) offersTLS(i int) bool {
+	return c.Listeners[i].Secure.On || has(c.SentinelVariants()[i], VariantTLS)
 }
 
 // listenersByPool returns the index of the best listener without sentinel_names for each pool that has one.

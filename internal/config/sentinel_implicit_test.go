@@ -71,3 +71,30 @@ func TestImplicitNameMustNotPassToAnotherPool(t *testing.T) {
 		t.Errorf("without the former pool: %v", err)
 	}
 }
+
+func TestImplicitNameMustNotPassToAListenerThatRefusesItsClients(t *testing.T) {
+	for _, test := range []struct{ present, added, want string }{
+		{"; sentinel", "TLS pool=main", "refuses clients without TLS: set sentinel_names: [main, mymaster]"},
+		{"BOTH; sentinel BOTH", "TLS OPEN", "refuses clients without TLS"},
+		{"TLS; sentinel", "pool=main", "refuses clients with TLS"},
+		{"TLS; sentinel TLS", "CERT pool=main", "refuses clients without a certificate"},
+		{"names=a; TLS; sentinel TLS", "pool=main", "refuses clients with TLS"},
+
+		{"; sentinel", "pool=main", "<nil>"},
+		{"; sentinel", "BOTH pool=main", "<nil>"},
+		{"; sentinel", "TLS pool=main names=main,mymaster", "<nil>"},
+		{"names=main,mymaster; sentinel", "TLS pool=main", "<nil>"},
+		{"TLS; sentinel TLS", "pool=main", "<nil>"},
+	} {
+		present := strings.Split(test.present, ";")
+		err := withListeners(t, present...).CheckImplicitNames(withListeners(t, append(present, test.added)...))
+		if !strings.Contains(fmt.Sprint(err), test.want) {
+			t.Errorf("%+v: got %v", test, err)
+		}
+	}
+	before, next := withListeners(t, "", "TLS", "sentinel"), withListeners(t, "", "TLS", "sentinel")
+	next.Listeners = next.Listeners[1:]
+	if err := before.CheckImplicitNames(next); err != nil {
+		t.Errorf("without the former listener: %v", err)
+	}
+}

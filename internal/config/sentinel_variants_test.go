@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// listenersLike returns the listeners with these settings, on the ports from 1. The words TLS, BOTH and OPEN stand for further settings.
+// listenersLike returns the listeners with these settings, on the ports from 1. The words TLS, BOTH, CERT and OPEN stand for further settings.
 func listenersLike(settings ...string) (list []Listener) {
 	for i, text := range settings {
 		l := Listener{Address: fmt.Sprint("127.0.0.1:", i+1)}
@@ -17,6 +17,8 @@ func listenersLike(settings ...string) (list []Listener) {
 				l.Secure.On = true
 			case "BOTH":
 				l.Secure.On, l.Secure.Optional = true, true
+			case "CERT":
+				l.Secure.On, l.Secure.ClientCAFile = true, "ca.pem"
 			case "OPEN":
 				l.Address = fmt.Sprint(":", i+1)
 			case "pool":
