@@ -33,20 +33,18 @@ func (c *Config) addKeptNames(names map[string]int) {
 	}
 }
 
-// originalPool returns the pool that the others were most likely added to. byPool is from listenersByPool.
+// originalPool returns the pool that the others were most likely added to. c must have a Sentinel listener, and byPool is from
+// listenersByPool.
 func (c *Config) originalPool(byPool map[string]int) string {
-	var served []string
-	for _, l := range c.Listeners {
-		if l.canBeNamed() {
-			served = append(served, c.poolOfListener(l))
-		}
-	}
+	served := c.poolsServedBy(c.Listeners)
 	if len(served) == 0 || slices.Contains(served, c.PoolFor("")) {
 		return c.PoolFor("")
 	}
 	keepsKeys := func(pool string) bool { return c.Pools[pool] != nil && !c.Pools[pool].Reroutes() }
-	first := served[0]
-	if keepsKeys(first) || slices.Index(c.PoolOrder, first) == 0 && !keepsKeys(usualPoolName) {
+	// Files usually end with their Sentinel listener, so the listeners after it were appended.
+	first, early := served[0], c.poolsServedBy(c.Listeners[:slices.IndexFunc(c.Listeners, Listener.IsSentinel)])
+	mainMayBeOlder := keepsKeys(usualPoolName) && (len(early) == 0 || slices.Contains(early, usualPoolName))
+	if keepsKeys(first) || slices.Index(c.PoolOrder, first) == 0 && !mainMayBeOlder {
 		return first
 	}
 	for _, pool := range served {
@@ -55,6 +53,16 @@ func (c *Config) originalPool(byPool map[string]int) string {
 		}
 	}
 	return first
+}
+
+// poolsServedBy returns the pool of each of these listeners that can be named.
+func (c *Config) poolsServedBy(listeners []Listener) (pools []string) {
+	for _, l := range listeners {
+		if l.canBeNamed() {
+			pools = append(pools, c.poolOfListener(l))
+		}
+	}
+	return pools
 }
 
 // guessedNameWarning warns if mymaster stands for a pool although the file gives reasons for another one.

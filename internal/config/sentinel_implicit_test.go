@@ -98,3 +98,19 @@ func TestImplicitNameMustNotPassToAListenerThatRefusesItsClients(t *testing.T) {
 		t.Errorf("without the former listener: %v", err)
 	}
 }
+
+func TestMymasterStaysWithACacheOnlyIfTheListenerOfMainWasAppended(t *testing.T) {
+	const cache, durable = "{address: '127.0.0.1:1', pool: cache}", "{address: '127.0.0.1:2', pool: main}"
+	for listeners, want := range map[[3]string]string{
+		{cache, aSentinel, durable}: "cache",
+		{cache, durable, aSentinel}: "main",
+		{aSentinel, cache, durable}: "main",
+		{durable, aSentinel, cache}: "main",
+	} {
+		c := mustParse(t, "topology: {sole_proxy: true}\nlisteners: ["+strings.Join(listeners[:], ", ")+"]\n"+
+			"pools: {cache: {on_node_down: reroute, nodes: ['h:2', 'h:3', 'h:4']}, main: {nodes: ['h:1']}}")
+		if got := c.Listeners[c.SentinelNames()["mymaster"]].Pool; got != want || !strings.Contains(fmt.Sprint(c.Warnings), "mymaster") {
+			t.Errorf("%q: mymaster stands for pool %s, with the warnings %v", listeners, got, c.Warnings)
+		}
+	}
+}
