@@ -12,6 +12,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/preview"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
@@ -194,13 +195,19 @@ func (a *App) startReloading() {
 }
 
 // canChangeTo returns an error if some changes in the new configuration need a restart of Ringmain. The error lists these
-// changes.
+// changes, and what clients would lose, because a restart does not tell.
 func (a *App) canChangeTo(next *config.Config) error {
 	var errs []error
 	for _, c := range a.cfg().Changes(next) {
 		if advice := a.cfg().NeedsRestart(next, c); advice != "" {
 			errs = append(errs, fmt.Errorf("%s cannot change while Ringmain runs: %s", c.Path, advice))
 		}
+	}
+	if len(errs) == 0 {
+		return nil
+	}
+	for _, loss := range preview.Losses(a.cfg(), next) {
+		errs = append(errs, fmt.Errorf("after the restart: %s", loss.Text))
 	}
 	return errors.Join(errs...)
 }
