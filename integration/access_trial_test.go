@@ -140,3 +140,47 @@ func TestFleetRefusesNewServersThatAMemberOrASidecarCouldNotUse(t *testing.T) {
 		t.Errorf("%d of %d keys are left", n, plainKeys)
 	}
 }
+
+// oneQuorum returns a configuration with a quorum that has these further settings.
+func oneQuorum(settings string, addresses ...string) string {
+	return withStatus + fmt.Sprintf("pools: {main: {embedded: 1}}\nquorums: {safe: {nodes: [%s], timeouts: {connect: 5s}, %s}}\n",
+		strings.Join(addresses, ", "), settings)
+}
+
+func TestReloadRefusesAUserThatOneServerOfAQuorumLacks(t *testing.T) {
+	t.Parallel()
+	list := startRedis(t, 5, append([]string{"requirepass", "secret"}, durable...)...)
+	var addresses []string
+	for _, s := range list {
+		addresses = append(addresses, s.Addr())
+	}
+	before, after := oneQuorum("auth: {password: secret}", addresses...), oneQuorum("auth: {username: proxy, password: secret}", addresses...)
+	for _, s := range list[:4] {
+		executeOn(t, s, []string{"AUTH", "secret"}, []string{"ACL", "SETUSER", "proxy", "on", ">secret", "~*", "&*", "+@all"})
+	}
+	if code, said := quorumInit(t, before, "--at-once"); code != 0 {
+		t.Fatal(said)
+	}
+	r := startReloadable(t, before)
+	r.refusesWith(list[4].Addr()+" is in use, and would be lost: it rejects the user", after)
+	list[4].Kill()
+	r.reload(after)
+}
+
+func TestReloadRefusesTLSSettingsThatLoseAServerOfAQuorum(t *testing.T) {
+	t.Parallel()
+	usual, other := newTestCerts(t), newTestCerts(t)
+	files := other.files()
+	files.CA = usual.ca
+	var addresses []string
+	for _, f := range []redistest.TLSFiles{files, usual.files(), usual.files()} {
+		addresses = append(addresses, redistest.StartTLS(t, f, durable...).Addr())
+	}
+	text := func(setting string) string {
+		return oneQuorum(fmt.Sprintf("tls: {%s, cert_file: '%s', key_file: '%s'}", setting, usual.cert, usual.key), addresses...)
+	}
+	r := startReloadable(t, text("verify: none"))
+	r.refusesWith(addresses[0]+" is in use, and would be lost: it expects TLS", oneQuorum("", addresses...))
+	r.refusesWith(addresses[0]+" is in use, and would be lost: TLS fails", text("ca_file: '"+usual.ca+"'"))
+	r.force(r.text)
+}

@@ -66,7 +66,8 @@ func (a *App) tryCredentials(next *config.Config) (warnings []api.Cost, refusal 
 		return nil, nil
 	}
 	warnings, refusal = a.tryPasswords(a.reloading.checking, next)
-	return warnings, errors.Join(refusal, a.tryCertificates(a.reloading.checking, next))
+	return warnings, errors.Join(refusal, a.tryCertificates(a.reloading.checking, next),
+		quorums.LostServers(a.reloading.checking, a.cfg(), next, a.passwords))
 }
 
 func (a *App) tryPasswords(ctx context.Context, next *config.Config) (warnings []api.Cost, refusal error) {
@@ -105,7 +106,7 @@ func (a *App) tryPasswords(ctx context.Context, next *config.Config) (warnings [
 	return warnings, refusal
 }
 
-// tryCertificates is for files that have changed in place. Pools and quorums try other TLS settings themselves.
+// tryCertificates is for files that have changed in place. For other TLS settings, see LostServers of pools and quorums.
 func (a *App) tryCertificates(ctx context.Context, next *config.Config) (refusal error) {
 	lost := slices.DeleteFunc(a.certificates.Try(ctx), func(r credentials.Reliance) bool {
 		return !slices.ContainsFunc(next.TLSSections(func(string) []string { return []string{r.Server} }), func(s config.TLSSection) bool {

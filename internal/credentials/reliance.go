@@ -51,15 +51,27 @@ func (t LoginTrial) needsEarlier(ctx context.Context) bool {
 	t.Login.all.mu.Lock()
 	configured, known := t.Login.configured(), *t.Login.known.Load()
 	t.Login.all.mu.Unlock()
-	mayWork := func(password string) bool {
-		return !mentions(t.Ping(ctx, password), "WRONGPASS", "NOAUTH", "invalid password", "without any password", "no password is set")
-	}
+	mayWork := func(password string) bool { return Rejection(t.Ping(ctx, password)) == "" }
 	works := func(password string) bool {
 		err := t.Ping(ctx, password)
 		return err == nil || mentions(err, "NOPERM", "LOADING", "BUSY", "MASTERDOWN") // these come after the login
 	}
 	earlier := known[len(configured):]
 	return len(earlier) > 0 && !slices.ContainsFunc(configured, mayWork) && slices.ContainsFunc(earlier, works)
+}
+
+// Rejection returns a clause that says how a server has rejected a login, or "" for any other result. It does not quote the reply, which
+// could repeat the password.
+func Rejection(err error) string {
+	switch {
+	case mentions(err, "NOAUTH"):
+		return "it asks for a password"
+	case mentions(err, "WRONGPASS", "invalid password"):
+		return "it rejects the user or the password"
+	case mentions(err, "without any password", "no password is set"):
+		return "it has no password, and rejects a login"
+	}
+	return ""
 }
 
 func mentions(err error, texts ...string) bool {

@@ -62,17 +62,22 @@ func LoginTrials(cfg *config.Config, loginOf func(path string, s config.Secret) 
 		login := loginOf((&runner{name: name}).login(), q.Auth.Password)
 		for i, address := range q.Nodes {
 			ping := func(ctx context.Context, password string) error {
-				client, err := clientWith(cfg, name, i, func() string { return password }, nil)
-				if err != nil {
-					return err
-				}
-				end := func() { _ = client.Close() }
-				defer end()
-				defer context.AfterFunc(ctx, end)()
-				return client.Ping(ctx).Err()
+				return pingWith(ctx, cfg, name, i, func() string { return password }, nil)
 			}
 			trials = append(trials, credentials.LoginTrial{Login: login, Server: address, Ping: ping})
 		}
 	}
 	return trials
+}
+
+// pingWith sends PING on a new connection. Its other arguments are those of clientWith.
+func pingWith(ctx context.Context, cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) error {
+	client, err := clientWith(cfg, name, server, password, next)
+	if err != nil {
+		return err
+	}
+	end := func() { _ = client.Close() }
+	defer end()
+	defer context.AfterFunc(ctx, end)()
+	return client.Ping(ctx).Err()
 }
