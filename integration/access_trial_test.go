@@ -147,6 +147,32 @@ func oneQuorum(settings string, addresses ...string) string {
 		strings.Join(addresses, ", "), settings)
 }
 
+func TestFirstPasswordIsRefusedUntilTheServersHaveIt(t *testing.T) {
+	t.Parallel()
+	for kind, n := range map[string]int{"pool": 1, "quorum": 3} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			list := startRedis(t, n, durable...)
+			text := func(auth string) string {
+				if kind == "pool" {
+					return withStatus + plainPool(list[0]) + "    " + auth + "\n"
+				}
+				return oneQuorum(auth, list[0].Addr(), list[1].Addr(), list[2].Addr())
+			}
+			file, write := passwordFile(t)
+			write("first")
+			r := startReloadable(t, text(""))
+			for _, auth := range []string{"auth: {password: first}", "auth: {password_file: '" + file + "'}"} {
+				r.refusesWith(list[0].Addr()+" is in use, and would be lost: it has no password", text(auth))
+			}
+			for _, s := range list {
+				executeOn(t, s, []string{"CONFIG", "SET", "requirepass", "first"})
+			}
+			r.warnsOf("", r.text, false)
+		})
+	}
+}
+
 func TestReloadRefusesAUserThatOneServerOfAQuorumLacks(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 5, append([]string{"requirepass", "secret"}, durable...)...)

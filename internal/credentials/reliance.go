@@ -56,7 +56,7 @@ func (t LoginTrial) needsEarlier(ctx context.Context) bool {
 		err := t.Ping(ctx, password)
 		return err == nil || mentions(err, "NOPERM", "LOADING", "BUSY", "MASTERDOWN") // these come after the login
 	}
-	earlier := known[len(configured):]
+	earlier := slices.DeleteFunc(slices.Clone(known[len(configured):]), func(p string) bool { return p == "" }) // as in Login.Next
 	return len(earlier) > 0 && !slices.ContainsFunc(configured, mayWork) && slices.ContainsFunc(earlier, works)
 }
 
