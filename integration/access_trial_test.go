@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -209,4 +210,34 @@ func TestReloadRefusesTLSSettingsThatLoseAServerOfAQuorum(t *testing.T) {
 	r.refusesWith(addresses[0]+" is in use, and would be lost: it expects TLS", oneQuorum("", addresses...))
 	r.refusesWith(addresses[0]+" is in use, and would be lost: TLS fails", text("ca_file: '"+usual.ca+"'"))
 	r.force(r.text)
+}
+
+func TestPasswordThatEtcdRejectsIsRefusedOrReported(t *testing.T) {
+	t.Parallel()
+	etcd := redistest.StartEtcd(t, "--bcrypt-cost", "4")
+	for _, step := range [][2]string{
+		{"user/add", `{"name": "root", "password": "good"}`}, {"role/add", `{"name": "root"}`},
+		{"user/grant", `{"user": "root", "role": "root"}`}, {"enable", "{}"},
+	} {
+		response, err := http.Post("http://"+etcd.Addr()+"/v3/auth/"+step[0], "application/json", strings.NewReader(step[1]))
+		succeed(t, err)
+		succeed(t, response.Body.Close())
+		expect(t, step[0], response.Status, "200 OK")
+	}
+	server, down := startRedis(t, 1)[0], redistest.FreeAddress(t)
+	text := func(auth string) string {
+		return withStatus + plainPool(server) + "    managed: true\n" +
+			fmt.Sprintf("topology: {store: etcd, etcd: {endpoints: [%s, %s], auth: {username: root, %s}}}\n", etcd.Addr(), down, auth)
+	}
+	file, write := passwordFile(t)
+	write("next")
+	r := startReloadable(t, text("password: good"))
+	r.refusesWith("topology.etcd.auth: the password is rejected by the server at "+etcd.Addr()+".", text("password: typo"))
+	r.warnsOf("", text("password: next, previous_password: good"), false)
+	r.refusesWith("the password is rejected", text("password: next"))
+	r.warnsOf("", text("password: good"), false)
+	r.warnsOf("a restart of Ringmain forgets", text("password_file: '"+file+"'"), false)
+	r.awaitPage(t, "/api/status", `"warning","kind":"earlier_password"`)
+	etcd.Kill()
+	r.warnsOf("", text("password: unknown"), false)
 }

@@ -25,7 +25,7 @@ type Reliance struct {
 type LoginTrial struct {
 	Login  *Login
 	Server string
-	// Ping sends PING on a new connection, with only this password. It must have a time limit.
+	// Ping sends a request on a new connection, with only this password. It must have a time limit.
 	Ping func(ctx context.Context, password string) error
 }
 
@@ -66,7 +66,7 @@ func Rejection(err error) string {
 	switch {
 	case mentions(err, "NOAUTH"):
 		return "it asks for a password"
-	case mentions(err, "WRONGPASS", "invalid password"):
+	case mentions(err, "WRONGPASS", "invalid password", "etcd rejects the user or the password"):
 		return "it rejects the user or the password"
 	case mentions(err, "without any password", "no password is set"):
 		return "it has no password, and rejects a login"
