@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/config"
 )
 
-// This file tries changed files on each server of a pool or a quorum. A server that they would lose keeps the earlier contents.
+// This file tries changed files on each server of a pool, a quorum or a store. A server that they would lose keeps the earlier contents.
 
 // peer is a server with the settings for it. It is the key of pemFiles.adopted.
 type peer struct {
@@ -55,8 +55,10 @@ func (c *Certificates) configFor(p peer) *tls.Config {
 
 var errNoAnswer = errors.New("the server does not answer")
 
-// try returns nil if a peer works with these contents, and errNoAnswer if it cannot tell. It waits for any reply to PING, because with
-// TLS 1.3, a server rejects a client's certificate only after the handshake.
+// ofStore reports whether the peers are members of Raft, etcd or ZooKeeper, which do not speak the Redis protocol.
+func (c *Certificates) ofStore() bool { return strings.HasPrefix(c.place, "topology.") }
+
+// try returns nil if a peer works with these contents, and errNoAnswer if it cannot tell.
 func (c *Certificates) try(ctx context.Context, p peer, with *contents, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -68,12 +70,29 @@ func (c *Certificates) try(ctx context.Context, p peer, with *contents, limit ti
 	defer end()
 	defer context.AfterFunc(ctx, end)()
 	conn := tls.Client(plain, c.complete(c.make(with.Credentials), p.address, &p.settings))
-	_, _ = io.WriteString(conn, "PING\r\n") // after an error, the read fails with a better one
-	if _, err = conn.Read(make([]byte, 1)); err == nil {
+	if err = c.awaitAcceptance(conn); err == nil {
 		_ = conn.CloseWrite() // as in ask
 		_, _ = io.CopyN(io.Discard, conn, 1<<10)
 	} else if ctx.Err() != nil {
 		return errNoAnswer
+	}
+	return err
+}
+
+// awaitAcceptance waits for a sign that a server accepts a new connection, because with TLS 1.3, it rejects a client's certificate only
+// after the handshake. The sign is any reply to PING. A store gets no request, and must only end the connection without an alert.
+func (c *Certificates) awaitAcceptance(conn *tls.Conn) error {
+	if err := conn.Handshake(); err != nil {
+		return err
+	}
+	if c.ofStore() { // after an error of either write, the read fails with a better one
+		_ = conn.CloseWrite()
+	} else {
+		_, _ = io.WriteString(conn, "PING\r\n")
+	}
+	_, err := conn.Read(make([]byte, 1))
+	if c.ofStore() && errors.Is(err, io.EOF) {
+		return nil
 	}
 	return err
 }
@@ -88,7 +107,7 @@ func (c *Certificates) settle(ctx context.Context, p peer, pause time.Duration) 
 	switch err := c.try(ctx, p, next.contents, askTimeout); {
 	case err == nil:
 	case errors.Is(err, errNoAnswer):
-		if was.cause != "" { // it may only restart
+		if was.cause != "" && !c.ofStore() { // it may only restart; but a store's member that is down must not hold up a renewal
 			next = adoption{was.contents, was.cause, time.Now()}
 		}
 	default:
@@ -103,11 +122,8 @@ func (c *Certificates) settle(ctx context.Context, p peer, pause time.Duration) 
 	}
 }
 
-// peersOf returns the servers of a section that speak the Redis protocol with TLS.
+// peersOf returns the servers of a section that use TLS.
 func (f *pemFiles) peersOf(s config.TLSSection) (peers []peer) {
-	if strings.HasPrefix(s.Path, "topology.") {
-		return nil
-	}
 	for _, address := range s.Servers {
 		if !s.Settings.Optional || len(f.servers.of(serverName{address, s.Settings.ServerName}).chain) > 0 {
 			peers = append(peers, peer{address, *s.Settings})
