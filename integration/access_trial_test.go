@@ -241,3 +241,16 @@ func TestPasswordThatEtcdRejectsIsRefusedOrReported(t *testing.T) {
 	etcd.Kill()
 	r.warnsOf("", text("password: unknown"), false)
 }
+
+func TestPasswordThatZooKeeperRefusesThePlanIsRefused(t *testing.T) {
+	tier.Variant(t, "another store")
+	zooKeeper, server := redistest.StartZooKeeper(t), startRedis(t, 1)[0]
+	text := func(password string) string {
+		return withStatus + plainPool(server) + "    managed: true\n" +
+			fmt.Sprintf("topology: {store: zookeeper, zookeeper: {servers: [%s], auth: {username: proxy, password: %s}}}\n", zooKeeper.Addr(), password)
+	}
+	r := startReloadable(t, text("good"))
+	client := dial(t, r.Addr())
+	eventually(t, "the pool has a plan", func() bool { return client.do("SET", "key", "value") == "+OK\r\n" })
+	r.refusesWith("topology.zookeeper.auth: the password is rejected", text("typo"))
+}

@@ -14,7 +14,6 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 )
 
@@ -54,36 +53,7 @@ func (a *App) findEarlierPasswords(ctx context.Context) {
 	a.earlier.searching.Lock()
 	defer a.earlier.searching.Unlock()
 	cfg, inForce := a.cfg(), a.passwords.InForce
-	a.earlier.found.Store(credentials.TryLogins(ctx, slices.Concat(a.pools.LoginTrials(), quorums.LoginTrials(cfg, inForce), etcdLoginTrials(cfg, inForce))))
-}
-
-const (
-	etcdLogin = "topology.etcd.auth"
-	// etcdTrial limits the trial of one password on one member.
-	etcdTrial = 5 * time.Second
-	// etcdPause is the time between two searches while etcd needs an earlier password. Each login costs etcd a slow hash.
-	etcdPause = 10 * time.Second
-)
-
-// etcdLoginTrials is like quorums.LoginTrials, for the members of etcd.
-func etcdLoginTrials(cfg *config.Config, loginOf func(string, config.Secret) *credentials.Login) (trials []credentials.LoginTrial) {
-	etcd := cfg.Topology.Etcd
-	if !cfg.Topology.InEtcd() || etcd.Auth.Username == "" {
-		return nil
-	}
-	login := loginOf(etcdLogin, etcd.Auth.Password)
-	for _, address := range etcd.Endpoints {
-		ping := func(ctx context.Context, password string) error {
-			ctx, cancel := context.WithTimeout(ctx, etcdTrial)
-			defer cancel()
-			one := &config.Config{Topology: cfg.Topology}
-			one.Topology.Etcd.Endpoints, one.Topology.Etcd.Auth.Password = []string{address}, config.NewSecret(password)
-			_, err := pools.ExamineStore(ctx, one)
-			return err
-		}
-		trials = append(trials, credentials.LoginTrial{Login: login, Server: address, Ping: ping})
-	}
-	return trials
+	a.earlier.found.Store(credentials.TryLogins(ctx, slices.Concat(a.pools.LoginTrials(), quorums.LoginTrials(cfg, inForce), storeLoginTrials(cfg, inForce))))
 }
 
 // reliances is admin.Options.Reliances.
@@ -122,7 +92,7 @@ func (a *App) tryPasswords(ctx context.Context, next *config.Config) (warnings [
 	if len(changes) == 0 {
 		return nil, nil
 	}
-	trials := slices.Concat(a.pools.NextLoginTrials(ctx, next), quorums.LoginTrials(next, a.passwords.Draft), etcdLoginTrials(next, a.passwords.Draft))
+	trials := slices.Concat(a.pools.NextLoginTrials(ctx, next), quorums.LoginTrials(next, a.passwords.Draft), storeLoginTrials(next, a.passwords.Draft))
 	trials = slices.DeleteFunc(trials, func(t credentials.LoginTrial) bool {
 		_, inDoubt := changes[t.Login.Path()]
 		return !inDoubt

@@ -66,7 +66,7 @@ func Rejection(err error) string {
 	switch {
 	case mentions(err, "NOAUTH"):
 		return "it asks for a password"
-	case mentions(err, "WRONGPASS", "invalid password", "etcd rejects the user or the password"):
+	case mentions(err, "WRONGPASS", "invalid password", "etcd rejects the user or the password", "its ACL does not allow this"):
 		return "it rejects the user or the password"
 	case mentions(err, "without any password", "no password is set"):
 		return "it has no password, and rejects a login"

@@ -21,9 +21,11 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/foreign"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/store"
 )
 
 // This file tries the servers and the store of a configuration for ringmain check, without a running proxy.
@@ -222,8 +224,19 @@ func ExamineStore(ctx context.Context, cfg *config.Config) (tried bool, _ error)
 	if err != nil {
 		return true, err
 	}
+	var plans []store.Register // ZooKeeper accepts any password, and only refuses it the nodes that exist
+	for name, p := range cfg.Pools {
+		if p.IsManaged() {
+			plans = append(plans, s.Register(fleet.PlanRegister(name)))
+		}
+	}
 	register := s.Register("check")
 	try := func() error {
+		for _, plan := range plans {
+			if _, _, err := plan.Load(ctx); err != nil {
+				return err
+			}
+		}
 		_, revision, err := register.Load(ctx)
 		if err == nil {
 			_, _, err = register.Swap(ctx, revision+1, "")
