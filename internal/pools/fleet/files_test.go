@@ -87,6 +87,22 @@ func TestReloadBeforeTheStoreAnswersIsAnEdit(t *testing.T) {
 	}
 }
 
+func TestMemberThatWithdrawsAnUnconfirmedChangeIsNotAdvisedToForceIt(t *testing.T) {
+	used, wanted := rerouting.LayoutOf(poolNamed("abc")), rerouting.LayoutOf(poolNamed("abd"))
+	record := &coordination.Files{}
+	for _, file := range []state.Layout{used, wanted} {
+		record.Enter("A", "host-a", file)
+		record.Enter("B", "host-b", file)
+	}
+	record.Complete, record.Standing = true, []string{state.Fingerprint(wanted)}
+	record.Goal = &state.Goal{To: wanted.Servers, Hashing: wanted.Hashing, Trouble: "run ringmain reload --force", Paused: true, Unconfirmed: true}
+	record.Enter("A", "host-a", used)
+	text := outlook("main", record, used, used, []string{"A", "B"}).Text
+	if strings.Contains(text, "--force") || !strings.Contains(text, "the list stays as it is when these members have the same nodes, too: host-b") {
+		t.Errorf("the outlook is %q", text)
+	}
+}
+
 func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 	list := func(letters string) state.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
 	for _, test := range []struct {

@@ -43,6 +43,10 @@ func outlook(pool string, record *coordination.Files, file, used state.Layout, l
 		if state.Fingerprint(file) == state.Fingerprint(g.Layout()) {
 			return o
 		}
+		withdraws := g.Unconfirmed && state.Fingerprint(file) == state.Fingerprint(used) // so it needs no advice to use --force
+		if withdraws {
+			return rerouting.Outlook{Text: fileOutlook(pool, record, file, used, live)}
+		}
 		if o.Text != "" {
 			return rerouting.Outlook{Text: o.Text + ". Then " + fileOutlook(pool, record, file, used, live), Retries: o.Retries}
 		}
