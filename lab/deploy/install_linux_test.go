@@ -53,7 +53,13 @@ func checkMistakesChangeNothing(s *site) {
 ssh db1 'db1/install.sh || echo refused; umount -q /etc/enabled-units; rm -r db1'`, want+`(?s:.*)\nrefused\n$`)
 		s.expect(stateOfMachines, unchanged)
 	}
+	s.run(`for host in db1 db2 db3; do
+  REDISCLI_AUTH=$(cat production/db1/password) redis-cli -e -h $host -p 6380 EVAL 'return 1' 20 $(seq -f job:%g 20)
+done`)
 	for mistake, want := range map[string]string{
+		`sed -i s/strict_keys/strict_key/ wrong/db2/config.yaml`: `(?s)write strict_keys.*db2 refuses its folder. Nothing has changed`,
+		`sed -i s/cache:/job:/ wrong/*/config.yaml`:              `(?s)used together.*so the pool keeps its earlier files`,
+
 		`echo mistake: 1 >>wrong/db3/config.yaml`:       `db3 refuses its folder. Nothing has changed`,
 		`echo other >wrong/db3/password`:                `db1/password and db3/password differ`,
 		`sed -i s/cache:/cahce:/ wrong/db2/config.yaml`: `differ in their pools`,
@@ -62,6 +68,7 @@ ssh db1 'db1/install.sh || echo refused; umount -q /etc/enabled-units; rm -r db1
 		s.expect(edited+mistake+"; wrong/apply.sh || echo refused", want+`.*\nrefused\n$`)
 		s.expect(stateOfMachines, unchanged)
 	}
+	s.run(`for host in db1 db2 db3; do while ssh $host ringmain status | grep confirmation; do sleep 0.5; done; done`)
 }
 
 func TestFoldersOfAnEarlierReleaseInstallGrowAndChange(t *testing.T) {

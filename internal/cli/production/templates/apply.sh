@@ -49,6 +49,9 @@ trap 'fail "interrupted: run this again to finish"' HUP INT TERM
 # on HOST COMMAND
 on() { ssh "$1" "$2" </dev/null; }
 
+# has_finding HOST KIND
+has_finding() { on "$1" "sudo ringmain status --json" | grep -q "\"kind\": *\"$2\""; }
+
 # restart_proxy HOST: returns when the next one can follow. With named hosts, others may be down, so the pool cannot become complete.
 restart_proxy() {
   await='ringmain status --wait 5m --extend'
@@ -65,7 +68,7 @@ take_back() {
     on "$host" "sudo ringmain install --force $work/earlier" || stuck="$stuck $host"
   done
   # The signal also works if the earlier files have no token.
-  for host in $reloaded; do on "$host" "sudo ringmain reload || sudo systemctl reload ringmain" || stuck="$stuck $host"; done
+  for host in $reloaded; do on "$host" "sudo ringmain reload >/dev/null || sudo systemctl reload ringmain" || stuck="$stuck $host"; done
   for host in $restarted; do restart_proxy "$host" || stuck="$stuck $host"; done
   [ -z "$stuck" ] || fail "$1, and the change could not be taken back on$stuck. Correct the cause, and run this again."
   fail "$1, so the pool keeps its earlier files. Correct the cause, and run this again. If the advice above is --force or a restart, add --force or --restart to this command."
@@ -82,14 +85,6 @@ for file in "$model"/*password "$model/step" "$model/ca.crt"; do
   done
 done
 
-# pools_of HOST: prints the section pools, without comments, spaces and quotes.
-pools_of() { sed -n '/^pools:/,/^[a-z]/{/^ /p;}' "$1/config.yaml" | sed 's/ #.*//' | tr -d " \r\"'" | grep . | sort; }
-for host in $members $followers; do
-  if [ -z "$force" ] && [ -d "$host" ] && [ -d "$model" ] && [ "$(pools_of "$model")" != "$(pools_of "$host")" ]; then
-    fail "$model/config.yaml and $host/config.yaml differ in their pools: make the same edit for all machines, or add --force. Nothing has changed."
-  fi
-done
-
 for host in $hosts; do
   echo "== $host: check"
   [ -d "$host" ] || fail "the folder $host is missing: put it back, or name the other hosts. Nothing has changed."
@@ -101,6 +96,14 @@ for host in $hosts; do
   # Until its first restart, a new machine runs with the package's file.
   answer=$(on "$host" "sudo sh -c 'ls /etc/ringmain/machine /var/lib/ringmain-server/[0-9]* >/dev/null 2>&1 || echo is-new'")
   case $answer in *is-new*) new="$new $host" ;; esac
+done
+
+# pools_of HOST: prints the section pools, without comments, spaces and quotes. A typo has been named by now.
+pools_of() { sed -n '/^pools:/,/^[a-z]/{/^ /p;}' "$1/config.yaml" | sed 's/ #.*//' | tr -d " \r\"'" | grep . | sort; }
+for host in $members $followers; do
+  if [ -z "$force" ] && [ -d "$host" ] && [ -d "$model" ] && [ "$(pools_of "$model")" != "$(pools_of "$host")" ]; then
+    fail "$model/config.yaml and $host/config.yaml differ in their pools: make the same edit for all machines, or add --force. Nothing has changed."
+  fi
 done
 [ -z "$check" ] || exit 0
 
@@ -126,8 +129,9 @@ for host in $hosts; do
   reloaded="$reloaded $host"
   on "$host" "sudo ringmain reload $force" && continue
   # Keys only move once all members have accepted the files.
-  if is_among "$host" "$members" && on "$host" "sudo ringmain status --json | grep -q '\"reload_refused\"'"; then
-    take_back "$host refuses the reload"
+  if is_among "$host" "$members"; then
+    if has_finding "$host" reload_refused; then take_back "$host refuses the reload"; fi
+    if has_finding "$host" unconfirmed; then take_back "the change would harm applications"; fi
   fi
   fail "the files are installed, but the change is not complete on $host. Correct the cause, and run this again. If the advice above is --force, add that to this command."
 done
