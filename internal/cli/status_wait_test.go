@@ -62,17 +62,18 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 }
 
 func TestExtendedWaitLastsWhileACopyMakesProgress(t *testing.T) {
-	const patience = time.Second
-	steps := int64(2 * patience / statusInterval) // the copy takes at least twice the patience
+	const long, short = 4 * time.Second, 3 * statusInterval
+	steps := int64(long/statusInterval) + 2 // the copy outlasts both
+	advances, stands := func(asked int64) int64 { return asked }, func(int64) int64 { return 1 }
 	for _, c := range []struct {
 		name   string
 		flags  []string
 		copied func(asked int64) int64
 		want   int
 	}{
-		{"progress", []string{"--extend"}, func(asked int64) int64 { return asked }, ExitOK},
-		{"no progress", []string{"--extend"}, func(int64) int64 { return 1 }, ExitError},
-		{"progress, but a fixed time", nil, func(asked int64) int64 { return asked }, ExitError},
+		{"progress", []string{long.String(), "--extend"}, advances, ExitOK},
+		{"no progress", []string{short.String(), "--extend"}, stands, ExitError},
+		{"progress, but a fixed time", []string{short.String()}, advances, ExitError},
 	} {
 		var asked atomic.Int64
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -84,7 +85,7 @@ func TestExtendedWaitLastsWhileACopyMakesProgress(t *testing.T) {
 		}))
 		t.Cleanup(server.Close)
 		configure(t, server.Listener.Addr().String(), "")
-		if code, _, stderr := callHere(t, append([]string{"status", "--wait", patience.String()}, c.flags...)...); code != c.want {
+		if code, _, stderr := callHere(t, append([]string{"status", "--wait"}, c.flags...)...); code != c.want {
 			t.Errorf("%s: exit code %d after %d requests, %q", c.name, code, asked.Load(), stderr)
 		}
 	}
