@@ -164,6 +164,7 @@ var advisedSetting = regexp.MustCompile(`raise moves\.(\w+) to (\w+)`)
 
 func TestAdviceForALargeBusyKeyWorks(t *testing.T) {
 	tier.Long(t)
+	tier.Needs(t, tier.Turn)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		start    func(*testing.T, string, []string, ...string) *managedPool
@@ -177,12 +178,19 @@ func TestAdviceForALargeBusyKeyWorks(t *testing.T) {
 			taker := redistest.StartRelay(t, s[1].Addr())
 			var isWhole atomic.Bool // only a complete copy is slow
 			taker.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
+				// The delay includes the copy's own time: on a busy machine, their sum would exceed the largest max_pause.
+				const copyTime = 1400 * time.Millisecond
+				var began time.Time
 				return func(request []byte) []byte {
+					if began.IsZero() || bytes.Contains(request, []byte("\r\nSET\r\n")) { // the first piece
+						began = time.Now()
+					}
 					if bytes.Contains(request, []byte("\x00x")) {
 						isWhole.Store(true)
 					}
 					if bytes.Contains(request, []byte("STRLEN")) && isWhole.Swap(false) {
-						time.Sleep(1400 * time.Millisecond)
+						time.Sleep(copyTime - time.Since(began))
+						began = time.Time{}
 					}
 					return request
 				}
