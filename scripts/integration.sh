@@ -84,9 +84,8 @@ for ((n = 0; n < ${BUSY:-0}; n++)); do
   loops+=($!)
 done
 lane "${JOBS:-5}" '!/ Quiet/'
-lane "${JOBS:-4}" '/ Quiet/ && !/ Turn/' &
-lane "${JOBS:-1}" '/ Turn/'
-wait $!
+lane "${JOBS:-4}" '/ Quiet/ && !/ Turn/'
+lane "${JOBS:-1}" '/ Turn/' # beside the others, a fleet under load can miss its permits
 
 what="ringmain/integration${*:+ $*}${BUILD:+, $BUILD}${RINGMAIN_REDIS:+, on $RINGMAIN_REDIS}"
 if ! compgen -G "$logs/*.failed" >/dev/null; then
