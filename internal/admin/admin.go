@@ -78,6 +78,8 @@ type Options struct {
 	Awaited func() string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
 	Unserved func() string
+	// OtherMembers returns the probe addresses of the fleet's other members. Any goroutine may call it. It may be nil.
+	OtherMembers func() []string
 	// OutdatedClients returns the clients that the end of a change would refuse. Any goroutine may call it. It may be nil.
 	OutdatedClients func() []api.OutdatedClients
 	// MayHaveLogin reports whether an argument of a request may contain a password. Any goroutine may call it. It may be nil.
@@ -118,6 +120,7 @@ type Admin struct {
 	stalls      stallWatch
 	joins       joinWatch
 	counters    counterWatch
+	standby     standby
 }
 
 // New returns an Admin. It starts nothing.

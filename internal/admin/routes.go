@@ -31,10 +31,13 @@ func (a *Admin) livez(w http.ResponseWriter, _ *http.Request) {
 // readyz fails while clients should not connect. It does not fail if servers are down. The reason: if
 // Ringmain runs as a sidecar of an application and is not ready, Kubernetes sends no requests to this
 // application. But many applications also work without their cache.
-func (a *Admin) readyz(w http.ResponseWriter, _ *http.Request) {
+func (a *Admin) readyz(w http.ResponseWriter, r *http.Request) {
 	awaited := ""
 	if a.opt.Awaited != nil {
 		awaited = a.opt.Awaited()
+	}
+	if awaited == "" && a.phase.Load() == ready && r.URL.Query().Get("among") == "members" {
+		awaited = a.whyStandBy(r.Context())
 	}
 	switch phase := a.phase.Load(); {
 	case phase == draining:

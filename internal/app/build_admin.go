@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"net"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ func (a *App) buildAdmin() error {
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
 		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, Reliances: a.reliances,
+		OtherMembers: a.otherMembers,
 	})
 	a.useToken(a.cfg().Admin.Token)
 	a.startTasks()
@@ -35,6 +37,21 @@ func (a *App) buildAdmin() error {
 	}
 	a.useHTTP(a.cfg(), servers)
 	return nil
+}
+
+// otherMembers implements admin.Options.OtherMembers for Raft. It takes each member to have the port of this one's admin.probe_address.
+func (a *App) otherMembers() (addresses []string) {
+	cfg := a.cfg()
+	_, port, err := net.SplitHostPort(cfg.Admin.ProbeAddress)
+	if err != nil {
+		return nil
+	}
+	for _, member := range cfg.Topology.Raft.Members {
+		if host, _, err := net.SplitHostPort(member); err == nil && member != cfg.Topology.Raft.Address {
+			addresses = append(addresses, net.JoinHostPort(host, port))
+		}
+	}
+	return addresses
 }
 
 // useToken sets the token of the operators, which may be empty.
