@@ -12,9 +12,10 @@ import (
 )
 
 var generateCommand = Command{
-	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish",
+	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish | program FILE",
 	Summary: "Make a configuration, the files for production, the man page or shell completions",
-	Details: setupDetails + "\n\n" + productionDetails + "\n\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails,
+	Details: setupDetails + "\n\n" + productionDetails + "\n\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails +
+		"\n\n" + programDetails,
 }
 
 const setupDetails = `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
@@ -57,6 +58,7 @@ func generateForms(flags *Flags) map[string]form {
 		"production": {help: help("production [HOST...] [FLAGS]", "Make the files for a pool on several machines", productionDetails)},
 		"config":     {help("config [cache|durable|pass-through|full]", "Print a configuration to start from", setupDetails), all},
 		"schema":     {help("schema", "Print the JSON Schema of the configuration", schemaDetails), all},
+		"program":    {help("program FILE", "Copy this program", programDetails), all},
 		"man":        shells, "bash": shells, "zsh": shells, "fish": shells,
 	}
 }
@@ -83,6 +85,9 @@ func Generate(list func() []Command) Command {
 		}
 		if rest[0] == "config" {
 			return printSetup(flags, rest[1:])
+		}
+		if rest[0] == "program" {
+			return copyProgram(flags, rest[1:])
 		}
 		if len(rest) > 1 {
 			return flags.UsageError("unexpected argument %q", rest[1])
