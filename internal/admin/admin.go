@@ -113,6 +113,7 @@ type Admin struct {
 	phase       atomic.Int32
 	all, probes http.Handler          // the handlers for Serve and ServeProbes
 	token       atomic.Pointer[token] // nil if there is none
+	remote      atomic.Bool           // see SetRemote
 	last        lastFigures
 	lastStatus  lastStatus
 	history     history
@@ -139,7 +140,7 @@ func New(opt Options) *Admin {
 		"/servez":  http.HandlerFunc(a.servez),
 		"/metrics": a.metrics(),
 	}
-	a.probes = addSafetyHeaders(guard(probes))
+	a.probes = addSafetyHeaders(a.withRemoteAPI(guard(probes)))
 	everything := map[string]http.Handler{
 		"/":        http.HandlerFunc(index),
 		"/version": http.HandlerFunc(a.version),
@@ -151,7 +152,7 @@ func New(opt Options) *Admin {
 }
 
 // ServeProbes is like Serve, but the address of l can be reachable from other machines. ServeProbes
-// only responds to requests for probes and metrics.
+// only responds to requests for probes and metrics, except as SetRemote permits.
 func (a *Admin) ServeProbes(ctx context.Context, l net.Listener) error {
 	return a.serve(ctx, l, a.probes)
 }

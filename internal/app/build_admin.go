@@ -30,6 +30,7 @@ func (a *App) buildAdmin() error {
 		OtherMembers: a.otherMembers,
 	})
 	a.useToken(a.cfg().Admin.Token)
+	a.admin.SetRemote(a.cfg().Admin.Remote)
 	a.startTasks()
 	servers, err := a.planHTTP(a.cfg())
 	if err != nil {

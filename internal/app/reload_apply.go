@@ -144,6 +144,7 @@ func (a *App) useSettings(next *config.Config) {
 	}
 	a.proxy.Memory.SetLimit(int(next.Limits.Memory))
 	a.useToken(next.Admin.Token)
+	a.admin.SetRemote(next.Admin.Remote)
 	for login, password := range next.ServerPasswords() {
 		a.passwords.Change(login, password)
 	}

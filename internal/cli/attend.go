@@ -49,7 +49,7 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if _, _, err := net.SplitHostPort(*address); err != nil {
 		return flags.UsageError("--address needs HOST:PORT, has %q", *address)
 	}
-	members, err := splitMembers(*list)
+	members, err := splitAddresses("--members", *list)
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}

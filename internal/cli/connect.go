@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"os"
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
@@ -24,6 +25,8 @@ type operator struct {
 	// fileErr is why the installed file gives no token, and perhaps no address, and tokenErr why its token cannot be read. They are
 	// only reported if that turns out to matter.
 	fileErr, tokenErr error
+	// isRemote is set if address is an admin.probe_address, where each request needs the token.
+	isRemote bool
 }
 
 // newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other
@@ -36,6 +39,12 @@ func newReader(flags *Flags, s *Source) (*operator, error) { return operatorOf(f
 func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error) {
 	file := source.String()
 	section, found, fileErr := source.admin()
+	if list := os.Getenv(remoteVariable); list != "" {
+		if fileErr != nil {
+			return nil, fileErr
+		}
+		return remoteOperator(flags, file, section, list)
+	}
 	var tokenErr error
 	if fileErr == nil && withToken {
 		tokenErr = section.ReadToken()
@@ -99,6 +108,9 @@ func (r route) close() {
 // privileged returns the route for a request that not everybody may send: the socket if the running Ringmain offers it, and
 // otherwise TCP with the given token. The token is never sent over the socket.
 func (o *operator) privileged(ctx context.Context, token string) (route, error) {
+	if o.isRemote {
+		return route{token: token}, nil
+	}
 	for tried := ""; ; {
 		var socket admin.Socket
 		err := o.send(ctx, route{}, http.MethodGet, admin.SocketPath, &socket)
@@ -123,6 +135,9 @@ func (o *operator) privileged(ctx context.Context, token string) (route, error) 
 
 // unreachable returns the error for a failure to connect to admin.address.
 func (o *operator) unreachable(cause error) error {
+	if o.isRemote {
+		return fmt.Errorf("the Ringmain at %s has stopped answering (%w): run the command again", o.address, cause)
+	}
 	if o.fileErr != nil {
 		return fmt.Errorf("no Ringmain answers at %s, and its file cannot be used: %w", o.address, o.fileErr)
 	}

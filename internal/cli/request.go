@@ -74,6 +74,9 @@ func (o *operator) exchange(ctx context.Context, via route, method, path string,
 	}
 	request.Header.Set(progress.Header, "true")
 	client := clientFor(o.address)
+	if o.isRemote {
+		via.token = o.token
+	}
 	if via.socket != nil {
 		client, request.Host = clientOver(func(context.Context) (net.Conn, error) { return via.socket, nil }), o.address
 	} else if via.token != "" {
@@ -131,6 +134,11 @@ func denies(status int) bool {
 func (o *operator) refusal(via route, status int, body io.Reader, aboutFile bool) error {
 	var answer api.Failure
 	err := json.NewDecoder(body).Decode(&answer)
+	if o.isRemote {
+		if refusal := o.remoteRefusal(status, err == nil); refusal != nil {
+			return refusal
+		}
+	}
 	switch {
 	case err != nil || answer.Error == "":
 		return fmt.Errorf("%s: %d %s: the program at this address is not Ringmain, or an older version: check admin.address", o.address, status, http.StatusText(status))

@@ -51,7 +51,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	case *servers < 1 || *servers > scaler.MaxServers:
 		return flags.UsageError("--servers must be 1 to %d, is %d", scaler.MaxServers, *servers)
 	}
-	members, err := splitMembers(*list)
+	members, err := splitAddresses("--members", *list)
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}
@@ -87,15 +87,15 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	return ExitOK
 }
 
-// splitMembers reads the value of --members.
-func splitMembers(list string) ([]string, error) {
+// splitAddresses reads the addresses of members. place names the flag or the variable that has them.
+func splitAddresses(place, list string) ([]string, error) {
 	members := strings.Split(list, ",")
 	for _, member := range members {
 		if config.MayHaveLogin(member) {
-			return nil, fmt.Errorf("--members: %w", config.ErrLogin)
+			return nil, fmt.Errorf("%s: %w", place, config.ErrLogin)
 		}
 		if _, _, err := net.SplitHostPort(member); err != nil {
-			return nil, fmt.Errorf("--members needs HOST:PORT for each member, has %q", member)
+			return nil, fmt.Errorf("%s needs HOST:PORT for each member, has %q", place, member)
 		}
 	}
 	return members, nil

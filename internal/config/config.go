@@ -155,6 +155,10 @@ type Admin struct {
 	// /metrics. It is a host:port with an IP address or localhost; without a host, Ringmain listens on all
 	// interfaces. Port 0 selects a free port. If empty, there is no second address.
 	ProbeAddress string `yaml:"probe_address"`
+	// Remote makes ProbeAddress serve /api, too, so that commands such as ringmain restore work from other machines. Each request
+	// there needs the token, even one that only reads. The token is not encrypted on its way, so use this only in a network that
+	// you trust.
+	Remote bool `yaml:"remote"`
 	// TokenFile is a file with a token: visible ASCII characters without spaces. Line breaks at the end are ignored.
 	// All changes then require this token, even from root. The commands ringmain drain, undrain, adopt, servers, reload
 	// and clean read it from this file. Without a token, they work for root and Ringmain's own user, and changes over HTTP

@@ -282,6 +282,9 @@ func (v *validator) admin(c *Config) {
 	if c.Admin.source().given() > 1 {
 		v.problem("admin", "give either token_file or token_env, not both")
 	}
+	if c.Admin.Remote && (c.Admin.ProbeAddress == "" || c.Admin.source().given() == 0) {
+		v.problem("admin.remote", "needs a port and a token: set admin.probe_address and admin.token_file")
+	}
 	probe, probed := v.httpAddress("admin.probe_address", c.Admin.ProbeAddress)
 	if given && probed && a.collides(probe) {
 		v.problem("admin.probe_address", "uses the same port as admin.address %q: choose another one", clip(c.Admin.Address))
