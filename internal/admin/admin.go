@@ -20,6 +20,7 @@ import (
 	"ringmain/internal/admin/dashboard"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
+	"ringmain/internal/pools/advice"
 )
 
 // Loop is an event loop.
@@ -84,6 +85,8 @@ type Options struct {
 	OutdatedClients func() []api.OutdatedClients
 	// MayHaveLogin reports whether an argument of a request may contain a password. Any goroutine may call it. It may be nil.
 	MayHaveLogin func(text string) bool
+	// Site is where this proxy runs, for the advice in the status.
+	Site advice.Site
 	// Token is required for every change through the API. If it is empty, changes are only accepted on the socket of package owner.
 	Token string
 	Log   *slog.Logger

@@ -36,7 +36,7 @@ func (o *Options) certificates() []Certificate {
 }
 
 // diagnoseCertificates reports the certificate to renew first, and names the places of the others.
-func diagnoseCertificates(all []Certificate, now time.Time) []finding {
+func diagnoseCertificates(all []Certificate, now time.Time, steps proxySteps) []finding {
 	ending := slices.DeleteFunc(slices.Clone(all), func(c Certificate) bool { return c.Urgency == 0 })
 	if len(ending) == 0 {
 		return nil
@@ -45,8 +45,7 @@ func diagnoseCertificates(all []Certificate, now time.Time) []finding {
 		return cmp.Or(b.Urgency-a.Urgency, a.End.Compare(b.End), cmp.Compare(a.Server, b.Server))
 	})
 	first := ending[0]
-	f := finding{Level: levelWarning, Kind: "certificate_ends", Action: "Replace its file, which needs no reload. " +
-		"In a generated set-up, renew it in the folder instead, and apply that. "}
+	f := finding{Level: levelWarning, Kind: "certificate_ends", Action: steps.renewCertificate() + " "}
 	if first.Urgency > 1 {
 		f.Level = levelCritical
 	}
@@ -70,7 +69,7 @@ func diagnoseCertificates(all []Certificate, now time.Time) []finding {
 	if len(others) > 0 {
 		f.Action += "This also concerns " + enumerate(others) + ". "
 	}
-	f.Action += runbook("A certificate ends soon")
+	f.Action += steps.runbook("A certificate ends soon")
 	f.linkRunbook()
 	return []finding{f}
 }

@@ -5,13 +5,15 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
 // reading is the state of the process at one time. The status and the history compare two readings. It does not change once
 // it is in the history.
 type reading struct {
-	at time.Time
+	at   time.Time
+	site advice.Site
 	traffic
 	pools   []api.PoolState
 	servers map[api.Server]serverReading
@@ -66,7 +68,7 @@ type serverReading struct {
 // read takes a reading. Its counters can be figuresAge old.
 func (a *Admin) read() *reading {
 	f := a.figures()
-	r := &reading{at: f.At, pools: a.opt.Operator.Pools(), servers: map[api.Server]serverReading{}, quorums: a.quorums(f.At),
+	r := &reading{at: f.At, site: a.opt.Site, pools: a.opt.Operator.Pools(), servers: map[api.Server]serverReading{}, quorums: a.quorums(f.At),
 		buffers: f.Buffers.Bytes, bufferLimit: f.Buffers.Limit, blocked: !a.Alive(), stopping: a.phase.Load() == draining}
 	if a.opt.Process != nil {
 		r.reloads = a.opt.Process().Reloads

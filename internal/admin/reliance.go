@@ -13,7 +13,7 @@ type Reliance struct {
 }
 
 // diagnoseReliances returns at most one finding for passwords, and one for certificates.
-func diagnoseReliances(all []Reliance) (list []finding) {
+func diagnoseReliances(all []Reliance, steps proxySteps) (list []finding) {
 	add := func(certificates bool, kind, what, action string) {
 		var settings, servers []string
 		for _, r := range all {
@@ -27,7 +27,7 @@ func diagnoseReliances(all []Reliance) (list []finding) {
 					enumerate(servers), what, enumerate(slices.Compact(settings)))})
 		}
 	}
-	add(false, "earlier_password", "password", "Correct the password, give it to the servers, or name the earlier one as `previous_password_file`.")
-	add(true, "earlier_certificates", "certificates", "Correct the files, or finish the renewal on the servers. `ringmain plan` prints the cause.")
+	add(false, "earlier_password", "password", steps.correctPassword())
+	add(true, "earlier_certificates", "certificates", steps.correctCertificates())
 	return list
 }

@@ -9,7 +9,7 @@ import (
 
 // stallKind returns the kind of the finding about the stalls so far, or "".
 func stallKind(w *stallWatch) string {
-	return blamed(diagnoseStalls(w.report()))
+	return blamed(diagnoseStalls(w.report(), machineProxies{}))
 }
 
 func TestStallsAreNewsOrAWarningAndEnd(t *testing.T) {
@@ -53,7 +53,7 @@ func TestReadingKnowsOfAStallBeforeTheHeartbeatDoes(t *testing.T) {
 		var w stallWatch
 		w.expect(time.Now().Add(time.Second))
 		pass(4 * time.Second)
-		if list := diagnoseStalls(w.report()); len(list) != 1 || !strings.Contains(list[0].Text, "for at least 3.0 s") {
+		if list := diagnoseStalls(w.report(), machineProxies{}); len(list) != 1 || !strings.Contains(list[0].Text, "for at least 3.0 s") {
 			t.Errorf("%+v", list)
 		}
 	})

@@ -118,10 +118,11 @@ func (a *Admin) status() status {
 
 // diagnose returns status.Findings for the reading r. Errors count since the reading before.
 func diagnose(before, r *reading) (list []finding) {
+	steps := stepsAt(r.site)
 	if r.blocked {
-		list = append(list, finding{Level: levelCritical, Kind: "blocked", Text: "An event loop is blocked: its clients get no replies.", Action: "Restart Ringmain."})
+		list = append(list, finding{Level: levelCritical, Kind: "blocked", Text: "An event loop is blocked: its clients get no replies.", Action: steps.unblock()})
 	}
-	list = append(list, diagnoseStalls(r.stalls)...) // first among equals, because it can be the cause of the others
+	list = append(list, diagnoseStalls(r.stalls, steps)...) // first among equals, because it can be the cause of the others
 	list = append(list, diagnoseStore(r)...)
 	for i := range list {
 		list[i].linkRunbook()
@@ -134,30 +135,34 @@ func diagnose(before, r *reading) (list []finding) {
 	}
 	if r.bufferLimit > 0 && float64(r.buffers) >= nearlyFull*float64(r.bufferLimit) {
 		list = append(list, finding{Level: levelWarning, Kind: "buffers", Text: "Ringmain's buffers are nearly full.",
-			Action: "Look for clients that do not read their replies, or raise `limits.memory`."})
+			Action: "Look for clients that do not read their replies, or " + steps.raiseBuffers() + "."})
 	}
 	errors, commands := growth(before.errors, r.errors), growth(before.commands, r.commands)
 	explained := slices.ContainsFunc(list, func(f finding) bool { return f.Level == levelCritical })
 	if errors >= minErrors && errors >= manyErrors*commands && !explained {
 		f := finding{Level: levelWarning, Kind: "errors", Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
-			Action: "`ringmain top` shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run `ringmain plan`."}
+			Action: r.site.Command("top") + " shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run " +
+				r.site.Command("plan") + "."}
 		if 2*errors >= commands {
 			f.Level = levelCritical
 		}
 		list = append(list, f)
 	}
-	list = append(list, diagnoseCertificates(r.certificates, r.at)...)
-	list = append(list, diagnoseReliances(r.reliances)...)
+	list = append(list, diagnoseCertificates(r.certificates, r.at, steps)...)
+	list = append(list, diagnoseReliances(r.reliances, steps)...)
 	if r.reloads.LastFailed {
 		list = append(list, finding{Level: levelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
-			Action: "`ringmain reload` tries again, and prints the cause."})
+			Action: steps.retryReload()})
 	}
 	if r.stopping {
 		list = append(list, finding{Level: levelNotice, Kind: "stopping", Text: "Ringmain is stopping."})
 	}
-	list = append(list, diagnoseClients(r.outdated)...)
+	list = append(list, diagnoseClients(r.outdated, steps)...)
 	if len(list) == 0 {
 		return []finding{allWell(r)}
+	}
+	if r.site.InChart() {
+		addChartNotes(list, r.site, r.pools)
 	}
 	slices.SortStableFunc(list, func(a, b finding) int { return cmp.Compare(b.Level, a.Level) })
 	return list

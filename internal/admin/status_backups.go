@@ -17,19 +17,20 @@ func (d *poolFindings) checkBackups(now time.Time) {
 		d.add(levelWarning, "restore_incomplete",
 			fmt.Sprintf("A restore into pool %s began at %s, and is incomplete: keys of %s may be missing.",
 				d.Name, utc(b.Restores[0].Began), b.Restores[0].Source()),
-			"Unless its command still runs, it was interrupted: run `ringmain restore` again with the same files and --yes, and only then start the applications. "+
-				"To do without the remaining keys, run "+dismiss("restore_incomplete")+". "+runbook("Restore a backup"))
+			"Unless its command still runs, it was interrupted: run "+d.proxies.restore("`ringmain restore`")+
+				" again with the same files and --yes, and only then start the applications. "+
+				"To do without the remaining keys, run "+dismiss("restore_incomplete")+". "+d.runbook("Restore a backup"))
 	}
 	if b.IsOverdue(now) {
 		d.add(levelWarning, "backup_overdue", fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
-			"See why the job has failed, as with `sudo journalctl -u ringmain-backup` on a machine that makes backups, and run it again. If you want no regular backups, run "+
-				dismiss("backup_overdue")+". "+runbook("Backups have stopped"))
+			d.proxies.repeatBackup()+" If you want no regular backups, run "+
+				dismiss("backup_overdue")+". "+d.runbook("Backups have stopped"))
 	}
 	if b.Fall.At.IsZero() {
 		return
 	}
 	fall := fmt.Sprintf("The keys of pool %s fell from %d to %d before its backup of %s", d.Name, b.Fall.From, b.Fall.To, utc(b.Fall.At))
-	release := "`ringmain backup --keep` spares the last backup from before until you run " + dismiss("keys_fell") + ". " + runbook("The number of keys has fallen")
+	release := d.proxies.pruner() + " spares the last backup from before until you run " + dismiss("keys_fell") + ". " + d.runbook("The number of keys has fallen")
 	if b.LacksKeys() {
 		d.add(levelWarning, "keys_fell", fall+".", "If that was an accident, restore an earlier backup. Then make a new one, which ends this warning. "+release)
 	} else {

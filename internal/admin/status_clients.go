@@ -7,7 +7,7 @@ import (
 )
 
 // diagnoseClients reports the clients for which a rotation, or the change to TLS, cannot be finished yet.
-func diagnoseClients(outdated []api.OutdatedClients) (list []finding) {
+func diagnoseClients(outdated []api.OutdatedClients, steps proxySteps) (list []finding) {
 	for _, c := range outdated {
 		what, advice := "use a previous password", "Give them the new password before you finish the rotation."
 		if c.Kind == api.PlainClients {
@@ -20,7 +20,7 @@ func diagnoseClients(outdated []api.OutdatedClients) (list []finding) {
 		if len(c.Addresses) > 0 {
 			text += ", such as " + enumerate(c.Addresses)
 		}
-		f := finding{Level: levelNotice, Kind: c.Kind, Text: text + ".", Action: advice + " " + runbook("Clients use an old password or no TLS")}
+		f := finding{Level: levelNotice, Kind: c.Kind, Text: text + ".", Action: advice + " " + steps.runbook("Clients use an old password or no TLS")}
 		f.linkRunbook()
 		list = append(list, f)
 	}

@@ -16,13 +16,14 @@ const emptiedSpan = 24 * time.Hour
 func (d *poolFindings) checkData(now time.Time) {
 	restore := func(s api.ServerState) string {
 		event := fmt.Sprintf("Node %s came back empty at %s UTC. If it has started without its volume, save the writes since with %s, "+
-			"restart all its servers with their volumes, and then restore the node's file in DIR. ",
-			s.Node, s.EmptiedAt.UTC().Format(time.DateTime), d.command("backup DIR --pool %s", d.Name))
+			"restart all its servers with their volumes, and then restore the node's file in %s. ",
+			s.Node, s.EmptiedAt.UTC().Format(time.DateTime), d.proxies.backup(d.command("backup DIR --pool %s", d.Name)), d.proxies.backupPlace())
 		if address := replicaWithLostWrites(s); address != "" { // a backup would put older values in their way
-			return event + "Restore no backup yet: its server " + address + " may still have the keys. " + runbook("Rebuild a replica")
+			return event + "Restore no backup yet: its server " + address + " may still have the keys. " + d.runbook("Rebuild a replica")
 		}
-		return event + fmt.Sprintf("Otherwise, let it save its data (`appendonly yes`), and if you have a backup, run %s with the node's file. "+
-			"This warning ends after a day. %s", d.command("restore FILE --pool %s --yes", d.Name), runbook("Restore a backup"))
+		return event + fmt.Sprintf("Otherwise, %sif you have a backup, run %s with the node's file. "+
+			"This warning ends after a day. %s", d.servers.keepData(), d.proxies.restore(d.command("restore FILE --pool %s --yes", d.Name)),
+			d.runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
 		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan
@@ -34,7 +35,7 @@ func (d *poolFindings) checkData(now time.Time) {
 	}
 	rehome := func(api.ServerState) string {
 		return fmt.Sprintf("They may be the only copies. %s brings them to their servers, and without --yes only counts them. "+
-			"No key moves until then. %s", d.command("rehome %s --yes", d.Name), runbook("Strays"))
+			"No key moves until then. %s", d.command("rehome %s --yes", d.Name), d.runbook("Strays"))
 	}
 	text := fmt.Sprintf("holding %d strays: keys of other nodes, which clients cannot see.", strays)
 	if strays == 1 {
@@ -58,8 +59,8 @@ func replicaWithLostWrites(s api.ServerState) string {
 func (d *poolFindings) checkRestarts(r *reading) {
 	action := func(s api.ServerState) string {
 		return fmt.Sprintf("Node %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
-			"Give it an append-only file (`CONFIG SET appendonly yes`, also in its configuration file). This warning ends then, or after a day. %s",
-			s.Node, s.RestartedAt.UTC().Format(time.DateTime), runbook("Restore a backup"))
+			"%s This warning ends then, or after a day. %s",
+			s.Node, s.RestartedAt.UTC().Format(time.DateTime), d.servers.useAppendOnlyFile(), d.runbook("Restore a backup"))
 	}
 	d.addFor(levelWarning, "from_dump", "back from a dump: acknowledged writes may be lost.", action, func(s api.ServerState) bool {
 		usage := r.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage
@@ -70,9 +71,7 @@ func (d *poolFindings) checkRestarts(r *reading) {
 
 // checkSaving reports the servers whose latest attempt to save has failed. By default, Redis then refuses writes.
 func (d *poolFindings) checkSaving(r *reading) {
-	action := func(s api.ServerState) string {
-		return "Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`."
-	}
+	action := d.servers.mendSaving
 	refusesWrites := func(s api.ServerState) bool {
 		return s.State == "up" && s.Replication != nil && s.Replication.CannotSave
 	}

@@ -16,6 +16,8 @@ const newAddress = "NEW_ADDRESS"
 
 // repair returns the action for a server that is down or rerouted: its cause, the way back, and what to do if there is none.
 func (d *poolFindings) repair(s api.ServerState) string {
+	about := d.about(s.Node, s.Address)
+	s.Reason = reword(advice.Clause, about, s.Reason, s.Condition)
 	subject := "node "
 	if s.Replica {
 		subject = "server "
@@ -38,25 +40,25 @@ func (d *poolFindings) repair(s api.ServerState) string {
 	life, aboutReplica := signOfLife(s)
 	switch {
 	case life.Code == state.Loading || life.Code == state.StillCopying:
-		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life), runbook(busyRunbook))
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(about, life), d.runbook(busyRunbook))
 	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
-		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life))
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(about, life))
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
 		return cause + "The fleet cannot react without its store, even if the server is back: restore the store first."
 	case s.Replication != nil && s.Replication.Heir != "":
 		return cause + "Its replica " + s.Replication.Heir + " is taking over. If that takes more than a few seconds, check that server, and read the log."
 	case s.Unusable != nil && d.View != nil && d.View.PermitSeconds <= 0: // the plan may not be able to change
-		return cause + "If it runs, check this proxy's connection to it. " + d.comeback(s)
+		return cause + "If it runs, check this proxy's connection to it. " + d.servers.comeback(s)
 	case s.Unusable != nil:
 		return cause + "The fleet still uses it: check the server, and this proxy's connection to it."
 	case s.Condition.Code == state.CannotSave: // it has all its data
-		return cause + runbook("A disk is full")
+		return cause + d.runbook("A disk is full")
 	case !life.IsZero() && d.Setup == api.SetupDurable:
-		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(life))
+		return joinSentences(strings.TrimSpace(cause), aboutReplica, advice.Revival(about, life))
 	case s.Replica:
 		return cause + "Bring it back as a replica: Ringmain then reads from it again by itself."
 	}
-	return cause + d.comeback(s)
+	return cause + d.servers.comeback(s)
 }
 
 // signOfLife returns the condition of a server of a node that is down if that server runs, and otherwise zero. aboutReplica is a sentence
@@ -82,10 +84,15 @@ func mayReturn(s api.ServerState) bool {
 	return s.Condition.MayReturn || !life.IsZero()
 }
 
+// anyMayReturn reports whether it is too early for a replacement, which gives up all nodes that are down.
+func (d *poolFindings) anyMayReturn() bool {
+	return slices.ContainsFunc(d.Servers, func(s api.ServerState) bool { return isDead(s) && mayReturn(s) })
+}
+
 // comeback returns what to do about a dead server, by the kind of its pool.
 func (d *poolFindings) comeback(s api.ServerState) string {
 	const byItself = "Ringmain then uses it again by itself. "
-	staysDead := runbook("A server stays dead")
+	staysDead := d.runbook("A server stays dead")
 	switch {
 	case d.Discovery == "sentinel":
 		return "Ringmain follows Sentinel, which promotes a replica if most sentinels agree. " +
@@ -96,9 +103,8 @@ func (d *poolFindings) comeback(s api.ServerState) string {
 		return "Bring it back: " + byItself + "If it stays dead, take its address out of the DNS name. Other servers then get its keys, empty."
 	case d.Setup == api.SetupCache:
 		return "Bring it back: " + byItself + "If it stays dead, " + d.replacement(s) + ". " + staysDead
-	case d.Setup == api.SetupDurable && slices.ContainsFunc(d.Servers, func(s api.ServerState) bool { return isDead(s) && mayReturn(s) }):
-		// A replacement gives up all nodes that are down.
-		return "Bring it back with its data: " + byItself + "If it does not start, read its log. If it runs, try `ringmain check --servers`."
+	case d.Setup == api.SetupDurable && d.anyMayReturn():
+		return "Bring it back with its data: " + byItself + "If it does not start, read its log. If it runs, try " + d.site.Command("check --servers") + "."
 	case d.Setup == api.SetupDurable && hasReplicas(s):
 		return "Bring back one of its servers with its data. If all stay dead, make sure that they are stopped. Then give up the node's keys: " +
 			d.replacement(s) + ". " + staysDead

@@ -24,7 +24,7 @@ func (d *poolFindings) checkFollowing() {
 		}
 		text := fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but places keys differently: %s.%s",
 			first.Address, first.Node, d.Name, advice.DissentHarm, others)
-		d.add(levelWarning, "dissenters", text, sentence(advice.DissentAdvice)+" "+runbook("Proxies place keys differently"))
+		d.add(levelWarning, "dissenters", text, sentence(advice.DissentAdvice)+" "+d.runbook("Proxies place keys differently"))
 		d.list[len(d.list)-1].Nodes = []string{first.Node}
 	}
 	if d.Unfollowed != "" {
@@ -32,6 +32,6 @@ func (d *poolFindings) checkFollowing() {
 	}
 	if len(d.UnusedURLs) > 0 {
 		d.add(levelNotice, "unused_urls", "The plan of pool "+d.Name+" does not list "+enumerate(d.UnusedURLs)+" of this proxy's URLs.",
-			"Give it the addresses that `ringmain servers` shows: its next start needs a server that leads to the pool.")
+			"Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool.")
 	}
 }

@@ -57,7 +57,7 @@ func (d *poolFindings) checkFormat() {
 	}
 	if len(nodes) > 0 {
 		d.addAbout(nodes, levelWarning, "uncounted", "no write counter: a restart of all servers may need an operator",
-			"Let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: `ringmain check --acl` prints its ACL. "+
+			"Let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: "+d.site.Command("check --acl")+" prints its ACL. "+
 				"Counting then begins by itself. The log has the refusal.")
 	}
 }

@@ -27,7 +27,8 @@ func (d *poolFindings) checkMemory(before, r *reading) {
 func (d *poolFindings) addShortage(l level, kind, text string, is func(api.ServerState) bool) {
 	var short *shortage
 	d.addFor(l, kind, text, func(s api.ServerState) string {
-		short = &shortage{pool: d.PoolState, server: s, usage: d.reading.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage}
+		short = &shortage{pool: d.PoolState, server: s, proxies: d.proxies, servers: d.servers,
+			usage: d.reading.servers[api.Server{Pool: d.Name, Node: s.Node}].Usage}
 		return ""
 	}, is)
 	if short == nil {
@@ -37,14 +38,16 @@ func (d *poolFindings) addShortage(l level, kind, text string, is func(api.Serve
 	if short.hasAnchor = d.Spread != nil && slices.Contains(f.Nodes, d.Spread.Anchor); short.hasAnchor {
 		short.onlyAnchor, f.PrefixesHidden, f.shortage = len(f.Nodes) == 1, true, short
 	}
-	f.Action = short.makeRoom("`ringmain status --prefixes` names them.")
+	f.Action = short.makeRoom(d.site.Command("status --prefixes") + " names them.")
 }
 
 // shortage describes the servers of a finding that are short of memory. It is immutable once the finding is complete.
 type shortage struct {
-	pool   api.PoolState
-	server api.ServerState // the first one
-	usage  api.Usage
+	pool    api.PoolState
+	server  api.ServerState // the first one
+	usage   api.Usage
+	proxies proxySteps
+	servers serverSteps
 	// hasAnchor is set if one of them has the keys that are not spread, and onlyAnchor if there is no other.
 	hasAnchor, onlyAnchor bool
 }
@@ -52,25 +55,17 @@ type shortage struct {
 // makeRoom returns the action. prefixes is the sentence about the largest prefixes of the keys that are not spread.
 func (s shortage) makeRoom(prefixes string) string {
 	if !s.hasAnchor {
-		return s.raise() + " " + s.pages()
+		return s.servers.raiseMemory(s) + " " + s.servers.memoryPages()
 	}
-	cure := "add their largest prefixes to the pool's `spread`"
+	cure := "add their largest prefixes to " + s.proxies.poolSetting("spread")
 	if countNodes(s.pool.Servers) == 1 {
 		cure += ", together with a second node"
 	}
-	return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew: %s. %s "+
-		"Before the reload, `ringmain plan` shows what that costs. %s", s.raise(), s.pool.Spread.Anchor, cure, prefixes, s.pages())
+	return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew: %s. %s %s %s",
+		s.servers.raiseMemory(s), s.pool.Spread.Anchor, cure, prefixes, s.proxies.previewSpread(), s.servers.memoryPages())
 }
 
-// pages returns the end of the action, which refers to the manual.
-func (s shortage) pages() string {
-	if !s.pool.Managed {
-		return runbook("A server is full")
-	}
-	return "More memory needs no restart (docs/changes.md#raise-the-memory). " + runbook("A server is full")
-}
-
-// raise returns what gives the servers room without a change to the pool's spread.
+// raise is raiseMemory for machineServers.
 func (s shortage) raise() string {
 	switch durable := s.pool.Setup == api.SetupDurable; {
 	case durable && hasReplicas(s.server) && s.onlyAnchor:
@@ -106,7 +101,8 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
 		return s.makeRoom("")
 	case len(keys.Prefixes) == 0:
 		return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew. They are used together, or have no "+
-			"common prefix for `spread`: give the node more memory, or an application its own pool. %s", s.raise(), s.pool.Spread.Anchor, s.pages())
+			"common prefix for `spread`: give the node more memory, or an application its own pool. %s",
+			s.servers.raiseMemory(s), s.pool.Spread.Anchor, s.servers.memoryPages())
 	}
 	var named []string
 	for _, p := range keys.Prefixes[:min(len(keys.Prefixes), shownPrefixes)] {

@@ -17,12 +17,19 @@ import (
 type poolFindings struct {
 	api.PoolState
 	reading *reading
+	site    advice.Site
+	proxies proxySteps
+	servers serverSteps
 	list    []finding
 }
 
 // diagnosePool is the part of diagnose for the pool p of the reading r.
 func diagnosePool(before, r *reading, p api.PoolState) []finding {
-	d := &poolFindings{PoolState: p, reading: r}
+	d := &poolFindings{PoolState: p, reading: r, site: r.site, proxies: stepsAt(r.site)}
+	d.servers = machineServers{d}
+	if chartRunsServers(r.site, p) {
+		d.servers = chartServers{r.site, d}
+	}
 	d.checkStates()
 	d.checkStalls()
 	d.checkCopies()
@@ -128,7 +135,7 @@ func (d *poolFindings) checkStates() {
 		func(s api.ServerState) bool { return s.Word() == "drained" })
 	d.addFor(levelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
 	if len(d.Servers) == 0 {
-		d.add(levelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run `ringmain check --servers`.")
+		d.add(levelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run "+d.site.Command("check --servers")+".")
 	}
 }
 
@@ -141,7 +148,8 @@ func (d *poolFindings) checkFleet() {
 		early := state.Condition{Code: state.LayoutUndecided, MayReturn: true}
 		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for its servers.", sentence(advice.PoolWaits(advice.Subject{}, early)))
 	case !d.Condition.IsZero():
-		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(d.Trouble))
+		trouble := reword(advice.PoolWaits, d.about("", ""), d.Trouble, d.Condition)
+		d.add(levelCritical, "waits", "Pool "+d.Name+" waits for you.", sentence(trouble))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:
 		d.add(levelWarning, "trouble", "Pool "+d.Name+" can neither move keys nor fail over.", sentence(d.Trouble))
 	case d.Trouble != "":

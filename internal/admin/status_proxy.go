@@ -6,9 +6,8 @@ import (
 )
 
 // diagnoseStalls reports that this proxy does not get to run. A stall that is over is only news, because nothing is left to mend.
-func diagnoseStalls(r stallReport) []finding {
-	advice := "The servers are not the cause. Check this proxy's CPU limit (`nr_throttled` in `cpu.stat`), and its machine's load, swap and steal time. " +
-		runbook("This proxy is slow")
+func diagnoseStalls(r stallReport, steps proxySteps) []finding {
+	advice := "The servers are not the cause. " + steps.findCPU() + " " + steps.runbook("This proxy is slow")
 	longest := lengthOf(r.longest().Seconds())
 	switch {
 	case r.slow:

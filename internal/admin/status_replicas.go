@@ -55,7 +55,7 @@ func (d *poolFindings) checkFirstFiles() {
 	for _, s := range d.Servers {
 		for _, u := range s.Unsaved() {
 			nodes = append(nodes, s.Node)
-			sentences = append(sentences, sentence("server "+u.Address+" "+u.Reason))
+			sentences = append(sentences, sentence("server "+u.Address+" "+reword(advice.Clause, d.about(s.Node, u.Address), u.Reason, u.Condition)))
 			hasSavedCopy := !s.Replication.Unsaved || slices.ContainsFunc(s.Replication.Replicas, func(r api.Replica) bool {
 				return r.State == api.ReplicaInSync && !r.Unsaved
 			})
@@ -66,7 +66,7 @@ func (d *poolFindings) checkFirstFiles() {
 	}
 	if len(nodes) > 0 {
 		d.addAbout(slices.Compact(nodes), l, "first_file", "a copy that is not on disk yet", strings.Join(sentences[:min(len(sentences), maxShown)], " ")+
-			" A restart would lose that copy, so wait before you stop any server of the node: `ringmain status --wait 1h` does.")
+			" A restart would lose that copy, so wait before you stop any server of the node: "+d.site.Command("status --wait 1h")+" does.")
 	}
 }
 
@@ -122,7 +122,7 @@ func (d *poolFindings) checkMachines() {
 		if r := s.Replication; r != nil && r.OneMachine != "" {
 			nodes = append(nodes, s.Node)
 			action = cmp.Or(action, fmt.Sprintf("If %s fails, no replica of node %s can take over. Give it one on another machine: %s.",
-				r.OneMachine, s.Node, d.replicaReplacement(s, "")))
+				r.OneMachine, s.Node, d.servers.addReplica(s)))
 		}
 	}
 	if len(nodes) > 0 {
@@ -182,7 +182,7 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 			return d.aboutReplica(s, r.Replicas[i])
 		}
 		if 1+len(r.Replicas) < max(2, r.MinCopies) {
-			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.replicaReplacement(s, ""))
+			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.servers.addReplica(s))
 		}
 	}
 	return d.catchingUp(nodes)
@@ -190,26 +190,28 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
 
 // aboutReplica returns the action for a replica of the node s that is out or stalls.
 func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
-	text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Address, s.Node, cmp.Or(r.Reason, "is out")))
+	about := d.about(s.Node, r.Address)
+	reason := reword(advice.Clause, about, r.Reason, r.Condition)
+	text := sentence(fmt.Sprintf("replica %s of node %s %s", r.Address, s.Node, cmp.Or(reason, "is out")))
 	var step string
 	switch remedy := advice.RemedyOf(r.Condition); {
 	case r.Condition.Trouble != "":
-		step = advice.Revival(advice.TroubleOf(r.Condition))
+		step = advice.Revival(about, advice.TroubleOf(r.Condition))
 	case remedy == advice.Command:
 		step = strings.TrimSpace(d.onMember())
 	case remedy != advice.NoRemedy:
 	case r.Condition.Code == state.TooManyClients:
 		step = "Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself."
 	case r.Condition.ShowsLife():
-		step = advice.Revival(r.Condition)
+		step = advice.Revival(about, r.Condition)
 	case r.Condition.Code == state.Rebuilt:
 		step = "It gets a full copy of the primary's data next."
 	case s.Replication.CannotSave:
 		step = "It cannot rejoin before the primary saves again."
 	default:
-		step = "Start it if it has stopped: Ringmain attaches it again by itself. If it stays dead, " + d.replicaReplacement(s, r.Address) + "."
+		step = d.servers.startReplica(s, r.Address)
 	}
-	return joinSentences(text, r.History(), step, replicaRunbook(r.Condition))
+	return joinSentences(text, r.History(), step, d.replicaRunbook(r.Condition))
 }
 
 // catchingUp returns the action for a replica of these nodes that is joining or awaited: one that keeps failing, or else the one that
@@ -234,10 +236,10 @@ func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
 		text += fmt.Sprintf(", and has not been in sync for %d min", int(longest.Minutes()))
 	}
 	if worst.KeepsFailing() {
-		return joinSentences(text+".", worst.History(), replicaRunbook(worst.Setbacks.Condition))
+		return joinSentences(text+".", worst.History(), d.replicaRunbook(worst.Setbacks.Condition))
 	}
 	if worst.Condition.Progress != "" {
-		return joinSentences(text+".", sentence("it "+worst.Reason), worst.History(), "Wait, and do not restart it.", runbook(busyRunbook))
+		return joinSentences(text+".", sentence("it "+worst.Reason), worst.History(), "Wait, and do not restart it.", d.runbook(busyRunbook))
 	}
 	return joinSentences(text+".", worst.History(), "If it does not catch up, look in the primary's log for copies that begin again and again, "+
 		"as when `client-output-buffer-limit replica` is too low.")

@@ -42,22 +42,22 @@ var replicaRunbooks = map[state.Code]string{
 }
 
 // replicaRunbook returns the sentence that refers to the section for a replica's condition.
-func replicaRunbook(c state.Condition) string {
-	return runbook(cmp.Or(replicaRunbooks[c.Code], "A node has one copy"))
+func (d *poolFindings) replicaRunbook(c state.Condition) string {
+	return d.runbook(cmp.Or(replicaRunbooks[c.Code], "A node has one copy"))
 }
 
 // otherRunbook is the section for all other kinds.
 const otherRunbook = "A change does not finish"
 
-// namedRunbook matches the result of runbook.
-var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.`)
+// namedRunbook matches the result of proxySteps.runbook.
+var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.|[Ss]ee (docs/kubernetes\.md#[a-z-]+)\.`)
 
 // linkRunbooks sets the Runbook of the findings. In a durable pool, each action then names a section.
 func (d *poolFindings) linkRunbooks() {
 	for i := range d.list {
 		f := &d.list[i]
 		if d.Setup == api.SetupDurable && !namedRunbook.MatchString(f.Action) {
-			f.Action = strings.TrimSpace(f.Action + " " + runbook(cmp.Or(durableRunbooks[f.Kind], otherRunbook)))
+			f.Action = strings.TrimSpace(f.Action + " " + d.runbook(cmp.Or(durableRunbooks[f.Kind], otherRunbook)))
 		}
 		f.linkRunbook()
 	}
@@ -66,6 +66,6 @@ func (d *poolFindings) linkRunbooks() {
 // linkRunbook sets Runbook if Action names a section.
 func (f *finding) linkRunbook() {
 	if named := namedRunbook.FindStringSubmatch(f.Action); named != nil {
-		f.Runbook = "docs/runbooks.md#" + dashboard.Anchor(named[1])
+		f.Runbook = cmp.Or(named[2], "docs/runbooks.md#"+dashboard.Anchor(named[1]))
 	}
 }

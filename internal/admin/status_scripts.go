@@ -14,6 +14,6 @@ func (d *poolFindings) checkScripts() {
 		subject = "Scripts " + enumerate(names) + " in pool " + d.Name + " have"
 	}
 	d.add(levelWarning, "misplaced_scripts", subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
-		"Set the pool's `strict_keys`, so that such a call fails, or a narrower `spread` that keeps these keys together. `ringmain plan` names a key. "+
-			runbook("A script uses keys on the wrong node"))
+		"Set "+d.proxies.poolSetting("strict_keys")+", so that such a call fails, or a narrower `spread` that keeps these keys together. "+
+			d.site.Command("plan")+" names a key. "+d.runbook("A script uses keys on the wrong node"))
 }

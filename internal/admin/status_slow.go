@@ -21,7 +21,7 @@ func (d *poolFindings) checkSpeed(r *reading) {
 			text += ", those of the others " + lengthOf(peers)
 		}
 		return text + ". Look for the cause in its `SLOWLOG GET`, and in its machine's CPU, swap and network. " +
-			d.relief(s) + runbook("A server is slow")
+			d.relief(s) + d.runbook("A server is slow")
 	}
 	d.addFor(levelWarning, "slow", "slow: commands on {its|their} keys are delayed.", action, func(s api.ServerState) bool {
 		return slow(s) != nil
@@ -61,15 +61,14 @@ func (d *poolFindings) aboutSlowReplica(s api.ServerState, address string, slow 
 	}
 	return fmt.Sprintf("Replies wait for %s for %s, while the primary takes %s. Look for the cause in the replica's `SLOWLOG GET`, "+
 		"and in its machine's CPU, swap, disk and network. If it is the machine, %s. %s",
-		address, delay, lengthOf(slow.peers), d.replicaReplacement(s, address), runbook("A replica is slow"))
+		address, delay, lengthOf(slow.peers), d.servers.moveReplica(s, address), d.runbook("A replica is slow"))
 }
 
 // relief returns advice for taking the load off a slow server, which ends with a space, or "".
 func (d *poolFindings) relief(s api.ServerState) string {
 	switch {
 	case hasReplicas(s):
-		return fmt.Sprintf("If it is the machine, run %s, and then replace that server, because replies also wait for a replica. ",
-			d.command("failover %s %s", d.Name, s.Node))
+		return d.servers.movePrimary(s) + " "
 	case d.Managed && len(d.Servers) > 2:
 		return fmt.Sprintf("If it is the machine, %s moves its keys to the others. ", d.command("drain %s", d.nodeArgument(s)))
 	}

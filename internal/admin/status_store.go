@@ -14,19 +14,20 @@ const storeRunbook = "The store is slow"
 
 // diagnoseStore reports what makes the store slow. All pools share it, so the findings name none.
 func diagnoseStore(r *reading) (list []finding) {
+	steps := stepsAt(r.site)
 	if len(r.slowDisks) > 0 {
-		list = append(list, aboutDisks(r.slowDisks))
+		list = append(list, aboutDisks(r.slowDisks, steps))
 	}
 	i := slices.IndexFunc(r.pools, func(p api.PoolState) bool { return p.Fleet != nil && p.Fleet.StoreAnswers }) // or it is store_silent
 	if r.slowStore != nil && i >= 0 {
 		list = append(list, finding{Level: levelWarning, Kind: "slow_store", Text: "The store is slow: failovers and changes take longer.",
 			Action: fmt.Sprintf("This member's calls to the store (%s) take %s. Check the disks and the load of its servers, and the network to them. %s",
-				r.pools[i].Fleet.Store, lengthOf(r.slowStore.own), runbook(storeRunbook))})
+				r.pools[i].Fleet.Store, lengthOf(r.slowStore.own), steps.runbook(storeRunbook))})
 	}
 	return list
 }
 
-func aboutDisks(disks []api.SlowDisk) finding {
+func aboutDisks(disks []api.SlowDisk, steps proxySteps) finding {
 	const maxShown = 5
 	f := finding{Level: levelWarning, Kind: "slow_disk"}
 	var sentences []string
@@ -42,8 +43,7 @@ func aboutDisks(disks []api.SlowDisk) finding {
 	if len(f.Addresses) > 1 {
 		f.Text = "The store's disks are slow on " + enumerate(f.Addresses) + ": failovers and changes take longer."
 	}
-	f.Action = strings.Join(sentences[:min(len(sentences), maxShown)], " ") + " Look for what else writes to that disk, such as a server's files or a backup. " +
-		"Or give `topology.raft.data` a disk of its own. " + runbook(storeRunbook)
+	f.Action = strings.Join(sentences[:min(len(sentences), maxShown)], " ") + " " + steps.relieveStoreDisk() + " " + steps.runbook(storeRunbook)
 	return f
 }
 

@@ -54,7 +54,7 @@ func (d *poolFindings) checkWaits() {
 		sentences = append(sentences, fmt.Sprintf("At node %s, %s %d s, because %s.", w.server.Node, count, int(w.Seconds), cause))
 	}
 	if len(waits) > maxShown {
-		sentences = append(sentences, "`ringmain status --json` lists the rest.")
+		sentences = append(sentences, d.site.Command("status --json")+" lists the rest.")
 	}
 	_, step := d.explainWait(waits[0].server, waits[0].Wait)
 	l := levelWarning
@@ -62,7 +62,7 @@ func (d *poolFindings) checkWaits() {
 		l = levelCritical
 	}
 	d.add(l, "commands_wait", fmt.Sprintf("Commands wait for %s of pool %s.", counted("node", nodes), d.Name),
-		strings.Join(append(sentences, step, runbook("Commands wait")), " "))
+		strings.Join(append(sentences, step, d.runbook("Commands wait")), " "))
 	d.list[len(d.list)-1].Nodes = nodes
 }
 

@@ -5,7 +5,23 @@ package advice
 import "ringmain/internal/pools/state"
 
 // Subject names what a condition is about, for the commands in the advice.
-type Subject struct{ Pool, Node string }
+type Subject struct {
+	Pool, Node string
+	// Address is that of the server, if known. Site is where the reader's proxy runs: leave it zero in clauses that other proxies get.
+	Address string
+	Site    Site
+}
+
+// command returns a command of the program that changes the pool. Only the long form for the chart is in backticks.
+func (s Subject) command(args string) string {
+	if s.Site.InChart() {
+		return s.Site.MemberCommand(args)
+	}
+	return "ringmain " + args
+}
+
+// pod returns the server's Pod, or "" if the chart does not run it.
+func (s Subject) pod() string { return s.Site.ServerPod(s.Address) }
 
 // Clause returns what holds for a server or a node, such as "does not answer". It can end with advice, and is "" for no condition.
 func Clause(about Subject, c state.Condition) string {

@@ -12,15 +12,29 @@ import (
 
 // forceCommand returns the command that makes the server at an address the primary, whatever writes it lacks.
 func forceCommand(about Subject, address string) string {
-	return fmt.Sprintf("ringmain failover %s %s --to %s --force", about.Pool, about.Node, address)
+	return about.command(fmt.Sprintf("failover %s %s --to %s --force", about.Pool, about.Node, address))
 }
 
 // rebuildCommand returns the command that replaces the data of the replica at an address by a copy of its primary's.
 func rebuildCommand(about Subject, address string) string {
-	return fmt.Sprintf("ringmain rebuild %s %s %s", about.Pool, about.Node, address)
+	return about.command(fmt.Sprintf("rebuild %s %s %s", about.Pool, about.Node, address))
 }
 
-func ofPrimary(_ Subject, c state.Condition) string {
+// MendVolume returns a clause on how a server of the chart saves again. save is the server's command for that.
+func MendVolume(site Site, pod, save string) string {
+	return fmt.Sprintf("see %s. If its volume is full, enlarge it with %s. Then run %s",
+		site.Kubectl("logs "+pod), site.Upgrade("servers.volume.size=SIZE"), site.Send(pod, save))
+}
+
+// mendDisk returns MendVolume for a server of the chart, and otherwise onMachine.
+func mendDisk(about Subject, save, onMachine string) string {
+	if pod := about.pod(); pod != "" {
+		return MendVolume(about.Site, pod, save)
+	}
+	return onMachine
+}
+
+func ofPrimary(about Subject, c state.Condition) string {
 	switch c.Code {
 	case state.PrimaryLost:
 		return "does not answer, and has lost its replica"
@@ -31,7 +45,7 @@ func ofPrimary(_ Subject, c state.Condition) string {
 	case state.SwitchingOver:
 		return "gets another primary"
 	case state.CannotSave:
-		return "cannot save, so it refuses writes (MISCONF): free its disk or mend what its log names, then run BGSAVE there"
+		return "cannot save, so it refuses writes (MISCONF): " + mendDisk(about, "BGSAVE", "free its disk or mend what its log names, then run BGSAVE there")
 	}
 	return ""
 }
@@ -86,8 +100,12 @@ func ofElection(about Subject, c state.Condition) string {
 		text += ". Its replica at " + c.GapAt + " " + c.Gap.Clause()
 	}
 	if c.Choice != "" {
+		stop := "stop the other servers"
+		if about.Site.ServerPod(c.Choice) != "" { // Kubernetes would start them again
+			stop = "make sure that the other servers are stopped,"
+		}
 		text += fmt.Sprintf(". To lose nothing, bring back the server with the latest data. To accept lost writes and go on with the %s at %s, "+
-			"stop the other servers and run: %s", Counted(c.Keys, "key"), c.Choice, forceCommand(about, c.Choice))
+			"%s and run: %s", Counted(c.Keys, "key"), c.Choice, stop, forceCommand(about, c.Choice))
 	}
 	return text
 }
@@ -133,12 +151,13 @@ func ofDrop(about Subject, c state.Condition) string {
 	return ""
 }
 
-func ofFirstFile(_ Subject, c state.Condition) string {
+func ofFirstFile(about Subject, c state.Condition) string {
 	switch c.Code {
 	case state.WritesFirstFile:
 		return withProgress("is still writing its full copy to disk", c)
 	case state.FirstFileFails:
-		return "fails to write its full copy to disk: free the disk, or mend what its log names, then run BGREWRITEAOF or BGSAVE there"
+		return "fails to write its full copy to disk: " +
+			mendDisk(about, "BGREWRITEAOF", "free the disk, or mend what its log names, then run BGREWRITEAOF or BGSAVE there")
 	}
 	return ""
 }
@@ -147,18 +166,28 @@ func ofFirstFile(_ Subject, c state.Condition) string {
 const ServerCLI = "ringmain-server-cli"
 
 // dumpCommand returns how to save the keys of the server at an address.
-func dumpCommand(address string) string {
+func dumpCommand(site Site, address string) string {
+	if pod := site.ServerPod(address); pod != "" {
+		return site.Kubectl(redisCLI(pod, "--rdb -") + " >FILE")
+	}
 	server := "-s " + strings.TrimPrefix(address, "unix:")
 	if host, port, err := net.SplitHostPort(address); err == nil && host != "unix" {
 		server = "-h " + host + " -p " + port
+	}
+	if site.InPod {
+		return "redis-cli " + server + " --rdb FILE"
 	}
 	return fmt.Sprintf("redis-cli %s --rdb FILE (on a generated machine: sudo %s %[1]s --rdb FILE)", server, ServerCLI)
 }
 
 func ofAttachment(about Subject, c state.Condition) string {
 	keys := Counted(c.Keys, "key")
-	choice := fmt.Sprintf("If you need its %s, save them with %s, and add those that the pool lacks: ringmain restore FILE --pool %s. "+
-		"Then replace them by a copy of the primary's: %s", keys, dumpCommand(c.Address), about.Pool, rebuildCommand(about, c.Address))
+	restore := "ringmain restore FILE --pool " + about.Pool
+	if about.Site.InChart() { // a proxy's container cannot load a file
+		restore = "restore that file (" + ChartBackups + ")"
+	}
+	choice := fmt.Sprintf("If you need its %s, save them with %s, and add those that the pool lacks: %s. "+
+		"Then replace them by a copy of the primary's: %s", keys, dumpCommand(about.Site, c.Address), restore, rebuildCommand(about, c.Address))
 	switch c.Code {
 	case state.AttachFailed:
 		return "cannot be attached: " + c.Detail

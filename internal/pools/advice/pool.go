@@ -58,7 +58,7 @@ func Obstacle(about Subject, c state.Condition) string {
 		return fmt.Sprintf("its nodes have been retired, and their keys have moved to %s. List the present "+
 			"servers, then restart Ringmain. Or begin a new, empty pool with: %s", c.Servers, adoptCommand(about))
 	case state.NodeWaits:
-		return fmt.Sprintf("node %q %s", c.Node, Clause(Subject{about.Pool, c.Node}, c.Underlying()))
+		return fmt.Sprintf("node %q %s", c.Node, Clause(Subject{Pool: about.Pool, Node: c.Node, Site: about.Site}, c.Underlying()))
 	case state.NodeSilent:
 		return fmt.Sprintf("node %q does not answer, and a new pool needs all its servers. "+
 			"Start it, or correct its address and restart this member", c.Node)

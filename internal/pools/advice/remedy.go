@@ -43,7 +43,10 @@ func RemedyOf(c state.Condition) Remedy {
 }
 
 // Revival returns a sentence on what brings a server into use whose condition shows life, and otherwise "". No such step loses data.
-func Revival(c state.Condition) string {
+func Revival(about Subject, c state.Condition) string {
+	if step := revivalInChart(about, c); step != "" {
+		return step
+	}
 	switch c.Code {
 	case state.Loading, state.StillCopying:
 		return "Wait, and do not restart it: Ringmain uses it when it has finished."
@@ -60,6 +63,22 @@ func Revival(c state.Condition) string {
 	}
 	if c.ShowsLife() {
 		return "It runs, so correct that error: Ringmain then uses it again by itself."
+	}
+	return ""
+}
+
+// revivalInChart is Revival for the steps that differ in the chart, and otherwise "".
+func revivalInChart(about Subject, c state.Condition) string {
+	const byItself = ": Ringmain then uses it again by itself."
+	switch refusesLogin := c.Code == state.NeedsPassword || c.Code == state.WrongPassword; {
+	case !about.Site.InChart():
+	case refusesLogin && about.pod() != "":
+		return "Its Pod has started with another password than this proxy has. Put that one back as `redis-password` in the Secret" + byItself +
+			" To change it, see " + ChartPasswords + "."
+	case refusesLogin:
+		return "Correct its account, `existingServers.username`, or `redis-password` in the Secret that `existingServers.passwordSecret` names" + byItself
+	case c.Code == state.TLSFails:
+		return "Correct its certificate, or the Secrets that `existingServers.caSecret` and `existingServers.certificateSecret` name" + byItself
 	}
 	return ""
 }

@@ -100,7 +100,7 @@ func belongsTo(c state.Condition) string {
 	return fmt.Sprintf("belongs to another pool, which is called %.64q and has the servers %s", c.Name, c.Servers)
 }
 
-func adoptCommand(about Subject) string { return "ringmain adopt " + about.Pool }
+func adoptCommand(about Subject) string { return about.command("adopt " + about.Pool) }
 
 // emptyCommand returns the command that empties the server, with what it deletes.
 func emptyCommand(about Subject, c state.Condition) string {
@@ -108,7 +108,7 @@ func emptyCommand(about Subject, c state.Condition) string {
 	if c.Keys != 0 {
 		what = "its " + Counted(c.Keys, "key")
 	}
-	return fmt.Sprintf("%s --empty (to delete %s, and the data of any other server that waits)", adoptCommand(about), what)
+	return fmt.Sprintf("%s (to delete %s, and the data of any other server that waits)", about.command("adopt "+about.Pool+" --empty"), what)
 }
 
 func ofData(about Subject, c state.Condition) string {
@@ -134,7 +134,7 @@ func ofData(about Subject, c state.Condition) string {
 			"(to use the other data), or run: %s", c.Refuge, adopt, empty)
 	case state.OtherNodesData:
 		return fmt.Sprintf("holds the data of node %q: compare the addresses. To use it all the same, run: %s, and then: %s",
-			c.Name, adopt, "ringmain rehome "+about.Pool)
+			c.Name, adopt, about.command("rehome "+about.Pool))
 	case state.PossiblyStale:
 		when := "only if they are current"
 		if isDurable { // it has no better ones
