@@ -20,7 +20,7 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
+	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
 	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo"},
 
 	"demo":    {"api", "app", "config", "localserver"},

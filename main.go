@@ -152,7 +152,7 @@ func serveFunc(drainCtx context.Context) func(context.Context, []string, io.Writ
 		lines := app.NewLogWriter(stderr)
 		log := app.NewLog(cfg.Log, lines)
 		reload := func() (*config.Config, error) { return file.Reload(ctx) }
-		source := app.Source{Load: reload, Path: file.Path(), CanLoad: file.CanReload, Log: log.Use, Hangups: hangups}
+		source := app.Source{Load: reload, Path: file.Path(), Site: file.Site(), CanLoad: file.CanReload, Log: log.Use, Hangups: hangups}
 		if *watch {
 			source.File, source.Contents = file.Path(), contents
 			if err := file.CanReload(); err != nil {

@@ -16,12 +16,16 @@ import (
 
 	"ringmain/internal/app"
 	"ringmain/internal/cli"
+	"ringmain/internal/pools/advice"
 )
 
-// TestMain keeps the commands from finding a Ringmain that is installed on this machine.
+// TestMain keeps the commands from finding a Ringmain that is installed on this machine, and from advising for a Pod that runs the tests.
 func TestMain(m *testing.M) {
 	if err := os.Setenv(cli.InstalledVariable, "not-installed.yaml"); err != nil {
 		panic(err)
+	}
+	for _, name := range advice.SiteVariables() {
+		_ = os.Unsetenv(name) // only fails for an invalid name
 	}
 	m.Run()
 }

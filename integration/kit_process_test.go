@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -32,6 +33,9 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
+	}
+	for _, name := range advice.SiteVariables() { // advice must not be for a Pod that runs the tests
+		_ = os.Unsetenv(name)
 	}
 	binaryDir = dir
 	if signal.Ignored(os.Interrupt) { // true for background jobs of a shell; child processes would ignore Ctrl-C, too

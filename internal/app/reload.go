@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/advice"
 )
 
 // Source says how a running App gets a new configuration, and when.
@@ -24,6 +25,8 @@ type Source struct {
 	Load func() (*config.Config, error)
 	// Path is the file that Load reads, or "".
 	Path string
+	// Site is where the process runs, for the advice in its status.
+	Site advice.Site
 	// CanLoad returns an error if neither Load nor a new process can read the configuration again. It may be nil.
 	CanLoad func() error
 	// Log applies the settings of the log.

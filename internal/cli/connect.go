@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 )
 
 // operator sends requests to a running Ringmain.
@@ -22,6 +23,7 @@ type operator struct {
 	flags          *Flags       // for saying what a request waits for; may be nil
 	costs          *costPrinter // may be nil
 	step           string       // follows each report of progress
+	site           advice.Site
 	// fileErr is why the installed file gives no token, and perhaps no address, and tokenErr why its token cannot be read. They are
 	// only reported if that turns out to matter.
 	fileErr, tokenErr error
@@ -59,16 +61,16 @@ func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error)
 		}
 	}
 	if section.Address == "" {
-		return nil, fmt.Errorf("%s has no admin.address, which this command needs: set it, then send SIGHUP to Ringmain", file)
+		return nil, fmt.Errorf("%s has no admin.address, which this command needs: set it, then %s", file, rereading(source.site))
 	}
-	at, err := reachable(file, section.Address, "give admin.address a port, then send SIGHUP to Ringmain")
+	at, err := reachable(file, section.Address, "give admin.address a port, then "+rereading(source.site))
 	if err != nil {
 		return nil, err
 	}
 	if fileErr != nil && withToken {
 		fmt.Fprintf(flags.stderr, "warning: this command goes to the Ringmain at %s, but the installed file cannot be used: %v\n", at, fileErr)
 	}
-	o := &operator{address: at, flags: flags, fileErr: fileErr, tokenErr: tokenErr}
+	o := &operator{address: at, flags: flags, site: source.site, fileErr: fileErr, tokenErr: tokenErr}
 	if withToken {
 		o.token = section.Token.Reveal()
 	}
@@ -141,6 +143,10 @@ func (o *operator) unreachable(cause error) error {
 	if o.fileErr != nil {
 		return fmt.Errorf("no Ringmain answers at %s, and its file cannot be used: %w", o.address, o.fileErr)
 	}
+	if o.site.InPod && (o.file != "" || o.site.InChart()) {
+		return fmt.Errorf("cannot connect to a running Ringmain at %s: %w. Run the command in a proxy's container, or see kubectl logs for why it does not answer",
+			o.address, cause)
+	}
 	if o.file == installedPath() {
 		return fmt.Errorf("cannot connect to a running Ringmain at the admin.address of %s: %w. See systemctl status ringmain, "+
 			"or give the file of another Ringmain with --config", o.file, cause)
@@ -152,23 +158,35 @@ func (o *operator) unreachable(cause error) error {
 		"Start Ringmain, or send it SIGHUP if it still has an earlier admin.address", cause)
 }
 
-// howToHangUp returns the end of the advice to send SIGHUP.
-func (o *operator) howToHangUp() string {
-	if o.file != installedPath() {
-		return ""
+// rereading returns how to make Ringmain read its file when ringmain reload cannot reach it. Its image has no program to send a signal.
+func rereading(site advice.Site) string {
+	if site.InPod {
+		return "replace Ringmain's Pod"
 	}
-	return ", with sudo systemctl reload ringmain. Its user must be able to read the token"
+	return "send SIGHUP to Ringmain"
+}
+
+// howToHangUp is rereading, with the command for the installed service.
+func (o *operator) howToHangUp() string {
+	if o.file != installedPath() || o.site.InPod {
+		return rereading(o.site)
+	}
+	return "send SIGHUP to Ringmain, with sudo systemctl reload ringmain. Its user must be able to read the token"
 }
 
 // aboutToken returns the advice for a request over TCP that Ringmain has refused with the status 401 or 403.
 func (o *operator) aboutToken(status int) string {
 	switch {
 	case status == http.StatusUnauthorized && o.token != "":
-		return "wrong token: the running Ringmain uses another one. If the file has changed, send SIGHUP to Ringmain" + o.howToHangUp()
+		return "wrong token: the running Ringmain uses another one. If the file has changed, " + o.howToHangUp()
+	case status == http.StatusUnauthorized && o.file == "" && o.site.InChart():
+		return "the running Ringmain requires its token: add --config " + o.site.File()
 	case status == http.StatusUnauthorized && o.file == "":
 		return "the running Ringmain requires its token: give its configuration file with --config"
 	case status == http.StatusUnauthorized:
-		return o.file + " has no token, but the running Ringmain requires one. If you have removed it from the file, send SIGHUP to Ringmain" + o.howToHangUp()
+		return o.file + " has no token, but the running Ringmain requires one. If you have removed it from the file, " + o.howToHangUp()
+	case o.site.InPod:
+		return "the running Ringmain has no token: set admin.token_file (auth.tokenSecret in the Helm chart), then " + rereading(o.site)
 	case o.token != "":
 		return "the running Ringmain has no token: send it SIGHUP, so that it reads the file again"
 	}

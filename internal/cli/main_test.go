@@ -3,12 +3,17 @@ package cli
 import (
 	"os"
 	"testing"
+
+	"ringmain/internal/pools/advice"
 )
 
-// TestMain keeps the commands from finding a Ringmain that is installed on this machine.
+// TestMain keeps the commands from finding a Ringmain that is installed on this machine, and from advising for a Pod that runs the tests.
 func TestMain(m *testing.M) {
 	if err := os.Setenv(InstalledVariable, "not-installed.yaml"); err != nil {
 		panic(err)
+	}
+	for _, name := range advice.SiteVariables() {
+		_ = os.Unsetenv(name) // only fails for an invalid name
 	}
 	m.Run()
 }

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/advice"
 )
 
 // Source is where a command gets its configuration: a file, or flags and environment variables. It is complete after
@@ -25,6 +26,7 @@ type Source struct {
 	hasInline bool     // inline is used instead of file
 	notes     []string // about what is not used
 	kind      atomic.Int32
+	site      advice.Site
 
 	serves          bool   // the command is serve
 	isInstalled     bool   // findInstalled has chosen file
@@ -76,6 +78,10 @@ func (s *Source) choose(f *Flags) error {
 	s.file.Optional = !f.Given("config")
 	if !s.hasFile() {
 		s.notes = misspeltVariables()
+	}
+	var invalid error
+	if s.site, invalid = advice.SiteOf(os.Getenv, s.file.Path); invalid != nil {
+		s.notes = append(s.notes, invalid.Error())
 	}
 	forMember := slices.ContainsFunc([]string{"data", "members", "member"}, f.Given)
 	flagged := forMember || slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
@@ -172,6 +178,9 @@ func (s *Source) Path() string {
 	}
 	return s.file.Path
 }
+
+// Site returns where this process runs.
+func (s *Source) Site() advice.Site { return s.site }
 
 // CanReload returns an error if the source cannot be read again.
 func (s *Source) CanReload() error {

@@ -44,6 +44,9 @@ func (s *Source) findInstalled(set []string) {
 	describesProxy := func(name string) bool { return name != config.ClientPasswordVariable }
 	switch path := defaultFile(); {
 	case path == config.DefaultFile, slices.ContainsFunc(set, describesProxy):
+	case s.serves && s.site.InPod:
+		s.unusedInstalled = path + " is not used: name it with --config in the container's args"
+		s.notes = append(s.notes, s.unusedInstalled)
 	case s.serves: // it would be a second copy of the service, perhaps as root, whose files the service could not open afterwards
 		s.unusedInstalled = fmt.Sprintf("%s is not used, because it belongs to the service: see ringmain status, "+
 			"or start that with sudo systemctl start ringmain", path)
@@ -86,7 +89,7 @@ func evidentAdminAddress(text string) (address string, found bool) {
 // needsSudo reports whether a command with a configuration has failed because its user may not open a file. It goes by the text, which
 // is all that a config.Problem keeps of its cause.
 func (f *Flags) needsSudo(err error) bool {
-	return f.Lookup("config") != nil && (f.source == nil || !f.source.serves) && os.Geteuid() > 0 &&
+	return f.Lookup("config") != nil && (f.source == nil || !f.source.serves && !f.source.site.InPod) && os.Geteuid() > 0 &&
 		statusOf(err) == 0 && strings.Contains(err.Error(), ": "+fs.ErrPermission.Error())
 }
 
@@ -97,6 +100,8 @@ func (f *Flags) nextStep(err error) string {
 		return "This command needs files that you may not open: run it with sudo.\n"
 	case f.source != nil && f.source.unusedInstalled != "":
 		return f.source.unusedInstalled + "\n"
+	case f.source != nil && f.source.site.InChart() && !f.Given("config") && strings.Contains(err.Error(), config.DefaultFile):
+		return "In this Pod, add --config " + f.source.site.File() + ".\n"
 	}
 	return ""
 }

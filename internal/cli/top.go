@@ -74,7 +74,7 @@ func top(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // load reads the figures of the running Ringmain.
 func (o *operator) load(ctx context.Context) (*topFigures, error) {
-	f := &topFigures{}
+	f := &topFigures{site: o.site}
 	if err := o.ask(ctx, http.MethodGet, "/api/stats", &f.Figures); err != nil {
 		return nil, err
 	}

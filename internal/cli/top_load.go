@@ -8,10 +8,12 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/advice"
 )
 
 // topFigures are the counters of a running Ringmain, from /api/stats, /api/keys and /api/pools.
 type topFigures struct {
+	site advice.Site
 	api.Figures
 	api.PoolList
 	Keys  api.KeyList               `json:"-"`
@@ -30,6 +32,7 @@ type topLoad struct {
 	keys          api.KeyList
 	keysNeedToken bool // and are missing for that reason
 	polled        bool // a hit rate is left out, see admin.PollsDominate
+	site          advice.Site
 }
 
 // serverLoad is the load of a server. All rates are per second.
@@ -55,7 +58,7 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 	if f.Commands.Duration.Count < before.Commands.Duration.Count {
 		before = &topFigures{}
 	}
-	l := &topLoad{version: f.Version, clients: f.Clients.Connected, buffers: f.Buffers.Bytes, keys: f.Keys}
+	l := &topLoad{version: f.Version, clients: f.Clients.Connected, buffers: f.Buffers.Bytes, keys: f.Keys, site: f.site}
 	l.keysNeedToken = f.Protected && f.HasToken && f.Keys.ByCommands == nil && f.Keys.Seconds == 0
 	l.commands = float64(f.Commands.Duration.Count-before.Commands.Duration.Count) / seconds
 	l.durations = f.latencySince(f.Commands.Duration, before.Commands.Duration)
@@ -181,4 +184,15 @@ func clipped(text string, n int) string {
 		return string(r[:n-1]) + "…"
 	}
 	return text
+}
+
+// keysCommand returns the command that shows hot keys which need the token.
+func (l *topLoad) keysCommand() string {
+	switch {
+	case l.site.InChart():
+		return "add --keys --config " + l.site.File()
+	case l.site.InPod:
+		return "add --keys"
+	}
+	return "sudo ringmain top --keys"
 }

@@ -107,7 +107,7 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 	}
 	lines := keyLines(l.keys, height-y)
 	if l.keysNeedToken && y < height {
-		lines = []string{"The hot keys need the token: sudo ringmain top --keys"}
+		lines = []string{"The hot keys need the token: " + l.keysCommand()}
 	}
 	for i, text := range lines {
 		if i == 0 {
