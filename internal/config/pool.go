@@ -65,8 +65,9 @@ type Pool struct {
 	// MinCopies is how many servers of a node must have a write before Ringmain acknowledges it: 1 to 17. A node with fewer
 	// servers in sync refuses writes. More than 1 needs a managed pool with enough [replicas](replicas.md) in every node.
 	MinCopies int `yaml:"min_copies"`
-	// HandOver lets a server of a node with replicas [announce its stop](replicas.md#let-a-server-announce-its-stop) with
-	// `CONFIG SET replica-priority 0`. Ringmain then gives its role to another server, and drops it.
+	// HandOver lets a server announce its stop with `CONFIG SET replica-priority 0`. In a
+	// [node with replicas](replicas.md#let-a-server-announce-its-stop), Ringmain then gives its role to another server, and drops it.
+	// A [cache](caches.md#stop-a-server-without-errors) reroutes its keys.
 	HandOver bool `yaml:"hand_over"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
 	// until the server is back. `wait`, for queues and sessions: they wait for up to `timeouts.wait`, and then the client is

@@ -181,6 +181,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 			LongSilent: func(address string) bool { return f.hasMissed(address, lostRounds) },
 		},
 		Copies:         rerouting.CopiesOf(f.host),
+		HeedsStops:     func() bool { return f.host.Config().HandOver },
 		Misses:         func(_ int, address string) bool { return f.isSilent(address) },
 		ModuleRefusals: func(slot int) int64 { return f.options[slot].Facts.ModuleRefusals() },
 		Seed:           f.incarnation,

@@ -386,6 +386,8 @@ func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 	switch {
 	case now.InUse:
 		log.Info("server is in use")
+	case now.Rerouted && now.Condition.Code == state.AboutToStop:
+		log.Info("server is about to stop, so it is out")
 	case now.Rerouted:
 		log.Warn("server is out, its keys are rerouted", "reason", "it "+now.Reason)
 	default:

@@ -84,6 +84,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Pace: s.World, Log: s.Log,
 		Copies:         CopiesOf(s.Pool),
+		HeedsStops:     func() bool { return s.Pool.Config().HandOver },
 		Misses:         func(slot int, address string) bool { return r.options[slot].Facts.IsMute(address) },
 		ModuleRefusals: func(slot int) int64 { return r.options[slot].Facts.ModuleRefusals() },
 		Seed:           s.Incarnation,

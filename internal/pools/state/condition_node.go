@@ -88,3 +88,7 @@ const (
 	StopSetting = "replica-priority"
 	StopValue   = "0"
 )
+
+// MayStopKey is in the refuge of a cache's server that announces its stop, once no proxy needs the server any more. It expires unless the
+// controller renews it.
+const MayStopKey = "__ringmain:may-stop"

@@ -158,7 +158,7 @@ func (c *Controller) settle(i int) bool {
 
 // settleOut is settle for a server that is out.
 func (c *Controller) settleOut(i int) {
-	if c.mayReturn(i) && !c.agreement.findsBusy() {
+	if c.mayReturn(i) && !c.staysOutToStop(i) && !c.agreement.findsBusy() {
 		if c.bringBack(i) {
 			return
 		}

@@ -48,17 +48,29 @@ func (c *Controller) drain(i int) error {
 			return err
 		}
 	}
+	if err := c.takeOutAsPlanned(i, state.Drained); err != nil {
+		return err
+	}
+	c.log(i).Info("server is drained, its keys are rerouted", "epoch", c.epoch)
+	return nil
+}
+
+// takeOutAsPlanned takes a server of a cache out of use once its pending commands have finished, and reroutes its keys. New commands
+// wait meanwhile. After an error, the server is still in use.
+func (c *Controller) takeOutAsPlanned(i int, why state.Code) error {
 	s := &c.servers[i]
 	c.epoch++
 	if err := c.markOthers(i, c.epoch); err != nil {
 		return err
 	}
 	c.world.Hold(i, c.view(), []state.Vacated{{Server: i}})
-	s.state, s.condition, s.since = rerouted, state.Condition{Code: state.Drained}, c.world.Now()
-	s.drained = true
+	s.state, s.condition, s.since = rerouted, state.Condition{Code: why}, c.world.Now()
+	if s.vacated { // it has no keys
+		s.state = unserved
+	}
+	s.drained = s.drained || why == state.Drained
 	c.beginRecord(s)
 	c.serve()
-	c.log(i).Info("server is drained, its keys are rerouted", "epoch", c.epoch)
 	c.publishStatus(i)
 	return nil
 }
@@ -112,6 +124,9 @@ func (c *Controller) undrain(i int) error {
 	c.publishStatus(i)
 	if !c.latest[i].down.IsZero() {
 		return state.Refused("is no longer drained, but stays out: it " + c.clause(i) + ". Ringmain uses it as soon as it works")
+	}
+	if s.state != up && c.staysOutToStop(i) {
+		return state.Refused("is no longer drained, but stays out: it " + c.clause(i))
 	}
 	if s.state != up && !c.putBack(i) {
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)

@@ -22,12 +22,14 @@ const testRefuge = 15
 type fakeServer struct {
 	name, runID string
 	data        fakeData
+	stops       bool // it announces its stop
 }
 
 // fakeData has the keys in database 0 of a fakeServer, and Ringmain's own.
 type fakeData struct {
 	home           map[string]int
 	marker, notice string
+	mayStop        bool // it has state.MayStopKey, which does not expire here
 }
 
 func noData() fakeData { return fakeData{home: map[string]int{}} }
@@ -64,6 +66,14 @@ func (s *fakeServer) execute(args []string) []byte {
 		return fakeBulk(strconv.Itoa(maxRecord))
 	case is("SCAN"): // no key is a leftover
 		return []byte("*2\r\n$1\r\n0\r\n*0\r\n")
+	case is("CONFIG", "GET", state.StopSetting):
+		value := "100"
+		if s.stops {
+			value = state.StopValue
+		}
+		return slices.Concat([]byte("*2\r\n"), fakeBulk(state.StopSetting), fakeBulk(value))
+	case is("SET", state.MayStopKey):
+		d.mayStop = true
 	case is("SET", state.MarkerKey):
 		d.marker = args[2]
 	case is("UNLINK", state.MarkerKey):
@@ -75,7 +85,7 @@ func (s *fakeServer) execute(args []string) []byte {
 	case is("FLUSHALL"):
 		*d = noData()
 	case is("EVAL", FlushRefuge):
-		d.marker, d.notice = cmp.Or(args[4], d.marker), ""
+		d.marker, d.notice, d.mayStop = cmp.Or(args[4], d.marker), "", false
 	case is("EVAL", state.PutNotice):
 		d.notice = s.runID + " " + strings.Join(args[4:], " ")
 	case is("EVAL", state.HasNotice) && !strings.HasPrefix(d.notice, s.runID+" "+strings.Join(args[4:], " ")+" "):

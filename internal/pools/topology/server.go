@@ -50,6 +50,8 @@ type server struct {
 	recordLost string
 	// shared is set while a server of a fleet is out that has been in use.
 	shared *sharedRecord
+	// stop belongs to stop.go.
+	stop plannedStop
 
 	// Until its first use by this Controller:
 

@@ -80,7 +80,9 @@ func (u *startup) run() bool {
 		case g == nil:
 		case s.Weight == 0 && !g.marked: // it may belong to somebody else by now, so it just leaves
 		default:
-			u.useAtStart(i, g, u.doubtAtStart(i, g, last))
+			if doubt := u.doubtAtStart(i, g, last); !u.keepsOutToStop(i, g, doubt) {
+				u.useAtStart(i, g, doubt)
+			}
 		}
 	}
 	if c.set.Previous != nil && c.set.Previous.unmarked && !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up || s.unknownData }) {

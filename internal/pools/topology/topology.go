@@ -23,6 +23,8 @@ type Settings struct {
 	Refuge int
 	// Flush is set if each server that returns must be emptied completely.
 	Flush bool
+	// HeedsStops reports whether the servers of a cache can announce their stop. It must not wait, and may be nil.
+	HeedsStops func() bool
 	// MaxOut returns how many of n servers may be out at the same time. If more are out, the keys of those that failed
 	// last are not rerouted.
 	MaxOut func(n int) int

@@ -14,6 +14,8 @@ func (c *Controller) watch(i int) {
 		c.inspect(i)
 	case s.unknownData && (c.isDurable() || s.foreign):
 		c.reconsider(i)
+	case !c.isDurable():
+		c.watchStop(i)
 	}
 }
 
@@ -25,8 +27,8 @@ func (c *Controller) isOwnMarker(markerText string) bool {
 }
 
 // inspect checks that a server is still the same process, has its marker, and is not used by other
-// programs. If the server does not answer, inspect does nothing, because the health checks will
-// notice.
+// programs. It also heeds the stop of a cache's server. If the server does not answer, inspect does
+// nothing, because the health checks will notice.
 func (c *Controller) inspect(i int) {
 	s := &c.servers[i]
 	runID, err := c.runID(i)
@@ -48,6 +50,7 @@ func (c *Controller) inspect(i int) {
 	if err := c.inspectMarker(i); err == nil && !s.refugeUsed && c.ended == "" {
 		c.inspectRefuge(i)
 	}
+	c.heedStop(i)
 }
 
 // inspectMarker checks the marker of a server. If the marker is missing or belongs to an earlier view, inspectMarker writes
