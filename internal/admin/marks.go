@@ -82,13 +82,14 @@ var (
 	wentOut     = serverChange{level: levelWarning, text: "went out of use, and the others stood in"}
 	blinked     = serverChange{level: levelWarning, text: "went down for a moment"}
 	wasDrained  = serverChange{level: levelNotice, text: "got drained"}
+	wentToStop  = serverChange{level: levelNotice, text: "went out of use for a planned stop"}
 	joined      = serverChange{level: levelOK, text: "joined"}
 	cameBack    = serverChange{level: levelOK, text: "came back"}
 	failedOver  = serverChange{level: levelWarning, text: "failed over to a replica", ofCopies: true}
 	lostCopies  = serverChange{level: levelWarning, text: "went down to one copy", ofCopies: true}
 	gainsCopies = serverChange{level: levelOK, text: "got a replica in sync", ofCopies: true}
 
-	serverChanges = []serverChange{wentDown, wentOut, blinked, wasDrained, joined, cameBack, failedOver, lostCopies, gainsCopies}
+	serverChanges = []serverChange{wentDown, wentOut, blinked, wasDrained, wentToStop, joined, cameBack, failedOver, lostCopies, gainsCopies}
 )
 
 // serverMarks returns one mark for all servers of a pool to which the same has happened. stood is the pool in the reading before.
@@ -137,6 +138,8 @@ func changesOf(old, s api.ServerState, first bool) (changes []serverChange) {
 		changes = append(changes, wentOut)
 	case word == "drained":
 		changes = append(changes, wasDrained)
+	case word == "stopping":
+		changes = append(changes, wentToStop)
 	case word != "up" || first || old.State == "starting":
 	case old.State == "":
 		changes = append(changes, joined)

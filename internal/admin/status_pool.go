@@ -133,6 +133,11 @@ func (d *poolFindings) checkStates() {
 			return "After the maintenance, run " + d.command("undrain %s", d.nodeArgument(s)) + "."
 		},
 		func(s api.ServerState) bool { return s.Word() == "drained" })
+	d.addFor(levelNotice, "planned_stop", "out for a planned stop: the other nodes stand in for {it|them}.",
+		func(api.ServerState) string {
+			return "A server returns after its restart, or after `CONFIG SET " + state.StopSetting + " 100`."
+		},
+		func(s api.ServerState) bool { return s.Word() == "stopping" })
 	d.addFor(levelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
 	if len(d.Servers) == 0 {
 		d.add(levelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run "+d.site.Command("check --servers")+".")

@@ -95,6 +95,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"never started":     {edits{inState(0, "down", "is not in use yet"), func(r *reading) { r.at = r.at.Add(startGrace) }}, levelCritical, "down", "not in use yet"},
 		"dead replica":      {edits{inState(1, "down", ""), func(r *reading) { r.pools[0].Servers[1].Replica = true }}, levelWarning, "replica_down", "reads go to other servers"},
 		"rerouted":          {edits{inState(1, "rerouted", "does not answer")}, levelWarning, "rerouted", "stand in for it"},
+		"planned stop":      {edits{inState(1, "rerouted", "is about to stop")}, levelNotice, "planned_stop", "out for a planned stop"},
 		"drained":           {edits{inState(1, "rerouted", "is drained")}, levelNotice, "drained", "ringmain undrain main/b"},
 		"OOM":               {edits{reporting("a", serverReading{oom: 1})}, levelCritical, "full", "Node a of pool main is full: writes fail with OOM. Raise `maxmemory`"},
 		"full and idle":     {edits{reporting("a", filled(100, 0)), reporting("b", filled(120, 0)), reporting("c", filled(100, 0))}, levelCritical, "full", "All 3 nodes of pool main are full"},

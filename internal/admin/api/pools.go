@@ -180,10 +180,14 @@ func (s ServerState) Addresses() []string {
 	return addresses
 }
 
-// Word is State, except that it tells a drained server from a failed one.
+// Word is State, except that it tells a server that is drained, or has announced its stop, from a failed one.
 func (s ServerState) Word() string {
-	if s.State == "rerouted" && s.Condition.Code == state.Drained {
+	switch {
+	case s.State != "rerouted":
+	case s.Condition.Code == state.Drained:
 		return "drained"
+	case s.Condition.Code == state.AboutToStop:
+		return "stopping"
 	}
 	return s.State
 }

@@ -195,6 +195,7 @@ function described(pool, planned) {
     ...figures.get(keyOf(pool.name, s.node)), ...s, word: s.state, pool: pool.name, share: share ?? NaN,
   };
   if (s.state === 'rerouted' && s.condition?.code === 'drained') return { ...made, word: 'drained', reason: '' };
+  if (s.state === 'rerouted' && s.condition?.code === 'about_to_stop') return { ...made, word: 'stopping', reason: '' };
   const waiting = waitingClause(made.waits);
   if (s.state !== 'up') return { ...made, reason: [s.reason, waiting].filter(Boolean).join(' · ') };
   const isFound = (kind) => latest[1].findings.some((f) => f.kind === kind && f.pool === pool.name && f.nodes?.includes(s.node));
