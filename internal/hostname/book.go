@@ -21,6 +21,8 @@ const (
 	lookUpTimeout = 12 * time.Second
 	// refreshInterval is the least time between the look-ups for which no connection waits.
 	refreshInterval = 2 * time.Second
+	// prepareInterval is the same for a name that has addresses, and only keeps them for a failure of the resolver.
+	prepareInterval = 10 * time.Second
 	// maxNames limits the names of a Book, and maxFormer the former addresses of each.
 	maxNames, maxFormer = 4096, 64
 )
@@ -38,17 +40,29 @@ type Book struct {
 	// Resolve asks the resolver. It must return when ctx ends.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 
+	// confirm spares a look-up for which no connection waits, if it returns true. It may be nil. See serviceNames.confirm.
+	confirm func(ctx context.Context, host string, known []netip.Addr) bool
+
 	mu    sync.Mutex
 	names map[string]*name
 }
 
 // System is the Book of all connections in this process. So one that is first needed in a failover finds the addresses that others have used.
-var System = &Book{Resolve: askSystem}
+var System = &Book{
+	Resolve: func(ctx context.Context, host string) ([]netip.Addr, error) { return resolver().LookupNetIP(ctx, "ip", host) },
+	confirm: systemServices.confirm,
+}
 
-// askSystem uses a copy of the default resolver, which would make a look-up join one that hangs.
-func askSystem(ctx context.Context, host string) ([]netip.Addr, error) {
-	r := net.Resolver{PreferGo: net.DefaultResolver.PreferGo, StrictErrors: net.DefaultResolver.StrictErrors, Dial: net.DefaultResolver.Dial}
-	return r.LookupNetIP(ctx, "ip", host)
+var systemServices = &serviceNames{
+	lookUp: func(ctx context.Context, network, host string) ([]netip.Addr, error) {
+		return resolver().LookupNetIP(ctx, network, host)
+	},
+	canonical: func(ctx context.Context, host string) (string, error) { return resolver().LookupCNAME(ctx, host) },
+}
+
+// resolver returns a copy of the default resolver, which would make a look-up join one that hangs.
+func resolver() *net.Resolver {
+	return &net.Resolver{PreferGo: net.DefaultResolver.PreferGo, StrictErrors: net.DefaultResolver.StrictErrors, Dial: net.DefaultResolver.Dial}
 }
 
 // name is what a Book knows about a host name.
@@ -77,7 +91,7 @@ func (b *Book) LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	b.mu.Lock()
 	n := b.nameOf(host)
 	if n.latest == n.applied || time.Since(n.latest.began) >= overtakeAfter {
-		b.begin(host, n)
+		b.begin(host, n, b.Resolve)
 	}
 	l, wait := n.latest, lookUpTimeout
 	if len(n.ips) > 0 {
@@ -146,7 +160,7 @@ func (b *Book) nameOf(host string) *name {
 }
 
 // begin starts a look-up. b.mu must be locked.
-func (b *Book) begin(host string, n *name) {
+func (b *Book) begin(host string, n *name, resolve func(context.Context, string) ([]netip.Addr, error)) {
 	l := &lookUp{began: time.Now(), done: make(chan struct{})}
 	n.slow = n.isSlow()
 	n.latest = l
@@ -154,7 +168,7 @@ func (b *Book) begin(host string, n *name) {
 		defer close(l.done)
 		ctx, cancel := context.WithTimeout(context.Background(), lookUpTimeout)
 		defer cancel()
-		ips, err := b.Resolve(ctx, host)
+		ips, err := resolve(ctx, host)
 		if err == nil && len(ips) == 0 {
 			err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 		}
@@ -199,11 +213,18 @@ func (n *name) setAddresses(ips []netip.Addr) {
 	n.former = former[max(0, len(former)-maxFormer):]
 }
 
-// refresh starts a look-up if one is due. b.mu must be locked.
-func (b *Book) refresh(host string, n *name) {
-	if n.latest == nil || time.Since(n.latest.began) >= refreshInterval {
-		b.begin(host, n)
+// refresh starts a look-up if the latest began at least interval ago. b.mu must be locked.
+func (b *Book) refresh(host string, n *name, interval time.Duration) {
+	if n.latest != nil && time.Since(n.latest.began) < interval {
+		return
 	}
+	known := n.ips
+	b.begin(host, n, func(ctx context.Context, host string) ([]netip.Addr, error) {
+		if b.confirm != nil && b.confirm(ctx, host, known) {
+			return known, nil
+		}
+		return b.Resolve(ctx, host)
+	})
 }
 
 // split splits host:port. isName is false for an IP address, and for anything that is no TCP address.
@@ -231,7 +252,11 @@ func (b *Book) Prepare(address string) {
 	if host, _, isName := split(address); isName {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.refresh(host, b.nameOf(host))
+		n, interval := b.nameOf(host), refreshInterval
+		if len(n.ips) > 0 {
+			interval = prepareInterval
+		}
+		b.refresh(host, n, interval)
 	}
 }
 
@@ -254,7 +279,7 @@ func (b *Book) Admit(address, runID string) (err error) {
 // it starts a look-up every refreshInterval, whose result later calls see.
 func (b *Book) HasLeft(address, peer string) (left bool) {
 	b.with(address, func(host, _ string, n *name) {
-		b.refresh(host, n)
+		b.refresh(host, n, refreshInterval)
 		at, err := netip.ParseAddrPort(peer)
 		left = err == nil && len(n.ips) > 0 && slices.Contains(n.former, at.Addr().Unmap())
 	})

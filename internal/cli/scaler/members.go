@@ -48,8 +48,9 @@ const primary = "primary"
 // hasCopy reports whether the server has every acknowledged write.
 func (s server) hasCopy() bool { return s.role == primary || s.role == api.ReplicaInSync }
 
-// memberClient uses no HTTP proxy, and looks a member's name up for each request, because Pods change their addresses.
-var memberClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: memberTimeout}
+// memberClient uses no HTTP proxy. It keeps its connections, because each new one costs six DNS queries. A request that fails closes its
+// connection, so the next one finds a Pod's new address.
+var memberClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1}, Timeout: memberTimeout}
 
 // ask returns a report for each member.
 func ask(ctx context.Context, members []string, pool string) []report {
