@@ -21,8 +21,6 @@ const (
 	lookUpTimeout = 12 * time.Second
 	// refreshInterval is the least time between the look-ups for which no connection waits.
 	refreshInterval = 2 * time.Second
-	// prepareInterval is the same for a name that has addresses, and only keeps them for a failure of the resolver.
-	prepareInterval = 10 * time.Second
 	// maxNames limits the names of a Book, and maxFormer the former addresses of each.
 	maxNames, maxFormer = 4096, 64
 )
@@ -213,9 +211,9 @@ func (n *name) setAddresses(ips []netip.Addr) {
 	n.former = former[max(0, len(former)-maxFormer):]
 }
 
-// refresh starts a look-up if the latest began at least interval ago. b.mu must be locked.
-func (b *Book) refresh(host string, n *name, interval time.Duration) {
-	if n.latest != nil && time.Since(n.latest.began) < interval {
+// refresh starts a look-up if one is due. b.mu must be locked.
+func (b *Book) refresh(host string, n *name) {
+	if n.latest != nil && time.Since(n.latest.began) < refreshInterval {
 		return
 	}
 	known := n.ips
@@ -252,11 +250,7 @@ func (b *Book) Prepare(address string) {
 	if host, _, isName := split(address); isName {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		n, interval := b.nameOf(host), refreshInterval
-		if len(n.ips) > 0 {
-			interval = prepareInterval
-		}
-		b.refresh(host, n, interval)
+		b.refresh(host, b.nameOf(host))
 	}
 }
 
@@ -279,7 +273,7 @@ func (b *Book) Admit(address, runID string) (err error) {
 // it starts a look-up every refreshInterval, whose result later calls see.
 func (b *Book) HasLeft(address, peer string) (left bool) {
 	b.with(address, func(host, _ string, n *name) {
-		b.refresh(host, n, refreshInterval)
+		b.refresh(host, n)
 		at, err := netip.ParseAddrPort(peer)
 		left = err == nil && len(n.ips) > 0 && slices.Contains(n.former, at.Addr().Unmap())
 	})

@@ -41,7 +41,9 @@ const (
 func (m *member) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, address := range m.set.Members { // followers first need each other when the leader dies
-			hostname.System.Prepare(address)
+			if address != m.set.Address {
+				hostname.System.Prepare(address)
+			}
 		}
 		var next time.Duration
 		if r := m.raft.Load(); r == nil {
