@@ -65,7 +65,7 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 	case replset.Configure:
 		r.Err = ask.Do("CONFIG", "SET", op.Name, op.Value)
 	case replset.Disarm:
-		if r.Skipped = s.announcesStop(ask); !r.Skipped {
+		if r.Skipped = s.announcement(ask) == state.StopValue; !r.Skipped {
 			r.Err = s.disarm(ask, op)
 		}
 	case replset.SaveCopy:

@@ -163,16 +163,20 @@ func (s *Servers) inspectAfter(ctx context.Context, address string, first func()
 
 // withStop completes a status with whether its server announces its stop.
 func (s *Servers) withStop(ask remote.Asker, found replset.Status) replset.Status {
-	found.AnnouncesStop = found.Err == nil && s.announcesStop(ask)
+	if found.Err == nil {
+		value := s.announcement(ask)
+		found.AnnouncesStop, found.Yields = value == state.StopValue, value == state.YieldValue
+	}
 	return found
 }
 
-func (s *Servers) announcesStop(ask remote.Asker) bool {
+// announcement returns the server's state.StopSetting, or "" if the pool does not heed it.
+func (s *Servers) announcement(ask remote.Asker) string {
 	if !s.HeedsStops() {
-		return false
+		return ""
 	}
 	value, _ := ask.Setting(state.StopSetting) // after an error, the next poll asks again
-	return value == state.StopValue
+	return value
 }
 
 // readData sets the fields Marker, Keys, Writes and Counters.Reset.

@@ -170,7 +170,8 @@ func (n *Node) bestCandidate() (string, error) {
 
 // heedStop begins a switchover because the primary announces its stop. Like an operator's, it waits for moves and slow commands. The
 // server may stop once it has been dropped. Since a node takes both steps in turn, its last copy is never out, even if all announce.
-func (n *Node) heedStop() {
+// Without mustStop, the primary only yields, and so keeps its role if the others do the same.
+func (n *Node) heedStop(mustStop bool) {
 	if n.order != nil || awaits[Admit](n) || n.now.Before(n.stopFrom) || len(n.record.InSync()) == 0 {
 		return
 	}
@@ -188,8 +189,8 @@ func (n *Node) heedStop() {
 		forAll(asked, func(_ int, address string, done func()) {
 			n.ask(Poll{Address: address}, func(r Result) {
 				if address == n.entry.Address {
-					stillStops = r.Status.AnnouncesStop
-				} else if !r.Status.AnnouncesStop {
+					stillStops = r.Status.declinesRole()
+				} else if !r.Status.AnnouncesStop && (!r.Status.Yields || mustStop) {
 					n.order.Among = append(n.order.Among, address)
 				}
 				done()

@@ -41,6 +41,7 @@ var events = map[string]func(w *world, s *server, x string){
 	"S recovers":            func(_ *world, s *server, _ string) { s.faults = faults{} },
 	"S restarts empty":      func(w *world, s *server, _ string) { *s = *w.newServer(s.Address) },
 	"S announces its stop":  func(_ *world, s *server, _ string) { s.AnnouncesStop = true },
+	"S yields":              func(_ *world, s *server, _ string) { s.Yields = true },
 	"S skips a command":     func(_ *world, s *server, _ string) { s.Counters.Errors++ },
 	"S resets its counters": func(w *world, s *server, _ string) { s.Counters = state.Counters{Reset: w.newID()} },
 	"S has keys of its own": func(_ *world, s *server, _ string) { s.Keys = 7 },

@@ -133,8 +133,8 @@ func (n *Node) tend(l look) {
 		n.commit(edit{apply: noChange})
 	}
 	n.continueRelisting()
-	if l.primary.AnnouncesStop {
-		n.heedStop()
+	if l.primary.declinesRole() {
+		n.heedStop(l.primary.AnnouncesStop)
 	}
 }
 

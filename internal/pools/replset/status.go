@@ -42,6 +42,8 @@ type Status struct {
 	Failures Failures
 	// AnnouncesStop is set if it has state.StopSetting, and the pool heeds that.
 	AnnouncesStop bool
+	// Yields is the same for state.YieldValue.
+	Yields bool
 
 	// Poll does not set the other fields, nor Counters.Reset. Marker is that of any pool, or nil. Keys counts all but Ringmain's own.
 	Marker *state.Marker
@@ -135,3 +137,6 @@ func (s *Status) IsPrimaryOf(r *state.Replication) error {
 	}
 	return s.Err
 }
+
+// declinesRole reports whether the server does not want to be the primary.
+func (s *Status) declinesRole() bool { return s.AnnouncesStop || s.Yields }

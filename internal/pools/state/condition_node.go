@@ -87,6 +87,8 @@ const (
 const (
 	StopSetting = "replica-priority"
 	StopValue   = "0"
+	// YieldValue, the last priority, makes a primary hand its role over, and stay as a replica.
+	YieldValue = "2147483647"
 )
 
 // MayStopKey is in the refuge of a cache's server that announces its stop, once no proxy needs the server any more. It expires unless the
