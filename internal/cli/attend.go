@@ -53,16 +53,11 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.UsageError("%v", err)
 	}
-	var password []byte // read once, as the server does
-	if *passwordFile != "" {
-		if password, err = os.ReadFile(*passwordFile); err != nil {
-			return flags.Fail(err)
-		}
+	password, err := followPassword(*passwordFile)
+	if err != nil {
+		return flags.Fail(err)
 	}
-	client := health.NewClient(health.Target{
-		Network: "tcp", Address: *server, Timeout: probeTimeout,
-		Password: func() string { return strings.TrimRight(string(password), "\r\n") },
-	})
+	client := health.NewClient(health.Target{Network: "tcp", Address: *server, Timeout: probeTimeout, Password: password})
 	defer func() { _ = client.Close() }()
 	a := &scaler.Attendant{
 		Address: *address, Server: client, Members: members,
@@ -89,4 +84,20 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.Fail(err)
 	}
 	return ExitOK
+}
+
+// followPassword returns a function that reads the password for each new connection, because it can be rotated. While the file cannot be
+// read, that returns the first one. file may be "".
+func followPassword(file string) (func() string, error) {
+	if file == "" {
+		return func() string { return "" }, nil
+	}
+	first, err := os.ReadFile(file)
+	return func() string {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			text = first
+		}
+		return strings.TrimRight(string(text), "\r\n")
+	}, err
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
 )
 
@@ -67,9 +68,9 @@ func (s *switcher) balance(ctx context.Context) error {
 	return nil
 }
 
-// evenWith is evenPrimaries for s.nodes, with the replicas for which counts returns true.
+// evenWith is even.Primaries for s.nodes, with the replicas for which counts returns true.
 func (s *switcher) evenWith(counts func(replicatedNode, api.Replica) bool) []string {
-	choices := make([]primaryChoice, len(s.nodes))
+	choices := make([]even.Node, len(s.nodes))
 	for i, n := range s.nodes {
 		addresses := []string{n.Address}
 		for _, r := range n.Replication.Replicas {
@@ -79,7 +80,7 @@ func (s *switcher) evenWith(counts func(replicatedNode, api.Replica) bool) []str
 		}
 		choices[i] = n.choice(addresses...)
 	}
-	return evenPrimaries(choices)
+	return even.Primaries(choices)
 }
 
 // mixesVersions reports whether the node is amid an upgrade. A newer primary could cost it its replicas, which evenness is not worth.

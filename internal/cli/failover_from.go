@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
 )
 
@@ -124,7 +125,7 @@ func (s *switcher) vacate(ctx context.Context, from origin) error {
 			return false, "", err
 		}
 		departures = make([]departure, len(s.nodes))
-		choices := make([]primaryChoice, len(s.nodes))
+		choices := make([]even.Node, len(s.nodes))
 		for i, n := range s.nodes {
 			choices[i] = n.choice(n.Address)
 			if !slices.ContainsFunc(n.Addresses(), from.has) {
@@ -140,7 +141,7 @@ func (s *switcher) vacate(ctx context.Context, from origin) error {
 				awaited = cmp.Or(awaited, fmt.Sprintf("node %s: %s", n, joinReasons(d.lacking)))
 			}
 		}
-		if hasAsked, err := s.promote(ctx, evenPrimaries(choices)); hasAsked {
+		if hasAsked, err := s.promote(ctx, even.Primaries(choices)); hasAsked {
 			return false, "", err
 		}
 		if awaited == "" || s.isOverdue() {

@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
 )
 
@@ -63,13 +64,13 @@ func (n replicatedNode) unfit(r api.Replica) string {
 	return ""
 }
 
-// choice returns the node for evenPrimaries, with these servers as its options.
-func (n replicatedNode) choice(addresses ...string) primaryChoice {
-	c := primaryChoice{pool: n.pool}
+// choice returns the node for even.Primaries, with these servers as its options.
+func (n replicatedNode) choice(addresses ...string) even.Node {
+	c := even.Node{Pool: n.pool}
 	for _, address := range addresses {
-		c.options = append(c.options, primaryOption{
-			address: address, machine: config.MachineOf(address),
-			isPrimary: address == n.Address, isConfigured: address == n.Replication.Configured,
+		c.Options = append(c.Options, even.Option{
+			Address: address, Machine: config.MachineOf(address),
+			IsPrimary: address == n.Address, IsConfigured: address == n.Replication.Configured,
 		})
 	}
 	return c

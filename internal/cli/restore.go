@@ -142,6 +142,10 @@ func (r *restore) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	programs, err := localserver.Find(ctx, r.program)
+	if site := r.flags.source.Site(); err != nil && site.InChart() {
+		return fmt.Errorf("this container has no server program to read the files: upgrade with backup.enabled=true, and run %s",
+			site.Kubectl("exec -i deployment/"+site.Name()+"-backup -- /ringmain restore - < FILE"))
+	}
 	if err != nil {
 		return fmt.Errorf("%w.\nTo read the files, this machine %s", err, localserver.HowToInstall)
 	}

@@ -7,10 +7,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/redis/go-redis/v9"
+
+	"ringmain/health"
 	"ringmain/internal/cli/scaler"
 	"ringmain/internal/config"
 )
@@ -27,8 +31,21 @@ patch statefulsets/scale.
 
 With --copies a,b, node NAME-0 has the Pods NAME-a-0 and NAME-b-0, in two StatefulSets with the
 update strategy OnDelete. The command then also evicts outdated Pods, one at a time, and only while
-all replicas are in sync. For this, it must get the StatefulSets and Pods, and create pods/eviction.` + poolDetails,
+all replicas are in sync. For this, it must get the StatefulSets and Pods, and create pods/eviction.
+
+With RINGMAIN_VOLUME_SIZE, such as 8Gi, it first enlarges the claims data-POD of these Pods.
+
+With RINGMAIN_SECRET, the name of a Secret, it gives the servers each new redis-password from there.
+They accept the former one for five more minutes, which it keeps in the Secret RINGMAIN_RECORD_SECRET.
+It then also spreads the primaries over the zones or machines, whenever Pods have been replaced.` + poolDetails,
 }
+
+// These are variables rather than flags, because the chart may run an image of 0.5.0, which would refuse such flags.
+const (
+	volumeVariable = "RINGMAIN_VOLUME_SIZE"
+	secretVariable = "RINGMAIN_SECRET"
+	recordVariable = "RINGMAIN_RECORD_SECRET"
+)
 
 // runScale runs `ringmain scale`.
 func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -65,13 +82,26 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 			sets[i] = *name + "-" + suffix
 		}
 	}
-	s := &scaler.Scaler{Name: *name, Servers: *servers, Members: members, Log: slog.New(slog.NewTextHandler(stderr, nil))}
-	for _, name := range sets {
-		set, err := scaler.InCluster(name, scaler.AccountFolder)
-		if err != nil {
-			return flags.Fail(err)
+	s := &scaler.Scaler{
+		Name: *name, Servers: *servers, Members: members, Sets: sets, Log: slog.New(slog.NewTextHandler(stderr, nil)),
+		Secret: os.Getenv(secretVariable), RecordSecret: os.Getenv(recordVariable),
+	}
+	if (s.Secret == "") != (s.RecordSecret == "") {
+		return flags.UsageError("set both %s and %s, or neither", secretVariable, recordVariable)
+	}
+	if size := os.Getenv(volumeVariable); size != "" {
+		if s.VolumeSize, err = scaler.ParseQuantity(size); err != nil {
+			return flags.UsageError("%s: %v", volumeVariable, err)
 		}
-		s.Sets = append(s.Sets, set)
+	}
+	if s.API, err = scaler.InCluster(scaler.AccountFolder); err != nil {
+		return flags.Fail(err)
+	}
+	s.Connect = func(pod, password string) *redis.Client {
+		return health.NewClient(health.Target{
+			Network: "tcp", Address: fmt.Sprintf("%s.%s.%s.svc:6379", pod, s.Name, s.API.Name), Timeout: probeTimeout,
+			Password: func() string { return password },
+		})
 	}
 	if len(rest) > 0 {
 		s.Pool = rest[0]

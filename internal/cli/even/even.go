@@ -1,19 +1,20 @@
-package cli
+// Package even chooses the primaries of nodes so that they are spread evenly over machines.
+package even
 
 import "slices"
 
-// primaryChoice is what evenPrimaries knows about a node.
-type primaryChoice struct {
-	pool string
-	// options is not empty.
-	options []primaryOption
+// Node is what Primaries knows about a node.
+type Node struct {
+	Pool string
+	// Options is not empty.
+	Options []Option
 }
 
-// primaryOption is a server that may be the primary of its node.
-type primaryOption struct {
-	address, machine string
-	// isPrimary is set if it is the primary now, and isConfigured if the file names it as such.
-	isPrimary, isConfigured bool
+// Option is a server that may be the primary of its node.
+type Option struct {
+	Address, Machine string
+	// IsPrimary is set if it is the primary now, and IsConfigured if the file names it as such.
+	IsPrimary, IsConfigured bool
 }
 
 // placementCost is what a choice of primaries minimizes. The first difference decides.
@@ -27,12 +28,12 @@ const (
 	notConfigured
 )
 
-// evenPrimaries returns the address of a primary for each node. It spreads those of each pool evenly over the machines, and then those
+// Primaries returns the address of a primary for each node. It spreads those of each pool evenly over the machines, and then those
 // of all pools together. Among such results, it takes one with the fewest switches, and then with the most configured primaries.
 //
 // This is a flow of minimum cost: each node sends one unit through a pool's part of a machine, and through that machine, to a sink. Each
 // further unit on the same way costs more. Moving single primaries would not do: a machine may only get one through a chain of switches.
-func evenPrimaries(nodes []primaryChoice) []string {
+func Primaries(nodes []Node) []string {
 	type place struct{ pool, machine string } // pool is "" for the whole machine
 	sink := len(nodes)
 	g := &flowGraph{out: make([][]int, sink+1)}
@@ -50,16 +51,16 @@ func evenPrimaries(nodes []primaryChoice) []string {
 		return vertices[p]
 	}
 	for i, node := range nodes {
-		for _, option := range node.options {
+		for _, option := range node.Options {
 			var cost placementCost
-			if !option.isPrimary {
+			if !option.IsPrimary {
 				cost[switches] = 1
 			}
-			if !option.isConfigured {
+			if !option.IsConfigured {
 				cost[notConfigured] = 1
 			}
-			machine := widen(place{"", option.machine}, sink, unevenInAll)
-			g.connect(i, widen(place{node.pool, option.machine}, machine, unevenInPool), cost)
+			machine := widen(place{"", option.Machine}, sink, unevenInAll)
+			g.connect(i, widen(place{node.Pool, option.Machine}, machine, unevenInPool), cost)
 		}
 	}
 	for i := range nodes {
@@ -67,7 +68,7 @@ func evenPrimaries(nodes []primaryChoice) []string {
 	}
 	chosen := make([]string, len(nodes))
 	for i, node := range nodes {
-		chosen[i] = node.options[slices.IndexFunc(g.out[i], func(e int) bool { return !g.edges[e].isFree })].address
+		chosen[i] = node.Options[slices.IndexFunc(g.out[i], func(e int) bool { return !g.edges[e].isFree })].Address
 	}
 	return chosen
 }

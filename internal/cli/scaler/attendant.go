@@ -22,6 +22,8 @@ const (
 	leaveInterval = 250 * time.Millisecond
 	// namelessTime is how long the server's name must be unknown to DNS before it counts as removed. It outlasts a cached answer.
 	namelessTime = 45 * time.Second
+	// memberlessTime is the same for the names of all members. It outlasts the start of their next Pods.
+	memberlessTime = 2 * time.Minute
 	// usualPriority is the default of state.StopSetting.
 	usualPriority = "100"
 )
@@ -39,8 +41,9 @@ type Attendant struct {
 	Log    *slog.Logger
 
 	status
-	member   int       // the index of the member to ask first
-	nameless time.Time // since when DNS denies the server's name, or zero
+	member int // the index of the member to ask first
+	// These say since when DNS denies the server's name, and those of all members. Otherwise, they are zero.
+	nameless, memberless time.Time
 }
 
 // Run keeps the result of Ready up to date until ctx ends. Ready returns nil while the server's node is in use, and the server is its
@@ -129,7 +132,9 @@ func (a *Attendant) Leave(ctx context.Context) error {
 // mayStop returns why the server must keep running, or nil.
 func (a *Attendant) mayStop(ctx context.Context) error {
 	err := a.Server.ConfigSet(ctx, state.StopSetting, state.StopValue).Err()
-	if errors.Is(err, syscall.ECONNREFUSED) || a.isNameless(ctx) {
+	// helm uninstall deletes the server's Service, and the deletion of a namespace begins with all Pods. Nobody can then take its role.
+	if errors.Is(err, syscall.ECONNREFUSED) || a.deniedFor(ctx, &a.nameless, a.Address) > namelessTime ||
+		a.deniedFor(ctx, &a.memberless, a.Members...) > memberlessTime {
 		return nil
 	}
 	if err == nil && a.isEmpty(ctx) {
@@ -164,18 +169,20 @@ func (a *Attendant) isEmpty(ctx context.Context) bool {
 	return err == nil && serverinfo.Info(text).AllKeys() == 0
 }
 
-// isNameless reports whether the server's Service has been deleted, as in helm uninstall. Nobody can then take its role.
-func (a *Attendant) isNameless(ctx context.Context) bool {
+// deniedFor returns how long DNS has been denying the names in all addresses, or 0. It keeps the beginning in since.
+func (a *Attendant) deniedFor(ctx context.Context, since *time.Time, addresses ...string) time.Duration {
 	limited, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	host, _, _ := net.SplitHostPort(a.Address)
-	_, err := a.Lookup(limited, host)
-	if failure, ok := errors.AsType[*net.DNSError](err); !ok || !failure.IsNotFound {
-		a.nameless = time.Time{}
-		return false
+	for _, address := range addresses {
+		host, _, _ := net.SplitHostPort(address)
+		_, err := a.Lookup(limited, host)
+		if failure, ok := errors.AsType[*net.DNSError](err); !ok || !failure.IsNotFound {
+			*since = time.Time{}
+			return 0
+		}
 	}
-	if a.nameless.IsZero() {
-		a.nameless = time.Now()
+	if since.IsZero() {
+		*since = time.Now()
 	}
-	return time.Since(a.nameless) > namelessTime
+	return time.Since(*since)
 }

@@ -81,6 +81,17 @@ func TestServerStopsWithoutTheMembersIfNobodyCanNeedIt(t *testing.T) {
 	expectReason(t, "its Service is gone", a.mayStop(t.Context()), "<nil>")
 	a.Lookup = func(context.Context, string) ([]string, error) { return nil, &net.DNSError{IsTimeout: true} }
 	expectReason(t, "DNS is down", a.mayStop(t.Context()), "no member")
+	a.Members = []string{"127.0.0.1:1", "127.0.0.2:1"}
+	for denied, want := range map[string]string{"127.0.0.1": "no member", "127.0.0.": "<nil>"} {
+		a.memberless = time.Now().Add(-2 * memberlessTime)
+		a.Lookup = func(ctx context.Context, host string) ([]string, error) {
+			if strings.HasPrefix(host, denied) {
+				return nil, &net.DNSError{IsNotFound: true}
+			}
+			return found(ctx, host)
+		}
+		expectReason(t, "no Pod has the name "+denied, a.mayStop(t.Context()), want)
+	}
 	a.Lookup = found
 	if err := a.Server.FlushAll(t.Context()).Err(); err != nil {
 		t.Fatal(err)

@@ -1,7 +1,8 @@
 // Package scaler runs Redis servers in Kubernetes StatefulSets, so that no server stops while the pool needs it. The Scaler sets their
-// number, and replaces their Pods in an update. The Attendant runs beside a server whose node has replicas, and delays its stop.
+// number, replaces their Pods in an update, enlarges their volumes, spreads their primaries, and changes their password.
+// The Attendant runs beside a server whose node has replicas, and delays its stop.
 //
-// The Scaler keeps no state but a count of confirmations, and decides from what the members of the fleet report. So it does not matter
+// The Scaler decides from what the members of the fleet and the API server report, and only stores the former passwords. So it does not matter
 // how long a move takes, whether it fails, or in which order the members and the scaler learn of a new size.
 package scaler
 
@@ -13,7 +14,10 @@ import (
 	"log/slog"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
 const (
@@ -36,18 +40,42 @@ type Scaler struct {
 	Servers int
 	// Members has the admin.probe_address of every member.
 	Members []string
-	// Sets have a Pod for each node, with the node's number. With several, the Scaler also replaces outdated Pods, see Scaler.update.
-	Sets []*StatefulSet
-	Log  *slog.Logger
+	API     *Namespace
+	// Sets names the StatefulSets, which have a Pod for each node, with the node's number. With several, the Scaler also replaces outdated
+	// Pods, see Scaler.update.
+	Sets []string
+	// VolumeSize is the least size of the claim data-POD of each such Pod. It is zero to leave the claims alone.
+	VolumeSize Quantity
+	// Secret names the Secret with the servers' password, or is "". With it, the Scaler connects to the servers, to change their password
+	// and to spread the primaries. It keeps the former passwords in the Secret RecordSecret, which must exist.
+	Secret, RecordSecret string
+	// Connect returns a new client for the server in a Pod. It is only needed with Secret, and any goroutine may call it.
+	Connect func(pod, password string) *redis.Client
+	Log     *slog.Logger
 
 	status
 	confirmed int
 	updated   int // successive rounds in which no Pod was outdated or unready
+	// enlarged has the uids of the Pods whose claims have VolumeSize.
+	enlarged  map[string]bool
+	spreading spreading
+}
+
+func (s *Scaler) sets() (sets []statefulSet) {
+	for _, name := range s.Sets {
+		sets = append(sets, statefulSet{s.API, name})
+	}
+	return sets
 }
 
 // Run scales until ctx ends. It logs errors, and tries again. Meanwhile, Ready returns nil if the StatefulSets and the pool have exactly
 // the wanted servers, and all are up, in sync and up to date.
 func (s *Scaler) Run(ctx context.Context) {
+	var passwords sync.WaitGroup
+	defer passwords.Wait()
+	if s.Secret != "" { // proxies that restart need a new password at once, whatever a round waits for
+		passwords.Go(func() { (&rotation{Scaler: s}).run(ctx) })
+	}
 	for {
 		s.round(ctx)
 		if !pause(ctx, interval) {
@@ -69,7 +97,7 @@ func (s *Scaler) scale(ctx context.Context) error {
 	confirmed, updated := s.confirmed, s.updated
 	s.confirmed, s.updated = 0, 0
 	sizes := make([]size, len(s.Sets))
-	for i, set := range s.Sets {
+	for i, set := range s.sets() {
 		var err error
 		if sizes[i], err = set.read(limited); err != nil {
 			return err
@@ -91,12 +119,12 @@ func (s *Scaler) scale(ctx context.Context) error {
 	if unsettled == nil {
 		s.confirmed = min(confirmed+1, confirmations)
 	}
-	for i, set := range s.Sets {
+	for i, set := range s.sets() {
 		if present := sizes[i].Spec.Replicas; present < needed || present > needed && s.confirmed == confirmations {
 			if err := set.resize(limited, sizes[i], needed); err != nil {
 				return err
 			}
-			s.Log.Info("the StatefulSet has a new size", "name", set.Name, "before", present, "after", needed)
+			s.Log.Info("the StatefulSet has a new size", "name", set.name, "before", present, "after", needed)
 		} else if present > needed && unsettled == nil {
 			return errors.New("the keys have moved, and the members are confirming it")
 		}

@@ -55,11 +55,11 @@ func newWorld(t *testing.T, replicas int, metrics string) *world {
 			t.Fatal(err)
 		}
 	}
-	set, err := InCluster("redis", account)
+	namespace, err := InCluster(account)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.Scaler = &Scaler{Pool: "main", Name: "redis", Servers: 3, Sets: []*StatefulSet{set}, Log: slog.New(slog.DiscardHandler)}
+	w.Scaler = &Scaler{Pool: "main", Name: "redis", Servers: 3, API: namespace, Sets: []string{"redis"}, Log: slog.New(slog.DiscardHandler)}
 	for i := range w.metrics {
 		member := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
 			w.mu.Lock()
@@ -172,7 +172,7 @@ func TestDeadServerIsNotReadyButPreventsNoRemoval(t *testing.T) {
 func TestRenewedTokenIsUsed(t *testing.T) {
 	w := newWorld(t, 3, using(0, 1, 2))
 	w.after(t, 1, 3, "<nil>")
-	if err := os.WriteFile(w.Sets[0].tokenFile, []byte("another"), 0o600); err != nil {
+	if err := os.WriteFile(w.API.tokenFile, []byte("another"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	w.after(t, 1, 3, "status 403: forbidden")
@@ -182,7 +182,7 @@ func TestOutsideOfAPodTheErrorSaysSo(t *testing.T) {
 	for host, want := range map[string]string{"": "in a Pod", "127.0.0.1": "automountServiceAccountToken"} {
 		t.Setenv("KUBERNETES_SERVICE_HOST", host)
 		t.Setenv("KUBERNETES_SERVICE_PORT", "1")
-		if _, err := InCluster("redis", t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := InCluster(t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -1,37 +1,23 @@
 package scaler
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
-	"strings"
+	"slices"
+	"strconv"
 )
 
-const (
-	// AccountFolder is where Kubernetes mounts the credentials of a Pod's service account.
-	AccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
-	// maxAnswer is the size of the largest response of the API server, in bytes.
-	maxAnswer = 1 << 20
-)
-
-// StatefulSet has the requests about a StatefulSet and its Pods. So few do not justify the size of client-go.
-type StatefulSet struct {
-	Name string
-	// url is that of the StatefulSet, and pods that of the namespace's Pods, with a slash at the end.
-	url, pods string
-	tokenFile string
-	client    *http.Client
+// statefulSet has the requests about a StatefulSet and its Pods.
+type statefulSet struct {
+	api  *Namespace
+	name string
 }
+
+func (s statefulSet) path() string { return "statefulsets/" + url.PathEscape(s.name) }
+
+func (s statefulSet) podName(number int) string { return s.name + "-" + strconv.Itoa(number) }
 
 // size has the fields of an autoscaling/v1 Scale that matter here.
 type size struct {
@@ -43,82 +29,72 @@ type size struct {
 	} `json:"spec"`
 }
 
-// InCluster returns a StatefulSet in the namespace of this Pod. account is normally AccountFolder. It connects to nothing.
-func InCluster(name, account string) (*StatefulSet, error) {
-	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
-	if host == "" || port == "" {
-		return nil, errors.New("KUBERNETES_SERVICE_HOST or KUBERNETES_SERVICE_PORT is not set: run this command in a Pod")
-	}
-	namespace, err := os.ReadFile(filepath.Join(account, "namespace"))
-	if err != nil {
-		return nil, fmt.Errorf("%w: set automountServiceAccountToken in the Pod", err)
-	}
-	authorities, caFile := x509.NewCertPool(), filepath.Join(account, "ca.crt")
-	if pem, err := os.ReadFile(caFile); err != nil || !authorities.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s has no certificate: set automountServiceAccountToken in the Pod", caFile)
-	}
-	server := "https://" + net.JoinHostPort(host, port)
-	within := "/namespaces/" + url.PathEscape(strings.TrimSpace(string(namespace)))
-	return &StatefulSet{
-		Name: name, tokenFile: filepath.Join(account, "token"),
-		url:    server + "/apis/apps/v1" + within + "/statefulsets/" + url.PathEscape(name),
-		pods:   server + "/api/v1" + within + "/pods/",
-		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: authorities}}},
-	}, nil
-}
-
-func (s *StatefulSet) read(ctx context.Context) (size, error) {
+func (s statefulSet) read(ctx context.Context) (size, error) {
 	var present size
-	err := s.exchange(ctx, http.MethodGet, s.url+"/scale", nil, &present)
+	err := s.api.exchange(ctx, http.MethodGet, apps, s.path()+"/scale", nil, &present)
 	return present, err
 }
 
 // resize fails if the StatefulSet has changed since read returned from.
-func (s *StatefulSet) resize(ctx context.Context, from size, replicas int) error {
+func (s statefulSet) resize(ctx context.Context, from size, replicas int) error {
 	from.Spec.Replicas = replicas
-	return s.exchange(ctx, http.MethodPatch, s.url+"/scale", from, &from)
+	return s.api.exchange(ctx, http.MethodPatch, apps, s.path()+"/scale", from, &from)
 }
 
-// refusal is an answer of the API server that reports no success.
-type refusal struct {
-	status int
-	text   string
+// pod is what matters of a server's Pod.
+type pod struct {
+	name, uid string
+	// outdated is set if it does not have the StatefulSet's present template, and is not stopping yet.
+	outdated, ready bool
 }
 
-func (r *refusal) Error() string { return r.text }
-
-// exchange sends body, unless it is nil, and decodes the answer. If the API server has answered, an error is a *refusal.
-func (s *StatefulSet) exchange(ctx context.Context, method, address string, body, answer any) error {
-	token, err := os.ReadFile(s.tokenFile) // each time, because the kubelet renews it
-	if err != nil {
-		return err
+// revision has the fields of a StatefulSet that say which Pods are outdated.
+type revision struct {
+	Metadata struct{ Generation int }
+	Status   struct {
+		ObservedGeneration int
+		UpdateRevision     string
 	}
-	var data []byte
-	if body != nil {
-		if data, err = json.Marshal(body); err != nil {
-			return err
+}
+
+// readPods returns the first Pods of the StatefulSet. One that is missing or stopping is neither ready nor outdated.
+func (s statefulSet) readPods(ctx context.Context, count int) ([]pod, error) {
+	var wanted revision
+	if err := s.api.exchange(ctx, http.MethodGet, apps, s.path(), nil, &wanted); err != nil {
+		return nil, err
+	}
+	if wanted.Status.ObservedGeneration < wanted.Metadata.Generation {
+		return nil, fmt.Errorf("StatefulSet %s has just changed", s.name)
+	}
+	pods := make([]pod, count)
+	for i := range pods {
+		var err error
+		if pods[i], err = s.readPod(ctx, s.podName(i), wanted.Status.UpdateRevision); err != nil {
+			return nil, err
 		}
 	}
-	request, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(data))
-	if err != nil {
-		return err
+	return pods, nil
+}
+
+func (s statefulSet) readPod(ctx context.Context, name, wantedRevision string) (pod, error) {
+	type condition struct{ Type, Status string }
+	var found struct {
+		Metadata struct {
+			UID, DeletionTimestamp string
+			Labels                 map[string]string
+		}
+		Status struct{ Conditions []condition }
 	}
-	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	request.Header.Set("Content-Type", "application/json")
-	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/merge-patch+json")
+	p := pod{name: name}
+	err := s.api.exchange(ctx, http.MethodGet, core, "pods/"+name, nil, &found)
+	if isNotFound(err) {
+		return p, nil
 	}
-	response, err := s.client.Do(request)
-	if err != nil {
-		return fmt.Errorf("the API server does not answer (%w): check that this Pod may reach it", errors.Unwrap(err))
+	if err != nil || found.Metadata.DeletionTimestamp != "" {
+		return p, err
 	}
-	defer func() { _ = response.Body.Close() }()
-	data, err = io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	if err == nil && response.StatusCode/100 == 2 && json.Unmarshal(data, answer) == nil {
-		return nil
-	}
-	var failure struct{ Message string }
-	_ = json.Unmarshal(data, &failure) // otherwise, the status must do
-	return &refusal{response.StatusCode, fmt.Sprintf("StatefulSet %s: the API server answers %s with status %d: %.300s",
-		s.Name, method, response.StatusCode, failure.Message)}
+	p.uid = found.Metadata.UID
+	p.outdated = found.Metadata.Labels["controller-revision-hash"] != wantedRevision
+	p.ready = slices.Contains(found.Status.Conditions, condition{"Ready", "True"})
+	return p, nil
 }

@@ -20,7 +20,7 @@ func servePods(states map[string]string, evicted chan<- string) http.HandlerFunc
 		switch {
 		case name == "scale":
 			fmt.Fprint(out, `{"spec": {"replicas": 1}}`)
-		case strings.HasPrefix(rest, "/sets/"):
+		case strings.Contains(rest, "/statefulsets/"):
 			fmt.Fprint(out, `{"status": {"updateRevision": "new"}}`)
 		case is("missing"):
 			http.NotFound(out, r)
@@ -30,11 +30,19 @@ func servePods(states map[string]string, evicted chan<- string) http.HandlerFunc
 			evicted <- name
 			fmt.Fprint(out, `{"status": "Success"}`)
 		default:
-			fmt.Fprintf(out, `{"metadata": {"deletionTimestamp": %q, "labels": {"controller-revision-hash": %q}},
+			fmt.Fprintf(out, `{"metadata": {"uid": %q, "deletionTimestamp": %q, "labels": {"controller-revision-hash": %q}},
 				"status": {"conditions": [{"type": "Ready", "status": %q}]}}`,
-				either("stopping", "now", ""), either("old", "old", "new"), either("unready", "False", "True"))
+				name, either("stopping", "now", ""), either("old", "old", "new"), either("unready", "False", "True"))
 		}
 	}
+}
+
+// withCopies gives the Scaler two StatefulSets for some nodes, and another API server.
+func (w *world) withCopies(t *testing.T, nodes int, api http.HandlerFunc) {
+	server := httptest.NewServer(api)
+	t.Cleanup(server.Close)
+	w.API.server, w.API.client = server.URL, server.Client()
+	w.Servers, w.Sets = nodes, []string{"redis-a", "redis-b"}
 }
 
 func TestUpdateEvictsOnePodWhileAllOthersAreInSync(t *testing.T) {
@@ -56,12 +64,7 @@ func TestUpdateEvictsOnePodWhileAllOthersAreInSync(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w, evicted := newWorld(t, 1, inSync), make(chan string, 2)
 			w.report(2, c.lastMember)
-			api := httptest.NewServer(servePods(map[string]string{"redis-a-0": c.a, "redis-b-0": c.b}, evicted))
-			defer api.Close()
-			set := func(name string) *StatefulSet {
-				return &StatefulSet{name, api.URL + "/sets/" + name, api.URL + "/pods/", w.Sets[0].tokenFile, api.Client()}
-			}
-			w.Servers, w.Sets = 1, []*StatefulSet{set("redis-a"), set("redis-b")}
+			w.withCopies(t, 1, servePods(map[string]string{"redis-a-0": c.a, "redis-b-0": c.b}, evicted))
 			expectReason(t, "the status", w.scale(t.Context()), c.status)
 			var got string
 			for len(evicted) > 0 {
