@@ -14,7 +14,7 @@ const (
 	// standbyAfter is how long a member that has served must be outdone before it stops being ready. In a failover, members stop and
 	// resume at different moments, and the Service learns of each only with its next probe.
 	standbyAfter = 5 * time.Second
-	// peerTimeout limits the question to the other members. It leaves a probe of 2 s time for awaitService.
+	// peerTimeout limits the question to the other members. The probe needs a longer timeout.
 	peerTimeout = time.Second
 	// peerInterval is how long their answer holds, so that a flood of probes does not reach them.
 	peerInterval = time.Second

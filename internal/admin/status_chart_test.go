@@ -283,7 +283,7 @@ func TestChartsAdviceNamesPodsAndValues(t *testing.T) {
 			"See docs/kubernetes.md#size-the-servers.", "docs/kubernetes.md#size-the-servers"},
 		"full disk": {"ringmain-1", "durable", replicaOut(state.Condition{Code: state.CannotSave}), replica + "cannot save, so it refuses writes (MISCONF): see " +
 			kubectl + "logs ringmain-redis-b-0`. If its volume is full, enlarge it with " + upgrade + "servers.volume.size=SIZE`. Then run " +
-			kubectl + "exec ringmain-redis-b-0 -- sh -c 'REDISCLI_AUTH=$(printenv PASSWORD) redis-cli BGSAVE'`. " +
+			kubectl + "exec ringmain-redis-b-0 -- sh -c 'REDISCLI_AUTH=$(cat /run/secrets/ringmain/redis-password || printenv PASSWORD) redis-cli BGSAVE'`. " +
 			`See "A disk is full" in docs/runbooks.md.`, "docs/runbooks.md#a-disk-is-full"},
 		"rejected password": {"ringmain-1", "durable", wrongPassword, primary + "refuses the proxy's login (wrong user or password). " +
 			"Its Pod has started with another password than this proxy has. Put that one back as `redis-password` in the Secret: " +

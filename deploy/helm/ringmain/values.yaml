@@ -19,45 +19,80 @@ openShift: false
 auth:
   # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
-  # The servers read their password only when they start. An upgrade can only switch to a Secret with the same redis-password.
+  # You can change both in the Secret, and clients may also use its key `previous-password`. An upgrade can only switch to a Secret with
+  # the same redis-password.
   existingSecret: ""
   # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
   tokenSecret: ""
+
+# TLS for the clients of the Service.
+tls:
+  # A Secret with `tls.crt` and `tls.key`, as cert-manager writes it. Proxies pick up a renewed certificate.
+  existingSecret: ""
+  # Also accepts clients without TLS on the same port, so that applications can switch one by one.
+  optional: false
+  # Asks clients for a certificate from the CA in the Secret's key `ca.crt`.
+  authClients: false
+
+# The Service for clients.
+service:
+  # Or NodePort, or LoadBalancer. With these, you can also set nodePort, externalTrafficPolicy, loadBalancerClass and
+  # loadBalancerSourceRanges.
+  type: ClusterIP
+  port: 6380
+  annotations: {}
+  labels: {}
+
+# For all objects but Pods and the claims of StatefulSets.
+commonLabels: {}
+commonAnnotations: {}
+
+# For all Pods. The sections servers, members, followers, scaler and backup take the same four values, which go first. Except for scaler,
+# they also take extraContainers, extraInitContainers and extraVolumes, and extraVolumeMounts and extraEnv for their main container.
+# A change replaces the Pods, which empties a cache.
+podLabels: {}
+podAnnotations: {}
+affinity: {}
+priorityClassName: ""
 
 # The Redis servers of the chart.
 servers:
   # Change it and run `helm upgrade`: the keys move. A cache needs at least 3. With setup: durable, it counts nodes of two servers.
   count: 3
-  # It needs sh, sleep and the program.
+  # It needs sh, sleep and the program, and for the quiet stop of a cache its client, such as redis-cli.
   image: docker.io/library/redis:7.2-alpine
   # Or valkey-server, with an image such as docker.io/valkey/valkey:8.1-alpine.
   program: redis-server
   imagePullSecrets: []
-  # For a cache, set both amounts of memory in resources to 1.5 times this.
+  # The memory in resources and the size of the volume follow it.
   maxmemory: 256mb
   # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].
   args: []
-  # auto is 384Mi for a cache. With setup: durable, it is what a full copy can need: 1.25 * (2 * maxmemory + replicaBuffer).
+  # auto is 1.5 * maxmemory for a cache, and at least 384Mi. With setup: durable, it is what a full copy can need:
+  # 1.25 * (2 * maxmemory + replicaBuffer).
   resources:
     requests: {cpu: 100m, memory: auto}
     limits: {cpu: "1", memory: auto}
   nodeSelector: {}
   tolerations: []
+  # How long the server in a new Pod waits before it starts. It must be longer than your DNS caches the Pod's earlier address.
+  startDelaySeconds: 35
   # The rest is for setup: durable.
   # Holds the writes while a replica gets its full copy, which fails if they do not fit. Set this instead of
   # client-output-buffer-limit in args, because the memory follows it.
   replicaBuffer: 256mb
-  # Each server's volume, for its append-only file. With size "", the file ends with the Pod. An upgrade cannot change these.
+  # Each server's volume, for its append-only file.
   volume:
-    # At least four times maxmemory.
-    size: 2Gi
-    # If empty, the cluster's default.
+    # auto is four times maxmemory, and at least 2Gi. An upgrade can enlarge the volumes, if their StorageClass allows it. With "", the
+    # file ends with the Pod; an upgrade cannot switch to or from that.
+    size: auto
+    # The size of the installation. Tools that use `helm template`, such as Argo CD, need it once size is larger.
+    initialSize: ""
+    # If empty, the cluster's default. An upgrade cannot change it.
     storageClass: ""
   # Two zones, such as [eu-1a, eu-1b]. Each node then has a server in both, and proxies read from the one in their zone. If empty,
   # the scheduler prefers different zones, and the primaries answer all reads. With volumes, an upgrade cannot change this.
   zones: []
-  # How long the server in a new Pod waits before it starts. It must be longer than your DNS caches the Pod's earlier address.
-  startDelaySeconds: 35
 
 # Your own servers, instead of those above.
 existingServers:
@@ -92,6 +127,31 @@ followers:
   resources:
     requests: {cpu: 100m, memory: 64Mi}
     limits: {cpu: "1", memory: 256Mi}
+  nodeSelector: {}
+  tolerations: []
+
+# The Pod that adds, removes and updates servers.
+scaler: {}
+
+# Not for a cache. It needs an image of 0.6.0 or later.
+backup:
+  # Adds a volume for backups, a schedule, and a Pod in which you can back up and restore. Members restart, and get a token.
+  enabled: false
+  # As in a CronJob, or "" for none.
+  schedule: "17 2 * * *"
+  timeZone: ""
+  # The number of scheduled backups that stay.
+  keep: 7
+  # More arguments of the scheduled `ringmain backup`, such as [--warn-after, 8d] for a weekly one.
+  args: []
+  # It stays after `helm uninstall`.
+  volume:
+    size: 10Gi
+    storageClass: ""
+    # A claim of your own instead, such as that of an earlier release.
+    existingClaim: ""
+  # Of the Pod that restores. If empty, it may use 1.5 * servers.maxmemory + 256Mi, to load the file of one node.
+  resources: {}
   nodeSelector: {}
   tolerations: []
 

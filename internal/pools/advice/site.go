@@ -154,8 +154,9 @@ func (s Site) Upgrade(value string) string {
 }
 
 // Send returns the command that runs redis-cli in a server's Pod. The substitution drops line breaks after the password, as the server does.
+// The variable does not follow a change of the Secret, but a cache from an earlier chart lacks the file.
 func (s Site) Send(pod, args string) string { return s.Kubectl(redisCLI(pod, args)) }
 
 func redisCLI(pod, args string) string {
-	return "exec " + pod + " -- sh -c 'REDISCLI_AUTH=$(printenv PASSWORD) redis-cli " + args + "'"
+	return "exec " + pod + " -- sh -c 'REDISCLI_AUTH=$(cat /run/secrets/ringmain/redis-password || printenv PASSWORD) redis-cli " + args + "'"
 }

@@ -23,12 +23,40 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end -}}
 
-{{/* (list $ SUFFIX COMPONENT) */}}
+{{/* Not empty if the release has backups. After `helm upgrade --reuse-values` from 0.5.0, the value is missing. */}}
+{{- define "ringmain.hasBackup" -}}
+{{- if (.Values.backup | default dict).enabled }}true{{ end -}}
+{{- end -}}
+
+{{- define "ringmain.backupSize" -}}
+{{- (.Values.backup.volume | default dict).size | default "10Gi" -}}
+{{- end -}}
+
+{{/* The Secret with the admin token of a role, or nothing: (list $ ROLE). Backups need one, which backup.yaml generates. */}}
+{{- define "ringmain.tokenSecret" -}}
+{{- $root := first . -}}
+{{- if hasPrefix "sidecar" (last .) -}}
+{{- else if $root.Values.auth.tokenSecret -}}
+{{- $root.Values.auth.tokenSecret -}}
+{{- else if and (include "ringmain.hasBackup" $root) (ne (last .) "follower") -}}
+{{- include "ringmain.name" $root }}-token
+{{- end -}}
+{{- end -}}
+
+{{/* (list $ SUFFIX COMPONENT), or with a dict of annotations as a fourth item. It ends with the labels. */}}
 {{- define "ringmain.metadata" -}}
-name: {{ include "ringmain.name" (first .) }}{{ index . 1 }}
-namespace: {{ (first .).Release.Namespace | quote }}
+{{- $root := first . -}}
+name: {{ include "ringmain.name" $root }}{{ index . 1 }}
+namespace: {{ $root.Release.Namespace | quote }}
+{{- with merge dict (slice . 3 | first | default dict) ($root.Values.commonAnnotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
 labels:
-  {{- include "ringmain.labels" (list (first .) (last .)) | nindent 2 }}
+  {{- include "ringmain.labels" (list $root (index . 2)) | nindent 2 }}
+  {{- with include "ringmain.ownLabels" (list "commonLabels" $root.Values.commonLabels) }}
+  {{- nindent 2 . }}
+  {{- end }}
 {{- end -}}
 
 {{/* What all Pods have in their spec: (list $ VALUES COMPONENT USER). */}}
@@ -43,12 +71,18 @@ securityContext:
   {{- end }}
   seccompProfile: {type: RuntimeDefault}
 {{- $secrets := (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
-{{- if and (eq (index . 2) "server") (include "ringmain.durable" $root) }}{{/* The attendant has Ringmain's image. */}}
-{{- $secrets = concat ($secrets | default list) ($root.Values.imagePullSecrets | default list) | uniq }}
+{{- if or (and (eq (index . 2) "server") (include "ringmain.durable" $root)) (eq (index . 2) "backup") }}{{/* These have both images. */}}
+{{- $secrets = concat ($root.Values.servers.imagePullSecrets | default list) ($root.Values.imagePullSecrets | default list) | uniq }}
 {{- end }}
 imagePullSecrets: {{ toJson $secrets }}
 nodeSelector: {{ toJson (index . 1).nodeSelector }}
 tolerations: {{ toJson (index . 1).tolerations }}
+{{- with (index . 1).affinity | default $root.Values.affinity }}
+affinity: {{ toJson . }}
+{{- end }}
+{{- with (index . 1).priorityClassName | default $root.Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- end -}}
 
 {{/* (list $ COMPONENT) */}}

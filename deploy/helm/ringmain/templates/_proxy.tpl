@@ -1,10 +1,10 @@
-{{/* The configuration of a proxy: (list $ ROLE). ROLE is member, follower, sidecar or sidecar-socket. */}}
+{{/* The configuration of a proxy: (list $ ROLE). ROLE is member, follower, sidecar, sidecar-socket, or backup, which only runs commands. */}}
 {{- define "ringmain.config" -}}
 {{- $role := last . -}}
 {{- with first . -}}
 {{- $name := include "ringmain.name" . -}}
 {{- $existing := .Values.existingServers -}}
-{{- $sidecar := hasPrefix "sidecar" $role -}}
+{{- $clients := has $role (list "member" "follower") -}}
 {{- $nodes := list -}}
 {{- range $existing.urls -}}
 {{- $nodes = append $nodes (dict "address" .) -}}
@@ -16,6 +16,10 @@
 {{- end -}}
 {{- end -}}
 {{- $pool := dict "managed" true "nodes" $nodes "on_node_down" (ternary "reroute" "fail" (empty $existing.urls)) -}}
+{{- /* Only members heed it. Sidecars may have an image of 0.3.0, which does not know it. */ -}}
+{{- if and (eq $role "member") (not $existing.urls) (not (include "ringmain.keepsEarlierCache" .)) -}}
+{{- $_ := set $pool "hand_over" true -}}
+{{- end -}}
 {{- if include "ringmain.durable" . -}}
 {{- $_ := mergeOverwrite $pool (include "ringmain.durablePool" . | fromYaml) -}}
 {{- end -}}
@@ -34,12 +38,25 @@
 {{- if $tls -}}
 {{- $_ := set $own "tls" (ternary $own.tls dict (kindIs "map" $own.tls) | merge $tls) -}}
 {{- end -}}
-# A reload cannot change the address of a port, so the Pod has the addresses. The defaults are for Pods of chart 0.3.0.
+# The Pod's variables say what it has mounted, and its addresses, which a reload cannot change. The defaults are for earlier Pods.
 listeners:
-  - address: {{ get (dict "sidecar" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "${CLIENT_ADDRESS:-0.0.0.0:6380}" }}
-{{- if not $sidecar }}
+  - address: {{ get (dict "sidecar" "127.0.0.1:6380" "backup" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "${CLIENT_ADDRESS:-0.0.0.0:6380}" }}
+{{- if $clients }}
+    {{- with .Values.tls }}
+    {{- if .existingSecret }}
+    tls:
+      cert_file: /run/secrets/ringmain/clients/tls.crt
+      key_file: /run/secrets/ringmain/clients/tls.key
+      {{- if .authClients }}
+      client_ca_file: /run/secrets/ringmain/clients/ca.crt
+      {{- end }}
+      {{- if .optional }}
+      optional: true
+      {{- end }}
+    {{- end }}
+    {{- end }}
 users:
-  - {name: default, password_file: /run/secrets/ringmain/password, access: write}
+  - {name: default, password_file: /run/secrets/ringmain/password, previous_password_file: "${PREVIOUS_PASSWORD_FILE:-}", access: write}
 {{- end }}
 {{- if include "ringmain.durable" . }}
 zone: "${ZONE:-}"
@@ -47,7 +64,10 @@ zone: "${ZONE:-}"
 admin:
   address: 127.0.0.1:9380
   probe_address: ${PROBE_ADDRESS:-0.0.0.0:9381}
-  {{- if and .Values.auth.tokenSecret (not $sidecar) }}
+  {{- if and (eq $role "member") (include "ringmain.hasBackup" .) }}
+  token_file: "${TOKEN_FILE:-{{ if .Values.auth.tokenSecret }}/run/secrets/ringmain/token{{ end }}}"
+  remote: ${REMOTE:-false}
+  {{- else if include "ringmain.tokenSecret" (list . $role) }}
   token_file: /run/secrets/ringmain/token
   {{- end }}
 drain:
@@ -79,10 +99,11 @@ topology:
 {{- end -}}
 {{- end -}}
 
-{{/* The container of a proxy: (list $ ROLE). It ends with its volumeMounts. The probes depend on no other Pod. */}}
+{{/* The container of a proxy: (list $ ROLE). It ends with its volumeMounts. No probe fails for lack of another Pod. */}}
 {{- define "ringmain.container" -}}
 {{- $role := last . -}}
 {{- with first . -}}
+{{- $values := get (dict "member" .Values.members "follower" .Values.followers) $role | default dict -}}
 - name: ringmain
   {{- if hasPrefix "sidecar" $role }}
   restartPolicy: Always
@@ -102,24 +123,31 @@ topology:
     - {name: PROBE_ADDRESS, value: ":9381"}
     {{- if not (hasPrefix "sidecar" $role) }}
     - {name: CLIENT_ADDRESS, value: ":6380"}
+    - {name: PREVIOUS_PASSWORD_FILE, value: /run/secrets/ringmain/previous-password}
     {{- end }}
-    {{- if eq $role "member" }}
+    {{- if and (eq $role "member") (include "ringmain.hasBackup" .) }}
+    - {name: TOKEN_FILE, value: /run/secrets/ringmain/token}
+    - {name: REMOTE, value: "true"}
+    {{- end }}
+    - {name: RINGMAIN_HELM_RELEASE, value: {{ quote .Release.Name }}}
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-    {{- end }}
+    - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
     {{- if include "ringmain.durable" . }}
     - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
     {{- end }}
+    {{- include "ringmain.extra" (list $values.extraEnv 4) }}
   {{- /* A follower is not ready before its first plan, which a new pool only has once its members and servers run. */}}
   {{- $seconds := ternary 30 900 (eq $role "member") }}
   startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
-  readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
+  readinessProbe: {httpGet: {path: {{ ternary `"/readyz?among=members"` "/readyz" (eq $role "member") }}, port: probes}, periodSeconds: 2, timeoutSeconds: {{ ternary 5 2 (eq $role "member") }}, failureThreshold: 1}
   resources: {{ toJson (ternary .Values.members .Values.followers (eq $role "member")).resources }}
   volumeMounts:
     - {name: ringmain-config, mountPath: /etc/ringmain, readOnly: true}
     {{- if include "ringmain.secretSources" (list . $role) }}
     - {name: ringmain-secrets, mountPath: /run/secrets/ringmain, readOnly: true}
     {{- end }}
+    {{- include "ringmain.extra" (list $values.extraVolumeMounts 4) }}
 {{- end -}}
 {{- end -}}
 
@@ -136,13 +164,25 @@ topology:
 
 {{/* The Secrets that a proxy mounts, or nothing: (list $ ROLE). */}}
 {{- define "ringmain.secretSources" -}}
-{{- $clients := not (hasPrefix "sidecar" (last .)) -}}
+{{- $role := last . -}}
 {{- with first . -}}
-{{- if $clients }}
-- secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}]}
-{{- with .Values.auth.tokenSecret }}
-- secret: {name: {{ quote . }}, items: [{key: token, path: token}]}
+{{- if has $role (list "member" "follower") }}
+{{- /* The file previous-password must exist. It has the present one, unless the next source, with all keys of the Secret, replaces it. */}}
+- secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: password, path: password}, {key: password, path: previous-password}]}
+- secret: {name: {{ include "ringmain.secret" . | quote }}}
+{{- with .Values.tls }}
+{{- if .existingSecret }}
+- secret:
+    name: {{ quote .existingSecret }}
+    items:
+      {{- range ternary (list "tls.crt" "tls.key" "ca.crt") (list "tls.crt" "tls.key") (.authClients | default false) }}
+      - {key: {{ . }}, path: clients/{{ . }}}
+      {{- end }}
 {{- end }}
+{{- end }}
+{{- end }}
+{{- with include "ringmain.tokenSecret" (list . $role) }}
+- secret: {name: {{ quote . }}, items: [{key: token, path: token}]}
 {{- end }}
 {{- with include "ringmain.serverSecret" . }}
 - secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
@@ -157,14 +197,11 @@ topology:
 {{- end -}}
 
 {{/* The metadata of a proxy's Pod: (list $ ROLE). Proxies reload their file, and only restart if loops changes. */}}
-{{- define "ringmain.podMetadata" -}}
+{{- define "ringmain.proxyMetadata" -}}
 {{- $values := (first .).Values -}}
-labels:
-  {{- include "ringmain.labels" . | nindent 2 }}
-annotations:
-  ringmain/loops: {{ int $values.config.loops | quote }}
-  {{- if not $values.monitoring.podMonitor }}
-  prometheus.io/scrape: "true"
-  prometheus.io/port: "9381"
-  {{- end }}
+{{- $annotations := dict "ringmain/loops" (int $values.config.loops | toString) -}}
+{{- if not $values.monitoring.podMonitor -}}
+{{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "9381") -}}
+{{- end -}}
+{{- include "ringmain.podMetadata" (list (first .) (ternary $values.members $values.followers (eq (last .) "member")) (last .) dict $annotations) -}}
 {{- end -}}

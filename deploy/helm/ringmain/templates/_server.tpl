@@ -18,14 +18,32 @@ its fork, and the replica's buffer does not count against maxmemory. The further
 {{- printf "%dMi" (divf (mulf (addf $data $data $buffer) 1.25) 0x100000 | ceil | int64) -}}
 {{- end -}}
 
-{{/* servers.resources as JSON, with an amount for each memory: auto. That of a cache is fixed, because a change would empty it. */}}
+{{/*
+Not empty if the servers of a cache are from a chart before 0.6.0, and keep their image and arguments. Any change of their Pods would
+empty the cache, so they stay as they are.
+*/}}
+{{- define "ringmain.keepsEarlierCache" -}}
+{{- $values := .Values.servers -}}
+{{- $args := concat (list "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args -}}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "ringmain.name" .) "-redis") | dig "spec" "template" "spec" "containers" list -}}
+{{- if and (eq .name "redis") (eq .image $values.image) (eq (toJson .args) (toJson $args)) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The memory of a cache's server: half as much again as maxmemory, for the allocator and the clients' buffers, and at least 384Mi. */}}
+{{- define "ringmain.cacheMemory" -}}
+{{- $needed := divf (mulf (include "ringmain.bytes" .Values.servers.maxmemory) 1.5) 0x100000 | ceil | int64 -}}
+{{- printf "%dMi" (ternary (max 384 $needed) 384 (empty (include "ringmain.keepsEarlierCache" .))) -}}
+{{- end -}}
+
+{{/* servers.resources as JSON, with an amount for each memory: auto. */}}
 {{- define "ringmain.serverResources" -}}
 {{- $resources := .Values.servers.resources -}}
 {{- if $resources -}}
 {{- $resources = deepCopy $resources -}}
 {{- $requests := $resources.requests | default dict -}}
 {{- $limits := $resources.limits | default dict -}}
-{{- $auto := ternary "384Mi" (include "ringmain.durableMemory" .) (empty (include "ringmain.durable" .)) -}}
+{{- $auto := ternary (include "ringmain.cacheMemory" .) (include "ringmain.durableMemory" .) (empty (include "ringmain.durable" .)) -}}
 {{- $autoBytes := include "ringmain.bytes" $auto | float64 -}}
 {{- /* Kubernetes refuses a request above the limit, so auto gives way to the other amount. */ -}}
 {{- if eq (toString $limits.memory) "auto" -}}
@@ -75,9 +93,31 @@ env:
   - name: PASSWORD
     valueFrom:
       secretKeyRef: {name: {{ include "ringmain.secret" . | quote }}, key: redis-password}
+  {{- include "ringmain.extra" (list $values.extraEnv 2) }}
 ports:
   - {name: redis, containerPort: 6379}
 {{- end -}}
+{{- end -}}
+
+{{- define "ringmain.smallResources" -}}
+{requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 500m, memory: 128Mi}}
+{{- end -}}
+
+{{/* The init container that delays a server until each proxy knows its new address. For chart 0.3.0, the value is missing. */}}
+{{- define "ringmain.awaitDNS" -}}
+- name: await-dns
+  image: {{ quote .Values.servers.image }}
+  {{- include "ringmain.restricted" (list . 999) | nindent 2 }}
+  command: [sh, -c, "trap exit TERM; sleep {{ dig "startDelaySeconds" 35 .Values.servers | int }} & wait"]
+  resources: {{ include "ringmain.smallResources" . }}
+{{- end -}}
+
+{{/* The volume with the servers' password. Unlike the variable PASSWORD, it follows the Secret. */}}
+{{- define "ringmain.passwordVolume" -}}
+- name: password
+  projected:
+    sources:
+      - secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: redis-password, path: redis-password}]}
 {{- end -}}
 
 {{/* The settings of the pool for the chart's durable servers, as YAML. */}}

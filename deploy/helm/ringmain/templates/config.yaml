@@ -29,6 +29,14 @@
 {{- else if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
 {{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of a cache evict keys and have no disk: set setup: durable, set existingServers.urls, or remove the setting" -}}
 {{- end -}}
+{{- if and (include "ringmain.hasBackup" .) (not $durable) (or (not $existing.urls) (eq (toString .Values.pool.on_node_down) "reroute")) -}}
+{{- fail "a cache has no backups, because it never serves values that may be old: remove backup.enabled, or install a release with setup: durable" -}}
+{{- end -}}
+{{- with .Values.tls -}}
+{{- if and (or .optional .authClients) (not .existingSecret) -}}
+{{- fail "tls has no certificate: set tls.existingSecret to a Secret with tls.crt and tls.key" -}}
+{{- end -}}
+{{- end -}}
 {{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
 {{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) (replace "wait" "fail" $pool.on_node_down) ($pool.refuge_database | default 15) -}}
@@ -40,14 +48,14 @@
 {{- end -}}
 {{- if $durable -}}
 {{- $volume := .Values.servers.volume | default dict -}}
-{{- $fixed = printf "%s, servers.volume.size %q" $fixed ($volume.size | default "") -}}
+{{- $fixed = printf "%s, servers.volume.size %q" $fixed (include "ringmain.volume" . | fromJson).initial -}}
 {{- if $volume.size -}}{{/* A volume stays in its zone. */}}
 {{- $fixed = printf "%s, servers.volume.storageClass %q, servers.zones %v" $fixed ($volume.storageClass | default "") (.Values.servers.zones | default list) -}}
 {{- end -}}
 {{- end -}}
 {{- $installed := dig "ringmain/fixed" $fixed $annotations -}}
 {{- if ne $fixed $installed -}}
-{{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" $installed) -}}
+{{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" (regexReplaceAll `size "\w+"` $installed "size set")) -}}
 {{- end -}}
 {{- /* An upgrade must not lose the passwords in use. The generated Secret stays in the release if existingSecret names it. */ -}}
 {{- $wanted := .Values.auth.existingSecret -}}
@@ -68,13 +76,9 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "ringmain.metadata" (list . "" "config") | nindent 2 }}
-  annotations:
-    ringmain/setup: {{ $setup }}
-    ringmain/fixed: {{ quote $fixed }}
-    ringmain/existing-secret: {{ quote $wanted }}
+  {{- include "ringmain.metadata" (list . "" "config" (dict "ringmain/setup" $setup "ringmain/fixed" $fixed "ringmain/existing-secret" $wanted)) | nindent 2 }}
 data:
-  {{- range list "member" "follower" "sidecar" "sidecar-socket" }}
+  {{- range list "member" "follower" "sidecar" "sidecar-socket" (ternary "" "backup" (empty (include "ringmain.hasBackup" .))) | compact }}
   {{ . }}.yaml: |
     {{- include "ringmain.config" (list $ .) | nindent 4 }}
   {{- end }}
@@ -83,9 +87,7 @@ data:
 apiVersion: v1
 kind: Secret
 metadata:
-  {{- include "ringmain.metadata" (list . "" "config") | nindent 2 }}
-  annotations:
-    ringmain/generated: "true"
+  {{- include "ringmain.metadata" (list . "" "config" (dict "ringmain/generated" "true")) | nindent 2 }}
 type: Opaque
 data:
   {{- range ternary (list "password" "redis-password") (list "password") (empty $existing.urls) }}

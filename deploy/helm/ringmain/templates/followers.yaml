@@ -5,7 +5,7 @@
 {{- range $i, $zone := $zones }}
 {{- $values := deepCopy $.Values.followers }}
 {{- $suffix := "-followers" }}
-{{- $metadata := include "ringmain.podMetadata" $follower | fromYaml }}
+{{- $metadata := include "ringmain.proxyMetadata" $follower | fromYaml }}
 {{- $selector := include "ringmain.labels" $follower | fromYaml }}
 {{- if $zone }}
 {{- $inZone := dict "topology.kubernetes.io/zone" $zone }}
@@ -41,10 +41,15 @@ spec:
       {{- include "ringmain.spread" $follower | nindent 6 }}
       {{- end }}
       terminationGracePeriodSeconds: 40
+      {{- with $values.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         {{- include "ringmain.container" $follower | nindent 8 }}
+        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
       volumes:
         {{- include "ringmain.volumes" $follower | nindent 8 }}
+        {{- include "ringmain.extra" (list $values.extraVolumes 8) }}
 {{- end }}
 {{- if not .Values.followers.perNode }}
 ---

@@ -16,17 +16,22 @@ spec:
       {{- include "ringmain.labels" $member | nindent 6 }}
   template:
     metadata:
-      {{- include "ringmain.podMetadata" $member | nindent 6 }}
+      {{- include "ringmain.proxyMetadata" $member | nindent 6 }}
     spec:
       {{- include "ringmain.pod" (list . .Values.members "member" 65532) | nindent 6 }}
       {{- include "ringmain.spread" $member | nindent 6 }}
       # More than drain.delay and drain.timeout.
       terminationGracePeriodSeconds: 75
+      {{- with .Values.members.extraInitContainers }}
+      initContainers: {{ toJson . }}
+      {{- end }}
       containers:
         {{- include "ringmain.container" $member | nindent 8 }}
             - {name: data, mountPath: /data}
+        {{- include "ringmain.extra" (list .Values.members.extraContainers 8) }}
       volumes:
         {{- include "ringmain.volumes" $member | nindent 8 }}
+        {{- include "ringmain.extra" (list .Values.members.extraVolumes 8) }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -68,4 +73,11 @@ spec:
             matchLabels:
               {{- include "ringmain.labels" $member | nindent 14 }}
       ports: [{port: raft}]
-    - ports: [{port: redis}, {port: probes}]
+    - ports:
+        - {port: redis}
+        - {port: probes}
+        {{- range .Values.members.extraContainers }}
+        {{- range .ports }}
+        - {port: {{ int .containerPort }}, protocol: {{ .protocol | default "TCP" | quote }}}
+        {{- end }}
+        {{- end }}

@@ -3,6 +3,15 @@
 {{- $durable := include "ringmain.durable" . -}}
 {{- $sets := ternary (list (print $name "-redis")) (list (print $name "-redis-a") (print $name "-redis-b")) (empty $durable) -}}
 {{- $metadata := include "ringmain.metadata" (list . "-scaler" "scaler") | nindent 2 -}}
+{{- $values := merge (pick .Values.members "nodeSelector" "tolerations") (.Values.scaler | default dict) -}}
+{{- $annotations := dict -}}
+{{- $sizes := dict -}}
+{{- if $durable -}}
+{{- /* A new scaler is not ready until it has replaced the servers' Pods, so Helm waits for that, too. */ -}}
+{{- $_ := set $annotations "ringmain/servers" (include (print .Template.BasePath "/servers-durable.yaml") . | sha256sum) -}}
+{{- $sizes = include "ringmain.volume" . | fromJson -}}
+{{- end -}}
+{{- $enlarges := ne (toString $sizes.size) (toString $sizes.initial) -}}
 # Adds servers at once, and removes them when all members report that their keys have left. Unlike a hook, it also works after Helm
 # has been interrupted. Its Pod is ready when the pool has servers.count servers, so `helm upgrade --wait` waits for the move.
 apiVersion: apps/v1
@@ -19,15 +28,9 @@ spec:
       {{- include "ringmain.labels" (list . "scaler") | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringmain.labels" (list . "scaler") | nindent 8 }}
-      {{- if $durable }}
-      annotations:
-        # A new scaler is not ready until it has replaced the servers' Pods, so Helm waits for that, too.
-        ringmain/servers: {{ include (print .Template.BasePath "/servers-durable.yaml") . | sha256sum }}
-      {{- end }}
+      {{- include "ringmain.podMetadata" (list . $values "scaler" dict $annotations) | nindent 6 }}
     spec:
-      {{- include "ringmain.pod" (list . .Values.members "scaler" 65532) | nindent 6 }}
+      {{- include "ringmain.pod" (list . $values "scaler" 65532) | nindent 6 }}
       serviceAccountName: {{ $name }}-scaler
       containers:
         - name: scaler
@@ -42,12 +45,22 @@ spec:
             {{- end }}
             - --members={{ include "ringmain.members" (list . 9381) }}
             - --probe-address=:9381
+          env:
+            - {name: RINGMAIN_SECRET, value: {{ include "ringmain.secret" . | quote }}}
+            - {name: RINGMAIN_RECORD_SECRET, value: {{ $name }}-scaler}
+            {{- if $enlarges }}
+            - {name: RINGMAIN_VOLUME_SIZE, value: {{ quote $sizes.size }}}
+            {{- end }}
           ports:
             - {name: probes, containerPort: 9381}
           readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {cpu: 500m, memory: 128Mi}
+          resources: {{ include "ringmain.smallResources" . }}
+---
+# The scaler notes here which passwords the servers have, so that it can log in after the other Secret has changed.
+apiVersion: v1
+kind: Secret
+metadata: {{- $metadata }}
+type: Opaque
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -61,6 +74,8 @@ rules:
     resources: [statefulsets/scale]
     resourceNames: [{{ join ", " $sets }}]
     verbs: [get, patch]
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ include "ringmain.secret" . | quote }}], verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-scaler], verbs: [get, patch]}
   {{- if $durable }}
   {{- $pods := list }}
   {{- range $set := $sets }}
@@ -71,6 +86,14 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get]}
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
+  {{- if $enlarges }}
+  {{- $claims := list }}
+  {{- range $pods }}
+  {{- $claims = append $claims (print "data-" .) }}
+  {{- end }}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: {{ toJson $claims }}, verbs: [get, patch]}
+  {{- end }}
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

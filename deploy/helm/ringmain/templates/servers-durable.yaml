@@ -3,7 +3,7 @@
 {{- $values := .Values.servers -}}
 {{- $volume := $values.volume | default dict -}}
 {{- $server := list . "server" -}}
-{{- $small := `{requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 500m, memory: 128Mi}}` -}}
+{{- $sizes := include "ringmain.volume" . | fromJson -}}
 {{- /* Node N has the Pods a-N and b-N. With a StatefulSet for each copy, a Pod's number tells the scheduler which Pods to keep apart. */ -}}
 {{- range $i, $copy := list "a" "b" }}
 {{- $placed := deepCopy $values }}
@@ -14,7 +14,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "ringmain.metadata" (list $ (print "-redis-" $copy) "server") | nindent 2 }}
+  {{- include "ringmain.metadata" (list $ (print "-redis-" $copy) "server" (dict "ringmain/volume-size" $sizes.size)) | nindent 2 }}
 spec:
   # No replicas: only the scaler sets them. Otherwise, an upgrade or a rollback would stop servers that still have keys.
   serviceName: {{ $name }}-redis
@@ -28,11 +28,7 @@ spec:
       ringmain/copy: {{ $copy }}
   template:
     metadata:
-      labels:
-        {{- include "ringmain.labels" $server | nindent 8 }}
-        ringmain/copy: {{ $copy }}
-      annotations:
-        kubectl.kubernetes.io/default-container: redis
+      {{- include "ringmain.podMetadata" (list $ $values "server" (dict "ringmain/copy" $copy) (dict "kubectl.kubernetes.io/default-container" "redis")) | nindent 6 }}
     spec:
       {{- include "ringmain.pod" (list $ $placed "server" 999) | nindent 6 }}
       topologySpreadConstraints:
@@ -57,12 +53,8 @@ spec:
       # A primary keeps running until a replica is in sync and no keys move. Normally, a server stops within seconds.
       terminationGracePeriodSeconds: 3600
       initContainers:
-        # Replies wait for a replica in sync, so each proxy must know its new address by then.
-        - name: await-dns
-          image: {{ quote $values.image }}
-          {{- include "ringmain.restricted" (list $ 999) | nindent 10 }}
-          command: [sh, -c, "trap exit TERM; sleep {{ int $values.startDelaySeconds }} & wait"]
-          resources: {{ $small }}
+        {{- include "ringmain.awaitDNS" $ | nindent 8 }}
+        {{- include "ringmain.extra" (list $values.extraInitContainers 8) }}
       containers:
         - name: redis
           {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
@@ -82,6 +74,8 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: hold, mountPath: /run/ringmain, readOnly: true}
+            - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
+            {{- include "ringmain.extra" (list $values.extraVolumeMounts 12) }}
         # Is ready while the server is the primary or in sync. At a stop, it deletes the file hold once the server has left its node.
         - name: attendant
           {{- include "ringmain.image" $ | nindent 10 }}
@@ -99,16 +93,15 @@ spec:
           ports:
             - {name: attendant, containerPort: 9381}
           readinessProbe: {httpGet: {path: /readyz, port: attendant}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
-          resources: {{ $small }}
+          resources: {{ include "ringmain.smallResources" $ }}
           volumeMounts:
             - {name: hold, mountPath: /run/ringmain}
             - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
+        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
       volumes:
         - {name: hold, emptyDir: {}}
-        - name: password
-          projected:
-            sources:
-              - secret: {name: {{ include "ringmain.secret" $ | quote }}, items: [{key: redis-password, path: redis-password}]}
+        {{- include "ringmain.passwordVolume" $ | nindent 8 }}
+        {{- include "ringmain.extra" (list $values.extraVolumes 8) }}
   {{- if not $volume.size }}
         - {name: data, emptyDir: {}}
   {{- else }}
@@ -121,7 +114,7 @@ spec:
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ quote $volume.size }}}
+          requests: {storage: {{ quote $sizes.initial }}}
   {{- end }}
 {{- end }}
 {{- end }}

@@ -10,13 +10,8 @@
 {{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
 {{- end -}}
 {{- if not (include "ringmain.durable" .) -}}
-{{- /* New arguments restart the servers, which empties the cache. So those of an earlier chart only get these with another image. */ -}}
-{{- $lazy := include "ringmain.lazyFreeing" . | fromJsonArray -}}
-{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "ringmain.name" .) "-redis") | dig "spec" "template" "spec" "containers" list -}}
-{{- if and (eq .name "redis") (eq .image $values.image) (not (has "--replica-lazy-flush" (.args | default list))) -}}
-{{- $lazy = list -}}
-{{- end -}}
-{{- end -}}
+{{- $isEarlier := include "ringmain.keepsEarlierCache" . -}}
+{{- $lazy := ternary (include "ringmain.lazyFreeing" . | fromJsonArray) list (empty $isEarlier) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -30,19 +25,43 @@ spec:
       {{- include "ringmain.labels" $server | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "ringmain.labels" $server | nindent 8 }}
+      {{- include "ringmain.podMetadata" (list . $values "server" dict dict) | nindent 6 }}
     spec:
       {{- include "ringmain.pod" (list . $values "server" 999) | nindent 6 }}
       {{- include "ringmain.spread" $server | nindent 6 }}
+      {{- if or (not $isEarlier) $values.extraInitContainers }}
+      initContainers:
+        {{- if not $isEarlier }}
+        {{- include "ringmain.awaitDNS" . | nindent 8 }}
+        {{- end }}
+        {{- include "ringmain.extra" (list $values.extraInitContainers 8) }}
+      {{- end }}
       containers:
         - name: redis
           {{- include "ringmain.server" (list . (concat $lazy (list "--maxmemory-policy" "allkeys-lru"))) | nindent 10 }}
           # No liveness probe: a restart would cost a busy server its keys.
-          # The delay paces updates: a restarted server must be in DNS (30 s) and in use again before the next one restarts. Ringmain
-          # does not wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
-          readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: 40, periodSeconds: 2}
+          # The delay paces updates: a restarted server must be in DNS and in use again before the next one restarts. Ringmain does not
+          # wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
+          readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: {{ ternary 10 40 (empty $isEarlier) }}, periodSeconds: 2}
           resources: {{ include "ringmain.serverResources" . }}
+          {{- if not $isEarlier }}
+          {{- include "ringmain.stopCache" . | nindent 10 }}
+          {{- end }}
+          {{- if or (not $isEarlier) $values.extraVolumeMounts }}
+          volumeMounts:
+            {{- if not $isEarlier }}
+            - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
+            {{- end }}
+            {{- include "ringmain.extra" (list $values.extraVolumeMounts 12) }}
+          {{- end }}
+        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
+      {{- if or (not $isEarlier) $values.extraVolumes }}
+      volumes:
+        {{- if not $isEarlier }}
+        {{- include "ringmain.passwordVolume" . | nindent 8 }}
+        {{- end }}
+        {{- include "ringmain.extra" (list $values.extraVolumes 8) }}
+      {{- end }}
 {{- end }}
 ---
 {{ include "ringmain.budget" (list . "-redis" "server") }}

@@ -1,14 +1,31 @@
 {{- $role := ternary "member" "follower" (not (or .Values.followers.replicas .Values.followers.perNode)) -}}
+{{- $values := .Values.service | default dict -}}
+{{- $type := $values.type | default "ClusterIP" -}}
+{{- $knowsDistribution := semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version -}}
+{{- $annotations := deepCopy ($values.annotations | default dict) -}}
+{{- if and .Values.servers.zones (not $knowsDistribution) -}}
+{{- $_ := merge $annotations (dict "service.kubernetes.io/topology-mode" "Auto") -}}
+{{- end -}}
+{{- $metadata := include "ringmain.metadata" (list . "" $role $annotations) | fromYaml -}}
+{{- $_ := mergeOverwrite $metadata.labels (include "ringmain.ownLabels" (list "service.labels" $values.labels) | fromYaml) -}}
+{{- $external := list "NodePort" "LoadBalancer" -}}
+{{- $needs := dict "nodePort" $external "externalTrafficPolicy" $external "loadBalancerClass" (list "LoadBalancer") "loadBalancerSourceRanges" (list "LoadBalancer") -}}
+{{- range $key, $types := $needs -}}
+{{- if and (get $values $key) (not (has $type $types)) -}}
+{{- fail (printf "service.%s is not for the type %s: set service.type to %s, or remove it" $key $type (join " or " $types)) -}}
+{{- end -}}
+{{- end -}}
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "ringmain.metadata" (list . "" $role) | nindent 2 }}
-  {{- $knowsDistribution := semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version }}
-  {{- if and .Values.servers.zones (not $knowsDistribution) }}
-  annotations:
-    service.kubernetes.io/topology-mode: Auto
-  {{- end }}
+  {{- toYaml $metadata | nindent 2 }}
 spec:
+  type: {{ $type }}
+  {{- range $key := list "externalTrafficPolicy" "loadBalancerClass" "loadBalancerSourceRanges" }}
+  {{- with get $values $key }}
+  {{ $key }}: {{ toJson . }}
+  {{- end }}
+  {{- end }}
   {{- if and .Values.servers.zones $knowsDistribution }}
   trafficDistribution: PreferClose
   {{- end }}
@@ -17,4 +34,4 @@ spec:
   selector:
     {{- include "ringmain.labels" (list . $role) | nindent 4 }}
   ports:
-    - {name: redis, port: 6380, targetPort: redis}
+    - {name: redis, port: {{ $values.port | default 6380 | int }}, targetPort: redis{{ with $values.nodePort }}, nodePort: {{ int . }}{{ end }}}

@@ -1,0 +1,36 @@
+{{/*
+What users add to Pods. VALUES is the section of a component. Each template is empty unless its value is set, so that an upgrade of the
+chart restarts no Pod for it.
+*/}}
+
+{{/* Labels as YAML: (list PLACE LABELS). */}}
+{{- define "ringmain.ownLabels" -}}
+{{- $place := first . -}}
+{{- with last . -}}
+{{- range $key := list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "ringmain/copy" -}}
+{{- if hasKey (last $) $key -}}
+{{- fail (printf "%s has %s, by which the chart finds its Pods: remove it" $place $key) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml . -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The metadata of a Pod: (list $ VALUES COMPONENT LABELS ANNOTATIONS). Users' annotations replace the chart's. */}}
+{{- define "ringmain.podMetadata" -}}
+{{- $root := first . -}}
+{{- $values := index . 1 -}}
+{{- $labels := merge dict ($values.podLabels | default dict) ($root.Values.podLabels | default dict) -}}
+{{- $labels = include "ringmain.ownLabels" (list "podLabels" $labels) | fromYaml -}}
+labels:
+  {{- merge (include "ringmain.labels" (list $root (index . 2)) | fromYaml) (index . 3) $labels | toYaml | nindent 2 }}
+{{- with merge dict ($values.podAnnotations | default dict) ($root.Values.podAnnotations | default dict) (index . 4) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* The items of a list such as extraVolumes, on new lines: (list ITEMS INDENTATION). */}}
+{{- define "ringmain.extra" -}}
+{{- with first . }}{{ toYaml . | nindent (last $) }}{{ end -}}
+{{- end -}}
