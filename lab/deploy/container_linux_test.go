@@ -208,3 +208,24 @@ func (c *contained) checkIsolation(t *testing.T, w workload) {
 	}
 	t.Error("the program's root file system can be written to")
 }
+
+// background starts a command. The caller waits for done.
+func background(t *testing.T, cmd *exec.Cmd) *contained {
+	t.Helper()
+	c := &contained{done: make(chan struct{})}
+	cmd.Stdout, cmd.Stderr = c, c
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	c.pid = cmd.Process.Pid
+	go func() { c.err = cmd.Wait(); close(c.done) }()
+	return c
+}
+
+// publish replaces a file in one step, with one that all users can read.
+func publish(t *testing.T, name, text string) {
+	t.Helper()
+	if err := errors.Join(os.WriteFile(name+".new", []byte(text), 0o644), os.Chmod(name+".new", 0o644), os.Rename(name+".new", name)); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -61,7 +61,7 @@ func (n *namespace) member(t *testing.T, i int) workload {
 	return w
 }
 
-// runningRelease has the Pods of a release. Unlike those of kubelet, they listen on the hosts in the chart, so each has ports of its own.
+// runningRelease has the Pods of a release. They listen on the hosts in the chart, so each has ports of its own.
 type runningRelease struct {
 	*namespace
 	ip      string // of all names

@@ -45,6 +45,7 @@ var variants = map[string]string{
 	"durable": `{setup: durable, servers: {count: 1}}`,
 	"durable-zones": `{setup: durable, servers: {zones: [eu-1a, eu-1b], nodeSelector: {disk: ssd}, volume: {storageClass: fast}},
   followers: {replicas: 3}, imagePullSecrets: [{name: registry}], auth: {tokenSecret: own}}`,
+	"durable-backup": `{setup: durable, backup: {enabled: true}, auth: {tokenSecret: own}, tls: {existingSecret: tls, authClients: true}}`,
 	"durable-openshift": `{setup: durable, openShift: true, followers: {perNode: true}, pool: {reads: primary, on_node_down: fail},
   servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
 }
@@ -116,6 +117,11 @@ func (n *namespace) files(t *testing.T, pod *corev1.PodSpec, v corev1.Volume) ma
 			var token struct{ Status struct{ Token string } }
 			n.do(t, http.MethodPost, n.core+"serviceaccounts/"+pod.ServiceAccountName+"/token", object{}, &token)
 			return map[string]string{"token": token.Status.Token, "namespace": n.name, "ca.crt": read(t, n.caFile)}
+		}
+		if source.Secret.Items == nil {
+			for key, value := range n.secret(t, source.Secret.Name) {
+				files[key] = string(value)
+			}
 		}
 		for _, item := range source.Secret.Items {
 			if files[item.Path] = string(n.secret(t, source.Secret.Name)[item.Key]); files[item.Path] == "" {
@@ -282,14 +288,26 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{image: {repository: "registry.example:5000/ringmain:1.0"}}`: "/image/repository",
 		`{image: {repository: "ringmain:1.0"}}`:                       "/image/repository",
 		`{image: {repository: "ringmain@sha256:00"}}`:                 "/image/repository",
-		`{servers: {maxmemory: 384mb}}`:                               "raise servers.resources.limits.memory",
-		`{servers: {maxmemory: 1gb}}`:                                 "raise servers.resources.limits.memory",
 		`{servers: {resources: {limits: {memory: 268M}}}}`:            "raise servers.resources.limits.memory",
 		`{servers: {resources: {limits: {memory: 0.25Gi}}}}`:          "raise servers.resources.limits.memory",
 		`{servers: {resources: {limits: {memory: 268435456}}}}`:       "raise servers.resources.limits.memory",
 		`{servers: {args: [--maxmemory, 1gb]}}`:                       "set servers.maxmemory",
 		`{pool: {on_node_down: fail}}`:                                "set existingServers.urls",
 		`{pool: {on_node_down: wait}}`:                                "set existingServers.urls",
+
+		`{servers: {maxmemory: 384mb, resources: {limits: {memory: 384Mi}}}}`: "raise servers.resources.limits.memory",
+		`{setup: durable, servers: {maxmemory: 4gb, volume: {size: 2Gi}}}`:    "set servers.volume.size to 16Gi",
+		`{setup: durable, servers: {volume: {size: 2Gi, initialSize: 4Gi}}}`:  "cannot shrink",
+
+		`{backup: {enabled: true}}`:                          "a cache has no backups",
+		`{setup: durable, backup: {enabled: true, keep: 0}}`: "keep",
+		`{tls: {optional: true}}`:                            "set tls.existingSecret",
+		`{service: {type: Headless}}`:                        "type",
+		`{service: {nodePort: 30000}}`:                       "set service.type to NodePort or LoadBalancer",
+		`{podLabels: {app.kubernetes.io/name: redis}}`:       "by which the chart finds its Pods",
+		`{commonLabels: {app.kubernetes.io/component: x}}`:   "by which the chart finds its Pods",
+		`{members: {podAnnotations: {port: 1}}}`:             "podAnnotations",
+		`{servers: {extraContainers: [{image: exporter}]}}`:  "name",
 	} {
 		if _, err := helm(t, values, "template", release, chart); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)
@@ -419,7 +437,7 @@ func (a *apiServer) testVariants(t *testing.T) {
 		for _, c := range []struct{ variant, values, want string }{
 			{"plain", `{setup: durable}`, "setup from cache to durable"},
 			{"durable", `{servers: {count: 3}}`, "setup from durable to cache"},
-			{"durable", `{setup: durable, servers: {volume: {size: ""}}}`, `servers.volume.size "2Gi"`},
+			{"durable", `{setup: durable, servers: {volume: {size: ""}}}`, "servers.volume.size set"},
 			{"durable", `{setup: durable, servers: {zones: [a, b]}}`, "servers.zones []"},
 		} {
 			if _, err := helm(t, c.values, installed[c.variant].in("upgrade", release, chart)...); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -432,8 +450,9 @@ func (a *apiServer) testVariants(t *testing.T) {
 		const staleDNS = 30 * time.Second
 		n := installed["plain"]
 		pods := n.templates(t)
-		if delay := pods[1].Spec.Containers[0].ReadinessProbe.InitialDelaySeconds; time.Duration(delay)*time.Second <= staleDNS {
-			t.Errorf("%s is ready after %d s", pods[1].Name, delay)
+		start, _ := time.ParseDuration(regexp.MustCompile(`\d+`).FindString(pods[1].Spec.InitContainers[0].Command[2]) + "s")
+		if delay := pods[1].Spec.Containers[0].ReadinessProbe.InitialDelaySeconds; start <= staleDNS || delay < 5 {
+			t.Errorf("%s starts after %v, and is ready %d s later", pods[1].Name, start, delay)
 		}
 		member := n.workload(t, &pods[0], &pods[0].Spec.Containers[0])
 		if delay := member.parse(t).Drain.Delay; time.Duration(delay) <= staleDNS {

@@ -14,7 +14,7 @@ import (
 )
 
 // The commits of earlier releases.
-const release030, release040 = "865fac41", "a2e056a9"
+const release030, release040, release050 = "865fac41", "a2e056a9", "0c6de66c"
 
 // chartOf returns the folder of a release's chart, from the history of this clone.
 func chartOf(t *testing.T, commit string) string {

@@ -74,7 +74,6 @@ done`)
 func TestFoldersOfAnEarlierReleaseInstallGrowAndChange(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	t.Parallel()
-	const release050 = "0c6de66c"
 	earlier, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
 	if err != nil {
 		t.Fatal(err)

@@ -53,7 +53,8 @@ func TestChartKeepsTheMemoryThatValuesName(t *testing.T) {
 	for _, c := range []struct{ setup, servers, want string }{
 		{"cache", `{}`, "384Mi 384Mi"},
 		{"cache", `{maxmemory: 64mb}`, "384Mi 384Mi"},
-		{"cache", `{maxmemory: 1gb, resources: {limits: {memory: 2Gi}}}`, "384Mi 2Gi"},
+		{"cache", `{maxmemory: 1gb, resources: {limits: {memory: 2Gi}}}`, "1536Mi 2Gi"},
+		{"cache", `{maxmemory: 4gb}`, "6Gi 6Gi"},
 		{"durable", `{resources: {limits: {memory: 512Mi}}}`, "512Mi 512Mi"},
 		{"durable", `{resources: {limits: {memory: 1073741824}}}`, "960Mi 1073741824"},
 		{"durable", `{resources: {requests: {memory: 300Mi}}}`, "300Mi 960Mi"},
