@@ -71,7 +71,6 @@ if wants all; then
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
   need chromium-headless-shell chromium-headless-shell
   need promtool prometheus
-  need podman podman
   need runc runc
 fi
 

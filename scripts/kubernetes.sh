@@ -6,7 +6,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/ringmain/kubernetes
 
 missing() {
   local program
-  for program in helm kube-apiserver kube-controller-manager kube-scheduler; do
+  for program in helm kube-apiserver kube-scheduler; do
     [ -x "$cache/bin/$program" ] || command -v "$program" >/dev/null 2>&1 || echo "$program"
   done
 }

@@ -47,7 +47,9 @@ type Book struct {
 
 // System is the Book of all connections in this process. So one that is first needed in a failover finds the addresses that others have used.
 var System = &Book{
-	Resolve: func(ctx context.Context, host string) ([]netip.Addr, error) { return resolver().LookupNetIP(ctx, "ip", host) },
+	Resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
+		return resolver().LookupNetIP(ctx, "ip", host)
+	},
 	confirm: systemServices.confirm,
 }
 

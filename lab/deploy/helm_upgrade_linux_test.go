@@ -127,6 +127,9 @@ func (a *apiServer) testUpgradeFrom030(t *testing.T) {
 			m := in.members[i]
 			ends(t, m.contained, m.w)
 			m.w = in.workload(t, i)
+			for name, text := range m.w.files {
+				publish(t, filepath.Join(m.tree, name), text)
+			}
 			m.start(t)
 			in.keys(t, i, "::1", password, false)
 		}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -295,15 +296,14 @@ func probes(box *corev1.Container) map[string]*corev1.Probe {
 // outside sets the container's variables, and returns its configuration with paths that are valid outside the container.
 func (w *workload) outside(t *testing.T) string {
 	t.Helper()
-	for name, value := range w.env {
-		t.Setenv(name, value)
-	}
-	text := w.configFile(t)
-	dir := t.TempDir()
+	text, dir, moved := w.configFile(t), t.TempDir(), map[string]string{}
 	for name, data := range w.files {
-		outside := filepath.Join(dir, filepath.Base(name))
-		write(t, outside, data)
-		text = strings.ReplaceAll(text, name, outside)
+		moved[name] = filepath.Join(dir, filepath.Base(name))
+		write(t, moved[name], data)
+		text = strings.ReplaceAll(text, name, moved[name])
+	}
+	for name, value := range w.env {
+		t.Setenv(name, cmp.Or(moved[value], value))
 	}
 	return text
 }
