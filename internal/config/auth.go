@@ -20,7 +20,7 @@ type Auth struct {
 	// PreviousPassword is the password before a rotation. Ringmain tries it if a server rejects Password, and a Sentinel listener accepts
 	// both. It may equal Password. Give at most one of PreviousPassword, PreviousPasswordFile and PreviousPasswordEnv.
 	PreviousPassword Secret `yaml:"previous_password"`
-	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile.
+	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile, but may be empty.
 	PreviousPasswordFile string `yaml:"previous_password_file"`
 	// PreviousPasswordEnv is the name of an environment variable with the previous password.
 	PreviousPasswordEnv string `yaml:"previous_password_env"`

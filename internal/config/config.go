@@ -190,7 +190,7 @@ type User struct {
 	// password after you have changed the password, as docs/deploy.md explains. Remove it when all clients use the
 	// new password. Give at most one of PreviousPassword, PreviousPasswordFile and PreviousPasswordEnv.
 	PreviousPassword Secret `yaml:"previous_password"`
-	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile.
+	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile, but may be empty.
 	PreviousPasswordFile string `yaml:"previous_password_file"`
 	// PreviousPasswordEnv is the name of an environment variable with the previous password.
 	PreviousPasswordEnv string `yaml:"previous_password_env"`

@@ -200,11 +200,11 @@ func (s source) given() int {
 func (s source) read() (key string, err error) {
 	switch {
 	case *s.file != "":
-		text, err := secretFile(*s.file)
+		read, err := Secret{file: *s.file, isOptional: s.key == "previous_password"}.Reread()
 		if err != nil {
 			return s.key + "_file", err
 		}
-		*s.secret, *s.file = Secret{text: &text, file: *s.file}, ""
+		*s.secret, *s.file = read, ""
 		return s.key + "_file", nil
 	case *s.env != "":
 		text := os.Getenv(*s.env)
@@ -223,14 +223,14 @@ func (s source) read() (key string, err error) {
 }
 
 // secretFile reads a secret from a small regular file, without the line breaks at its end.
-func secretFile(name string) (string, error) {
+func secretFile(name string, mayBeEmpty bool) (string, error) {
 	data, err := smallFile(name, 3*maxSecret) // three times the limit, because a text in UTF-16 can have more bytes
 	if err != nil {
 		return "", err
 	}
 	text := strings.TrimRight(decodeText(data), "\r\n")
 	switch {
-	case text == "":
+	case text == "" && !mayBeEmpty:
 		return "", fmt.Errorf("%q is empty", clip(name))
 	case Size(len(text)) > maxSecret:
 		return "", fmt.Errorf("%q is longer than %v", clip(name), maxSecret)

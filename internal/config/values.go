@@ -153,6 +153,8 @@ type Secret struct {
 	file string
 	// previous is the result of Previous, or nil.
 	previous *Secret
+	// isOptional is set for a previous password, which an empty file takes back.
+	isOptional bool
 }
 
 // NewSecret returns a secret with this text.
@@ -180,7 +182,7 @@ func (s Secret) Reread() (Secret, error) {
 	if s.file == "" {
 		return s, nil
 	}
-	text, err := secretFile(s.file)
+	text, err := secretFile(s.file, s.isOptional)
 	if err != nil {
 		return s, err
 	}

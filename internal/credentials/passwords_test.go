@@ -122,3 +122,21 @@ func TestBothPasswordsOfAnAccountAreFollowed(t *testing.T) {
 		t.Errorf("valid are %q", valid)
 	}
 }
+
+func TestEmptyFileTakesAPreviousPasswordBack(t *testing.T) {
+	r := newRotated(t)
+	load := func() config.User {
+		c, err := config.Parse("f", []byte("pools: {main: {nodes: ['h:1']}}\nusers: [{name: a, access: read, password: new, previous_password_file: "+r.file+"}]"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c.Users[0]
+	}
+	user, valid := load(), ""
+	r.SetAccounts([]Account{{Place: "users[0]", Password: user.Password, Previous: user.PreviousPassword,
+		Changed: func(password, previous string) { valid = password + "," + previous }}})
+	r.write("")
+	if r.Passwords.check(true); valid != "new," || load().PreviousPassword.Reveal() != "" {
+		t.Errorf("valid are %q", valid)
+	}
+}

@@ -67,6 +67,8 @@ admin:
   # A second address, such as 0.0.0.0:9381, with only /livez, /readyz and /metrics: for the
   # probes of Kubernetes, and for Prometheus on other machines. If empty, it is off.
   probe_address:
+  # Lets commands from other machines in at probe_address. They need the token, which is not encrypted.
+  remote: false
   # A file with a token, for example from `openssl rand -hex 32`. Every change then needs it.
   # Without one, only root and Ringmain's own user can make changes, with `ringmain reload` etc.
   token_file:
