@@ -65,7 +65,7 @@ func (c chartProxies) previewSpread() string {
 }
 
 func (chartProxies) renewCertificate() string {
-	return "Replace it in the Secret that `existingServers.caSecret` or `existingServers.certificateSecret` names, which needs no restart."
+	return "Replace it in the Secret that `tls.existingSecret`, `existingServers.caSecret` or `existingServers.certificateSecret` names, which needs no restart."
 }
 
 func (chartProxies) correctPassword() string {
@@ -210,7 +210,7 @@ func (c chartServers) raiseMemory(s shortage) string {
 	if s.onlyAnchor {
 		text = "Run "
 	}
-	text += raise + ", with 1.5 times that memory in `servers.resources`"
+	text += raise
 	if !s.usage.EvictsAnyKey() {
 		text += ", or let the servers evict: take `--maxmemory-policy` out of `servers.args`"
 	}

@@ -94,7 +94,7 @@ var (
 func troubles() []func(*reading) {
 	slow := &slowness{own: 1, peers: 0.1}
 	list := []func(*reading){
-		deadMember, overdueBackup, stalling(manyStalls, time.Second), stalling(1, time.Minute), inState(0, "starting", ""),
+		inState(1, "rerouted", "is about to stop"), deadMember, overdueBackup, stalling(manyStalls, time.Second), stalling(1, time.Minute), inState(0, "starting", ""),
 		inState(0, "rerouted", "is drained"), inState(0, "rerouted", "does not answer"), unusable(0, "does not answer"),
 		withQuorum("votes", "down", "votes"), withQuorum("votes", "quarantine", "quarantine"), withQuorum("down"),
 		reporting("a", filled(95, 0)), withPolicy("allkeys-lru", 0, serverReading{oom: 1}),
@@ -279,7 +279,7 @@ func TestChartsAdviceNamesPodsAndValues(t *testing.T) {
 			"which replaces the Pods one by one. Keep `servers.volume.size` at four times that or more. Or add a node with " +
 			upgrade + "servers.count=4`. Evictions would delete data. See docs/kubernetes.md#size-the-servers.", "docs/kubernetes.md#size-the-servers"},
 		"full cache": {"web-x", "cache", withPolicy("allkeys-lru", 0, serverReading{oom: 1}), "Add a node with " + upgrade + "servers.count=4`. Or run " +
-			upgrade + "servers.maxmemory=SIZE`, with 1.5 times that memory in `servers.resources`. That restarts the servers, which empties the cache. " +
+			upgrade + "servers.maxmemory=SIZE`. That restarts the servers, which empties the cache. " +
 			"See docs/kubernetes.md#size-the-servers.", "docs/kubernetes.md#size-the-servers"},
 		"full disk": {"ringmain-1", "durable", replicaOut(state.Condition{Code: state.CannotSave}), replica + "cannot save, so it refuses writes (MISCONF): see " +
 			kubectl + "logs ringmain-redis-b-0`. If its volume is full, enlarge it with " + upgrade + "servers.volume.size=SIZE`. Then run " +

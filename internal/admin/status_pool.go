@@ -135,7 +135,7 @@ func (d *poolFindings) checkStates() {
 		func(s api.ServerState) bool { return s.Word() == "drained" })
 	d.addFor(levelNotice, "planned_stop", "out for a planned stop: the other nodes stand in for {it|them}.",
 		func(api.ServerState) string {
-			return "A server returns after its restart, or after `CONFIG SET " + state.StopSetting + " 100`."
+			return "A server returns after its restart, or once its `" + state.StopSetting + "` is no longer " + state.StopValue + "."
 		},
 		func(s api.ServerState) bool { return s.Word() == "stopping" })
 	d.addFor(levelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
