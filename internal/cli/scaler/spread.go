@@ -47,6 +47,9 @@ func (s *Scaler) spread(ctx context.Context, pods []pod, roles *report) error {
 	ctx, cancel := context.WithTimeout(ctx, yieldTime)
 	defer cancel()
 	from, to, err := s.nextSwitch(ctx, pods, roles)
+	if err == nil {
+		err = s.withdrawEarlierRequests(ctx, pods)
+	}
 	if err == nil && from.name == "" {
 		s.spreading.doneFor = uids
 		return nil
@@ -113,25 +116,35 @@ func (s *Scaler) places(ctx context.Context) (map[string]string, error) {
 	return machines, nil
 }
 
+// withdrawEarlierRequests ends the yielding that a killed Scaler has left behind.
+func (s *Scaler) withdrawEarlierRequests(ctx context.Context, pods []pod) error {
+	password, err := s.password(ctx)
+	if err != nil {
+		return err
+	}
+	for _, p := range pods {
+		server := s.Connect(p.name, password)
+		if err := errors.Join(stopYielding(ctx, server, usualPriority), server.Close()); err != nil {
+			return fmt.Errorf("the server in Pod %s: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
 // switchOver lets a primary yield, and waits until the members have moved its role. Both servers stay in sync.
 func (s *Scaler) switchOver(ctx context.Context, from, to pod) error {
 	password, err := s.password(ctx)
 	if err != nil {
 		return err
 	}
-	former, next := s.Connect(from.name, password), s.Connect(to.name, password)
-	defer func() { _, _ = former.Close(), next.Close() }()
-	if err := stopYielding(ctx, next, usualPriority); err != nil { // an earlier Scaler may have been killed
-		return fmt.Errorf("the server in Pod %s: %w", to.name, err)
-	}
+	former := s.Connect(from.name, password)
+	defer func() { _ = former.Close() }()
 	priority, err := priorityOf(ctx, former)
 	switch {
 	case err != nil:
 		return fmt.Errorf("the server in Pod %s: %w", from.name, err)
 	case priority == state.StopValue:
 		return fmt.Errorf("the server in Pod %s is about to stop", from.name)
-	case priority == state.YieldValue:
-		priority = usualPriority
 	}
 	defer func() { _ = stopYielding(context.WithoutCancel(ctx), former, priority) }() // the client has a timeout
 	if err := former.ConfigSet(ctx, state.StopSetting, state.YieldValue).Err(); err != nil {

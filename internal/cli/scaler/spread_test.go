@@ -66,8 +66,16 @@ func TestPrimaryStaysWhereAnOperatorMovesItUntilAPodIsReplaced(t *testing.T) {
 			w.metrics[1] = withRoles("in_sync", primary) + `ringmain_node_primary{address="redis-b-1.redis:6379",node="redis-1",pool="main"} 1` + "\n"
 		}
 	}
+	abandoned := w.Connect("redis-b-0", "first")
+	defer abandoned.Close()
+	if err := abandoned.ConfigSet(t.Context(), state.StopSetting, state.YieldValue).Err(); err != nil {
+		t.Fatal(err)
+	}
 	uneven := withPrimaries("a-0", "a-1")
 	expectReason(t, "even", w.spread(t.Context(), fourPods, withPrimaries("a-0", "b-1")), "<nil>")
+	if priority, err := priorityOf(t.Context(), abandoned); priority != usualPriority {
+		t.Errorf("the request of a killed Scaler stays: %s (%v)", priority, err)
+	}
 	expectReason(t, "after a failover by hand", w.spread(t.Context(), fourPods, uneven), "<nil>")
 	replaced := append([]pod{{name: "redis-a-0", uid: "5"}}, fourPods[1:]...)
 	expectReason(t, "after a replacement", w.spread(t.Context(), replaced, uneven), "being spread")
