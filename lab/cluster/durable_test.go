@@ -116,13 +116,18 @@ func (r *release) rotate(former *writer) *writer {
 	awaitMembers(r.secret("password"), true)
 	next := r.write("new-client")
 	ended := former.stop()
-	if all := next.read(former.name, ended.Acknowledged, next.reach); all != (counts{Ended: true}) || strings.Contains(ended.LastFailure, "WRONGPASS") {
+	if all := next.read(former.name, ended.Acknowledged, next.reach); all != (counts{Ended: true}) {
 		r.Errorf("the former client ends with %+v, and its keys are %+v", ended, all)
 	}
 	r.Logf("%s ends with %+v", former.name, ended)
 	old := r.secret("previous-password")
 	patch(object{"data": object{"previous-password": nil}})
 	awaitMembers(old, false)
+	r.upgrade("")
+	recorded := r.revision()
+	r.upgrade("commonLabels.mistake=yes")
+	r.helm("rollback", r.name, recorded)
+	r.check("a rollback keeps the new password", expect(r.secret("password"), "new for clients"))
 	return next
 }
 

@@ -22,6 +22,8 @@ type writer struct {
 	reach []string
 	// forgotten is the number of its keys that a cache had lost at the last check.
 	forgotten int
+	// checked has its counts at the end of the last step.
+	checked counts
 }
 
 // counts is a line of its output.
@@ -123,15 +125,15 @@ func (w *writer) read(prefix string, keys int, reach []string) counts {
 	return c
 }
 
-// stop deletes the Pod, and returns the last counts. None of the commands after SIGTERM may fail.
+// stop deletes the Pod, and returns the last counts. Nothing may have failed since the last step, nor after SIGTERM.
 func (w *writer) stop() counts {
 	w.Helper()
 	w.writers = slices.DeleteFunc(w.writers, func(other *writer) bool { return other == w })
 	before := w.counts()
 	w.kubectl("delete", "pod", w.name, "--wait=false")
 	last, err := lastLine(w.kubectl("logs", w.name, "-c", "writer", "--follow", "--tail", "1"))
-	if err != nil || !last.Ended || last.Failed > before.Failed || last.Acknowledged <= before.Acknowledged {
-		w.Errorf("%s had %+v, and ends with %+v (%v)", w.name, before, last, err)
+	if err != nil || !last.Ended || last.Failed > w.checked.Failed || last.Wrong > 0 || last.Acknowledged <= before.Acknowledged {
+		w.Errorf("%s had %+v, and ends with %+v (%v)", w.name, w.checked, last, err)
 	}
 	return last
 }
@@ -146,21 +148,14 @@ const (
 	misses
 )
 
-// step runs an event, and then checks each writer that has run throughout, with all its acknowledged keys.
+// step runs an event, and then checks each writer since the last step, with all its acknowledged keys.
 func (n *namespace) step(what string, allowed harm, event func()) {
 	n.Helper()
-	before, began := map[*writer]counts{}, time.Now()
-	for _, w := range n.writers {
-		before[w] = w.counts()
-	}
+	began := time.Now()
 	event()
 	took, keys, failed := time.Since(began).Round(time.Second), 0, 0
 	for _, w := range n.writers {
-		was, hasRun := before[w]
-		if !hasRun {
-			continue
-		}
-		now := w.awaitWrites()
+		was, now := w.checked, w.awaitWrites()
 		all := w.read(w.name, now.Acknowledged, w.reach)
 		keys, failed = keys+now.Acknowledged, failed+now.Failed-was.Failed
 		var err error
@@ -174,7 +169,7 @@ func (n *namespace) step(what string, allowed harm, event func()) {
 		case allowed&failures == 0 && now.Failed > was.Failed:
 			err = errors.New("commands have failed")
 		}
-		if w.forgotten = all.Missing; err != nil {
+		if w.forgotten, w.checked = all.Missing, now; err != nil {
 			n.Errorf("%s: %s: %v. Before: %+v, after: %+v, all keys: %+v", what, w.name, err, was, now, all)
 		}
 	}

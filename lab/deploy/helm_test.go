@@ -106,7 +106,14 @@ func (n *namespace) configMap(t *testing.T, name string) map[string]string {
 func (n *namespace) files(t *testing.T, pod *corev1.PodSpec, v corev1.Volume) map[string]string {
 	t.Helper()
 	if v.ConfigMap != nil {
-		return n.configMap(t, v.ConfigMap.Name)
+		all, chosen := n.configMap(t, v.ConfigMap.Name), map[string]string{}
+		if v.ConfigMap.Items == nil {
+			return all
+		}
+		for _, item := range v.ConfigMap.Items {
+			chosen[item.Path] = all[item.Key]
+		}
+		return chosen
 	}
 	if v.Projected == nil {
 		return nil

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"path/filepath"
@@ -37,8 +38,9 @@ func (a *apiServer) testUpgradeFrom050(t *testing.T) {
 				t.Errorf("%s: %s changes\n%+v\nto\n%+v", name, step[1], held, got)
 			}
 		}
-		n.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", "servers.args={--activerehashing,no}") // a cache gets the new Pods
-		pod := n.templates(t)[0]
+		// A cache gets the new Pods. A member that has not restarted yet lacks the mounts for TLS and backups.
+		pod, values := n.templates(t)[0], "servers.args={--activerehashing,no},tls.existingSecret=tls,tls.optional=true"
+		n.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", values, "--set", fmt.Sprint("backup.enabled=", strings.HasPrefix(name, "durable")))
 		w, file := n.workload(t, &pod, &pod.Spec.Containers[0]), filepath.Join(t.TempDir(), "member.yaml")
 		write(t, file, w.outside(t))
 		if _, err := command(t, nil, earlier, "check", "--config", file); err != nil {
@@ -76,17 +78,24 @@ func (a *apiServer) testVolumes(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %q", set, err, want)
 		}
 	}
-	reused := upgrade("", "", "--reuse-values")
+	reused := upgrade("2Gi", "", "--reuse-values")
 	refuses("servers.maxmemory=5gb", "set servers.volume.size to 20Gi")
 	refuses("servers.volume.size=1Gi", "cannot shrink")
-	if reset := upgrade("", values, "--reset-values"); reused == "" || reset != reused {
+	if reset := upgrade("2Gi", values, "--reset-values"); reused == "" || reset != reused {
 		t.Fatalf("the notes advise %q and %q", reused, reset)
 	}
 	if again := upgrade("16Gi", "", strings.Fields(reused)...); again != "" {
 		t.Errorf("the notes still advise %s", again)
 	}
+	n.do(t, http.MethodPost, n.core+"persistentvolumeclaims", object{ // as the scaler leaves it
+		"metadata": object{"name": "data-" + release + "-redis-a-0"},
+		"spec":     object{"accessModes": []string{"ReadWriteOnce"}, "resources": object{"requests": object{"storage": "16Gi"}}},
+	}, nil)
 	upgrade("16Gi", values, "--reset-values")
 	upgrade("24Gi", "", "--reuse-values", "--set", "servers.maxmemory=6gb")
-	upgrade("24Gi", "", "--reuse-values", "--set", "servers.maxmemory=1gb")
+	upgrade("16Gi", "", "--reuse-values", "--set", "servers.maxmemory=1gb") // the claims have not grown
 	n.helm(t, "", "rollback", release, "1")
+
+	n.helm(t, "", "uninstall", release)
+	upgrade("32Gi", `{setup: durable, servers: {maxmemory: 8gb}}`, "--install") // on the claim that has stayed
 }

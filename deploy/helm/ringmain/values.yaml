@@ -20,7 +20,7 @@ auth:
   # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
   # You can change both in the Secret, and clients may also use its key `previous-password`. An upgrade can only switch to a Secret with
-  # the same redis-password.
+  # the same redis-password. Members and followers mount all its keys.
   existingSecret: ""
   # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
   tokenSecret: ""
@@ -29,7 +29,7 @@ auth:
 tls:
   # A Secret with `tls.crt` and `tls.key`, as cert-manager writes it. Proxies pick up a renewed certificate.
   existingSecret: ""
-  # Also accepts clients without TLS on the same port, so that applications can switch one by one.
+  # Also accepts clients without TLS on the same port, so that applications can switch one by one. It needs an image of 0.6.0 or later.
   optional: false
   # Asks clients for a certificate from the CA in the Secret's key `ca.crt`.
   authClients: false

@@ -27,6 +27,8 @@ import (
 
 const (
 	lastWords = 3 * time.Second
+	// longestWait is the time after which a command counts as failed.
+	longestWait = 10 * time.Second
 	// pause sets the rate of the load.
 	pause = 40 * time.Millisecond
 	// writesPerConnection is small, so that new connections try each endpoint of a Service, and each login.
@@ -51,7 +53,7 @@ type writer struct {
 }
 
 func main() {
-	w := &writer{options: redis.Options{MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: time.Minute}}
+	w := &writer{options: redis.Options{MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: longestWait}}
 	flag.StringVar(&w.prefix, "prefix", "", "the beginning of the keys")
 	flag.StringVar(&w.options.Addr, "address", "127.0.0.1:6380", "HOST:PORT, or the path of a Unix socket")
 	flag.StringVar(&w.options.Password, "password", "", "the password")

@@ -28,8 +28,9 @@ app.kubernetes.io/component: {{ last . }}
 {{- if (.Values.backup | default dict).enabled }}true{{ end -}}
 {{- end -}}
 
+{{/* A claim cannot shrink, and may be that of an earlier release. */}}
 {{- define "ringmain.backupSize" -}}
-{{- (.Values.backup.volume | default dict).size | default "10Gi" -}}
+{{- include "ringmain.claimSize" (list . (print (include "ringmain.name" .) "-backups") ((.Values.backup.volume | default dict).size | default "10Gi")) -}}
 {{- end -}}
 
 {{/* The Secret with the admin token of a role, or nothing: (list $ ROLE). Backups need one, which backup.yaml generates. */}}

@@ -64,11 +64,11 @@ zone: "${ZONE:-}"
 admin:
   address: 127.0.0.1:9380
   probe_address: ${PROBE_ADDRESS:-0.0.0.0:9381}
-  {{- if and (eq $role "member") (include "ringmain.hasBackup" .) }}
-  token_file: "${TOKEN_FILE:-{{ if .Values.auth.tokenSecret }}/run/secrets/ringmain/token{{ end }}}"
-  remote: ${REMOTE:-false}
-  {{- else if include "ringmain.tokenSecret" (list . $role) }}
+  {{- if include "ringmain.tokenSecret" (list . $role) }}
   token_file: /run/secrets/ringmain/token
+  {{- end }}
+  {{- if and (eq $role "member") (include "ringmain.hasBackup" .) }}
+  remote: true
   {{- end }}
 drain:
   # During the delay, the Service stops sending clients. A sidecar stops after its application.
@@ -125,10 +125,6 @@ topology:
     - {name: CLIENT_ADDRESS, value: ":6380"}
     - {name: PREVIOUS_PASSWORD_FILE, value: /run/secrets/ringmain/previous-password}
     {{- end }}
-    {{- if and (eq $role "member") (include "ringmain.hasBackup" .) }}
-    - {name: TOKEN_FILE, value: /run/secrets/ringmain/token}
-    - {name: REMOTE, value: "true"}
-    {{- end }}
     - {name: RINGMAIN_HELM_RELEASE, value: {{ quote .Release.Name }}}
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
     - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -151,9 +147,23 @@ topology:
 {{- end -}}
 {{- end -}}
 
+{{/*
+The key of a proxy's file in the ConfigMap: (list $ ROLE). TLS and backups need further mounts, or a newer image. So each has files of its
+own, and Pods from before keep one with which they can start.
+*/}}
+{{- define "ringmain.configKey" -}}
+{{- $root := first . -}}
+{{- last . -}}
+{{- if and (has (last .) (list "member" "follower")) ($root.Values.tls | default dict).existingSecret }}-tls{{ end -}}
+{{- if and (eq (last .) "member") (include "ringmain.hasBackup" $root) }}-backup{{ end -}}
+.yaml
+{{- end -}}
+
 {{/* The volumes of a proxy: (list $ ROLE). */}}
 {{- define "ringmain.volumes" -}}
-- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" (first .) }}}}
+{{- $key := include "ringmain.configKey" . -}}
+{{- $file := print (last .) ".yaml" -}}
+- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" (first .) }}{{ if ne $key $file }}, items: [{key: {{ $key }}, path: {{ $file }}}]{{ end }}}}
 {{- with include "ringmain.secretSources" . }}
 - name: ringmain-secrets
   projected:
@@ -172,12 +182,8 @@ topology:
 - secret: {name: {{ include "ringmain.secret" . | quote }}}
 {{- with .Values.tls }}
 {{- if .existingSecret }}
-- secret:
-    name: {{ quote .existingSecret }}
-    items:
-      {{- range ternary (list "tls.crt" "tls.key" "ca.crt") (list "tls.crt" "tls.key") (.authClients | default false) }}
-      - {key: {{ . }}, path: clients/{{ . }}}
-      {{- end }}
+- secret: {name: {{ quote .existingSecret }}, items: [{key: tls.crt, path: clients/tls.crt}, {key: tls.key, path: clients/tls.key}]}
+- secret: {name: {{ quote .existingSecret }}, items: [{key: ca.crt, path: clients/ca.crt}], optional: true}
 {{- end }}
 {{- end }}
 {{- end }}

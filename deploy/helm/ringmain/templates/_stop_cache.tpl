@@ -36,6 +36,6 @@ lifecycle:
           kill "$!"
           exit 0
         - {{ ternary (print (trimSuffix "-server" $program) "-cli") "redis-cli" (hasSuffix "-server" $program) | quote }}
-        - {{ $pool.refuge_database | default 15 | quote }}
+        - {{ $pool.refuge_database | default 15 | int | quote }}
         - /run/secrets/ringmain/redis-password
 {{- end -}}

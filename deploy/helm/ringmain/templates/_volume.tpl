@@ -16,10 +16,14 @@ A release that already runs with too small volumes keeps them until maxmemory ri
 {{- $needed := printf "%dGi" (divf (mulf $memory 4) 0x40000000 | ceil | int64) -}}
 {{- $fixed := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" "ringmain/fixed" "" -}}
 {{- $initial := regexFind `servers\.volume\.size "\w+` $fixed | trimPrefix `servers.volume.size "` | default $volume.initialSize -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-redis-a") -}}
-{{- $present := dig "metadata" "annotations" "ringmain/volume-size" $initial $running -}}
+{{- /* A Pod keeps its maxmemory until the claims have grown, so it says more than its StatefulSet. */ -}}
+{{- $running := lookup "v1" "Pod" .Release.Namespace (print $name "-redis-a-0") | default (lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-redis-a") | dig "spec" "template" dict) -}}
+{{- $present := include "ringmain.claimSize" (list . (print "data-" $name "-redis-a-0") $initial) -}}
 {{- $presentBytes := include "ringmain.bytes" ($present | default 0) | float64 -}}
-{{- $ranWith := include "ringmain.runningArgs" $running | fromJsonArray | join " " | regexFind `--maxmemory \w+` | trimPrefix "--maxmemory " -}}
+{{- $ranWith := "" -}}
+{{- range dig "spec" "containers" list $running -}}
+{{- if eq .name "redis" }}{{ $ranWith = join " " .args | regexFind `--maxmemory \w+` | trimPrefix "--maxmemory " }}{{ end -}}
+{{- end -}}
 {{- $isRaised := gt $memory (include "ringmain.bytes" ($ranWith | default 0) | float64) -}}
 {{- $size := $volume.size -}}
 {{- if eq $size "auto" -}}
@@ -41,11 +45,9 @@ A release that already runs with too small volumes keeps them until maxmemory ri
 {{- toJson $sizes -}}
 {{- end -}}
 
-{{/* The arguments of the server in a StatefulSet from lookup, as JSON. */}}
-{{- define "ringmain.runningArgs" -}}
-{{- $args := list -}}
-{{- range dig "spec" "template" "spec" "containers" list . -}}
-{{- if eq .name "redis" }}{{ $args = .args | default list }}{{ end -}}
-{{- end -}}
-{{- toJson $args -}}
+{{/* The size of a claim if it exists and is larger than SIZE, or else SIZE, which may be empty: (list $ NAME SIZE). */}}
+{{- define "ringmain.claimSize" -}}
+{{- $size := last . | default "" -}}
+{{- $live := lookup "v1" "PersistentVolumeClaim" (first .).Release.Namespace (index . 1) | dig "spec" "resources" "requests" "storage" 0 -}}
+{{- ternary $live $size (gt (include "ringmain.bytes" $live | float64) (include "ringmain.bytes" ($size | default 0) | float64)) -}}
 {{- end -}}

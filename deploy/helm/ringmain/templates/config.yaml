@@ -78,9 +78,17 @@ kind: ConfigMap
 metadata:
   {{- include "ringmain.metadata" (list . "" "config" (dict "ringmain/setup" $setup "ringmain/fixed" $fixed "ringmain/existing-secret" $wanted)) | nindent 2 }}
 data:
-  {{- range list "member" "follower" "sidecar" "sidecar-socket" (ternary "" "backup" (empty (include "ringmain.hasBackup" .))) | compact }}
-  {{ . }}.yaml: |
-    {{- include "ringmain.config" (list $ .) | nindent 4 }}
+  {{- $files := dict }}
+  {{- range $values := list .Values (omit .Values "tls") (omit .Values "backup") (omit .Values "tls" "backup") }}
+  {{- $root := dict "Values" $values "Release" $.Release }}
+  {{- range list "member" "follower" "sidecar" "sidecar-socket" (ternary "" "backup" (empty (include "ringmain.hasBackup" $root))) | compact }}
+  {{- $key := include "ringmain.configKey" (list $root .) }}
+  {{- if not (hasKey $files $key) }}
+  {{- $_ := set $files $key true }}
+  {{ $key }}: |
+    {{- include "ringmain.config" (list $root .) | nindent 4 }}
+  {{- end }}
+  {{- end }}
   {{- end }}
 {{- if or (not $wanted) (and $generated (eq $wanted $name)) }}
 ---

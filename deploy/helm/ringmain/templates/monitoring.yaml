@@ -1,6 +1,6 @@
 {{- $values := .Values.monitoring -}}
 {{- $metadata := include "ringmain.metadata" (list . "" "monitoring") | fromYaml -}}
-{{- $_ := merge $metadata.labels $values.labels -}}
+{{- $_ := set $metadata "labels" (merge (include "ringmain.labels" (list . "monitoring") | fromYaml) $values.labels $metadata.labels) -}}
 {{- if $values.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1

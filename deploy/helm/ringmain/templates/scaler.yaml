@@ -11,7 +11,6 @@
 {{- $_ := set $annotations "ringmain/servers" (include (print .Template.BasePath "/servers-durable.yaml") . | sha256sum) -}}
 {{- $sizes = include "ringmain.volume" . | fromJson -}}
 {{- end -}}
-{{- $enlarges := ne (toString $sizes.size) (toString $sizes.initial) -}}
 # Adds servers at once, and removes them when all members report that their keys have left. Unlike a hook, it also works after Helm
 # has been interrupted. Its Pod is ready when the pool has servers.count servers, so `helm upgrade --wait` waits for the move.
 apiVersion: apps/v1
@@ -48,7 +47,7 @@ spec:
           env:
             - {name: RINGMAIN_SECRET, value: {{ include "ringmain.secret" . | quote }}}
             - {name: RINGMAIN_RECORD_SECRET, value: {{ $name }}-scaler}
-            {{- if $enlarges }}
+            {{- if $sizes.size }}
             - {name: RINGMAIN_VOLUME_SIZE, value: {{ quote $sizes.size }}}
             {{- end }}
           ports:
@@ -87,7 +86,7 @@ rules:
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
-  {{- if $enlarges }}
+  {{- if $sizes.size }}
   {{- $claims := list }}
   {{- range $pods }}
   {{- $claims = append $claims (print "data-" .) }}

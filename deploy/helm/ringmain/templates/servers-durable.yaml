@@ -14,7 +14,7 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "ringmain.metadata" (list $ (print "-redis-" $copy) "server" (dict "ringmain/volume-size" $sizes.size)) | nindent 2 }}
+  {{- include "ringmain.metadata" (list $ (print "-redis-" $copy) "server") | nindent 2 }}
 spec:
   # No replicas: only the scaler sets them. Otherwise, an upgrade or a rollback would stop servers that still have keys.
   serviceName: {{ $name }}-redis

@@ -20,7 +20,10 @@ kind: Service
 metadata:
   {{- toYaml $metadata | nindent 2 }}
 spec:
+  {{- /* Without a value, a type that was set by hand stays. */}}
+  {{- if ne $type "ClusterIP" }}
   type: {{ $type }}
+  {{- end }}
   {{- range $key := list "externalTrafficPolicy" "loadBalancerClass" "loadBalancerSourceRanges" }}
   {{- with get $values $key }}
   {{ $key }}: {{ toJson . }}
