@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,6 +37,7 @@ func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
 		r.replace(r.primaries()[0].Name)
 		r.settle(6)
 	})
+	formerPassword := r.secret("redis-password")
 	r.step("change both passwords", none, func() { client = r.rotate(client) })
 	r.step("delete all Pods without a grace period", failures, func() {
 		r.replace("-l", "app.kubernetes.io/instance="+r.name, "--grace-period", "1")
@@ -46,8 +48,9 @@ func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
 	r.step("the servers forget their former password", none, func() {
 		r.until("the scaler has ended the overlap", func() error {
 			for _, p := range r.pods("server") {
-				if hashes := strings.Count(r.send(p.Name, "ACL", "LIST"), "#") - strings.Count(r.send(p.Name, "ACL", "LIST"), "+psync"); hashes != 1 {
-					return fmt.Errorf("%s has %d passwords", p.Name, hashes)
+				reply, _ := r.sendAs(formerPassword, p.Name, "PING")
+				if err := errors.Join(expect(reply, "NOAUTH"), expect(r.send(p.Name, "PING"), "PONG")); err != nil {
+					return fmt.Errorf("%s: %w", p.Name, err)
 				}
 			}
 			return nil

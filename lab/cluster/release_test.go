@@ -61,7 +61,7 @@ func (r *release) secret(key string) string {
 	r.Helper()
 	var s corev1.Secret
 	r.get(&s, "secret", r.name)
-	return string(s.Data[key])
+	return strings.TrimSuffix(string(s.Data[key]), "\n")
 }
 
 func (r *release) selector(component string) string {
