@@ -95,19 +95,19 @@ func (r *release) evict(names ...string) {
 	r.Helper()
 	former := slices.DeleteFunc(r.pods("server"), func(p corev1.Pod) bool { return !slices.Contains(names, p.Name) })
 	r.until("the Pods are evicted", func() (left error) {
-		for _, p := range former {
-			eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": p.Name},
-				"deleteOptions": object{"preconditions": object{"uid": p.UID}}}
-			path := "/api/v1/namespaces/" + r.namespace.name + "/pods/" + p.Name + "/eviction"
-			_, _ = r.try(r.encode(eviction), "kubectl", "create", "--raw", path, "-f", "-") // the budget refuses most
-		}
 		stopping := 0
 		for _, p := range r.pods("server") {
 			if p.DeletionTimestamp != nil {
 				stopping++
 			}
-			if slices.ContainsFunc(former, func(f corev1.Pod) bool { return f.UID == p.UID }) {
-				left = errors.New(p.Name + " is still there")
+			if !slices.ContainsFunc(former, func(f corev1.Pod) bool { return f.UID == p.UID }) {
+				continue
+			}
+			left = errors.New(p.Name + " is still there")
+			if p.DeletionTimestamp == nil { // a request that reaches its successor would use up the budget
+				eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": p.Name}}
+				path := "/api/v1/namespaces/" + r.namespace.name + "/pods/" + p.Name + "/eviction"
+				_, _ = r.try(r.encode(eviction), "kubectl", "create", "--raw", path, "-f", "-") // the budget refuses most
 			}
 		}
 		if stopping > 1 {
