@@ -126,7 +126,7 @@ const (
 // chartPages replaces sections of the runbooks by those of the chart's page.
 var chartPages = map[string]string{
 	"Backups have stopped": advice.ChartBackups, "Restore a backup": advice.ChartBackups,
-	"Clients use an old password or no TLS": advice.ChartPasswords,
+	"Clients use an old password or no TLS": advice.ChartPasswords + " or " + advice.ChartTLS,
 }
 
 // shellRunbooks has the other sections with commands for machines. podsRunbook translates these.
@@ -177,7 +177,7 @@ func (c chartServers) comeback(s api.ServerState) string {
 
 func (c chartServers) startReplica(_ api.ServerState, address string) string {
 	pod := c.pod(address)
-	return "Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. If it stays out, see " + inspect(c.site, pod) +
+	return "Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. A new Pod first waits for DNS, by default for 35 s. If it stays out, see " + inspect(c.site, pod) +
 		". If its volume is lost, " + renewVolumes(c.site, pod) + " gives it an empty one."
 }
 

@@ -261,7 +261,7 @@ func TestChartsAdviceNamesPodsAndValues(t *testing.T) {
 		action, runbook string
 	}{
 		"dead replica": {"ringmain-1", "durable", replicaOut(state.Condition{Code: state.NoAnswer}), replica + "does not answer. " +
-			"Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. If it stays out, see " +
+			"Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. A new Pod first waits for DNS, by default for 35 s. If it stays out, see " +
 			kubectl + "describe pod ringmain-redis-b-0` and " + kubectl + "logs ringmain-redis-b-0`. If its volume is lost, " +
 			kubectl + "delete pvc/data-ringmain-redis-b-0 pod/ringmain-redis-b-0` gives it an empty one. " +
 			`See "A node has one copy" in docs/runbooks.md. For its commands, see "In the Pods of the chart" in docs/runbooks.md.`,

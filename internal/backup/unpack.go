@@ -41,7 +41,7 @@ func (w *workspace) unpack(ctx context.Context, path string, stream io.Reader) e
 		err = w.store(ctx, path, contents)
 	default:
 		if _, err := contents.Read(make([]byte, 1)); err == io.EOF {
-			return errors.New("is empty: check the program that has written it")
+			return errors.New("is empty: check the program that has written it. docker exec and kubectl exec only pass input on with -i")
 		}
 		return errUnknownKind
 	}

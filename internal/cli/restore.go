@@ -18,6 +18,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 )
 
@@ -143,8 +144,8 @@ func (r *restore) prepare(ctx context.Context) (err error) {
 	}
 	programs, err := localserver.Find(ctx, r.program)
 	if site := r.flags.source.Site(); err != nil && site.InChart() {
-		return fmt.Errorf("this container has no server program to read the files: upgrade with backup.enabled=true, and run %s",
-			site.Kubectl("exec -i deployment/"+site.Name()+"-backup -- /ringmain restore - < FILE"))
+		return fmt.Errorf("this container has no server program to read the files: use the Pod that the chart has with backup.enabled=true, as in %s. See %s",
+			site.Kubectl("exec -i deployment/"+site.Name()+"-backup -- /ringmain restore - < FILE"), advice.ChartBackups)
 	}
 	if err != nil {
 		return fmt.Errorf("%w.\nTo read the files, this machine %s", err, localserver.HowToInstall)

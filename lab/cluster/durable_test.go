@@ -163,7 +163,8 @@ func (r *release) backUp() backups {
 // restore brings both backups into a second, smaller release, which gets the volume of the first. reader has a Pod from which to read.
 func (b backups) restore(reader *writer) {
 	reader.Helper()
-	r := reader.install("ringmain-second", false, "setup=durable,servers.count=1,backup.enabled=true,backup.volume.existingClaim="+b.claim)
+	r := reader.install("ringmain-second", false,
+		"setup=durable,servers.count=1,auth.allowCommands={flushall},backup.enabled=true,backup.volume.existingClaim="+b.claim)
 	inPod := []string{"exec", "-i", "deployment/" + r.name + "-backup", "--"}
 	missing := func() (lost, all int) {
 		for name, keys := range b.keys {
@@ -182,8 +183,7 @@ func (b backups) restore(reader *writer) {
 		if r.Logf("restore %s: %d of %d keys are missing", source.argument, lost, all); lost > 0 {
 			r.Fail()
 		}
-		r.kubectl(append(inPod, "sh", "-c", `export REDISCLI_AUTH="$1"; redis-cli -h "$0" -p 6380 --scan | xargs -n 5000 redis-cli -e -h "$0" -p 6380 DEL`,
-			r.name, r.secret("password"))...)
+		r.kubectl(append(inPod, "env", "REDISCLI_AUTH="+r.secret("password"), "redis-cli", "-e", "-h", r.name, "-p", "6380", "FLUSHALL")...)
 	}
 	r.upgrade("backup.podLabels.changed=yes")
 	r.helm("rollback", r.name, "1")

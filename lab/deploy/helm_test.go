@@ -45,7 +45,7 @@ var variants = map[string]string{
 	"durable": `{setup: durable, servers: {count: 1}}`,
 	"durable-zones": `{setup: durable, servers: {zones: [eu-1a, eu-1b], nodeSelector: {disk: ssd}, volume: {storageClass: fast}},
   followers: {replicas: 3}, imagePullSecrets: [{name: registry}], auth: {tokenSecret: own}}`,
-	"durable-backup": `{setup: durable, backup: {enabled: true}, auth: {tokenSecret: own}, tls: {existingSecret: tls, authClients: true}}`,
+	"durable-backup": `{setup: durable, backup: {enabled: true}, auth: {tokenSecret: own, allowCommands: [flushall, config get]}, tls: {existingSecret: tls, authClients: true}}`,
 	"durable-openshift": `{setup: durable, openShift: true, followers: {perNode: true}, pool: {reads: primary, on_node_down: fail},
   servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
 }

@@ -88,7 +88,7 @@ func checkExtras(t *testing.T, what string, pod *corev1.PodTemplateSpec, note st
 	if component == "scaler" || component == "backup-job" {
 		return
 	}
-	isExtra := func(c corev1.Container) bool { return c.Name == "extra" }
+	isExtra := func(c corev1.Container) bool { return c.Name == "extra" && *c.SecurityContext.RunAsUser > 0 }
 	main := pod.Spec.Containers[0]
 	if isExtra(main) || !slices.ContainsFunc(pod.Spec.Containers, isExtra) || !slices.ContainsFunc(pod.Spec.InitContainers, isExtra) ||
 		!slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == "extra" }) ||

@@ -24,6 +24,8 @@ auth:
   existingSecret: ""
   # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
   tokenSecret: ""
+  # Commands that clients may use besides those that read and write keys, such as [flushall, keys, config get]. No Pod restarts.
+  allowCommands: []
 
 # TLS for the clients of the Service.
 tls:
@@ -49,7 +51,8 @@ commonAnnotations: {}
 
 # For all Pods. The sections servers, members, followers, scaler and backup take the same four values, which go first. Except for scaler,
 # they also take extraContainers, extraInitContainers and extraVolumes, and extraVolumeMounts and extraEnv for their main container.
-# A change replaces the Pods, which empties a cache.
+# A container without a securityContext runs as the user of its Pod, without privileges. A change replaces the Pods,
+# which empties a cache.
 podLabels: {}
 podAnnotations: {}
 affinity: {}
@@ -64,7 +67,7 @@ servers:
   # Or valkey-server, with an image such as docker.io/valkey/valkey:8.1-alpine.
   program: redis-server
   imagePullSecrets: []
-  # The memory in resources and the size of the volume follow it.
+  # In mb or gb, as Redis writes it. The memory in resources and the size of the volume follow it.
   maxmemory: 256mb
   # More arguments of redis-server, such as [--maxmemory-policy, allkeys-lfu].
   args: []
@@ -144,7 +147,7 @@ backup:
   keep: 7
   # More arguments of the scheduled `ringmain backup`, such as [--warn-after, 8d] for a weekly one.
   args: []
-  # It stays after `helm uninstall`.
+  # It stays after `helm uninstall`, and never shrinks.
   volume:
     size: 10Gi
     storageClass: ""

@@ -1,9 +1,11 @@
 package scaler
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"sync"
 	"time"
@@ -81,8 +83,12 @@ func (r *report) read(ctx context.Context, pool string) error {
 		return fmt.Errorf("does not answer (%w): check its Pod", errors.Unwrap(err))
 	}
 	defer func() { _ = response.Body.Close() }()
+	text, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxMetrics))
+	if err != nil {
+		return fmt.Errorf("does not finish its answer (%w): check its Pod", err)
+	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(http.MaxBytesReader(nil, response.Body, maxMetrics))
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil || response.StatusCode != http.StatusOK {
 		return fmt.Errorf("has no valid metrics (status %d): check its admin.probe_address", response.StatusCode)
 	}

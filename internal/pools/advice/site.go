@@ -30,6 +30,7 @@ func SiteVariables() []string {
 const (
 	ChartBackups   = "docs/kubernetes.md#back-up-and-restore"
 	ChartPasswords = "docs/kubernetes.md#change-passwords"
+	ChartTLS       = "docs/kubernetes.md#give-clients-tls"
 	ChartSizes     = "docs/kubernetes.md#size-the-servers"
 )
 

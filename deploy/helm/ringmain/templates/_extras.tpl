@@ -34,3 +34,15 @@ annotations:
 {{- define "ringmain.extra" -}}
 {{- with first . }}{{ toYaml . | nindent (last $) }}{{ end -}}
 {{- end -}}
+
+{{/*
+The same for containers: (list $ ITEMS USER). One without a securityContext gets the Pod's user, because most images have root, which
+these Pods refuse.
+*/}}
+{{- define "ringmain.extraContainers" -}}
+{{- $restricted := include "ringmain.restricted" (list (first .) (last .)) | fromYaml -}}
+{{- $_ := unset $restricted.securityContext "readOnlyRootFilesystem" -}}
+{{- range index . 1 -}}
+{{- list (ternary . (merge dict . $restricted) (hasKey . "securityContext")) | toYaml | nindent 8 -}}
+{{- end -}}
+{{- end -}}

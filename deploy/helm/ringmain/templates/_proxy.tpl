@@ -56,7 +56,7 @@ listeners:
     {{- end }}
     {{- end }}
 users:
-  - {name: default, password_file: /run/secrets/ringmain/password, previous_password_file: "${PREVIOUS_PASSWORD_FILE:-}", access: write}
+  - {name: default, password_file: /run/secrets/ringmain/password, previous_password_file: "${PREVIOUS_PASSWORD_FILE:-}", access: write{{ with .Values.auth.allowCommands }}, allow_commands: {{ toJson . }}{{ end }}}
 {{- end }}
 {{- if include "ringmain.durable" . }}
 zone: "${ZONE:-}"

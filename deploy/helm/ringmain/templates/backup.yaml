@@ -58,7 +58,7 @@ spec:
           resources: {{ dict "requests" $requests "limits" (dict "cpu" "1" "memory" "256Mi") | toJson }}
           volumeMounts:
             - {name: program, mountPath: /program}
-        {{- include "ringmain.extra" (list $values.extraInitContainers 8) }}
+        {{- include "ringmain.extraContainers" (list . $values.extraInitContainers 65532) }}
       containers:
         - name: backup
           image: {{ quote .Values.servers.image }}
@@ -72,7 +72,7 @@ spec:
             - {name: program, mountPath: /ringmain, subPath: ringmain, readOnly: true}
             - {name: tmp, mountPath: /tmp}
             {{- include "ringmain.extra" (list $values.extraVolumeMounts 12) }}
-        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
+        {{- include "ringmain.extraContainers" (list . $values.extraContainers 65532) }}
       volumes:
         - {name: backups, persistentVolumeClaim: {claimName: {{ quote $claim }}}}
         {{- include "ringmain.volumes" (list . "backup") | nindent 8 }}

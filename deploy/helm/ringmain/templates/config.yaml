@@ -46,6 +46,9 @@
 {{- if and $annotations (ne $setup $installedSetup) -}}
 {{- fail (printf "an upgrade cannot change setup from %s to %s, because the servers and their keys would be deleted. Keep setup: %s, or install a second release" $installedSetup $setup $installedSetup) -}}
 {{- end -}}
+{{- if and (not $durable) (lt (int .Values.servers.count) 3) -}}
+{{- fail "a cache needs three servers: raise servers.count, or set setup: durable" -}}
+{{- end -}}
 {{- if $durable -}}
 {{- $volume := .Values.servers.volume | default dict -}}
 {{- $fixed = printf "%s, servers.volume.size %q" $fixed (include "ringmain.volume" . | fromJson).initial -}}
@@ -55,7 +58,11 @@
 {{- end -}}
 {{- $installed := dig "ringmain/fixed" $fixed $annotations -}}
 {{- if ne $fixed $installed -}}
-{{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" (regexReplaceAll `size "\w+"` $installed "size set")) -}}
+{{- $changed := list -}}
+{{- range splitList ", " $installed -}}
+{{- if not (has . (splitList ", " $fixed)) }}{{ $changed = append $changed (regexReplaceAll `size "\w+"` . "size set") }}{{ end -}}
+{{- end -}}
+{{- fail (printf "an upgrade cannot change these values: %s. Keep them, or install a second release" (join ", " $changed)) -}}
 {{- end -}}
 {{- /* An upgrade must not lose the passwords in use. The generated Secret stays in the release if existingSecret names it. */ -}}
 {{- $wanted := .Values.auth.existingSecret -}}

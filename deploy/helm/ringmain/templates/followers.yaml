@@ -42,11 +42,12 @@ spec:
       {{- end }}
       terminationGracePeriodSeconds: 40
       {{- with $values.extraInitContainers }}
-      initContainers: {{ toJson . }}
+      initContainers:
+        {{- include "ringmain.extraContainers" (list $ . 65532) }}
       {{- end }}
       containers:
         {{- include "ringmain.container" $follower | nindent 8 }}
-        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
+        {{- include "ringmain.extraContainers" (list $ $values.extraContainers 65532) }}
       volumes:
         {{- include "ringmain.volumes" $follower | nindent 8 }}
         {{- include "ringmain.extra" (list $values.extraVolumes 8) }}

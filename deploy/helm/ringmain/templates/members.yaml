@@ -23,12 +23,13 @@ spec:
       # More than drain.delay and drain.timeout.
       terminationGracePeriodSeconds: 75
       {{- with .Values.members.extraInitContainers }}
-      initContainers: {{ toJson . }}
+      initContainers:
+        {{- include "ringmain.extraContainers" (list $ . 65532) }}
       {{- end }}
       containers:
         {{- include "ringmain.container" $member | nindent 8 }}
             - {name: data, mountPath: /data}
-        {{- include "ringmain.extra" (list .Values.members.extraContainers 8) }}
+        {{- include "ringmain.extraContainers" (list . .Values.members.extraContainers 65532) }}
       volumes:
         {{- include "ringmain.volumes" $member | nindent 8 }}
         {{- include "ringmain.extra" (list .Values.members.extraVolumes 8) }}

@@ -54,7 +54,7 @@ spec:
       terminationGracePeriodSeconds: 3600
       initContainers:
         {{- include "ringmain.awaitDNS" $ | nindent 8 }}
-        {{- include "ringmain.extra" (list $values.extraInitContainers 8) }}
+        {{- include "ringmain.extraContainers" (list $ $values.extraInitContainers 999) }}
       containers:
         - name: redis
           {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
@@ -97,7 +97,7 @@ spec:
           volumeMounts:
             - {name: hold, mountPath: /run/ringmain}
             - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
-        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
+        {{- include "ringmain.extraContainers" (list $ $values.extraContainers 999) }}
       volumes:
         - {name: hold, emptyDir: {}}
         {{- include "ringmain.passwordVolume" $ | nindent 8 }}

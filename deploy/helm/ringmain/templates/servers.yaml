@@ -34,7 +34,7 @@ spec:
         {{- if not $isEarlier }}
         {{- include "ringmain.awaitDNS" . | nindent 8 }}
         {{- end }}
-        {{- include "ringmain.extra" (list $values.extraInitContainers 8) }}
+        {{- include "ringmain.extraContainers" (list . $values.extraInitContainers 999) }}
       {{- end }}
       containers:
         - name: redis
@@ -54,7 +54,7 @@ spec:
             {{- end }}
             {{- include "ringmain.extra" (list $values.extraVolumeMounts 12) }}
           {{- end }}
-        {{- include "ringmain.extra" (list $values.extraContainers 8) }}
+        {{- include "ringmain.extraContainers" (list . $values.extraContainers 999) }}
       {{- if or (not $isEarlier) $values.extraVolumes }}
       volumes:
         {{- if not $isEarlier }}
