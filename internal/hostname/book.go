@@ -38,7 +38,7 @@ type Book struct {
 	// Resolve asks the resolver. It must return when ctx ends.
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 
-	// confirm spares a look-up for which no connection waits, if it returns true. It may be nil. See serviceNames.confirm.
+	// confirm spares the call of Resolve if it returns true. It may be nil. See serviceNames.confirm.
 	confirm func(ctx context.Context, host string, known []netip.Addr) bool
 
 	mu    sync.Mutex
@@ -91,7 +91,7 @@ func (b *Book) LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	b.mu.Lock()
 	n := b.nameOf(host)
 	if n.latest == n.applied || time.Since(n.latest.began) >= overtakeAfter {
-		b.begin(host, n, b.Resolve)
+		b.begin(host, n)
 	}
 	l, wait := n.latest, lookUpTimeout
 	if len(n.ips) > 0 {
@@ -160,15 +160,16 @@ func (b *Book) nameOf(host string) *name {
 }
 
 // begin starts a look-up. b.mu must be locked.
-func (b *Book) begin(host string, n *name, resolve func(context.Context, string) ([]netip.Addr, error)) {
+func (b *Book) begin(host string, n *name) {
 	l := &lookUp{began: time.Now(), done: make(chan struct{})}
 	n.slow = n.isSlow()
 	n.latest = l
+	known := n.ips
 	go func() {
 		defer close(l.done)
 		ctx, cancel := context.WithTimeout(context.Background(), lookUpTimeout)
 		defer cancel()
-		ips, err := resolve(ctx, host)
+		ips, err := b.ask(ctx, host, known)
 		if err == nil && len(ips) == 0 {
 			err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 		}
@@ -177,6 +178,14 @@ func (b *Book) begin(host string, n *name, resolve func(context.Context, string)
 		l.err = err
 		n.apply(l, ips)
 	}()
+}
+
+// ask returns the present addresses of a name that has had the known ones.
+func (b *Book) ask(ctx context.Context, host string, known []netip.Addr) ([]netip.Addr, error) {
+	if b.confirm != nil && b.confirm(ctx, host, known) {
+		return known, nil
+	}
+	return b.Resolve(ctx, host)
 }
 
 // apply stores the result of a look-up, unless a later one has overtaken it. A late answer still counts after a later failure.
@@ -215,16 +224,9 @@ func (n *name) setAddresses(ips []netip.Addr) {
 
 // refresh starts a look-up if one is due. b.mu must be locked.
 func (b *Book) refresh(host string, n *name) {
-	if n.latest != nil && time.Since(n.latest.began) < refreshInterval {
-		return
+	if n.latest == nil || time.Since(n.latest.began) >= refreshInterval {
+		b.begin(host, n)
 	}
-	known := n.ips
-	b.begin(host, n, func(ctx context.Context, host string) ([]netip.Addr, error) {
-		if b.confirm != nil && b.confirm(ctx, host, known) {
-			return known, nil
-		}
-		return b.Resolve(ctx, host)
-	})
 }
 
 // split splits host:port. isName is false for an IP address, and for anything that is no TCP address.
