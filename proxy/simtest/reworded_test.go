@@ -33,8 +33,9 @@ var originalWords map[string]string
 
 var (
 	// word also matches a verb of package fmt, whose letter must stay.
-	word     = regexp.MustCompile(`%[^a-zA-Z%]*[a-zA-Z%]|[a-z]{3,}`)
-	sentence = regexp.MustCompile(`[a-z]{2,} [a-z]{2,}`)
+	word = regexp.MustCompile(`%[^a-zA-Z%]*[a-zA-Z%]|[a-z]{3,}`)
+	// sentence also matches the beginning of a command that is put together.
+	sentence = regexp.MustCompile(`[a-z]{2,} [a-z]{2,}|^"ringmain "$`)
 )
 
 // plain returns a message in its original words. Simulated operators read messages like people, so they must use it.
