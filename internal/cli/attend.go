@@ -20,8 +20,14 @@ var attendCommand = Command{
 	Details: `The Helm chart runs this command in the Pod of each server of a durable pool, which must have
 hand_over: true. It creates the file of --hold. When it gets SIGTERM, it announces the server's
 stop, waits until the server is neither the primary nor a replica in use, and deletes the file.
-The server must keep running while the file exists.` + poolDetails,
+The server must keep running while the file exists.
+
+With RINGMAIN_HAS_VOLUME=true, which says that the server's data outlasts its Pod, it also deletes
+the file once no member has had a Pod for two minutes.` + poolDetails,
 }
+
+// hasVolumeVariable is no flag for the same reason as volumeVariable.
+const hasVolumeVariable = "RINGMAIN_HAS_VOLUME"
 
 // runAttend runs `ringmain attend`.
 func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -60,7 +66,7 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	client := health.NewClient(health.Target{Network: "tcp", Address: *server, Timeout: probeTimeout, Password: password})
 	defer func() { _ = client.Close() }()
 	a := &scaler.Attendant{
-		Address: *address, Server: client, Members: members,
+		Address: *address, Server: client, Members: members, HasVolume: os.Getenv(hasVolumeVariable) == "true",
 		Lookup: net.DefaultResolver.LookupHost, Log: slog.New(slog.NewTextHandler(stderr, nil)),
 	}
 	if len(rest) > 0 {

@@ -36,6 +36,8 @@ type Attendant struct {
 	Server        *redis.Client
 	// Members has the admin.probe_address of every member.
 	Members []string
+	// HasVolume is set if the server's data outlasts its Pod.
+	HasVolume bool
 	// Lookup resolves a host name, like net.Resolver.LookupHost.
 	Lookup func(ctx context.Context, host string) ([]string, error)
 	Log    *slog.Logger
@@ -133,8 +135,9 @@ func (a *Attendant) Leave(ctx context.Context) error {
 func (a *Attendant) mayStop(ctx context.Context) error {
 	err := a.Server.ConfigSet(ctx, state.StopSetting, state.StopValue).Err()
 	// helm uninstall deletes the server's Service, and the deletion of a namespace begins with all Pods. Nobody can then take its role.
+	// Members without Pods may return, though, so that only counts for a server whose data stays.
 	if errors.Is(err, syscall.ECONNREFUSED) || a.deniedFor(ctx, &a.nameless, a.Address) > namelessTime ||
-		a.deniedFor(ctx, &a.memberless, a.Members...) > memberlessTime {
+		a.HasVolume && a.deniedFor(ctx, &a.memberless, a.Members...) > memberlessTime {
 		return nil
 	}
 	if err == nil && a.isEmpty(ctx) {

@@ -90,6 +90,9 @@ func TestServerStopsWithoutTheMembersIfNobodyCanNeedIt(t *testing.T) {
 			}
 			return found(ctx, host)
 		}
+		a.HasVolume = false
+		expectReason(t, "its data would end with it", a.mayStop(t.Context()), "no member")
+		a.HasVolume = true
 		expectReason(t, "no Pod has the name "+denied, a.mayStop(t.Context()), want)
 	}
 	a.Lookup = found

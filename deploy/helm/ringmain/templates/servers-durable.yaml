@@ -90,6 +90,7 @@ spec:
             - --probe-address=:9381
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: RINGMAIN_HAS_VOLUME, value: {{ not (empty $volume.size) | quote }}}
           ports:
             - {name: attendant, containerPort: 9381}
           readinessProbe: {httpGet: {path: /readyz, port: attendant}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 1}
