@@ -43,6 +43,8 @@ type rotation struct {
 	result status
 	record record    // as stored; empty until it has been read
 	next   time.Time // when to visit the servers again
+	// unreadable is when the Secret last could not be read. The kubelets may have failed too, so the overlap begins anew.
+	unreadable time.Time
 }
 
 func (r *rotation) run(ctx context.Context) {
@@ -62,6 +64,7 @@ func (r *rotation) step(ctx context.Context, now time.Time) error {
 	defer cancel()
 	wanted, err := r.password(ctx)
 	if err != nil {
+		r.unreadable = now
 		return err
 	}
 	if r.record.Current == "" {
@@ -85,7 +88,7 @@ func (r *rotation) step(ctx context.Context, now time.Time) error {
 		return r.result.Ready()
 	}
 	r.next = now.Add(repeatAfter)
-	isOver := now.Sub(r.record.Changed) >= overlap
+	isOver := now.Sub(r.record.Changed) >= overlap && now.Sub(r.unreadable) >= overlap
 	if err := r.visitServers(ctx, isOver); err != nil || !isOver {
 		return err
 	}

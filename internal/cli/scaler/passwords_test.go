@@ -116,3 +116,23 @@ func TestServersAcceptBothPasswordsForAWhile(t *testing.T) {
 		t.Errorf("the record still has a former password: %s", stored)
 	}
 }
+
+func TestTimeWithoutTheSecretDoesNotCountAsOverlap(t *testing.T) {
+	w, now := newPasswordWorld(t, servePods(nil, nil)), time.Now()
+	r := &rotation{Scaler: w.Scaler}
+	step := func(after time.Duration, want string) {
+		t.Helper()
+		now = now.Add(after)
+		expectReason(t, "the step", r.step(t.Context(), now), want)
+	}
+	step(0, "<nil>")
+	w.setPassword("second")
+	step(time.Second, "<nil>")
+	w.secrets.Delete(w.Secret)
+	step(time.Hour, "put it back")
+	w.setPassword("second")
+	step(overlap-time.Second, "<nil>")
+	w.accept(t, "first,second")
+	step(repeatAfter, "<nil>")
+	w.accept(t, "second")
+}
