@@ -37,20 +37,28 @@ func runStopHook(t *testing.T, s *redistest.Server, password string) {
 	}
 }
 
-// After the chart's hook, the server is as silent as a deleted Pod, and then restarts from an old dump.
 func TestAnnouncedStopOfACachesServerFailsNoCommand(t *testing.T) {
-	tier.Needs(t, tier.Turn)
 	tier.Long(t)
+	stopCachesServerUnderLoad(t, newRaftMembers(t, 3).inFleet)
+}
+
+func TestAnnouncedStopOfACachesServerFailsNoCommandWithEtcd(t *testing.T) {
+	tier.Variant(t, "another store")
+	stopCachesServerUnderLoad(t, inFleet(redistest.StartEtcd(t)))
+}
+
+// After the chart's hook, the server is as silent as a deleted Pod, and then restarts from an old dump.
+func stopCachesServerUnderLoad(t *testing.T, member option) {
+	tier.Needs(t, tier.Turn)
 	const password = "secret"
 	list := startRedis(t, 3, "requirepass", password)
 	pool := func(c *config.Config) {
 		p := mainPool(c)
 		p.OnNodeDown, p.HandOver, p.Auth.Password = "reroute", true, config.NewSecret(password)
 	}
-	etcd := redistest.StartEtcd(t)
 	var addresses []string
 	for range 3 {
-		addresses = append(addresses, start(t, servers(list...), pool, inFleet(etcd)).Addr())
+		addresses = append(addresses, start(t, servers(list...), pool, member).Addr())
 	}
 	follower := start(t, servers(list...), pool, inFleet(nil), withAdminToken)
 	addresses = append(addresses, follower.Addr())
