@@ -71,7 +71,6 @@ if wants all; then
   need_file /usr/include/hiredis/hiredis.h libhiredis-dev
   need chromium-headless-shell chromium-headless-shell
   need promtool prometheus
-  need runc runc
 fi
 
 # npm_ci FOLDER installs the packages in the lock file, unless that was done before.
