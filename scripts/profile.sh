@@ -9,7 +9,7 @@ trap 'rm -rf "$tmp"' EXIT
 mkdir "$tmp/profiles"
 CGO_ENABLED=0 $go build -pgo=off -trimpath -buildvcs=false -tags profile -o "$tmp/ringmain" .
 RINGMAIN_PROFILE=$tmp/profiles $go run -C lab ./bench -ab -pairs 9 -slice 1s -out "$tmp" "$tmp/ringmain" "$tmp/ringmain" >/dev/null
-$go test ./proxy -run '^$' -bench SessionInCluster -benchtime 20s -cpuprofile "$tmp/profiles/cluster" -o "$tmp/proxy.test" >/dev/null
+CGO_ENABLED=0 $go test -trimpath ./proxy -run '^$' -bench SessionInCluster -benchtime 20s -cpuprofile "$tmp/profiles/cluster" -o "$tmp/proxy.test" >/dev/null
 find "$tmp/profiles" -empty -delete # of processes that ended early
 $go tool pprof -proto -output default.pgo "$tmp"/profiles/* >/dev/null
 ls -l default.pgo
