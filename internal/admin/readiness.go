@@ -14,7 +14,7 @@ const (
 	// standbyAfter is how long a member that has served must be outdone before it stops being ready. In a failover, members stop and
 	// resume at different moments, and the Service learns of each only with its next probe.
 	standbyAfter = 5 * time.Second
-	// peerTimeout limits the question to the other members. The probe needs a longer timeout.
+	// peerTimeout limits a question to the other members. The probe's timeout must allow for two.
 	peerTimeout = time.Second
 	// peerInterval is how long their answer holds, so that a flood of probes does not reach them.
 	peerInterval = time.Second
@@ -43,16 +43,24 @@ func (s *standby) applies(serves bool, anotherServes func() bool) bool {
 	case serves:
 		s.asked, s.outdone = time.Time{}, time.Time{}
 	case time.Since(s.asked) >= peerInterval:
-		if !anotherServes() {
+		isOutdone := anotherServes()
+		if !isOutdone && s.isOut() { // one lost answer must not bring it clients, nor let an update stop a member that serves
+			isOutdone = anotherServes()
+		}
+		if !isOutdone {
 			s.outdone = time.Time{}
 		} else if s.outdone.IsZero() {
 			s.outdone = time.Now()
 		}
 		s.asked = time.Now()
 	}
-	applies := !s.outdone.IsZero() && (!s.wasReady || time.Since(s.outdone) >= standbyAfter)
-	s.wasReady = s.wasReady || !applies
-	return applies
+	s.wasReady = s.wasReady || s.outdone.IsZero()
+	return s.isOut()
+}
+
+// isOut reports whether the member has yet to become ready, or has been outdone for long enough. The caller holds mu.
+func (s *standby) isOut() bool {
+	return !s.wasReady || !s.outdone.IsZero() && time.Since(s.outdone) >= standbyAfter
 }
 
 // whyStandBy returns why this member, which accepts clients, should leave them to the others, or "".

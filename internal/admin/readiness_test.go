@@ -36,6 +36,19 @@ func TestMemberStandsByOnlyWhileAnotherServesInItsPlace(t *testing.T) {
 	}
 }
 
+func TestOneLostAnswerDoesNotEndAStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s standby
+		asked := 0
+		for probe := range 3 {
+			if !s.applies(false, func() bool { asked++; return asked%2 == 0 }) {
+				t.Errorf("probe %d finds the member ready", probe)
+			}
+			pass(2 * time.Second)
+		}
+	})
+}
+
 func TestFloodOfProbesDoesNotReachTheOtherMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s standby
