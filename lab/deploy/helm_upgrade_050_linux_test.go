@@ -91,8 +91,19 @@ func (a *apiServer) testVolumes(t *testing.T) {
 		"metadata": object{"name": "data-" + release + "-redis-a-0"},
 		"spec":     object{"accessModes": []string{"ReadWriteOnce"}, "resources": object{"requests": object{"storage": "16Gi"}}},
 	}, nil)
+	if again := upgrade("16Gi", "", "--reuse-values", "--set", "servers.volume.size=2Gi"); again != "" {
+		t.Errorf("with the values of 0.5.0 and enlarged claims, the notes advise %s", again)
+	}
 	upgrade("16Gi", values, "--reset-values")
 	upgrade("24Gi", "", "--reuse-values", "--set", "servers.maxmemory=6gb")
+	for pod, memory := range map[string]string{"a-0": "6gb", "b-0": "4gb"} { // a drain has replaced one before the claims have grown
+		server := n.pod(t, release+"-redis-a").Spec
+		server.InitContainers, server.Containers = nil, server.Containers[:1]
+		server.Containers[0].Args, server.Containers[0].VolumeMounts = []string{"--maxmemory", memory}, nil
+		n.do(t, http.MethodPost, n.core+"pods", object{"metadata": object{"name": release + "-redis-" + pod}, "spec": server}, nil)
+	}
+	upgrade("24Gi", "", "--reuse-values")
+	n.do(t, http.MethodDelete, n.core+"pods", nil, nil)
 	upgrade("16Gi", "", "--reuse-values", "--set", "servers.maxmemory=1gb") // the claims have not grown
 	n.helm(t, "", "rollback", release, "1")
 

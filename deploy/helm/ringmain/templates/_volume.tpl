@@ -16,15 +16,10 @@ A release that already runs with too small volumes keeps them until maxmemory ri
 {{- $needed := printf "%dGi" (divf (mulf $memory 4) 0x40000000 | ceil | int64) -}}
 {{- $fixed := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" "ringmain/fixed" "" -}}
 {{- $initial := regexFind `servers\.volume\.size "\w+` $fixed | trimPrefix `servers.volume.size "` | default $volume.initialSize -}}
-{{- /* A Pod keeps its maxmemory until the claims have grown, so it says more than its StatefulSet. */ -}}
-{{- $running := lookup "v1" "Pod" .Release.Namespace (print $name "-redis-a-0") | default (lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-redis-a") | dig "spec" "template" dict) -}}
 {{- $present := include "ringmain.claimSize" (list . (print "data-" $name "-redis-a-0") $initial) -}}
 {{- $presentBytes := include "ringmain.bytes" ($present | default 0) | float64 -}}
-{{- $ranWith := "" -}}
-{{- range dig "spec" "containers" list $running -}}
-{{- if eq .name "redis" }}{{ $ranWith = join " " .args | regexFind `--maxmemory \w+` | trimPrefix "--maxmemory " }}{{ end -}}
-{{- end -}}
-{{- $isRaised := gt $memory (include "ringmain.bytes" ($ranWith | default 0) | float64) -}}
+{{- $ranWith := include "ringmain.runningMemory" . -}}
+{{- $isRaised := gt $memory ($ranWith | default 0 | float64) -}}
 {{- $size := $volume.size -}}
 {{- if eq $size "auto" -}}
 {{- $size = $present | default "2Gi" -}}
@@ -36,13 +31,36 @@ A release that already runs with too small volumes keeps them until maxmemory ri
 {{- if lt $bytes (include "ringmain.bytes" ($initial | default 0) | float64) -}}
 {{- fail (printf "servers.volume.size is %s, but volumes cannot shrink: set it to %s or more, or to auto" $size $initial) -}}
 {{- end -}}
-{{- $runsSo := or (and (not $isRaised) (ge $bytes $presentBytes)) (and $volume.initialSize (not $running)) -}}
+{{- if lt $bytes (minf $presentBytes (mulf $memory 4)) -}}{{/* The claims may have been enlarged by hand. */}}
+{{- $size = $present -}}
+{{- $bytes = $presentBytes -}}
+{{- end -}}
+{{- $runsSo := or (not $isRaised) (and $volume.initialSize (not $ranWith)) -}}
 {{- if and (lt $bytes (mulf $memory 2)) (not $runsSo) -}}
 {{- fail (printf "a volume of %s cannot hold the append-only file for servers.maxmemory %s during its rewrite: set servers.volume.size to %s, or to auto" $size .Values.servers.maxmemory $needed) -}}
 {{- end -}}
 {{- $sizes = dict "initial" ($initial | default $size) "size" $size "needed" (ternary $needed $size (lt $bytes (mulf $memory 4))) -}}
 {{- end -}}
 {{- toJson $sizes -}}
+{{- end -}}
+
+{{/*
+The lower maxmemory of the first node's servers in bytes, or "" if they cannot be seen. Pods keep theirs until the claims have grown, so
+they say more than their StatefulSets. One may have been replaced early, as by a drain.
+*/}}
+{{- define "ringmain.runningMemory" -}}
+{{- $least := "" -}}
+{{- range list "a" "b" -}}
+{{- $set := print (include "ringmain.name" $) "-redis-" . -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (print $set "-0") | default (lookup "apps/v1" "StatefulSet" $.Release.Namespace $set | dig "spec" "template" dict) -}}
+{{- range dig "spec" "containers" list $pod -}}
+{{- if eq .name "redis" -}}
+{{- $bytes := include "ringmain.bytes" (join " " .args | regexFind `--maxmemory \w+` | trimPrefix "--maxmemory " | default 0) -}}
+{{- if or (not $least) (lt (float64 $bytes) (float64 $least)) }}{{ $least = $bytes }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $least -}}
 {{- end -}}
 
 {{/* The size of a claim if it exists and is larger than SIZE, or else SIZE, which may be empty: (list $ NAME SIZE). */}}
