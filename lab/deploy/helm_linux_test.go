@@ -78,7 +78,21 @@ func TestChartOnAnAPIServer(t *testing.T) {
 	t.Run("upgrade of durable servers from 0.4.0", a.testDurableUpgradeFrom040)
 	t.Run("upgrade from 0.5.0", a.testUpgradeFrom050)
 	t.Run("volumes", a.testVolumes)
+	t.Run("clients' certificates need a CA", a.testClientsNeedACA)
 	t.Run("durable servers stay apart, and do not wait for tainted machines", a.testSpread) // last, because it starts a scheduler
+}
+
+func (a *apiServer) testClientsNeedACA(t *testing.T) {
+	n := a.newNamespace(t, "clients-ca")
+	for name, data := range map[string]object{"without": {"tls.crt": "any"}, "with": {"ca.crt": "any"}} {
+		n.do(t, http.MethodPost, n.core+"secrets", object{"metadata": object{"name": name}, "stringData": data}, nil)
+	}
+	n.helm(t, `{tls: {existingSecret: without}}`, "install", release, chart)
+	_, err := helm(t, `{tls: {existingSecret: without, authClients: true}}`, n.in("upgrade", release, chart)...)
+	if err == nil || !strings.Contains(err.Error(), "Secret without has no ca.crt") {
+		t.Errorf("got %v", err)
+	}
+	n.helm(t, `{tls: {existingSecret: with, authClients: true}}`, "upgrade", release, chart)
 }
 
 // testCommandsAndScaler runs the scaler, and the commands in the chart's notes and in the manual.

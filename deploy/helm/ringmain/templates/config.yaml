@@ -36,6 +36,11 @@
 {{- if and (or .optional .authClients) (not .existingSecret) -}}
 {{- fail "tls has no certificate: set tls.existingSecret to a Secret with tls.crt and tls.key" -}}
 {{- end -}}
+{{- /* Running proxies would refuse their new file, and go on admitting clients without a certificate. */ -}}
+{{- $secret := and .authClients (lookup "v1" "Secret" $.Release.Namespace .existingSecret) -}}
+{{- if and $secret (not (dig "data" "ca.crt" "" $secret)) -}}
+{{- fail (printf "tls.authClients: Secret %s has no ca.crt: add the certificate of the CA that signs those of your clients" .existingSecret) -}}
+{{- end -}}
 {{- end -}}
 {{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
