@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	commands "ringmain/internal/command"
 	"ringmain/internal/config"
 )
 
@@ -42,6 +43,27 @@ func TestChartSchemaHasTheSettingsOfTheConfiguration(t *testing.T) {
 		write(t, file, want)
 	} else if read(t, file) != want {
 		t.Errorf("%s is out of date: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartSchema -update", file)
+	}
+}
+
+// The chart checks auth.allowCommands against this list. As part of the schema, all of it would be in the error.
+func TestChartFilesListTheCommandsThatCanBeAllowed(t *testing.T) {
+	var want strings.Builder
+	add := func(c *commands.Command) {
+		if c.Policy != commands.Refused || c.IsContainer() {
+			fmt.Fprintln(&want, strings.ToLower(c.Written()))
+		}
+	}
+	for c := range commands.All() {
+		add(c)
+		for sub := range c.Subcommands() {
+			add(sub)
+		}
+	}
+	if file := filepath.Join(chart, "files", "commands.txt"); *update {
+		write(t, file, want.String())
+	} else if read(t, file) != want.String() {
+		t.Errorf("%s is out of date: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartFiles -update", file)
 	}
 }
 

@@ -306,6 +306,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{setup: durable, servers: {maxmemory: 4gb, volume: {size: 2Gi}}}`:    "set servers.volume.size to 16Gi",
 		`{setup: durable, servers: {volume: {size: 2Gi, initialSize: 4Gi}}}`:  "cannot shrink",
 
+		`{auth: {allowCommands: [keys, flushal]}}`:           `"flushal" is no command`,
 		`{backup: {enabled: true}}`:                          "a cache has no backups",
 		`{setup: durable, backup: {enabled: true, keep: 0}}`: "keep",
 		`{tls: {optional: true}}`:                            "set tls.existingSecret",

@@ -29,7 +29,7 @@ A release that already runs with too small volumes keeps them until maxmemory ri
 {{- end -}}
 {{- $bytes := include "ringmain.bytes" $size | float64 -}}
 {{- if lt $bytes (include "ringmain.bytes" ($initial | default 0) | float64) -}}
-{{- fail (printf "servers.volume.size is %s, but volumes cannot shrink: set it to %s or more, or to auto" $size $initial) -}}
+{{- fail (printf "servers.volume.size is %s, but volumes cannot shrink: set it to %s or more, or to auto" $size $present) -}}
 {{- end -}}
 {{- if lt $bytes (minf $presentBytes (mulf $memory 4)) -}}{{/* The claims may have been enlarged by hand. */}}
 {{- $size = $present -}}

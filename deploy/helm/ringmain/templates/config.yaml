@@ -29,8 +29,10 @@
 {{- else if and (not $existing.urls) (has (toString .Values.pool.on_node_down) (list "fail" "wait")) -}}
 {{- fail "pool.on_node_down: fail and wait are for data that must survive, but the servers of a cache evict keys and have no disk: set setup: durable, set existingServers.urls, or remove the setting" -}}
 {{- end -}}
-{{- if and (include "ringmain.hasBackup" .) (not $durable) (or (not $existing.urls) (eq (toString .Values.pool.on_node_down) "reroute")) -}}
-{{- fail "a cache has no backups, because it never serves values that may be old: remove backup.enabled, or install a release with setup: durable" -}}
+{{- range .Values.auth.allowCommands -}}
+{{- if not (has . ($.Files.Get "files/commands.txt" | replace "\r" "" | splitList "\n")) -}}
+{{- fail (printf "auth.allowCommands: %q is no command that clients can use: list names from docs/commands.md, as in [flushall, config get]" .) -}}
+{{- end -}}
 {{- end -}}
 {{- with .Values.tls -}}
 {{- if and (or .optional .authClients) (not .existingSecret) -}}
@@ -50,6 +52,9 @@
 {{- $installedSetup := dig "ringmain/setup" "cache" $annotations -}}
 {{- if and $annotations (ne $setup $installedSetup) -}}
 {{- fail (printf "an upgrade cannot change setup from %s to %s, because the servers and their keys would be deleted. Keep setup: %s, or install a second release" $installedSetup $setup $installedSetup) -}}
+{{- end -}}
+{{- if and (include "ringmain.hasBackup" .) (not $durable) (or (not $existing.urls) (eq (toString .Values.pool.on_node_down) "reroute")) -}}
+{{- fail "a cache has no backups, because it never serves values that may be old: remove backup.enabled, or install a release with setup: durable" -}}
 {{- end -}}
 {{- if and (not $durable) (lt (int .Values.servers.count) 3) -}}
 {{- fail "a cache needs three servers: raise servers.count, or set setup: durable" -}}
