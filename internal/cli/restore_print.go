@@ -61,7 +61,7 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
 		fmt.Fprintf(&b, "%s, such as %s.\nSuch a key keeps the value that it has in the pool, or in a newer file.\n"+
-			"To get the saved value instead, delete the key, and run this command again. "+
+			"To get the saved value instead, delete the key, and run this command again with --yes. "+
 			"That loses its present value, so first copy what you need of that to another key.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
 	hasLoss := len(r.LeftOut) > 0
