@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"testing"
@@ -30,6 +31,16 @@ func TestCacheOf050KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
 	})
 	r.step("update the servers", misses, func() { r.upgrade("servers.args={--activerehashing,no}") })
 	r.step("turn TLS on", none, func() { r.turnTLSOn(plain) })
+	r.step("add a follower", none, func() { // only the sidecar writes meanwhile, because the Service is empty for a moment
+		r.upgrade("followers.replicas=1,tls.optional=true")
+		r.until("the Service leads to it alone", func() error {
+			if got := r.endpoints(); !slices.Equal(got, []string{r.pods("follower")[0].Name}) {
+				return fmt.Errorf("it leads to %q", got)
+			}
+			return nil
+		})
+		r.write("follower-client")
+	})
 }
 
 // interruptShrinking kills Helm during a move that would take hours, gives the move up, and rolls back. The fourth server must stay.

@@ -39,12 +39,6 @@ func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
 	})
 	formerPassword := r.secret("redis-password")
 	r.step("change both passwords", none, func() { client = r.rotate(client) })
-	r.step("delete all Pods without a grace period", failures, func() {
-		r.replace("-l", "app.kubernetes.io/instance="+r.name, "--grace-period", "1")
-		r.settle(6)
-	})
-	var saved backups
-	r.step("back up", none, func() { saved = r.backUp() })
 	r.step("the servers forget their former password", none, func() {
 		r.until("the scaler has ended the overlap", func() error {
 			for _, p := range r.pods("server") {
@@ -56,6 +50,19 @@ func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
 			return nil
 		})
 	})
+	r.step("roll a later upgrade back", none, func() {
+		r.upgrade("")
+		recorded := r.revision()
+		r.upgrade("commonLabels.mistake=yes")
+		r.helm("rollback", r.name, recorded)
+		r.check("a rollback keeps the new password", expect(r.secret("password"), "new for clients"))
+	})
+	r.step("delete all Pods without a grace period", failures, func() {
+		r.replace("-l", "app.kubernetes.io/instance="+r.name, "--grace-period", "1")
+		r.settle(6)
+	})
+	var saved backups
+	r.step("back up", none, func() { saved = r.backUp() })
 	for _, w := range []*writer{sidecar, last} {
 		t.Logf("%s ends with %+v", w.name, w.stop())
 	}
@@ -126,11 +133,6 @@ func (r *release) rotate(former *writer) *writer {
 	old := r.secret("previous-password")
 	patch(object{"data": object{"previous-password": nil}})
 	awaitMembers(old, false)
-	r.upgrade("")
-	recorded := r.revision()
-	r.upgrade("commonLabels.mistake=yes")
-	r.helm("rollback", r.name, recorded)
-	r.check("a rollback keeps the new password", expect(r.secret("password"), "new for clients"))
 	return next
 }
 

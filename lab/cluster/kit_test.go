@@ -23,6 +23,8 @@ const (
 	loadVariable = "RINGMAIN_CLUSTER_LOAD"
 	// serverVariable replaces the chart's servers.image, and newerVariable names a later Redis to upgrade to. Both are optional.
 	serverVariable, newerVariable = "RINGMAIN_CLUSTER_SERVER", "RINGMAIN_CLUSTER_NEWER_SERVER"
+	// valkeyVariable names an image of Valkey that can copy from that first server. It is optional.
+	valkeyVariable = "RINGMAIN_CLUSTER_VALKEY"
 )
 
 const (

@@ -151,6 +151,28 @@ func (r *release) strlenCalls(pod string) string {
 	return calls
 }
 
+// Without volumes, a server that stops before the other has its copy loses all keys.
+func TestDurableReleaseWithoutVolumesKeepsItsKeysInMaintenance(t *testing.T) {
+	n := newNamespace(t)
+	r := n.install("ringmain", false, "setup=durable,servers.count=1,servers.volume.size=")
+	r.write("client")
+	r.step("delete the Pods of both servers at once", none, func() {
+		r.replace("-l", r.selector("server"))
+		r.settle(2)
+	})
+	if image := os.Getenv(valkeyVariable); image != "" {
+		r.step("upgrade to Valkey", none, func() {
+			r.upgrade("servers.program=valkey-server,servers.image=" + image)
+			for _, p := range r.pods("server") {
+				r.check("helm waits for "+p.Name, expect(r.send(p.Name, "INFO", "server"), "valkey_version"))
+			}
+		})
+	} else {
+		t.Logf("the upgrade to Valkey is left out, because %s is not set", valkeyVariable)
+	}
+	r.helm("uninstall", r.name) // the deletion of the namespace alone would take an hour
+}
+
 func TestMembersAreUpdatedWhileNoneCanServe(t *testing.T) {
 	n := newNamespace(t)
 	r := n.install("ringmain", false, "existingServers.urls={redis://127.0.0.1:1}")
