@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/testkit/certtest"
 )
 
+// This test runs alone: a cache fails a command that is a second late, and the other tests can stall a small cluster for that long.
 func TestCacheOf050KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
 	n := newNamespace(t)
 	r := n.install("ringmain", true, "servers.count=3")

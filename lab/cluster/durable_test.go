@@ -11,6 +11,7 @@ import (
 )
 
 func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
+	t.Parallel()
 	n := newNamespace(t)
 	r := n.install("ringmain", true, "setup=durable,servers.count=2")
 	client, sidecar := r.write("client"), r.writeThroughSidecar("earlier-sidecar", false)

@@ -74,7 +74,6 @@ type namespace struct {
 
 // newNamespace creates one that only admits Pods without privileges. After a failure, it logs their state before it is deleted.
 func newNamespace(t *testing.T) *namespace {
-	t.Parallel()
 	n := &namespace{T: t, name: fmt.Sprintf("ringmain-test-%08x", rand.Uint32())}
 	n.create(object{"apiVersion": "v1", "kind": "Namespace",
 		"metadata": object{"name": n.name, "labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}})

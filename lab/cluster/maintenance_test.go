@@ -16,6 +16,7 @@ import (
 const zoneLabel = "topology.kubernetes.io/zone"
 
 func TestDurableReleaseInTwoZonesFailsNoCommandInMaintenance(t *testing.T) {
+	t.Parallel()
 	n := newNamespace(t)
 	zones := n.zones()
 	if len(zones) < 2 {
@@ -153,6 +154,7 @@ func (r *release) strlenCalls(pod string) string {
 
 // Without volumes, a server that stops before the other has its copy loses all keys.
 func TestDurableReleaseWithoutVolumesKeepsItsKeysInMaintenance(t *testing.T) {
+	t.Parallel()
 	n := newNamespace(t)
 	r := n.install("ringmain", false, "setup=durable,servers.count=1,servers.volume.size=")
 	r.write("client")
@@ -174,6 +176,7 @@ func TestDurableReleaseWithoutVolumesKeepsItsKeysInMaintenance(t *testing.T) {
 }
 
 func TestMembersAreUpdatedWhileNoneCanServe(t *testing.T) {
+	t.Parallel()
 	n := newNamespace(t)
 	r := n.install("ringmain", false, "existingServers.urls={redis://127.0.0.1:1}")
 	r.upgrade("members.podAnnotations.changed=yes")
