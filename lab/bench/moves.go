@@ -360,8 +360,8 @@ func useKeys(ctx context.Context, f *fleet, keys int, work func() error) (latenc
 		})
 	}
 	err := work()
-	if err == nil {
-		err = context.Cause(ctx)
+	if failed := context.Cause(ctx); failed != nil { // it must not pass for a move that is given up
+		err = failed
 	}
 	stop(nil)
 	clients.Wait()

@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -66,14 +66,40 @@ func (b *moveBench) busyWith(ctx context.Context, title string, members, followe
 	for _, load := range busyLoads {
 		size := b.keys / busyShare
 		c := moveCase{keys: 1000, busy: load, size: size, settings: durablePool, clients: true, members: members, followers: followers}
-		r, err := b.measure(ctx, c)
+		err := b.reportBusy(ctx, "Longest wait on other keys, "+title, c, func(r moveResult) string {
+			return fmt.Sprintf("%.0f ms | before the move: %.0f ms; on the busy keys: %d ms", r.during.longest, r.before.longest, r.busyWait.Milliseconds())
+		})
 		if err != nil {
 			return err
 		}
-		b.say("| Longest wait on other keys, "+title+", "+load.name+" | %.0f ms | before the move: %.0f ms; on the busy keys: %d ms | |",
-			size, r.during.longest, r.before.longest, r.busyWait.Milliseconds())
 	}
 	return nil
+}
+
+// tooBusy matches the advice for a move that needs too long a pause, with a setting and its value if one helps.
+var tooBusy = regexp.MustCompile(`(?:raise moves\.(\w+) to ([\w.]+).*)?stop the writes`)
+
+// reportBusy measures a case with a busyLoad, and adds a row with the two cells for its result. On a slow machine, Ringmain may give the
+// move up. The row then says so, and after default settings, a second one follows Ringmain's advice.
+func (b *moveBench) reportBusy(ctx context.Context, title string, c moveCase, cells func(moveResult) string) error {
+	title += ", " + fmt.Sprintf(c.busy.name, c.size)
+	for {
+		r, err := b.measure(ctx, c)
+		if err == nil {
+			b.say("| %s | %s | |", title, cells(r))
+			return nil
+		}
+		advice := tooBusy.FindStringSubmatch(err.Error())
+		if advice == nil {
+			return err
+		}
+		b.say("| %s | given up: the pause would be too long | | |", title)
+		if advice[1] == "" || c.settings != durablePool {
+			return nil
+		}
+		setting := advice[1] + ": " + advice[2]
+		title, c.settings = "The same with the advised `"+setting+"`", durablePool+", moves: {"+setting+"}"
+	}
 }
 
 // fill stores the data, and returns the number of its keys.
@@ -105,5 +131,5 @@ func (l *busyLoad) during(ctx context.Context, addr, tag string, size int, work 
 			longest = max(longest, time.Since(began))
 		}
 	}
-	return longest, errors.Join(<-ended, err)
+	return longest, cmp.Or(err, <-ended) // a failed command must not pass for a move that is given up
 }

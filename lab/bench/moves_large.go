@@ -49,10 +49,8 @@ func (b *moveBench) largeRankingInFleet(ctx context.Context) error {
 
 func (b *moveBench) large(ctx context.Context, title string, c moveCase) error {
 	c.keys, c.clients = 1000, true
-	r, err := b.measure(ctx, c)
-	if err == nil {
-		b.say("| "+title+", "+c.busy.name+" | %.1f s, %d MiB more in Ringmain | longest wait of the writer: %d ms; of others: %.0f ms | |",
-			c.size, r.took.Seconds(), r.grown>>20, r.busyWait.Milliseconds(), r.during.longest)
-	}
-	return err
+	return b.reportBusy(ctx, title, c, func(r moveResult) string {
+		return fmt.Sprintf("%.1f s, %d MiB more in Ringmain | longest wait of the writer: %d ms; of others: %.0f ms",
+			r.took.Seconds(), r.grown>>20, r.busyWait.Milliseconds(), r.during.longest)
+	})
 }
