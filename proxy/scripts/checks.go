@@ -36,6 +36,7 @@ var (
 
 func newChecks(checkOf func(*command.Command) string, unlisted string) *checks {
 	c := &checks{code: []string{"", checkFirstKey, unlisted}, byName: map[string]int{}, unlisted: 2}
+	var all []byte
 	for cmd := range command.All() {
 		code := checkOf(cmd)
 		i := slices.Index(c.code, code)
@@ -43,8 +44,9 @@ func newChecks(checkOf func(*command.Command) string, unlisted string) *checks {
 			i, c.code = len(c.code), append(c.code, code)
 		}
 		c.byName[cmd.Name] = i
-		c.all += fmt.Sprintf(" %s=%02d", cmd.Name, i)
+		all = fmt.Appendf(all, " %s=%02d", cmd.Name, i)
 	}
+	c.all = string(all)
 	return c
 }
 
