@@ -47,6 +47,9 @@ type rotation struct {
 	unreadable time.Time
 }
 
+// newRotation assumes that the Secret was unreadable until now, because a Scaler does not know what happened before its start.
+func newRotation(s *Scaler, now time.Time) *rotation { return &rotation{Scaler: s, unreadable: now} }
+
 func (r *rotation) run(ctx context.Context) {
 	for {
 		if err := r.step(ctx, time.Now()); ctx.Err() == nil && r.result.set(err) && err != nil {

@@ -136,3 +136,18 @@ func TestTimeWithoutTheSecretDoesNotCountAsOverlap(t *testing.T) {
 	step(repeatAfter, "<nil>")
 	w.accept(t, "second")
 }
+
+func TestTimeWithoutAScalerDoesNotCountAsOverlap(t *testing.T) {
+	w, now := newPasswordWorld(t, servePods(nil, nil)), time.Now()
+	r := newRotation(w.Scaler, now)
+	expectReason(t, "the first step", r.step(t.Context(), now), "<nil>")
+	w.setPassword("second")
+	expectReason(t, "the change", r.step(t.Context(), now), "<nil>")
+
+	now = now.Add(time.Hour)
+	r = newRotation(w.Scaler, now)
+	expectReason(t, "the step after the restart", r.step(t.Context(), now), "<nil>")
+	w.accept(t, "first,second")
+	expectReason(t, "the step after the overlap", r.step(t.Context(), now.Add(overlap)), "<nil>")
+	w.accept(t, "second")
+}

@@ -74,7 +74,7 @@ func (s *Scaler) Run(ctx context.Context) {
 	var passwords sync.WaitGroup
 	defer passwords.Wait()
 	if s.Secret != "" { // proxies that restart need a new password at once, whatever a round waits for
-		passwords.Go(func() { (&rotation{Scaler: s}).run(ctx) })
+		passwords.Go(func() { newRotation(s, time.Now()).run(ctx) })
 	}
 	for {
 		s.round(ctx)
