@@ -62,7 +62,7 @@ type unpacked struct {
 // image builds the image once, as it is shipped. The flags for tests would leave libraries unoptimised, and so larger.
 var image = sync.OnceValues(func() (*unpacked, error) {
 	archive := filepath.Join(scratch, "ringmain.tar")
-	out, err := makeImage(root, archive, "IMAGE=registry.example/ringmain:test", "GOFLAGS=")
+	out, err := makeImage(root, archive, "IMAGE=registry.example/ringmain:test")
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func makeImage(tree, archive string, env ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(tree, "scripts", "image.sh"), archive)
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), append(env, "VERSION="+version)...), time.Second
+	cmd.Env, cmd.WaitDelay = append(os.Environ(), append(env, "VERSION="+version, "GOFLAGS=")...), time.Second
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("scripts/image.sh: %w\n%s", err, out)
