@@ -47,7 +47,7 @@ var mayImport = map[string][]string{
 	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
 	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits"},
 	"replset":      {"advice", "state", "traits"},
-	"remote":       {"resp", "serverinfo"},
+	"remote":       {"command", "resp", "serverinfo"},
 	"advice":       {"state"},
 	"state":        {"router", "traits"},
 

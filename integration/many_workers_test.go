@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,6 +26,15 @@ func blockClients(t *testing.T, address string, n int) (workers []*wire) {
 		workers = append(workers, w)
 	}
 	return workers
+}
+
+// giveJobs pushes a job for each worker of blockClients, and checks that each gets one.
+func giveJobs(t *testing.T, address string, workers []*wire) {
+	t.Helper()
+	dial(t, address).do(append([]string{"RPUSH", "jobs"}, strings.Fields(strings.Repeat("j ", len(workers)))...)...)
+	for _, w := range workers {
+		expect(t, "BRPOP", w.next(), "*2\r\n$4\r\njobs\r\n$1\r\nj\r\n")
+	}
 }
 
 func TestFiveThousandWorkersWaitAgainAfterAPlannedFailover(t *testing.T) {
@@ -50,13 +60,41 @@ func TestFiveThousandWorkersWaitAgainAfterAPlannedFailover(t *testing.T) {
 				t.Errorf("that is more than %v", promised)
 			}
 
-			producer := dial(t, address)
-			producer.do(append([]string{"RPUSH", "jobs"}, strings.Fields(strings.Repeat("j ", count))...)...)
-			for _, w := range workers {
-				expect(t, "BRPOP", w.next(), "*2\r\n$4\r\njobs\r\n$1\r\nj\r\n")
-			}
+			giveJobs(t, address, workers)
 		})
 	}
+}
+
+func TestPlannedFailoverWaitsForTheWorkersOfAStalledProxy(t *testing.T) {
+	tier.Long(t)
+	const count = 500
+	former, next := redistest.Start(t, noSyncDelay...), redistest.Start(t, noSyncDelay...)
+	p := startManagedFleet(t, durablePool, nodeWith(former, next))
+	p.awaitCopies(1)
+	follower := p.proxies[3]
+	workers := blockClients(t, follower.Addr(), count)
+	eventually(t, "the workers wait", func() bool { return blockedAt(t, former) == count })
+
+	succeed(t, follower.Stop())
+	looks, roles := calls(t, former, "client|list"), calls(t, next, "replicaof")
+	isPromoted := func() bool { return calls(t, next, "replicaof") > roles }
+	var failover sync.WaitGroup
+	defer failover.Wait()
+	failover.Go(func() {
+		if out, err := p.run("failover", "main", "a", "--to", next.Addr()); err != nil {
+			t.Errorf("failover: %v\n%s", err, out)
+		}
+	})
+	eventually(t, "the coordinator keeps looking for the workers, or has gone on", func() bool {
+		return calls(t, former, "client|list") >= looks+5 || isPromoted()
+	})
+	if isPromoted() {
+		t.Error("the replica is promoted although pops are pending")
+	}
+	succeed(t, follower.Continue())
+	failover.Wait()
+
+	giveJobs(t, p.Addr(), workers)
 }
 
 func TestWorkersOfSeveralProxiesLeaveRoomBelowMaxclients(t *testing.T) {

@@ -172,17 +172,26 @@ func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
 	return isControl && err == nil && n != c.plan.Term
 }
 
-// kill closes those connections to a server for which mustClose returns true.
-func (c *Coordinator) kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
+// listConns returns all connections to a server.
+func listConns(ask remote.Asker) ([]remote.Conn, error) {
 	reply, err := ask("CLIENT", "LIST")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	list, ok := resp.Bulk(reply)
 	if !ok {
-		return remote.ErrReply
+		return nil, remote.ErrReply
 	}
-	conns := slices.DeleteFunc(remote.ConnsIn(string(list)), func(conn remote.Conn) bool { return !mustClose(conn) })
+	return remote.ConnsIn(string(list)), nil
+}
+
+// kill closes those connections to a server for which mustClose returns true.
+func (c *Coordinator) kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
+	conns, err := listConns(ask)
+	if err != nil {
+		return err
+	}
+	conns = slices.DeleteFunc(conns, func(conn remote.Conn) bool { return !mustClose(conn) })
 	for batch := range slices.Chunk(conns, remote.KillBatch) {
 		left := len(batch)
 		for _, conn := range batch {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/pace"
@@ -82,12 +83,13 @@ func (c *Coordinator) Guard(ctx context.Context, server int) error {
 	return c.closeOlder(ctx, server)
 }
 
-// FinishCommands implements topology.Nodes. The clients' commands have had the time of a permit, and get more while machines are slow. Then only
-// the notices remain. One that reached the primary after its candidate's promotion would cost it a full copy.
+// FinishCommands implements topology.Nodes. The clients' commands have had the time of a permit, and get more while pops are pending or
+// machines are slow. Then only the notices remain. One that reached the primary after its candidate's promotion would cost it a full copy.
 func (c *Coordinator) FinishCommands(ctx context.Context, server int) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	began := c.clock()
+	c.awaitPops(ctx, server)
 	for c.set.Slack != nil && c.clock()-began < 2*c.set.Slack() {
 		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
 			break
@@ -96,6 +98,23 @@ func (c *Coordinator) FinishCommands(ctx context.Context, server int) {
 	s := &c.slots[server]
 	s.handsOver = hasCandidate(c.plan, server)
 	c.mon.Await(ctx, pace.Never, func() bool { return !s.handsOver || !s.writing })
+}
+
+// popPermits is the longest time of awaitPops, in permits. All commands for the node are held meanwhile, and fail after five.
+const popPermits = 2
+
+// awaitPops waits until the proxies have closed the connections of blocked pops to a held server. They do so once they have read that a pop
+// has taken nothing, which takes long for thousands. A pop that is still pending at the promotion costs its client the connection.
+func (c *Coordinator) awaitPops(ctx context.Context, server int) {
+	for until := c.clock() + popPermits*c.set.Permit; c.clock() < until; {
+		conns, err := listConns(c.inSlot(ctx, server, 0))
+		if err != nil || !slices.ContainsFunc(conns, func(conn remote.Conn) bool { return conn.Pops() }) {
+			return // the next step notices if the server has failed
+		}
+		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
+			return
+		}
+	}
 }
 
 func hasCandidate(p *state.Plan, server int) bool {

@@ -203,3 +203,41 @@ func TestSwitchWaitsBrieflyForAProxyToReplaceItsConnections(t *testing.T) {
 		})
 	}
 }
+
+func TestSwitchoverWaitsBrieflyForProxiesToEndTheirPops(t *testing.T) {
+	const proxy = "name=" + remote.NamePrefix + "ab12@0 "
+	for name, test := range map[string]struct {
+		conn   string
+		closes bool          // after one permit
+		ends   time.Duration // 0 for at once
+	}{
+		"the pop is blocked":       {conn: proxy + "flags=b cmd=brpop", closes: true, ends: testPermit + testRetry},
+		"its reply is unread":      {conn: proxy + "flags=N cmd=xreadgroup", closes: true, ends: testPermit + testRetry},
+		"its proxy stays frozen":   {conn: proxy + "flags=b cmd=blmove", ends: popPermits*testPermit + testRetry},
+		"it is not from a proxy":   {conn: "name=worker flags=b cmd=brpop"},
+		"a read can be repeated":   {conn: proxy + "flags=b cmd=xread"},
+		"the pop does not block":   {conn: proxy + "flags=N cmd=rpop"},
+		"there was no command yet": {conn: proxy + "flags=N cmd=NULL"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newFakeWorld(t)
+			c := w.coordinate(durablePlan("abc"))
+			w.clients[0] = "id=7 addr=proxy:1 idle=60 db=0 " + test.conn + "\n"
+			finishing := w.Begin(func() error {
+				c.FinishCommands(t.Context(), 0)
+				return nil
+			})
+			if test.ends > 0 {
+				if w.Advance(testPermit); finishing.HasSucceeded() {
+					t.Fatalf("%s: the switchover does not wait", name)
+				}
+				if test.closes {
+					w.clients[0] = ""
+				}
+			}
+			if w.Advance(max(1, test.ends-testPermit)); !finishing.HasSucceeded() || len(w.killed) > 0 {
+				t.Errorf("%s: the switchover goes on: %v, and closes %v", name, finishing.HasSucceeded(), w.killed)
+			}
+		})
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"ringmain/internal/command"
 	"ringmain/internal/serverinfo"
 )
 
@@ -12,7 +13,8 @@ type Conn struct {
 	ID, Name, Database string
 	Address            string
 	Subscribes         bool
-	Idle               int // seconds since its last command
+	Idle               int    // seconds since its last command
+	Command            string // its last one
 }
 
 // Follows reports whether the connection is only used to read notices.
@@ -24,6 +26,13 @@ func (c *Conn) Follows() bool {
 func (c *Conn) CarriesCommands() bool {
 	rest, ours := strings.CutPrefix(c.Name, NamePrefix)
 	return ours && !c.Follows() && !c.ShowsBadge() && !strings.HasPrefix(rest, ControlPrefix) && !c.Subscribes
+}
+
+// Pops reports whether a proxy's client has last used the connection for a pop that can block, such as BLPOP or XREADGROUP.
+func (c *Conn) Pops() bool {
+	const pop = command.Blocking | command.Write
+	cmd := command.ByName([]byte(c.Command))
+	return cmd != nil && cmd.Flags&pop == pop && c.CarriesCommands()
 }
 
 // Moved returns the value that Plan.Moved had when the connection was opened. This value is part of the connection's
@@ -41,7 +50,7 @@ func (c *Conn) Moved() uint64 {
 func ConnsIn(list string) (conns []Conn) {
 	for c := range serverinfo.Clients(list) {
 		if c.ID != "" {
-			conns = append(conns, Conn{ID: c.ID, Name: c.Name, Database: c.Database, Address: c.Address, Subscribes: c.Subscribes, Idle: c.Idle})
+			conns = append(conns, Conn{ID: c.ID, Name: c.Name, Database: c.Database, Address: c.Address, Subscribes: c.Subscribes, Idle: c.Idle, Command: c.Command})
 		}
 	}
 	return conns
