@@ -13,7 +13,6 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
-	"ringmain/resp"
 )
 
 // This file sends the coordinator's commands to the servers. Before its first one, it closes the connections of earlier coordinators
@@ -172,26 +171,13 @@ func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
 	return isControl && err == nil && n != c.plan.Term
 }
 
-// listConns returns all connections to a server.
-func listConns(ask remote.Asker) ([]remote.Conn, error) {
-	reply, err := ask("CLIENT", "LIST")
-	if err != nil {
-		return nil, err
-	}
-	list, ok := resp.Bulk(reply)
-	if !ok {
-		return nil, remote.ErrReply
-	}
-	return remote.ConnsIn(string(list)), nil
-}
-
 // kill closes those connections to a server for which mustClose returns true.
 func (c *Coordinator) kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
-	conns, err := listConns(ask)
+	list, err := ask.Text("CLIENT", "LIST")
 	if err != nil {
 		return err
 	}
-	conns = slices.DeleteFunc(conns, func(conn remote.Conn) bool { return !mustClose(conn) })
+	conns := slices.DeleteFunc(remote.ConnsIn(list), func(conn remote.Conn) bool { return !mustClose(conn) })
 	for batch := range slices.Chunk(conns, remote.KillBatch) {
 		left := len(batch)
 		for _, conn := range batch {

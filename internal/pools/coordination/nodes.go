@@ -107,8 +107,8 @@ const popPermits = 2
 // has taken nothing, which takes long for thousands. A pop that is still pending at the promotion costs its client the connection.
 func (c *Coordinator) awaitPops(ctx context.Context, server int) {
 	for until := c.clock() + popPermits*c.set.Permit; c.clock() < until; {
-		conns, err := listConns(c.inSlot(ctx, server, 0))
-		if err != nil || !slices.ContainsFunc(conns, func(conn remote.Conn) bool { return conn.Pops() }) {
+		list, err := c.inSlot(ctx, server, 0).Text("CLIENT", "LIST")
+		if err != nil || !slices.ContainsFunc(remote.ConnsIn(list), func(conn remote.Conn) bool { return conn.Pops() }) {
 			return // the next step notices if the server has failed
 		}
 		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
