@@ -159,6 +159,49 @@ func TestPiecesShrinkBeforeATakerCountsAsFull(t *testing.T) {
 	t.Error("the move has ended without a try with fewer elements")
 }
 
+func TestPieceIsSplitIfItsRoomShrinksJustBeforeTheWrite(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 2, "enable-debug-command", "yes")
+	p := startSole(t, durablePool, nodesAt(s[0]))
+	execute(t, s[0], "EVAL", `for i = 1, 1000 do redis.call('RPUSH', KEYS[1], i .. string.rep('x', 1000)) end`, 1, "list")
+	want := valueDigest(t, s[0], "list")
+
+	// Once the copy has begun, the taker reports in turn room for a whole piece, and for a few elements.
+	rooms := []int{900 << 10, 330 << 10}
+	var copying atomic.Bool
+	taker := redistest.StartRelay(t, s[1].Addr())
+	taker.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
+		return func(request []byte) []byte {
+			if bytes.Contains(request, []byte("RPUSH\r\n$4\r\nlist\r\n")) {
+				copying.Store(true)
+			}
+			return request
+		}
+	})
+	taker.Filter(redistest.ToClient, func(*redistest.Link) redistest.Filter {
+		looks := 0
+		return func(reply []byte) []byte {
+			if !bytes.Contains(reply, []byte("# Memory")) || bytes.Count(reply, []byte("# ")) > 1 {
+				return reply
+			}
+			const used = 1 << 20
+			room := 4 << 20
+			if copying.Load() {
+				room = rooms[looks%len(rooms)]
+				looks++
+			}
+			info := fmt.Sprintf("# Memory\r\nused_memory:%d\r\nmaxmemory:%d\r\nmaxmemory_policy:noeviction\r\n", used, used+room)
+			return fmt.Appendf(nil, "$%d\r\n%s\r\n", len(info), info)
+		}
+	})
+	p.change([]string{nodeAt("a", taker, 1)}, "moves: {rate: 0, "+patientPause+"}")
+	expect(t, "the list", valueDigest(t, s[1], "list"), want)
+	if n := executionsOf(t, s[1], "rpush"); n < 20 {
+		t.Errorf("the list of 8 pieces has arrived in only %d parts", n)
+	}
+}
+
 // advisedSetting matches the advice for a move that is too slow.
 var advisedSetting = regexp.MustCompile(`raise moves\.(\w+) to (\w+)`)
 

@@ -287,13 +287,14 @@ func (c *Copier) store(items []*item) {
 	}
 }
 
-// storeWhole executes the writes of the present pieces whose demands fit.
+// storeWhole executes the writes of the present pieces, which are expected to fit. It splits those whose room has shrunk meanwhile.
 func (c *Copier) storeWhole(items []*item) {
-	for _, it := range items {
-		it.limitLife()
-	}
 	for _, it := range c.writeWithinRoom(items, c.writePieces) {
-		it.refusal = noRoom
+		if it.canSplit() {
+			c.storeHalves(it)
+		} else {
+			it.refusal = noRoom
+		}
 	}
 	for _, it := range items {
 		it.writes = nil
@@ -303,6 +304,7 @@ func (c *Copier) storeWhole(items []*item) {
 // writePieces executes the writes of the present pieces.
 func (c *Copier) writePieces(items []*item) {
 	for _, it := range items {
+		it.limitLife()
 		for _, command := range it.writes {
 			it.to.sendWrite(command...)
 		}

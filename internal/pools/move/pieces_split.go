@@ -42,6 +42,22 @@ func halve(commands [][]string) (first, second [][]string) {
 	return nil, nil
 }
 
+// canSplit reports whether the writes of the present piece have halves that may fit where the whole does not.
+func (it *item) canSplit() bool {
+	if _, bytes := extent(it.writes); bytes <= leastSplit {
+		return false
+	}
+	first, _ := halve(it.writes)
+	return first != nil
+}
+
+// storeHalves executes the writes of a piece that can be split. No reply may be pending.
+func (c *Copier) storeHalves(it *item) {
+	first, second := halve(it.writes)
+	c.storeInParts(it, first)
+	c.storeInParts(it, second)
+}
+
 // storeInParts executes the writes of a piece in parts that fit into the taker's room. No reply may be pending.
 func (c *Copier) storeInParts(it *item, commands [][]string) {
 	if it.refusal != "" || c.failure() != nil {
@@ -50,13 +66,9 @@ func (c *Copier) storeInParts(it *item, commands [][]string) {
 	it.writes = commands
 	c.look([]*item{it})
 	it.demand = pieceDemand(it)
-	_, bytes := extent(commands)
-	if trial := it.to.room; !trial.take(it.demand, true) && bytes > leastSplit {
-		if first, second := halve(commands); first != nil {
-			c.storeInParts(it, first)
-			c.storeInParts(it, second)
-			return
-		}
+	if trial := it.to.room; !trial.take(it.demand, true) && it.canSplit() {
+		c.storeHalves(it)
+		return
 	}
 	c.storeWhole([]*item{it})
 }

@@ -3,6 +3,7 @@ package move
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 	"time"
 
 	"ringmain/internal/serverinfo"
@@ -261,7 +262,7 @@ func (c *Copier) look(items []*item) {
 }
 
 // writeWithinRoom calls write for the items whose demands fit, in turns that get shorter as a taker fills up. It returns the other
-// items. For these, it fails a lossless job. No reply may be pending, also after write.
+// items. It fails a lossless job if one of these cannot be split. No reply may be pending, also after write.
 func (c *Copier) writeWithinRoom(items []*item, write func([]*item)) (unfit []*item) {
 	w := c.host.World
 	patience := w.Clock() + shortRound
@@ -293,8 +294,8 @@ func (c *Copier) writeWithinRoom(items []*item, write func([]*item)) (unfit []*i
 				unfit = append(unfit, it)
 			}
 		}
-		if len(unfit) > 0 && c.job.Lossless {
-			c.forget(unfit[0], noRoom)
+		if i := slices.IndexFunc(unfit, func(it *item) bool { return !it.canSplit() }); i >= 0 && c.job.Lossless {
+			c.forget(unfit[i], noRoom)
 			break
 		}
 		if len(later) > 0 {
