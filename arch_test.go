@@ -20,27 +20,27 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo"},
+	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording"},
 
 	"demo":    {"api", "app", "config", "localserver"},
-	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state"},
-	"preview": {"api", "config", "move", "pools", "router"},
+	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording"},
+	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo"},
+		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording"},
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
-		"proxy", "voting", "resp", "store"},
+		"proxy", "voting", "resp", "store", "wording"},
 
 	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo"},
 	"api":      {"move", "state", "voting"},
-	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state"},
-	"lock":     {"voting", "resp"},
+	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state", "wording"},
+	"lock":     {"voting", "resp", "wording"},
 	"counter":  {"voting", "resp"},
-	"topology": {"advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits"},
-	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "state", "traits"},
+	"topology": {"advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits", "wording"},
+	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "state", "traits", "wording"},
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 
@@ -55,7 +55,7 @@ var mayImport = map[string][]string{
 	"discovery":   {"health", "hostname", "serverinfo"},
 
 	"command":     {"resp"},
-	"config":      {"command"},
+	"config":      {"command", "wording"},
 	"dashboard":   {"docs"},
 	"docs":        nil,
 	"embedded":    nil,
@@ -71,6 +71,7 @@ var mayImport = map[string][]string{
 	"router":      nil,
 	"serverinfo":  nil,
 	"store":       {"hostname"},
+	"wording":     nil,
 
 	// Test kits and measurements, which are not part of the program.
 	"lab":         {"app", "cli", "config", "health", "testkit"},

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ringmain/internal/wording"
 )
 
 // This file has the finding and the metrics about certificates that end.
@@ -67,7 +69,7 @@ func diagnoseCertificates(all []Certificate, now time.Time, steps proxySteps) []
 		}
 	}
 	if len(others) > 0 {
-		f.Action += "This also concerns " + enumerate(others) + ". "
+		f.Action += "This also concerns " + wording.Enumerate(others) + ". "
 	}
 	f.Action += steps.runbook("A certificate ends soon")
 	f.linkRunbook()

@@ -3,6 +3,8 @@ package admin
 import (
 	"fmt"
 	"slices"
+
+	"ringmain/internal/wording"
 )
 
 // Reliance is a server that only works with an earlier password or earlier certificates, which a restart forgets.
@@ -24,7 +26,7 @@ func diagnoseReliances(all []Reliance, steps proxySteps) (list []finding) {
 		if servers = slices.Compact(slices.Sorted(slices.Values(servers))); len(servers) > 0 {
 			list = append(list, finding{Level: levelWarning, Kind: kind, Addresses: servers, Action: action,
 				Text: fmt.Sprintf("Ringmain only reaches %s with the earlier %s of %s, which a restart forgets.",
-					enumerate(servers), what, enumerate(slices.Compact(settings)))})
+					wording.Enumerate(servers), what, wording.Enumerate(slices.Compact(settings)))})
 		}
 	}
 	add(false, "earlier_password", "password", steps.correctPassword())

@@ -228,19 +228,6 @@ func diagnoseQuorum(q quorumState) []finding {
 	return []finding{f}
 }
 
-// enumerate joins names, as in "a, b and c" or "a, b and 7 more".
-func enumerate(names []string) string {
-	const shown = 3
-	switch n := len(names); {
-	case n == 1:
-		return names[0]
-	case n > shown:
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown-1], ", "), n-shown+1)
-	default:
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
-}
-
 // sentence gives a clause a capital letter and a full stop. It must not begin with a name.
 func sentence(clause string) string {
 	if clause == "" {

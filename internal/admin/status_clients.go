@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/wording"
 )
 
 // diagnoseClients reports the clients for which a rotation, or the change to TLS, cannot be finished yet.
@@ -14,11 +15,11 @@ func diagnoseClients(outdated []api.OutdatedClients, steps proxySteps) (list []f
 			what, advice = "connect without TLS", "Switch them to TLS before you require it."
 		}
 		if len(c.Accounts) > 0 {
-			what += ", as " + enumerate(c.Accounts)
+			what += ", as " + wording.Enumerate(c.Accounts)
 		}
 		text := fmt.Sprintf("Clients still %s: %d connected now, %d new in the last %.0f s", what, c.Connected, c.Arrived, c.Span.Seconds())
 		if len(c.Addresses) > 0 {
-			text += ", such as " + enumerate(c.Addresses)
+			text += ", such as " + wording.Enumerate(c.Addresses)
 		}
 		f := finding{Level: levelNotice, Kind: c.Kind, Text: text + ".", Action: advice + " " + steps.runbook("Clients use an old password or no TLS")}
 		f.linkRunbook()

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // This file has the advice for a server that is down. newAddress stands for the operator's choice in its commands.
@@ -153,7 +154,7 @@ func counted(noun string, names []string) string {
 	if len(names) > 1 {
 		noun += "s"
 	}
-	return noun + " " + enumerate(names)
+	return noun + " " + wording.Enumerate(names)
 }
 
 // replicaReplacement returns a clause on how an empty server becomes a replica of a node, in place of dead unless that is "".

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/wording"
 )
 
 // checkMembers reports what a member knows about the store and the other members of its fleet.
@@ -46,7 +47,7 @@ func (d *poolFindings) checkMembers() {
 		d.add(levelWarning, "no_coordinator", "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
 			"A member takes over within seconds, if enough servers take writes. If none does, their logs say why.")
 	case len(silent) > 0:
-		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, enumerate(silent)),
+		d.add(levelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, wording.Enumerate(silent)),
 			"This is normal while a member restarts or leaves.")
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // checkFollowing finds proxies that use the servers of a fleet without following its plan, or those of another pool with another placement.
@@ -31,7 +32,7 @@ func (d *poolFindings) checkFollowing() {
 		d.add(levelCritical, "unfollowed", "This proxy follows no plan, although its servers belong to a managed pool.", sentence(d.Unfollowed))
 	}
 	if len(d.UnusedURLs) > 0 {
-		d.add(levelNotice, "unused_urls", "The plan of pool "+d.Name+" does not list "+enumerate(d.UnusedURLs)+" of this proxy's URLs.",
+		d.add(levelNotice, "unused_urls", "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",
 			"Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool.")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/wording"
 )
 
 // This file has the findings about servers that are short of memory.
@@ -108,7 +109,7 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
 	for _, p := range keys.Prefixes[:min(len(keys.Prefixes), shownPrefixes)] {
 		named = append(named, fmt.Sprintf("%q (%.0f %%)", p.Text, 100*p.Share))
 	}
-	return s.makeRoom("By their share of the node's memory, those that are not used together are " + enumerate(named) + ".")
+	return s.makeRoom("By their share of the node's memory, those that are not used together are " + wording.Enumerate(named) + ".")
 }
 
 // statusFor returns the status with the prefixes that the sender of r may see. Only then is a full node sampled.

@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 	"ringmain/router"
 )
 
@@ -51,7 +52,7 @@ func diagnosePool(before, r *reading, p api.PoolState) []finding {
 	d.checkFormat()
 	d.checkMachines()
 	if len(p.Recorded) > 0 {
-		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, enumerate(p.Recorded))
+		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
 		d.add(levelWarning, "recorded", text, sentence(api.RecordAdvice))
 		d.list[len(d.list)-1].Nodes = p.Recorded
 	}

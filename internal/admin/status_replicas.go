@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // checkStalls reports the nodes whose commands wait for a replica that cannot be dropped, also while no client sends any.
@@ -143,7 +144,7 @@ func (d *poolFindings) checkFailovers(now time.Time) {
 	}
 	text := fmt.Sprintf("Node %s of pool %s has just failed over.", nodes[0].Node, d.Name)
 	if len(nodes) > 1 {
-		text = fmt.Sprintf("Nodes %s of pool %s have just failed over.", enumerate(nodesOf(nodes)), d.Name)
+		text = fmt.Sprintf("Nodes %s of pool %s have just failed over.", wording.Enumerate(nodesOf(nodes)), d.Name)
 	}
 	latest := slices.MaxFunc(nodes, func(a, b api.ServerState) int { return a.Replication.FailedOverAt.Compare(b.Replication.FailedOverAt) })
 	at := latest.Replication.FailedOverAt.UTC().Format(time.TimeOnly)
@@ -168,7 +169,7 @@ func (d *poolFindings) addForNodes(l level, kind, text string, has func(*api.Rep
 func (d *poolFindings) addAbout(nodes []string, l level, kind, text, action string) {
 	subject := fmt.Sprintf("Node %s of pool %s has ", nodes[0], d.Name)
 	if len(nodes) > 1 {
-		subject = fmt.Sprintf("Nodes %s of pool %s have ", enumerate(nodes), d.Name)
+		subject = fmt.Sprintf("Nodes %s of pool %s have ", wording.Enumerate(nodes), d.Name)
 	}
 	d.add(l, kind, subject+text+".", action)
 	d.list[len(d.list)-1].Nodes = nodes

@@ -1,5 +1,7 @@
 package admin
 
+import "ringmain/internal/wording"
+
 // checkScripts finds scripts that have used keys on the wrong node.
 func (d *poolFindings) checkScripts() {
 	if len(d.MisplacedScripts) == 0 {
@@ -11,7 +13,7 @@ func (d *poolFindings) checkScripts() {
 	}
 	subject := "Script " + names[0] + " in pool " + d.Name + " has"
 	if len(names) > 1 {
-		subject = "Scripts " + enumerate(names) + " in pool " + d.Name + " have"
+		subject = "Scripts " + wording.Enumerate(names) + " in pool " + d.Name + " have"
 	}
 	d.add(levelWarning, "misplaced_scripts", subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
 		"Set "+d.proxies.poolSetting("strict_keys")+", so that such a call fails, or a narrower `spread` that keeps these keys together. "+

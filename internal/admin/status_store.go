@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/wording"
 )
 
 // storeRunbook is the section for a slow store.
@@ -41,7 +42,7 @@ func aboutDisks(disks []api.SlowDisk, steps proxySteps) finding {
 	}
 	f.Text = "The store's disk is slow on " + cmp.Or(disks[0].Member, "this member") + ": failovers and changes can take longer."
 	if len(f.Addresses) > 1 {
-		f.Text = "The store's disks are slow on " + enumerate(f.Addresses) + ": failovers and changes take longer."
+		f.Text = "The store's disks are slow on " + wording.Enumerate(f.Addresses) + ": failovers and changes take longer."
 	}
 	f.Action = strings.Join(sentences[:min(len(sentences), maxShown)], " ") + " " + steps.relieveStoreDisk() + " " + steps.runbook(storeRunbook)
 	return f

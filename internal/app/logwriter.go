@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -56,7 +56,7 @@ func (l *LogWriter) run() {
 	for line := range l.lines {
 		_, _ = l.to.Write(line) // there is nowhere to report an error
 		if n := l.takeDropped(); n > 0 {
-			_, _ = fmt.Fprintf(l.to, "(missing here: %s of the log, because its reader was too slow)\n", config.Count(n, "line"))
+			_, _ = fmt.Fprintf(l.to, "(missing here: %s of the log, because its reader was too slow)\n", wording.Count(n, "line"))
 		}
 	}
 }

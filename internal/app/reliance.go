@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/quorums"
+	"ringmain/internal/wording"
 )
 
 // This file tells operators of servers that only work with a password or certificates which a restart forgets.
@@ -133,7 +134,7 @@ func bySetting(list []credentials.Reliance) (firsts []credentials.Reliance) {
 			n++
 		}
 		if first.Server = "the server at " + first.Server; n > 1 {
-			first.Server += " and " + config.Count(n-1, "other server")
+			first.Server += " and " + wording.Count(n-1, "other server")
 		}
 		firsts, list = append(firsts, first), list[n:]
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -85,7 +85,7 @@ func (l freeLimit) check(further int) error {
 	}
 	if free-int64(further) < l.bytes {
 		return lasting{fmt.Errorf("%w, as the backup would leave less than %s free: enlarge it, or delete old backups and lower --keep. "+
-			"If no server uses that disk, give a lower --min-free", errTooLittleFree, move.Size(l.bytes))}
+			"If no server uses that disk, give a lower --min-free", errTooLittleFree, wording.Size(l.bytes))}
 	}
 	return nil
 }

@@ -17,8 +17,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // Job says what Save saves, and where.
@@ -251,7 +251,7 @@ type fetchProgress struct {
 }
 
 func (p *fetchProgress) add(bytes int) {
-	text := fmt.Sprintf("[%d of %d nodes] %s fetched", p.done.Load(), p.nodes, move.Size(p.bytes.Add(int64(bytes))))
+	text := fmt.Sprintf("[%d of %d nodes] %s fetched", p.done.Load(), p.nodes, wording.Size(p.bytes.Add(int64(bytes))))
 	if p.attempt > 1 {
 		text += fmt.Sprintf(", attempt %d of %d", p.attempt, attempts)
 	}

@@ -12,7 +12,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/localserver"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -81,7 +81,7 @@ func (w *workspace) checkRoom(bytes int64) error {
 	free, err := w.freeSpace(w.dir)
 	if err == nil && bytes > min(w.budget, free-w.reserve) {
 		return fmt.Errorf("%s has %w for the temporary files, if %s are to stay free: set TMPDIR to a folder on a disk with more",
-			filepath.Dir(w.dir), errNoRoom, move.Size(w.reserve))
+			filepath.Dir(w.dir), errNoRoom, wording.Size(w.reserve))
 	}
 	return err
 }

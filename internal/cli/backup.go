@@ -23,7 +23,7 @@ import (
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 var backupCommand = Command{
@@ -195,7 +195,7 @@ func describeBackup(dir string, m *backup.Manifest) string {
 	fmt.Fprintln(t, "NODE\tFILE\tKEYS\tSIZE")
 	var withStrays []string
 	for _, f := range m.Files {
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", printable(f.Node), f.Name, f.Keys, move.Size(f.Bytes))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", printable(f.Node), f.Name, f.Keys, wording.Size(f.Bytes))
 		if f.MayHaveStrays {
 			withStrays = append(withStrays, printable(f.Node))
 		}

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/wording"
 	"ringmain/router"
 )
 
@@ -90,13 +91,13 @@ func printWarnings(w io.Writer, warnings []string) {
 // printSummary prints what a valid configuration contains, and the warnings in cfg. It connects to no server.
 func printSummary(w io.Writer, file string, cfg *config.Config) {
 	fmt.Fprintf(w, "%s is valid: %s, %s, %s%s, %s%s\n", file,
-		config.Count(len(cfg.Listeners), "listener"), config.Count(len(cfg.Pools), "pool"),
-		nodeCount(cfg), replicaCount(cfg), config.Count(len(cfg.Routes), "route"), quorumSummary(cfg))
+		wording.Count(len(cfg.Listeners), "listener"), wording.Count(len(cfg.Pools), "pool"),
+		nodeCount(cfg), replicaCount(cfg), wording.Count(len(cfg.Routes), "route"), quorumSummary(cfg))
 	printQuorums(w, cfg)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
 		if p := cfg.Pools[name]; p.Reroutes() {
 			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys on their servers, and everything in their database %d\n",
-				name, mayBeOut(cfg, p), config.Count(len(p.Nodes), "node"), p.RefugeDatabase)
+				name, mayBeOut(cfg, p), wording.Count(len(p.Nodes), "node"), p.RefugeDatabase)
 		} else if p.IsManaged() {
 			fmt.Fprintf(w, "managed: pools.%s: keys move with their servers; Ringmain deletes keys on these servers only where they do not belong\n", name)
 		}
@@ -146,11 +147,11 @@ func nodeCount(cfg *config.Config) string {
 	}
 	switch {
 	case names == 0:
-		return config.Count(nodes, "node")
+		return wording.Count(nodes, "node")
 	case nodes == 0:
-		return "the nodes of " + config.Count(names, "DNS name")
+		return "the nodes of " + wording.Count(names, "DNS name")
 	}
-	return config.Count(nodes, "node") + " and those of " + config.Count(names, "DNS name")
+	return wording.Count(nodes, "node") + " and those of " + wording.Count(names, "DNS name")
 }
 
 // replicaCount returns the number of replicas as text, for example " with 2 replicas", or "" if there are none.
@@ -164,7 +165,7 @@ func replicaCount(cfg *config.Config) string {
 	if n == 0 {
 		return ""
 	}
-	return " with " + config.Count(n, "replica")
+	return " with " + wording.Count(n, "replica")
 }
 
 // invalid prints the error that load has returned for a configuration file. It returns the exit code.

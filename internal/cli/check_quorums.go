@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -171,7 +172,7 @@ func (c *serverCheck) describe(cfg *config.Config, name string, index int) (warn
 		warn("has keys of another application, such as %s: use the servers of a quorum for nothing else", quotedStart(c.foreign))
 	}
 	if _, others := c.inspection.Keys(); others > 0 {
-		warn("has %s in other databases: use the servers of a quorum for nothing else", config.Count(others, "key"))
+		warn("has %s in other databases: use the servers of a quorum for nothing else", wording.Count(others, "key"))
 	}
 	return warnings, notes
 }

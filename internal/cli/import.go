@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 var importCommand = Command{
@@ -70,8 +71,8 @@ func writeImported(imported *config.Imported, output string, stdout, stderr io.W
 		return err
 	}
 	c := imported.Config
-	fmt.Fprintf(stderr, "%s: %s, %s, %s\n", cmp.Or(output, "imported"), config.Count(len(c.Listeners), "listener"),
-		config.Count(len(c.Pools), "pool"), config.Count(len(imported.Notes), "note"))
+	fmt.Fprintf(stderr, "%s: %s, %s, %s\n", cmp.Or(output, "imported"), wording.Count(len(c.Listeners), "listener"),
+		wording.Count(len(c.Pools), "pool"), wording.Count(len(imported.Notes), "note"))
 	return nil
 }
 

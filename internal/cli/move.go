@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 var moveCommand = Command{
@@ -130,7 +131,7 @@ func describeMove(pool string, s *move.Status) string {
 		if s.OnlyCounts() || s.Change == move.DeleteStrays {
 			return text + "done"
 		}
-		text += fmt.Sprintf("done, copied %s (%s)", config.Count(int(s.Copied), "key"), move.Size(s.Bytes))
+		text += fmt.Sprintf("done, copied %s (%s)", wording.Count(int(s.Copied), "key"), wording.Size(s.Bytes))
 		if s.Forgotten > 0 {
 			text += fmt.Sprintf(", forgot %d", s.Forgotten)
 		}

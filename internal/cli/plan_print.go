@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
 	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -73,7 +74,7 @@ func printPlan(w io.Writer, p *preview.Preview) error {
 	}
 	out.list("A reload would be refused, and change nothing", "", p.Refused)
 	out.list("What it costs", "- ", costs)
-	out.list(config.Count(len(p.Changes), "change"), "", changeLines(p.Changes))
+	out.list(wording.Count(len(p.Changes), "change"), "", changeLines(p.Changes))
 	out.list("New warnings", "", p.Warnings)
 	out.list("Effects of the new configuration", "- ", withoutCosts(p.Effects, p.Costs))
 	for i := range p.Pools {
@@ -184,6 +185,6 @@ func printPool(out *textWriter, p *preview.Pool) {
 		out.add("  %6s  %6s  %6s  %6s  %s%s", preview.Percent(s.Before), preview.Percent(s.After), preview.Percent(s.Lost), preview.Percent(s.Gained), s.Name, where)
 	}
 	if more := len(p.Servers) - len(servers); more > 0 {
-		out.add("  and %s that lose and gain less", config.Count(more, "node"))
+		out.add("  and %s that lose and gain less", wording.Count(more, "node"))
 	}
 }

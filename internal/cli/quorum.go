@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/wording"
 )
 
 var quorumCommand = Command{
@@ -94,7 +95,7 @@ func changeable(name string, old, cfg *config.Config) error {
 		return fmt.Errorf("quorum %q: embedded servers use the configuration that they are started with", name)
 	case len(before.Nodes) != len(after.Nodes):
 		return fmt.Errorf("quorum %q has %s instead of %d: the addresses of servers can change, but not their number",
-			name, config.Count(len(after.Nodes), "server"), len(before.Nodes))
+			name, wording.Count(len(after.Nodes), "server"), len(before.Nodes))
 	case before.Persistence != after.Persistence:
 		return fmt.Errorf("quorum %q: persistence cannot be changed: empty the servers, and initialise the quorum again", name)
 	}
@@ -174,11 +175,11 @@ func changeError(name string, servers, agree, empty int) error {
 	switch {
 	case empty >= majority:
 		return fmt.Errorf("quorum %q: %d of %s have no identity, which is a majority: if it was never initialised or has lost its data, run: ringmain quorum init %s",
-			name, empty, config.Count(servers, "server"), name)
+			name, empty, wording.Count(servers, "server"), name)
 	case agree < majority:
-		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, config.Count(servers, "server"))
+		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, wording.Count(servers, "server"))
 	case agree+empty < servers:
-		return fmt.Errorf("quorum %q: %d of %s use the new configuration: run this again for the others", name, agree, config.Count(servers, "server"))
+		return fmt.Errorf("quorum %q: %d of %s use the new configuration: run this again for the others", name, agree, wording.Count(servers, "server"))
 	}
 	return nil
 }

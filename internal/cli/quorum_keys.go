@@ -12,6 +12,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 // quorumKey is the output of `ringmain explain` for the key of a lock or a counter. Such a key belongs to a quorum, not
@@ -56,7 +57,7 @@ func (k *quorumKey) print(w io.Writer) error {
 	fmt.Fprintf(t, "key\t\"%s\"\n", k.Key)
 	fmt.Fprintf(t, "%s\tby %s \"%s\"\n", k.Kind, k.PatternPath, k.Pattern)
 	fmt.Fprintf(t, "quorum\t%s\t%s\n", k.Quorum, cmp.Or(strings.Join(k.Servers, ", "), "embedded"))
-	fmt.Fprintf(t, "majority\t%s\n", config.Count(k.Majority, "server"))
+	fmt.Fprintf(t, "majority\t%s\n", wording.Count(k.Majority, "server"))
 	return t.Flush()
 }
 
@@ -69,7 +70,7 @@ func quorumSummary(cfg *config.Config) string {
 		thing string
 	}{{len(cfg.Quorums), "quorum"}, {len(cfg.Locks), "lock pattern"}, {len(cfg.Counters), "counter pattern"}} {
 		if part.n > 0 {
-			text += ", " + config.Count(part.n, part.thing)
+			text += ", " + wording.Count(part.n, part.thing)
 		}
 	}
 	return text
@@ -90,6 +91,6 @@ func printQuorums(w io.Writer, cfg *config.Config) {
 			uses = append(uses, "topology.store")
 		}
 		fmt.Fprintf(w, "quorum: %s: %d of %s must agree on %s; all proxies must show the same hashes: servers %s, settings %s\n",
-			name, q.Servers()/2+1, config.Count(q.Servers(), "server"), cmp.Or(strings.Join(uses, ", "), "nothing"), q.SetHash(), cfg.SettingsHash(name))
+			name, q.Servers()/2+1, wording.Count(q.Servers(), "server"), cmp.Or(strings.Join(uses, ", "), "nothing"), q.SetHash(), cfg.SettingsHash(name))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 var rebuildCommand = Command{
@@ -90,7 +91,7 @@ func describeRebuild(node string, r api.Rebuilt) []string {
 	}
 	loss := fmt.Sprintf("Replica %s does not answer this proxy, so its keys cannot be counted. It would lose them all, and get a copy of the primary's.", r.Replica)
 	if r.Keys != nil {
-		loss = fmt.Sprintf("Replica %s would lose its %s, and get a copy of the primary's.", r.Replica, config.Count(int(*r.Keys), "key"))
+		loss = fmt.Sprintf("Replica %s would lose its %s, and get a copy of the primary's.", r.Replica, wording.Count(int(*r.Keys), "key"))
 	}
 	return []string{
 		loss, fmt.Sprintf("The data of the primary, %s, is not touched.", r.Primary), meanwhile,

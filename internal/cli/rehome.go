@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 var rehomeCommand = Command{
@@ -137,7 +138,7 @@ func describeRehomed(pool string, r api.Rehomed) string {
 	return b.String()
 }
 
-func countKeys(n int64) string { return config.Count(int(n), "key") }
+func countKeys(n int64) string { return wording.Count(int(n), "key") }
 
 func printSources(b *strings.Builder, r api.Rehomed) {
 	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
@@ -158,7 +159,7 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 	if total := r.Total(); total.Conflicts > 0 {
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]
 		fmt.Fprintf(b, "%s, such as %s: such a key has another value at home, so its stray stays.\n",
-			config.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
+			wording.Count(int(total.Conflicts), "conflict"), printable(strings.Join(examples, " ")))
 	}
 	isOwnConflict := func(s move.StraySource) bool { return !s.Outside && s.Conflicts > 0 }
 	if r.Done && slices.ContainsFunc(r.Sources, isOwnConflict) {
@@ -168,7 +169,7 @@ func printKept(b *strings.Builder, pool string, r api.Rehomed) {
 	for _, s := range r.Sources {
 		if s.Spared > 0 {
 			fmt.Fprintf(b, "Node %s keeps %s, because a script or function may use undeclared keys there, and would miss them.\n",
-				printable(s.Node), config.Count(int(s.Spared), "stray"))
+				printable(s.Node), wording.Count(int(s.Spared), "stray"))
 		}
 	}
 	if r.Total().Spared > 0 {
@@ -206,10 +207,10 @@ func printStrays(w io.Writer, pool string, servers []api.Copies, removed bool) e
 			out += fmt.Sprintf("A script or function may use undeclared keys on node %s, and miss these strays.\n", printable(s.Node))
 		}
 		if s.Waiting > 0 {
-			out += fmt.Sprintf(sparedStrays, printable(s.Node), config.Count(s.Waiting, "stray"), printable(pool))
+			out += fmt.Sprintf(sparedStrays, printable(s.Node), wording.Count(s.Waiting, "stray"), printable(pool))
 		}
 	}
-	notYet := fmt.Sprintf(beforeCleaningStrays, printable(pool), config.Count(total, "key"))
+	notYet := fmt.Sprintf(beforeCleaningStrays, printable(pool), wording.Count(total, "key"))
 	if err := printKeys(w, searched, removed, notYet, ""); err != nil {
 		return err
 	}

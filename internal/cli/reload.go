@@ -12,7 +12,7 @@ import (
 	"text/tabwriter"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 var reloadCommand = Command{
@@ -146,7 +146,7 @@ func printChanges(w io.Writer, changes []api.ConfigChange) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nreloaded: %s\n", config.Count(len(changes), "change"))
+	_, err := fmt.Fprintf(w, "\nreloaded: %s\n", wording.Count(len(changes), "change"))
 	return err
 }
 

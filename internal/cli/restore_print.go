@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/backup"
-	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 // describeRestore returns the output of ringmain restore. foreseen has the homes of the preview, and done is false for a preview.
@@ -56,7 +56,7 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen
 	if !done {
 		b.WriteString(describeEmptied(foreseen))
 	}
-	conflicts := config.Count(int(total.Conflicts), "conflict")
+	conflicts := wording.Count(int(total.Conflicts), "conflict")
 	if total.Conflicts > 0 {
 		const mostExamples = 5
 		examples := total.Examples[:min(len(total.Examples), mostExamples)]

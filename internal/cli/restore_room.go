@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 const raiseMemory = "give its servers more memory and raise their maxmemory, or add a node"
@@ -21,7 +22,7 @@ func checkRoom(homes []move.StrayHome) error {
 	home := homes[k]
 	return fmt.Errorf("node %q has room for %s, but would need about %s: %s.\n%s"+
 		"To overrule this estimate, add --force. The restore then stops if a node fills up, and evicts nothing",
-		home.Node, move.Size(*home.Room), move.Size(home.Bytes+home.Fit.Buffers()), raiseMemory, describeEmptied(homes))
+		home.Node, wording.Size(*home.Room), wording.Size(home.Bytes+home.Fit.Buffers()), raiseMemory, describeEmptied(homes))
 }
 
 // describeEmptied returns lines that say whether all keys would fit after a flush, or "" if that is not known.
@@ -46,7 +47,7 @@ func describeShortage(f *move.Fit) string {
 	const mib = 1 << 20
 	lacks := f.All + f.Buffers() - f.Emptied
 	if f.Limit == 0 {
-		return "needs a machine with " + move.Size(lacks) + " more"
+		return "needs a machine with " + wording.Size(lacks) + " more"
 	}
 	text := fmt.Sprintf("needs maxmemory %dmb on each of its servers", (f.Limit+lacks+min(lacks, f.Backlog)+f.All/10)/mib+2)
 	refusing := *f
@@ -61,7 +62,7 @@ func describeBacklog(f *move.Fit) string {
 	if f == nil || f.Limit == 0 || f.Backlog <= f.Limit/8 {
 		return ""
 	}
-	return " Its repl-backlog-size takes " + move.Size(f.Backlog) + " of its memory."
+	return " Its repl-backlog-size takes " + wording.Size(f.Backlog) + " of its memory."
 }
 
 // describeFull returns a line for each node that the restore fills up. It takes the homes of the preview.

@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
-	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 // describe returns the output of ringmain status. Figures of the load are for ringmain top.
@@ -80,7 +80,7 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 			} else if r.Unsaved {
 				state += ", " + notOnDisk
 			} else if r.KeepsFailing() {
-				state += ", dropped " + config.Count(r.Setbacks.Count, "time")
+				state += ", dropped " + wording.Count(r.Setbacks.Count, "time")
 			}
 			if v.isSlowReplica(p, r) {
 				state += ", slow"
@@ -128,10 +128,10 @@ func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
 		for _, w := range s.Waits {
 			commands += w.Commands
 		}
-		words = append(words, fmt.Sprintf("%s waiting (%d s)", config.Count(commands, "command"), int(s.Waits[0].Seconds)))
+		words = append(words, fmt.Sprintf("%s waiting (%d s)", wording.Count(commands, "command"), int(s.Waits[0].Seconds)))
 	}
 	if s.Strays > 0 {
-		words = append(words, config.Count(s.Strays, "stray"))
+		words = append(words, wording.Count(s.Strays, "stray"))
 	}
 	return strings.Join(words, ", ")
 }

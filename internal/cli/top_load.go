@@ -6,9 +6,9 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/config"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/wording"
 )
 
 // topFigures are the counters of a running Ringmain, from /api/stats, /api/keys and /api/pools.
@@ -156,7 +156,7 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 func (l *topLoad) summary() string { return l.process() + ", " + l.traffic() + ", " + l.memory() }
 
 func (l *topLoad) process() string {
-	return fmt.Sprintf("ringmain %s: %s", printable(l.version), config.Count(l.clients, "client"))
+	return fmt.Sprintf("ringmain %s: %s", printable(l.version), wording.Count(l.clients, "client"))
 }
 
 func (l *topLoad) traffic() string {

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 // topColumn is a column of the table on the screen, after the name and the state.
@@ -102,7 +102,7 @@ func (t topTable) fit(servers []serverLoad, height int) (shown []serverLoad, oth
 		slices.DeleteFunc(slices.Clone(servers), func(s serverLoad) bool { return !s.isWell() }))
 	for i, s := range shown {
 		if height -= len(t.lines(s)); height < 1 {
-			return shown[:i], "… and " + config.Count(len(shown)-i, "more server")
+			return shown[:i], "… and " + wording.Count(len(shown)-i, "more server")
 		}
 	}
 	return shown, ""

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"ringmain/internal/wording"
 )
 
 // Change is a value that differs between two configurations.
@@ -324,7 +326,7 @@ func describe(element any) string {
 	case ServerAccess:
 		return e.ownSections()
 	case Zone:
-		return Count(len(e.Servers), "server")
+		return wording.Count(len(e.Servers), "server")
 	case Route:
 		return "pool: " + e.Pool
 	case Lock:

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"ringmain/internal/wording"
 )
 
 // If a file has more than maxBroken unreadable values, it is probably not a configuration at all. For such a file,
@@ -20,7 +22,7 @@ const maxEntries = 1024
 // mostEntries has the limits of the longer lists and mappings, by key.
 var mostEntries = map[string]any{
 	"listeners": maxListeners, "users": maxUsers, "routes": maxRoutes, "pools": maxPools, "nodes": maxServers, "quorums": maxQuorums,
-	"locks": Count(maxPatterns, "pattern"), "counters": Count(maxPatterns, "pattern"),
+	"locks": wording.Count(maxPatterns, "pattern"), "counters": wording.Count(maxPatterns, "pattern"),
 }
 
 // decoder stores the values of a syntax tree in the configuration. General YAML decoders stop at the first error, but

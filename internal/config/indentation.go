@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"ringmain/internal/wording"
 )
 
 // level is an indentation that the next lines can have. column is the number of spaces before the text. line is the
@@ -83,7 +85,7 @@ func (o *outline) add(at level) (why string) {
 	case deeper && underDash:
 		return "begins below a dash: indent it like the first key after the dash, or begin it with \"- \", too"
 	case deeper && endsLevel:
-		return fmt.Sprintf("is indented by %s, but the key in line %d by %d: keys of the same mapping must begin in the same column", Count(at.column, "space"), ended.line, ended.column)
+		return fmt.Sprintf("is indented by %s, but the key in line %d by %d: keys of the same mapping must begin in the same column", wording.Count(at.column, "space"), ended.line, ended.column)
 	case deeper:
 		return "is indented further than the key above it, which already has a value: keys of the same mapping must begin in the same column"
 	case at.item && !o.top().item: // YAML allows a list to begin in the column of its key

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ringmain/internal/wording"
 )
 
 // Problem is an error or a warning about a configuration.
@@ -65,7 +67,7 @@ func (all Problems) Error() string {
 }
 
 // Count returns a text such as "2 errors".
-func (all Problems) Count() string { return all.atLeast() + Count(len(all), "error") }
+func (all Problems) Count() string { return all.atLeast() + wording.Count(len(all), "error") }
 
 func (all Problems) atLeast() string {
 	if len(all) >= maxProblems {
@@ -183,12 +185,4 @@ func join(path, key string) string {
 		return key
 	}
 	return path + "." + key
-}
-
-// Count returns a number with its noun, such as "1 server" or "2 servers". thing is the singular. Its plural must end in s.
-func Count(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"ringmain/internal/wording"
 )
 
 // Zone is a place with servers, such as an availability zone.
@@ -60,7 +62,7 @@ func (v *validator) replication(path string, p *Pool) {
 		at := fmt.Sprintf("%s.nodes[%d]", path, i)
 		if servers := 1 + len(n.Replicas); servers < p.MinCopies && p.MinCopies <= 1+maxReplicas {
 			v.problem(at, "has %s, so it would refuse all writes with min_copies: %d; add replicas, or lower min_copies",
-				Count(servers, "server"), p.MinCopies)
+				wording.Count(servers, "server"), p.MinCopies)
 		}
 		if len(n.Replicas) > 0 && slices.ContainsFunc(n.Servers(), isUnix) {
 			v.problem(at, "has replicas and a Unix socket: Redis replicates only over TCP; "+

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"ringmain/internal/wording"
 )
 
 // warnings returns warnings about valid values that are probably mistakes. d knows which of the
@@ -74,7 +76,7 @@ func (v *validator) poolWarnings(path string, p *Pool, d *decoder) {
 	}
 	if nameless > 0 && len(p.Nodes) > 1 && p.Distribution != "jump" && !p.ByDNS() && !p.ByCluster() {
 		v.problem(path+".nodes", "%s without a name: the address of such a node decides which keys it gets, "+
-			"so it loses its keys if it moves to another address", Count(nameless, "node"))
+			"so it loses its keys if it moves to another address", wording.Count(nameless, "node"))
 	}
 	if p.hashTooSmall() {
 		v.problem(path+".hash", "with ketama, %s puts nearly all keys on one server, as in twemproxy", p.Hash)

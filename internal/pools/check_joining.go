@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/wording"
 )
 
 // This file checks the servers that join or leave a managed pool.
@@ -134,7 +135,7 @@ func countKeys(info string) string {
 	for database := range serverinfo.Info(info).Databases() {
 		keys += int(database.Keys)
 	}
-	return config.Count(keys, "key")
+	return wording.Count(keys, "key")
 }
 
 // twinOf returns the name of the node that stays in next, and is the process runID at another address, or "". p may be nil.

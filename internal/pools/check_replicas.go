@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // This file checks what a reload does to the replicas that Ringmain sets up.
@@ -73,7 +74,7 @@ func (p *pool) checkReplicasOf(ctx context.Context, change state.ListChange) err
 		return errors.New("only a durable pool with discovery: static can have replicas")
 	case servers < cfg.MinCopies:
 		return fmt.Errorf("with %s, node %s would refuse all writes, because min_copies is %d: name more replicas",
-			config.Count(servers, "server"), change.Name, cfg.MinCopies)
+			wording.Count(servers, "server"), change.Name, cfg.MinCopies)
 	case change.Action != state.SetReplicas:
 		return checkFitness(ctx, p.access.Load(), config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}, nil)
 	}

@@ -19,6 +19,7 @@ import (
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/wording"
 )
 
 // In a managed pool, the markers on the servers show which data is current, and the rerouter deletes old copies of keys
@@ -191,7 +192,7 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 			return fmt.Errorf("pool %s: node %s cannot be used yet: Ringmain cannot use database %d, the refuge_database: %w. Correct this, then reload again", pool, n.Name, next.RefugeDatabase, err)
 		}
 		if foreign > 0 {
-			return fmt.Errorf("pools.%s.refuge_database: node %s has %s in database %d: choose a database that no client and no other program uses", pool, n.Name, config.Count(int(foreign), "key"), next.RefugeDatabase)
+			return fmt.Errorf("pools.%s.refuge_database: node %s has %s in database %d: choose a database that no client and no other program uses", pool, n.Name, wording.Count(int(foreign), "key"), next.RefugeDatabase)
 		}
 	}
 	return nil

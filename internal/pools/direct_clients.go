@@ -12,12 +12,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/wording"
 )
 
 // This file finds the applications that still use a server which is about to leave with its data. CLIENT LIST shows those that stay
@@ -157,12 +157,12 @@ func describeClients(list []serverinfo.Client) string {
 	for _, c := range firsts[:min(shown, len(firsts))] {
 		text := strings.TrimPrefix(fmt.Sprintf("%.64s at %.100s", c.Name, c.Address), " at ")
 		if more := counts[application{c.Name, clientHost(c.Address)}] - 1; more > 0 {
-			text += " with " + config.Count(more, "more connection")
+			text += " with " + wording.Count(more, "more connection")
 		}
 		texts = append(texts, text)
 	}
 	if more := len(firsts) - shown; more > 0 {
-		texts = append(texts, "and "+config.Count(more, "other"))
+		texts = append(texts, "and "+wording.Count(more, "other"))
 	}
 	return strings.Join(texts, ", ")
 }

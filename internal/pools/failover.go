@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/wording"
 )
 
 // FailOver implements api.Operator.
@@ -114,7 +115,7 @@ func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s sta
 			keys, err := countClientKeys(ctx, client)
 			switch {
 			case err == nil:
-				holdings[i] = servers[i] + " has " + config.Count(int(keys), "key")
+				holdings[i] = servers[i] + " has " + wording.Count(int(keys), "key")
 			case redis.HasErrorPrefix(err, "LOADING"):
 				holdings[i] = servers[i] + " is still loading its data"
 			}

@@ -8,10 +8,10 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/wording"
 )
 
 // The condition of a server that is out dates from its fall, and in a fleet from another proxy. This file adds what this proxy sees
@@ -53,7 +53,7 @@ func copyProgress(info serverinfo.Info) string {
 		return "loading, " + loaded
 	}
 	if bytes := info.Copied(); bytes > 0 {
-		return move.Size(bytes)
+		return wording.Size(bytes)
 	}
 	return ""
 }

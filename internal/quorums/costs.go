@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/internal/quorums/counter"
+	"ringmain/internal/wording"
 	"ringmain/proxy"
 )
 
@@ -38,7 +39,7 @@ func Costs(ctx context.Context, now, next *config.Config) (costs []api.Cost) {
 			stays := to == name || to != "" && slices.Equal(next.Quorums[to].Nodes, q.Nodes)
 			return before(key) == name && !stays
 		})
-		what := config.Count(n, "counter") + " will"
+		what := wording.Count(n, "counter") + " will"
 		switch {
 		case n == 0 && complete:
 			continue

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/wording"
 )
 
 // Copy is an estimate of what a move copies.
@@ -55,7 +56,7 @@ func (p *Preview) addForecasts(current, next *config.Config, forecasts map[strin
 		if f.Full == nil {
 			room = " The servers have room for them."
 		}
-		say("about %s (%s) would be copied, which takes about %v.%s", config.Count(int(f.Keys), "key"), move.Size(f.Bytes), max(time.Second, f.Takes.Round(time.Second)), room)
+		say("about %s (%s) would be copied, which takes about %v.%s", wording.Count(int(f.Keys), "key"), wording.Size(f.Bytes), max(time.Second, f.Takes.Round(time.Second)), room)
 		if text := pauseText(f.Pause, &after.Moves, next.Topology.Shared()); text != "" {
 			say("%s", text)
 		}
@@ -81,7 +82,7 @@ func pauseText(p move.Pause, limits *config.Moves, inFleet bool) string {
 	pause := move.PauseLimit(time.Duration(limits.MaxPause), inFleet)
 	busy := move.BusyLimit(pause.Value, time.Duration(limits.MaxBusyPause), inFleet)
 	if p.BusyKeys > 0 {
-		whose = append(whose, "writes to "+config.Count(int(p.BusyKeys), "large, busy key"))
+		whose = append(whose, "writes to "+wording.Count(int(p.BusyKeys), "large, busy key"))
 	}
 	if p.Streams > 0 {
 		whose = append(whose, fmt.Sprintf("commands on consumer groups (about %d streams move)", p.Streams))

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/wording"
 )
 
 // sentences describe the effects of changes. If several settings have the same effect, there is one sentence for all of
@@ -168,7 +169,7 @@ func quote(text string) string { return fmt.Sprintf("%.70q", text) }
 // limits adds sentences about limits that become stricter.
 func (s *sentences) limits(current, next *config.Config) {
 	if limit := next.Limits.Clients; limit < current.Limits.Clients {
-		s.add(fmt.Sprintf("Ringmain accepts at most %s at a time. Those that are connected now stay connected.", config.Count(limit, "client")), "")
+		s.add(fmt.Sprintf("Ringmain accepts at most %s at a time. Those that are connected now stay connected.", wording.Count(limit, "client")), "")
 	}
 	if limit := next.Limits.Request; limit < current.Limits.Request {
 		s.add(fmt.Sprintf("Requests of more than %v return an error.", limit), "")

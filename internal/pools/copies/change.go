@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 	"ringmain/router"
 )
 
@@ -157,11 +158,11 @@ func (c *Change) checkCopies(ctx context.Context, pool string) error {
 		return nil
 	}
 	where := strings.Join(list, ", ")
-	remove := fmt.Sprintf("delete them with ringmain clean %s --yes, then reload again. That removes %s for good", pool, config.Count(old, "key"))
+	remove := fmt.Sprintf("delete them with ringmain clean %s --yes, then reload again. That removes %s for good", pool, wording.Count(old, "key"))
 	if unsure > 0 {
 		remove = fmt.Sprintf("delete the old copies yourself (%s), then reload again. ringmain clean does not delete %d of them, "+
 			"because their present server does not answer, their pool reroutes, or only clients of another listener or in another "+
-			"database use them now", config.Count(old+unsure, "key"), unsure)
+			"database use them now", wording.Count(old+unsure, "key"), unsure)
 	}
 	cause := fmt.Sprintf("pool %s: clients would see copies of keys whose values may be old: %s", pool, where)
 	switch before := c.now.Config.Pools[pool]; {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/config"
 	"ringmain/internal/pools/sample"
+	"ringmain/internal/wording"
 	"ringmain/proxy/scripts"
 )
 
@@ -123,7 +123,7 @@ func (w *weighing) newcomers() []Server {
 	})
 }
 
-func countKeys(n int64) string { return config.Count(int(n), "key") }
+func countKeys(n int64) string { return wording.Count(int(n), "key") }
 
 // some joins the first elements of a list.
 func some(list []string) string {
@@ -131,5 +131,5 @@ func some(list []string) string {
 	if len(list) <= shown {
 		return strings.Join(list, ", ")
 	}
-	return strings.Join(list[:shown], ", ") + " and " + config.Count(len(list)-shown, "other")
+	return strings.Join(list[:shown], ", ") + " and " + wording.Count(len(list)-shown, "other")
 }

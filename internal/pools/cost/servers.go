@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/wording"
 )
 
 // Unknown is a number of keys that a server has not told.
@@ -122,7 +123,7 @@ func (w *weighing) scripts() {
 		most = max(most, s.Scripts)
 	}
 	if most > 0 && len(w.newcomers()) > 0 {
-		text := "its servers have " + config.Count(int(most), "script") + " that this proxy has not seen, so EVALSHA can return NOSCRIPT " +
+		text := "its servers have " + wording.Count(int(most), "script") + " that this proxy has not seen, so EVALSHA can return NOSCRIPT " +
 			"on the new ones. Most libraries then send the text again. If yours does not, repeat its SCRIPT LOAD through Ringmain."
 		w.add(api.Cost{Kind: api.CostScripts, Text: text})
 	}

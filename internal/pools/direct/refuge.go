@@ -8,9 +8,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/health"
-	"ringmain/internal/config"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
@@ -30,7 +30,7 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 		return fmt.Sprintf("does not let Ringmain read database %d, the refuge_database: %v", refuge, err)
 	case foreign > 0:
 		return fmt.Sprintf("has %s in database %d, the refuge_database, but no marker of this pool there: choose a database that no other program uses",
-			config.Count(int(foreign), "key"), refuge)
+			wording.Count(int(foreign), "key"), refuge)
 	case marked:
 		return ""
 	}

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -60,7 +61,7 @@ func (a *Access) tryEach(ctx context.Context, addresses []string, try func(ctx c
 	Each(a.World, addresses, func(i int) { errs[i] = try(ctx, addresses[i]) })
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if more := len(errs) - maxLost; more > 0 {
-		errs = append(errs[:maxLost], fmt.Errorf("pools.%s: %s would fail, too", a.pool, config.Count(more, "other server")))
+		errs = append(errs[:maxLost], fmt.Errorf("pools.%s: %s would fail, too", a.pool, wording.Count(more, "other server")))
 	}
 	return cmp.Or(errors.Join(errs...), ctx.Err())
 }

@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // Outlook tells operators how the list of servers is going to change if cfg is this proxy's configuration, and what the change
@@ -77,7 +78,7 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 	case verdict == coordination.AwaitsFiles && len(named) > 0:
 		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
 	case verdict == coordination.AwaitsFiles:
-		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, config.Count(unnamed, "member"))
+		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, wording.Count(unnamed, "member"))
 	case verdict == coordination.AwaitsKeepData:
 		return change + " " + whenAllKeepData(record, named)
 	case verdict == coordination.AwaitsMissing && len(named) > 0:

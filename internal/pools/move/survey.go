@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/wording"
 	"ringmain/resp"
 )
 
@@ -66,7 +67,7 @@ func (c *Copier) Survey() (e Estimate, err error) {
 		}
 		room, limited := freeMemory(t.info("memory"))
 		if limited && gained[t.index].bytes > float64(max(0, room)) && e.Full == nil {
-			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, Size(max(0, room)), Size(int64(gained[t.index].bytes)))
+			e.Full = Impossible("node %q has room for %s, but would get about %s: raise its maxmemory", t.Name, wording.Size(max(0, room)), wording.Size(int64(gained[t.index].bytes)))
 		}
 	}
 	return e, c.failure()
@@ -145,15 +146,4 @@ func (c *Copier) sampleMoving(g *party, stored int64) (keys []string, each float
 	}
 	each = float64(stored) / float64(max(1, len(keys)))
 	return slices.DeleteFunc(keys, func(key string) bool { return c.destination(g, key) < 0 }), each, cursor == "0"
-}
-
-// Size returns a number of bytes as text, such as 1.5 MiB.
-func Size(bytes int64) string {
-	value, unit := float64(bytes)/(1<<10), "KiB"
-	for _, larger := range []string{"MiB", "GiB"} {
-		if value >= 1<<10 {
-			value, unit = value/(1<<10), larger
-		}
-	}
-	return strconv.FormatFloat(value, 'f', 1, 64) + " " + unit
 }

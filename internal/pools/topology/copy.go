@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // keepKeys brings the next layout into force with its keys. If it returns errForgets, nothing has changed, and a cache can go on
@@ -170,7 +171,7 @@ func (a *attempt) survey(job move.Job) error {
 		err = e.Full
 	}
 	if err == nil {
-		c.set.Log.Info("keys begin to move", "pool", c.set.Pool, "keys", e.Keys, "size", move.Size(e.Bytes))
+		c.set.Log.Info("keys begin to move", "pool", c.set.Pool, "keys", e.Keys, "size", wording.Size(e.Bytes))
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Total, s.Shifts = e.Stored, e.Shifts })
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/quorums/lock/scripts"
+	"ringmain/internal/wording"
 	"ringmain/resp"
 )
 
@@ -86,7 +87,7 @@ func (s *script) argumentError() string {
 	case s.entry.Keys > 0 && len(s.Keys) != s.entry.Keys:
 		return fmt.Sprintf("ERR %s is for %d key, not %d", of, s.entry.Keys, len(s.Keys))
 	case len(s.argv) < s.entry.Args:
-		return fmt.Sprintf("ERR %s takes %s after its keys, not %d", of, counted(s.entry.Args, "argument"), len(s.argv))
+		return fmt.Sprintf("ERR %s takes %s after its keys, not %d", of, wording.Count(s.entry.Args, "argument"), len(s.argv))
 	}
 	return ""
 }
@@ -256,12 +257,4 @@ func (s *script) encode(reply scripts.Reply, o outcome) []byte {
 		return redcon.AppendInt(redcon.AppendBulkString(b, o.holder), o.left.Milliseconds())
 	}
 	return resp.AppendNull(nil, s.Protocol)
-}
-
-// counted returns a number with its noun, such as "1 key" or "2 keys".
-func counted(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -1,0 +1,40 @@
+// Package wording formats counts, sizes and lists for messages to people.
+package wording
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Count returns a number with its noun, such as "1 server" or "2 servers". thing is the singular. Its plural must end in s.
+func Count(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}
+
+// Size returns a number of bytes as text, such as 1.5 MiB.
+func Size(bytes int64) string {
+	value, unit := float64(bytes)/(1<<10), "KiB"
+	for _, larger := range []string{"MiB", "GiB"} {
+		if value >= 1<<10 {
+			value, unit = value/(1<<10), larger
+		}
+	}
+	return strconv.FormatFloat(value, 'f', 1, 64) + " " + unit
+}
+
+// Enumerate joins names, as in "a, b and c" or "a, b and 7 more". names must not be empty.
+func Enumerate(names []string) string {
+	const shown = 3
+	switch n := len(names); {
+	case n == 1:
+		return names[0]
+	case n > shown:
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:shown-1], ", "), n-shown+1)
+	default:
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+}
