@@ -73,8 +73,8 @@ type Options struct {
 	Anchored func(ctx context.Context, pool string) (api.Anchored, bool)
 	// Certificates returns the certificates in use. Any goroutine may call it. It may be nil.
 	Certificates func() []Certificate
-	// Reliances returns the servers that a restart would lose, by setting. It must not block, and may be nil.
-	Reliances func() []Reliance
+	// StaleCredentials returns the servers that a restart would lose, by setting. It must not block, and may be nil.
+	StaleCredentials func() []StaleCredential
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.

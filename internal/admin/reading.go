@@ -29,9 +29,9 @@ type reading struct {
 	slowStore  *slowness         // nil unless the speedWatch finds these calls slow
 	slowDisks  []api.SlowDisk    // not in the history
 
-	outdated     []api.OutdatedClients // not in the history
-	certificates []Certificate         // not in the history
-	reliances    []Reliance
+	outdated         []api.OutdatedClients // not in the history
+	certificates     []Certificate         // not in the history
+	staleCredentials []StaleCredential
 
 	buffers, bufferLimit int // bytes
 	blocked, stopping    bool

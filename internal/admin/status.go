@@ -100,8 +100,8 @@ func (a *Admin) status() status {
 			r.outdated = a.opt.OutdatedClients()
 		}
 		r.certificates = a.opt.certificates()
-		if a.opt.Reliances != nil {
-			r.reliances = a.opt.Reliances()
+		if a.opt.StaleCredentials != nil {
+			r.staleCredentials = a.opt.StaleCredentials()
 		}
 		before := a.history.before(r)
 		r.carryOver(before)
@@ -149,7 +149,7 @@ func diagnose(before, r *reading) (list []finding) {
 		list = append(list, f)
 	}
 	list = append(list, diagnoseCertificates(r.certificates, r.at, steps)...)
-	list = append(list, diagnoseReliances(r.reliances, steps)...)
+	list = append(list, diagnoseStaleCredentials(r.staleCredentials, steps)...)
 	if r.reloads.LastFailed {
 		list = append(list, finding{Level: levelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
 			Action: steps.retryReload()})

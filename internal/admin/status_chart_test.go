@@ -106,7 +106,7 @@ func troubles() []func(*reading) {
 			r.blocked, r.stopping, r.reloads.LastFailed, r.buffers, r.bufferLimit = true, true, true, 1, 1
 			r.slowStore, r.slowDisks = slow, []api.SlowDisk{{Member: "ringmain-1.ringmain-members.prod.svc:7390", Folder: "/data/raft"}}
 			r.certificates = []Certificate{{Setting: "pools.main.tls", Urgency: 1}}
-			r.reliances = []Reliance{{Server: "a:1"}, {Server: "a:1", Certificates: true}}
+			r.staleCredentials = []StaleCredential{{Server: "a:1"}, {Server: "a:1", Certificates: true}}
 			r.outdated = []api.OutdatedClients{{Kind: api.PlainClients}}
 			r.uncounted = map[api.Server]time.Time{{Pool: "main", Node: "a"}: noon.Add(-time.Hour)}
 		},
@@ -160,7 +160,7 @@ func troubles() []func(*reading) {
 // kindsInSource returns the kinds of findings that the package's code names.
 func kindsInSource(t *testing.T) (kinds []string) {
 	files, _ := filepath.Glob("status*.go")
-	files = append(files, "certificates.go", "reliance.go")
+	files = append(files, "certificates.go", "stale_credentials.go")
 	kind := regexp.MustCompile(`(?:level(?:Notice|Warning|Critical), (?:Kind: )?|Level\(\), |, l, |add\((?:l|true|false), )"(\w+)"`)
 	for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		text, err := os.ReadFile(file)

@@ -26,7 +26,7 @@ func (a *App) buildAdmin() error {
 		Activity:     activity{app: a, records: a.proxy.Local.Records},
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
-		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, Reliances: a.reliances, Site: a.reloading.Site,
+		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, StaleCredentials: a.staleCredentials, Site: a.reloading.Site,
 		OtherMembers: a.otherMembers,
 	})
 	a.useToken(a.cfg().Admin.Token)

@@ -151,18 +151,18 @@ func (w *CertificateWatch) settle(ctx context.Context, pause time.Duration) {
 	inParallel(len(due), func(i int) { due[i]() })
 }
 
-// Try reads all files, tries those that have changed, and returns Reliances. A server that hangs takes a few seconds.
-func (w *CertificateWatch) Try(ctx context.Context) []Reliance {
+// Try reads all files, tries those that have changed, and returns StaleCredentials. A server that hangs takes a few seconds.
+func (w *CertificateWatch) Try(ctx context.Context) []StaleCredential {
 	w.Refresh()
 	w.settle(ctx, 0)
-	return w.Reliances()
+	return w.StaleCredentials()
 }
 
-// Reliances returns the servers that keep earlier contents of the files. It does not block.
-func (w *CertificateWatch) Reliances() (list []Reliance) {
+// StaleCredentials returns the servers that keep earlier contents of the files. It does not block.
+func (w *CertificateWatch) StaleCredentials() (list []StaleCredential) {
 	w.eachPeer(func(c *Certificates, p peer) {
 		if a, isBehind := c.behind(p); isBehind && a.cause != "" {
-			list = append(list, Reliance{c.place, p.address, a.cause, p.settings})
+			list = append(list, StaleCredential{c.place, p.address, a.cause, p.settings})
 		}
 	})
 	return inOrder(list)

@@ -12,8 +12,8 @@ import (
 
 // This file finds the servers that only work with a password which is no longer configured.
 
-// Reliance is a server that only works with an earlier password or earlier certificates, which a restart forgets.
-type Reliance struct {
+// StaleCredential names a server that only works with an earlier password or earlier certificates, which a restart forgets.
+type StaleCredential struct {
 	// Setting is the path of the section auth or tls.
 	Setting, Server string
 	// Cause says how the new certificates fail, and TLS has their settings. Both are empty for a password.
@@ -37,14 +37,14 @@ func (p *Passwords) Doubts() uint64 { return p.doubts.Load() }
 
 // TryLogins returns the servers that reject the configured passwords, and accept an earlier one. A login without earlier passwords
 // causes no connection.
-func TryLogins(ctx context.Context, trials []LoginTrial) []Reliance {
-	found := make([]Reliance, len(trials))
+func TryLogins(ctx context.Context, trials []LoginTrial) []StaleCredential {
+	found := make([]StaleCredential, len(trials))
 	inParallel(len(trials), func(i int) {
 		if t := trials[i]; t.Login != nil && t.needsEarlier(ctx) {
-			found[i] = Reliance{Setting: t.Login.place, Server: t.Server}
+			found[i] = StaleCredential{Setting: t.Login.place, Server: t.Server}
 		}
 	})
-	return inOrder(slices.DeleteFunc(found, func(r Reliance) bool { return r.Server == "" }))
+	return inOrder(slices.DeleteFunc(found, func(r StaleCredential) bool { return r.Server == "" }))
 }
 
 func (t LoginTrial) needsEarlier(ctx context.Context) bool {
@@ -79,8 +79,8 @@ func mentions(err error, texts ...string) bool {
 }
 
 // inOrder sorts a list, and removes duplicates.
-func inOrder(list []Reliance) []Reliance {
-	slices.SortFunc(list, func(a, b Reliance) int {
+func inOrder(list []StaleCredential) []StaleCredential {
+	slices.SortFunc(list, func(a, b StaleCredential) int {
 		return cmp.Or(cmp.Compare(a.Setting, b.Setting), cmp.Compare(a.Server, b.Server))
 	})
 	return slices.Compact(list)

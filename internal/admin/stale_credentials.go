@@ -7,15 +7,15 @@ import (
 	"ringmain/internal/wording"
 )
 
-// Reliance is a server that only works with an earlier password or earlier certificates, which a restart forgets.
-type Reliance struct {
+// StaleCredential names a server that only works with an earlier password or earlier certificates, which a restart forgets.
+type StaleCredential struct {
 	// Setting is the path of the section auth or tls, and Server an address.
 	Setting, Server string
 	Certificates    bool
 }
 
-// diagnoseReliances returns at most one finding for passwords, and one for certificates.
-func diagnoseReliances(all []Reliance, steps proxySteps) (list []finding) {
+// diagnoseStaleCredentials returns at most one finding for passwords, and one for certificates.
+func diagnoseStaleCredentials(all []StaleCredential, steps proxySteps) (list []finding) {
 	add := func(certificates bool, kind, what, action string) {
 		var settings, servers []string
 		for _, r := range all {

@@ -23,11 +23,11 @@ import (
 // earlierPasswords has the servers that need an earlier password.
 type earlierPasswords struct {
 	searching sync.Mutex
-	found     atomic.Value // []credentials.Reliance
+	found     atomic.Value // []credentials.StaleCredential
 }
 
-func (e *earlierPasswords) list() []credentials.Reliance {
-	list, _ := e.found.Load().([]credentials.Reliance)
+func (e *earlierPasswords) list() []credentials.StaleCredential {
+	list, _ := e.found.Load().([]credentials.StaleCredential)
 	return list
 }
 
@@ -35,7 +35,7 @@ func (e *earlierPasswords) list() []credentials.Reliance {
 func (a *App) watchPasswords(ctx context.Context) error {
 	for seen := uint64(0); ; {
 		pause := time.Second
-		if slices.ContainsFunc(a.earlier.list(), func(r credentials.Reliance) bool { return r.Setting == etcdLogin }) {
+		if slices.ContainsFunc(a.earlier.list(), func(r credentials.StaleCredential) bool { return r.Setting == etcdLogin }) {
 			pause = etcdPause
 		}
 		select {
@@ -57,10 +57,10 @@ func (a *App) findEarlierPasswords(ctx context.Context) {
 	a.earlier.found.Store(credentials.TryLogins(ctx, slices.Concat(a.pools.LoginTrials(), quorums.LoginTrials(cfg, inForce), storeLoginTrials(cfg, inForce))))
 }
 
-// reliances is admin.Options.Reliances.
-func (a *App) reliances() (list []admin.Reliance) {
-	for _, r := range slices.Concat(a.earlier.list(), a.certificates.Reliances()) {
-		list = append(list, admin.Reliance{Setting: r.Setting, Server: r.Server, Certificates: r.Cause != ""})
+// staleCredentials is admin.Options.StaleCredentials.
+func (a *App) staleCredentials() (list []admin.StaleCredential) {
+	for _, r := range slices.Concat(a.earlier.list(), a.certificates.StaleCredentials()) {
+		list = append(list, admin.StaleCredential{Setting: r.Setting, Server: r.Server, Certificates: r.Cause != ""})
 	}
 	return list
 }
@@ -114,7 +114,7 @@ func (a *App) tryPasswords(ctx context.Context, next *config.Config) (warnings [
 
 // tryCertificates is for files that have changed in place. For other TLS settings, see LostServers of pools and quorums.
 func (a *App) tryCertificates(ctx context.Context, next *config.Config) (refusal error) {
-	lost := slices.DeleteFunc(a.certificates.Try(ctx), func(r credentials.Reliance) bool {
+	lost := slices.DeleteFunc(a.certificates.Try(ctx), func(r credentials.StaleCredential) bool {
 		return !slices.ContainsFunc(next.TLSSections(func(string) []string { return []string{r.Server} }), func(s config.TLSSection) bool {
 			return slices.Contains(s.Servers, r.Server) && *s.Settings == r.TLS
 		})
@@ -127,7 +127,7 @@ func (a *App) tryCertificates(ctx context.Context, next *config.Config) (refusal
 }
 
 // bySetting returns the first element for each setting of a sorted list. Its Server is a phrase that also counts the others.
-func bySetting(list []credentials.Reliance) (firsts []credentials.Reliance) {
+func bySetting(list []credentials.StaleCredential) (firsts []credentials.StaleCredential) {
 	for len(list) > 0 {
 		first, n := list[0], 1
 		for n < len(list) && list[n].Setting == first.Setting {
