@@ -101,7 +101,7 @@ func (w *clientWatch) run(ctx context.Context, client *redis.Client) (string, er
 	if _, found, err := w.look(ctx, client); found != "" || err != nil {
 		return found, err
 	}
-	address, err := overhear(ctx, w.access, w.address, client, w.length())
+	address, err := watchMonitor(ctx, w.access, w.address, client, w.length())
 	if err != nil {
 		return w.runWithoutMonitor(ctx, client)
 	}

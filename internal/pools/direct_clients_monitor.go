@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// maxOverheard is after how many bytes MONITOR is given up, because it slows a busy server down.
-	maxOverheard = 256 << 20
-	// maxOwnAddresses limits the connections of Ringmain that overhear keeps track of.
+	// maxMonitorBytes is after how many bytes MONITOR is given up, because it slows a busy server down.
+	maxMonitorBytes = 256 << 20
+	// maxOwnAddresses limits the connections of Ringmain that watchMonitor keeps track of.
 	maxOwnAddresses = 100_000
 )
 
-// overhear listens with MONITOR on the server at an address, for at most a time. It returns the address of the first application that
+// watchMonitor listens with MONITOR on the server at an address, for at most a time. It returns the address of the first application that
 // uses data there, or "". client is another connection to that server. No key or value is kept.
-func overhear(ctx context.Context, a *direct.Access, address string, client *redis.Client, limit time.Duration) (string, error) {
+func watchMonitor(ctx context.Context, a *direct.Access, address string, client *redis.Client, limit time.Duration) (string, error) {
 	own := ownAddresses{}
 	if err := own.addListed(ctx, client); err != nil { // those that end right after MONITOR has begun
 		return "", err
@@ -81,7 +81,7 @@ type monitorReader struct {
 // next returns the beginning of the next line.
 func (r *monitorReader) next() (head string, _ error) {
 	const enough = 256
-	for r.total < maxOverheard {
+	for r.total < maxMonitorBytes {
 		part, err := r.ReadSlice('\n')
 		if r.total += len(part); head == "" {
 			head = string(part[:min(len(part), enough)])

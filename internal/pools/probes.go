@@ -40,8 +40,8 @@ type prober struct {
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
 
-	sight atomic.Pointer[sight] // nil before the first probe
-	trial tlsTrial
+	lastProbe atomic.Pointer[lastProbe] // nil before the first probe
+	trial     tlsTrial
 
 	// These are nil before the first search.
 	outsiders  atomic.Pointer[outsiderSearch]
@@ -118,7 +118,7 @@ func (h *checks) configure(ctx context.Context) {
 		if old := h.probers[slot].Load(); old != nil {
 			made := h.newProber(slot, old.server)
 			made.usage.Store(old.usage.Load())
-			made.sight.Store(old.sight.Load())
+			made.lastProbe.Store(old.lastProbe.Load())
 			if search := old.dissenters.Load(); search != nil && !search.stopped { // another account may get a reply
 				made.dissenters.Store(search)
 			}
@@ -151,7 +151,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	defer p.mu.Unlock()
 	outcome = p.Probe(ctx)
 	p.publishUsage()
-	h.publishSight(ctx, p, outcome)
+	h.publishLastProbe(ctx, p, outcome)
 	h.unanswered[slot].Store(outcome.Kind == health.Failed && health.Silent(outcome.Reason))
 	switch {
 	case ctx.Err() != nil:
@@ -184,8 +184,8 @@ func (p *prober) publishUsage() {
 	}
 }
 
-// publishSight updates p.sight after a probe. p.mu must be locked.
-func (h *checks) publishSight(ctx context.Context, p *prober, outcome health.Outcome) {
+// publishLastProbe updates p.lastProbe after a probe. p.mu must be locked.
+func (h *checks) publishLastProbe(ctx context.Context, p *prober, outcome health.Outcome) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -193,13 +193,13 @@ func (h *checks) publishSight(ctx context.Context, p *prober, outcome health.Out
 	if code, _ := health.CodeOf(outcome.Reason); code == string(state.Loading) || code == string(state.StillCopying) {
 		info, _ = p.Info(ctx) // after an error, the condition has no progress
 	}
-	before := cmp.Or(p.sight.Load(), &sight{})
+	before := cmp.Or(p.lastProbe.Load(), &lastProbe{})
 	next := before.after(outcome.Reason, serverinfo.Info(info), time.Now())
 	if h.pool.Config().Setup() == api.SetupDurable {
 		next = p.trial.explain(ctx, next, h.pool.access.Load().Target(p.server.Address))
 	}
 	if next != *before {
-		p.sight.Store(new(next))
+		p.lastProbe.Store(new(next))
 	}
 }
 

@@ -49,8 +49,8 @@ type streamReading struct {
 	persistence api.Persistence
 	traits      traits.Traits
 	// saved is the progress of a save, or "".
-	saved string
-	sight sight
+	saved     string
+	lastProbe lastProbe
 }
 
 func newReplicaWatch() *replicaWatch {
@@ -142,20 +142,20 @@ func (p *pool) readingInterval() time.Duration {
 	return usageInterval
 }
 
-// addSights adds those of the servers at some addresses. w may be nil.
-func (w *replicaWatch) addSights(sights map[string]sight, addresses []string) {
+// addLastProbes adds the last probes of the servers at some addresses. w may be nil.
+func (w *replicaWatch) addLastProbes(lastProbes map[string]lastProbe, addresses []string) {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, address := range addresses {
-		sights[address] = w.readings[address].sight
+		lastProbes[address] = w.readings[address].lastProbe
 	}
 }
 
-// addSight gives a replica that is not in sync what this proxy sees of it, unless its own condition says more.
-func addSight(replica *api.Replica, s sight) {
+// addLastProbe gives a replica that is not in sync what this proxy sees of it, unless its own condition says more.
+func addLastProbe(replica *api.Replica, s lastProbe) {
 	c := s.refresh(replica.Condition)
 	if s.isHindered() && (c.IsZero() || c.Code == state.NotAttached) {
 		c = s.condition
@@ -197,7 +197,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			}
 			reading := streamReading{zone: info.Text("availability_zone"), lag: lagOf(info, primary)}
 			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
-			reading.sight = earlier[address].sight.after(reason, info, time.Now())
+			reading.lastProbe = earlier[address].lastProbe.after(reason, info, time.Now())
 			reading.saved = info.SaveProgress()
 			if info != "" {
 				reading.traits, _ = traits.ReadAll(direct.AskerOf(ctx, clients[address]), earlier[address].traits) // unknown after an error
@@ -282,7 +282,7 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 			replica.Reason, replica.Condition = "", state.Condition{}
 		}
 		if replica.State != api.ReplicaInSync || s.label() == "down" {
-			addSight(&replica, w.readings[address].sight)
+			addLastProbe(&replica, w.readings[address].lastProbe)
 		}
 		if replica.State == api.ReplicaInSync {
 			shown.Copies++

@@ -70,9 +70,9 @@ func (p *pool) signOfLife(node string) string {
 		if m.Name != node {
 			continue
 		}
-		sights := p.sightsOf(slot, m.Address)
-		for _, address := range slices.Sorted(maps.Keys(sights)) {
-			if s := sights[address]; s.isHindered() {
+		lastProbes := p.lastProbesOf(slot, m.Address)
+		for _, address := range slices.Sorted(maps.Keys(lastProbes)) {
+			if s := lastProbes[address]; s.isHindered() {
 				return "its server at " + address + " " + advice.Clause(advice.Subject{}, s.condition)
 			}
 		}

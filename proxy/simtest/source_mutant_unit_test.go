@@ -41,7 +41,7 @@ func unitMutants() []unitMutant {
 		refusals    = "pools/replset/refusals.go"
 		securing    = "pools/topology/securing.go"
 		setReplicas = "pools/topology/set_replicas.go"
-		sight       = "pools/sight.go"
+		lastProbe   = "pools/last_probe.go"
 		waits       = "pools/replset/waits.go"
 	)
 	return []unitMutant{
@@ -68,16 +68,16 @@ func unitMutants() []unitMutant {
 			"TestForcedFailoverIsOnlyAdvisedAfterLastingSilenceOfAllMissingServers", "a short silence: "},
 		{"a node takes a refusal for silence", waits, "found.answers() || «found.trouble().ShowsLife()»:", "false",
 			"TestForcedFailoverIsOnlyAdvisedAfterLastingSilenceOfAllMissingServers", "a third server shows life: "},
-		{"a proxy gives up after a short silence", sight, "«time.Since(s.silentSince) < state.LastingSilence»", "false",
+		{"a proxy gives up after a short silence", lastProbe, "«time.Since(s.silentSince) < state.LastingSilence»", "false",
 			"TestOwnLookWithholdsAdviceThatLosesData", "does not begin the silence anew"},
-		{"a server that loads is dead", sight, "«s.condition.Code != state.AnswersAgain»",
+		{"a server that loads is dead", lastProbe, "«s.condition.Code != state.AnswersAgain»",
 			"s.condition.Code != state.AnswersAgain && s.condition.Code != state.Loading",
 			"TestOwnLookWithholdsAdviceThatLosesData", "loading: "},
-		{"a server that refuses the login is dead", sight, "«s.condition.ShowsLife()» &&",
+		{"a server that refuses the login is dead", lastProbe, "«s.condition.ShowsLife()» &&",
 			"s.condition.ShowsLife() && s.condition.Code != state.WrongPassword", "TestOwnLookWithholdsAdviceThatLosesData", "its password: "},
-		{"a server that fails the handshake is dead", sight, "«remote.IsTLSFailure(c.Detail)»", "false",
+		{"a server that fails the handshake is dead", lastProbe, "«remote.IsTLSFailure(c.Detail)»", "false",
 			"TestOwnLookWithholdsAdviceThatLosesData", "its certificate: "},
-		{"a server is dead if only one side uses TLS", "pools/sight_tls.go", `if «t.mismatch == ""» {`, "true",
+		{"a server is dead if only one side uses TLS", "pools/last_probe_tls.go", `if «t.mismatch == ""» {`, "true",
 			"TestServerIsNotDeadIfOnlyOneSideUsesTLS", "a server that expects TLS counts as"},
 		{"status gives up keys that may return", "admin/status_down.go", "return «s.Condition.MayReturn» ||", "false",
 			"TestKeysAreOnlyGivenUpAfterLastingSilence", "after a short silence, the advice is"},

@@ -18,9 +18,9 @@ type tlsTrial struct {
 	mismatch string
 }
 
-// explain returns a sight, or one with state.TLSFails if that is the cause of its silence. The first trial waits for usageInterval, so
+// explain returns s, or a result with state.TLSFails if that is the cause of its silence. The first trial waits for usageInterval, so
 // that it never delays the verdict on a dead server.
-func (t *tlsTrial) explain(ctx context.Context, s sight, target health.Target) sight {
+func (t *tlsTrial) explain(ctx context.Context, s lastProbe, target health.Target) lastProbe {
 	suspect := state.Unreachable
 	if target.TLS != nil {
 		suspect = state.NoAnswer
@@ -37,5 +37,5 @@ func (t *tlsTrial) explain(ctx context.Context, s sight, target health.Target) s
 	if t.mismatch == "" {
 		return s
 	}
-	return sight{condition: state.Condition{Code: state.TLSFails, Detail: t.mismatch}}
+	return lastProbe{condition: state.Condition{Code: state.TLSFails, Detail: t.mismatch}}
 }

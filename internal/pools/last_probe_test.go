@@ -9,10 +9,10 @@ import (
 
 func TestOwnLookWithholdsAdviceThatLosesData(t *testing.T) {
 	longAgo := time.Now().Add(-2 * state.LastingSilence)
-	dead := sight{}.after("refuses connections", "", longAgo)
+	dead := lastProbe{}.after("refuses connections", "", longAgo)
 	waits := state.Condition{Code: state.AwaitsServer, Address: "a", Choice: "b"}
 	for name, c := range map[string]struct {
-		a       sight
+		a       lastProbe
 		trouble state.Code
 	}{
 		"dead":            {dead.after("does not answer", "", time.Now()), ""},
@@ -22,7 +22,7 @@ func TestOwnLookWithholdsAdviceThatLosesData(t *testing.T) {
 		"our certificate": {dead.after("cannot be reached (remote error: tls: unknown certificate authority)", "", time.Now()), state.TLSFails},
 		"its certificate": {dead.after("cannot be reached (x509: certificate has expired)", "", time.Now()), state.TLSFails},
 	} {
-		got := withSights(waits, map[string]sight{"a": c.a, "b": sight{}.after("", "", longAgo)})
+		got := withLastProbes(waits, map[string]lastProbe{"a": c.a, "b": lastProbe{}.after("", "", longAgo)})
 		if isDead := c.trouble == ""; got.Trouble != c.trouble || (got.Choice == "b") != isDead || got.MayReturn == isDead {
 			t.Errorf("%s: %+v", name, got)
 		}

@@ -17,16 +17,16 @@ import (
 // The condition of a server that is out dates from its fall, and in a fleet from another proxy. This file adds what this proxy sees
 // now, so that operators are not told to give up a server that is loading, or refuses a login. No decision depends on it.
 
-// sight is the result of this proxy's latest look at a server. The zero value stands for none.
-type sight struct {
+// lastProbe is the result of this proxy's latest look at a server. The zero value stands for none.
+type lastProbe struct {
 	// condition is state.AnswersAgain if nothing is wrong.
 	condition state.Condition
 	// silentSince is zero if the condition shows life.
 	silentSince time.Time
 }
 
-// after returns the sight after a look that has failed for a reason of package health, or has succeeded if that is "". info may be "".
-func (s sight) after(reason string, info serverinfo.Info, now time.Time) sight {
+// after returns the lastProbe after a look that has failed for a reason of package health, or has succeeded if that is "". info may be "".
+func (s lastProbe) after(reason string, info serverinfo.Info, now time.Time) lastProbe {
 	c := direct.ConditionOf(reason)
 	switch {
 	case info.Number("master_sync_in_progress") == 1:
@@ -40,11 +40,11 @@ func (s sight) after(reason string, info serverinfo.Info, now time.Time) sight {
 	}
 	switch {
 	case !isSilence(c):
-		return sight{condition: c}
+		return lastProbe{condition: c}
 	case s.silentSince.IsZero():
-		return sight{c, now}
+		return lastProbe{c, now}
 	}
-	return sight{c, s.silentSince}
+	return lastProbe{c, s.silentSince}
 }
 
 // copyProgress says how far a replica has got with its full copy, whose size it does not always know.
@@ -63,17 +63,17 @@ func isSilence(c state.Condition) bool {
 }
 
 // isHindered reports whether the server runs, but this proxy cannot use it.
-func (s sight) isHindered() bool {
+func (s lastProbe) isHindered() bool {
 	return s.condition.ShowsLife() && s.condition.Code != state.AnswersAgain
 }
 
 // mayReturn reports whether it is too early to give up a server that cannot be used.
-func (s sight) mayReturn() bool {
+func (s lastProbe) mayReturn() bool {
 	return s.isHindered() || !s.silentSince.IsZero() && time.Since(s.silentSince) < state.LastingSilence
 }
 
-// refresh returns the condition of a server that is out, with what the sight adds to it.
-func (s sight) refresh(c state.Condition) state.Condition {
+// refresh returns the condition of a server that is out, with what the last probe adds to it.
+func (s lastProbe) refresh(c state.Condition) state.Condition {
 	isAboutHealth := isSilence(c) || c.ShowsLife() || c.Code == state.NotInUseYet || c.Code == state.Restarted || c.IsOfFleet()
 	switch {
 	case isAboutHealth && s.isHindered(), c.Code == state.Loading && isSilence(s.condition):
@@ -87,23 +87,23 @@ func (s sight) refresh(c state.Condition) state.Condition {
 }
 
 // asTroubleOf returns a condition that waits for the server, which is hindered.
-func (s sight) asTroubleOf(c state.Condition) state.Condition {
+func (s lastProbe) asTroubleOf(c state.Condition) state.Condition {
 	c.Trouble, c.Detail, c.Progress, c.MayReturn = s.condition.Code, s.condition.Detail, s.condition.Progress, true
 	return c
 }
 
-// sightsOf returns the sights of all servers of the node in a slot, by address.
-func (p *pool) sightsOf(slot int, address string) map[string]sight {
-	sights := map[string]sight{}
+// lastProbesOf returns the last probes of all servers of the node in a slot, by address.
+func (p *pool) lastProbesOf(slot int, address string) map[string]lastProbe {
+	lastProbes := map[string]lastProbe{}
 	if p.rerouter != nil {
-		p.replicas.addSights(sights, nodeIn(p.rerouter, slot).Servers())
+		p.replicas.addLastProbes(lastProbes, nodeIn(p.rerouter, slot).Servers())
 	}
 	if prober := p.checks.probers[slot].Load(); prober != nil && prober.server.Address == address {
-		if latest := prober.sight.Load(); latest != nil {
-			sights[address] = *latest
+		if latest := prober.lastProbe.Load(); latest != nil {
+			lastProbes[address] = *latest
 		}
 	}
-	return sights
+	return lastProbes
 }
 
 // refreshMembers brings the conditions of the members that are out up to date.
@@ -114,16 +114,16 @@ func (p *pool) refreshMembers(list []member) {
 		if m.Name == "" || m.label() == "up" {
 			continue
 		}
-		sights := p.sightsOf(slot, m.Address)
-		own := sights[m.Address]
+		lastProbes := p.lastProbesOf(slot, m.Address)
+		own := lastProbes[m.Address]
 		c := own.refresh(m.condition)
 		if isDurable && c.Code != state.LayoutUndecided {
 			if isSilence(c) && own.condition.Code == state.AnswersAgain && p.all.cfg().Topology.SoleProxy {
 				c = own.condition
 			}
-			c = withSights(c, sights)
+			c = withLastProbes(c, lastProbes)
 		}
-		anyMayReturn = anyMayReturn || slices.ContainsFunc(slices.Collect(maps.Values(sights)), sight.mayReturn)
+		anyMayReturn = anyMayReturn || slices.ContainsFunc(slices.Collect(maps.Values(lastProbes)), lastProbe.mayReturn)
 		p.setCondition(m, c)
 	}
 	for slot := range list {
@@ -134,12 +134,12 @@ func (p *pool) refreshMembers(list []member) {
 	}
 }
 
-// withSights withholds the advice to give up a durable node, or some of its writes, while one of its servers may still have them.
-func withSights(c state.Condition, sights map[string]sight) state.Condition {
-	if awaited := sights[c.Address]; c.Code == state.AwaitsServer && awaited.isHindered() {
+// withLastProbes withholds the advice to give up a durable node, or some of its writes, while one of its servers may still have them.
+func withLastProbes(c state.Condition, lastProbes map[string]lastProbe) state.Condition {
+	if awaited := lastProbes[c.Address]; c.Code == state.AwaitsServer && awaited.isHindered() {
 		c = awaited.asTroubleOf(c)
 	}
-	for _, s := range sights {
+	for _, s := range lastProbes {
 		switch {
 		case s.isHindered():
 			c.MayReturn, c.Choice = true, ""
