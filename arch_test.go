@@ -21,10 +21,11 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording"},
 
 	"demo":    {"api", "app", "config", "localserver"},
 	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording"},
+	"kube":    {"api", "even", "health", "serverinfo", "state"},
 	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
@@ -60,6 +61,7 @@ var mayImport = map[string][]string{
 	"docs":        nil,
 	"embedded":    nil,
 	"erase":       nil,
+	"even":        nil,
 	"health":      {"hostname", "resp", "serverinfo"},
 	"hostname":    nil,
 	"ioloop":      {"hostname", "metric"},

@@ -9,7 +9,7 @@ version=$(scripts/version.sh)
 # Commands for real servers do not pass through these packages. Without inlining, they take less room.
 small=()
 for packages in net/http google.golang.org/protobuf github.com/{alicebob,gdamore/tcell,goccy/go-yaml,hashicorp,prometheus,redis/go-redis} \
-  ringmain/internal/{admin,cli,demo}; do
+  ringmain/internal/{admin,cli,demo,kube}; do
   small+=("-gcflags=$packages/...=-l")
 done
 CGO_ENABLED=0 ${GO:-go} build -trimpath -buildvcs=false "${small[@]}" \

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"ringmain/health"
-	"ringmain/internal/cli/scaler"
 	"ringmain/internal/config"
+	"ringmain/internal/kube"
 )
 
 var attendCommand = Command{
@@ -65,7 +65,7 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	}
 	client := health.NewClient(health.Target{Network: "tcp", Address: *server, Timeout: probeTimeout, Password: password})
 	defer func() { _ = client.Close() }()
-	a := &scaler.Attendant{
+	a := &kube.Attendant{
 		Address: *address, Server: client, Members: members, HasVolume: os.Getenv(hasVolumeVariable) == "true",
 		Lookup: net.DefaultResolver.LookupHost, Log: slog.New(slog.NewTextHandler(stderr, nil)),
 	}

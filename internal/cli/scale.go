@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/health"
-	"ringmain/internal/cli/scaler"
 	"ringmain/internal/config"
+	"ringmain/internal/kube"
 )
 
 var scaleCommand = Command{
@@ -65,8 +65,8 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return flags.UsageError("POOL is empty")
 	case *name == "":
 		return flags.UsageError("missing flag --statefulset")
-	case *servers < 1 || *servers > scaler.MaxServers:
-		return flags.UsageError("--servers must be 1 to %d, is %d", scaler.MaxServers, *servers)
+	case *servers < 1 || *servers > kube.MaxServers:
+		return flags.UsageError("--servers must be 1 to %d, is %d", kube.MaxServers, *servers)
 	}
 	members, err := splitAddresses("--members", *list)
 	if err != nil {
@@ -82,7 +82,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 			sets[i] = *name + "-" + suffix
 		}
 	}
-	s := &scaler.Scaler{
+	s := &kube.Scaler{
 		Name: *name, Servers: *servers, Members: members, Sets: sets, Log: slog.New(slog.NewTextHandler(stderr, nil)),
 		Secret: os.Getenv(secretVariable), RecordSecret: os.Getenv(recordVariable),
 	}
@@ -90,11 +90,11 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return flags.UsageError("set both %s and %s, or neither", secretVariable, recordVariable)
 	}
 	if size := os.Getenv(volumeVariable); size != "" {
-		if s.VolumeSize, err = scaler.ParseQuantity(size); err != nil {
+		if s.VolumeSize, err = kube.ParseQuantity(size); err != nil {
 			return flags.UsageError("%s: %v", volumeVariable, err)
 		}
 	}
-	if s.API, err = scaler.InCluster(scaler.AccountFolder); err != nil {
+	if s.API, err = kube.InCluster(kube.AccountFolder); err != nil {
 		return flags.Fail(err)
 	}
 	s.Connect = func(pod, password string) *redis.Client {

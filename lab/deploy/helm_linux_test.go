@@ -17,7 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	corev1 "k8s.io/api/core/v1"
 
-	"ringmain/internal/cli/scaler"
+	"ringmain/internal/kube"
 )
 
 func TestChartServersIgnoreLineBreaksAfterThePassword(t *testing.T) {
@@ -114,11 +114,11 @@ func (a *apiServer) testCommandsAndScaler(t *testing.T) {
 			host, port, _ := net.SplitHostPort(a.address)
 			t.Setenv("KUBERNETES_SERVICE_HOST", host)
 			t.Setenv("KUBERNETES_SERVICE_PORT", port)
-			api, err := scaler.InCluster(account)
+			api, err := kube.InCluster(account)
 			if err != nil {
 				t.Fatal(err)
 			}
-			s := &scaler.Scaler{Pool: "main", Name: release + "-redis", Servers: 3, API: api, Sets: []string{release + "-redis"}, Log: slog.New(slog.DiscardHandler)}
+			s := &kube.Scaler{Pool: "main", Name: release + "-redis", Servers: 3, API: api, Sets: []string{release + "-redis"}, Log: slog.New(slog.DiscardHandler)}
 			for ip := range files {
 				s.Members = append(s.Members, ip+ports.in(":9381"))
 			}

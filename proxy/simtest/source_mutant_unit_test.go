@@ -52,7 +52,7 @@ func unitMutants() []unitMutant {
 		// Planned steps wait for the disk.
 		{"status --wait ignores a first file", "cli/status_wait.go", "s.Unsaved(); «len(unsaved) > 0» {", "false",
 			"TestStatusWaitsForEachMissingPartButNotForWarnings", `"unsaved": true, it waits for ""`},
-		{"a Pod is ready before its first file", "cli/scaler/attendant.go", "case «own.unsaved»:", "false",
+		{"a Pod is ready before its first file", "kube/attendant.go", "case «own.unsaved»:", "false",
 			"TestServerIsReadyWithAFullCopyAndStopsOnceItIsOut", "replica, not on disk: "},
 		{"a later rewrite counts as the first file", firstFile, "return «ended >= number && !s.Failed» ||", "false",
 			"TestFirstFileEndsWithTheFirstRewriteThatSucceeds", "a later rewrite has begun between two polls: "},

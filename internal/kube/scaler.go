@@ -1,10 +1,10 @@
-// Package scaler runs Redis servers in Kubernetes StatefulSets, so that no server stops while the pool needs it. The Scaler sets their
+// Package kube runs Redis servers in Kubernetes StatefulSets, so that no server stops while the pool needs it. The Scaler sets their
 // number, replaces their Pods in an update, enlarges their volumes, spreads their primaries, and changes their password.
 // The Attendant runs beside a server whose node has replicas, and delays its stop.
 //
 // The Scaler decides from what the members of the fleet and the API server report, and only stores the former passwords. So it does not matter
 // how long a move takes, whether it fails, or in which order the members and the scaler learn of a new size.
-package scaler
+package kube
 
 import (
 	"cmp"
