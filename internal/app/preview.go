@@ -20,7 +20,7 @@ func (a *App) Preview() (any, error) {
 		return nil, err
 	}
 	forecasts := a.pools.Forecasts(a.reloading.checking, next)
-	a.pools.ForeseePauses(a.reloading.checking, next, forecasts)
+	a.pools.EstimatePauses(a.reloading.checking, next, forecasts)
 	known := preview.Running{Fleets: a.pools.FleetLists(next), Forecasts: forecasts, Contents: a.pools.Contents(a.reloading.checking, next)}
 	p, err := preview.CompareRunning(a.pools.Served(), next, known)
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"ringmain/internal/wording"
 )
 
-// describeRestore returns the output of ringmain restore. foreseen has the homes of the preview, and done is false for a preview.
+// describeRestore returns the output of ringmain restore. previewed has the homes of the preview, and done is false for a preview.
 // doubts is from restore.doubts.
-func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen []move.StrayHome, doubts []string, done bool) string {
+func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, previewed []move.StrayHome, doubts []string, done bool) string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	copied := "TO COPY"
@@ -47,14 +47,14 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, foreseen
 		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool))
 	case done:
 		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
-	case describeFull(foreseen) != "":
+	case describeFull(previewed) != "":
 		fmt.Fprintf(&b, "%s would go into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
 	default:
 		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
 	}
-	b.WriteString(describeFull(foreseen))
+	b.WriteString(describeFull(previewed))
 	if !done {
-		b.WriteString(describeEmptied(foreseen))
+		b.WriteString(describeEmptied(previewed))
 	}
 	conflicts := wording.Count(int(total.Conflicts), "conflict")
 	if total.Conflicts > 0 {

@@ -46,8 +46,8 @@ type Homing struct {
 	files     []*savedFile
 	encodings []Encodings
 	lane      int
-	// foretold is nil except in the preview of a restore.
-	foretold *foretelling
+	// restorePreview is nil except in the preview of a restore.
+	restorePreview *restorePreview
 	// turns has what remains to be scanned, in its order. It is nil before the first round.
 	turns []turn
 	round Round
@@ -130,7 +130,7 @@ func (h *Homing) Round() *Round {
 func (h *Homing) Report() *Strays {
 	report := h.report
 	for i, home := range h.homes {
-		if h.foretold != nil {
+		if h.restorePreview != nil {
 			h.estimate(i, &home)
 		}
 		if home.Keys > 0 || home.Fit != nil && home.Fit.All > 0 {
@@ -152,7 +152,7 @@ func (h *Homing) runRound() {
 		case !h.isListed(at):
 			h.scanSome(at)
 		case h.preview:
-			h.foretellPage(at)
+			h.previewPage(at)
 		default:
 			h.sendBurst()
 		}
@@ -200,7 +200,7 @@ func (h *Homing) beginRestore() {
 		slices.SortStableFunc(h.turns, func(a, b turn) int { return a.database - b.database })
 	}
 	if h.preview {
-		h.beginForetelling()
+		h.beginRestorePreview()
 	} else {
 		h.grantOverdrafts()
 	}
@@ -285,8 +285,8 @@ func (h *Homing) bring(at *turn, keys []string) (again []string) {
 		h.place(g, at.database, items)
 	}
 	c.compare(g, items)
-	if h.foretold != nil {
-		h.foretell(at.source, items)
+	if h.restorePreview != nil {
+		h.previewKeys(at.source, items)
 	}
 	if c.failure() != nil { // replies are missing, so no outcome is certain
 		return nil

@@ -17,7 +17,7 @@ type Estimate struct {
 	Full error
 	// Shifts has an element for each giver of keys, then one for each taker.
 	Shifts []Shift
-	// Pause is left to Copier.Foresee.
+	// Pause is left to Copier.EstimatePause.
 	Pause Pause
 }
 

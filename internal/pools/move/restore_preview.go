@@ -7,8 +7,8 @@ import (
 	"ringmain/resp"
 )
 
-// foretelling is what the preview of a restore adds to a Homing: the memory that each home would need, and the keys that one would refuse.
-type foretelling struct {
+// restorePreview is what the preview of a restore adds to a Homing: the memory that each home would need, and the keys that one would refuse.
+type restorePreview struct {
 	// files has an element for each source.
 	files []fileFigures
 	// accepted has the types of modules that a home has taken in a trial.
@@ -25,16 +25,16 @@ type trial struct {
 // fewKeys limits the keys of a home that a preview keeps in memory, so that it need not ask for each key of the files.
 const fewKeys = 1000
 
-// beginForetelling measures the homes and the files.
-func (h *Homing) beginForetelling() {
-	h.foretold = &foretelling{accepted: map[trial]bool{}, present: make([]map[string]bool, len(h.homes))}
+// beginRestorePreview measures the homes and the files.
+func (h *Homing) beginRestorePreview() {
+	h.restorePreview = &restorePreview{accepted: map[trial]bool{}, present: make([]map[string]bool, len(h.homes))}
 	for _, t := range h.c.takers {
 		present := t.listIfFew()
-		h.foretold.present[t.index] = present
+		h.restorePreview.present[t.index] = present
 		h.measureHome(t, present != nil && len(present) == 0)
 	}
 	for _, f := range h.files {
-		h.foretold.files = append(h.foretold.files, h.measureFile(f.server))
+		h.restorePreview.files = append(h.restorePreview.files, h.measureFile(f.server))
 	}
 }
 
@@ -59,13 +59,13 @@ func (p *party) listIfFew() map[string]bool {
 	return names
 }
 
-// foretellPage is the preview of a burst. It counts the small keys that nothing can be in the way of, and asks about the others.
-func (h *Homing) foretellPage(at *turn) {
+// previewPage is the preview of a burst. It counts the small keys that nothing can be in the way of, and asks about the others.
+func (h *Homing) previewPage(at *turn) {
 	c := h.c
 	present := make([]map[string]bool, len(h.homes))
 	for _, t := range c.takers {
 		if (at.pass == 0 || h.isDisjoint()) && t.useWithReplicas(at.database) == "" {
-			present[t.index] = h.foretold.present[t.index]
+			present[t.index] = h.restorePreview.present[t.index]
 		}
 	}
 	var others []string
@@ -79,7 +79,7 @@ func (h *Homing) foretellPage(at *turn) {
 		if k.Expires != 0 {
 			w.guessed += ttlCost
 		}
-		h.foretold.files[at.source].note(home, w, true, true)
+		h.restorePreview.files[at.source].note(home, w, true, true)
 		h.countCopied(at.source, home)
 	})
 	h.bringAll(at, others)
@@ -98,10 +98,10 @@ func hasFieldTTLs(keyspace serverinfo.Info) bool {
 	return false
 }
 
-// foretell adds compared keys of a source to the figures, and fails the job if a home would refuse one.
-func (h *Homing) foretell(source int, items []*item) {
+// previewKeys adds compared keys of a source to the figures, and fails the job if a home would refuse one.
+func (h *Homing) previewKeys(source int, items []*item) {
 	g := h.c.parties[h.sources[source].Server]
-	file := &h.foretold.files[source]
+	file := &h.restorePreview.files[source]
 	h.c.checkRules(g, slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil }))
 	for _, it := range items {
 		if it.gone {
@@ -120,7 +120,7 @@ func (h *Homing) foretell(source int, items []*item) {
 
 // tryModuleKey sends a home the first key of each type of a module. The copy has expired long ago, so the home reads it, but stores nothing.
 func (h *Homing) tryModuleKey(g *party, it *item) {
-	if h.foretold.accepted[trial{it.to.index, it.kind}] {
+	if h.restorePreview.accepted[trial{it.to.index, it.kind}] {
 		return
 	}
 	dump := g.do("DUMP", it.key)
@@ -135,17 +135,17 @@ func (h *Homing) tryModuleKey(g *party, it *item) {
 	if refusal != "" {
 		h.c.forget(it, "it cannot read the type "+it.kind+" ("+refusal+")")
 	}
-	h.foretold.accepted[trial{it.to.index, it.kind}] = true
+	h.restorePreview.accepted[trial{it.to.index, it.kind}] = true
 }
 
 // tryFieldTTLs fails the job if a hash has fields that expire, and its home does not know such.
 func (h *Homing) tryFieldTTLs(g *party, it *item) {
 	known := trial{it.to.index, "hash"}
-	if _, isAsked := h.foretold.accepted[known]; !isAsked {
+	if _, isAsked := h.restorePreview.accepted[known]; !isAsked {
 		it.to.send("HPTTL", reserved+"absent", "FIELDS", "1", "field")
-		h.foretold.accepted[known] = it.to.next().refusal() == "" && it.to.replicaRefusal([]string{"HPEXPIREAT"}) == ""
+		h.restorePreview.accepted[known] = it.to.next().refusal() == "" && it.to.replicaRefusal([]string{"HPEXPIREAT"}) == ""
 	}
-	for cursor := "0"; !h.foretold.accepted[known] && h.c.failure() == nil; {
+	for cursor := "0"; !h.restorePreview.accepted[known] && h.c.failure() == nil; {
 		var pairs []string
 		cursor, pairs = g.do("HSCAN", it.key, cursor, "COUNT", "1000").page()
 		if fields, _ := unzip(pairs); len(fields) > 0 {

@@ -71,7 +71,7 @@ func (f *fileFigures) share(w weight) float64 {
 // needOf returns the memory of a whole file on a home, and the maxmemory that is known to suffice for it.
 func (h *Homing) needOf(source, home int, fit Fit) (need, held int64) {
 	const emptyServer = 2 << 20
-	file, figures := h.files[source], &h.foretold.files[source]
+	file, figures := h.files[source], &h.restorePreview.files[source]
 	need = figures.memory
 	if isAlike := h.encodings[home] != nil && maps.Equal(h.encodings[home], file.Encodings); !isAlike && file.Memory > 0 {
 		// The home is more likely to resemble the server that has written the file.
@@ -99,8 +99,8 @@ func (h *Homing) estimate(index int, home *StrayHome) {
 		fit = *home.Fit
 		home.Fit = &fit
 	}
-	for source := range h.foretold.files {
-		f := &h.foretold.files[source]
+	for source := range h.restorePreview.files {
+		f := &h.restorePreview.files[source]
 		if f.all[index] == (weight{}) {
 			continue
 		}

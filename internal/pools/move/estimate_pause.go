@@ -19,11 +19,11 @@ type Pause struct {
 }
 
 const (
-	// foresight is how long Foresee watches the givers, and maxForeseen how many changed keys of each it looks at.
-	foresight   = 300 * time.Millisecond
-	maxForeseen = 10_000
-	// It watches for longForesight if a giver has enough data for a key above busyDumpBytes. Such a key counts as busy after one change.
-	longForesight = restTime + 100*time.Millisecond
+	// watchTime is how long EstimatePause watches the givers, and maxWatchedKeys how many changed keys of each it looks at.
+	watchTime      = 300 * time.Millisecond
+	maxWatchedKeys = 10_000
+	// It watches for longWatchTime if a giver has enough data for a key above busyDumpBytes. Such a key counts as busy after one change.
+	longWatchTime = restTime + 100*time.Millisecond
 	// Rough speeds on an idle machine: the copy of a heavy key per MiB of memory, and the comparison of a small silent key.
 	timePerMiB, timePerComparison = 5 * time.Millisecond, 6 * time.Microsecond
 	// tripsPerPass is about how many round trips a pass takes without large keys, and tripsPerKey how many each adds besides its pieces.
@@ -36,20 +36,20 @@ var timePerElement = map[string]time.Duration{
 	"stream": 5 * time.Microsecond,
 }
 
-// Foresee watches the clients of the givers for a moment, and estimates the pause. It changes nothing, and takes the place of Start.
-func (c *Copier) Foresee() (p Pause, err error) {
+// EstimatePause watches the clients of the givers for a moment, and estimates the pause. It changes nothing, and takes the place of Start.
+func (c *Copier) EstimatePause() (p Pause, err error) {
 	if c.job.Embedded {
 		return p, nil
 	}
 	changes := map[*party]map[string]int{}
-	watches := c.measureForForesight()
+	watches := c.measureForEstimate()
 	c.watch()
 	for _, g := range c.givers {
 		seen := map[string]int{}
 		changes[g] = seen
 		g.reported = func(keys reply) {
 			for _, key := range keys.texts() {
-				if (seen[key] > 0 || len(seen) < maxForeseen) && c.destination(g, key) >= 0 {
+				if (seen[key] > 0 || len(seen) < maxWatchedKeys) && c.destination(g, key) >= 0 {
 					seen[key]++
 				}
 			}
@@ -65,7 +65,7 @@ func (c *Copier) Foresee() (p Pause, err error) {
 	}
 	c.watch()
 	for _, g := range c.givers {
-		c.foreseeOn(g, changes[g], &p)
+		c.estimatePauseOn(g, changes[g], &p)
 	}
 	if p.BusyKeys > 0 {
 		p.Ahead += tripsPerPass * slices.MaxFunc(c.all, func(a, b *party) int { return cmp.Compare(a.roundTrip, b.roundTrip) }).roundTrip
@@ -78,21 +78,21 @@ func (c *Copier) Foresee() (p Pause, err error) {
 	return p, c.failure()
 }
 
-// measureForForesight measures the round trips, and returns how long to watch.
-func (c *Copier) measureForForesight() time.Duration {
-	watches := foresight
+// measureForEstimate measures the round trips, and returns how long to watch.
+func (c *Copier) measureForEstimate() time.Duration {
+	watches := watchTime
 	for _, p := range c.all {
 		asked := c.host.World.Clock()
 		if p.info("memory").Number("used_memory") > busyDumpBytes && p.Gives {
-			watches = longForesight
+			watches = longWatchTime
 		}
 		p.noteRoundTrip(asked)
 	}
 	return watches
 }
 
-// foreseeBusy adds the busy keys in a giver's selected database to p. reports counts the changes by key.
-func (c *Copier) foreseeBusy(g *party, reports map[string]int, p *Pause) {
+// estimateBusyKeys adds the busy keys in a giver's selected database to p. reports counts the changes by key.
+func (c *Copier) estimateBusyKeys(g *party, reports map[string]int, p *Pause) {
 	keys := slices.Sorted(maps.Keys(reports))
 	for _, key := range keys {
 		g.send("TYPE", key)
@@ -133,12 +133,12 @@ func copyTime(g *party, it *item) time.Duration {
 	return tripsPerKey*trip + max(work, pieces*trip/maxWindow)
 }
 
-// foreseeOn adds the keys of a giver to p. reports is as for foreseeBusy.
-func (c *Copier) foreseeOn(g *party, reports map[string]int, p *Pause) {
+// estimatePauseOn adds the keys of a giver to p. reports is as for estimateBusyKeys.
+func (c *Copier) estimatePauseOn(g *party, reports map[string]int, p *Pause) {
 	databases, counts := Databases(g.info("keyspace"), c.job.Refuge)
 	for i, database := range databases {
 		g.mustUse(database)
-		c.foreseeBusy(g, reports, p)
+		c.estimateBusyKeys(g, reports, p)
 		keys, each, _ := c.sampleMoving(g, counts[i])
 		for _, key := range keys {
 			g.send("TYPE", key)
