@@ -73,7 +73,7 @@ func (m *modelRaft) noticeStarts() {
 	m.r.chaos.After(delay.Tick, m.noticeStarts)
 }
 
-// tick makes the leader send pulses, and a member without a leader canvass.
+// tick makes the leader send heartbeats, and a member without a leader canvass.
 func (m *modelRaft) tick(p *raftMember) {
 	const halfLife = 10 * time.Second
 	gap := m.r.w.Now() - p.ticked
@@ -85,7 +85,7 @@ func (m *modelRaft) tick(p *raftMember) {
 	p.standstill = max(decayed(p.standstill), gap-delay.Tick)
 	p.extra = max(decayed(p.extra), min(p.standstill/2, raftSilence))
 	if p == m.leader {
-		m.pulse(p)
+		m.heartbeat(p)
 	} else {
 		p.control.After(raftReadingTime, func() { m.follow(p) })
 	}
@@ -103,7 +103,7 @@ func (m *modelRaft) follow(p *raftMember) {
 	}
 }
 
-func (m *modelRaft) pulse(leader *raftMember) {
+func (m *modelRaft) heartbeat(leader *raftMember) {
 	term := m.term
 	hear := func(on *raftMember, answer func()) {
 		on.hear(term, m.r.w.Now())
@@ -161,7 +161,7 @@ func (m *modelRaft) takeOffice(p *raftMember, term int) {
 	m.r.w.Logf("raft", "%s leads", p.host)
 	m.leader = p
 	p.hear(term, m.r.w.Now())
-	m.pulse(p)
+	m.heartbeat(p)
 	s := &m.r.store
 	for _, name := range []string{beatRegister, reportRegister} {
 		if s.texts[name] == "" || !m.keepsInMemory(name) {

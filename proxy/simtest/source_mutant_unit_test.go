@@ -178,7 +178,7 @@ func unitMutants() []unitMutant {
 			"TestNoLongLeaseOutlastsTheWaitOfTheOthers", "keeps clients that have been sent elsewhere"},
 		{"a patient member that is cut off keeps its clients", "pools/presence/judge.go", "&& «now > j.roll.pledges.deadline-dropMargin»", "false",
 			"TestAgreeingMemberThatIsCutOffDropsItsClientsBeforeItIsGivenUp", "keeps clients that have been sent elsewhere"},
-		{"a late pulse renews the deadline", "pools/presence/pulse.go", "|| «now < p.deadline» {", "true",
+		{"a late liveness entry renews the deadline", "pools/presence/liveness.go", "|| «now < p.deadline» {", "true",
 			"TestPulseAfterTheDeadlineGivesNoLongLease", "has a lease of 3s"},
 		{"clients are sent back before they are dropped", "pools/presence/agreement.go", "case «isSettled»:", "true",
 			"TestSubstituteDropsClientsBeforeTheyAreSentBack", "while the substitute has the client"},

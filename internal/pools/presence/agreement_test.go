@@ -177,8 +177,8 @@ func TestStarvingMemberGetsThroughItsQuarantine(t *testing.T) {
 
 func TestMemberThatKeepsLosingTheRegisterIsNotGivenUp(t *testing.T) {
 	f, a, b, _ := newAgreeingFleet(t)
-	if f.pulseWrites > 0 {
-		t.Errorf("a calm fleet has sent %d pulses", f.pulseWrites)
+	if f.livenessWrites > 0 {
+		t.Errorf("a calm fleet has sent %d liveness entries", f.livenessWrites)
 	}
 	a.losesRaces = true
 	f.run(time.Minute)
@@ -193,12 +193,12 @@ func TestMemberThatKeepsLosingTheRegisterIsNotGivenUp(t *testing.T) {
 	b.expects(true, "c -a")
 }
 
-// The member leads the store, so nobody else has its latest pulses.
+// The member leads the store, so nobody else has its latest liveness entries.
 func TestMemberWhosePulsesAreLostWithTheStoresLeaderIsNotGivenUpDuringItsLease(t *testing.T) {
 	f, a, _, _ := newAgreeingFleet(t)
 	a.losesRaces = true
 	f.run(agreedGoneAfter - 1500*time.Millisecond)
-	a.frozen, f.pulses = true, nil
+	a.frozen, f.livenessEntries = true, nil
 	f.reign++
 	for a.first.Valid() {
 		if f.run(reviewInterval); len(f.evicted) > 0 && a.first.Valid() {
@@ -216,9 +216,9 @@ func TestPulseAfterTheDeadlineGivesNoLongLease(t *testing.T) {
 	f.run(agreedGoneAfter + 2*beatInterval)
 	b.expects(true, "c -a")
 	a.noStore = false
-	a.sendPulse(t.Context(), &a.ownPulse)
-	if f.pulseWrites != 1 || a.lease() != freezeLimit {
-		t.Errorf("after %d pulses, a member that has been given up has a lease of %v", f.pulseWrites, a.lease())
+	a.sendLivenessEntry(t.Context(), &a.ownRegister)
+	if f.livenessWrites != 1 || a.lease() != freezeLimit {
+		t.Errorf("after %d liveness entries, a member that has been given up has a lease of %v", f.livenessWrites, a.lease())
 	}
 }
 

@@ -50,7 +50,7 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 		isGone = w.observe(text, host, asked, now)
 		silent = r.silent()
 	})
-	if w.feelPulses(ctx, silent) != nil {
+	if w.readLivenessEntries(ctx, silent) != nil {
 		w.storeFailed()
 		return false
 	}
@@ -123,7 +123,7 @@ func (w *Watch) nextEntry() entry {
 	e := r.self
 	e.Count, e.Serves, e.Away, e.Leaving = r.pledges.count+1, w.serves, w.standing.Away, w.leaving
 	if e.Agree {
-		e.Pulse = r.freePulse()
+		e.LivenessNumber = r.freeLivenessNumber()
 	}
 	w.sign(&e)
 	return e
@@ -132,7 +132,7 @@ func (w *Watch) nextEntry() entry {
 // noteWritten is called with mu locked when the store has taken an entry, which was made after a read that was asked for earlier.
 func (w *Watch) noteWritten(own entry, asked, made, now time.Duration) {
 	r := w.judge.roll
-	if own.Pulse != r.written.Pulse {
+	if own.LivenessNumber != r.written.LivenessNumber {
 		signal(w.late)
 	}
 	r.written = own

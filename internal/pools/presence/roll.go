@@ -121,13 +121,13 @@ type entry struct {
 	// Stint and Ceded are those of tenure.Member.
 	Stint string   `json:"stint,omitempty"`
 	Ceded []string `json:"ceded,omitempty"`
-	// Pulse is the number of its own register, or 0.
-	Pulse int `json:"pulse,omitempty"`
+	// LivenessNumber is the number of its own register, or 0.
+	LivenessNumber int `json:"pulse,omitempty"`
 }
 
 // isValid reports whether the entry of another member is within all bounds.
 func (e entry) isValid() bool {
-	return e.usable() && len(e.Host) <= maxAddress && len(e.Stint) <= maxAddress && len(e.Ceded) <= maxEntries && e.Pulse >= 0 && e.Pulse <= maxEntries+1
+	return e.usable() && len(e.Host) <= maxAddress && len(e.Stint) <= maxAddress && len(e.Ceded) <= maxEntries && e.LivenessNumber >= 0 && e.LivenessNumber <= maxEntries+1
 }
 
 // isPresent reports whether the member is in the rosters.
@@ -174,9 +174,9 @@ type member struct {
 	madeAfter time.Duration // when it last asked for the register without getting the entry
 	serving   time.Duration // since when all its entries take clients
 
-	// With `agree`, it may be silent for credit after the time counted. pulsed is the Count of its latest pulse.
+	// With `agree`, it may be silent for credit after the time counted. livenessCount is the Count of its latest liveness entry.
 	credit, counted time.Duration
-	pulsed          uint64
+	livenessCount   uint64
 }
 
 // roll is what this proxy knows of the register in which the members with Sentinel listeners have their entries, by incarnation.
@@ -296,7 +296,7 @@ func (r *roll) isNews(e entry) bool {
 	was := r.written
 	return was.Count == 0 || !e.equal(was.Listeners) || e.Host != was.Host || e.Away != was.Away || e.Leaving != was.Leaving ||
 		e.Agree != was.Agree || e.Agreed != was.Agreed || e.Patient != was.Patient || e.Stint != was.Stint || !slices.Equal(e.Ceded, was.Ceded) ||
-		e.Pulse != was.Pulse || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure) ||
+		e.LivenessNumber != was.LivenessNumber || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure) ||
 		e.OnlyTLS != was.OnlyTLS || e.OnlyPlain != was.OnlyPlain
 }
 

@@ -31,9 +31,9 @@ type Settings struct {
 	World pace.World
 	Pool  Pool
 	// Register is nil unless this proxy is a member of the pool's fleet. Refresh is the same register, for writes that the store may lose
-	// with its leader. Pulses returns one of the registers that members have for themselves, by a positive number.
+	// with its leader. LivenessRegister returns one of the registers that members have for themselves, by a positive number.
 	Register, Refresh store.Register
-	Pulses            func(number int) store.Register
+	LivenessRegister  func(number int) store.Register
 	// Reign is store.Reign. It must be set with Register.
 	Reign       func() uint64
 	Incarnation string
@@ -64,7 +64,7 @@ type Watch struct {
 	set    Settings
 	office *tenure.Office
 	wake   chan struct{}  // for exchange
-	late   chan struct{}  // for sendPulses
+	late   chan struct{}  // for sendLivenessEntries
 	never  *tenure.Tenure // one that has ended
 	left   chan struct{}  // closed when the store has the result of Leave
 
@@ -142,7 +142,7 @@ func (w *Watch) Run(ctx context.Context) error {
 	work := pace.Group{World: w.set.World}
 	if w.set.Register != nil {
 		work.Go(func() { w.exchangeEntries(ctx) })
-		work.Go(func() { w.sendPulses(ctx) })
+		work.Go(func() { w.sendLivenessEntries(ctx) })
 	}
 	for tick := pace.Every(w.set.World, reviewInterval); tick.Wait(ctx, nil); {
 		w.review()

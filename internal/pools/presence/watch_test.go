@@ -33,9 +33,9 @@ type testFleet struct {
 	proxies  []*testProxy
 	evicted  []string
 
-	agree                      bool // for the next members
-	pulses                     map[int]string
-	durableWrites, pulseWrites int
+	agree                         bool // for the next members
+	livenessEntries               map[int]string
+	durableWrites, livenessWrites int
 }
 
 func (f *testFleet) Clock() time.Duration { return f.now }
@@ -49,7 +49,7 @@ type testProxy struct {
 	losesRaces      bool // for the shared register
 	first           *tenure.Tenure
 	host            string
-	ownPulse        ownPulse
+	ownRegister     ownRegister
 }
 
 func (p *testProxy) Reach() Reach                { return p.reach }
@@ -84,29 +84,31 @@ func (d durable) Swap(ctx context.Context, revision uint64, text string) (uint64
 	return d.testProxy.Swap(ctx, revision, text)
 }
 
-// testPulse is a member's own register, as a proxy sees it.
-type testPulse struct {
+// testLivenessRegister is a member's own register, as a proxy sees it.
+type testLivenessRegister struct {
 	proxy  *testProxy
 	number int
 }
 
-func (p *testProxy) pulse(number int) store.Register { return testPulse{p, number} }
-
-func (r testPulse) Load(ctx context.Context) (string, uint64, error) {
-	_, _, err := r.proxy.Load(ctx)
-	return r.proxy.fleet.pulses[r.number], 0, err
+func (p *testProxy) livenessRegister(number int) store.Register {
+	return testLivenessRegister{p, number}
 }
 
-func (r testPulse) Swap(ctx context.Context, _ uint64, text string) (uint64, bool, error) {
+func (r testLivenessRegister) Load(ctx context.Context) (string, uint64, error) {
+	_, _, err := r.proxy.Load(ctx)
+	return r.proxy.fleet.livenessEntries[r.number], 0, err
+}
+
+func (r testLivenessRegister) Swap(ctx context.Context, _ uint64, text string) (uint64, bool, error) {
 	f := r.proxy.fleet
 	if _, _, err := r.proxy.Load(ctx); err != nil {
 		return 0, false, err
 	}
-	if f.pulses == nil {
-		f.pulses = map[int]string{}
+	if f.livenessEntries == nil {
+		f.livenessEntries = map[int]string{}
 	}
-	f.pulses[r.number] = text
-	f.pulseWrites++
+	f.livenessEntries[r.number] = text
+	f.livenessWrites++
 	return 0, true, nil
 }
 
@@ -135,7 +137,7 @@ func (f *testFleet) startWithoutListeners(incarnation, host string, isMember boo
 	p := &testProxy{fleet: f, reach: serving, host: cmp.Or(host, "192.0.2.1")}
 	set := Settings{World: f, Pool: p, Incarnation: incarnation, Changed: func() {}, Log: slog.New(slog.DiscardHandler)}
 	if isMember {
-		set.Register, set.Refresh, set.Pulses = durable{p}, p, p.pulse
+		set.Register, set.Refresh, set.LivenessRegister = durable{p}, p, p.livenessRegister
 		set.Reign = func() uint64 { return f.reign }
 	}
 	p.Watch = New(set)
@@ -157,7 +159,7 @@ func (f *testFleet) run(d time.Duration) {
 			}
 			if !p.frozen && f.now%readInterval == 0 && len(p.late) > 0 {
 				<-p.late
-				p.sendPulse(f.Context(), &p.ownPulse)
+				p.sendLivenessEntry(f.Context(), &p.ownRegister)
 			}
 		}
 	}

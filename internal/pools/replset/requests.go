@@ -73,7 +73,7 @@ func (n *Node) takeReply(r Reply) {
 		return
 	}
 	then := n.pending[k].then
-	n.notePulse(n.pending[k].op, &r.Status)
+	n.notePollResult(n.pending[k].op, &r.Status)
 	n.pending = slices.Delete(n.pending, k, k+1)
 	then(r.Result)
 }

@@ -42,7 +42,7 @@ type profile struct {
 	// rewrite is the latest one that noteRewrite has seen, and saveFrom the earliest time for the next SaveCopy.
 	rewrite  rewrite
 	saveFrom time.Time
-	pulse    pulse
+	lastPoll pollResult
 	// search is how far the keys of the primary with the run id searched have been found to need no module that the server lacks.
 	search   KeySearch
 	searched string

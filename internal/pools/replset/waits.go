@@ -10,32 +10,32 @@ import (
 
 // This file tells operators why a node has no primary.
 
-// pulse is what the latest question to a server has shown.
-type pulse struct {
+// pollResult is what the latest question to a server has shown.
+type pollResult struct {
 	// isHindered is set if it runs, but cannot be asked. silentSince is zero unless it shows no life.
 	isHindered  bool
 	silentSince time.Time
 }
 
-// notePulse is called with the result of each op.
-func (n *Node) notePulse(op Op, found *Status) {
+// notePollResult is called with the result of each op.
+func (n *Node) notePollResult(op Op, found *Status) {
 	switch op.(type) {
 	case Poll, Inspect:
 	default:
 		return
 	}
-	switch p := &n.profileOf(op.Server()).pulse; {
+	switch p := &n.profileOf(op.Server()).lastPoll; {
 	case found.answers() || found.trouble().ShowsLife():
-		*p = pulse{isHindered: !found.answers()}
+		*p = pollResult{isHindered: !found.answers()}
 	case p.silentSince.IsZero():
-		*p = pulse{silentSince: n.now}
+		*p = pollResult{silentSince: n.now}
 	}
 }
 
 // mayReturn reports whether it is too early to give up the data of the servers that cannot be asked.
 func (n *Node) mayReturn() bool {
 	return slices.ContainsFunc(n.entry.Servers(), func(address string) bool {
-		p := n.profileOf(address).pulse
+		p := n.profileOf(address).lastPoll
 		return p.isHindered || !p.silentSince.IsZero() && n.now.Sub(p.silentSince) < state.LastingSilence
 	})
 }

@@ -154,7 +154,7 @@ func (w *wire) travel(t *trip) (result byte, text []byte, err error) {
 	w.keep(t.address, c)
 	took := w.peers.clock.Now() - began
 	w.peers.hear(t.address, func(p *peer) {
-		if t.kind == askStatus || t.kind == askPulse {
+		if t.kind == askStatus || t.kind == askHeartbeat {
 			p.delay.Note(took)
 		}
 	})

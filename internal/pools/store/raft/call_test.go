@@ -57,9 +57,9 @@ func TestRequestIsAwaitedWhileItsMemberIsHeard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slowness = 3 * raftTimeout
 		w := slowMember(t, slowness)
-		var pulses sync.WaitGroup
-		defer pulses.Wait()
-		pulses.Go(func() {
+		var heartbeats sync.WaitGroup
+		defer heartbeats.Wait()
+		heartbeats.Go(func() {
 			for range slowness / delay.Tick {
 				w.peers.hear(testAddress, nil)
 				time.Sleep(delay.Tick)

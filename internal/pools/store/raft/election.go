@@ -116,8 +116,8 @@ func (m *member) receive(ctx context.Context, rpc raft.RPC) (any, error) {
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		m.hearLeader(r, string(q.Addr), q.Term, 0)
-		if isHeartbeat(q) && q.Term == r.CurrentTerm() && r.State() == raft.Follower {
-			return m.wire.deliverHeartbeat(ctx, rpc)
+		if isLibraryHeartbeat(q) && q.Term == r.CurrentTerm() && r.State() == raft.Follower {
+			return m.wire.deliverLibraryHeartbeat(ctx, rpc)
 		}
 	case *raft.RequestPreVoteRequest:
 		return m.answerCanvass(ctx, r, q)

@@ -155,7 +155,7 @@ func (m *member) confirm(ctx context.Context, r *raft.Raft, term uint64, w *witn
 		needed--
 	}
 	if needed > 0 {
-		voters = slices.DeleteFunc(voters, m.peers.isSilent) // each question would cost a connection; the pulses show when they are back
+		voters = slices.DeleteFunc(voters, m.peers.isSilent) // each question would cost a connection; the heartbeats show when they are back
 		replies := m.ask(voters, nil)
 		for left := len(voters); needed > 0 && left >= needed; left-- {
 			select {

@@ -38,8 +38,9 @@ type contact struct {
 	doubts int           // how many of the latest signs were only answers to this member
 }
 
-// pulse is what the leader sends to each member at each delay.Tick. Members answer it without their disks.
-type pulse struct {
+// heartbeat is what the leader sends to each member at each delay.Tick. Members answer it without their disks.
+// The library has a heartbeat of its own: see isLibraryHeartbeat.
+type heartbeat struct {
 	Leader  string
 	Cluster uint64
 	Term    uint64
@@ -48,7 +49,7 @@ type pulse struct {
 	Slow  []store.SlowDisk `json:",omitempty"`
 }
 
-type pulseReply struct {
+type heartbeatReply struct {
 	Term uint64
 	Disk diskReport
 	// Asked is set if somebody has asked this member for the slow disks.
@@ -143,7 +144,7 @@ func termOf(r *raft.Raft) (term uint64, leads bool) {
 }
 
 // knownLeader returns the address of this member if it leads, or that of a leader that it hears, or "". While the disk hangs, the library
-// cannot store a new term, so a pulse of a later term overrules it.
+// cannot store a new term, so a heartbeat of a later term overrules it.
 func (m *member) knownLeader() string {
 	r := m.raft.Load()
 	if r == nil {
@@ -197,31 +198,31 @@ func (m *member) hearLeader(r *raft.Raft, address string, term uint64, doubts in
 	}
 }
 
-// lead sends a pulse to each member, and gives up the lead if the disk is to blame. own describes this member's disk.
+// lead sends a heartbeat to each member, and gives up the lead if the disk is to blame. own describes this member's disk.
 func (m *member) lead(ctx context.Context, r *raft.Raft, own diskReport) {
 	term, leads := termOf(r)
 	if !leads {
 		return
 	}
-	p := &pulse{Leader: m.set.Address, Cluster: m.cluster.Load(), Term: term}
+	p := &heartbeat{Leader: m.set.Address, Cluster: m.cluster.Load(), Term: term}
 	p.Round, p.Slow = m.reviewDisks(ctx, r, own)
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		if address := string(s.Address); address != m.set.Address {
-			m.start(errand{"pulse", address}, func() {
-				// After a late answer, the next pulse is overdue, and this process may stand still again before the next tick.
-				if began := time.Now(); m.sendPulse(ctx, address, p) && time.Since(began) > delay.Tick {
-					m.sendPulse(ctx, address, p)
+			m.start(errand{"heartbeat", address}, func() {
+				// After a late answer, the next heartbeat is overdue, and this process may stand still again before the next tick.
+				if began := time.Now(); m.sendHeartbeat(ctx, address, p) && time.Since(began) > delay.Tick {
+					m.sendHeartbeat(ctx, address, p)
 				}
 			})
 		}
 	}
 }
 
-// sendPulse sends a pulse to a member. A member of 0.5.0 knows no pulses, and one with an earlier term must store the new one before it can
-// confirm this leader. These also get a heartbeat for the library. It reports whether the member has answered.
-func (m *member) sendPulse(ctx context.Context, address string, p *pulse) bool {
-	var a pulseReply
-	err := m.wire.call(ctx, address, askPulse, p, &a)
+// sendHeartbeat sends a heartbeat to a member. A member of 0.5.0 does not know this request, and one with an earlier term must store the
+// new one before it can confirm this leader. These also get the library's heartbeat. It reports whether the member has answered.
+func (m *member) sendHeartbeat(ctx context.Context, address string, p *heartbeat) bool {
+	var a heartbeatReply
+	err := m.wire.call(ctx, address, askHeartbeat, p, &a)
 	isOld := errors.Is(err, errUnknownKind)
 	if err != nil && !isOld {
 		return false
@@ -231,16 +232,16 @@ func (m *member) sendPulse(ctx context.Context, address string, p *pulse) bool {
 		m.disks.asked.Store(true)
 	}
 	if a.Term < p.Term {
-		m.start(errand{"heartbeat", address}, func() {
+		m.start(errand{"library heartbeat", address}, func() {
 			q := &raft.AppendEntriesRequest{RPCHeader: headerOf(m.set.Address), Term: p.Term}
-			_ = m.wire.call(ctx, address, raftAppend, q, &raft.AppendEntriesResponse{}) // the next pulse leads to another attempt
+			_ = m.wire.call(ctx, address, raftAppend, q, &raft.AppendEntriesResponse{}) // the next heartbeat leads to another attempt
 		})
 	}
 	return true
 }
 
-// answerPulse executes a pulse.
-func (m *member) answerPulse(p *pulse) (*pulseReply, error) {
+// answerHeartbeat executes a heartbeat.
+func (m *member) answerHeartbeat(p *heartbeat) (*heartbeatReply, error) {
 	r := m.raft.Load()
 	if r == nil || p.Cluster != m.cluster.Load() {
 		return nil, errTryAgain
@@ -249,7 +250,7 @@ func (m *member) answerPulse(p *pulse) (*pulseReply, error) {
 		m.disks.told.Store(&toldDisks{p.Slow, m.peers.clock.Now()})
 		m.probe(p.Round)
 	}
-	return &pulseReply{Term: r.CurrentTerm(), Disk: m.journal.disk.report(), Asked: m.disks.asked.Swap(false)}, nil
+	return &heartbeatReply{Term: r.CurrentTerm(), Disk: m.journal.disk.report(), Asked: m.disks.asked.Swap(false)}, nil
 }
 
 // follow asks a leader that has fallen silent whether it still leads. The time of its answer also shows how late it can be. If its process has

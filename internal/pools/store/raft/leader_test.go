@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/store/delay"
 )
 
-// standStill stops the pulses, the elections and the clock of members for a while, which all need one lock.
+// standStill stops the heartbeats, the elections and the clock of members for a while, which all need one lock.
 func standStill(d time.Duration, members ...*member) {
 	for _, m := range members {
 		m.peers.mu.Lock()
@@ -47,7 +47,7 @@ func TestStarvedFollowerGivesUpALeaderThatIsSilentForLongerThanItsOwnStandstills
 		givesUp       bool
 	}{
 		"the leader may have stood still, too": {standstill + silence - time.Millisecond, readingTime, false},
-		"a pulse may be unread":                {time.Minute, 0, false},
+		"a heartbeat may be unread":            {time.Minute, 0, false},
 		"the leader is dead":                   {standstill + silence, readingTime, true},
 	} {
 		m, now := &member{peers: newPeers(&Settings{})}, time.Now()

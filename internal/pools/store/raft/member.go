@@ -235,8 +235,8 @@ func (m *member) answer(ctx context.Context, kind byte, body []byte) (any, error
 	switch kind {
 	case askStatus:
 		return decoded(body, m.status)
-	case askPulse:
-		return decoded(body, m.answerPulse)
+	case askHeartbeat:
+		return decoded(body, m.answerHeartbeat)
 	case askJoin:
 		return decoded(body, func(r *joinRequest) (any, error) { return m.admit(ctx, r) })
 	case askRegister:

@@ -56,7 +56,7 @@ func TestTextsInMemoryNeedNoDiskUnlessAMemberIsOld(t *testing.T) {
 	}
 	old := (c.leader() + 1) % 3
 	c.use(func(_ context.Context, _, to int, kind byte) error {
-		if to == old && kind == askPulse {
+		if to == old && kind == askHeartbeat {
 			return unknownKind(kind)
 		}
 		return nil

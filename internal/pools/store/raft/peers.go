@@ -80,7 +80,7 @@ func (p *peers) limit(address string) time.Duration {
 // isSilent reports whether a member has exceeded its limit.
 func (p *peers) isSilent(address string) bool { return p.silentFor(address) >= p.limit(address) }
 
-// isOld reports whether a member ran 0.5.0 or an earlier release when it last answered a pulse.
+// isOld reports whether a member ran 0.5.0 or an earlier release when it last answered a heartbeat.
 func (p *peers) isOld(address string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

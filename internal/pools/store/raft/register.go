@@ -91,7 +91,7 @@ func (m *member) Lease(name string) store.Register {
 	return &register{member: m, name: name, inMemory: true, lease: true}
 }
 
-// Reign implements store.Memory. While this member's disk hangs, only the pulses show the term.
+// Reign implements store.Memory. While this member's disk hangs, only the heartbeats show the term.
 func (m *member) Reign() uint64 {
 	term := m.contact.Load().term
 	if r := m.raft.Load(); r != nil {

@@ -110,7 +110,7 @@ func (w *wire) EncodePeer(_ raft.ServerID, address raft.ServerAddress) []byte { 
 func (w *wire) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAddress(b) }
 
 // SetHeartbeatHandler implements raft.Transport.
-func (w *wire) SetHeartbeatHandler(f func(raft.RPC)) { w.heartbeat.Store(&f) }
+func (w *wire) SetHeartbeatHandler(f func(raft.RPC)) { w.onLibraryHeartbeat.Store(&f) }
 
 // deliver passes a request to Raft's main goroutine, and waits for the reply. That goroutine hangs if the disk does.
 func (w *wire) deliver(ctx context.Context, rpc raft.RPC) (any, error) {
@@ -126,11 +126,11 @@ func (w *wire) deliver(ctx context.Context, rpc raft.RPC) (any, error) {
 	}
 }
 
-// deliverHeartbeat is like deliver, but does not wait for the main goroutine. So the heartbeat must not change the term or the role.
-func (w *wire) deliverHeartbeat(ctx context.Context, rpc raft.RPC) (any, error) {
+// deliverLibraryHeartbeat is like deliver, but does not wait for the main goroutine. So the heartbeat must not change the term or the role.
+func (w *wire) deliverLibraryHeartbeat(ctx context.Context, rpc raft.RPC) (any, error) {
 	replies := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = replies
-	if f := w.heartbeat.Load(); f != nil {
+	if f := w.onLibraryHeartbeat.Load(); f != nil {
 		(*f)(rpc)
 	}
 	return awaitReply(ctx, replies)
@@ -145,8 +145,8 @@ func awaitReply(ctx context.Context, replies <-chan raft.RPCResponse) (any, erro
 	}
 }
 
-// isHeartbeat reports whether a request has no other purpose than to show that the leader is alive.
-func isHeartbeat(q *raft.AppendEntriesRequest) bool {
+// isLibraryHeartbeat reports whether a request has no other purpose than to show that the leader is alive.
+func isLibraryHeartbeat(q *raft.AppendEntriesRequest) bool {
 	return q.PrevLogEntry == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0
 }
 

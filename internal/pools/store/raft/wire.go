@@ -25,10 +25,10 @@ import (
 
 // Kinds of requests. Those of Raft itself are in transport.go.
 const (
-	askStatus   = 'i'
-	askJoin     = 'j'
-	askPulse    = 'p' // unknown up to 0.5.0
-	askRegister = 'r'
+	askStatus    = 'i'
+	askJoin      = 'j'
+	askHeartbeat = 'p' // unknown up to 0.5.0
+	askRegister  = 'r'
 )
 
 // Results of requests.
@@ -64,8 +64,8 @@ type wire struct {
 	cancel  context.CancelFunc
 	work    sync.WaitGroup
 
-	consumer  chan raft.RPC
-	heartbeat atomic.Pointer[func(raft.RPC)]
+	consumer           chan raft.RPC
+	onLibraryHeartbeat atomic.Pointer[func(raft.RPC)]
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -218,7 +218,7 @@ func (w *wire) execute(kind byte, cluster uint64, body []byte) (result byte, rep
 // limitOf returns the maximum size in bytes for the body of a request of the given kind.
 func limitOf(kind byte) int {
 	switch kind {
-	case askStatus, askJoin, askPulse, raftVote, raftPreVote, raftTimeoutNow:
+	case askStatus, askJoin, askHeartbeat, raftVote, raftPreVote, raftTimeoutNow:
 		return 64 << 10
 	case askRegister:
 		return 2 * (maxText + maxName)

@@ -15,11 +15,11 @@ const (
 	// The others wait for at least agreedGoneAfter, and at most for maxWait.
 	agreedGoneAfter = 5 * time.Second
 	maxWait         = 10 * time.Second
-	// lateAfter is the age of a member's last write at which it sends a pulse.
+	// lateAfter is the age of a member's last write at which it sends a liveness entry.
 	lateAfter = beatInterval + readInterval
 )
 
-// promise is a part of each entry and pulse.
+// promise is a part of each entry and liveness entry.
 type promise struct {
 	// Count grows with each of them.
 	Count uint64 `json:"count"`
@@ -31,8 +31,8 @@ func (p promise) wait() time.Duration {
 	return time.Duration(min(max(p.Wait, agreedGoneAfter.Milliseconds()), maxWait.Milliseconds())) * time.Millisecond
 }
 
-// pulse is the text of a member's own register.
-type pulse struct {
+// livenessEntry is the text of a member's own register.
+type livenessEntry struct {
 	Incarnation string `json:"incarnation"`
 	promise
 }
@@ -55,12 +55,12 @@ func (p *pledges) next(now time.Duration) promise {
 	return promise{Count: p.count, Wait: wait.Milliseconds()}
 }
 
-// noteTaken is called when the store has taken a promise. A pulse that comes after the deadline cannot renew it: only the shared register
+// noteTaken is called when the store has taken a promise. A liveness entry that comes after the deadline cannot renew it: only the shared register
 // shows whether this member has been given up meanwhile.
-func (p *pledges) noteTaken(taken promise, isPulse bool, made, now time.Duration) {
+func (p *pledges) noteTaken(taken promise, isLivenessEntry bool, made, now time.Duration) {
 	p.slowness = max(p.slowness*3/4, now-made)
 	p.made = max(p.made, made)
-	if !isPulse || now < p.deadline {
+	if !isLivenessEntry || now < p.deadline {
 		p.deadline = max(p.deadline, made+taken.wait())
 	}
 }
@@ -78,13 +78,13 @@ func (m *member) spend(asked time.Duration) {
 	m.counted = max(m.counted, asked)
 }
 
-// freePulse returns the number of a register for pulses that no other member uses, preferably the present one.
-func (r *roll) freePulse() int {
+// freeLivenessNumber returns the number of a register for liveness entries that no other member uses, preferably the present one.
+func (r *roll) freeLivenessNumber() int {
 	used := map[int]bool{0: true}
 	for _, m := range r.others {
-		used[m.Pulse] = true
+		used[m.LivenessNumber] = true
 	}
-	n := r.written.Pulse
+	n := r.written.LivenessNumber
 	if used[n] {
 		for n = 1; used[n]; {
 			n++
@@ -93,45 +93,45 @@ func (r *roll) freePulse() int {
 	return n
 }
 
-// isLate reports whether this member should send a pulse. One that is away does not, so that it is given up if it cannot say so. mu must
+// isLate reports whether this member should send a liveness entry. One that is away does not, so that it is given up if it cannot say so. mu must
 // be locked.
 func (w *Watch) isLate(now time.Duration) bool {
 	r := w.judge.roll
-	return r.written.Pulse > 0 && !w.standing.Away && now-r.pledges.made > lateAfter
+	return r.written.LivenessNumber > 0 && !w.standing.Away && now-r.pledges.made > lateAfter
 }
 
-// ownPulse is what a member knows of its own register. Only one goroutine uses it.
-type ownPulse struct {
+// ownRegister is what a member knows of its own register. Only one goroutine uses it.
+type ownRegister struct {
 	number   int // 0 unless the revision is known
 	revision uint64
 }
 
-// sendPulses calls sendPulse on demand, until ctx ends.
-func (w *Watch) sendPulses(ctx context.Context) {
-	var own ownPulse
+// sendLivenessEntries calls sendLivenessEntry on demand, until ctx ends.
+func (w *Watch) sendLivenessEntries(ctx context.Context) {
+	var own ownRegister
 	for w.set.World.Wait(ctx, pace.Never, w.late) {
 		next := w.set.World.Clock() + readInterval
-		w.sendPulse(ctx, &own)
+		w.sendLivenessEntry(ctx, &own)
 		w.set.World.Wait(ctx, next, nil)
 	}
 }
 
-// sendPulse writes to this member's own register if its entry is late. It reads the revision beforehand, so that this takes one request.
-func (w *Watch) sendPulse(ctx context.Context, own *ownPulse) {
+// sendLivenessEntry writes to this member's own register if its entry is late. It reads the revision beforehand, so that this takes one request.
+func (w *Watch) sendLivenessEntry(ctx context.Context, own *ownRegister) {
 	r := w.judge.roll
 	w.mu.Lock()
-	number := r.written.Pulse
+	number := r.written.LivenessNumber
 	w.mu.Unlock()
 	if number == 0 {
 		return
 	}
-	register := w.set.Pulses(number)
+	register := w.set.LivenessRegister(number)
 	if own.number != number {
 		_, revision, err := register.Load(ctx)
 		if err != nil {
 			return
 		}
-		*own = ownPulse{number, revision}
+		*own = ownRegister{number, revision}
 	}
 	w.mu.Lock()
 	made := w.set.World.Clock()
@@ -139,7 +139,7 @@ func (w *Watch) sendPulse(ctx context.Context, own *ownPulse) {
 		w.mu.Unlock()
 		return
 	}
-	p := pulse{w.set.Incarnation, r.pledges.next(made)}
+	p := livenessEntry{w.set.Incarnation, r.pledges.next(made)}
 	w.mu.Unlock()
 	text, _ := json.Marshal(p) // cannot fail
 	revision, swapped, err := register.Swap(ctx, own.revision, string(text))
@@ -153,20 +153,20 @@ func (w *Watch) sendPulse(ctx context.Context, own *ownPulse) {
 	r.pledges.noteTaken(p.promise, true, made, w.set.World.Clock())
 }
 
-// feelPulses reads the own register of each member that would be given up.
-func (w *Watch) feelPulses(ctx context.Context, silent []*member) error {
+// readLivenessEntries reads the own register of each member that would be given up.
+func (w *Watch) readLivenessEntries(ctx context.Context, silent []*member) error {
 	for _, m := range silent {
-		if !m.Agree || m.Pulse == 0 {
+		if !m.Agree || m.LivenessNumber == 0 {
 			continue
 		}
-		text, _, err := w.set.Pulses(m.Pulse).Load(ctx)
+		text, _, err := w.set.LivenessRegister(m.LivenessNumber).Load(ctx)
 		if err != nil {
 			return err
 		}
-		var p pulse
-		if json.Unmarshal([]byte(text), &p) == nil && p.Incarnation == m.id && p.Count > max(m.Count, m.pulsed) {
+		var p livenessEntry
+		if json.Unmarshal([]byte(text), &p) == nil && p.Incarnation == m.id && p.Count > max(m.Count, m.livenessCount) {
 			w.mu.Lock()
-			m.pulsed = p.Count
+			m.livenessCount = p.Count
 			m.renew(p.wait(), w.set.World.Clock())
 			w.mu.Unlock()
 		}
