@@ -128,7 +128,7 @@ esac
 
 // This test runs the whole program, with one load.
 func TestQuickComparisonReportsAllTargets(t *testing.T) {
-	tier.All(t, "runs the benchmarks")
+	tier.Long(t)
 	out := t.TempDir()
 	err := run(t.Context(), strings.Fields("-quick -rounds 1 -slice 100ms -idle 50 -only MGET -predixy "+fakePredixy(t)+" -out "+out))
 	if err != nil {

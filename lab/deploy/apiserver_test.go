@@ -20,6 +20,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // clusterTimeout is testTimeout for programs of Kubernetes, which take long to start on a busy machine.
@@ -83,6 +85,7 @@ type apiServer struct {
 
 func startAPIServer(t *testing.T) *apiServer {
 	t.Helper()
+	tier.Long(t)
 	dir := t.TempDir()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

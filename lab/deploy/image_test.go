@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // version is the version of the image under test.
@@ -89,6 +91,7 @@ func makeImage(tree, archive string, env ...string) (string, error) {
 
 func mustImage(t *testing.T) *unpacked {
 	t.Helper()
+	tier.Long(t)
 	if os.Getuid() != 0 {
 		t.Fatal("building and running the image needs root, for mount and chroot: `sudo make test-all`")
 	}

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // packages builds the archive and the packages of this platform once, and returns their folder.
@@ -36,6 +38,7 @@ func makePackages(tree, dir, version, formats string) error {
 
 func mustPackages(t *testing.T) string {
 	t.Helper()
+	tier.Long(t)
 	dir, err := packages()
 	if err != nil {
 		t.Fatal(err)

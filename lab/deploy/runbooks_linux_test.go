@@ -27,9 +27,6 @@ func TestRunbooksWorkAsPrintedOnGeneratedMachines(t *testing.T) {
 	introduction, sections := pagetest.Sections(read(t, root, "docs", "runbooks.md"))
 	for heading, incident := range incidents {
 		t.Run(heading, func(t *testing.T) {
-			if strings.HasSuffix(heading, " is slow") {
-				tier.Variant(t, "a slow server on generated machines")
-			}
 			t.Parallel()
 			onSite(t, []string{"db1", "db2", "db3"}, func(s *site) {
 				d := &drill{site: s, shell: drillShell}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"ringmain/internal/testkit/tier"
 )
 
 // site is a network of machines, and an operator's computer with stand-ins for ssh and scp. Each machine has namespaces of its own, and
@@ -32,6 +34,7 @@ const (
 
 // onSite repeats the test in namespaces of its own, so that its machines, mounts and addresses end with it. There, it calls scene.
 func onSite(t *testing.T, hosts []string, scene func(*site)) {
+	tier.Long(t)
 	self, err := os.Executable()
 	if err != nil || os.Getuid() != 0 {
 		t.Fatalf("machines need root: `sudo make test-all` (%v)", err)
