@@ -8,7 +8,8 @@ NEWER = redis-8 valkey-8 valkey-9
 
 # The stages that .ci/run schedules, besides test and lint. Those of the gate come first, then those of release-check.
 GATE = test-build test-simulations test-units test-integration test-quiet test-shipped test-lab test-production
-RELEASE = release-variants release-servers release-valkey release-lab release-overload release-starved
+RELEASE = release-simulations release-units release-integration release-variants release-servers release-valkey release-lab $\
+	release-production release-overload release-starved
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
@@ -16,21 +17,24 @@ UNOPTIMISED = github.com/redis/go-redis/v9 k8s.io/... sigs.k8s.io/... go.etcd.io
 	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... ringmain/integration
 TESTFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' -ldflags=-w -gcflags=all=-dwarf=false $\
 	$(foreach package,$(UNOPTIMISED),'-gcflags=$(package)=-dwarf=false -N -l')
-COMPILING = deps test lint $(GATE) $(filter-out release-valkey,$(RELEASE))
+COMPILING = deps test test-area lint $(GATE) $(filter-out release-valkey,$(RELEASE))
 $(COMPILING): export CGO_ENABLED = 0
 $(COMPILING): export GOFLAGS = $(TESTFLAGS)
-$(GATE): export RINGMAIN_ALL = 1
-$(filter-out release-valkey,$(RELEASE)): export RINGMAIN_RELEASE = 1
+$(GATE) release-integration: export RINGMAIN_ALL = 1
+test-area $(filter-out release-valkey release-integration,$(RELEASE)): export RINGMAIN_RELEASE = 1
 
 UNITS = GO="$(GO)" "$(CURDIR)/scripts/units.sh"
+CHOSEN = GO="$(GO)" scripts/chosen.sh
 INTEGRATION = GO="$(GO)" scripts/integration.sh
 LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
 SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(command|config|ioloop/sim|metric/hotkeys|quorums/(lock|counter|voting)|testkit/simredis))
+SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
+CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-replicas bench-features bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-replicas bench-features bench-ab profile
 .PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
@@ -67,7 +71,7 @@ test: ## runs the tests that need only Go and Redis or Valkey
 	@GO="$(GO)" scripts/build-tests.sh plain
 	@$(MAKE) --no-print-directory -k -j2 test.units test.integration
 	@$(INTEGRATION) +Quiet
-	@echo "Passed. \`make test-all\` also runs the tests that take long, or need other programs."
+	@echo "Passed. \`make test-all\` and \`make release-check\` add the tests that take long, or need other programs."
 
 test.units:
 	@$(UNITS) units -count=1 -p 3 $$($(PACKAGES))
@@ -81,33 +85,44 @@ test-all: ## runs the gate, .ci/run: test, lint and the next eight targets; it n
 test-build: deps ## builds what the gate's tests start
 	@GO="$(GO)" scripts/build-tests.sh plain race shipped others
 
-# Simulations depend only on their seeds, so Go may reuse the results, unless the seeds are random. .ci/run gives them a low priority.
-test-simulations: export TESTTIMEOUT ?= 70m
-test-simulations: deps ## runs the simulations of whole proxies with more seeds, and all their mutants
-	@$(UNITS) simulations $(if $(RINGMAIN_SEEDS)$(RINGMAIN_TORTURE),-count=1) ./proxy/simtest
+test-simulations: deps ## runs the simulations and mutants in the gate's list, with all their seeds
+	@$(CHOSEN) simulations+Gate ./proxy/simtest +Gate
 
-test-units: deps ## runs all unit tests, and those of concurrent code with the race detector
-	@$(UNITS) sequential -count=1 -p 3 $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
-	@CGO_ENABLED=1 $(UNITS) race -count=1 -race -p 4 $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
+test-units: deps ## runs the unit tests, those of concurrent code with the race detector, and costly ones only if listed
+	@$(CHOSEN) sequential+Gate $(SEQUENTIAL_PACKAGES) +Gate -- -p 3
+	@CGO_ENABLED=1 $(CHOSEN) race+Gate $(CONCURRENT_PACKAGES) +Gate -- -race -p 4
 
-# .ci/run sets PASSED to the list of the tests that have just passed in `make test`.
-test-integration: deps ## runs the integration tests that bear a busy machine
-	@EXCEPT='$(PASSED)' $(INTEGRATION) -Quiet
+test-integration: deps ## runs the gate's integration tests that bear a busy machine
+	@$(INTEGRATION) +Gate -Quiet
 
 test-quiet: deps ## runs those that need a quiet one, such as all fleets
-	@EXCEPT='$(PASSED)' $(INTEGRATION) +Quiet
+	@$(INTEGRATION) +Gate +Quiet
 
 test-shipped: deps ## repeats some of them with the program that `make build` makes
-	@BUILD=shipped $(INTEGRATION) +Shipped
+	@BUILD=shipped $(INTEGRATION) +Gate +Shipped
 
-test-lab: deps ## tests the packages, the image, the chart and the benchmarks
-	@$(LAB) -Quiet
+test-lab: deps ## runs the gate's tests of the packages, the image, the chart and the benchmarks
+	@$(LAB) +Gate -Quiet
 
-test-production: deps ## follows the production pages and the runbooks on simulated machines, which need a quiet one
-	@$(LAB) +Quiet
+test-production: deps ## follows the listed pages of the manual on simulated machines, which need a quiet one
+	@$(LAB) +Gate +Quiet
 
-release-check: ## runs what the gate leaves out: the next six targets, in turn
+test-area: deps ## runs all tests of an area, also the costly ones: make test-area AREA=quorums
+	@GO="$(GO)" scripts/area.sh "$(AREA)"
+
+release-check: ## runs what the gate leaves out: the targets release-…, in turn
 	@.ci/run $(RELEASE)
+
+release-simulations: export TESTTIMEOUT ?= 70m
+release-simulations: deps ## runs the other simulations and mutants, with all their seeds
+	@$(CHOSEN) simulations+Release ./proxy/simtest +Release
+
+release-units: deps ## runs all unit tests, also the costly ones
+	@$(UNITS) sequential -count=1 -p 3 $(SEQUENTIAL_PACKAGES)
+	@CGO_ENABLED=1 $(UNITS) race -count=1 -race -p 4 $(CONCURRENT_PACKAGES)
+
+release-integration: deps ## runs the other integration tests as the gate would: with the race detector, and without their variants
+	@status=0; $(INTEGRATION) +Release || status=1; BUILD=shipped $(INTEGRATION) +Shipped && exit $$status
 
 release-variants: deps ## runs the integration tests with further clients, servers, stores and topologies
 	@BUILD=plain $(INTEGRATION) +Variant -Overload
@@ -119,8 +134,11 @@ release-servers: deps ## repeats some integration tests on newer servers, and wi
 release-valkey: ## runs `make test` with only Valkey in PATH, and without root
 	@scripts/contributor.sh valkey-9.0 $(MAKE) --no-print-directory test
 
-release-lab: deps ## tests further packages, deployments and benchmarks
-	@$(LAB) +Variant
+release-lab: deps ## runs all tests of the packages, the image, the chart and the benchmarks
+	@$(LAB) -Quiet
+
+release-production: deps ## follows all production pages and runbooks on simulated machines
+	@$(LAB) +Quiet
 
 release-overload: deps ## floods proxies, and runs so many fleets at once that they starve each other
 	@status=0; $(INTEGRATION) +Overload || status=1; BUILD=plain JOBS=6 $(INTEGRATION) +Turn && exit $$status

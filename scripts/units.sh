@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # units.sh NAME ARGUMENTS...: runs go test with the arguments in the current folder. It prints a line for each package, the output
 # of failed tests, and the reasons for skips.
-# The folder tmp/logs/NAME gets the time of each test, the names of those that have passed, and after a failure the whole output.
+# The folder tmp/logs/NAME gets the time of each test, the costs of those that have passed, and after a failure the whole output.
 set -euo pipefail
 name=${1:?usage: units.sh NAME ARGUMENTS...}
 logs=$(cd "$(dirname "$0")/.." && pwd)/tmp/logs/$name
@@ -28,10 +28,20 @@ summary='
   { text[test] = text[test] $0 "\n" }
   END { for (test in text) printf "%s", text[test] }'
 
+# A test costs its time, or that of its direct subtests if that is more, as with parallel ones. These share what it takes besides.
+# shellcheck disable=SC2016 # this is for awk
+costs='
+  /^--- PASS/ { own[$3] = substr($4, 2) + 0 }
+  /^    --- PASS/ { test = $3; sub("/.*", "", test); parent[$3] = test; count[test]++; sum[test] += part[$3] = substr($4, 2) + 0 }
+  END {
+    for (test in own) { rest[test] = own[test] > sum[test] ? own[test] - sum[test] : 0; print sum[test] + rest[test], test }
+    for (name in part) print part[name] + rest[parent[name]] / count[parent[name]], name
+  }'
+
 if ! "${GO:-go}" test -v -vet=off -timeout "${TESTTIMEOUT:-40m}" "${@:2}" | tee "$logs/output" | awk -v times="$logs/times" "$summary"; then
   echo "FAIL	the whole output is in tmp/logs/$name/output"
   exit 1
 fi
 "$(dirname "$0")/skipped.sh" "$logs/output"
-awk '/^--- PASS/ { print $3 }' "$logs/output" >"$logs/passed"
+if [ -n "${RINGMAIN_ALL:-}" ]; then awk "$costs" "$logs/output" >"$logs/costs"; fi
 rm "$logs/output"

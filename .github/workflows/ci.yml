@@ -26,7 +26,8 @@ jobs:
         # A change must pass the gate. The parts of `make release-check` run each night, and on request.
         stage: >-
           ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
-          && '["release-variants", "release-servers", "release-valkey", "release-lab", "release-overload", "release-starved"]'
+          && '["release-simulations", "release-units", "release-integration", "release-variants", "release-servers", "release-valkey",
+          "release-lab", "release-production", "release-overload", "release-starved"]'
           || '["test", "lint", "test-simulations", "test-units", "test-integration", "test-lab", "test-quiet", "test-shipped",
           "test-production"]') }}
     steps:

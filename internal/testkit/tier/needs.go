@@ -16,9 +16,9 @@ const (
 	Quiet Need = "Quiet"
 	// Turn is for a fleet under load. It includes Quiet, and such tests run one at a time, because several would starve each other.
 	Turn Need = "Turn"
-	// Race makes the gate build the test and its child proxies with the race detector. A report from either fails the test.
+	// Race makes the gate and the release check build the test and its child proxies with the race detector. A report from either fails the test.
 	Race Need = "Race"
-	// Newer says that the result depends on the server's version. The gate runs the test on Redis 7.0, and `make release-check` repeats
+	// Newer says that the result depends on the server's version. The test runs on Redis 7.0, and `make release-check` repeats
 	// it on newer servers. A test that asks redistest.IsRedis70 has this need without declaring it.
 	Newer Need = "Newer"
 	// Foreign repeats the test with the event loop for other systems than Linux.

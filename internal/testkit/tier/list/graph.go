@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -26,7 +27,15 @@ type symbol string
 // graph says which symbols the source of each symbol names.
 type graph struct {
 	uses  map[symbol][]symbol
-	tests map[string]symbol // by the name that go test prints
+	tests []test
+}
+
+// test is a function that go test runs.
+type test struct {
+	name   string // as go test prints it
+	folder string // from the root of the repository
+	file   string // within the folder
+	symbol symbol
 }
 
 // listed is a package in the output of go list.
@@ -36,27 +45,24 @@ type listed struct {
 	ImportMap                        map[string]string
 }
 
-// load reads the tests of a package, and the test kits that they import. It compiles what is not yet in Go's cache.
-func load(pkg string) (*graph, error) {
-	command := exec.Command(cmp.Or(os.Getenv("GO"), "go"), "list", "-json", "-test", "-deps", "-export", pkg)
-	command.Stderr = os.Stderr
-	out, err := command.Output()
+// load reads the tests of some packages, and the test kits that they import. It compiles what is not yet in Go's cache.
+func load(patterns []string) (*graph, error) {
+	out, err := goList(append([]string{"-json", "-test", "-deps", "-export"}, patterns...)...)
 	if err != nil {
-		return nil, fmt.Errorf("go list %s: %w", pkg, err)
+		return nil, err
 	}
 	packages := map[string]listed{}
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var p listed
 		if err := decoder.Decode(&p); err != nil {
-			return nil, fmt.Errorf("go list %s: %w", pkg, err)
+			return nil, fmt.Errorf("go list %s: %w", patterns, err)
 		}
 		packages[p.ImportPath] = p
 	}
-	g := &graph{uses: map[symbol][]symbol{}, tests: map[string]symbol{}}
+	g := &graph{uses: map[symbol][]symbol{}}
 	for path, p := range packages {
-		// Within package tier, one declaration calls another, which is not the test's.
-		isKit := strings.HasPrefix(path, kits) && path != kits+"tier" && !strings.HasSuffix(path, ".test")
-		if p.ForTest != "" || isKit {
+		isKit := strings.HasPrefix(path, kits) && !strings.HasSuffix(path, ".test")
+		if isKit || slices.ContainsFunc(p.GoFiles, isTestFile) {
 			if err := g.add(p, packages); err != nil {
 				return nil, err
 			}
@@ -64,6 +70,19 @@ func load(pkg string) (*graph, error) {
 	}
 	return g, nil
 }
+
+// goList returns the output of go list. Its complaints go to standard error.
+func goList(arguments ...string) ([]byte, error) {
+	command := exec.Command(cmp.Or(os.Getenv("GO"), "go"), append([]string{"list"}, arguments...)...)
+	command.Stderr = os.Stderr
+	out, err := command.Output()
+	if err != nil {
+		return nil, fmt.Errorf("go list %s: %w", strings.Join(arguments, " "), err)
+	}
+	return out, nil
+}
+
+func isTestFile(name string) bool { return strings.HasSuffix(name, "_test.go") }
 
 // add reads the source of p. Its imports come from the compiled packages.
 func (g *graph) add(p listed, packages map[string]listed) error {
@@ -84,14 +103,15 @@ func (g *graph) add(p listed, packages map[string]listed) error {
 	if _, err := config.Check(path, positions, files, info); err != nil {
 		return err
 	}
+	_, folder, _ := strings.Cut(p.ForTest, "/")
 	for i, file := range files {
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
 				name := n.Name.Name
 				g.addUses(info, n.Name, n)
-				if strings.HasSuffix(p.GoFiles[i], "_test.go") && n.Recv == nil && strings.HasPrefix(name, "Test") && name != "TestMain" {
-					g.tests[name] = symbolOf(info.Defs[n.Name])
+				if isTestFile(p.GoFiles[i]) && n.Recv == nil && strings.HasPrefix(name, "Test") && name != "TestMain" {
+					g.tests = append(g.tests, test{name, folder, p.GoFiles[i], symbolOf(info.Defs[n.Name])})
 				}
 				return false
 			case *ast.ValueSpec:
@@ -138,6 +158,9 @@ func (g *graph) reachedFrom(start symbol) map[symbol]bool {
 			return
 		}
 		reached[s] = true
+		if isDeclaration(s) { // one declaration calls another, which is not the test's
+			return
+		}
 		for _, next := range g.uses[s] {
 			visit(next)
 		}

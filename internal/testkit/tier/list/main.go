@@ -1,12 +1,18 @@
-// Command list prints the tests of the packages that match a pattern, one in each line, with what they declare through package tier:
+// Command list prints the tests of some packages, one in each line, with their labels:
 //
-//	go run ./internal/testkit/tier/list ./integration +Race -Quiet
+//	go run ./internal/testkit/tier/list ./integration +Gate -Quiet
 //
-// +NAME keeps only the tests with this declaration, and -NAME only those without it. A test declares whatever its source names, or
-// that of the functions and variables that it uses in its own package and in the test kits. Calls through interfaces are not followed.
+// The labels say what a test declares through package tier, and whether the gate and the release check run it. +NAME keeps only the
+// tests with this label or in this area, and -NAME only the others. With +Gate, a test of which the gate's list names only subtests is
+// replaced by these.
+//
+// A test declares whatever its source names, or that of the functions and variables that it uses in its own package and in the test
+// kits. Calls through interfaces are not followed.
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -15,58 +21,70 @@ import (
 	"strings"
 )
 
-// declarations has the names in package tier that are listed.
-var declarations = []string{"Variant", "Overload", "Quiet", "Turn", "Race", "Newer", "Foreign", "Shipped", "Starved"}
-
 func main() {
-	if len(os.Args) < 2 {
-		fmt.Fprintln(os.Stderr, "usage: list PACKAGE [+NAME|-NAME]...")
-		os.Exit(2)
+	gate, err := readGateList()
+	if err == nil {
+		err = list(os.Stdout, gate, os.Args[1:])
 	}
-	if err := list(os.Stdout, os.Args[1], os.Args[2:]); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "list:", err)
 		os.Exit(1)
 	}
 }
 
-// list writes the tests of a package that pass all filters, sorted by name.
-func list(out io.Writer, pkg string, filters []string) error {
-	wanted := map[string]bool{}
-	for _, filter := range filters {
-		name := strings.TrimLeft(filter, "+-")
-		if len(name) != len(filter)-1 || !slices.Contains(declarations, name) {
-			return fmt.Errorf("%q is no filter: write + or - before one of %s", filter, strings.Join(declarations, ", "))
-		}
-		wanted[name] = filter[0] == '+'
-	}
-	g, err := load(pkg)
+// list writes the tests of the packages among the arguments that pass all filters among them, sorted by folder and name.
+func list(out io.Writer, gate gateList, arguments []string) error {
+	packages, wanted, err := parseArguments(arguments)
 	if err != nil {
 		return err
 	}
-	for _, test := range slices.Sorted(maps.Keys(g.tests)) {
-		declared := declaredBy(g.reachedFrom(g.tests[test]))
-		if passes(declared, wanted) {
-			fmt.Fprintln(out, strings.Join(append([]string{test}, declared...), " "))
+	g, err := load(packages)
+	if err != nil {
+		return err
+	}
+	slices.SortFunc(g.tests, func(a, b test) int { return cmp.Or(cmp.Compare(a.folder, b.folder), cmp.Compare(a.name, b.name)) })
+	for _, t := range g.tests {
+		declared, rows := declaredBy(g.reachedFrom(t.symbol)), gate.namesOf(t)
+		labels := slices.Concat(declared, placesOf(t, declared, rows))
+		if !passes(slices.Concat(labels, areasOf(t)), wanted) {
+			continue
+		}
+		names := []string{t.name}
+		if wanted["Gate"] && len(rows) > 0 {
+			names = rows
+		}
+		for _, name := range names {
+			fmt.Fprintln(out, strings.Join(append([]string{name}, labels...), " "))
 		}
 	}
 	return nil
 }
 
-// declaredBy returns the declarations among the symbols that a test reaches.
-func declaredBy(reached map[symbol]bool) (declared []string) {
-	has := func(name string) bool { return reached[symbol(kits+"tier."+name)] }
-	implied := map[string]bool{"Quiet": has("Turn"), "Newer": reached[kits+"redistest.IsRedis70"]}
-	for _, name := range declarations {
-		if has(name) || implied[name] {
-			declared = append(declared, name)
+// parseArguments separates the packages from the filters. wanted says of a label or an area whether a test must have it, or must not.
+func parseArguments(arguments []string) (packages []string, wanted map[string]bool, err error) {
+	labels, areaNames := slices.Concat(declarations, places), slices.Sorted(maps.Keys(areas))
+	wanted = map[string]bool{}
+	for _, argument := range arguments {
+		if strings.HasPrefix(argument, ".") || strings.HasPrefix(argument, "ringmain") {
+			packages = append(packages, argument)
+			continue
 		}
+		name := strings.TrimLeft(argument, "+-")
+		if len(name) != len(argument)-1 || !slices.Contains(labels, name) && !slices.Contains(areaNames, name) {
+			return nil, nil, fmt.Errorf("%q is no filter: write + or - before a label or an area\nlabels: %s\nareas: %s",
+				argument, strings.Join(labels, ", "), strings.Join(areaNames, ", "))
+		}
+		wanted[name] = argument[0] == '+'
 	}
-	return declared
+	if len(packages) == 0 {
+		return nil, nil, errors.New("name a package, as in: list ./integration +Gate -Quiet")
+	}
+	return packages, wanted, nil
 }
 
-func passes(declared []string, wanted map[string]bool) bool {
+func passes(labels []string, wanted map[string]bool) bool {
 	for name, want := range wanted {
-		if slices.Contains(declared, name) != want {
+		if slices.Contains(labels, name) != want {
 			return false
 		}
 	}

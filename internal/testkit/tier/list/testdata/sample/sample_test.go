@@ -30,6 +30,8 @@ func TestNamesakes(t *testing.T) {
 	flood.start(t)
 }
 
+func TestLong(t *testing.T) { tier.Long(t) }
+
 func TestVersion(t *testing.T) { redistest.NeedRedis70(t) }
 
 func TestTable(t *testing.T) {

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# chosen.sh NAME PACKAGE... [+LABEL|-LABEL]... [-- FLAG...]: is units.sh for the tests with and without some labels or areas (see
+# internal/testkit/tier/list). The flags are for go test. It is no error if no test matches.
+set -euo pipefail
+scripts=$(dirname "$0")
+name=${1:?usage: chosen.sh NAME PACKAGE... [+LABEL|-LABEL]... [-- FLAG...]}
+shift
+packages=() choice=()
+while [ $# -gt 0 ] && [ "$1" != -- ]; do
+  [[ $1 == [+-]* ]] || packages+=("$1")
+  choice+=("$1")
+  shift
+done
+
+# The race detector needs cgo, for which the list would compile all packages once more.
+plan=$(CGO_ENABLED=0 "${GO:-go}" run ringmain/internal/testkit/tier/list "${choice[@]}")
+if [ -z "$plan" ]; then
+  echo "$name: no test is chosen"
+  exit 0
+fi
+# One argument has room for 128 KiB, which is about 2,000 names.
+pattern=$(awk '{ sub("/", "$/^", $1); print "^" $1 "$" }' <<<"$plan" | paste -s -d '|' -)
+"$scripts/units.sh" "$name" -count=1 -run "$pattern" "${@:2}" "${packages[@]}"
+if [ -n "${RINGMAIN_ALL:-}" ] && [[ " ${choice[*]} " == *" +Gate "* ]]; then "$scripts/listed.sh" "$name" <<<"$plan"; fi
