@@ -1,9 +1,7 @@
 package deploy
 
 import (
-	"io/fs"
 	"net/http"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -12,26 +10,6 @@ import (
 	"ringmain/internal/testkit/certtest"
 	"ringmain/internal/testkit/redistest"
 )
-
-// Flux drops symbolic links, and Helm cannot read outside the chart. So the chart has copies.
-func TestChartFilesAreRealCopies(t *testing.T) {
-	for name, source := range map[string]string{"alerts.yaml": "prometheus/alerts.yaml", "dashboard.json": "grafana/ringmain.json"} {
-		if name = filepath.Join(chart, "files", name); *update {
-			write(t, name, read(t, source))
-		} else if read(t, name) != read(t, source) {
-			t.Errorf("%s differs from %s: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartFiles -update", name, source)
-		}
-	}
-	err := filepath.WalkDir(chart, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type()&fs.ModeSymlink != 0 {
-			t.Errorf("%s is a symbolic link", path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // openShiftID is the first of the user and group ids that OpenShift could give to a namespace.
 const openShiftID = 1000680000

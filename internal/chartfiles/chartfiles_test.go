@@ -1,19 +1,50 @@
-package deploy
+// Package chartfiles has the tests that check the generated files of the Helm chart. With -update, they write these files.
+package chartfiles
 
 import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	commands "ringmain/internal/command"
+	"ringmain/internal/command"
 	"ringmain/internal/config"
 )
 
-var update = flag.Bool("update", false, "write the generated parts of the chart's schema")
+var update = flag.Bool("update", false, "write the generated files of the chart")
+
+const (
+	deploy = "../../deploy/"
+	chart  = deploy + "helm/ringmain"
+)
+
+// object is a decoded JSON object.
+type object = map[string]any
+
+// Flux drops symbolic links, and Helm cannot read outside the chart. So the chart has copies.
+func TestChartFilesAreRealCopies(t *testing.T) {
+	for name, source := range map[string]string{"alerts.yaml": "prometheus/alerts.yaml", "dashboard.json": "grafana/ringmain.json"} {
+		if name = filepath.Join(chart, "files", name); *update {
+			write(t, name, read(t, deploy+source))
+		} else if read(t, name) != read(t, deploy+source) {
+			t.Errorf("%s differs from %s: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartFiles -update", name, source)
+		}
+	}
+	err := filepath.WalkDir(chart, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.Type()&fs.ModeSymlink != 0 {
+			t.Errorf("%s is a symbolic link", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // Helm cannot refer to another file, so the chart's schema has copies of the definitions that it uses, each in one line.
 func TestChartSchemaHasTheSettingsOfTheConfiguration(t *testing.T) {
@@ -49,12 +80,12 @@ func TestChartSchemaHasTheSettingsOfTheConfiguration(t *testing.T) {
 // The chart checks auth.allowCommands against this list. As part of the schema, all of it would be in the error.
 func TestChartFilesListTheCommandsThatCanBeAllowed(t *testing.T) {
 	var want strings.Builder
-	add := func(c *commands.Command) {
-		if c.Policy != commands.Refused || c.IsContainer() {
+	add := func(c *command.Command) {
+		if c.Policy != command.Refused || c.IsContainer() {
 			fmt.Fprintln(&want, strings.ToLower(c.Written()))
 		}
 	}
-	for c := range commands.All() {
+	for c := range command.All() {
 		add(c)
 		for sub := range c.Subcommands() {
 			add(sub)
@@ -76,5 +107,21 @@ func dropDescriptions(schema object) {
 		if nested, ok := property.(object); ok {
 			dropDescriptions(nested)
 		}
+	}
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+func write(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
