@@ -32,7 +32,7 @@ func TestChartFilesAreRealCopies(t *testing.T) {
 		if name = filepath.Join(chart, "files", name); *update {
 			write(t, name, read(t, deploy+source))
 		} else if read(t, name) != read(t, deploy+source) {
-			t.Errorf("%s differs from %s: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartFiles -update", name, source)
+			t.Errorf("%s differs from %s: run go generate ./...", name, source)
 		}
 	}
 	err := filepath.WalkDir(chart, func(path string, entry fs.DirEntry, err error) error {
@@ -73,7 +73,7 @@ func TestChartSchemaHasTheSettingsOfTheConfiguration(t *testing.T) {
 	if want := strings.Replace(own, start, start+copies.String(), 1); *update {
 		write(t, file, want)
 	} else if read(t, file) != want {
-		t.Errorf("%s is out of date: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartSchema -update", file)
+		t.Errorf("%s is out of date: run go generate ./...", file)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestChartFilesListTheCommandsThatCanBeAllowed(t *testing.T) {
 	if file := filepath.Join(chart, "files", "commands.txt"); *update {
 		write(t, file, want.String())
 	} else if read(t, file) != want.String() {
-		t.Errorf("%s is out of date: run RINGMAIN_ALL=1 go test -C lab ./deploy -run ChartFiles -update", file)
+		t.Errorf("%s is out of date: run go generate ./...", file)
 	}
 }
 

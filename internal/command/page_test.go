@@ -25,7 +25,7 @@ func TestDocsPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page {
-		t.Errorf("docs/commands.md is out of date: run go test ./internal/command -run Docs -update")
+		t.Errorf("docs/commands.md is out of date: run go generate ./...")
 	}
 }
 
@@ -49,7 +49,7 @@ var accessNames = [...]string{AccessRead: "read", AccessWrite: "write", AccessAd
 
 const pageHead = `# Commands
 
-Generated from the table in ` + "`command/`" + ` with ` + "`go test ./internal/command -run Docs -update`" + `.
+Generated from the table in ` + "`command/`" + ` with ` + "`go generate ./...`" + `.
 
 `
 

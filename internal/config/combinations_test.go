@@ -12,7 +12,7 @@ import (
 
 const combinationsPath = "../../docs/combinations.md"
 
-const combinationsHead = `<!-- Generated from the checks in package config: go test ./internal/config -run Reference -update -->
+const combinationsHead = `<!-- Generated from the checks in package config: go generate ./... -->
 # Features that do not combine
 
 The features of a pool, such as [rerouting](caches.md), [discovery](pass-through.md),
@@ -181,6 +181,6 @@ func TestReferenceOfCombinationsIsCurrentAndNamesAlternatives(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(combinationsPath); err != nil || string(have) != page {
-		t.Errorf("docs/combinations.md is out of date: run go test ./internal/config -run Reference -update (%v)", err)
+		t.Errorf("docs/combinations.md is out of date: run go generate ./... (%v)", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 const docsPath = "../../docs/configuration.md"
 
 // docsHead is the text before the tables, with ~ for the backticks that a raw string cannot contain.
-var docsHead = strings.ReplaceAll(`<!-- Generated from the comments in package config: go test ./internal/config -run Reference -update -->
+var docsHead = strings.ReplaceAll(`<!-- Generated from the comments in package config: go generate ./... -->
 # Configuration
 
 Start with the short file that ~ringmain generate config SETUP~ prints for ~cache~, ~durable~ or ~pass-through~.
@@ -77,7 +77,7 @@ func TestConfigurationReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page {
-		t.Errorf("docs/configuration.md is out of date: run go test ./internal/config -run Reference -update")
+		t.Errorf("docs/configuration.md is out of date: run go generate ./...")
 	}
 }
 

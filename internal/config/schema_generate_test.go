@@ -20,7 +20,7 @@ func TestSchemaIsAsCurrentAsTheReference(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if text != Schema {
-		t.Error("schema.json is out of date: run go test ./internal/config -run Reference -update")
+		t.Error("schema.json is out of date: run go generate ./...")
 	}
 }
 
