@@ -2,7 +2,7 @@
 # apidiff.sh: fails if a package that is offered as a library has changed incompatibly since the last release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=0c6de66c # 0.5.0
+release=4d384a23 # 0.6.0
 libraries=(resp router health)
 apidiff=$PWD/tmp/bin/apidiff # from scripts/deps.sh lint
 
