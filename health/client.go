@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/servererr"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -213,7 +214,7 @@ func (t *Target) auth(ctx context.Context, conn *redis.Conn, password string) er
 
 // isRejection reports whether the server has rejected a password.
 func isRejection(err error) bool {
-	return isReply(err) && (strings.HasPrefix(err.Error(), "WRONGPASS ") || strings.HasPrefix(err.Error(), "ERR invalid password")) // servers before Redis 6 send the second text
+	return isReply(err) && servererr.KindOf(err.Error()).RejectsPassword()
 }
 
 // refusal is an error reply without the arguments of the command. This is important for AUTH: if a server does not know

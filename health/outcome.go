@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 
@@ -56,14 +57,15 @@ func CodeOf(reason string) (code, cause string) {
 	return codes[reason], ""
 }
 
-// replies has the outcomes of probes that get an error reply. The key is the first word of this
-// reply.
-var replies = map[string]Outcome{
-	"LOADING":    {Failed, isLoading},
-	"MASTERDOWN": {Failed, isOrphan},
-	"BUSY":       {Busy, isBusy},
-	"NOAUTH":     {Failed, asksForPassword},
-	"WRONGPASS":  {Failed, rejectsPassword},
+// replies has the outcomes of probes that get an error reply.
+var replies = map[servererr.Kind]Outcome{
+	servererr.Loading:        {Failed, isLoading},
+	servererr.PrimaryDown:    {Failed, isOrphan},
+	servererr.Busy:           {Busy, isBusy},
+	servererr.NeedsPassword:  {Failed, asksForPassword},
+	servererr.WrongPassword:  {Failed, rejectsPassword},
+	servererr.TooManyClients: {Failed, isFullReason},
+	servererr.NoPermission:   {Kind: OK}, // the server works, but Ringmain's account has no permission for the command
 }
 
 // rejectsLogin reports whether a probe has failed because the server rejects Ringmain's login.
@@ -86,7 +88,7 @@ func Silent(reason string) bool { return reason == isSilent }
 // isFull reports whether the server refuses the connection because it already has too many clients
 // (maxclients).
 func isFull(err error) bool {
-	return err != nil && strings.HasPrefix(err.Error(), tooMany)
+	return err != nil && servererr.KindOf(err.Error()) == servererr.TooManyClients
 }
 
 // ReasonOf returns the Reason of a probe that fails with an error of a client from NewClient, or "" if that error fails no probe.
@@ -95,15 +97,8 @@ func ReasonOf(err error) string { return judgeError(err).Reason }
 // judgeError returns the outcome of a probe that has failed with the error err.
 func judgeError(err error) Outcome {
 	if isReply(err) {
-		word, _, _ := strings.Cut(err.Error(), " ")
-		if o, known := replies[word]; known {
+		if o, known := replies[servererr.KindOf(err.Error())]; known {
 			return o
-		}
-		switch {
-		case word == "NOPERM": // the server works, but Ringmain's account has no permission for the command
-			return Outcome{Kind: OK}
-		case isFull(err):
-			return Outcome{Failed, isFullReason}
 		}
 		return Outcome{Failed, answersWithError + clip(err.Error()) + ")"}
 	}
@@ -162,7 +157,8 @@ func refusesPing(err error) bool {
 		return false
 	}
 	text := strings.ToLower(err.Error())
-	return strings.HasPrefix(text, "noperm") || strings.Contains(text, "ping") || refusing.MatchString(text) && !strings.Contains(text, "auth")
+	return servererr.KindOf(strings.ToUpper(text)) == servererr.NoPermission ||
+		strings.Contains(text, "ping") || refusing.MatchString(text) && !strings.Contains(text, "auth")
 }
 
 var refusing = regexp.MustCompile(`command|disabled|forbidden|not (allowed|permitted)|support`)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 
 	"github.com/redis/go-redis/v9"
@@ -300,7 +300,7 @@ func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Out
 		p.noConfig = isReply(timeout.Err())
 		found.IdleTimeout = timeoutOf(timeout)
 	}
-	unsaved := !p.target.Writable && ping.Err() != nil && strings.HasPrefix(ping.Err().Error(), "MISCONF ")
+	unsaved := !p.target.Writable && ping.Err() != nil && servererr.KindOf(ping.Err().Error()) == servererr.CannotSave
 	switch {
 	case unsaved: // the server refuses writes, but Ringmain uses it only for reads
 	case refusesPing(ping.Err()) && isReply(info.Err()) && !isUnsupported(info.Err()): // INFO shows the state instead

@@ -1,16 +1,14 @@
 package health
 
 import (
-	"bytes"
 	"net"
+
+	"ringmain/internal/servererr"
+	"ringmain/resp"
 )
 
-// tooMany is the beginning of an error reply. A server that has reached maxclients sends this reply on each new
-// connection.
-const tooMany = "ERR max number of clients"
-
-// refusedConn is a connection to a server. If the server has too many clients, it sends an error reply (see
-// tooMany) and closes the connection. The client library ignores this reply, and only sees that a later read or
+// refusedConn is a connection to a server. If the server has too many clients, it sends an error reply
+// and closes the connection. The client library ignores this reply, and only sees that a later read or
 // write fails. So refusedConn returns the server's reply as the error of that read or write. Only one goroutine
 // may use it.
 type refusedConn struct {
@@ -23,7 +21,7 @@ type refusedConn struct {
 func (g *refusedConn) Read(b []byte) (int, error) {
 	n, err := g.Conn.Read(b)
 	if !g.begun && n > 0 {
-		g.begun, g.refused = true, bytes.HasPrefix(b[:n], []byte("-"+tooMany))
+		g.begun, g.refused = true, servererr.OfReply(b[:n]) == servererr.TooManyClients
 	}
 	return n, g.cause(err)
 }
@@ -38,7 +36,7 @@ func (g *refusedConn) Write(b []byte) (int, error) {
 // refusal. If not, it returns err.
 func (g *refusedConn) cause(err error) error {
 	if err != nil && g.refused {
-		return refusal(tooMany + " reached")
+		return refusal(resp.TextMaxClients)
 	}
 	return err
 }

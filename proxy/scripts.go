@@ -1,12 +1,11 @@
 package proxy
 
 import (
-	"bytes"
-
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -153,7 +152,7 @@ type scriptCall struct {
 // Reply implements backend.Receiver.
 func (c *scriptCall) Reply(seq uint64, b []byte, last bool) {
 	s := c.s
-	if !c.begun && bytes.HasPrefix(b, scripts.NoScript) {
+	if !c.begun && servererr.OfReply(b) == servererr.NoScript {
 		s.core.Scripts.Missed(c.conn, s.core.Elapsed())
 	}
 	c.begun = true

@@ -1,9 +1,8 @@
 package backend
 
 import (
-	"bytes"
-
 	"ringmain/internal/metric"
+	"ringmain/internal/servererr"
 )
 
 // Reject is Refusal for a caller that answers a command with the error. It counts the command as failed.
@@ -32,17 +31,17 @@ func (c *Conn) countError(e *entry, reply []byte) {
 		return
 	}
 	cause := metric.FailedCommand
-	switch code, _, _ := bytes.Cut(reply[1:], []byte(" ")); string(code) {
-	case "NOSCRIPT", "EXECABORT": // the script is sent next; the command that aborted the transaction was counted
+	switch servererr.KindOf(reply[1:]) {
+	case servererr.NoScript, servererr.ExecAborted: // the script is sent next; the command that aborted the transaction was counted
 		return
-	case "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN":
+	case servererr.Moved, servererr.Ask, servererr.TryAgain, servererr.ClusterDown:
 		if c.server.opt.Cluster { // counted as redirects, and sent again
 			return
 		}
 		cause = metric.FailedRefused
-	case "OOM":
+	case servererr.OutOfMemory:
 		cause = metric.FailedOOM
-	case "READONLY", "MISCONF", "LOADING", "BUSY", "MASTERDOWN", "NOREPLICAS", "NOAUTH":
+	case servererr.ReadOnly, servererr.CannotSave, servererr.Loading, servererr.Busy, servererr.PrimaryDown, servererr.NoReplicas, servererr.NeedsPassword:
 		cause = metric.FailedRefused
 	}
 	c.server.stats.Failed[cause]++

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -283,7 +284,7 @@ func required(command string, kind byte) func([]byte) error {
 // readLoaded fails while the server loads its data, which the reply to PING shows. A pool that waits could not send a script or a
 // transaction again after this error, because a script can return any text.
 func readLoaded(reply []byte) error {
-	if bytes.HasPrefix(reply, []byte("-LOADING ")) {
+	if servererr.OfReply(reply) == servererr.Loading {
 		return &handshakeError{"PING", errorText(reply)}
 	}
 	return nil
@@ -325,7 +326,7 @@ func (c *Conn) readRole(reply []byte) error {
 		c.addStep(step{[]string{"INFO", "replication"}, readReplication})
 		return nil
 	}
-	if bytes.HasPrefix(reply, []byte("-"+tooManyClients)) {
+	if servererr.OfReply(reply) == servererr.TooManyClients {
 		return &handshakeError{"ROLE", errorText(reply)}
 	}
 	if resp.IsError(reply) {

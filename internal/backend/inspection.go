@@ -3,10 +3,10 @@ package backend
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 
 	"ringmain/internal/metric"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -178,16 +178,20 @@ func (c *Conn) countReplies(b []byte, endsInEcho bool) {
 	}
 }
 
-// refusals are the beginnings of the replies to a PING that is not echoed. Some proxies reply PONG to any PING.
-var refusals = []string{"-BUSY ", "-LOADING ", "-MASTERDOWN ", "-MISCONF ", "-NOAUTH ", "-NOPERM ", "-ERR unknown ", "+PONG\r"}
-
-// endsInRefusal reports whether the last line of b is one of the refusals.
-func endsInRefusal(b []byte) bool {
-	line := string(b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1:])
-	return slices.ContainsFunc(refusals, func(beginning string) bool { return strings.HasPrefix(line, beginning) })
+// refusesEcho reports whether b begins with an error that a server sends instead of the echo of a PING.
+func refusesEcho(b []byte) bool {
+	kind := servererr.OfReply(b)
+	return kind.IsNotReady() ||
+		kind.Is(servererr.CannotSave, servererr.NeedsPassword, servererr.NoPermission, servererr.UnknownCommand, servererr.UnknownArgument)
 }
 
-// hasRefusal reports whether one of the errors in refusals is anywhere in b.
+// endsInRefusal reports whether the last line of b is the reply to a PING that is not echoed. Some proxies reply PONG to any PING.
+func endsInRefusal(b []byte) bool {
+	line := b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1:]
+	return refusesEcho(line) || bytes.HasPrefix(line, []byte("+PONG\r"))
+}
+
+// hasRefusal reports whether one of the errors of refusesEcho is anywhere in b.
 func hasRefusal(b []byte) bool {
 	for {
 		at := bytes.IndexByte(b, '-')
@@ -195,8 +199,7 @@ func hasRefusal(b []byte) bool {
 			return false
 		}
 		b = b[at:]
-		begins := func(text string) bool { return len(b) >= len(text) && string(b[:len(text)]) == text }
-		if 'A' <= b[1] && b[1] <= 'Z' && slices.ContainsFunc(refusals, begins) {
+		if 'A' <= b[1] && b[1] <= 'Z' && refusesEcho(b) {
 			return true
 		}
 		b = b[1:]

@@ -1,9 +1,9 @@
 package backend
 
 import (
-	"bytes"
 	"slices"
-	"strings"
+
+	"ringmain/internal/servererr"
 )
 
 // Stays reports whether the blocking request or the watch with this Receiver may go on where it is. A nil Stays is false for all.
@@ -56,7 +56,7 @@ func (d *Dedicated) unblockForDrain() {
 // it shows no data, so it need not wait at the gate.
 func (d *Dedicated) endsForDrain(e *entry, b []byte) bool {
 	_, resumes := e.to.(Resumer)
-	return resumes && d.Draining() && bytes.HasPrefix(b, []byte("-UNBLOCKED client unblocked via"))
+	return resumes && d.Draining() && servererr.OfReply(b) == servererr.UnblockedByClient
 }
 
 // Interrupt ends the blocking requests that have a Resumer and do not stay, as Drain does. It leaves all other requests alone.
@@ -98,12 +98,12 @@ func (s *Server) Leave(reason string, done func()) {
 // Unavailable reports whether a server's error says that it cannot execute commands at the moment, and has not executed this
 // one: it is loading its data, or has become a replica. It only needs the beginning of the reply, which must not be a script's.
 func Unavailable(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("-LOADING ")) || bytes.HasPrefix(reply, []byte("-MASTERDOWN ")) || ReadOnly(reply)
+	return servererr.OfReply(reply).Is(servererr.Loading, servererr.PrimaryDown, servererr.ReadOnly)
 }
 
 // ReadOnly reports whether a reply is the error of a replica for a write.
-func ReadOnly(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-READONLY ")) }
+func ReadOnly(reply []byte) bool { return servererr.OfReply(reply) == servererr.ReadOnly }
 
 // Lasting reports whether the failure is a mistake in the client's settings, so that waiting for the server cannot help.
 // See connectFailure.
-func (f *Failure) Lasting() bool { return strings.HasPrefix(f.Text, "ERR ") && f.Text != f.Reason }
+func (f *Failure) Lasting() bool { return servererr.KindOf(f.Text).IsGeneric() && f.Text != f.Reason }

@@ -3,8 +3,9 @@ package backend
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
+
+	"ringmain/internal/servererr"
 )
 
 // If the server has rejected all known passwords, Ringmain looks for a new password at intervals of passwordInterval. This
@@ -25,12 +26,8 @@ func isRejection(err error) bool {
 	if !errors.As(err, &refusal) {
 		return false
 	}
-	for _, begin := range []string{"WRONGPASS ", "NOAUTH ", "ERR invalid password"} { // the last text is from servers older than Redis 6
-		if strings.HasPrefix(refusal.text, begin) {
-			return true
-		}
-	}
-	return false
+	kind := servererr.KindOf(refusal.text)
+	return kind.RejectsPassword() || kind == servererr.NeedsPassword
 }
 
 // retryLogin logs in on the same connection with another password. If no other password is known yet, it tries again after

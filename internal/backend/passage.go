@@ -1,9 +1,10 @@
 package backend
 
 import (
-	"bytes"
 	"slices"
 	"time"
+
+	"ringmain/internal/servererr"
 )
 
 const (
@@ -164,7 +165,7 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 	g, needsPermit := c.server.gate, false
 	for position := c.queue.head; position <= last; position++ {
 		e := c.queue.at(position)
-		if e.internal || last == c.queue.head && !e.script && b[0] == '-' && bytes.HasPrefix(b, protocolError) {
+		if e.internal || last == c.queue.head && !e.script && servererr.OfReply(b) == servererr.ProtocolError { // no echo follows that error
 			continue
 		}
 		if e.blocking && position == c.queue.head && !c.inReply { // otherwise, b does not begin with its reply
@@ -197,9 +198,6 @@ func (c *Conn) passes(b []byte, last uint64) (passes bool, lacking *echoLink) {
 	}
 	return !needsPermit || c.passage.permitted, nil
 }
-
-// protocolError begins the reply to a request that the server has not read. It then closes the connection, so no echo would follow.
-var protocolError = []byte("-ERR Protocol error")
 
 // holdAtGate keeps the input b, which shows that the requests up to a position have been executed. lacking is as for passes.
 func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"net"
 	"strconv"
+
+	"ringmain/internal/servererr"
 )
 
 // Redirect says why a node of a Redis Cluster did not execute a command, and what to do.
@@ -63,14 +65,14 @@ func (c *Conn) RedirectFailure(reply []byte) *Failure {
 	}
 	var r *Redirect
 	var code RedirectCode
-	switch string(words[0]) {
-	case "MOVED":
+	switch servererr.KindOf(words[0]) {
+	case servererr.Moved:
 		r, code = s.readRedirect(Moved, words), CodeMoved
-	case "ASK":
+	case servererr.Ask:
 		r, code = s.readRedirect(Ask, words), CodeAsk
-	case "TRYAGAIN":
+	case servererr.TryAgain:
 		r, code = &Redirect{Kind: Later, Scattered: true}, CodeTryAgain
-	case "CLUSTERDOWN":
+	case servererr.ClusterDown:
 		r, code = &Redirect{Kind: Later}, CodeClusterDown
 	}
 	if r == nil {

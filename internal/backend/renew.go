@@ -1,10 +1,10 @@
 package backend
 
 import (
-	"bytes"
 	"strconv"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -124,7 +124,7 @@ func (interruption) Failed(uint64, *Failure) {}
 
 // resumes reports whether interrupt has caused the error of a blocking request, and the request can go on.
 func (d *Dedicated) resumes(to Receiver, reply []byte) bool {
-	return d.interrupted && !d.unblocked && d.conn.mayLogIn() && bytes.HasPrefix(reply, []byte("-UNBLOCKED client unblocked via")) && restOf(to) != nil
+	return d.interrupted && !d.unblocked && d.conn.mayLogIn() && servererr.OfReply(reply) == servererr.UnblockedByClient && restOf(to) != nil
 }
 
 // resume logs in, and sends the rest of an interrupted request.

@@ -1,13 +1,13 @@
 package backend
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"strings"
 	"sync/atomic"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 )
 
 // role says whether the server belongs to a Redis Cluster, and whether it is a replica. Any goroutine may use a role.
@@ -46,17 +46,17 @@ func (c *Conn) serverFailure(reply []byte, whole, script bool) *Failure {
 		return nil
 	}
 	s := c.server
-	word, _, _ := bytes.Cut(reply[1:], []byte(" "))
-	if string(word) == "READONLY" && !s.opt.Cluster && !s.opt.Facts.role.readOnly.Load() {
+	kind := servererr.OfReply(reply)
+	if kind == servererr.ReadOnly && !s.opt.Cluster && !s.opt.Facts.role.readOnly.Load() {
 		s.suspect(false) // there may have been a failover; this only brings the next check forward, so a script can do no harm
 	}
 	switch {
 	case script:
 	case s.opt.Cluster:
 		return c.RedirectFailure(reply)
-	case string(word) == "MOVED", string(word) == "ASK":
+	case kind == servererr.Moved, kind == servererr.Ask:
 		return s.failure(ClusterAdvice)
-	case (string(word) == "CLUSTERDOWN" || string(word) == "CROSSSLOT") && s.opt.Facts.Cluster():
+	case kind.Is(servererr.ClusterDown, servererr.CrossSlot) && s.opt.Facts.Cluster():
 		return s.failure(ClusterAdvice)
 	}
 	return nil
@@ -85,12 +85,6 @@ type handshakeError struct{ command, text string }
 // Error implements error.
 func (r *handshakeError) Error() string { return r.command + ": " + r.text }
 
-// tooManyClients begins the error of a server that has reached maxclients.
-const tooManyClients = "ERR max number of clients"
-
-// temporaryErrors are the beginnings of error messages after which client libraries try again.
-var temporaryErrors = []string{tooManyClients, "LOADING ", "BUSY ", "MASTERDOWN "}
-
 // connectFailure returns the error for requests that fail because Ringmain could not connect to the server. If the
 // server has refused the handshake with a temporary error, clients get the server's own text.
 func (s *Server) connectFailure(address, reason string, cause error) *Failure {
@@ -106,19 +100,18 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 		f.Denied = servesOthers && f.Rebuffed && (reason == reasonClosed || errors.Is(cause, ioloop.ErrTLS))
 		return f
 	}
-	f.Busy = strings.HasPrefix(r.text, "BUSY ")
+	kind := servererr.KindOf(r.text)
+	f.Busy = kind == servererr.Busy
 	f.Rebuffed = !f.Busy
-	f.Denied, f.Full = servesOthers, strings.HasPrefix(r.text, tooManyClients)
-	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && (strings.HasPrefix(r.text, "ERR ") || strings.HasPrefix(r.text, "NOPERM "))
+	f.Denied, f.Full = servesOthers, kind == servererr.TooManyClients
+	lacksDatabase := strings.HasPrefix(r.command, "SELECT ") && kind.IsAboutCommand()
 	if lacksDatabase && (s.opt.Cluster || s.opt.Facts.Cluster()) { // CLUSTERDOWN would make the client try again
 		f.Outage = false
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
 	}
-	for _, p := range temporaryErrors {
-		if strings.HasPrefix(r.text, p) {
-			f.Text, f.Reason = r.text, r.text
-			f.Denied = f.Denied && f.Full // the other errors concern all connections
-		}
+	if f.Full || kind.IsNotReady() { // client libraries try again after these errors
+		f.Text, f.Reason = r.text, r.text
+		f.Denied = f.Denied && f.Full // the other errors concern all connections
 	}
 	return f
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -134,7 +135,7 @@ func (c *witnessConn) countRound(reply []byte) error {
 	return nil
 }
 
-func isBusy(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-BUSY ")) }
+func isBusy(reply []byte) bool { return servererr.OfReply(reply) == servererr.Busy }
 
 // kill sends the CLIENT KILL for k. If the address leads to another process now, nobody can confirm it.
 func (c *witnessConn) kill(k pendingKill) {

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -88,7 +89,7 @@ func (p *primary) logIn(password string) (err error) {
 	case password != "":
 		_, err = p.do("AUTH", password)
 	}
-	if r, refused := errors.AsType[refusal](err); refused && (r.has("WRONGPASS") || resp.IsUnsupported(string(r))) {
+	if r, refused := errors.AsType[refusal](err); refused && (servererr.KindOf(r) == servererr.WrongPassword || resp.IsUnsupported(string(r))) {
 		return errLogin // the reply may repeat the password
 	}
 	if err != nil {
@@ -107,8 +108,6 @@ type refusal string
 
 // Error implements error.
 func (r refusal) Error() string { return fmt.Sprintf("it answers %.200q", string(r)) }
-
-func (r refusal) has(code string) bool { return strings.HasPrefix(string(r), code+" ") }
 
 // lasting marks an error that another attempt would meet, too.
 type lasting struct{ error }
@@ -207,7 +206,7 @@ func (p *primary) tryList(args ...string) (list []string, _ error) {
 // describe returns the server's INFO and its marker. It fails unless the server is a primary whose marker was written to this process.
 func (p *primary) describe(pool string) (serverinfo.Info, *state.Marker, error) {
 	text, err := p.do("INFO")
-	if r, refused := errors.AsType[refusal](err); refused && r.has("NOAUTH") {
+	if r, refused := errors.AsType[refusal](err); refused && servererr.KindOf(r) == servererr.NeedsPassword {
 		err = lasting{errors.New("it requires a login: name the file of the running Ringmain with --config")}
 	}
 	if err != nil {
@@ -281,7 +280,7 @@ func (p *primary) fetchWith(ctx context.Context, w io.Writer, syncCommand string
 func (p *primary) explainRefusal(command string, err error) error {
 	r, refused := errors.AsType[refusal](err)
 	switch {
-	case refused && r.has("NOPERM"):
+	case refused && servererr.KindOf(r) == servererr.NoPermission:
 		user := "default"
 		if p.username != "" {
 			user = strconv.Quote(p.username)

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/copies"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -57,7 +58,7 @@ func (l *lookup) Reply(seq uint64, b []byte, last bool) {
 		return
 	}
 	ms, ok := resp.Integer(reply)
-	if text := string(reply); strings.HasPrefix(text, "-NOPERM") && strings.Contains(text, "permissions to access") {
+	if servererr.OfReply(reply) == servererr.NoPermission && strings.Contains(string(reply), "permissions to access") {
 		ms, ok = -2, true // clients cannot have used a key that Ringmain's account must not access
 	}
 	if !ok {

@@ -3,6 +3,8 @@ package serverinfo
 import (
 	"bytes"
 	"time"
+
+	"ringmain/internal/servererr"
 )
 
 // To find out whether a port has TLS, Ringmain sends PlainPing, which has no password. A plain server answers, and the connection can be
@@ -41,7 +43,7 @@ func ReadPong(b []byte) Pong {
 		return NotPlain
 	case end < 0 && len(b) < MaxPong:
 		return Incomplete
-	case end != len(b)-1, bytes.HasPrefix(b, []byte("-ERR max number of clients")), bytes.HasPrefix(b, []byte("-DENIED")):
+	case end != len(b)-1, servererr.OfReply(b).Is(servererr.TooManyClients, servererr.ProtectedMode):
 		return PlainRefusal
 	}
 	return Plain

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/session"
@@ -201,11 +202,12 @@ func (c *Call) interruptedBy(reply []byte) bool {
 		return false
 	}
 	o := obstacle{failing, string(bytes.TrimSpace(reply[1:]))}
-	unblocked := bytes.HasPrefix(reply, []byte("-UNBLOCKED "))
+	kind := servererr.OfReply(reply)
+	unblocked := kind.IsUnblocked()
 	if unblocked {
 		c.patience.unasked = false
 	}
-	demoted := bytes.HasPrefix(reply, []byte("-UNBLOCKED force unblock "))
+	demoted := kind == servererr.UnblockedByDemotion
 	switch {
 	case demoted || backend.ReadOnly(reply) && c.expectsPrimary():
 		c.demoted = true

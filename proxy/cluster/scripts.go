@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -147,7 +148,7 @@ func (a *scriptAttempt) examine(step uint64, reply []byte) {
 		a.retryBare(bytes.TrimPrefix(text, []byte("EXECABORT Transaction discarded because of: ")))
 	case !isError: // QUEUED
 		a.open--
-	case a.inMulti && bytes.HasPrefix(text, []byte("OOM ")): // a full node queues nothing, but runs scripts that need no memory
+	case a.inMulti && servererr.KindOf(text) == servererr.OutOfMemory: // a full node queues nothing, but runs scripts that need no memory
 		a.retryBare(text)
 	default:
 		if a.inMulti || bytes.Equal(reply, a.probed) {

@@ -1,10 +1,9 @@
 package fanout
 
 import (
-	"bytes"
-
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -13,7 +12,7 @@ import (
 func withoutBusy(parts []Part) []Part {
 	var usable []Part
 	for _, p := range parts {
-		if p.Failure == "" && !p.hasCode("BUSY") && !p.hasCode("LOADING") {
+		if p.Failure == "" && !p.errorKind().Is(servererr.Busy, servererr.Loading) {
 			usable = append(usable, p)
 		}
 	}
@@ -23,10 +22,12 @@ func withoutBusy(parts []Part) []Part {
 	return usable
 }
 
-// hasCode reports whether the reply is an error with this code.
-func (p *Part) hasCode(code string) bool {
-	rest, ok := bytes.CutPrefix(p.firstChunk(), []byte("-"+code))
-	return ok && len(rest) > 0 && (rest[0] == ' ' || rest[0] == '\r')
+// errorKind classifies the reply, which may be an error code without further words.
+func (p *Part) errorKind() servererr.Kind {
+	if text, isError := resp.ErrorText(p.firstChunk()); isError {
+		return servererr.KindOf(text)
+	}
+	return servererr.OfReply(p.firstChunk()) // a long error goes on in the next chunk
 }
 
 // emitExist emits 1 for each script that exists, and 0 for the others. A script exists if all
@@ -70,11 +71,11 @@ const (
 // killResult returns the result of a part of SCRIPT KILL or FUNCTION KILL.
 func (p *Part) killResult() killResult {
 	switch {
-	case p.hasCode("UNKILLABLE"):
+	case p.errorKind() == servererr.Unkillable:
 		return unkillable
 	case p.Failure == "" && p.usable(OK):
 		return killed
-	case p.hasCode("NOTBUSY"):
+	case p.errorKind() == servererr.NotBusy:
 		return notRunning
 	}
 	return killFailed

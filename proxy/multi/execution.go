@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -161,7 +162,7 @@ func (x *execution) handleReply(b []byte, last bool) {
 		x.redirected(x.redirect)
 		return
 	}
-	if !x.started && x.queueError == nil && x.unanswered != nil && last && bytes.HasPrefix(b, []byte("-EXECABORT ")) {
+	if !x.started && x.queueError == nil && x.unanswered != nil && last && servererr.OfReply(b) == servererr.ExecAborted {
 		x.GiveUp(x.unanswered)
 		return
 	}
@@ -267,7 +268,7 @@ func (x *execution) explainAbort(reply []byte) []byte {
 	switch {
 	case x.noMulti:
 		return redcon.AppendError(nil, ErrNoMulti+string(reason))
-	case bytes.HasPrefix(reply, []byte("-EXECABORT ")):
+	case servererr.OfReply(reply) == servererr.ExecAborted:
 		return redcon.AppendError(nil, ErrAbort+" "+string(reason))
 	}
 	return reply

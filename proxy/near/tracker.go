@@ -1,7 +1,6 @@
 package near
 
 import (
-	"bytes"
 	"log/slog"
 	"math"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -141,7 +141,7 @@ func (p *proof) Reply(_ uint64, b []byte, last bool) {
 			t.tracks = true
 			t.server.unblock()
 		}
-	case !t.tracks && (bytes.HasPrefix(p.reply, []byte("-ERR ")) || bytes.HasPrefix(p.reply, []byte("-NOPERM "))):
+	case !t.tracks && servererr.OfReply(p.reply).IsAboutCommand():
 		t.refuse(p.reply)
 		return
 	}

@@ -1,9 +1,9 @@
 package pubsub
 
 import (
-	"bytes"
 	"fmt"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -265,7 +265,7 @@ func (s *groupServer) topicAnswered(r request, text []byte) {
 
 // refusal returns the error for the client if the server has refused a subscription. text is the server's own error.
 func (s *groupServer) refusal(kind Kind, text []byte) string {
-	if kind == Shard && bytes.HasPrefix(text, []byte("ERR unknown command")) {
+	if kind == Shard && servererr.KindOf(text) == servererr.UnknownCommand {
 		return "ERR shard channels are not supported: server " + s.name + " is older than Redis 7.0"
 	}
 	return fmt.Sprintf("%s (server %s)", text, s.name)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -98,7 +99,8 @@ func (s *groupServer) unrequested(reply []byte) bool {
 		next = s.requests[0]
 	}
 	isShard := next.kind == Shard
-	if rest, ok := bytes.CutPrefix(reply, []byte("-MOVED ")); ok {
+	if servererr.OfReply(reply) == servererr.Moved {
+		_, rest, _ := bytes.Cut(reply, []byte(" "))
 		word, _, _ := bytes.Cut(rest, []byte(" "))
 		hashSlot, err := strconv.Atoi(string(word))
 		return err == nil && !(isShard && next.topic.hashSlot == hashSlot)

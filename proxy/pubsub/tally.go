@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"math/bits"
 	"slices"
+
+	"ringmain/internal/servererr"
 )
 
 // A server counts a loop once, however many clients the loop has. The tally tells other proxies the true number: next to
@@ -87,7 +89,7 @@ func (s *groupServer) tallyAnswered(r request, refusal []byte) {
 
 // temporary reports whether a server that has returned this error may accept the same request later, as after BUSY.
 func temporary(refusal []byte) bool {
-	return !bytes.HasPrefix(refusal, []byte("NOPERM")) && !bytes.HasPrefix(refusal, []byte("ERR"))
+	return servererr.KindOf(refusal) != servererr.NoPermission && !bytes.HasPrefix(refusal, []byte("ERR"))
 }
 
 // refusesTallies reports whether the server has refused tallies on this connection, usually because of its ACL.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/servererr"
 )
 
 // read is a command that reads a key, and that the Hedger can send to two servers.
@@ -144,14 +145,7 @@ func (a *attempt) end() {
 
 // isUnavailable reports whether a reply says that the server cannot execute any reads now. Another server may still
 // reply to the read.
-func isUnavailable(reply []byte) bool {
-	for _, code := range []string{"-LOADING ", "-BUSY ", "-MASTERDOWN "} {
-		if bytes.HasPrefix(reply, []byte(code)) {
-			return true
-		}
-	}
-	return false
-}
+func isUnavailable(reply []byte) bool { return servererr.OfReply(reply).IsNotReady() }
 
 // Keep tells the Hedger not to send a read to a second server. Sessions call Keep when they themselves send the read to
 // another server, for example because the first one is a replica that cannot execute it. receiver is the Receiver of the

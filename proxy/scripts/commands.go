@@ -25,9 +25,6 @@ func ByDigest(cmd *command.Command) bool { return cmd.ID() == evalshaID || cmd.I
 // UnknownDigest is a digest that no script has. An EVALSHA with this digest makes the server return its own NOSCRIPT error.
 const UnknownDigest = "0000000000000000000000000000000000000000"
 
-// NoScript is the beginning of that error.
-var NoScript = []byte("-NOSCRIPT ")
-
 // IsFunction reports whether a command is FCALL or its read-only form.
 func IsFunction(cmd *command.Command) bool { return cmd.ID() == fcallID || cmd.ID() == fcallROID }
 

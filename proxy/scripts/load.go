@@ -1,9 +1,8 @@
 package scripts
 
 import (
-	"bytes"
-
 	"ringmain/internal/backend"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -26,13 +25,14 @@ type scriptLoad struct {
 // Reply implements backend.Receiver. After an error such as BUSY, the script does not count as loaded, so Ringmain
 // loads it again before its next call. The error ERR means that the script itself is invalid.
 func (l *scriptLoad) Reply(_ uint64, b []byte, _ bool) {
-	if bytes.HasPrefix(b, []byte("-NOPERM ")) || bytes.HasPrefix(b, []byte("-ERR unknown ")) {
+	kind := servererr.OfReply(b)
+	if kind.Is(servererr.NoPermission, servererr.UnknownCommand, servererr.UnknownArgument) {
 		return // the server refuses SCRIPT LOAD itself, so it only gets scripts from EVAL
 	}
 	if resp.IsError(b) {
 		l.script.NotLoaded(l.conn)
 	}
-	if bytes.HasPrefix(b, []byte("-ERR ")) {
+	if kind.IsGeneric() {
 		l.known.Refused(l.script.Digest)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/servers"
@@ -240,7 +241,7 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
 		}
-		if bytes.HasPrefix(own, NoScript) { // the server has been flushed, but may have the original again
+		if servererr.OfReply(own) == servererr.NoScript { // the server has been flushed, but may have the original again
 			guarded.loadAgain()
 		}
 		return renameScript(own, guarded, script.Digest[:])

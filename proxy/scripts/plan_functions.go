@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
@@ -235,7 +236,7 @@ func (g *Planner) survey(s Session, unchecked *MixedList, keys *locate.Keys, poo
 	l.then = func() {
 		l.expires = loop.Elapsed() + surveyAgain
 		switch {
-		case l.failure != nil && !bytes.HasPrefix(l.failure, []byte("-NOPERM ")):
+		case l.failure != nil && servererr.OfReply(l.failure) != servererr.NoPermission:
 			l.expires = loop.Elapsed() + surveyRetry
 		case l.failure == nil && g.known.Library(&l.function).proven(keyless):
 		default:

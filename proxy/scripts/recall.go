@@ -1,10 +1,10 @@
 package scripts
 
 import (
-	"bytes"
 	"slices"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -67,7 +67,7 @@ func (r *Recall) Reply(i uint64, b []byte, last bool) {
 	r.replies[i] = nil
 	body, ok := resp.Bulk(reply)
 	switch {
-	case bytes.HasPrefix(reply, []byte("-ERR ")) || bytes.HasPrefix(reply, []byte("-NOPERM ")):
+	case servererr.OfReply(reply).IsAboutCommand():
 		k.refusesShow = remember(k.refusesShow, r.sources[i].Facts.Process())
 	case len(reply) > MaxBody+framing || len(body) > MaxBody:
 		k.tooLarge = remember(k.tooLarge, r.Digest)

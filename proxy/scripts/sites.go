@@ -1,9 +1,9 @@
 package scripts
 
 import (
-	"bytes"
 	"math"
 
+	"ringmain/internal/servererr"
 	"ringmain/proxy/locate"
 )
 
@@ -42,7 +42,7 @@ func (c Checker) watchUnguarded(plan *Plan, script *Script, keys *locate.Keys) {
 		sites.add(site)
 	case sites.lacks(site):
 		plan.Edit = func(reply []byte) []byte {
-			if !bytes.HasPrefix(reply, NoScript) {
+			if servererr.OfReply(reply) != servererr.NoScript {
 				sites.add(site)
 			}
 			return reply

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -164,7 +165,7 @@ func (s *Session) Postpones(text string) bool {
 
 // withholds reports whether the client must not get Ringmain's immediate answer to the current command, which then waits.
 func (s *Session) withholds(reply []byte) bool {
-	if !bytes.HasPrefix(reply, []byte("-CLUSTERDOWN ")) || !s.Postpones(errorText(reply)) {
+	if servererr.OfReply(reply) != servererr.ClusterDown || !s.Postpones(errorText(reply)) {
 		return false
 	}
 	if a := &s.Loop.attempt; a.inMulti { // the refusal has ended the transaction

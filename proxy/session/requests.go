@@ -1,10 +1,9 @@
 package session
 
 import (
-	"bytes"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -40,7 +39,7 @@ func (Ignore) Failed(uint64, *backend.Failure) {}
 
 // RefusesForGood reports whether the text of a server's error says that trying again will not help.
 func RefusesForGood(text []byte) bool {
-	return bytes.HasPrefix(text, []byte("NOPERM ")) || bytes.HasPrefix(text, []byte("ERR "))
+	return servererr.KindOf(text).IsAboutCommand()
 }
 
 // ErrMismatch is the error for a transaction whose reply cannot be understood.

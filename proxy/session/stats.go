@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/local"
 )
 
@@ -84,7 +85,7 @@ func resultOf(reply []byte) metric.Result {
 	switch {
 	case !isFailure(reply):
 		return metric.ResultOK
-	case bytes.HasPrefix(reply, []byte("-CLUSTERDOWN ")):
+	case servererr.OfReply(reply) == servererr.ClusterDown:
 		return metric.ResultClusterDown
 	case bytes.HasPrefix(reply, []byte("-UNCERTAIN ")):
 		return metric.ResultUncertain

@@ -5,7 +5,6 @@
 package unlisted
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )
@@ -96,7 +96,7 @@ func (l *Answer) Reply(_ uint64, b []byte, last bool) {
 		return
 	}
 	switch text, refused := resp.ErrorText(l.reply); {
-	case refused && !bytes.HasPrefix(text, []byte("ERR ")) && !bytes.HasPrefix(text, []byte("NOPERM ")):
+	case refused && !servererr.KindOf(text).IsAboutCommand():
 		l.Failure = l.reply // such as BUSY: another attempt may succeed
 		l.finish(FailedFor)
 	default:

@@ -1,8 +1,9 @@
 package discovery
 
 import (
-	"strings"
 	"sync"
+
+	"ringmain/internal/servererr"
 )
 
 // login selects the password for new connections to one sentinel. While operators change a password, some sentinels
@@ -50,5 +51,5 @@ func (l *login) next(rejected *[]string) bool {
 
 // isRejection reports whether the sentinel has rejected the login.
 func isRejection(err error) bool {
-	return isReply(err) && (strings.Contains(err.Error(), "WRONGPASS ") || strings.Contains(err.Error(), "NOAUTH "))
+	return isReply(err) && servererr.Quotes(err, servererr.WrongPassword, servererr.NeedsPassword)
 }

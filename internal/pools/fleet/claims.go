@@ -3,12 +3,12 @@ package fleet
 import (
 	"context"
 	"maps"
-	"strings"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -22,7 +22,7 @@ func (a *planConns) tellVigil(address string, reply []byte, failure *backend.Fai
 	switch text, isError := resp.ErrorText(reply); {
 	case failure != nil && failure.Rebuffed:
 		a.vigil.Heard(address, true, now)
-	case failure != nil && failure.Busy, strings.HasPrefix(string(text), "BUSY "):
+	case failure != nil && failure.Busy, servererr.KindOf(text) == servererr.Busy:
 		a.vigil.HeardBusy(address, now)
 	case failure == nil && now <= due:
 		a.vigil.Heard(address, isError, now)
@@ -55,7 +55,7 @@ func (a *planConns) readClaims(ctx context.Context, database int, address string
 		conn := a.server(address).Conn(2, database)
 		list := func() {
 			send(conn, func(reply []byte, failure *backend.Failure) {
-				if text, _ := resp.Bulk(reply); failure == nil && !strings.HasPrefix(string(reply[:min(len(reply), 6)]), "-BUSY ") {
+				if text, _ := resp.Bulk(reply); failure == nil && servererr.OfReply(reply) != servererr.Busy {
 					a.vigil.ReadClaims(string(text), a.world.Clock())
 				}
 			}, "CLIENT", "LIST")

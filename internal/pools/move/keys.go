@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -223,7 +223,7 @@ func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreig
 		case refusal == "":
 			keys, bytes = keys+1, bytes+int64(len(dumps[it]))
 			g.noteRestored(it, dumps[it])
-		case c.spares && strings.HasPrefix(refusal, "BUSYKEY"):
+		case c.spares && servererr.KindOf(refusal) == servererr.KeyExists:
 			it.rival = it.to
 		case kinds[it.kind] != nil && isAboutPayload(refusal):
 			it.to.foreign[g], foreign = true, append(foreign, it)
@@ -240,11 +240,14 @@ func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreig
 	return foreign
 }
 
+// partEvicted is the refusal for a key of which the taker has evicted some pieces.
+const partEvicted = "OOM: it has evicted a part of it"
+
 // result takes the reply to a write, and returns the server's error if it is about the key.
 func (p *party) result(command string) (refusal string) { return p.judge(command, p.next()) }
 
 func (p *party) judge(command string, r reply) (refusal string) {
-	if refusal = r.refusal(); isPassing(refusal) || strings.HasPrefix(refusal, "NOPERM") {
+	if refusal = r.refusal(); isPassing(refusal) || servererr.KindOf(refusal) == servererr.NoPermission {
 		p.check(command, r)
 		return ""
 	}
@@ -265,7 +268,7 @@ func (c *Copier) forget(it *item, reason string) {
 		c.host.Board.Update(func(s *Status) { s.Forgotten, s.Note = s.Forgotten+1, text })
 	case reason == noRoom:
 		it.to.stop(Impossible("node %q has no room for %s: raise its maxmemory", it.to.Name, named(it.key)))
-	case strings.HasPrefix(reason, "OOM"):
+	case reason == partEvicted, servererr.KindOf(reason) == servererr.OutOfMemory:
 		it.to.stop(Impossible("node %q is full: raise its maxmemory", it.to.Name))
 	default:
 		it.to.stop(Impossible("%s%s", text, c.adviseOn("key", ". Delete the key, or use a server that takes it")))

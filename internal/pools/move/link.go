@@ -8,12 +8,12 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -159,7 +159,7 @@ func (l *link) logIn() {
 func (l *link) authenticate() {
 	l.send(l.Way.auth(l.password)...)
 	r := l.next()
-	for rejected := []string{l.password}; strings.HasPrefix(r.refusal(), "WRONGPASS") && l.Way.NextPassword != nil; {
+	for rejected := []string{l.password}; servererr.KindOf(r.refusal()) == servererr.WrongPassword && l.Way.NextPassword != nil; {
 		next, ok := l.Way.NextPassword(rejected)
 		if !ok {
 			break

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -216,7 +217,7 @@ func elementsPerPiece(elements, bytes int64) int64 {
 func (p *party) aboutKey(it *item, command string) reply { return p.checkRead(it, command, p.next()) }
 
 func (p *party) checkRead(it *item, command string, r reply) reply {
-	if refusal := r.refusal(); strings.HasPrefix(refusal, "WRONGTYPE") || strings.HasPrefix(refusal, "NOGROUP") || refusal == "ERR no such key" {
+	if refusal := r.refusal(); servererr.KindOf(refusal).Is(servererr.WrongType, servererr.NoGroup) || refusal == "ERR no such key" {
 		it.gone = true
 		return nil
 	}
@@ -247,7 +248,7 @@ func (p *party) addFieldTTLs(items []*item, asked time.Duration) {
 		switch refusal := r.refusal(); {
 		case strings.HasPrefix(refusal, "ERR") && resp.IsUnsupported(refusal):
 			p.noFieldTTLs = true
-		case strings.HasPrefix(refusal, "WRONGTYPE"):
+		case servererr.KindOf(refusal) == servererr.WrongType:
 			it.gone = true
 		default:
 			p.check("HPTTL", r)
@@ -348,7 +349,7 @@ func (c *Copier) finish(g *party, items []*item) {
 	copied := 0
 	for _, it := range items {
 		if t := it.to; short[it] && it.refusal == "" && (!it.expiring || t.info("stats").Number("evicted_keys") != t.evicted) {
-			it.refusal = "OOM: it has evicted a part of it"
+			it.refusal = partEvicted
 		}
 		if !it.gone && it.refusal == "" {
 			copied++

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -95,7 +96,7 @@ func Databases(info serverinfo.Info, refuge int) (numbers []int, keys []int64) {
 
 // isDenial reports whether a server's error says that it does not know a command, or does not permit it.
 func isDenial(refusal string) bool {
-	return strings.HasPrefix(refusal, "NOPERM") || strings.HasPrefix(strings.ToLower(refusal), "err unknown")
+	return servererr.KindOf(refusal) == servererr.NoPermission || strings.HasPrefix(strings.ToLower(refusal), "err unknown")
 }
 
 // isAboutPayload reports whether an error of RESTORE says that the server cannot read the value.
@@ -105,9 +106,9 @@ func isAboutPayload(refusal string) bool {
 
 // isPassing reports whether a server's error is about its present state, and not about the command.
 func isPassing(refusal string) bool {
-	code, _, _ := strings.Cut(refusal, " ")
-	switch code {
-	case "BUSY", "LOADING", "READONLY", "MISCONF", "NOREPLICAS", "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN":
+	switch servererr.KindOf(refusal) {
+	case servererr.Busy, servererr.Loading, servererr.ReadOnly, servererr.CannotSave, servererr.NoReplicas,
+		servererr.Moved, servererr.Ask, servererr.TryAgain, servererr.ClusterDown:
 		return true
 	}
 	return false

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -142,7 +143,7 @@ func inspect(ask remote.Asker, address string) replset.Status {
 	}
 	err := ask.Do("PING")
 	if refusal, isReply := errors.AsType[remote.ReplyError](err); isReply {
-		s.CannotSave = strings.HasPrefix(string(refusal), "MISCONF ")
+		s.CannotSave = servererr.KindOf(refusal) == servererr.CannotSave
 	} else if err != nil {
 		return failed(address, err)
 	}

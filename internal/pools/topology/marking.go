@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 )
 
 // replaceMarker is a script that writes a marker even if the memory of the server is full. Redis then refuses SET, unless the script has
@@ -62,7 +62,7 @@ func (c *Controller) sendMarkers(via *caller, calls []remote.Call) []error {
 		text := k.Args[2]
 		_, err := k.Result()
 		var refused remote.ReplyError
-		if errors.As(err, &refused) && strings.HasPrefix(string(refused), "OOM ") {
+		if errors.As(err, &refused) && servererr.KindOf(refused) == servererr.OutOfMemory {
 			_, err = via.callInteger(k.Server, k.Database, "EVAL", replaceMarker, "1", state.MarkerKey, text)
 		}
 		if err == nil {

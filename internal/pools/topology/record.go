@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 )
 
 // A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts
@@ -183,7 +183,7 @@ func (r *refugeRecords) examinePart(i, k int) (hasNames bool, lost string, err e
 
 func isWrongType(err error) bool {
 	var refused remote.ReplyError
-	return errors.As(err, &refused) && strings.HasPrefix(string(refused), "WRONGTYPE ")
+	return errors.As(err, &refused) && servererr.KindOf(refused) == servererr.WrongType
 }
 
 // unusablePart returns the value for recordLost after a command on the part on server k has failed.

@@ -1,11 +1,11 @@
 package voting
 
 import (
-	"bytes"
 	"fmt"
 	"strconv"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -161,19 +161,20 @@ func (c *call) Replied(reply []byte) {
 }
 
 // If Redis refuses a script with one of these error codes, the script has not written anything.
-var notExecuted = []string{
-	"NOSCRIPT", "LOADING", "BUSY", "MASTERDOWN", "READONLY", "OOM", "MISCONF", "NOREPLICAS", "NOAUTH", "CLUSTERDOWN",
+var notExecuted = []servererr.Kind{
+	servererr.NoScript, servererr.Loading, servererr.Busy, servererr.PrimaryDown, servererr.ReadOnly,
+	servererr.OutOfMemory, servererr.CannotSave, servererr.NoReplicas, servererr.NeedsPassword, servererr.ClusterDown,
 }
 
 // handleError handles an error reply to the script. If the server does not know the digest, handleError sends the call
 // again with the text of the script. Otherwise, it ends the call.
 func (c *call) handleError(text []byte) {
 	s := c.s
-	code, _, _ := bytes.Cut(text, []byte(" "))
-	if string(code) == "READONLY" { // the server has become a replica
+	kind := servererr.KindOf(text)
+	if kind == servererr.ReadOnly { // the server has become a replica
 		defer s.examine()
 	}
-	if string(code) == "NOSCRIPT" {
+	if kind == servererr.NoScript {
 		delete(s.known, c.script)
 		mayPass := s.expected != "" || c.script.Kind == Refill // all guards need an identity, except the guard of Refill
 		if !c.sentText && c.done != nil && mayPass {
@@ -186,11 +187,9 @@ func (c *call) handleError(text []byte) {
 		s.q.Log.Debug("server of a quorum", "quorum", s.q.Name, "server", s.name, "what", reason)
 	}
 	s.lastError = reason
-	for _, known := range notExecuted {
-		if string(code) == known {
-			c.end(Answer{Outcome: NotDone, Reason: reason})
-			return
-		}
+	if kind.Is(notExecuted...) {
+		c.end(Answer{Outcome: NotDone, Reason: reason})
+		return
 	}
 	c.end(Answer{Outcome: Unknown, Reason: reason})
 }
