@@ -3,11 +3,12 @@ package credentials
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"sync"
 
 	"ringmain/internal/config"
+	"ringmain/internal/servererr"
 )
 
 // This file finds the servers that only work with a password which is no longer configured.
@@ -54,7 +55,8 @@ func (t LoginTrial) needsEarlier(ctx context.Context) bool {
 	mayWork := func(password string) bool { return Rejection(t.Ping(ctx, password)) == "" }
 	works := func(password string) bool {
 		err := t.Ping(ctx, password)
-		return err == nil || mentions(err, "NOPERM", "LOADING", "BUSY", "MASTERDOWN") // these come after the login
+		// These errors come after the login.
+		return err == nil || servererr.Quotes(err, servererr.NoPermission, servererr.Loading, servererr.Busy, servererr.PrimaryDown)
 	}
 	earlier := slices.DeleteFunc(slices.Clone(known[len(configured):]), func(p string) bool { return p == "" }) // as in Login.Next
 	return len(earlier) > 0 && !slices.ContainsFunc(configured, mayWork) && slices.ContainsFunc(earlier, works)
@@ -64,18 +66,14 @@ func (t LoginTrial) needsEarlier(ctx context.Context) bool {
 // could repeat the password.
 func Rejection(err error) string {
 	switch {
-	case mentions(err, "NOAUTH"):
+	case servererr.Quotes(err, servererr.NeedsPassword):
 		return "it asks for a password"
-	case mentions(err, "WRONGPASS", "invalid password", "etcd rejects the user or the password", "its ACL does not allow this"):
+	case servererr.Quotes(err, servererr.WrongPassword, servererr.InvalidPassword), errors.Is(err, servererr.ErrLoginRejected):
 		return "it rejects the user or the password"
-	case mentions(err, "without any password", "no password is set"):
+	case servererr.HasNoPassword(err):
 		return "it has no password, and rejects a login"
 	}
 	return ""
-}
-
-func mentions(err error, texts ...string) bool {
-	return err != nil && slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 // inOrder sorts a list, and removes duplicates.

@@ -15,6 +15,7 @@ import (
 
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/servererr"
 )
 
 // EtcdSettings are the settings of a Store in etcd.
@@ -152,7 +153,7 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request etcdRequest) error
 	}
 	switch {
 	case says(err, wrongLogin):
-		return errors.New("etcd rejects the user or the password")
+		return fmt.Errorf("etcd %w", servererr.ErrLoginRejected)
 	case says(err, "user name is empty") && e.set.Username == "":
 		return errors.New("etcd requires a login: set topology.etcd.auth")
 	case says(err, "permission denied"):

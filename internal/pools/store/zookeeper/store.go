@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/servererr"
 )
 
 // Settings are the settings of a Store.
@@ -89,6 +90,11 @@ type refusal struct {
 }
 
 func (r refusal) Error() string { return fmt.Sprintf("%s: %v", r.path, r.outcome) }
+
+// Is lets errors.Is find servererr.ErrLoginRejected. ZooKeeper accepts any password, and then refuses access to the nodes.
+func (r refusal) Is(target error) bool {
+	return target == servererr.ErrLoginRejected && r.outcome == noAccess
+}
 
 // withConn calls f with a connection. If it cannot connect, or if f fails, it tries the other servers, one after the
 // other. But if f may already have changed something, it returns the error instead. changes is true if f writes.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/testkit/certtest"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/storetest"
@@ -124,7 +125,7 @@ func onlyTheLoginMayUseNodes(t *testing.T, servers []string) {
 	refused(t, open(t, Settings{Servers: servers, Prefix: prefix}), reason)
 	password = "new"
 	refused(t, s, reason)
-	if _, _, err := s.Register("x").Swap(t.Context(), revision, "wrong"); err == nil || !strings.Contains(err.Error(), reason) {
+	if _, _, err := s.Register("x").Swap(t.Context(), revision, "wrong"); !errors.Is(err, servererr.ErrLoginRejected) || !strings.Contains(err.Error(), reason) {
 		t.Errorf("written with another password: %v", err)
 	}
 	s.set.NextPassword = func(rejected []string) (string, bool) { return "secret", !slices.Contains(rejected, "secret") }
