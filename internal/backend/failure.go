@@ -29,6 +29,8 @@ type Failure struct {
 	Cause error
 	// Rebuffed is set if an attempt to connect has failed in a way that a slow command on the server cannot cause.
 	Rebuffed bool
+	// RefusedHandshake is set if a reply to the handshake was not acceptable, unless Text is the server's own temporary error.
+	RefusedHandshake bool
 	// Busy is set if the server has answered the handshake with BUSY.
 	Busy bool
 	// Denied is set if the server has refused or closed a new connection in its handshake, although it keeps others open.

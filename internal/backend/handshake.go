@@ -189,7 +189,7 @@ func (c *Conn) handshakePiece(b []byte, last bool) {
 		c.abort(err.Error()+": raise its maxclients", err)
 	case isRejection(err) && c.retryLogin(err):
 	case err != nil:
-		c.abort("refused the handshake ("+err.Error()+")", err)
+		c.failHandshake(err)
 	case h.next == len(h.steps):
 		c.fence()
 	}

@@ -65,7 +65,7 @@ func (c *Conn) retryLoginLater(err error) {
 			c.logIn(password)
 			return
 		}
-		c.abort("refused the handshake ("+err.Error()+")", err)
+		c.failHandshake(err)
 	})
 }
 

@@ -2,7 +2,6 @@ package backend
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"ringmain/internal/ioloop"
@@ -42,7 +41,7 @@ func (c *Conn) attemptFailed(reason string, cause error) {
 	isNew := c.atCurrentAddress() && c.problem != kind && s.opt.Facts.problems.isNew(kind)
 	c.problem = kind
 	c.failFast = s.connectFailure(c.attempt.address, reason, cause)
-	if cause != nil && strings.Contains(reason, cause.Error()) {
+	if _, refused := cause.(refusedHandshake); refused || errors.Is(cause, errNoRoom) {
 		cause = nil // the text in reason already contains the cause
 	}
 	s.opt.Log.Log(noContext, levelOf(isNew), "server "+reason, "pool", s.opt.Pool, "node", s.name,

@@ -85,6 +85,17 @@ type handshakeError struct{ command, text string }
 // Error implements error.
 func (r *handshakeError) Error() string { return r.command + ": " + r.text }
 
+// refusedHandshake wraps the cause of a failed attempt to connect if the server's reply to the handshake was not acceptable.
+type refusedHandshake struct{ error }
+
+// Unwrap returns the cause.
+func (r refusedHandshake) Unwrap() error { return r.error }
+
+// failHandshake closes the connection because of a reply to the handshake, which err describes.
+func (c *Conn) failHandshake(err error) {
+	c.abort("refused the handshake ("+err.Error()+")", refusedHandshake{err})
+}
+
 // connectFailure returns the error for requests that fail because Ringmain could not connect to the server. If the
 // server has refused the handshake with a temporary error, clients get the server's own text.
 func (s *Server) connectFailure(address, reason string, cause error) *Failure {
@@ -93,6 +104,7 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 		return &refusal
 	}
 	f := s.failureAt(address, reason)
+	_, f.RefusedHandshake = cause.(refusedHandshake)
 	servesOthers := s.opt.Facts.connected.Load() > 0
 	var r *handshakeError
 	if !errors.As(cause, &r) {
@@ -110,7 +122,7 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
 	}
 	if f.Full || kind.IsNotReady() { // client libraries try again after these errors
-		f.Text, f.Reason = r.text, r.text
+		f.Text, f.Reason, f.RefusedHandshake = r.text, r.text, false
 		f.Denied = f.Denied && f.Full // the other errors concern all connections
 	}
 	return f

@@ -53,6 +53,9 @@ var ErrReply = errors.New("the server does not reply like Redis")
 // ErrNoPermit matches the error of a call that was not executed, because the caller's own permit had expired.
 var ErrNoPermit = errors.New("the permit has expired")
 
+// ErrHandshakeRefused matches the error of a call that was not sent, because the server has refused the handshake.
+var ErrHandshakeRefused = errors.New("the server has refused the handshake")
+
 // IsReplyError reports whether err is an error that a server has returned.
 func IsReplyError(err error) bool { return errors.As(err, new(ReplyError)) }
 

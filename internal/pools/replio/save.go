@@ -1,6 +1,7 @@
 package replio
 
 import (
+	"errors"
 	"strings"
 
 	"ringmain/internal/pools/remote"
@@ -14,6 +15,7 @@ func saveCopy(ask remote.Asker) (skipped bool, _ error) {
 		return err == nil || remote.IsRefusal(err), err
 	}
 	err = ask.Do("BGSAVE")
-	forkFails := err != nil && strings.HasSuffix(strings.TrimSpace(err.Error()), ": ERR") // that reply has no text
+	reply, _ := errors.AsType[remote.ReplyError](err)
+	forkFails := strings.TrimSpace(string(reply)) == "ERR" // that reply has no text
 	return remote.IsRefusal(err) && !forkFails, err
 }

@@ -25,25 +25,27 @@ func failed(address string, err error) replset.Status {
 	return replset.Status{Address: address, Err: err, Refuses: remote.IsReplyError(err), Life: life, IsSilent: life == "" && remote.IsSilence(err)}
 }
 
-// signsOfLife has the words of a server's errors, which the error of a call quotes. It also does for a handshake that has failed.
+// signsOfLife has the kinds of a server's errors, which the error of a call quotes. It also does for a handshake that has failed.
 var signsOfLife = []struct {
-	words string
-	code  state.Code
+	kind servererr.Kind
+	code state.Code
 }{
-	{"LOADING ", state.Loading},
-	{"BUSY ", state.BusyWithScript},
-	{"NOAUTH ", state.NeedsPassword},
-	{"WRONGPASS ", state.WrongPassword},
-	{"ERR max number of clients", state.TooManyClients},
-	{"refused the handshake (", state.AnswersWithError},
+	{servererr.Loading, state.Loading},
+	{servererr.Busy, state.BusyWithScript},
+	{servererr.NeedsPassword, state.NeedsPassword},
+	{servererr.WrongPassword, state.WrongPassword},
+	{servererr.TooManyClients, state.TooManyClients},
 }
 
 // lifeIn returns Status.Life for the error of a call.
 func lifeIn(err error) state.Code {
 	for _, sign := range signsOfLife {
-		if strings.Contains(err.Error(), sign.words) {
+		if servererr.Quotes(err, sign.kind) {
 			return sign.code
 		}
+	}
+	if errors.Is(err, remote.ErrHandshakeRefused) {
+		return state.AnswersWithError
 	}
 	if hidden, ok := errors.AsType[hiddenCause](err); ok && hidden.Cause() != nil && remote.IsTLSFailure(hidden.Cause().Error()) {
 		return state.TLSFails

@@ -272,9 +272,15 @@ func (e callError) Cause() error { return e.failure.Cause }
 // IsRebuff is for remote.IsSilence.
 func (e callError) IsRebuff() bool { return e.failure.Rebuffed }
 
-// Is lets errors.Is find remote.ErrNoPermit. Each call counts as a write, so one that may have reached the server is Uncertain.
+// Is lets errors.Is find remote.ErrNoPermit and remote.ErrHandshakeRefused.
 func (e callError) Is(target error) bool {
-	return target == remote.ErrNoPermit && e.failure.Reason == backend.ReasonNoPermit && !e.failure.Uncertain
+	switch target {
+	case remote.ErrNoPermit: // each call counts as a write, so one that may have reached the server is Uncertain
+		return e.failure.Reason == backend.ReasonNoPermit && !e.failure.Uncertain
+	case remote.ErrHandshakeRefused:
+		return e.failure.RefusedHandshake
+	}
+	return false
 }
 
 // ControlOptions returns the options for the connections of a control. These connections do not report errors to the
