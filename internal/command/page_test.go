@@ -131,22 +131,17 @@ func commandsPage() string {
 
 // writeSummary writes how many commands are supported.
 func writeSummary(b *strings.Builder) {
-	served, planned, refused := 0, 0, 0
+	served, refused := 0, 0
 	for i := range table {
 		switch c := &table[i]; {
 		case c.IsContainer() && c.Policy == Refused: // only its subcommands count
 		case c.Policy != Refused:
 			served++
-		case c.Planned():
-			planned++
 		default:
 			refused++
 		}
 	}
-	fmt.Fprintf(b, "Of %d commands and subcommands, %d are supported, ", served+planned+refused, served)
-	if planned > 0 {
-		fmt.Fprintf(b, "%d are not supported yet, ", planned)
-	}
+	fmt.Fprintf(b, "Of %d commands and subcommands, %d are supported, ", served+refused, served)
 	fmt.Fprintf(b, "and %d will not be supported.\n", refused)
 }
 
@@ -191,8 +186,6 @@ func treatment(c *Command) string {
 	}
 	supported, explanation := "yes", executedBy[c.Policy]
 	switch {
-	case c.Planned():
-		supported, explanation = "not yet", strings.TrimSuffix(c.Reason, " yet")
 	case c.Policy == Refused:
 		supported, explanation = "no", c.Reason
 	case c.Policy == OnlyServer:

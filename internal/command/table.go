@@ -131,6 +131,3 @@ const (
 	unknownKeyless = "it has no key that would tell which server to ask"
 	unknownKeys    = "the servers do not describe where all its keys are"
 )
-
-// Planned reports whether a refused command will be supported later.
-func (c *Command) Planned() bool { return c.Policy == Refused && strings.HasSuffix(c.Reason, " yet") }
