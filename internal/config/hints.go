@@ -173,35 +173,45 @@ const typographicQuotes = "“”„‟‘’‚‛«»‹›＂＇´"
 // the end. It returns a description of the first mistake, or "". The description does not contain the
 // text, because this may be a password.
 func oddText(text string) string {
+	mistake, advice := oddity(text)
+	if advice == "" {
+		return mistake
+	}
+	return mistake + ": " + advice
+}
+
+// oddity is oddText in two parts. yamlAdvice is set if the remedy is meant for a text that is written in the YAML file.
+func oddity(text string) (mistake, yamlAdvice string) {
 	if text == "" {
-		return ""
+		return "", ""
 	}
 	first, _ := utf8.DecodeRuneInString(text)
 	last, size := utf8.DecodeLastRuneInString(text)
 	odd := unseen(text)
+	character, _ := firstUnseen(text)
 	switch {
 	case strings.Trim(text, "\r\n") == "":
-		return "is an empty line"
+		return "is an empty line", ""
 	case strings.ContainsAny(text, "\r\n"):
-		return "contains a line break, which is part of the text: write it on one line; \\n inside double quotes is a line break, too"
-	case strings.Contains(odd, "control"):
-		return odd + ": a backslash inside double quotes begins an escape; use single quotes"
+		return "contains a line break, which is part of the text", "write it on one line; \\n inside double quotes is a line break, too"
+	case character.isControl:
+		return odd, "a backslash inside double quotes begins an escape; use single quotes"
 	case odd != "":
-		return odd + ", probably from copying: type it again"
+		return odd + ", probably from copying", "type it again"
 	case strings.ContainsRune(text, utf8.RuneError):
-		return "contains a character that is not UTF-8, or was lost in a conversion: type it again, and save the file as UTF-8"
+		return "contains a character that is not UTF-8, or was lost in a conversion", "type it again, and save the file as UTF-8"
 	case unicode.IsSpace(first) || unicode.IsSpace(last):
-		return "begins or ends with a space, which is part of the text"
+		return "begins or ends with a space, which is part of the text", ""
 	case htmlEntity.MatchString(text):
-		return hasEntity
+		return entityMistake, entityAdvice
 	case strings.ContainsRune(typographicQuotes, first) || strings.ContainsRune(typographicQuotes, last):
-		return `has typographic quotes, which are part of the text: use " or '`
+		return `has typographic quotes, which are part of the text: use " or '`, ""
 	case len(text) > 2 && first == last && size == 1 && (first == '"' || first == '\''):
-		return "has quotes that are part of the text: remove one pair"
+		return "has quotes that are part of the text: remove one pair", ""
 	case len(text) > 2 && first != last && (first == '"' || last == '"'):
-		return "has a quote at one end, which is part of the text"
+		return "has a quote at one end, which is part of the text", ""
 	}
-	return ""
+	return "", ""
 }
 
 var (

@@ -47,6 +47,21 @@ func unseenKind(previous, r, next rune) string {
 // unseen describes the first character of text that a reader cannot see, as in "contains a no-break space (U+00A0) at the
 // end". It returns "" if there is none. The result shows no other part of the text, which may be a password.
 func unseen(text string) string {
+	if c, found := firstUnseen(text); found {
+		return c.clause + " " + c.place
+	}
+	return ""
+}
+
+// unseenCharacter describes a character that a reader cannot see.
+type unseenCharacter struct {
+	clause    string // such as "contains a no-break space (U+00A0)"
+	place     string // such as "at the end"
+	isControl bool   // a control character that separates no lines
+}
+
+// firstUnseen returns the first character of text that a reader cannot see.
+func firstUnseen(text string) (_ unseenCharacter, found bool) {
 	previous, position := rune(0), 0
 	for i, r := range text {
 		position++
@@ -61,11 +76,12 @@ func unseen(text string) string {
 			if rest == "" {
 				place = "at the end"
 			}
-			return fmt.Sprintf("contains %s (%U) %s", kind, r, place)
+			isControl := unicode.IsControl(r) && !strings.ContainsRune(lineSeparators, r)
+			return unseenCharacter{fmt.Sprintf("contains %s (%U)", kind, r), place, isControl}, true
 		}
 		previous = r
 	}
-	return ""
+	return unseenCharacter{}, false
 }
 
 // Unseen describes the first invisible character in the secret, as in "contains a no-break space (U+00A0) at the end". It

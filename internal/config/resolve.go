@@ -155,9 +155,9 @@ func (v *validator) readSecret(path string, s source) {
 		v.problem(path+"."+key, "%v", err)
 	} else if assignment.MatchString(s.secret.Reveal()) && s.secret.Unseen() == "" && strings.HasSuffix(key, "_file") {
 		v.hints = append(v.hints, Problem{Path: path + "." + key, Message: "the text in the file begins with the name of a setting, which is part of the secret: the file must only contain the secret"})
-	} else if why := oddText(s.secret.Reveal()); why != "" && key != "" {
-		if cause, _, found := strings.Cut(why, ":"); found && strings.HasPrefix(why, "contains") { // replace the advice after the colon, because it is about YAML
-			why = cause + ": there must be nothing but the secret"
+	} else if why, yamlAdvice := oddity(s.secret.Reveal()); why != "" && key != "" {
+		if yamlAdvice != "" {
+			why += ": there must be nothing but the secret"
 		}
 		v.hints = append(v.hints, Problem{Path: path + "." + key, Message: "its text " + why})
 	}

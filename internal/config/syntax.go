@@ -234,7 +234,11 @@ func bracketCause(value string) string {
 }
 
 // hasEntity is the explanation for a text that matches htmlEntity.
-const hasEntity = "contains a character that is escaped for HTML, such as &quot;: write the character itself"
+const (
+	hasEntity     = entityMistake + ": " + entityAdvice
+	entityMistake = "contains a character that is escaped for HTML, such as &quot;"
+	entityAdvice  = "write the character itself"
+)
 
 // missingBlank returns the error message for a value that directly follows the colon after its key, without a space.
 func missingBlank(key string) string {
@@ -256,19 +260,20 @@ func problemAt(t *token.Token, message string) *Problem {
 }
 
 // foreignFormats has the file formats of other programs. firstLine matches the first line of such a file that is
-// neither empty nor a comment. message is the error message. If it ends with a comma and a space, foreignProblem
+// neither empty nor a comment. message is the error message. If withExample is set, foreignProblem
 // appends an example of Ringmain's format.
 var foreignFormats = []struct {
-	firstLine *regexp.Regexp
-	message   string
+	firstLine   *regexp.Regexp
+	message     string
+	withExample bool
 }{
-	{regexp.MustCompile(`^<[^<]`), "is HTML or XML, perhaps an error page that was saved in place of the file"},
-	{regexp.MustCompile(`^\[+[\w.-]+\]+$|^[\w.-]+\s*=`), "is written like a TOML or INI file: write it as YAML, "},
+	{regexp.MustCompile(`^<[^<]`), "is HTML or XML, perhaps an error page that was saved in place of the file", false},
+	{regexp.MustCompile(`^\[+[\w.-]+\]+$|^[\w.-]+\s*=`), "is written like a TOML or INI file: write it as YAML", true},
 	{regexp.MustCompile(`(?i)^(include|bind|port|protected-mode|tcp-backlog|timeout|daemonize|loadmodule|requirepass|dir|save|appendonly|maxmemory|sentinel)\s`),
-		"is from the configuration of a Redis server or sentinel: Ringmain has a file of its own, "},
-	{regexp.MustCompile(`^(Authority|\w*ServerPool|WorkerThreads)\s`), "is from the configuration of Predixy: Ringmain has a file of its own, "},
-	{regexp.MustCompile(`^(global|defaults|frontend|backend|listen)(\s|$)`), "is from the configuration of HAProxy: Ringmain has a file of its own, "},
-	{regexp.MustCompile(`^(diff |--- a/|\+)`), "is from a patch: apply it with `git apply` or `patch`, or remove the + at the beginning of the lines"},
+		"is from the configuration of a Redis server or sentinel: Ringmain has a file of its own", true},
+	{regexp.MustCompile(`^(Authority|\w*ServerPool|WorkerThreads)\s`), "is from the configuration of Predixy: Ringmain has a file of its own", true},
+	{regexp.MustCompile(`^(global|defaults|frontend|backend|listen)(\s|$)`), "is from the configuration of HAProxy: Ringmain has a file of its own", true},
+	{regexp.MustCompile(`^(diff |--- a/|\+)`), "is from a patch: apply it with `git apply` or `patch`, or remove the + at the beginning of the lines", false},
 }
 
 // foreignProblem returns an error if the file has the format of another program, and otherwise nil.
@@ -282,8 +287,8 @@ func (s *fileText) foreignProblem() *Problem {
 			if !f.firstLine.MatchString(line) {
 				continue
 			}
-			if strings.HasSuffix(f.message, ", ") {
-				return &Problem{Line: i + 1, Message: f.message + strings.TrimPrefix(suchAs(reflect.TypeFor[Config]()), ", ")}
+			if f.withExample {
+				return &Problem{Line: i + 1, Message: f.message + suchAs(reflect.TypeFor[Config]())}
 			}
 			return &Problem{Line: i + 1, Message: f.message}
 		}

@@ -175,9 +175,8 @@ var mistakes = []struct {
 // typingHint returns the end of an error about a flag or variable, or "" if it finds no cause. It shows no part of the text.
 func typingHint(text string) string {
 	text = logins.ReplaceAllString(text, "://")
-	if odd := unseen(text); odd != "" {
-		kind, _, _ := strings.Cut(odd, " at ") // the position would not count the login
-		return "; it " + kind + ": type it again"
+	if odd, found := firstUnseen(text); found {
+		return "; it " + odd.clause + ": type it again" // the position would not count the login
 	}
 	for _, m := range mistakes {
 		if m.pattern.MatchString(text) {
