@@ -102,10 +102,11 @@ func printKeyUses(out *textWriter, p *preview.Preview) {
 func printPrefixes(out *textWriter, p *preview.Preview) {
 	var lines []string
 	for _, found := range p.Prefixes {
-		line := fmt.Sprintf("%8s  pool %s: %q is spread", preview.Percent(found.Share), found.Pool, found.Prefix)
+		verdict := "is spread"
 		if !found.Spread {
-			line = strings.TrimSuffix(line, "is spread") + "is not spread"
+			verdict = "is not spread"
 		}
+		line := fmt.Sprintf("%8s  pool %s: %q %s", preview.Percent(found.Share), found.Pool, found.Prefix, verdict)
 		if found.Share == 0 {
 			line += ", but matches no key in the sample"
 		}

@@ -66,10 +66,13 @@ type StartError struct {
 }
 
 // Error implements error. It has the last lines of the log.
-func (e *StartError) Error() string {
+func (e *StartError) Error() string { return e.Exit.Error() + "\n" + e.LastLines() }
+
+// LastLines returns the end of the log, which names the cause.
+func (e *StartError) LastLines() string {
 	const shown = 4
 	lines := strings.Split(strings.TrimSpace(e.Log), "\n")
-	return e.Exit.Error() + "\n" + strings.Join(lines[max(0, len(lines)-shown):], "\n")
+	return strings.Join(lines[max(0, len(lines)-shown):], "\n")
 }
 
 // errPortTaken means that another program has taken a port between freePort and the server's start.

@@ -55,7 +55,7 @@ func (s *fileSet) startTrial(ctx context.Context, one *server) (*localserver.Ser
 		return text + fmt.Sprintf("port %d\n", port)
 	}})
 	if failure, ok := errors.AsType[*localserver.StartError](err); ok {
-		_, log, _ := strings.Cut(failure.Error(), "\n")
+		log := failure.LastLines()
 		return nil, fmt.Errorf("%s does not start with %s, or with a file that it includes. Correct what it names:\n%s",
 			programs[0].Title, s.pathOf(one.main[strings.LastIndexByte(one.main, '/')+1:]), secretArguments.ReplaceAllString(s.unstage(log), "$1 …"))
 	}
