@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -67,7 +68,7 @@ func kindOf(ctx context.Context, client *redis.Client) int32 {
 		}
 		return standalone
 	}
-	if _, refused := err.(redis.Error); !refused || redis.IsAuthError(err) {
+	if _, refused := err.(redis.Error); !refused || servererr.IsLoginFailure(err) {
 		return unknown
 	}
 	switch err := client.ClusterInfo(ctx).Err(); { // the account may not use INFO

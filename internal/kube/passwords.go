@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/servererr"
 )
 
 // This file changes the password of running servers. The Scaler reads the Secret from the API server, and so has a new password
@@ -176,7 +178,7 @@ func (r *rotation) sendWithAnyPassword(ctx context.Context, pod string, command 
 		switch _, isReply := errors.AsType[redis.Error](err); {
 		case err == nil:
 			return nil
-		case redis.IsAuthError(err):
+		case servererr.IsLoginFailure(err):
 		case isReply: // it may quote the command
 			return fmt.Errorf("the server in Pod %s refuses ACL SETUSER: permit that, or restart the Pod", pod)
 		default:

@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
 )
@@ -80,7 +81,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 		}
 		return err
 	})
-	if redis.IsAuthError(err) {
+	if servererr.IsLoginFailure(err) {
 		return fmt.Errorf("%s refuses the login of the pool (%w): give all its servers the same password, then reload again", node, err)
 	}
 	if err != nil {

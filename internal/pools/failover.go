@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
 )
@@ -116,7 +117,7 @@ func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s sta
 			switch {
 			case err == nil:
 				holdings[i] = servers[i] + " has " + wording.Count(int(keys), "key")
-			case redis.HasErrorPrefix(err, "LOADING"):
+			case servererr.Quotes(err, servererr.Loading):
 				holdings[i] = servers[i] + " is still loading its data"
 			}
 			return err

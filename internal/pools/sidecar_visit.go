@@ -3,14 +3,13 @@ package pools
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -102,9 +101,9 @@ func visit(ctx context.Context, client *redis.Client, v *coordination.Visit) err
 // isFinalRefusal reports whether a server has replied with an error that does not pass by itself. Hosted servers have many of them.
 func isFinalRefusal(err error) bool {
 	var reply redis.Error
-	if !errors.As(err, &reply) || redis.IsAuthError(err) || redis.IsMaxClientsError(err) {
+	if !errors.As(err, &reply) || servererr.IsLoginFailure(err) {
 		return false
 	}
-	word, _, _ := strings.Cut(reply.Error(), " ")
-	return !slices.Contains([]string{"LOADING", "BUSY", "MASTERDOWN"}, word)
+	kind := servererr.KindOf(reply.Error())
+	return !kind.IsNotReady() && kind != servererr.TooManyClients
 }

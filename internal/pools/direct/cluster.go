@@ -15,6 +15,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/discovery"
+	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
@@ -48,7 +49,7 @@ func (c *nodeClients) ask(ctx context.Context, address string) (*discovery.Clust
 	c.mu.Unlock()
 	report := &discovery.ClusterReport{Sender: address, TLS: c.secure}
 	if err := askNode(ctx, client, report); err != nil {
-		if !isRefusal(err) || redis.IsAuthError(err) { // the next client connects at once, and with the latest settings
+		if !isRefusal(err) || servererr.IsLoginFailure(err) { // the next client connects at once, and with the latest settings
 			c.closeIf(func(other string) bool { return other == address })
 		}
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -180,7 +181,7 @@ func refused(ctx context.Context, client *redis.Client, tries []string) (names [
 		case expected != "" && strings.Contains(err.Error(), expected) && !strings.Contains(err.Error(), "unknown command"):
 		case IsUnsupported(err):
 			names = append(names, name)
-		case strings.HasPrefix(err.Error(), "ERR "): // errors with codes of their own, such as MOVED and READONLY, come after the ACL
+		case servererr.KindOf(err.Error()).IsGeneric(): // errors with codes of their own, such as MOVED and READONLY, come after the ACL
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}

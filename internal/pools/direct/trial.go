@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/servererr"
 	"ringmain/internal/wording"
 )
 
@@ -172,16 +172,16 @@ func (a *Access) explain(ctx context.Context, address string, err error) (o *Obs
 
 // explainReply is explain for an error reply, which it does not quote: that could repeat the password.
 func (a *Access) explainReply(address string, err error) *Obstacle {
-	path, text := a.loginPath(a.At(address)), err.Error()
+	path, kind := a.loginPath(a.At(address)), servererr.KindOf(err.Error())
 	switch {
-	case strings.HasPrefix(text, "NOAUTH"):
+	case kind == servererr.NeedsPassword:
 		return &Obstacle{path, "it asks for a password", "Add its password to this section"}
-	case strings.HasPrefix(text, "WRONGPASS"), strings.HasPrefix(text, "ERR invalid password"):
+	case kind.RejectsPassword():
 		return &Obstacle{path, "it rejects the user or the password",
 			"Correct them, or give the server this login first. During a rotation, keep the old password as previous_password"}
-	case strings.Contains(text, "without any password configured"), strings.Contains(text, "no password is set"):
+	case servererr.HasNoPassword(err):
 		return &Obstacle{path, "it has no password, and rejects a login", "Give the server this password first"}
-	case strings.HasPrefix(text, "NOPERM") && a.Config.IsManaged():
+	case kind == servererr.NoPermission && a.Config.IsManaged():
 		return &Obstacle{path, "it refuses INFO to this account", "Give the account the permissions that ringmain check --acl prints"}
 	}
 	return nil
