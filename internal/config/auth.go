@@ -8,22 +8,22 @@ import "slices"
 // fields for the file and the variable are then empty. The same holds for PreviousPassword, which Password.Previous also returns.
 type Auth struct {
 	// Username is the name of the account (ACL user). If empty, it is the default user.
-	Username string `yaml:"username"`
+	Username string `yaml:"username" reload:"section"`
 	// Password is the password itself. Give at most one of Password, PasswordFile and PasswordEnv. If no password is
 	// required, give none.
-	Password Secret `yaml:"password"`
+	Password Secret `yaml:"password" reload:"live"`
 	// PasswordFile is a file with the password. Line breaks at its end are ignored. When the file
 	// changes, new connections use the new password, without a restart.
-	PasswordFile string `yaml:"password_file"`
+	PasswordFile string `yaml:"password_file" reload:"live"`
 	// PasswordEnv is the name of an environment variable with the password.
-	PasswordEnv string `yaml:"password_env"`
+	PasswordEnv string `yaml:"password_env" reload:"live"`
 	// PreviousPassword is the password before a rotation. Ringmain tries it if a server rejects Password, and a Sentinel listener accepts
 	// both. It may equal Password. Give at most one of PreviousPassword, PreviousPasswordFile and PreviousPasswordEnv.
-	PreviousPassword Secret `yaml:"previous_password"`
+	PreviousPassword Secret `yaml:"previous_password" reload:"live"`
 	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile, but may be empty.
-	PreviousPasswordFile string `yaml:"previous_password_file"`
+	PreviousPasswordFile string `yaml:"previous_password_file" reload:"live"`
 	// PreviousPasswordEnv is the name of an environment variable with the previous password.
-	PreviousPasswordEnv string `yaml:"previous_password_env"`
+	PreviousPasswordEnv string `yaml:"previous_password_env" reload:"live"`
 }
 
 func (a *Auth) previousSource() source {

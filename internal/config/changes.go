@@ -23,6 +23,8 @@ type Change struct {
 	// whole element was added to a list or mapping or removed from it, the text is a short description of this element. If
 	// there is no value, the text is "". For a secret, it is "(hidden)".
 	Before, After string
+
+	reload reloadRule // of the setting
 }
 
 // wholeElement matches the path of a whole element of a list or mapping, such as users[ann] or pools.main.
@@ -66,7 +68,10 @@ func (c *Config) Changes(next *Config) []Change {
 }
 
 // differ collects changes.
-type differ struct{ changes []Change }
+type differ struct {
+	changes []Change
+	reload  reloadRule // of the setting that is being compared
+}
 
 const (
 	// maxShown is the maximum length of the texts in a Change, in bytes. The longest name of a server is shorter.
@@ -80,7 +85,7 @@ func (d *differ) add(path, before, after string) {
 		return
 	}
 	before, after = excerpts(before, after)
-	d.changes = append(d.changes, Change{path, printable(before), printable(after)})
+	d.changes = append(d.changes, Change{path, printable(before), printable(after), d.reload})
 }
 
 // compareValues compares two values of the same type.
@@ -105,8 +110,11 @@ func (d *differ) compareFields(path string, before, after reflect.Value) {
 	if s, ok := before.Interface().(ServerAccess); ok {
 		d.add(path, s.ownSections(), after.Interface().(ServerAccess).ownSections())
 	}
+	section := d.reload
+	defer func() { d.reload = section }()
 	for i := range before.NumField() {
 		field, a, b := before.Type().Field(i), before.Field(i), after.Field(i)
+		d.reload = ruleOf(field, section)
 		key := field.Tag.Get("yaml")
 		switch a.Interface().(type) {
 		case Secret:
@@ -147,7 +155,7 @@ func (d *differ) compareSecrets(path string, before, after Secret) {
 			}
 			return hiddenSecret
 		}
-		d.changes = append(d.changes, Change{path, shown(before), shown(after)})
+		d.changes = append(d.changes, Change{path, shown(before), shown(after), d.reload})
 	}
 	d.add(path+"_file", before.file, after.file)
 }

@@ -78,13 +78,13 @@ func TestChangeAsText(t *testing.T) {
 		change Change
 		want   string
 	}{
-		{Change{"limits.clients", "100", "200"}, "limits.clients: 100 -> 200"},
-		{Change{"admin.probe_address", "", "127.0.0.1:1"}, `admin.probe_address: "" -> 127.0.0.1:1`},
-		{Change{"users[ann]", "", "access: read"}, "users[ann]: added (access: read)"},
-		{Change{"listeners[127.0.0.1:1]", "127.0.0.1:1", ""}, "listeners[127.0.0.1:1]: removed"},
-		{Change{"pools.main", "nodes: 3", ""}, "pools.main: removed (nodes: 3)"},
-		{Change{"users[ann].password", "(hidden)", "(hidden)"}, "users[ann].password: changed"},
-		{Change{"pools.main.auth.password", "", "(hidden)"}, "pools.main.auth.password: added"},
+		{Change{Path: "limits.clients", Before: "100", After: "200"}, "limits.clients: 100 -> 200"},
+		{Change{Path: "admin.probe_address", Before: "", After: "127.0.0.1:1"}, `admin.probe_address: "" -> 127.0.0.1:1`},
+		{Change{Path: "users[ann]", Before: "", After: "access: read"}, "users[ann]: added (access: read)"},
+		{Change{Path: "listeners[127.0.0.1:1]", Before: "127.0.0.1:1", After: ""}, "listeners[127.0.0.1:1]: removed"},
+		{Change{Path: "pools.main", Before: "nodes: 3", After: ""}, "pools.main: removed (nodes: 3)"},
+		{Change{Path: "users[ann].password", Before: "(hidden)", After: "(hidden)"}, "users[ann].password: changed"},
+		{Change{Path: "pools.main.auth.password", Before: "", After: "(hidden)"}, "pools.main.auth.password: added"},
 	} {
 		if got := test.change.String(); got != test.want {
 			t.Errorf("got %q, want %q", got, test.want)

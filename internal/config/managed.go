@@ -10,23 +10,23 @@ import (
 type Moves struct {
 	// Keys is what happens to the keys that a change gives to other servers. `keep`: Ringmain copies them first. `forget`, only
 	// with on_node_down: reroute: the change takes effect at once, and they are missing.
-	Keys string `yaml:"keys"`
+	Keys string `yaml:"keys" reload:"live"`
 	// Rate is how many keys Ringmain copies per second: 1 to 10,000,000, or 0 for no limit. Each KiB of a larger value counts as
 	// a key, and so do ten keys that Ringmain only looks at, or four that it deletes. To catch up with clients that change the
 	// keys, Ringmain exceeds the limit.
-	Rate int `yaml:"rate"`
+	Rate int `yaml:"rate" reload:"live"`
 	// MaxPause is how long commands may wait while Ringmain copies the last changes: 1ms to 3s. If this is not enough, the
 	// commands continue, and Ringmain tries again.
-	MaxPause Duration `yaml:"max_pause"`
+	MaxPause Duration `yaml:"max_pause" reload:"live"`
 	// MaxBusyPause is how long [some writes](moves.md#busy-keys) may wait before that: those to large keys that keep changing, and
 	// commands on consumer groups. 1ms to 1m; less than `max_pause` counts as that.
-	MaxBusyPause Duration `yaml:"max_busy_pause"`
+	MaxBusyPause Duration `yaml:"max_busy_pause" reload:"live"`
 	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](moves.md#what-arrives), such as the compaction rules
 	// of time series. Otherwise, such a key ends the move.
-	AcceptLoss bool `yaml:"accept_loss"`
+	AcceptLoss bool `yaml:"accept_loss" reload:"live"`
 	// KeepData is a list with the addresses of servers of a durable pool that keep all their keys when they leave it, such as the Redis that you
 	// move in from. Their keys do not move while other clients use them directly. Any other server is emptied when it leaves.
-	KeepData []string `yaml:"keep_data"`
+	KeepData []string `yaml:"keep_data" reload:"live"`
 }
 
 const forget = "forget"

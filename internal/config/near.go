@@ -12,13 +12,13 @@ import (
 type NearCache struct {
 	// Keys are patterns that select the keys to cache: at most 100, written as for the command KEYS. Choose keys that are
 	// read often and seldom change. If empty, nothing is cached.
-	Keys []string `yaml:"keys"`
+	Keys []string `yaml:"keys" reload:"live"`
 	// Memory limits the size of the cache: 1MiB to 64GiB. If the cache is full, Ringmain drops the keys that clients
 	// read least often.
-	Memory Size `yaml:"memory"`
+	Memory Size `yaml:"memory" reload:"live"`
 	// MaxTTL is how long a value can stay in the cache before Ringmain reads it again: 1s to 24h. In a Redis Cluster and
 	// with embedded servers, it is always 1s.
-	MaxTTL Duration `yaml:"max_ttl"`
+	MaxTTL Duration `yaml:"max_ttl" reload:"live"`
 }
 
 // defaultNearCache returns the defaults. They have no Keys, so nothing is cached.

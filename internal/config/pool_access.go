@@ -10,11 +10,11 @@ import (
 // It also applies while the address is no longer in `nodes`, so keep it until the server has left the pool.
 type ServerAccess struct {
 	// Address is the server's address, written as in `nodes`.
-	Address string `yaml:"address"`
+	Address string `yaml:"address" reload:"section"`
 	// Auth is the account on this server, or `{}` for no login. If it is left out, the pool's applies.
-	Auth Auth `yaml:"auth"`
+	Auth Auth `yaml:"auth" reload:"section"`
 	// Secure is the encryption for this server, or `false` for none. If it is left out, the pool's applies.
-	Secure PoolTLS `yaml:"tls"`
+	Secure PoolTLS `yaml:"tls" reload:"section"`
 	// OwnAuth and OwnTLS are set if the file has these sections, which then replace those of the pool as a whole.
 	OwnAuth, OwnTLS bool `yaml:"-"`
 }

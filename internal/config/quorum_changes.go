@@ -1,8 +1,8 @@
 package config
 
 import (
-	"regexp"
 	"slices"
+	"strings"
 )
 
 // SameQuorum reports whether the quorum with the given name can continue to run when Ringmain replaces the
@@ -14,7 +14,7 @@ func (c *Config) SameQuorum(next *Config, name string) bool {
 	}
 	before, after := &Config{Quorums: map[string]*Quorum{name: c.Quorums[name]}}, &Config{Quorums: map[string]*Quorum{name: next.Quorums[name]}}
 	for _, change := range before.Changes(after) {
-		if !serverPasswords.MatchString(change.Path) {
+		if change.reload.mode != reloadLive {
 			return false
 		}
 	}
@@ -52,13 +52,9 @@ func (c *Config) FreesQuorumKeys(next *Config) bool {
 	return false
 }
 
-// quorumServers matches the paths of settings about the servers of a quorum.
-var quorumServers = regexp.MustCompile(`^quorums\.([^.]+)\.(nodes|embedded|persistence)\b`)
-
 // changesTopologyQuorum reports whether a change concerns the servers of the quorum on which the proxies store their
 // decisions about rerouting (topology.quorum). A reload must not make such a change: while some proxies use the old
 // servers and others the new ones, their decisions could contradict each other.
 func (c *Config) changesTopologyQuorum(change Change) bool {
-	m := quorumServers.FindStringSubmatch(change.Path)
-	return m != nil && m[1] == c.Topology.Quorum
+	return change.reload.mode == reloadQuorumServers && strings.HasPrefix(change.Path, "quorums."+c.Topology.Quorum+".")
 }

@@ -15,20 +15,20 @@ type Raft struct {
 	// Address is the host:port at which the other members reach this proxy. It must be one of
 	// Members. Without TLS, make sure that only the members can connect to it. Without Address and Members, this proxy is the
 	// only member, and opens no port.
-	Address string `yaml:"address"`
+	Address string `yaml:"address" reload:"section"`
 	// Listen is the host:port on which this proxy listens for the other members. If empty, it listens on Address. In a
 	// container, set Listen to 0.0.0.0:7390, because a container may not be able to look up its own name while it
 	// starts.
-	Listen string `yaml:"listen"`
+	Listen string `yaml:"listen" reload:"section"`
 	// Members are the addresses of all members, including this proxy: 1, 3 or 5. All members must have the same list,
 	// written in the same way.
-	Members []string `yaml:"members"`
+	Members []string `yaml:"members" reload:"section"`
 	// Data is the folder for this member's data. Each member needs a folder of its own. If the folder does not exist,
 	// Ringmain creates it. A relative path begins at the working directory.
-	Data string `yaml:"data"`
+	Data string `yaml:"data" reload:"section"`
 	// Secure is the encryption of the connections between the members. They check each other's certificates, so
 	// cert_file, key_file and ca_file are required.
-	Secure PoolTLS `yaml:"tls"`
+	Secure PoolTLS `yaml:"tls" reload:"section"`
 }
 
 // InRaft reports whether the proxies store their common decisions on their own disks, with Raft.

@@ -11,9 +11,9 @@ import (
 // Zone is a place with servers, such as an availability zone.
 type Zone struct {
 	// Name is the name of the zone, as in the `zone` of the proxies there: 1 to 64 visible ASCII characters.
-	Name string `yaml:"name"`
+	Name string `yaml:"name" reload:"live"`
 	// Servers are the addresses of the servers in the zone, as host:port.
-	Servers []string `yaml:"servers"`
+	Servers []string `yaml:"servers" reload:"live"`
 }
 
 const maxZoneName = 64

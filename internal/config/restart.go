@@ -3,84 +3,32 @@ package config
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// restarts has the settings that a reload cannot change. path matches the paths of these settings, and advice tells the
-// operator what to do.
-var restarts = []struct {
-	path   *regexp.Regexp
-	advice string
-}{
-	{regexp.MustCompile(`^loops$`), "restart Ringmain to change the number of event loops"},
-	{regexp.MustCompile(`^topology\.`), "restart Ringmain to change how proxies agree on rerouting"},
-}
-
-// refuges matches the paths of settings that all proxies must change at the same time if they reroute together.
-var refuges = regexp.MustCompile(`^pools\.[^.]+\.(managed|on_node_down|refuge_database)$`)
-
-// serverPasswords matches the paths of the passwords with which Ringmain logs in to servers. Config.ServerPasswords
-// returns these passwords.
-var serverPasswords = regexp.MustCompile(`\.auth\.(previous_)?password(_file|_env)?$`)
-
-var (
-	// changeablePools matches the paths of settings that a reload can change in a pool while its connections stay open. For pools
-	// that reroute, see nearCaches.
-	changeablePools = regexp.MustCompile(`^pools\.[^.]+\.((auth|timeouts|health|near_cache)\.|hedge\b)`)
-	// nearCaches matches the paths of settings that a reload can change in a pool that reroutes while its connections stay open.
-	nearCaches = regexp.MustCompile(`^pools\.[^.]+\.near_cache\.`)
-	// changeableNodes matches the paths of the lists of servers, and of min_copies. For some pools, a reload can change them while the connections
-	// stay open, see changesInPlace.
-	changeableNodes = regexp.MustCompile(`^pools\.([^.]+)\.(nodes|min_copies)\b`)
-	zoneSettings    = regexp.MustCompile(`^pools\.[^.]+\.zones\b`)
-	hashSettings    = regexp.MustCompile(`^pools\.[^.]+\.(distribution|hash|hash_tag|spread)$`)
-	// wholePool matches the path of a whole pool. There is a Change with this path if the pool is only in one of the two
-	// configurations.
-	wholePool = regexp.MustCompile(`^pools\.([^.]+)$`)
-)
-
-// NeedsRestart is called for a change from c to the configuration next. It returns "" if a reload can make this change.
+// NeedsRestart is called for a change that c.Changes(next) has returned. It returns "" if a reload can make this change.
 // Otherwise, it returns advice for the operator, such as "restart Ringmain to change the pool".
 func (c *Config) NeedsRestart(next *Config, change Change) string {
-	if serverPasswords.MatchString(change.Path) || next.FollowsFromURLs() { // a follower needs no store
+	if next.FollowsFromURLs() { // a follower needs no store
 		return ""
 	}
 	if c.changesTopologyQuorum(change) {
 		return "restart Ringmain to change the quorum on which proxies agree about rerouting"
 	}
-	if c.onlyChangesWaiting(next, change) {
-		return ""
-	}
-	if change.Path == "topology.sole_proxy" { // only confirms something
-		return ""
-	}
-	if refuges.MatchString(change.Path) && c.Topology.Shared() && !(strings.HasSuffix(change.Path, ".managed") && c.keepsMarkers(next, poolOf(change))) {
-		return "stop all proxies that share this pool, change the setting in all their files, and start them again"
-	}
-	if (strings.HasPrefix(change.Path, "routes") || wholePool.MatchString(change.Path)) && c.PoolFor("") != "" && next.PoolFor("") == "" {
-		return "restart Ringmain to remove the route for keys that match no prefix"
-	}
-	for _, r := range restarts {
-		if r.path.MatchString(change.Path) {
-			return r.advice
+	switch change.reload.mode {
+	case reloadRestart:
+		return "restart Ringmain to change " + change.reload.subject
+	case reloadRefuge, reloadManaged, reloadOutage:
+		if c.Topology.Shared() && !c.changesInPlace(next, change) {
+			return "stop all proxies that share this pool, change the setting in all their files, and start them again"
+		}
+	case reloadRoutes:
+		if c.PoolFor("") != "" && next.PoolFor("") == "" {
+			return "restart Ringmain to remove the route for keys that match no prefix"
 		}
 	}
 	return "" // Ringmain can replace whole pools, see ReplacedPools
-}
-
-// onlyChangesWaiting reports whether a change is one between on_node_down: fail and wait, or of timeouts.wait. It only concerns
-// the clients of this proxy.
-func (c *Config) onlyChangesWaiting(next *Config, change Change) bool {
-	name := poolOf(change)
-	switch change.Path {
-	case "pools." + name + ".timeouts.wait":
-		return true
-	case "pools." + name + ".on_node_down":
-		return !c.Pools[name].Reroutes() && !next.Pools[name].Reroutes()
-	}
-	return false
 }
 
 // keepsMarkers reports whether a pool that is in both configurations has the same markers in both, or none in either.
@@ -99,27 +47,23 @@ func poolOf(change Change) string {
 // a setting of a pool that is in both configurations.
 func (c *Config) changesInPlace(next *Config, change Change) bool {
 	before, after := c.Pools[poolOf(change)], next.Pools[poolOf(change)]
-	switch {
-	case strings.HasPrefix(change.Path, "pools."+poolOf(change)+".addresses["):
+	switch change.reload.mode {
+	case reloadLive:
+		return true
+	case reloadLiveUnlessManaged:
+		return !before.IsManaged()
+	case reloadAccess:
 		return keepsConnections(before, after)
-	case serverPasswords.MatchString(change.Path), strings.HasSuffix(change.Path, ".strict_keys"), strings.Contains(change.Path, ".moves.") && !changeableNodes.MatchString(change.Path):
-		return true
-	case c.onlyChangesWaiting(next, change), zoneSettings.MatchString(change.Path):
-		return true
-	case strings.HasSuffix(change.Path, ".split_transactions"), strings.HasSuffix(change.Path, ".allow_config_set"):
-		return true
-	case change.Path == "pools."+poolOf(change)+".hand_over":
-		return true
-	case change.Path == "pools."+poolOf(change)+".managed":
+	case reloadOutage:
+		return !before.Reroutes() && !after.Reroutes() // fail and wait only concern the clients of this proxy
+	case reloadManaged:
 		return c.keepsMarkers(next, poolOf(change))
-	case hashSettings.MatchString(change.Path):
+	case reloadHashing:
 		return c.Topology.Shared() && SameRefuge(before, after) // the plan has them
-	case changeableNodes.MatchString(change.Path):
+	case reloadNodes:
 		return before.ServersCanChange() && after.ServersCanChange() || c.Topology.Shared() && before.IsManaged() && after.IsManaged()
-	case before.IsManaged(): // the rerouter and its connections keep their settings
-		return nearCaches.MatchString(change.Path)
 	}
-	return changeablePools.MatchString(change.Path)
+	return false
 }
 
 // ReplacedPools returns the names of the pools that a reload with the configuration next replaces. These pools are in both
@@ -144,7 +88,7 @@ func (c *Config) ChangesOnlyLayout(next *Config, pool string) bool {
 		if !strings.HasPrefix(change.Path, "pools.") || poolOf(change) != pool {
 			return false
 		}
-		return !changeableNodes.MatchString(change.Path) && !hashSettings.MatchString(change.Path) && !c.changesInPlace(next, change)
+		return change.reload.mode != reloadNodes && change.reload.mode != reloadHashing && !c.changesInPlace(next, change)
 	})
 }
 

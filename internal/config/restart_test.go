@@ -69,7 +69,7 @@ func TestReloadCanAddRemoveAndReplacePools(t *testing.T) {
 		}
 	}
 	// Without routes, each listener selects its pool.
-	if c := (Change{Path: "routes"}); none.NeedsRestart(mustParse(t, "pools: {a: {nodes: ['h:1']}, b: {nodes: ['h:2']}}\nlisteners: [{address: 'localhost:1', pool: a}, {address: 'localhost:2', pool: b}]\n"), c) == "" {
+	if c := (Change{Path: "routes", reload: reloadRule{mode: reloadRoutes}}); none.NeedsRestart(mustParse(t, "pools: {a: {nodes: ['h:1']}, b: {nodes: ['h:2']}}\nlisteners: [{address: 'localhost:1', pool: a}, {address: 'localhost:2', pool: b}]\n"), c) == "" {
 		t.Error("the default pool can be removed")
 	}
 }

@@ -23,31 +23,31 @@ type Topology struct {
 	// but never one with `follow`. Except with `local`, the proxies also share one list of the pool's servers. At first,
 	// this list has the `nodes` of the proxy that makes the first decision. It changes when the `nodes` of all live
 	// members have changed to another list, or with `ringmain servers`.
-	Store string `yaml:"store"`
+	Store string `yaml:"store" reload:"section"`
 	// SoleProxy confirms that only this proxy connects to the servers of these pools: no other proxy, and no client
 	// directly. With `store: local`, pools can only be managed or reroute if you set this to true.
-	SoleProxy bool `yaml:"sole_proxy"`
+	SoleProxy bool `yaml:"sole_proxy" reload:"live"`
 	// Quorum is the name of the quorum, for `store: quorum`. This quorum must have `nodes` and persistence:
 	// fsync_always. It can also store locks and counters.
-	Quorum string `yaml:"quorum"`
+	Quorum string `yaml:"quorum" reload:"section"`
 	// Etcd is how to reach etcd, for `store: etcd`.
-	Etcd Etcd `yaml:"etcd"`
+	Etcd Etcd `yaml:"etcd" reload:"section"`
 	// Raft is how the proxies reach each other, for `store: raft`.
-	Raft Raft `yaml:"raft"`
+	Raft Raft `yaml:"raft" reload:"section"`
 	// ZooKeeper is how to reach ZooKeeper, for `store: zookeeper`.
-	ZooKeeper ZooKeeper `yaml:"zookeeper"`
+	ZooKeeper ZooKeeper `yaml:"zookeeper" reload:"section"`
 }
 
 // Etcd is how to reach etcd.
 type Etcd struct {
 	// Endpoints are the addresses of the members of etcd, as host:port: 1 to 16.
-	Endpoints []string `yaml:"endpoints"`
+	Endpoints []string `yaml:"endpoints" reload:"section"`
 	// Prefix is the beginning of the names of Ringmain's keys in etcd. Pools with the same name but different servers need
 	// different prefixes.
-	Prefix string `yaml:"prefix"`
+	Prefix string `yaml:"prefix" reload:"section"`
 	// Auth is the login, if etcd requires one: a username and its password.
-	Auth   Auth    `yaml:"auth"`
-	Secure PoolTLS `yaml:"tls"`
+	Auth   Auth    `yaml:"auth" reload:"section"`
+	Secure PoolTLS `yaml:"tls" reload:"section"`
 }
 
 // Shared reports whether several proxies decide together which servers are out of use.

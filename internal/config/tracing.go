@@ -13,23 +13,23 @@ import (
 type Tracing struct {
 	// Endpoint is the URL of a collector that accepts OTLP over HTTP, such as http://localhost:4318. Ringmain adds
 	// /v1/traces, unless the URL already ends with it. If empty, there are no traces.
-	Endpoint string `yaml:"endpoint"`
+	Endpoint string `yaml:"endpoint" reload:"live"`
 	// Slow makes Ringmain send a trace of each command that it adds to the log of slow commands.
-	Slow bool `yaml:"slow"`
+	Slow bool `yaml:"slow" reload:"live"`
 	// Sample is the share of all commands that Ringmain traces: 0 to 1. With 0.001, Ringmain traces one in 1,000
 	// commands, selected at random.
-	Sample float64 `yaml:"sample"`
+	Sample float64 `yaml:"sample" reload:"live"`
 	// HeadersFile is a file with HTTP headers for the collector, such as api-key=SECRET. Write each header on its own
 	// line, or put commas between the headers. %20 stands for a space, and %2C for a comma.
-	HeadersFile string `yaml:"headers_file"`
+	HeadersFile string `yaml:"headers_file" reload:"live"`
 	// HeadersEnv is the name of an environment variable with the headers, such as OTEL_EXPORTER_OTLP_HEADERS. It can be
 	// set instead of HeadersFile.
-	HeadersEnv string `yaml:"headers_env"`
+	HeadersEnv string `yaml:"headers_env" reload:"live"`
 	// Headers has the headers themselves, after Load has read them from HeadersFile or HeadersEnv.
 	Headers Secret `yaml:"-"`
 	// CAFile is a file with the certificates of one or more CAs, in PEM format. One of them must have signed the
 	// certificate of the collector. If empty, Ringmain trusts the CAs of the operating system.
-	CAFile string `yaml:"ca_file"`
+	CAFile string `yaml:"ca_file" reload:"live"`
 }
 
 const (

@@ -8,14 +8,14 @@ import (
 // ZooKeeper is how to reach ZooKeeper.
 type ZooKeeper struct {
 	// Servers are the addresses of the ZooKeeper servers, as host:port: 1 to 16.
-	Servers []string `yaml:"servers"`
+	Servers []string `yaml:"servers" reload:"section"`
 	// Prefix is the path of the znode below which Ringmain creates its own znodes. Ringmain creates this znode if it is
 	// missing. Pools with the same name but different servers need different prefixes.
-	Prefix string `yaml:"prefix"`
+	Prefix string `yaml:"prefix" reload:"section"`
 	// Auth is a digest login: a username and its password. Only this login can use the znodes that Ringmain creates.
 	// Without a login, everyone who can connect to ZooKeeper can use these znodes.
-	Auth   Auth    `yaml:"auth"`
-	Secure PoolTLS `yaml:"tls"`
+	Auth   Auth    `yaml:"auth" reload:"section"`
+	Secure PoolTLS `yaml:"tls" reload:"section"`
 }
 
 // InZooKeeper reports whether the proxies store their common decisions in ZooKeeper.
