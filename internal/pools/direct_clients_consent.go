@@ -3,7 +3,6 @@ package pools
 import (
 	"context"
 	"maps"
-	"strings"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -37,8 +36,8 @@ func (p *pool) acceptsClients(ctx context.Context, to state.Layout) bool {
 // showAcceptedClients corrects the costs of the change to a layout in place, if it no longer waits for direct clients.
 func (p *pool) showAcceptedClients(ctx context.Context, costs []api.Cost, to state.Layout) {
 	for i, c := range costs {
-		if text, found := strings.CutSuffix(c.Text, waitsForClients); found && c.Pool == p.name && p.acceptsClients(ctx, to) {
-			costs[i].Text = text + leavesClients
+		if c.TextIfClientsAccepted != "" && c.Pool == p.name && p.acceptsClients(ctx, to) {
+			costs[i].Text, costs[i].TextIfClientsAccepted = c.TextIfClientsAccepted, ""
 		}
 	}
 }

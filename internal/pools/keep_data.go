@@ -90,17 +90,19 @@ func (p *pool) leavingCosts(next *config.Pool, to state.Layout, stays func(addre
 	kept := p.leavingWithData(next, to)
 	for _, s := range rerouting.ListOf(p.served()) {
 		text := fmt.Sprintf("Pool %s: the server at %s leaves, and ", p.name, s.Address)
+		ifAccepted := ""
 		switch {
 		case slices.ContainsFunc(to.WithKeys(), s.Overlaps), !p.isUp(s.Name), stays(s.Address):
 			continue
 		case slices.ContainsFunc(kept, s.Overlaps):
-			text += "keeps its data, which gets no later writes. " + waitsForClients
+			text += "keeps its data, which gets no later writes. "
+			text, ifAccepted = text+waitsForClients, text+leavesClients
 		case next.BySentinel():
 			text += "is emptied when its keys have moved."
 		default:
 			text += "is emptied when its keys have moved, because it is not in moves.keep_data."
 		}
-		costs = append(costs, api.Cost{Pool: p.name, Kind: api.CostLeaves, Text: text})
+		costs = append(costs, api.Cost{Pool: p.name, Kind: api.CostLeaves, Text: text, TextIfClientsAccepted: ifAccepted})
 	}
 	return costs
 }
