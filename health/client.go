@@ -79,6 +79,20 @@ func (silence) Printf(context.Context, string, ...any) {}
 // the buffer, the client only needs more system calls to read it.
 const bufferSize = 1 << 10
 
+// probeClient is the part of redis.Client that a Prober uses. The concrete type in a field or a method's signature would add seconds to
+// the build of each package that uses a Prober: see package internal/redisconn.
+type probeClient interface {
+	Pipelined(ctx context.Context, add func(redis.Pipeliner) error) ([]redis.Cmder, error)
+	Close() error
+}
+
+// loginConn is the part of redis.Conn that a Target uses. It is an interface for the same reason as probeClient.
+type loginConn interface {
+	Auth(ctx context.Context, password string) *redis.StatusCmd
+	AuthACL(ctx context.Context, username, password string) *redis.StatusCmd
+	ClientSetName(ctx context.Context, name string) *redis.BoolCmd
+}
+
 // NewClient returns a client with a single connection. The client opens this connection when it sends its first
 // command. It never sends a command twice. The timeout t.Timeout applies to each command. The caller must close the
 // client.
@@ -87,7 +101,8 @@ func NewClient(t Target) *redis.Client { return newClient(t, t.dial) }
 func newClient(t Target, dial func(context.Context) (net.Conn, error)) *redis.Client {
 	Quiet()
 	return redis.NewClient(&redis.Options{
-		OnConnect: t.logIn, Protocol: 2, DisableIdentity: true,
+		OnConnect: func(ctx context.Context, conn *redis.Conn) error { return t.logIn(ctx, conn) },
+		Protocol:  2, DisableIdentity: true,
 		Dialer:      func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DialTimeout: t.Timeout, ReadTimeout: t.Timeout, WriteTimeout: t.Timeout, PoolTimeout: t.Timeout,
 		MaxRetries: -1, PoolSize: 1, MaxActiveConns: 1, DialerRetries: 1,
@@ -163,7 +178,7 @@ func (t *Target) connect(ctx context.Context) (net.Conn, error) {
 // AUTH fails: HELLO accepts a password even if the server requires none. After the login, logIn sets the name of the
 // connection, and ignores the error if the server refuses this name. The client library must not set the name itself:
 // it would do so before AUTH, and servers that require a password would refuse this.
-func (t *Target) logIn(ctx context.Context, conn *redis.Conn) error {
+func (t *Target) logIn(ctx context.Context, conn loginConn) error {
 	password := ""
 	if t.Password != nil {
 		password = t.Password()
@@ -195,7 +210,7 @@ func (t *Target) name() string {
 }
 
 // auth logs in with AUTH. If there is no password, it does nothing.
-func (t *Target) auth(ctx context.Context, conn *redis.Conn, password string) error {
+func (t *Target) auth(ctx context.Context, conn loginConn, password string) error {
 	var err error
 	switch {
 	case password == "":

@@ -76,7 +76,7 @@ func (p *Prober) Rename(ctx context.Context) (connected bool) {
 }
 
 // current returns the client with the current connection, or nil if there is none.
-func (p *Prober) current() *redis.Client {
+func (p *Prober) current() probeClient {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.client

@@ -21,7 +21,7 @@ const maxExcused = 3
 // opening is such a connection.
 type opening struct {
 	// client has the usual timeouts.
-	client *redis.Client
+	client probeClient
 	began  time.Time
 	cancel context.CancelFunc
 	// done is closed when the goroutine has ended. isOpen is then set unless the set-up has failed.

@@ -64,7 +64,7 @@ type Prober struct {
 	target Target
 
 	mu     sync.Mutex
-	client *redis.Client // the client with the current connection; nil before the first probe
+	client probeClient // the client with the current connection; nil before the first probe
 	// opening is nil unless a connection is being set up in the background.
 	opening *opening
 	closed  bool
@@ -137,7 +137,7 @@ func (p *Prober) takeOpening() *opening {
 
 // use replaces the client, and closes the old one. If final is true, the Prober can no longer be used
 // afterwards.
-func (p *Prober) use(client *redis.Client, final bool) error {
+func (p *Prober) use(client probeClient, final bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.client
@@ -206,7 +206,7 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 }
 
 // probeAnew probes with a new client, which has existed since the time began, and takes it over. former is the outcome on the earlier one.
-func (p *Prober) probeAnew(ctx context.Context, fresh *redis.Client, began time.Time, former Outcome) Outcome {
+func (p *Prober) probeAnew(ctx context.Context, fresh probeClient, began time.Time, former Outcome) Outcome {
 	outcome, found := p.ask(ctx, fresh, true)
 	p.dialled, p.dialTook = time.Now(), 0
 	if outcome.Kind != Failed || former.Kind != Failed {
@@ -245,7 +245,7 @@ func (p *Prober) Refusal(ctx context.Context, args ...any) string {
 
 // closeOnCancel closes the client if ctx is cancelled before stop is called, because go-redis does not interrupt a read.
 // A deadline is left to the client's own timeout, whose error says that the server does not answer.
-func closeOnCancel(ctx context.Context, client *redis.Client) (stop func() bool) {
+func closeOnCancel(ctx context.Context, client probeClient) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			_ = client.Close()
@@ -275,7 +275,7 @@ func (p *Prober) learn(f Found, previousFailed bool) {
 
 // ask sends the commands of a probe on one connection, and evaluates the replies. If isNew is true, it
 // also reads the server's idle timeout.
-func (p *Prober) ask(ctx context.Context, client *redis.Client, isNew bool) (Outcome, Found) {
+func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outcome, Found) {
 	defer closeOnCancel(ctx, client)()
 	var ping *redis.StatusCmd
 	var roleReply, timeout *redis.Cmd
