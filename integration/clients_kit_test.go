@@ -50,7 +50,7 @@ func (x clientTarget) push(ctx context.Context, key, value string) error {
 
 // publish publishes a message once a client is subscribed to the channel.
 func (x clientTarget) publish(ctx context.Context, channel, message string) error {
-	return x.publishOnce(ctx, channel, message, func(c *redis.Client) (int64, error) {
+	return x.publishOnce(ctx, channel, message, func(c redis.Cmdable) (int64, error) {
 		n, err := c.PubSubNumSub(ctx, channel).Result()
 		return n[channel], err
 	})
@@ -58,10 +58,10 @@ func (x clientTarget) publish(ctx context.Context, channel, message string) erro
 
 // publishMatching publishes a message once a client is subscribed to a pattern.
 func (x clientTarget) publishMatching(ctx context.Context, channel, message string) error {
-	return x.publishOnce(ctx, channel, message, func(c *redis.Client) (int64, error) { return c.PubSubNumPat(ctx).Result() })
+	return x.publishOnce(ctx, channel, message, func(c redis.Cmdable) (int64, error) { return c.PubSubNumPat(ctx).Result() })
 }
 
-func (x clientTarget) publishOnce(ctx context.Context, channel, message string, listeners func(*redis.Client) (int64, error)) error {
+func (x clientTarget) publishOnce(ctx context.Context, channel, message string, listeners func(redis.Cmdable) (int64, error)) error {
 	err := repeatedly(ctx, func() (bool, error) {
 		n, err := listeners(x.Client())
 		return n > 0, err

@@ -14,6 +14,7 @@ import (
 	"github.com/go-redsync/redsync/v4"
 	redsyncredis "github.com/go-redsync/redsync/v4/redis"
 	redsyncpool "github.com/go-redsync/redsync/v4/redis/goredis/v9"
+	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/testkit/lockcheck"
 	"ringmain/internal/testkit/tier"
@@ -61,7 +62,7 @@ func (r *redsyncLocks) mutex(key, token string, options ...redsync.Option) *reds
 	var pools []redsyncredis.Pool
 	for _, s := range r.servers {
 		if !r.onlyLive || s.answers() {
-			pools = append(pools, redsyncpool.NewPool(s.Client()))
+			pools = append(pools, redsyncpool.NewPool(s.Client().(*redis.Client)))
 		}
 	}
 	return redsync.New(pools...).NewMutex(key, append(options, redsync.WithValue(token),

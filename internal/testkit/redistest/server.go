@@ -49,13 +49,21 @@ type Program struct {
 	In string
 }
 
+// Client has the commands of the *redis.Client behind it. With the concrete type, each package that uses a Server would take seconds
+// longer to compile: see package redisconn.
+type Client interface {
+	redis.Cmdable
+	Do(ctx context.Context, args ...any) *redis.Cmd
+	Close() error
+}
+
 // Server is a running Program. Its methods may be called concurrently, except for Kill, Restart and Close.
 type Server struct {
 	program Program
 	path    string
 	dir     string
 	port    int
-	client  *redis.Client
+	client  Client
 
 	mu      sync.Mutex
 	process *process
@@ -294,7 +302,7 @@ func (s *Server) Restart() error {
 }
 
 // Client returns a go-redis client without retries. It works until Close, even after restarts.
-func (s *Server) Client() *redis.Client { return s.client }
+func (s *Server) Client() Client { return s.client }
 
 // Do executes a command on a new connection, within 5 s. It returns the reply in the same form as Conn.Receive.
 func (s *Server) Do(args ...any) (any, error) {
