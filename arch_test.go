@@ -21,18 +21,18 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn"},
 
-	"demo":    {"api", "app", "config", "localserver"},
+	"demo":    {"api", "app", "config", "localserver", "redisconn"},
 	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
-	"kube":    {"api", "even", "health", "serverinfo", "state", "servererr"},
+	"kube":    {"api", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
 	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr"},
+		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
-		"proxy", "voting", "resp", "store", "wording"},
+		"proxy", "voting", "resp", "store", "wording", "redisconn"},
 
 	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo", "servererr"},
@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	"state":        {"router", "traits"},
 
 	"credentials": {"config", "ioloop", "servererr"},
-	"discovery":   {"health", "hostname", "serverinfo", "servererr"},
+	"discovery":   {"health", "hostname", "serverinfo", "servererr", "redisconn"},
 
 	"command":     {"resp"},
 	"config":      {"command", "wording"},
@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	"metric":      nil,
 	"voting":      {"resp", "serverinfo", "servererr"},
 	"record":      nil,
+	"redisconn":   {"health"},
 	"resp":        {"servererr"},
 	"router":      nil,
 	"servererr":   nil,

@@ -11,6 +11,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/kube"
+	"ringmain/internal/redisconn"
 )
 
 var attendCommand = Command{
@@ -63,7 +64,7 @@ func runAttend(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if err != nil {
 		return flags.Fail(err)
 	}
-	client := health.NewClient(health.Target{Network: "tcp", Address: *server, Timeout: probeTimeout, Password: password})
+	client := redisconn.New(health.Target{Network: "tcp", Address: *server, Timeout: probeTimeout, Password: password})
 	defer func() { _ = client.Close() }()
 	a := &kube.Attendant{
 		Address: *address, Server: client, Members: members, HasVolume: os.Getenv(hasVolumeVariable) == "true",

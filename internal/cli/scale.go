@@ -12,11 +12,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/kube"
+	"ringmain/internal/redisconn"
 )
 
 var scaleCommand = Command{
@@ -97,8 +96,8 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	if s.API, err = kube.InCluster(kube.AccountFolder); err != nil {
 		return flags.Fail(err)
 	}
-	s.Connect = func(pod, password string) *redis.Client {
-		return health.NewClient(health.Target{
+	s.Connect = func(pod, password string) redisconn.Client {
+		return redisconn.New(health.Target{
 			Network: "tcp", Address: fmt.Sprintf("%s.%s.%s.svc:6379", pod, s.Name, s.API.Name), Timeout: probeTimeout,
 			Password: func() string { return password },
 		})

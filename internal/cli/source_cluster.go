@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
@@ -47,7 +48,7 @@ func (s *Source) recognise(ctx context.Context) error {
 	nodes := access.Config.Nodes
 	kinds := make([]int32, len(nodes))
 	direct.Each(access.World, nodes, func(i int) {
-		_ = access.Do(ctx, nodes[i].Address, func(client *redis.Client) error {
+		_ = access.Do(ctx, nodes[i].Address, func(client redisconn.Client) error {
 			kinds[i] = kindOf(ctx, client)
 			return nil
 		})
@@ -60,7 +61,7 @@ func (s *Source) recognise(ctx context.Context) error {
 }
 
 // kindOf asks a server for its kind.
-func kindOf(ctx context.Context, client *redis.Client) int32 {
+func kindOf(ctx context.Context, client redisconn.Client) int32 {
 	info, err := client.Info(ctx).Result()
 	if err == nil {
 		if fields := serverinfo.Info(info); fields.Mode() == "cluster" || fields.Text("cluster_enabled") == "1" {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/redisconn"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 type load struct {
 	ctx    context.Context // its end interrupts all commands
 	cancel context.CancelFunc
-	redis  *redis.Client
+	redis  redisconn.Client
 	keys   []key // each belongs to a client from start to stop
 
 	stopping chan struct{}
@@ -44,10 +46,7 @@ func newLoad(ctx context.Context, address string, keys int) *load {
 	for i := range l.keys {
 		l.keys[i].name = "demo:" + strconv.Itoa(i)
 	}
-	l.redis = redis.NewClient(&redis.Options{
-		Addr: address, Protocol: 2, DisableIdentity: true, PoolSize: clientCount, ReadTimeout: patience,
-		MaxRetries: -1, // each failure counts
-	})
+	l.redis = redisconn.NewPooled(address, clientCount, patience) // it does not retry, so each failure counts
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.closer.Go(func() {
 		<-l.ctx.Done()

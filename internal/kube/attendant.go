@@ -10,10 +10,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -33,7 +32,7 @@ const (
 type Attendant struct {
 	// Pool is as in Scaler. Address is the server's address as the pool has it, and Server a client that reaches it without DNS.
 	Pool, Address string
-	Server        *redis.Client
+	Server        redisconn.Client
 	// Members has the admin.probe_address of every member.
 	Members []string
 	// HasVolume is set if the server's data outlasts its Pod.

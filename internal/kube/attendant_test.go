@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -31,9 +32,9 @@ func withRoles(a, b string) string {
 func newAttendant(t *testing.T) (*Attendant, *world, *redistest.Server) {
 	t.Helper()
 	w, server := newWorld(t, 1, ""), redistest.Start(t)
-	client := health.NewClient(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Minute})
+	client := redisconn.New(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Minute})
 	t.Cleanup(func() { _ = client.Close() })
-	if err := client.Set(t.Context(), "key", "value", 0).Err(); err != nil {
+	if err := client.Do(t.Context(), "SET", "key", "value").Err(); err != nil {
 		t.Fatal(err)
 	}
 	found := func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil }
@@ -96,7 +97,7 @@ func TestServerStopsWithoutTheMembersIfNobodyCanNeedIt(t *testing.T) {
 		expectReason(t, "no Pod has the name "+denied, a.mayStop(t.Context()), want)
 	}
 	a.Lookup = found
-	if err := a.Server.FlushAll(t.Context()).Err(); err != nil {
+	if err := a.Server.Do(t.Context(), "FLUSHALL").Err(); err != nil {
 		t.Fatal(err)
 	}
 	expectReason(t, "it is empty", a.mayStop(t.Context()), "<nil>")

@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -42,8 +41,8 @@ func newPasswordWorld(t *testing.T, others http.HandlerFunc) *passwordWorld {
 		_ = json.NewEncoder(out).Encode(stored)
 	})
 	w.Secret, w.RecordSecret = "passwords", "record"
-	w.Connect = func(pod, password string) *redis.Client {
-		return health.NewClient(health.Target{Network: "tcp", Address: w.servers[pod].Addr(), Timeout: time.Minute, Password: func() string { return password }})
+	w.Connect = func(pod, password string) redisconn.Client {
+		return redisconn.New(health.Target{Network: "tcp", Address: w.servers[pod].Addr(), Timeout: time.Minute, Password: func() string { return password }})
 	}
 	w.setPassword("first\n")
 	return w
@@ -105,8 +104,8 @@ func TestServersAcceptBothPasswordsForAWhile(t *testing.T) {
 	w.accept(t, "first,second,<third >")
 	restartWith("<third >")
 	connect := w.Connect
-	w.Connect = func(string, string) *redis.Client {
-		return health.NewClient(health.Target{Network: "tcp", Address: "127.0.0.1:1", Timeout: time.Minute})
+	w.Connect = func(string, string) redisconn.Client {
+		return redisconn.New(health.Target{Network: "tcp", Address: "127.0.0.1:1", Timeout: time.Minute})
 	}
 	step(time.Second, "redis-a-0 does not answer")
 	w.Connect = connect

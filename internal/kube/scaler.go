@@ -17,7 +17,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"ringmain/internal/redisconn"
 )
 
 const (
@@ -50,7 +50,7 @@ type Scaler struct {
 	// and to spread the primaries. It keeps the former passwords in the Secret RecordSecret, which must exist.
 	Secret, RecordSecret string
 	// Connect returns a new client for the server in a Pod. It is only needed with Secret, and any goroutine may call it.
-	Connect func(pod, password string) *redis.Client
+	Connect func(pod, password string) redisconn.Client
 	Log     *slog.Logger
 
 	status

@@ -10,10 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/cli/even"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 )
 
 // This file spreads the primaries, which an update or a drain leaves wherever its last step has put them. It only acts after Pods have
@@ -158,13 +157,13 @@ func (s *Scaler) switchOver(ctx context.Context, from, to pod) error {
 	return fmt.Errorf("the server in Pod %s is still the primary after %v: see the members' logs", from.name, yieldTime)
 }
 
-func priorityOf(ctx context.Context, server *redis.Client) (string, error) {
+func priorityOf(ctx context.Context, server redisconn.Client) (string, error) {
 	settings, err := server.ConfigGet(ctx, state.StopSetting).Result()
 	return settings[state.StopSetting], err
 }
 
 // stopYielding sets the priority of a server that yields. It leaves another value, which may announce a stop.
-func stopYielding(ctx context.Context, server *redis.Client, priority string) error {
+func stopYielding(ctx context.Context, server redisconn.Client, priority string) error {
 	if present, err := priorityOf(ctx, server); err != nil || present != state.YieldValue {
 		return err
 	}

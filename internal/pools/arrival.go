@@ -23,6 +23,7 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -63,10 +64,10 @@ const (
 // onNode calls f with a client for a node of the cluster. First, it closes all other connections of moves there, also those of
 // former processes. Otherwise, a late copy, deletion or stage could undo a later one. A node that refuses to close them is used all
 // the same.
-func onNode(ctx context.Context, a *direct.Access, address string, f func(*redis.Client) error) error {
+func onNode(ctx context.Context, a *direct.Access, address string, f func(redisconn.Client) error) error {
 	moving := *a
 	moving.ClientName = remote.NamePrefix + remote.FollowerName + remote.CopierSuffix
-	return moving.Do(ctx, address, func(client *redis.Client) error {
+	return moving.Do(ctx, address, func(client redisconn.Client) error {
 		if err := closeMoves(ctx, client); err != nil && !direct.IsUnsupported(err) {
 			return err
 		}
@@ -75,7 +76,7 @@ func onNode(ctx context.Context, a *direct.Access, address string, f func(*redis
 }
 
 // closeMoves closes the connections with the name of a copier on a node, except for that of the client.
-func closeMoves(ctx context.Context, client *redis.Client) error {
+func closeMoves(ctx context.Context, client redisconn.Client) error {
 	list, err := client.ClientList(ctx).Result()
 	for c := range serverinfo.Clients(list) {
 		if err == nil && strings.HasSuffix(c.Name, remote.CopierSuffix) {
@@ -93,7 +94,7 @@ func onArrivalKey(ctx context.Context, a *direct.Access, args ...any) (reply any
 		addresses = append(addresses, n.Address)
 	}
 	for i := 0; i < len(addresses) && i < len(a.Config.Nodes)+redirects; i++ {
-		err = onNode(ctx, a, addresses[i], func(client *redis.Client) (err error) {
+		err = onNode(ctx, a, addresses[i], func(client redisconn.Client) (err error) {
 			reply, err = client.Do(ctx, args...).Result()
 			return err
 		})
@@ -204,7 +205,7 @@ func (r *arrival) clear(ctx context.Context, from *pool, a *direct.Access, prima
 	}
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
-		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error { return clearNode(ctx, client) })
+		errs[i] = onNode(ctx, a, primaries[i], func(client redisconn.Client) error { return clearNode(ctx, client) })
 	})
 	if err := errors.Join(errs...); err != nil || len(primaries) == 0 {
 		return fmt.Errorf("the copies of an earlier attempt cannot be deleted in the Redis Cluster: %w", errors.Join(err, errNoCluster(primaries)))
@@ -220,7 +221,7 @@ func errNoCluster(primaries []string) error {
 }
 
 // clearNode deletes all keys on a node but Ringmain's own.
-func clearNode(ctx context.Context, client *redis.Client) error {
+func clearNode(ctx context.Context, client redisconn.Client) error {
 	err := closeMoves(ctx, client) // unlike in onNode, a refusal counts, because late copies would stay
 	for cursor := uint64(0); err == nil; {
 		var keys []string
@@ -296,7 +297,7 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 	runIDs := make([]string, len(primaries))
 	errs := make([]error, len(primaries))
 	direct.Each(a.World, primaries, func(i int) {
-		errs[i] = onNode(ctx, a, primaries[i], func(client *redis.Client) error {
+		errs[i] = onNode(ctx, a, primaries[i], func(client redisconn.Client) error {
 			info, err := client.Info(ctx, "server").Result()
 			runIDs[i] = health.RunIDIn(info)
 			inUse := slices.Contains(slices.Collect(maps.Values(givers)), runIDs[i])
@@ -370,7 +371,7 @@ func (p *pool) finishArrival(ctx context.Context) {
 	}
 	for _, address := range slices.Sorted(maps.Keys(r.RunIDs)) {
 		err := askAgain(ctx, a.World, func() error {
-			return r.former.Do(ctx, address, func(client *redis.Client) error { return r.emptyFormer(ctx, client, address) })
+			return r.former.Do(ctx, address, func(client redisconn.Client) error { return r.emptyFormer(ctx, client, address) })
 		})
 		if err != nil {
 			note = fmt.Sprintf("the former server at %s has not been emptied (%v): check that nobody needs its keys. "+
@@ -396,7 +397,7 @@ func askAgain(ctx context.Context, w pace.World, ask func() error) error {
 
 // emptyFormer empties the former server at an address if it still is the same process, and no other proxy has managed it since, as after
 // a rollback of the file.
-func (r *arrival) emptyFormer(ctx context.Context, client *redis.Client, address string) error {
+func (r *arrival) emptyFormer(ctx context.Context, client redisconn.Client, address string) error {
 	info, err := client.Info(ctx, "server").Result()
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -56,7 +57,7 @@ func (a absences) servers() string { return strings.Join(slices.Sorted(maps.Keys
 func (s side) eachPage(ctx context.Context, f func(keys []string) error) error {
 	isOwn := func(key string) bool { return strings.HasPrefix(key, config.Reserved) }
 	for _, address := range s.addresses {
-		err := s.access.Do(ctx, address, func(client *redis.Client) error {
+		err := s.access.Do(ctx, address, func(client redisconn.Client) error {
 			for cursor := uint64(0); ; {
 				keys, next, err := direct.ScanPage(ctx, client, 0, cursor, "")
 				if err == nil {
@@ -111,7 +112,7 @@ func (s side) absentFrom(ctx context.Context, doubted side, home func(key []byte
 // countAbsent returns how many of the keys a server lacks. After an error, that is all of them.
 func countAbsent(ctx context.Context, a *direct.Access, address string, keys []string) (absent int, err error) {
 	var types []*redis.StatusCmd
-	err = a.Do(ctx, address, func(client *redis.Client) error {
+	err = a.Do(ctx, address, func(client redisconn.Client) error {
 		return direct.InDatabase(ctx, client, 0, func(p redis.Pipeliner) {
 			for _, key := range keys {
 				types = append(types, p.Type(ctx, key))

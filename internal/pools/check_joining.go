@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/copies"
@@ -15,6 +13,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
@@ -54,7 +53,7 @@ func (c *Change) checkNewServer(ctx context.Context, pool string, n config.Node)
 	var info, marker string
 	var databases []int
 	var cleaned bool // it has nothing but a note, a notice, or the marker that ringmain clean leaves on a former server of a cache
-	err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
+	err := c.Access[pool].Do(ctx, n.Address, func(client redisconn.Client) (err error) {
 		if info, err = client.Info(ctx).Result(); err == nil {
 			databases, err = direct.Databases(ctx, client)
 		}

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
@@ -19,6 +17,7 @@ import (
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/wording"
 )
 
@@ -184,7 +183,7 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 			continue
 		}
 		var foreign int64
-		err := c.Access[pool].Do(ctx, n.Address, func(client *redis.Client) (err error) {
+		err := c.Access[pool].Do(ctx, n.Address, func(client redisconn.Client) (err error) {
 			foreign, err = direct.TryRefuge(ctx, client, next.RefugeDatabase, pool)
 			return err
 		})
@@ -223,7 +222,7 @@ func (c *Change) checkLeavingServers(ctx context.Context, pool string) error {
 		if !leaves(n) || p.stateOf(n.Name) != "up" {
 			continue
 		}
-		err := p.access.Load().Do(ctx, n.Address, func(client *redis.Client) error { return client.Ping(ctx).Err() })
+		err := p.access.Load().Do(ctx, n.Address, func(client redisconn.Client) error { return client.Ping(ctx).Err() })
 		if err != nil {
 			return fmt.Errorf("pool %s: node %s would leave the pool, but does not answer now: %w. Try again once Ringmain has marked it as down", pool, n.Name, err)
 		}

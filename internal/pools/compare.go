@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/redisconn"
 )
 
 // This file tells operators what endangers the copies of a node: in check --servers, plan and reload, and in the status.
@@ -34,7 +33,7 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 	direct.Each(a.World, addresses, func(i int) {
 		servers[i].Address = addresses[i]
 		setups[i].Address = addresses[i]
-		read := func(client *redis.Client) error {
+		read := func(client redisconn.Client) error {
 			ask := direct.AskerOf(ctx, client)
 			found, err := traits.ReadAll(ask, traits.Traits{})
 			if err == nil {

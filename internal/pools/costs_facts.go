@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
@@ -19,6 +17,7 @@ import (
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/settings"
@@ -249,7 +248,7 @@ func (p *pool) countKeys(ctx context.Context, servers []cost.Server, enough int,
 		}
 		found[i].Partial = true
 		if !servers[i].Down && servers[i].Address != "" {
-			_ = p.access.Load().Do(ctx, servers[i].Address, func(client *redis.Client) error { // an error leaves Partial set
+			_ = p.access.Load().Do(ctx, servers[i].Address, func(client redisconn.Client) error { // an error leaves Partial set
 				return countOn(ctx, client, p.Config(), enough, func(key string) bool { return wanted(i, key) }, &found[i])
 			})
 		}
@@ -262,7 +261,7 @@ func (p *pool) countKeys(ctx context.Context, servers []cost.Server, enough int,
 }
 
 // countOn is countKeys for one server. It clears found.Partial if it has seen all keys.
-func countOn(ctx context.Context, client *redis.Client, cfg *config.Pool, enough int, wanted func(key string) bool, found *cost.Departure) error {
+func countOn(ctx context.Context, client redisconn.Client, cfg *config.Pool, enough int, wanted func(key string) bool, found *cost.Departure) error {
 	databases, err := direct.Databases(ctx, client)
 	if err != nil {
 		return err

@@ -8,14 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/redisconn"
 )
 
 // No record leads a starting process from a file that misses keys to the earlier one. So a running process leaves a cost.Note on the
@@ -80,7 +79,7 @@ func lackMarkers(ctx context.Context, a *direct.Access, addresses []string) bool
 	markers := make([]string, len(addresses))
 	errs := make([]error, len(addresses))
 	direct.Each(a.World, addresses, func(i int) {
-		errs[i] = a.Do(ctx, addresses[i], func(client *redis.Client) (err error) {
+		errs[i] = a.Do(ctx, addresses[i], func(client redisconn.Client) (err error) {
 			markers[i], err = direct.ReadMarker(ctx, client, 0)
 			return err
 		})

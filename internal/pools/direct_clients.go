@@ -10,12 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
 )
@@ -69,7 +68,7 @@ func (h host) FindClients(ctx context.Context, addresses []string, to state.Layo
 	found := make([]string, len(addresses))
 	direct.Each(h.all.world, addresses, func(i int) {
 		w := clientWatch{access: h.access.Load(), address: addresses[i], seenClients: h.directClients.get(addresses[i])}
-		err := w.access.Do(ctx, w.address, func(client *redis.Client) (err error) {
+		err := w.access.Do(ctx, w.address, func(client redisconn.Client) (err error) {
 			found[i], err = w.run(ctx, client)
 			return err
 		})
@@ -97,7 +96,7 @@ type clientWatch struct {
 }
 
 // run returns a clause about the first clients that it finds, or "" if there were none for some seconds.
-func (w *clientWatch) run(ctx context.Context, client *redis.Client) (string, error) {
+func (w *clientWatch) run(ctx context.Context, client redisconn.Client) (string, error) {
 	if _, found, err := w.look(ctx, client); found != "" || err != nil {
 		return found, err
 	}
@@ -126,7 +125,7 @@ func (w *clientWatch) length() time.Duration {
 }
 
 // look returns all connections of the server, and a clause about those of applications, or "".
-func (w *clientWatch) look(ctx context.Context, client *redis.Client) (all []serverinfo.Client, found string, _ error) {
+func (w *clientWatch) look(ctx context.Context, client redisconn.Client) (all []serverinfo.Client, found string, _ error) {
 	list, err := client.ClientList(ctx).Result()
 	if err != nil {
 		return nil, "", fmt.Errorf("the account of Ringmain needs CLIENT LIST: %w", err)

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/pools/coordination"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -18,7 +17,7 @@ const orHealthChecks = ", which may also be health checks: without MONITOR, the 
 
 // runWithoutMonitor is run by the server's statistics. These cannot tell short connections with a name from Ringmain's own. But nearly
 // all of those last long enough to be listed, so it looks for a watchTime without any other new connection.
-func (w *clientWatch) runWithoutMonitor(ctx context.Context, client *redis.Client) (string, error) {
+func (w *clientWatch) runWithoutMonitor(ctx context.Context, client redisconn.Client) (string, error) {
 	world := w.access.World
 	began := world.Clock()
 	const quietLooks = int(watchTime / watchInterval)
@@ -60,7 +59,7 @@ type visitCount struct {
 }
 
 // countVisits asks a server that has the connections in open. It adds the ids of those that are not from applications to own.
-func countVisits(ctx context.Context, client *redis.Client, open []serverinfo.Client, own map[string]bool) (count visitCount, _ error) {
+func countVisits(ctx context.Context, client redisconn.Client, open []serverinfo.Client, own map[string]bool) (count visitCount, _ error) {
 	text, err := client.Info(ctx, "all").Result()
 	if err != nil {
 		return count, err

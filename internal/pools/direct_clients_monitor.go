@@ -8,11 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -26,7 +25,7 @@ const (
 
 // watchMonitor listens with MONITOR on the server at an address, for at most a time. It returns the address of the first application that
 // uses data there, or "". client is another connection to that server. No key or value is kept.
-func watchMonitor(ctx context.Context, a *direct.Access, address string, client *redis.Client, limit time.Duration) (string, error) {
+func watchMonitor(ctx context.Context, a *direct.Access, address string, client redisconn.Client, limit time.Duration) (string, error) {
 	own := ownAddresses{}
 	if err := own.addListed(ctx, client); err != nil { // those that end right after MONITOR has begun
 		return "", err
@@ -96,7 +95,7 @@ func (r *monitorReader) next() (head string, _ error) {
 // ownAddresses has the connections to a server that are not from applications.
 type ownAddresses map[string]bool
 
-func (own ownAddresses) addListed(ctx context.Context, client *redis.Client) error {
+func (own ownAddresses) addListed(ctx context.Context, client redisconn.Client) error {
 	list, err := client.ClientList(ctx).Result()
 	for c := range serverinfo.Clients(list) {
 		if coordination.IsInfrastructure(c) {

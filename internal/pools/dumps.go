@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 )
 
 // This file tells operators about the dumps that they have restored onto the servers of a durable pool.
@@ -24,7 +23,7 @@ type origin struct {
 
 // originOf asks a server of a durable pool. After an error, the result is the zero origin.
 func (p *pool) originOf(ctx context.Context, address string) (o origin) {
-	_ = p.access.Load().Do(ctx, address, func(client *redis.Client) error {
+	_ = p.access.Load().Do(ctx, address, func(client redisconn.Client) error {
 		text, err := direct.ReadMarker(ctx, client, 0)
 		if err != nil {
 			return err

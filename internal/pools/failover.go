@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
@@ -112,7 +111,7 @@ func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s sta
 	holdings := make([]string, len(servers))
 	direct.Each(p.all.world, servers, func(i int) {
 		holdings[i] = servers[i] + " does not answer"
-		_ = p.access.Load().Do(ctx, servers[i], func(client *redis.Client) error { // after an error, the text above stays
+		_ = p.access.Load().Do(ctx, servers[i], func(client redisconn.Client) error { // after an error, the text above stays
 			keys, err := countClientKeys(ctx, client)
 			switch {
 			case err == nil:
@@ -130,7 +129,7 @@ func (p *pool) forcedFailoverCosts(ctx context.Context, node state.Listed, s sta
 }
 
 // countClientKeys returns the number of keys on a server, without Ringmain's own.
-func countClientKeys(ctx context.Context, client *redis.Client) (int64, error) {
+func countClientKeys(ctx context.Context, client redisconn.Client) (int64, error) {
 	info, err := client.Info(ctx, "keyspace").Result()
 	if err != nil {
 		return 0, err

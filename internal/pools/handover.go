@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
@@ -21,6 +19,7 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 )
@@ -280,7 +279,7 @@ func (h *handover) fence(ctx context.Context) error {
 		if !s.Gives {
 			return
 		}
-		errs[i] = h.from.access.Load().Do(ctx, s.Way.Address, func(client *redis.Client) error {
+		errs[i] = h.from.access.Load().Do(ctx, s.Way.Address, func(client redisconn.Client) error {
 			for _, k := range slices.DeleteFunc(slices.Clone(lost), func(k backend.PendingKill) bool { return k.RunID != s.RunID }) {
 				if err := client.ClientKillByFilter(ctx, "ID", strconv.FormatInt(k.ID, 10)).Err(); err != nil {
 					return err

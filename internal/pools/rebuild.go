@@ -3,11 +3,10 @@ package pools
 import (
 	"context"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 )
 
 // Rebuild implements api.Operator.
@@ -31,7 +30,7 @@ func (o *operator) Rebuild(ctx context.Context, pool, node, address string, prev
 			return api.Refused("pool %q: node %q has no primary to copy from: it %s", pool, node, s.Reason)
 		}
 		result = rebuildOutlook(listed.Address, replica, p.replicas.describe(listed, s, p.Config().ZoneOf))
-		_ = p.access.Load().Do(ctx, replica, func(client *redis.Client) error { // after an error, Keys stays nil
+		_ = p.access.Load().Do(ctx, replica, func(client redisconn.Client) error { // after an error, Keys stays nil
 			keys, err := countClientKeys(ctx, client)
 			if err == nil {
 				result.Keys = &keys

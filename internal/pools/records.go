@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -121,7 +122,7 @@ func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found 
 	if m.label() != "up" || m.Address == "" {
 		return false, errors.New("the server is down")
 	}
-	err = p.access.Load().Do(ctx, m.Address, func(client *redis.Client) error {
+	err = p.access.Load().Do(ctx, m.Address, func(client redisconn.Client) error {
 		info, err := client.Info(ctx, "keyspace").Result()
 		for _, database := range []int{0, p.Config().RefugeDatabase} {
 			if err == nil && !found && serverinfo.Info(info).Keys(database) > 0 {
@@ -139,7 +140,7 @@ func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found 
 // hasMarker looks for a marker or a note, see findRecords. It sends no command on the key, which a server would
 // refuse and log if the account may not read it. It scans first, because the script
 // counts as a read in the server's statistics.
-func hasMarker(ctx context.Context, client *redis.Client, database int, dropsNotes bool) (bool, error) {
+func hasMarker(ctx context.Context, client redisconn.Client, database int, dropsNotes bool) (bool, error) {
 	var names []string
 	var cursor uint64
 	for page := 0; page < recordPages && len(names) == 0; page++ {

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
@@ -20,6 +18,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -92,9 +91,9 @@ func (p *pool) replicatedNodes() []state.Listed {
 
 // watchReplicas reads the servers of nodes with replicas after each change and every usageInterval, until ctx ends.
 func (p *pool) watchReplicas(ctx context.Context) {
-	clients := map[string]*redis.Client{} // by address
+	clients := map[string]redisconn.Client{} // by address
 	keep := func(nodes []state.Listed) {
-		maps.DeleteFunc(clients, func(address string, client *redis.Client) bool {
+		maps.DeleteFunc(clients, func(address string, client redisconn.Client) bool {
 			if slices.ContainsFunc(nodes, func(s state.Listed) bool { return s.Has(address) }) {
 				return false
 			}
@@ -116,7 +115,7 @@ func (p *pool) watchReplicas(ctx context.Context) {
 		for _, node := range nodes {
 			for _, address := range node.Servers() {
 				if clients[address] == nil {
-					clients[address] = health.NewClient(p.access.Load().Target(address))
+					clients[address] = redisconn.New(p.access.Load().Target(address))
 				}
 			}
 		}
@@ -175,7 +174,7 @@ func (r streamReading) firstFile() (state.Condition, string) {
 }
 
 // readStreams replaces the readings of the pool. It asks each primary before its replicas, so that writes in between are no lag.
-func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients map[string]*redis.Client) {
+func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients map[string]redisconn.Client) {
 	var mu sync.Mutex
 	readings := map[string]streamReading{}
 	p.replicas.mu.Lock()

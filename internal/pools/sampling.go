@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/sample"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -64,7 +63,7 @@ func (p *pool) realKeys(ctx context.Context) []sample.Key {
 		if !isAsked(present.Servers[i]) {
 			return
 		}
-		_ = p.access.Load().Do(ctx, present.Servers[i].Address, func(client *redis.Client) (err error) { // a smaller sample will do
+		_ = p.access.Load().Do(ctx, present.Servers[i].Address, func(client redisconn.Client) (err error) { // a smaller sample will do
 			found[i], err = sampleOn(ctx, client, p.Config(), samplePages/asked, nil)
 			return err
 		})
@@ -76,11 +75,11 @@ func (p *pool) realKeys(ctx context.Context) []sample.Key {
 }
 
 // weigher changes the weights of some keys of a database.
-type weigher func(ctx context.Context, client *redis.Client, database int, keys []sample.Key) error
+type weigher func(ctx context.Context, client redisconn.Client, database int, keys []sample.Key) error
 
 // sampleOn reads about so many pages of keys from the pool's databases on a server. The order of SCAN does not depend on prefixes.
 // weigh may be nil.
-func sampleOn(ctx context.Context, client *redis.Client, cfg *config.Pool, pages int, weigh weigher) (keys []sample.Key, _ error) {
+func sampleOn(ctx context.Context, client redisconn.Client, cfg *config.Pool, pages int, weigh weigher) (keys []sample.Key, _ error) {
 	text, err := client.Info(ctx, "keyspace").Result()
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/sample"
+	"ringmain/internal/redisconn"
 )
 
 const (
@@ -88,7 +89,7 @@ func (p *pool) anchorSample(ctx context.Context, spread []string) []sample.Key {
 	}
 	ctx, cancel := p.all.world.WithTimeout(context.WithoutCancel(ctx), sampleTimeout) // other callers wait for the result, too
 	defer cancel()
-	err := p.access.Load().Do(ctx, address, func(client *redis.Client) (err error) {
+	err := p.access.Load().Do(ctx, address, func(client redisconn.Client) (err error) {
 		taken.keys, err = sampleOn(ctx, client, p.Config(), anchorPages, weighByMemory)
 		return err
 	})
@@ -103,7 +104,7 @@ func (p *pool) anchorSample(ctx context.Context, spread []string) []sample.Key {
 }
 
 // weighByMemory is a weigher that multiplies each weight by the key's MEMORY USAGE. A key that has just been deleted weighs nothing.
-func weighByMemory(ctx context.Context, client *redis.Client, database int, keys []sample.Key) error {
+func weighByMemory(ctx context.Context, client redisconn.Client, database int, keys []sample.Key) error {
 	for page := range slices.Chunk(keys, direct.Page) {
 		sizes := make([]*redis.IntCmd, len(page))
 		err := direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) {

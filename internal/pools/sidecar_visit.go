@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
@@ -58,7 +59,7 @@ func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []co
 	all, errs := make([]coordination.Visit, len(addresses)), make([]error, len(addresses))
 	direct.Each(s.world, addresses, func(i int) {
 		all[i].Address = addresses[i]
-		errs[i] = s.access.Do(ctx, addresses[i], func(client *redis.Client) error { return visit(ctx, client, &all[i]) })
+		errs[i] = s.access.Do(ctx, addresses[i], func(client redisconn.Client) error { return visit(ctx, client, &all[i]) })
 	})
 	for i, err := range errs {
 		if err == nil {
@@ -71,7 +72,7 @@ func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []co
 }
 
 // visit completes a Visit that has only an address.
-func visit(ctx context.Context, client *redis.Client, v *coordination.Visit) error {
+func visit(ctx context.Context, client redisconn.Client, v *coordination.Visit) error {
 	text, err := client.Info(ctx).Result() // older servers accept only one section
 	if err != nil {
 		return err

@@ -6,12 +6,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/redisconn"
 )
 
 // PersistenceOf returns what the servers of a quorum persist.
@@ -27,13 +26,13 @@ func PersistenceOf(q *config.Quorum) voting.Persistence {
 
 // Client returns a client for one server of the quorum with the given name, outside of the event loops. server is
 // the server's index in the configuration. The client connects when it is first used. The caller must close it.
-func Client(cfg *config.Config, name string, server int) (*redis.Client, error) {
+func Client(cfg *config.Config, name string, server int) (redisconn.Client, error) {
 	auth := &cfg.Quorums[name].Auth
 	return clientWith(cfg, name, server, auth.Password.Reveal, auth.NextPassword)
 }
 
 // clientWith is Client with other passwords, as in health.Target.
-func clientWith(cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) (*redis.Client, error) {
+func clientWith(cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) (redisconn.Client, error) {
 	q := cfg.Quorums[name]
 	address := q.Nodes[server]
 	t := health.Target{
@@ -47,12 +46,12 @@ func clientWith(cfg *config.Config, name string, server int, password func() str
 		}
 		t.TLS = func() *tls.Config { return secrets.For(address, &q.Secure) }
 	}
-	return health.NewClient(t), nil
+	return redisconn.New(t), nil
 }
 
 // AskThrough returns a function that sends commands through the given client. Package voting uses this function
 // to examine and initialise the server to which the client connects.
-func AskThrough(ctx context.Context, client *redis.Client) voting.Ask {
+func AskThrough(ctx context.Context, client redisconn.Client) voting.Ask {
 	return func(args ...any) (any, error) { return client.Do(ctx, args...).Result() }
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/quorums/lock"
+	"ringmain/internal/redisconn"
 )
 
 // A new process must respect the locks that clients took on a quorum which no longer stores them. In an upgrade, it inherits the
@@ -104,7 +105,7 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 		own := serversOf(q)
 		isStray := func(key string) bool { return m.current.ruleFor([]byte(key)).servers != own }
 		work.Go(func() {
-			if !askMajority(s, q, func(ctx context.Context, client *redis.Client) bool { return scanStrays(ctx, client, isStray, add) }) {
+			if !askMajority(s, q, func(ctx context.Context, client redisconn.Client) bool { return scanStrays(ctx, client, isStray, add) }) {
 				all.Log.Warn("cannot read the locks of a quorum: if this start has moved locks away from it, they can have a second holder", "quorum", q.name)
 			}
 		})
@@ -114,7 +115,7 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 
 // askMajority calls ask for all servers of a quorum at the same time, and reports whether it has returned true for a majority
 // within straysLimit. All calls have ended when askMajority returns.
-func askMajority(s *setup, q *runner, ask func(context.Context, *redis.Client) bool) bool {
+func askMajority(s *setup, q *runner, ask func(context.Context, redisconn.Client) bool) bool {
 	var work sync.WaitGroup
 	defer work.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), straysLimit)
@@ -146,7 +147,7 @@ func askMajority(s *setup, q *runner, ask func(context.Context, *redis.Client) b
 }
 
 // scanStrays calls add for the strays on a server. It reports whether it has passed on all of them.
-func scanStrays(ctx context.Context, client *redis.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
+func scanStrays(ctx context.Context, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
 	const page = 1000
 	prefix := lock.CompanionOf("")
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {

@@ -11,12 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
-	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/redisconn"
 )
 
 // patience limits each wait for a server, which may be on a slow machine.
@@ -81,7 +79,7 @@ func (s *fileSet) poolOf(one *server) (_ *config.Pool, peers []string) {
 var errNoPool = errors.New("no pool of the configuration has this server")
 
 // connect logs in to a server as a proxy with these files would, but at the address at. The caller must close the client.
-func (s *fileSet) connect(ctx context.Context, one *server, at string) (*redis.Client, error) {
+func (s *fileSet) connect(ctx context.Context, one *server, at string) (redisconn.Client, error) {
 	pool, _ := s.poolOf(one)
 	if pool == nil {
 		return nil, errNoPool
@@ -89,14 +87,14 @@ func (s *fileSet) connect(ctx context.Context, one *server, at string) (*redis.C
 	return connect(ctx, pool, s.addressOf(one), at)
 }
 
-func connect(ctx context.Context, pool *config.Pool, address, at string) (*redis.Client, error) {
+func connect(ctx context.Context, pool *config.Pool, address, at string) (redisconn.Client, error) {
 	diverted := *pool
 	diverted.Through, diverted.Health.Timeout = map[string]string{address: at}, config.Duration(patience)
 	access, err := direct.Read(direct.Real{}, "", &diverted, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
-	client := health.NewClient(access.Target(address))
+	client := redisconn.New(access.Target(address))
 	if err := client.Info(ctx, "server").Err(); err != nil { // unlike PING, it works while a server loads
 		_ = client.Close()
 		return nil, err

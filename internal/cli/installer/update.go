@@ -11,19 +11,18 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
 // update gives a running server the settings that have changed in its files. Those that Ringmain or an operator has set meanwhile stay.
 type update struct {
 	server *server
-	client *redis.Client // its connection outlasts a change of the login or of TLS
+	client redisconn.Client // its connection outlasts a change of the login or of TLS
 	// wanted is what the server gets, and present what it has instead.
 	wanted, present state
 	// needRestart has the changed directives that a running server cannot take.
@@ -43,7 +42,7 @@ type state struct {
 
 // planUpdate adds the update for a server, or returns nil if it does not run. model is connected to a server with the new settings, whose
 // values also stand for directives that were removed, or have several lines.
-func (c *change) planUpdate(ctx context.Context, s *server, model *redis.Client) (*update, error) {
+func (c *change) planUpdate(ctx context.Context, s *server, model redisconn.Client) (*update, error) {
 	before := c.before.serverOn(s.port)
 	if before == nil {
 		return nil, nil
@@ -90,7 +89,7 @@ func (c *change) disconnect() {
 }
 
 // plan finds out what the server needs. stage is the folder of the model's files.
-func (u *update) plan(ctx context.Context, before *server, model *redis.Client, stage string) (err error) {
+func (u *update) plan(ctx context.Context, before *server, model redisconn.Client, stage string) (err error) {
 	s := u.server
 	u.wanted.values, u.present.values = map[string]string{}, map[string]string{}
 	names := s.changedSince(before)
@@ -132,7 +131,7 @@ func (s *server) hasOnlyDefaultUser() bool {
 }
 
 // valueOf returns the argument of CONFIG SET for a directive, and whether a running server takes it.
-func (s *server) valueOf(ctx context.Context, model *redis.Client, name string) (value string, canChange bool) {
+func (s *server) valueOf(ctx context.Context, model redisconn.Client, name string) (value string, canChange bool) {
 	switch _, isOfTrial := ofTrial[name]; {
 	case name == "port", name == "tls-port":
 		port, _ := strconv.Atoi(s.last(name))
@@ -147,7 +146,7 @@ func (s *server) valueOf(ctx context.Context, model *redis.Client, name string) 
 }
 
 // passwordsOf returns the hashes of the default user's passwords.
-func passwordsOf(ctx context.Context, client *redis.Client) (hashes []string, _ error) {
+func passwordsOf(ctx context.Context, client redisconn.Client) (hashes []string, _ error) {
 	fields, err := client.Do(ctx, "ACL", "GETUSER", "default").Slice()
 	for i := 0; i+1 < len(fields); i += 2 {
 		if list, isList := fields[i+1].([]any); isList && fields[i] == "passwords" {

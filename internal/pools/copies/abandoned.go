@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/redisconn"
 )
 
 // abandoned has the connections on which a deletion has got no reply. The network can still deliver it after a reload has given the
@@ -59,7 +60,7 @@ func (g *Guard) pendingKills(ctx context.Context) []backend.PendingKill {
 
 // endLateWrites makes a server close its connections among kills. Otherwise, it could still execute a late write after a search.
 // process is the server's run id. A refusal of CLIENT KILL is no error, because nothing prevents late writes on such a server.
-func (g *Guard) endLateWrites(ctx context.Context, server redis.Cmdable, process string, kills []backend.PendingKill) error {
+func (g *Guard) endLateWrites(ctx context.Context, server redisconn.Commands, process string, kills []backend.PendingKill) error {
 	for _, k := range kills {
 		if k.RunID != process {
 			continue
@@ -76,7 +77,7 @@ func (g *Guard) endLateWrites(ctx context.Context, server redis.Cmdable, process
 func (g *Guard) endLateDeletions(ctx context.Context) {
 	conns := g.abandoned.list()
 	direct.Each(g.World, conns, func(i int) {
-		_ = conns[i].access.Do(ctx, conns[i].address, func(client *redis.Client) error { // the next reload tries again
+		_ = conns[i].access.Do(ctx, conns[i].address, func(client redisconn.Client) error { // the next reload tries again
 			process, err := processOf(ctx, client)
 			if err != nil {
 				return err

@@ -9,13 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
-	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
@@ -167,7 +165,7 @@ func (g *Guard) ownBadge() follow.Badge {
 // badgeClient returns a client for a server. If next is set, the client uses the settings of the change, otherwise those of
 // the configuration in force. The name of its connection contains the badge of this proxy. The context of the result ends
 // when the server should have answered. The caller must call cancel, and close the client.
-func (c *Change) badgeClient(ctx context.Context, server badgeServer, next bool) (limited context.Context, cancel func(), client *redis.Client) {
+func (c *Change) badgeClient(ctx context.Context, server badgeServer, next bool) (limited context.Context, cancel func(), client redisconn.Client) {
 	access := c.now.Access
 	if next {
 		access = c.Access
@@ -175,7 +173,7 @@ func (c *Change) badgeClient(ctx context.Context, server badgeServer, next bool)
 	t := access[server.pool].Target(server.address)
 	t.NameSuffix = c.g.Badge
 	limited, cancel = c.g.World.WithTimeout(ctx, t.Timeout)
-	return limited, cancel, health.NewClient(t)
+	return limited, cancel, redisconn.New(t)
 }
 
 // readBadges reads the badges of the other proxies on a server. The parameters are those of badgeClient.
@@ -199,7 +197,7 @@ func (c *Change) ShowBadge(ctx context.Context) (complete func()) {
 	}
 	c.g.badges.set(c.badge)
 	servers := badgeServers(c.Next, c.now.Config)
-	clients := make([]*redis.Client, len(servers)) // the health checks have no connections to new servers yet
+	clients := make([]redisconn.Client, len(servers)) // the health checks have no connections to new servers yet
 	direct.Each(c.g.World, servers, func(i int) {
 		ctx, cancel, client := c.badgeClient(ctx, servers[i], true)
 		defer cancel()

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -28,7 +29,7 @@ func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []by
 		if server.Name == "" || server.Replica {
 			return
 		}
-		if p == nil || server.Address == "" || access.Do(ctx, server.Address, func(client *redis.Client) error {
+		if p == nil || server.Address == "" || access.Do(ctx, server.Address, func(client redisconn.Client) error {
 			if p.Embedded == 0 { // before the search, which then finds the last writes of proxies that are gone
 				if others, err := g.otherProxiesOn(ctx, client, access, now.Config); err != nil || others.unknown || others.differFrom(placement) {
 					shared.Store(true)
@@ -43,7 +44,7 @@ func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []by
 }
 
 // findKeys does the work of FindKeys on one server of the pool p.
-func findKeys(ctx context.Context, client *redis.Client, p *config.Pool, match string, wanted func([]byte) bool, found func(string, int64)) error {
+func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, match string, wanted func([]byte) bool, found func(string, int64)) error {
 	databases := []int{p.Database}
 	if p.Reroutes() {
 		databases = append(databases, p.RefugeDatabase)

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/redisconn"
 )
 
 const (
@@ -19,7 +18,7 @@ const (
 
 // checkGuard is called before keys are deleted on a server. It returns an error if clients may use these keys after all, or
 // if it cannot rule that out.
-func (s *copySearch) checkGuard(ctx context.Context, client redis.Cmdable) error {
+func (s *copySearch) checkGuard(ctx context.Context, client redisconn.Commands) error {
 	if s.cfg.Embedded > 0 || s.leftovers == nil && s.change.guarded == "" {
 		return nil
 	}
@@ -40,7 +39,7 @@ func (s *copySearch) checkGuard(ctx context.Context, client redis.Cmdable) error
 }
 
 // awaitBadges returns the other proxies on a server. If wait is set, it gives them time to show their badges.
-func (s *copySearch) awaitBadges(ctx context.Context, client redis.Cmdable, wait bool) (otherProxies, error) {
+func (s *copySearch) awaitBadges(ctx context.Context, client redisconn.Commands, wait bool) (otherProxies, error) {
 	w := s.g.World
 	for end := w.Clock() + badgePatience; ; {
 		others, err := s.g.otherProxiesOn(ctx, client, s.change.Access[s.pool], s.now.Config)

@@ -5,12 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
@@ -78,16 +77,16 @@ func (g *Guard) homesInUse(ctx context.Context) (*homes, error) {
 // identify sets the scopes, and asks all servers for their identities.
 func (h *homes) identify(ctx context.Context) {
 	h.scopes, h.ids = Scopes(h.placed, h.cfg), make([]identity, len(h.addresses))
-	h.ask(ctx, func(string) bool { return true }, func(i int, client *redis.Client) {
+	h.ask(ctx, func(string) bool { return true }, func(i int, client redisconn.Client) {
 		h.ids[i], _ = identityOf(ctx, client) // keys that this server may have count as unsure
 	})
 }
 
 // ask calls f for each server of the wanted pools whose address is known, for several at a time. i is the index of the server.
-func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i int, client *redis.Client)) {
+func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i int, client redisconn.Client)) {
 	direct.Each(h.world, h.addresses, func(i int) {
 		if pool := h.placed.Servers[i].Pool; h.addresses[i] != "" && h.placed.Has(int32(i)) && h.cfg.Pools[pool] != nil && wanted(pool) {
-			_ = h.access[pool].Do(ctx, h.addresses[i], func(client *redis.Client) error {
+			_ = h.access[pool].Do(ctx, h.addresses[i], func(client redisconn.Client) error {
 				f(i, client)
 				return nil
 			})
@@ -96,7 +95,7 @@ func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i
 }
 
 // identityOf asks a server for its identity.
-func identityOf(ctx context.Context, client redis.Cmdable) (identity, error) {
+func identityOf(ctx context.Context, client redisconn.Commands) (identity, error) {
 	info, err := client.Info(ctx).Result()
 	fields := serverinfo.Info(info)
 	return identity{fields.RunID(), fields.Text("master_replid"), fields.Text("role") == "slave"}, err

@@ -4,12 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -21,7 +20,7 @@ type otherProxies struct {
 }
 
 // otherProxiesOn asks a server for the other proxies. client must come from a, and cfg is the configuration in force.
-func (g *Guard) otherProxiesOn(ctx context.Context, client redis.Cmdable, a *direct.Access, cfg *config.Config) (otherProxies, error) {
+func (g *Guard) otherProxiesOn(ctx context.Context, client redisconn.Commands, a *direct.Access, cfg *config.Config) (otherProxies, error) {
 	list, err := client.ClientList(ctx).Result()
 	const refused = "the server refuses %[1]s, so it is not known whether clients of another proxy use its keys: allow %[1]s for Ringmain's account"
 	switch {

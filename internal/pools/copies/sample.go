@@ -8,12 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/redisconn"
 	"ringmain/router"
 )
 
@@ -68,7 +67,7 @@ func isSampled(cfg *config.Config, pool string) bool {
 // others often belong to other programs. complete is false if a server has not answered.
 func (h *homes) sample(ctx context.Context) (found map[string]string, complete bool) {
 	texts, failed := make([]string, len(h.addresses)), make([]bool, len(h.addresses))
-	h.ask(ctx, func(pool string) bool { return isSampled(h.cfg, pool) }, func(i int, client *redis.Client) {
+	h.ask(ctx, func(pool string) bool { return isSampled(h.cfg, pool) }, func(i int, client redisconn.Client) {
 		server, id := h.placed.Servers[i], h.ids[i]
 		if id.replica {
 			return

@@ -7,14 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
@@ -68,7 +67,7 @@ func (c *Change) placementAfter(ctx context.Context, pool string) (*router.Snaps
 func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]api.Copies, error) {
 	s.kills = s.g.pendingKills(ctx)
 	found := make([]api.Copies, len(nodes))
-	each := func(verb string, f func(i int, client *redis.Conn) error) error {
+	each := func(verb string, f func(i int, client redisconn.Conn) error) error {
 		errs := make([]error, len(nodes))
 		work := pace.Group{World: s.g.World}
 		for i, n := range nodes {
@@ -77,7 +76,7 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ap
 				continue
 			}
 			work.Go(func() {
-				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client *redis.Client) error {
+				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client redisconn.Client) error {
 					conn := client.Conn() // a client would silently reconnect, and then use another database
 					defer func() { _ = conn.Close() }()
 					return f(i, conn)
@@ -95,11 +94,11 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ap
 	verb := "read"
 	if s.remove {
 		verb = "delete"
-		if err := each(verb, func(_ int, client *redis.Conn) error { return s.checkGuard(ctx, client) }); err != nil {
+		if err := each(verb, func(_ int, client redisconn.Conn) error { return s.checkGuard(ctx, client) }); err != nil {
 			return nil, err
 		}
 	}
-	if err := each(verb, func(i int, client *redis.Conn) error {
+	if err := each(verb, func(i int, client redisconn.Conn) error {
 		found[i].Node = nodes[i].Name
 		joins := s.leftovers == nil && s.change.joinsRerouting(nodes[i])
 		return s.search(ctx, client, place{address: nodes[i].Address, joins: joins}, &found[i])
@@ -153,7 +152,7 @@ func (s *copySearch) findProcesses(ctx context.Context) {
 		if s.addresses[i] == "" || !s.placementBefore.Has(int32(i)) { // an empty server slot, or a replica
 			return
 		}
-		if s.now.Access[s.now.Servers[i].Pool].Do(ctx, s.addresses[i], func(client *redis.Client) (err error) {
+		if s.now.Access[s.now.Servers[i].Pool].Do(ctx, s.addresses[i], func(client redisconn.Client) (err error) {
 			s.processes[i], err = processOf(ctx, client)
 			return err
 		}) != nil {
@@ -163,13 +162,13 @@ func (s *copySearch) findProcesses(ctx context.Context) {
 }
 
 // processOf returns the run id of the server to which the given client is connected.
-func processOf(ctx context.Context, client redis.Cmdable) (string, error) {
+func processOf(ctx context.Context, client redisconn.Commands) (string, error) {
 	info, err := client.Info(ctx, "server").Result()
 	return serverinfo.Info(info).RunID(), err
 }
 
 // search looks for old copies on a server, and adds them to the result found. at needs neither an identity nor a database.
-func (s *copySearch) search(ctx context.Context, client *redis.Conn, at place, found *api.Copies) (err error) {
+func (s *copySearch) search(ctx context.Context, client redisconn.Conn, at place, found *api.Copies) (err error) {
 	if at.identity, err = identityOf(ctx, client); err != nil {
 		return err
 	}
@@ -216,7 +215,7 @@ type place struct {
 
 // searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
 // them.
-func (s *copySearch) searchDatabase(ctx context.Context, client *redis.Conn, at place, found *api.Copies) error {
+func (s *copySearch) searchDatabase(ctx context.Context, client redisconn.Conn, at place, found *api.Copies) error {
 	for cursor := uint64(0); ; {
 		keys, next, err := client.Scan(ctx, cursor, "", direct.Page).Result()
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/erase"
+	"ringmain/internal/redisconn"
 )
 
 // The network can deliver a deletion long after ringmain clean has failed, when a reload, a restart or another proxy has moved the
@@ -23,7 +24,7 @@ const (
 )
 
 // unlink deletes keys on the server to which the client is connected.
-func (s *copySearch) unlink(ctx context.Context, client *redis.Conn, keys []string) error {
+func (s *copySearch) unlink(ctx context.Context, client redisconn.Conn, keys []string) error {
 	size := unlinkBatch
 	if s.cfg.ByCluster() { // a transaction must not have keys of several hash slots
 		size = 1
@@ -37,7 +38,7 @@ func (s *copySearch) unlink(ctx context.Context, client *redis.Conn, keys []stri
 }
 
 // unlinkBatchOf deletes keys that one command may name together.
-func unlinkBatchOf(ctx context.Context, client *redis.Conn, keys []string) error {
+func unlinkBatchOf(ctx context.Context, client redisconn.Conn, keys []string) error {
 	for range unlinkAttempts {
 		err := unlinkUnchanged(ctx, client, keys)
 		if errors.Is(err, redis.Nil) {
@@ -52,7 +53,7 @@ func unlinkBatchOf(ctx context.Context, client *redis.Conn, keys []string) error
 }
 
 // unlinkUnchanged deletes keys in a transaction. It returns redis.Nil if one of them has changed meanwhile.
-func unlinkUnchanged(ctx context.Context, client *redis.Conn, keys []string) error {
+func unlinkUnchanged(ctx context.Context, client redisconn.Conn, keys []string) error {
 	watch := []any{"watch"}
 	for _, key := range keys {
 		watch = append(watch, key)

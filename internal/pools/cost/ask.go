@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -44,7 +43,7 @@ func Ask(ctx context.Context, a *direct.Access, servers []Server, q Questions) {
 		}
 		ctx, cancel := a.World.WithTimeout(ctx, askTimeout)
 		defer cancel()
-		_ = a.Do(ctx, s.Address, func(client *redis.Client) error {
+		_ = a.Do(ctx, s.Address, func(client redisconn.Client) error {
 			text, err := client.Info(ctx).Result()
 			if err != nil {
 				return err
@@ -85,7 +84,7 @@ func (s *Server) readInfo(info serverinfo.Info, a *direct.Access) {
 }
 
 // existing counts keys one by one, as a Redis Cluster demands.
-func existing(ctx context.Context, client *redis.Client, keys []string) (n int64) {
+func existing(ctx context.Context, client redisconn.Client, keys []string) (n int64) {
 	for _, key := range keys {
 		n += client.Exists(ctx, key).Val()
 	}
@@ -115,7 +114,7 @@ func (s *Server) readClients(list string, isOutsider func(string, follow.Badge) 
 }
 
 // otherScripts returns how many scripts a server has besides the known ones. If it refuses SCRIPT EXISTS, all count.
-func otherScripts(ctx context.Context, client *redis.Client, info serverinfo.Info, known []string) int64 {
+func otherScripts(ctx context.Context, client redisconn.Client, info serverinfo.Info, known []string) int64 {
 	n := info.Number("number_of_cached_scripts")
 	if n == 0 {
 		return 0

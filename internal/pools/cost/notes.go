@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/proxy/scripts"
 )
@@ -79,7 +80,7 @@ func (n Note) Write(ctx context.Context, a *direct.Access, addresses []string, a
 
 // WriteNotes is Note.Write for several notes.
 func WriteNotes(ctx context.Context, a *direct.Access, addresses []string, at time.Time, notes []Note) error {
-	return errors.Join(onEach(ctx, a, addresses, func(ctx context.Context, _ int, client *redis.Client) error {
+	return errors.Join(onEach(ctx, a, addresses, func(ctx context.Context, _ int, client redisconn.Client) error {
 		_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 			for _, n := range notes {
 				p.ScriptLoad(ctx, n.script(at))
@@ -104,7 +105,7 @@ func ReadNotes(ctx context.Context, a *direct.Access, addresses []string, now ti
 		digests = append(digests, n.Digests(now, days)...)
 	}
 	replies := make([][]bool, len(addresses))
-	errs := onEach(ctx, a, addresses, func(ctx context.Context, i int, client *redis.Client) (err error) {
+	errs := onEach(ctx, a, addresses, func(ctx context.Context, i int, client redisconn.Client) (err error) {
 		if replies[i], err = client.ScriptExists(ctx, digests...).Result(); direct.IsUnsupported(err) {
 			return nil
 		}
@@ -127,7 +128,7 @@ func ReadNotes(ctx context.Context, a *direct.Access, addresses []string, now ti
 // Glance reports whether all servers are known to have no key at all, and returns those that have any scripts.
 func Glance(ctx context.Context, a *direct.Access, addresses []string) (empty bool, withScripts []string) {
 	infos := make([]serverinfo.Info, len(addresses))
-	onEach(ctx, a, addresses, func(ctx context.Context, i int, client *redis.Client) error {
+	onEach(ctx, a, addresses, func(ctx context.Context, i int, client redisconn.Client) error {
 		infos[i] = serverinfo.Info(client.Info(ctx).Val())
 		return nil
 	})
@@ -142,12 +143,12 @@ func Glance(ctx context.Context, a *direct.Access, addresses []string) (empty bo
 }
 
 // onEach calls f for each address, and returns the results.
-func onEach(ctx context.Context, a *direct.Access, addresses []string, f func(context.Context, int, *redis.Client) error) []error {
+func onEach(ctx context.Context, a *direct.Access, addresses []string, f func(context.Context, int, redisconn.Client) error) []error {
 	errs := make([]error, len(addresses))
 	direct.Each(a.World, addresses, func(i int) {
 		ctx, cancel := a.World.WithTimeout(ctx, askTimeout)
 		defer cancel()
-		errs[i] = a.Do(ctx, addresses[i], func(client *redis.Client) error { return f(ctx, i, client) })
+		errs[i] = a.Do(ctx, addresses[i], func(client redisconn.Client) error { return f(ctx, i, client) })
 	})
 	return errs
 }

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -45,7 +44,7 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 
 // isClusterNode is for servers whose INFO is refused, or does not have their mode.
 func (a *Access) isClusterNode(ctx context.Context, address string) (is bool) {
-	_ = a.Do(ctx, address, func(client *redis.Client) error { // CheckServer has found that the server answers
+	_ = a.Do(ctx, address, func(client redisconn.Client) error { // CheckServer has found that the server answers
 		info, err := client.Info(ctx, "cluster").Result()
 		is = serverinfo.Info(info).Text("cluster_enabled") == "1" || isRefusal(err) && client.ClusterInfo(ctx).Err() == nil
 		return nil
@@ -55,7 +54,7 @@ func (a *Access) isClusterNode(ctx context.Context, address string) (is bool) {
 
 // selectDatabase returns an error if a connection to a server cannot use a database.
 func selectDatabase(ctx context.Context, t health.Target, database int) error {
-	client := health.NewClient(t)
+	client := redisconn.New(t)
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	return client.Do(ctx, "SELECT", database).Err()
 }

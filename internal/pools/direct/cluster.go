@@ -15,13 +15,14 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/discovery"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/resp"
 )
 
 // Cluster returns a Cluster that asks the nodes of a pool. targetAt says how to connect to a node.
 func Cluster(w World, pool *config.Pool, log *slog.Logger, targetAt func(address string) health.Target) *discovery.Cluster {
-	clients := &nodeClients{targetAt: targetAt, secure: pool.Secure.On, open: map[string]*redis.Client{}}
+	clients := &nodeClients{targetAt: targetAt, secure: pool.Secure.On, open: map[string]redisconn.Client{}}
 	settings := discovery.ClusterSettings{World: w, Ask: clients.ask, Keep: clients.keep, Interval: clusterInterval, Log: log}
 	for _, n := range pool.Nodes {
 		settings.Seeds = append(settings.Seeds, n.Address)
@@ -35,7 +36,7 @@ type nodeClients struct {
 	secure   bool
 
 	mu   sync.Mutex
-	open map[string]*redis.Client // by address
+	open map[string]redisconn.Client // by address
 }
 
 // ask implements discovery.ClusterSettings.Ask.
@@ -43,7 +44,7 @@ func (c *nodeClients) ask(ctx context.Context, address string) (*discovery.Clust
 	c.mu.Lock()
 	client := c.open[address]
 	if client == nil {
-		client = health.NewClient(c.targetAt(address))
+		client = redisconn.New(c.targetAt(address))
 		c.open[address] = client
 	}
 	c.mu.Unlock()
@@ -74,7 +75,7 @@ func (c *nodeClients) closeIf(unwanted func(address string) bool) {
 }
 
 // askNode fills in a node's report. The node may refuse CLUSTER NODES, and either CLUSTER SHARDS or CLUSTER SLOTS.
-func askNode(ctx context.Context, client *redis.Client, report *discovery.ClusterReport) error {
+func askNode(ctx context.Context, client redisconn.Client, report *discovery.ClusterReport) error {
 	info, err := client.ClusterInfo(ctx).Result()
 	if err == nil {
 		err = report.ReadInfo(info)

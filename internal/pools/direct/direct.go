@@ -19,6 +19,7 @@ import (
 	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 )
 
@@ -81,8 +82,8 @@ func (a *Access) Target(address string) health.Target {
 }
 
 // Do calls f with a client for the server at an address, and returns its result. When ctx ends, pending commands fail at once.
-func (a *Access) Do(ctx context.Context, address string, f func(*redis.Client) error) error {
-	client := health.NewClient(a.Target(address))
+func (a *Access) Do(ctx context.Context, address string, f func(redisconn.Client) error) error {
+	client := redisconn.New(a.Target(address))
 	end := func() { _ = client.Close() }
 	defer end()
 	defer a.World.AfterFunc(ctx, end)()
@@ -95,7 +96,7 @@ func (a *Access) Words(ctx context.Context, address string, command ...string) (
 	for _, word := range command {
 		args = append(args, word)
 	}
-	err = a.Do(ctx, address, func(client *redis.Client) error {
+	err = a.Do(ctx, address, func(client redisconn.Client) error {
 		reply, err := client.Do(ctx, args...).Result()
 		if list, isArray := reply.([]any); isArray {
 			text = fmt.Sprintln(list...)
@@ -113,7 +114,7 @@ func (a *Access) Words(ctx context.Context, address string, command ...string) (
 // Process asks the server at an address for its process. It waits for about health.timeout. The result is empty if the server
 // does not tell.
 func (a *Access) Process(ctx context.Context, address string) (p topology.Process) {
-	_ = a.Do(ctx, address, func(client *redis.Client) error {
+	_ = a.Do(ctx, address, func(client redisconn.Client) error {
 		info, err := client.Info(ctx).Result() // older servers accept only one section
 		if err == nil {
 			p = topology.ReadProcess(info)
@@ -145,7 +146,7 @@ func Each[S any](w pace.World, servers []S, f func(i int)) {
 }
 
 // Databases returns the numbers of a server's databases, but leaves out empty databases.
-func Databases(ctx context.Context, client redis.Cmdable) (list []int, err error) {
+func Databases(ctx context.Context, client redisconn.Commands) (list []int, err error) {
 	info, err := client.Info(ctx, "keyspace").Result()
 	for database := range serverinfo.Info(info).Databases() {
 		list = append(list, database.Number)
@@ -154,7 +155,7 @@ func Databases(ctx context.Context, client redis.Cmdable) (list []int, err error
 }
 
 // ScanPage executes one SCAN in a database. match can be "".
-func ScanPage(ctx context.Context, client *redis.Client, database int, cursor uint64, match string) (keys []string, next uint64, err error) {
+func ScanPage(ctx context.Context, client redisconn.Client, database int, cursor uint64, match string) (keys []string, next uint64, err error) {
 	var page *redis.ScanCmd
 	if err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { page = p.Scan(ctx, cursor, match, Page) }); err != nil {
 		return nil, 0, err
@@ -163,7 +164,7 @@ func ScanPage(ctx context.Context, client *redis.Client, database int, cursor ui
 }
 
 // HasOnlyOwnKeys reports whether a database has no keys but Ringmain's own.
-func HasOnlyOwnKeys(ctx context.Context, client *redis.Client, database int) (bool, error) {
+func HasOnlyOwnKeys(ctx context.Context, client redisconn.Client, database int) (bool, error) {
 	for cursor := uint64(0); ; {
 		keys, next, err := ScanPage(ctx, client, database, cursor, "")
 		if err != nil || slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) }) {
@@ -177,7 +178,7 @@ func HasOnlyOwnKeys(ctx context.Context, client *redis.Client, database int) (bo
 }
 
 // InDatabase executes a pipeline in a database, and returns the first error. A client must use database 0 before all others.
-func InDatabase(ctx context.Context, client *redis.Client, database int, add func(redis.Pipeliner)) error {
+func InDatabase(ctx context.Context, client redisconn.Client, database int, add func(redis.Pipeliner)) error {
 	_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 		if database != 0 {
 			p.Do(ctx, "SELECT", database)

@@ -10,11 +10,12 @@ import (
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replio"
+	"ringmain/internal/redisconn"
 )
 
 // Unfit is replio.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool requires it.
 func (a *Access) Unfit(ctx context.Context, address string) (reason string, err error) {
-	err = a.Do(ctx, address, func(client *redis.Client) error {
+	err = a.Do(ctx, address, func(client redisconn.Client) error {
 		why, err := replio.Unfit(AskerOf(ctx, client))
 		if reason = advice.Clause(advice.Subject{}, why); reason != "" || err != nil || !a.At(address).Secure.Required() {
 			return err
@@ -30,8 +31,8 @@ func (a *Access) Unfit(ctx context.Context, address string) (reason string, err 
 
 // ForeignData is replio.UnrelatedData for the servers at two addresses.
 func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reason string, err error) {
-	err = a.Do(ctx, replica, func(atReplica *redis.Client) error {
-		return a.Do(ctx, primary, func(atPrimary *redis.Client) error {
+	err = a.Do(ctx, replica, func(atReplica redisconn.Client) error {
+		return a.Do(ctx, primary, func(atPrimary redisconn.Client) error {
 			why, err := replio.UnrelatedData(AskerOf(ctx, atReplica), AskerOf(ctx, atPrimary))
 			reason = advice.Clause(advice.Subject{}, why)
 			return err
@@ -41,7 +42,7 @@ func (a *Access) ForeignData(ctx context.Context, replica, primary string) (reas
 }
 
 // AskerOf returns a function that sends commands through a client.
-func AskerOf(ctx context.Context, client *redis.Client) remote.Asker {
+func AskerOf(ctx context.Context, client redisconn.Client) remote.Asker {
 	return func(words ...string) ([]byte, error) {
 		var args []any
 		for _, word := range words {

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
@@ -132,7 +133,7 @@ type Lack struct {
 // TryFeatures tries the features that a pool of a configuration uses on the server at an address. It changes no data. It returns the
 // names of those that work, and the others.
 func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address string) (works []string, lacks []Lack, err error) {
-	err = a.Do(ctx, address, func(client *redis.Client) error {
+	err = a.Do(ctx, address, func(client redisconn.Client) error {
 		for _, f := range features {
 			if f.applies != nil && !f.applies(cfg, a.Config) {
 				continue
@@ -164,7 +165,7 @@ func (a *Access) TryFeatures(ctx context.Context, cfg *config.Config, address st
 }
 
 // refused returns the names of the commands that a server lacks or forbids. tries is as in Feature.
-func refused(ctx context.Context, client *redis.Client, tries []string) (names []string, _ error) {
+func refused(ctx context.Context, client redisconn.Client, tries []string) (names []string, _ error) {
 	for _, try := range tries {
 		try, expected, _ := strings.Cut(try, " !")
 		try, instead, hasOther := strings.Cut(try, " | ")
@@ -211,12 +212,12 @@ func parseTry(try string) (name string, args []any) {
 }
 
 // tryFence kills a second connection, like the fence. It returns what the server lacks for this.
-func (a *Access) tryFence(ctx context.Context, client *redis.Client, address string) (missing []string, _ error) {
+func (a *Access) tryFence(ctx context.Context, client redisconn.Client, address string) (missing []string, _ error) {
 	info, err := client.Info(ctx, "server").Result()
 	if err != nil || serverinfo.Info(info).RunID() == "" {
 		return []string{"run_id"}, err
 	}
-	err = a.Do(ctx, address, func(victim *redis.Client) error {
+	err = a.Do(ctx, address, func(victim redisconn.Client) error {
 		id, err := victim.ClientID(ctx).Result()
 		if err != nil {
 			return err

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"ringmain/internal/redisconn"
 )
 
 // This file finds out whether a server permits commands that have no harmless use.
@@ -21,7 +23,7 @@ func (a *Access) refusedInQueue(ctx context.Context, address string, tries []str
 	if len(tries) == 0 {
 		return nil, nil
 	}
-	err := a.Do(ctx, address, func(client *redis.Client) error {
+	err := a.Do(ctx, address, func(client redisconn.Client) error {
 		conn := client.Conn() // unlike the client, it never continues on another connection
 		defer func() { _ = conn.Close() }()
 		began, err := conn.Do(ctx, "MULTI").Text()

@@ -7,16 +7,16 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/health"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/wording"
 )
 
 // CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
 // result says why, for example "has 3 keys in database 15, …". Otherwise, it is "". CheckRefuge only reads.
 func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem string) {
-	client := health.NewClient(a.Target(address))
+	client := redisconn.New(a.Target(address))
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	conn := client.Conn()                 // all commands need the same connection, because of SELECT
 	defer func() { _ = conn.Close() }()
@@ -42,7 +42,7 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 
 // foreignKeys returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge has a marker of the pool,
 // all keys are Ringmain's, and marked is true. The connection must have selected the refuge.
-func foreignKeys(ctx context.Context, conn *redis.Conn, pool string) (n int64, marked bool, err error) {
+func foreignKeys(ctx context.Context, conn redisconn.Conn, pool string) (n int64, marked bool, err error) {
 	marker, err := conn.Get(ctx, state.MarkerKey).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
 		return 0, false, err
@@ -60,7 +60,7 @@ func foreignKeys(ctx context.Context, conn *redis.Conn, pool string) (n int64, m
 
 // TryRefuge returns the number of keys in a refuge, except for Ringmain's own keys. If the refuge is empty, it also executes the commands
 // that a rerouter needs when it takes over a server. It returns an error if the server refuses one of them.
-func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool string) (int64, error) {
+func TryRefuge(ctx context.Context, client redisconn.Client, refuge int, pool string) (int64, error) {
 	conn := client.Conn() // all commands need the same connection, because of SELECT
 	defer func() { _ = conn.Close() }()
 	if err := conn.Select(ctx, refuge).Err(); err != nil {
@@ -80,7 +80,7 @@ func TryRefuge(ctx context.Context, client *redis.Client, refuge int, pool strin
 
 // HasOnlyANotice reports whether a fleet's notice is the only key in a database. A fleet writes it to a new server before the marker.
 // The result is false if the server does not tell.
-func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) bool {
+func HasOnlyANotice(ctx context.Context, client redisconn.Client, database int) bool {
 	var all, notices *redis.IntCmd
 	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		all = p.DBSize(ctx)
@@ -90,13 +90,13 @@ func HasOnlyANotice(ctx context.Context, client *redis.Client, database int) boo
 }
 
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.
-func Marker(ctx context.Context, client *redis.Client, refuge int) string {
+func Marker(ctx context.Context, client redisconn.Client, refuge int) string {
 	marker, _ := ReadMarker(ctx, client, refuge) // it is "" after an error
 	return marker
 }
 
 // ReadMarker is Marker for callers that must tell an error from a missing marker.
-func ReadMarker(ctx context.Context, client *redis.Client, database int) (string, error) {
+func ReadMarker(ctx context.Context, client redisconn.Client, database int) (string, error) {
 	var marker *redis.StringCmd
 	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) { marker = p.Get(ctx, state.MarkerKey) })
 	switch {

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/wording"
 )
@@ -119,7 +120,7 @@ func (a *Access) trialTarget(address string) health.Target {
 
 // logIn returns an error unless a new connection gets past TLS and the login. The server's state, such as LOADING, does not matter.
 func (a *Access) logIn(ctx context.Context, address string) error {
-	client := health.NewClient(a.trialTarget(address))
+	client := redisconn.New(a.trialTarget(address))
 	end := func() { _ = client.Close() }
 	defer end()
 	defer a.World.AfterFunc(ctx, end)()

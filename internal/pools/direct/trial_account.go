@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/redisconn"
 )
 
 // tryAccount returns an error if a server gets another user, who lacks something that the pool cannot do without, and that the present
@@ -55,7 +55,7 @@ func (a *Access) LoginTrials(addresses []string) (trials []credentials.LoginTria
 		ping := func(ctx context.Context, password string) error {
 			t := a.trialTarget(address)
 			t.Password, t.NextPassword = func() string { return password }, nil
-			client := health.NewClient(t)
+			client := redisconn.New(t)
 			end := func() { _ = client.Close() }
 			defer end()
 			defer a.World.AfterFunc(ctx, end)()

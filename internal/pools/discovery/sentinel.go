@@ -15,12 +15,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/hostname"
+	"ringmain/internal/redisconn"
 )
 
 // sentinel is a Redis Sentinel process, with Ringmain's connections to it.
 type sentinel struct {
 	address string
-	client  *redis.SentinelClient
+	client  redisconn.Sentinel
 	login   *login
 	soon    chan struct{}
 	// logged is the kind of the problem that Ringmain has logged last, or "" if the sentinel works.
@@ -38,10 +39,8 @@ func newSentinel(address string, s Settings) *sentinel {
 		}
 		return hostname.System.Connect(ctx, address, s.Timeout, secure)
 	}
-	return &sentinel{address: address, soon: make(chan struct{}, 1), login: login, client: redis.NewSentinelClient(&redis.Options{
-		Addr: address, Dialer: dial, CredentialsProvider: login.credentials, ClientName: s.ClientName, Protocol: 2, DisableIdentity: true,
-		DialTimeout: s.Timeout, ReadTimeout: s.Timeout, WriteTimeout: s.Timeout, PoolTimeout: s.Timeout,
-		MaxRetries: -1, PoolSize: 1, DialerRetries: 1,
+	return &sentinel{address: address, soon: make(chan struct{}, 1), login: login, client: redisconn.NewSentinel(redisconn.SentinelOptions{
+		Address: address, ClientName: s.ClientName, Dial: dial, Credentials: login.credentials, Timeout: s.Timeout,
 	})}
 }
 
@@ -185,7 +184,7 @@ func (s *sentinel) listen(ctx context.Context, onNews func()) {
 
 // receive calls onNews for each message of a subscription. The first message confirms that the
 // subscription has begun. receive returns when the subscription has failed.
-func receive(ctx context.Context, subscription *redis.PubSub, onNews func()) {
+func receive(ctx context.Context, subscription redisconn.Subscription, onNews func()) {
 	for asked := false; ctx.Err() == nil; {
 		message, err := subscription.ReceiveTimeout(ctx, pingAfter)
 		var timeout net.Error

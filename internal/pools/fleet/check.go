@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/redisconn"
 )
 
 // All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in
@@ -63,7 +64,7 @@ func askOnce(ctx context.Context, p *config.Pool, targetAt func(address string) 
 func readNotice(ctx context.Context, t health.Target, refuge int, address string) notice {
 	n := notice{address: address}
 	t.ClientName = remote.PlansName
-	client := health.NewClient(t)
+	client := redisconn.New(t)
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	var text, info *redis.StringCmd
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
