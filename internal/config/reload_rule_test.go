@@ -49,3 +49,11 @@ func checkReloadTags(t *testing.T, section reflect.Type, path string, outer relo
 		}
 	}
 }
+
+func TestNameOfAPoolDoesNotChangeHowItIsReloaded(t *testing.T) {
+	before := mustParse(t, "pools: {moves: {nodes: ['h:1']}}")
+	after := mustParse(t, "pools: {moves: {nodes: ['h:1'], database: 1}}")
+	if !before.ReplacedPools(after)["moves"] {
+		t.Error("the pool keeps its connections to the earlier database")
+	}
+}
