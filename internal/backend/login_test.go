@@ -111,3 +111,16 @@ func TestNewPasswordEndsTheBackoff(t *testing.T) {
 	l.read(c, 2)
 	l.expect(2, "")
 }
+
+func TestFailureTellsOfARefusedHandshake(t *testing.T) {
+	for reply, want := range map[string]bool{"-ERR not for you\r\n": true, "-MASTERDOWN no link\r\n": false} {
+		l := newTestLoop(t)
+		withPasswords(l, &[]string{"secret"})
+		c := l.server.Conn(2, 0)
+		l.write(c, 1)
+		l.acceptDial().send(reply)
+		if f := c.failFast; f == nil || f.RefusedHandshake != want || f.Cause != nil {
+			t.Errorf("%q: the failure is %+v", reply, f)
+		}
+	}
+}

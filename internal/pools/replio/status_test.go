@@ -1,8 +1,11 @@
 package replio
 
 import (
+	"errors"
+	"fmt"
 	"testing"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 )
 
@@ -11,5 +14,17 @@ func TestOnlyAResetOfTheStatisticsHasAName(t *testing.T) {
 	never := state.ShortHash("")
 	if resetIn("cmdstat_get:calls=1") != never || resetIn("cmdstat_config|resetstat:calls=1") == never {
 		t.Error("resetIn does not tell a server with a reset from one without")
+	}
+}
+
+func TestServerThatRefusesTheHandshakeIsAlive(t *testing.T) {
+	for err, want := range map[error]state.Code{
+		fmt.Errorf("%w (SELECT 9: ERR DB index is out of range)", remote.ErrHandshakeRefused): state.AnswersWithError,
+		fmt.Errorf("%w (AUTH: WRONGPASS invalid password)", remote.ErrHandshakeRefused):       state.WrongPassword,
+		errors.New("is unreachable"): "",
+	} {
+		if got := lifeIn(err); got != want {
+			t.Errorf("%v: %q, want %q", err, got, want)
+		}
 	}
 }

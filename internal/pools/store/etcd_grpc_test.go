@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/testkit/certtest"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/storetest"
@@ -81,6 +82,9 @@ func TestEtcdWithClientCertificatesAndAccounts(t *testing.T) {
 		_, swapped, err := c.store.Register(name).Swap(t.Context(), 0, "text")
 		if c.want == "" && (err != nil || !swapped) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: swapped is %v, and the error %v", name, swapped, err)
+		}
+		if rejected := errors.Is(err, servererr.ErrLoginRejected); rejected != (name == "wrong password") {
+			t.Errorf("%s: counts as a rejected login: %v", name, rejected)
 		}
 	}
 	s, expired := as("unknown", "proxy", "secret"), "expired"
