@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/wording"
@@ -30,62 +28,49 @@ const (
 	watchInterval = time.Second
 )
 
-// clientMemory has what earlier searches have found, by the address of the server.
-type clientMemory struct {
+// clientFinder searches servers for direct clients, and remembers what it has found by the address of the server. The zero value is
+// ready. It is safe for concurrent use.
+type clientFinder struct {
 	mu      sync.Mutex // never held while a server is asked
 	servers map[string]seenClients
-	// notes has the time of each recent noteOnClients, because servers can refuse or lose notes.
-	notes map[cost.Note]time.Time
 }
 
-// seenClients is the clientMemory of one server.
+// seenClients is what a clientFinder remembers of one server.
 type seenClients struct {
 	connected []serverinfo.Client
 	// hadVisits is set once a client has connected for a moment, until a search finds nobody.
 	hadVisits bool
 }
 
-func (m *clientMemory) get(address string) seenClients {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.servers[address]
+func (f *clientFinder) get(address string) seenClients {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.servers[address]
 }
 
-func (m *clientMemory) set(address string, seen seenClients) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.servers == nil {
-		m.servers = map[string]seenClients{}
+func (f *clientFinder) set(address string, seen seenClients) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.servers == nil {
+		f.servers = map[string]seenClients{}
 	}
-	m.servers[address] = seen
+	f.servers[address] = seen
 }
 
-// FindClients implements rerouting.Pool.
-func (h host) FindClients(ctx context.Context, addresses []string, to state.Layout) (clause string, accepted bool) {
-	if h.acceptsClients(ctx, to) {
-		return "", true
-	}
-	found := make([]string, len(addresses))
-	direct.Each(h.all.world, addresses, func(i int) {
-		w := clientWatch{access: h.access.Load(), address: addresses[i], seenClients: h.directClients.get(addresses[i])}
-		err := w.access.Do(ctx, w.address, func(client redisconn.Client) (err error) {
-			found[i], err = w.run(ctx, client)
-			return err
-		})
-		if err != nil {
-			found[i] = fmt.Sprintf("the server at %s does not tell whether other clients use it (%.200v)", w.address, err)
-		}
-		w.hadVisits = w.hadVisits && found[i] != ""
-		h.directClients.set(w.address, w.seenClients)
+// find watches the server at an address for some seconds. It returns a clause that names its direct clients, or the error that hides
+// them. The clause is "" if the server has none.
+func (f *clientFinder) find(ctx context.Context, a *direct.Access, address string) (clause string) {
+	w := clientWatch{access: a, address: address, seenClients: f.get(address)}
+	err := a.Do(ctx, address, func(client redisconn.Client) (err error) {
+		clause, err = w.run(ctx, client)
+		return err
 	})
-	found = slices.DeleteFunc(found, func(text string) bool { return text == "" })
-	if len(found) > 0 && h.acceptsClients(ctx, to) { // it was given meanwhile
-		return "", true
+	if err != nil {
+		clause = fmt.Sprintf("the server at %s does not tell whether other clients use it (%.200v)", address, err)
 	}
-	if len(found) > 0 && ctx.Err() == nil {
-		h.noteOnClients(ctx, cost.ClientsAwaited(h.name, state.Fingerprint(to)))
-	}
-	return strings.Join(found, ", and "), false
+	w.hadVisits = w.hadVisits && clause != ""
+	f.set(address, w.seenClients)
+	return clause
 }
 
 // clientWatch is one search on one server.

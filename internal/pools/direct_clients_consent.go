@@ -3,11 +3,15 @@ package pools
 import (
 	"context"
 	"maps"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/state"
 )
 
@@ -18,6 +22,25 @@ const (
 	waitsForClients = "The move waits while other clients use that server."
 	leavesClients   = "Because of --force, the move does not wait for other clients of that server, and leaves their later writes behind."
 )
+
+// FindClients implements rerouting.Pool.
+func (h host) FindClients(ctx context.Context, addresses []string, to state.Layout) (clause string, accepted bool) {
+	if h.acceptsClients(ctx, to) {
+		return "", true
+	}
+	found := make([]string, len(addresses))
+	direct.Each(h.all.world, addresses, func(i int) {
+		found[i] = h.directClients.find(ctx, h.access.Load(), addresses[i])
+	})
+	found = slices.DeleteFunc(found, func(text string) bool { return text == "" })
+	if len(found) > 0 && h.acceptsClients(ctx, to) { // it was given meanwhile
+		return "", true
+	}
+	if len(found) > 0 && ctx.Err() == nil {
+		h.noteOnClients(ctx, cost.ClientsAwaited(h.name, state.Fingerprint(to)))
+	}
+	return strings.Join(found, ", and "), false
+}
 
 // acceptDirectClients records an operator's --force for the change to a layout, if that has waited for direct clients.
 func (p *pool) acceptDirectClients(ctx context.Context, next *config.Pool, to state.Layout) {
@@ -42,9 +65,15 @@ func (p *pool) showAcceptedClients(ctx context.Context, costs []api.Cost, to sta
 	}
 }
 
+// clientNotes has the time of each recent noteOnClients, because servers can refuse or lose notes.
+type clientNotes struct {
+	mu    sync.Mutex // never held while a server is asked
+	notes map[cost.Note]time.Time
+}
+
 // noteOnClients leaves a note in this process and on the servers in use.
 func (p *pool) noteOnClients(ctx context.Context, note cost.Note) {
-	m, now := &p.directClients, p.all.world.Now()
+	m, now := &p.clientNotes, p.all.world.Now()
 	m.mu.Lock()
 	if m.notes == nil {
 		m.notes = map[cost.Note]time.Time{}
@@ -59,7 +88,7 @@ func (p *pool) noteOnClients(ctx context.Context, note cost.Note) {
 
 // hasNoteOnClients reports whether any process has recently called noteOnClients.
 func (p *pool) hasNoteOnClients(ctx context.Context, note cost.Note) bool {
-	m, now := &p.directClients, p.all.world.Now()
+	m, now := &p.clientNotes, p.all.world.Now()
 	m.mu.Lock()
 	at, found := m.notes[note]
 	m.mu.Unlock()

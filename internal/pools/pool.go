@@ -55,7 +55,8 @@ type pool struct {
 	arrival   *arrival
 
 	withRecord    atomic.Pointer[[]string] // see recorded
-	directClients clientMemory
+	directClients clientFinder
+	clientNotes   clientNotes
 
 	labelled      atomic.Pointer[labelled] // see label
 	routed        atomic.Pointer[routed]   // see routesLabel
