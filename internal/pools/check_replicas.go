@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/preflight"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/wording"
@@ -34,25 +35,9 @@ func (c *Change) checkNodesStayWhole() error {
 			continue
 		}
 		for _, old := range used.Nodes {
-			if err := checkNodeStaysWhole(old, next); err != nil {
+			if err := preflight.CheckNodeStaysWhole(old, next); err != nil {
 				return fmt.Errorf("pool %s: %w", name, err)
 			}
-		}
-	}
-	return nil
-}
-
-// checkNodeStaysWhole returns an error if next gives a part of a node in use to another node. A new name for a whole node is allowed.
-func checkNodeStaysWhole(old config.Node, next *config.Pool) error {
-	keepsName := slices.ContainsFunc(next.Nodes, func(n config.Node) bool { return n.Name == old.Name })
-	for _, n := range next.Nodes {
-		if n.Name == old.Name || len(n.Replicas)+len(old.Replicas) == 0 {
-			continue
-		}
-		i := slices.IndexFunc(n.Servers(), func(address string) bool { return slices.Contains(old.Servers(), address) })
-		if i >= 0 && (keepsName || !slices.Contains(n.Servers(), old.Address)) {
-			return fmt.Errorf("node %s would get the server at %s, which has the data of node %s: "+
-				"remove it there in a reload of its own, and empty it", n.Name, n.Servers()[i], old.Name)
 		}
 	}
 	return nil
@@ -76,7 +61,7 @@ func (p *pool) checkReplicasOf(ctx context.Context, change state.ListChange) err
 		return fmt.Errorf("with %s, node %s would refuse all writes, because min_copies is %d: name more replicas",
 			wording.Count(servers, "server"), change.Name, cfg.MinCopies)
 	case change.Action != state.SetReplicas:
-		return checkFitness(ctx, p.access.Load(), config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}, nil)
+		return preflight.CheckFitness(ctx, p.access.Load(), config.Node{Name: change.Name, Address: change.Address, Replicas: change.Replicas.List()}, nil)
 	}
 	list := p.rerouter.Layout().Servers
 	slot := state.Find(list, change.Name)
@@ -87,10 +72,10 @@ func (p *pool) checkReplicasOf(ctx context.Context, change state.ListChange) err
 		return fmt.Errorf("%s is the primary of node %s: name only its other servers", list[slot].Address, change.Name)
 	}
 	wanted := config.Node{Name: change.Name, Address: list[slot].Address, Replicas: change.Replicas.List()}
-	return checkFitness(ctx, p.access.Load(), wanted, p.served())
+	return preflight.CheckFitness(ctx, p.access.Load(), wanted, p.served())
 }
 
-// checkNewReplicas calls checkFitness for the nodes of the pools whose files have been edited.
+// checkNewReplicas calls preflight.CheckFitness for the nodes of the pools whose files have been edited.
 func (c *Change) checkNewReplicas(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(c.Next.Pools)) {
 		next := c.Next.Pools[name]
@@ -105,29 +90,9 @@ func (c *Change) checkNewReplicas(ctx context.Context) error {
 			continue
 		}
 		errs := make([]error, len(next.Nodes))
-		direct.Each(c.all.world, next.Nodes, func(i int) { errs[i] = checkFitness(ctx, c.Access[name], next.Nodes[i], used) })
+		direct.Each(c.all.world, next.Nodes, func(i int) { errs[i] = preflight.CheckFitness(ctx, c.Access[name], next.Nodes[i], used) })
 		if err := cmp.Or(errs...); err != nil {
 			return fmt.Errorf("pool %s: %w", name, err)
-		}
-	}
-	return nil
-}
-
-// checkFitness returns an error if a node gets a replica that would stay out. used has the nodes in use, and can be nil. Servers that do
-// not answer pass, because the controller judges each one again before it attaches it.
-func checkFitness(ctx context.Context, a *direct.Access, n config.Node, used *config.Pool) error {
-	isUsed := func(address string) bool { return used != nil && used.Lists(address) }
-	added := slices.DeleteFunc(slices.Clone(n.Replicas), isUsed)
-	if len(added) == 0 {
-		return nil
-	}
-	for _, address := range append(added, n.Address) {
-		reason, _ := a.Unfit(ctx, address)
-		if reason == "" && address != n.Address && isUsed(n.Address) { // any server of a new node may turn out to be its primary
-			reason, _ = a.ForeignData(ctx, address, n.Address)
-		}
-		if reason != "" {
-			return fmt.Errorf("node %s cannot get its replicas: the server at %s %s", n.Name, address, reason)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/preflight"
 )
 
 // replicated returns a configuration whose pool main is durable and has these nodes.
@@ -27,7 +28,7 @@ func TestServerOfANodeIsNotGivenToAnotherInOneReload(t *testing.T) {
 		"{name: a, address: 'h:2'}, {name: b, address: 'h:3', replicas: ['h:1']}":   "node b would get the server at h:1",
 		"{name: renamed, address: 'h:1'}, {name: b, address: 'h:3', replicas: h:2}": "node b would get the server at h:2",
 	} {
-		err := checkNodeStaysWhole(old, replicated(t, nodes).Pools["main"])
+		err := preflight.CheckNodeStaysWhole(old, replicated(t, nodes).Pools["main"])
 		if (err == nil) != (refused == "") || err != nil && !strings.Contains(err.Error(), refused) {
 			t.Errorf("%s: got %v, want %q", nodes, err, refused)
 		}

@@ -30,7 +30,7 @@ func (h host) FindClients(ctx context.Context, addresses []string, to state.Layo
 	}
 	found := make([]string, len(addresses))
 	direct.Each(h.all.world, addresses, func(i int) {
-		found[i] = h.directClients.find(ctx, h.access.Load(), addresses[i])
+		found[i] = h.directClients.Find(ctx, h.access.Load(), addresses[i])
 	})
 	found = slices.DeleteFunc(found, func(text string) bool { return text == "" })
 	if len(found) > 0 && h.acceptsClients(ctx, to) { // it was given meanwhile

@@ -19,6 +19,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/pools/preflight"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
@@ -55,7 +56,7 @@ type pool struct {
 	arrival   *arrival
 
 	withRecord    atomic.Pointer[[]string] // see recorded
-	directClients clientFinder
+	directClients preflight.ClientFinder
 	clientNotes   clientNotes
 
 	labelled      atomic.Pointer[labelled] // see label

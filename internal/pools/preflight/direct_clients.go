@@ -1,4 +1,4 @@
-package pools
+package preflight
 
 import (
 	"cmp"
@@ -28,27 +28,27 @@ const (
 	watchInterval = time.Second
 )
 
-// clientFinder searches servers for direct clients, and remembers what it has found by the address of the server. The zero value is
+// ClientFinder searches servers for direct clients, and remembers what it has found by the address of the server. The zero value is
 // ready. It is safe for concurrent use.
-type clientFinder struct {
+type ClientFinder struct {
 	mu      sync.Mutex // never held while a server is asked
 	servers map[string]seenClients
 }
 
-// seenClients is what a clientFinder remembers of one server.
+// seenClients is what a ClientFinder remembers of one server.
 type seenClients struct {
 	connected []serverinfo.Client
 	// hadVisits is set once a client has connected for a moment, until a search finds nobody.
 	hadVisits bool
 }
 
-func (f *clientFinder) get(address string) seenClients {
+func (f *ClientFinder) get(address string) seenClients {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.servers[address]
 }
 
-func (f *clientFinder) set(address string, seen seenClients) {
+func (f *ClientFinder) set(address string, seen seenClients) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.servers == nil {
@@ -57,9 +57,9 @@ func (f *clientFinder) set(address string, seen seenClients) {
 	f.servers[address] = seen
 }
 
-// find watches the server at an address for some seconds. It returns a clause that names its direct clients, or the error that hides
+// Find watches the server at an address for some seconds. It returns a clause that names its direct clients, or the error that hides
 // them. The clause is "" if the server has none.
-func (f *clientFinder) find(ctx context.Context, a *direct.Access, address string) (clause string) {
+func (f *ClientFinder) Find(ctx context.Context, a *direct.Access, address string) (clause string) {
 	w := clientWatch{access: a, address: address, seenClients: f.get(address)}
 	err := a.Do(ctx, address, func(client redisconn.Client) (err error) {
 		clause, err = w.run(ctx, client)
