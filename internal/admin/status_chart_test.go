@@ -91,9 +91,11 @@ var (
 )
 
 // troubles returns edits that bring about every kind of finding, and every condition in each place that can have one.
-func troubles() []func(*reading) {
+func troubles() []func(*reading) { return slices.Concat(troublesOfKinds(), troublesOfConditions()) }
+
+func troublesOfKinds() []func(*reading) {
 	slow := &slowness{own: 1, peers: 0.1}
-	list := []func(*reading){
+	return []func(*reading){
 		inState(1, "rerouted", "is about to stop"), deadMember, overdueBackup, stalling(manyStalls, time.Second), stalling(1, time.Minute), inState(0, "starting", ""),
 		inState(0, "rerouted", "is drained"), inState(0, "rerouted", "does not answer"), unusable(0, "does not answer"),
 		withQuorum("votes", "down", "votes"), withQuorum("votes", "quarantine", "quarantine"), withQuorum("down"),
@@ -141,6 +143,9 @@ func troubles() []func(*reading) {
 			}
 		}),
 	}
+}
+
+func troublesOfConditions() (list []func(*reading)) {
 	for _, code := range state.Codes() {
 		for _, choice := range []string{"", chartAddress("b-0")} {
 			c := state.Condition{Code: code, Address: chartAddress("b-0"), Other: chartAddress("a-0"), Choice: choice, Node: "a", Keys: 7, Detail: "d"}
