@@ -18,6 +18,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/internal/pools/advice"
@@ -72,9 +73,9 @@ type Options struct {
 	// Anchored estimates the keys that a pool does not spread, or returns false. Any goroutine may call it. It may be nil.
 	Anchored func(ctx context.Context, pool string) (api.Anchored, bool)
 	// Certificates returns the certificates in use. Any goroutine may call it. It may be nil.
-	Certificates func() []Certificate
+	Certificates func() []findings.Certificate
 	// StaleCredentials returns the servers that a restart would lose, by setting. It must not block, and may be nil.
-	StaleCredentials func() []StaleCredential
+	StaleCredentials func() []findings.StaleCredential
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
@@ -122,8 +123,8 @@ type Admin struct {
 	history     history
 	speeds      speedWatch
 	stalls      stallWatch
-	joins       joinWatch
-	counters    counterWatch
+	joins       findings.JoinWatch
+	counters    findings.CounterWatch
 	standby     standby
 }
 

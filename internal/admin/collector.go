@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/quorums/voting"
@@ -140,9 +141,9 @@ func (e emitter) process(p ProcessStats) {
 	e.counter(descs.traces, p.Traces.Failed, "failed")
 }
 
-func (e emitter) stalls(r stallReport) {
-	e.gauge(descs.proxySlow, oneIf(r.slow))
-	e.out <- prometheus.MustNewConstMetric(descs.stalled, prometheus.CounterValue, r.total.Seconds())
+func (e emitter) stalls(r findings.StallReport) {
+	e.gauge(descs.proxySlow, oneIf(r.Slow))
+	e.out <- prometheus.MustNewConstMetric(descs.stalled, prometheus.CounterValue, r.Total.Seconds())
 }
 
 func (e emitter) loop(r *loopCounters, fresh bool, label string) {

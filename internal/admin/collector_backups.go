@@ -1,6 +1,9 @@
 package admin
 
-import "ringmain/internal/admin/api"
+import (
+	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
+)
 
 // backups reports the backups and restores of a pool. One that has had none gets no series, and so no alert.
 func (e emitter) backups(p *api.PoolState, pool string) {
@@ -13,6 +16,6 @@ func (e emitter) backups(p *api.PoolState, pool string) {
 		e.gauge(descs.backupDue, float64(b.Due.Unix()), pool)
 	}
 	if !b.LastSuccess.IsZero() || len(b.Restores) > 0 {
-		e.gauge(descs.restoreIncomplete, oneIf(hasIncompleteRestore(p)), pool)
+		e.gauge(descs.restoreIncomplete, oneIf(findings.HasIncompleteRestore(p)), pool)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -18,10 +19,6 @@ func histogramOf(d api.Durations) metric.Histogram {
 	return h
 }
 
-// figuresAge is the maximum age of the figures. Even if many people look at the dashboard, the event loops copy
-// their counters at most twice a second.
-const figuresAge = time.Second / 2
-
 // lastFigures keeps the latest figures.
 type lastFigures struct {
 	mu sync.Mutex
@@ -32,7 +29,7 @@ type lastFigures struct {
 func (a *Admin) figures() api.Figures {
 	a.last.mu.Lock()
 	defer a.last.mu.Unlock()
-	if time.Since(a.last.At) >= figuresAge {
+	if time.Since(a.last.At) >= findings.FiguresAge {
 		a.last.Figures = a.readFigures()
 	}
 	return a.last.Figures

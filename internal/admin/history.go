@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"ringmain/internal/admin/findings"
 )
 
 const (
@@ -29,10 +31,10 @@ type history struct {
 	hour, recent series
 	marks        []mark // in the order in which they were noticed
 	// The two latest readings of hour, and the latest one of recent. Each can be nil.
-	previous, latest, newest *reading
+	previous, latest, newest *findings.Reading
 	// marked is the reading up to which there are marks. standing has those of its findings that have marks.
-	marked   *reading
-	standing []finding
+	marked   *findings.Reading
+	standing []findings.Finding
 }
 
 // Record fills the history until ctx ends. It needs Options.Operator.
@@ -49,24 +51,24 @@ func (a *Admin) Record(ctx context.Context) error {
 	}
 }
 
-func (h *history) add(r *reading) {
+func (h *history) add(r *findings.Reading) {
 	before := h.before(r)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.newest == nil {
-		h.began, h.latest, h.newest, h.marked = r.at, r, r, r
+		h.began, h.latest, h.newest, h.marked = r.At, r, r, r
 		h.hour = series{step: historyStep, span: historySpan}
 		h.recent = series{step: recentStep, span: recentSpan}
 		return
 	}
-	if r.at.Equal(h.newest.at) { // after a stall, two ticks can get the same figures
+	if r.At.Equal(h.newest.At) { // after a stall, two ticks can get the same figures
 		return
 	}
-	r.carryOver(h.newest)
+	carryOver(h.newest, r)
 	h.recent.add(recentPoints(before, h.newest, r))
 	h.newest = r
 	starting := h.previous == nil
-	if r.at.Sub(h.latest.at).Abs() >= historyStep-recentStep/2 { // the clock can be set back
+	if r.At.Sub(h.latest.At).Abs() >= historyStep-recentStep/2 { // the clock can be set back
 		h.hour.add(pointBetween(h.latest, r), serverPoints(h.latest, r))
 		h.previous, h.latest = h.latest, r
 	}
@@ -77,7 +79,7 @@ func (h *history) add(r *reading) {
 
 // recentPoints returns the points between the readings last and r. Servers report less often than that, so the rates of their own
 // figures count since the reading before.
-func recentPoints(before, last, r *reading) (point, []serverPoint) {
+func recentPoints(before, last, r *findings.Reading) (point, []serverPoint) {
 	total, servers := pointBetween(last, r), serverPoints(last, r)
 	total.takeServersRates(pointBetween(before, r))
 	for i, longer := range serverPoints(before, r) {
@@ -91,8 +93,8 @@ func (p *point) takeServersRates(from point) {
 }
 
 // addMarks adds the marks up to the reading r. Its findings count since the reading before, like those of the status.
-func (h *history) addMarks(before, r *reading, first bool) {
-	standing := slices.DeleteFunc(diagnose(before, r), func(f finding) bool { return endings[f.Kind] == "" })
+func (h *history) addMarks(before, r *findings.Reading, first bool) {
+	standing := slices.DeleteFunc(findings.Diagnose(before, r), func(f findings.Finding) bool { return endings[f.Kind] == "" })
 	for _, m := range marksBetween(h.marked, r, h.standing, standing, first) {
 		h.marks = push(h.marks, m, maxMarks)
 	}
@@ -111,13 +113,13 @@ func push[T any](list []T, v T, limit int) []T {
 }
 
 // before returns the reading with which the status compares r.
-func (h *history) before(r *reading) *reading {
+func (h *history) before(r *findings.Reading) *findings.Reading {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.latest == nil:
 		return r
-	case h.previous != nil && r.at.Sub(h.latest.at) < minWindow:
+	case h.previous != nil && r.At.Sub(h.latest.At) < minWindow:
 		return h.previous
 	}
 	return h.latest

@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 )
@@ -21,9 +22,9 @@ import (
 func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
 	var h history
 	for i := range 400 {
-		h.add(readingAt(10*i, func(r *reading) {
+		h.add(readingAt(10*i, func(r *findings.Reading) {
 			for k := range 100 {
-				r.pools[0].Servers = append(r.pools[0].Servers, api.ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.at})
+				r.Pools[0].Servers = append(r.Pools[0].Servers, api.ServerState{Node: fmt.Sprint(strings.Repeat("é", 200), k), State: []string{"up", "down"}[i%2], Since: r.At})
 			}
 		}))
 	}
@@ -36,27 +37,27 @@ func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {
 	if size > 48<<10 {
 		t.Errorf("the history takes %d bytes", size)
 	}
-	got := h.report(h.latest.at, historyQuery{})
-	if len(got.Points) != 360 || got.Points[359].At != h.latest.at.UnixMilli() || len(got.Marks) != maxMarks {
+	got := h.report(h.latest.At, historyQuery{})
+	if len(got.Points) != 360 || got.Points[359].At != h.latest.At.UnixMilli() || len(got.Marks) != maxMarks {
 		t.Errorf("%d points, %d marks", len(got.Points), len(got.Marks))
 	}
-	if got := h.report(h.latest.at.Add(61*time.Minute), historyQuery{}); len(got.Points)+len(got.Marks)+len(got.Servers) > 0 {
+	if got := h.report(h.latest.At.Add(61*time.Minute), historyQuery{}); len(got.Points)+len(got.Marks)+len(got.Servers) > 0 {
 		t.Errorf("an hour later: %+v", got)
 	}
 }
 
 func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
-	counted := func(node string, hits, misses, evictions int64) func(*reading) {
-		return reporting(node, serverReading{Usage: api.Usage{Hits: &hits, Misses: &misses, Evictions: &evictions}})
+	counted := func(node string, hits, misses, evictions int64) func(*findings.Reading) {
+		return reporting(node, findings.ServerReading{Usage: api.Usage{Hits: &hits, Misses: &misses, Evictions: &evictions}})
 	}
 	before := readingAt(0, counted("a", 1000, 1000, 1000), counted("b", 5000, 10, 10))
-	for name, edit := range map[string]func(*reading){
-		"leaves":   func(*reading) {},
+	for name, edit := range map[string]func(*findings.Reading){
+		"leaves":   func(*findings.Reading) {},
 		"restarts": counted("b", 0, 900, 900),
 		"joins":    counted("c", 1e9, 1e9, 1e9),
-		"is replaced": func(r *reading) {
+		"is replaced": func(r *findings.Reading) {
 			counted("b", 1e9, 1e9, 1e9)(r)
-			r.pools[0].Servers[1].Address = "other:6379"
+			r.Pools[0].Servers[1].Address = "other:6379"
 		},
 	} {
 		if p := pointBetween(before, readingAt(10, counted("a", 1090, 1010, 1020), edit)); p.HitRate != 0.9 || p.Evictions != 2 {
@@ -66,10 +67,10 @@ func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
 }
 
 func TestPointCountsMemoryOnce(t *testing.T) {
-	p := pointBetween(readingAt(0), readingAt(10, reporting("a", filled(10, 0)), reporting("b", filled(20, 0)), reporting("c", filled(20, 0)), func(r *reading) {
-		r.pools[0].Servers[2].Replica = true
-		r.pools = append(r.pools, api.PoolState{Name: "other", Servers: r.pools[0].Servers[:1]})
-		r.servers[api.Server{Pool: "other", Node: "a"}] = filled(10, 0)
+	p := pointBetween(readingAt(0), readingAt(10, reporting("a", filled(10, 0)), reporting("b", filled(20, 0)), reporting("c", filled(20, 0)), func(r *findings.Reading) {
+		r.Pools[0].Servers[2].Replica = true
+		r.Pools = append(r.Pools, api.PoolState{Name: "other", Servers: r.Pools[0].Servers[:1]})
+		r.Servers[api.Server{Pool: "other", Node: "a"}] = filled(10, 0)
 	}))
 	if p.Memory != 30 || p.MemoryLimit != 200 {
 		t.Errorf("%+v", p)
@@ -87,9 +88,11 @@ func TestMemoryOfAServerInUseSurvivesAGapInItsFigures(t *testing.T) {
 }
 
 func TestEachServerHasItsOwnRates(t *testing.T) {
-	busy := func(n uint64) serverReading { return serverReading{traffic: traffic{commands: n, errors: n / 10}} }
+	busy := func(n uint64) findings.ServerReading {
+		return findings.ServerReading{Traffic: findings.Traffic{Commands: n, Errors: n / 10}}
+	}
 	before := readingAt(0, reporting("a", busy(100)), reporting("b", busy(5000)))
-	delete(before.servers, api.Server{Pool: "main", Node: "c"})
+	delete(before.Servers, api.Server{Pool: "main", Node: "c"})
 	got := serverPoints(before, readingAt(10, reporting("a", busy(300)), reporting("b", busy(10)), reporting("c", busy(1e9))))
 	if got[0].Node != "a" || got[0].Commands != 20 || got[0].Errors != 2 || got[1].Commands != 0 || got[2].Commands != 0 {
 		t.Errorf("%+v", got)
@@ -97,9 +100,9 @@ func TestEachServerHasItsOwnRates(t *testing.T) {
 }
 
 func TestPointHasRatesAndNullForTheUnknown(t *testing.T) {
-	text, err := json.Marshal(pointBetween(readingAt(0), readingAt(10, func(r *reading) {
-		r.commands, r.errors, r.duration = 200, 5, metric.Histogram{Sum: 0.002}
-		r.duration.Buckets[0], r.duration.Buckets[2] = 196, 4 // up to 16 µs, and 32 to 64 µs
+	text, err := json.Marshal(pointBetween(readingAt(0), readingAt(10, func(r *findings.Reading) {
+		r.Commands, r.Errors, r.Duration = 200, 5, metric.Histogram{Sum: 0.002}
+		r.Duration.Buckets[0], r.Duration.Buckets[2] = 196, 4 // up to 16 µs, and 32 to 64 µs
 	})))
 	const want = `"commands_per_second":20,"errors_per_second":0.5,"latency_seconds":0.00001,"latency_p99_seconds":0.000048,"hit_rate":null,`
 	if err != nil || !strings.Contains(string(text), want) {
@@ -111,13 +114,13 @@ func TestHistoryMarksFailuresAndMoves(t *testing.T) {
 	copying := move.Status{Since: noon.Add(35 * time.Second), Phase: move.Copying, Change: "add d"}
 	done := move.Status{Since: copying.Since, Phase: move.Done}
 	var h history
-	for i, edits := range [][]func(*reading){
+	for i, edits := range [][]func(*findings.Reading){
 		{inState(0, "down", "has no known address")},
 		{},
 		{inState(0, "down", ""), inState(1, "down", ""), inState(2, "rerouted", "is drained")},
 		{inState(2, "rerouted", "is drained"), withQuorum("down")},
 		{withQuorum("down"), withMove(copying)},
-		{withMove(copying), func(r *reading) { r.pools[0].Servers[0].Falls++ }},
+		{withMove(copying), func(r *findings.Reading) { r.Pools[0].Servers[0].Falls++ }},
 		{withMove(done), inState(0, "down", "is not in use yet")}, // during a reload
 		{withMove(done)},
 	} {
@@ -172,9 +175,9 @@ func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 		"busy":            {&api.View{}, 1000, 3000, 1000, "0.75 false"},
 		"without a fleet": {nil, 4, 3, 1, "0.75 false"},
 	} {
-		before := readingAt(0, reporting("a", serverReading{Usage: api.Usage{Hits: new(int64), Misses: new(int64)}}))
-		r := readingAt(10, func(r *reading) { r.pools[0].View = c.view },
-			reporting("a", serverReading{traffic: traffic{commands: c.commands}, Usage: api.Usage{Hits: &c.hits, Misses: &c.misses}}))
+		before := readingAt(0, reporting("a", findings.ServerReading{Usage: api.Usage{Hits: new(int64), Misses: new(int64)}}))
+		r := readingAt(10, func(r *findings.Reading) { r.Pools[0].View = c.view },
+			reporting("a", findings.ServerReading{Traffic: findings.Traffic{Commands: c.commands}, Usage: api.Usage{Hits: &c.hits, Misses: &c.misses}}))
 		for _, p := range []point{pointBetween(before, r), serverPoints(before, r)[0].point} {
 			if got := fmt.Sprint(p.HitRate, p.Polled); got != c.want {
 				t.Errorf("%s: %s", name, got)
@@ -184,10 +187,10 @@ func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
 }
 
 func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
-	copies := func(n, failovers int) func(*reading) {
+	copies := func(n, failovers int) func(*findings.Reading) {
 		at := []time.Time{{}, noon}[failovers]
-		return func(r *reading) {
-			r.pools[0].Servers[0].Replication = &api.Replication{Copies: n, FailedOverAt: at}
+		return func(r *findings.Reading) {
+			r.Pools[0].Servers[0].Replication = &api.Replication{Copies: n, FailedOverAt: at}
 		}
 	}
 	var h history
@@ -198,7 +201,7 @@ func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
 	h.add(readingAt(14, copies(1, 1)))
 	h.add(readingAt(16, copies(2, 1)))
 	var got []string
-	for _, m := range h.report(h.newest.at, historyQuery{}).Marks {
+	for _, m := range h.report(h.newest.At, historyQuery{}).Marks {
 		got = append(got, fmt.Sprint((m.At-noon.UnixMilli())/1000, " ", m.Text))
 	}
 	want := []string{"11 Node a of pool main went down.", "14 Node a of pool main failed over to a replica.",
@@ -211,17 +214,19 @@ func TestHistoryMarksAFailoverWithinSeconds(t *testing.T) {
 func TestFailoverInTheFirstSecondsIsMarked(t *testing.T) {
 	var h history
 	h.add(readingAt(0))
-	h.add(readingAt(10, func(r *reading) { r.pools[0].Servers[0].Replication = &api.Replication{Copies: 2, FailedOverAt: r.at} }))
+	h.add(readingAt(10, func(r *findings.Reading) {
+		r.Pools[0].Servers[0].Replication = &api.Replication{Copies: 2, FailedOverAt: r.At}
+	}))
 	if len(h.marks) != 1 || !strings.Contains(h.marks[0].Text, "failed over") {
 		t.Errorf("%+v", h.marks)
 	}
 }
 
 func TestLinesOfServersMatchThePoints(t *testing.T) {
-	sent := func(node string, n uint64) func(*reading) {
-		return reporting(node, serverReading{traffic: traffic{commands: n}})
+	sent := func(node string, n uint64) func(*findings.Reading) {
+		return reporting(node, findings.ServerReading{Traffic: findings.Traffic{Commands: n}})
 	}
-	cBecomesD := func(r *reading) { r.pools[0].Servers[2].Node = "d" }
+	cBecomesD := func(r *findings.Reading) { r.Pools[0].Servers[2].Node = "d" }
 	var h history
 	h.add(readingAt(0))
 	h.add(readingAt(2, sent("a", 20), sent("c", 6)))
@@ -231,7 +236,7 @@ func TestLinesOfServersMatchThePoints(t *testing.T) {
 		0: "a[10 20 0] b[0 0 0] c[3 NaN NaN] d[NaN 0 4] ", noon.UnixMilli() + 2000: "a[20 0] b[0 0] d[0 4] ",
 	} {
 		got := ""
-		for _, l := range h.report(h.newest.at, historyQuery{recent: true, after: after}).Servers {
+		for _, l := range h.report(h.newest.At, historyQuery{recent: true, after: after}).Servers {
 			got += fmt.Sprintf("%s%v ", l.Node, l.Commands)
 		}
 		if got != want {
@@ -241,15 +246,17 @@ func TestLinesOfServersMatchThePoints(t *testing.T) {
 }
 
 func TestRecentPointsHaveAHitRateBetweenTheServersReports(t *testing.T) {
-	reported := func(second int, hits, misses int64) func(*reading) {
+	reported := func(second int, hits, misses int64) func(*findings.Reading) {
 		usage := api.Usage{ReportedAt: noon.Add(time.Duration(second) * time.Second), Hits: &hits, Misses: &misses}
-		return func(r *reading) { r.servers[api.Server{Pool: "main", Node: "a"}] = serverReading{Usage: usage} }
+		return func(r *findings.Reading) {
+			r.Servers[api.Server{Pool: "main", Node: "a"}] = findings.ServerReading{Usage: usage}
+		}
 	}
 	var h history
 	h.add(readingAt(0, reported(0, 0, 0)))
 	h.add(readingAt(6, reported(5, 30, 10)))
 	h.add(readingAt(8, reported(5, 30, 10)))
-	if got := h.report(h.newest.at, historyQuery{recent: true}); got.Points[1].HitRate != 0.75 || got.Servers[0].HitRate[1] != 0.75 {
+	if got := h.report(h.newest.At, historyQuery{recent: true}); got.Points[1].HitRate != 0.75 || got.Servers[0].HitRate[1] != 0.75 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -257,7 +264,7 @@ func TestRecentPointsHaveAHitRateBetweenTheServersReports(t *testing.T) {
 func TestLinesStayWithinTheirBoundWhileServersComeAndGo(t *testing.T) {
 	var h history
 	for i := range 400 {
-		h.add(readingAt(10*i, func(r *reading) { r.pools[0].Servers[2].Node = fmt.Sprint("c", i) }))
+		h.add(readingAt(10*i, func(r *findings.Reading) { r.Pools[0].Servers[2].Node = fmt.Sprint("c", i) }))
 	}
 	a := api.Server{Pool: "main", Node: "a"}
 	size := (cap(h.hour.lines[a].samples) + cap(h.recent.lines[a].samples)) * int(unsafe.Sizeof(sample{}))

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -55,7 +56,7 @@ func (a *Admin) Watch(ctx context.Context) {
 	defer a.stalls.expect(time.Time{})
 	var logged time.Time
 	for due := time.Now(); ; {
-		if late := time.Since(due); late >= longStall && time.Since(logged) > stallSpan {
+		if late := time.Since(due); late >= findings.LongStall && time.Since(logged) > findings.StallSpan {
 			logged = time.Now()
 			a.opt.Log.Warn("this proxy has stood still", "at_least", late.Round(time.Millisecond))
 		}

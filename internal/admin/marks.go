@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/pools/move"
 )
 
 // mark is an event in the charts, as a sentence. Unlike an Event, it never names keys or clients, so it needs no token.
 type mark struct {
-	At    int64  `json:"at"` // Unix time in milliseconds
-	Level level  `json:"level"`
-	Text  string `json:"text"`
+	At    int64          `json:"at"` // Unix time in milliseconds
+	Level findings.Level `json:"level"`
+	Text  string         `json:"text"`
 }
 
-func newMark(at time.Time, l level, format string, args ...any) mark {
+func newMark(at time.Time, l findings.Level, format string, args ...any) mark {
 	text := fmt.Sprintf(format, args...)
 	if len(text) > maxMarkText {
 		text = strings.ToValidUTF8(text[:maxMarkText-len("…")], "") + "…"
@@ -40,30 +41,30 @@ var endings = map[string]string{
 
 // marksBetween returns what has happened between two readings, sorted by time. stood and stands are their marked findings. If before
 // is the first reading, servers that come up are no news.
-func marksBetween(before, r *reading, stood, stands []finding, first bool) (marks []mark) {
-	for _, p := range r.pools {
+func marksBetween(before, r *findings.Reading, stood, stands []findings.Finding, first bool) (marks []mark) {
+	for _, p := range r.Pools {
 		var old api.PoolState
-		if i := slices.IndexFunc(before.pools, func(o api.PoolState) bool { return o.Name == p.Name }); i >= 0 {
-			old = before.pools[i]
+		if i := slices.IndexFunc(before.Pools, func(o api.PoolState) bool { return o.Name == p.Name }); i >= 0 {
+			old = before.Pools[i]
 		}
 		marks = append(marks, serverMarks(before, r, old, p, first)...)
 		if p.Retries && !p.Move.Active() { // each attempt would leave two marks
 			continue
 		}
-		marks = append(marks, moveMarks(p.Name, old.Move, p.Move, before.at, r.at)...)
+		marks = append(marks, moveMarks(p.Name, old.Move, p.Move, before.At, r.At)...)
 	}
 	for _, f := range stands {
-		if !slices.ContainsFunc(stood, f.isLike) {
-			marks = append(marks, newMark(r.at, f.Level, "%s", f.Text))
+		if !slices.ContainsFunc(stood, f.IsLike) {
+			marks = append(marks, newMark(r.At, f.Level, "%s", f.Text))
 		}
 	}
 	for _, f := range stood {
-		if !slices.ContainsFunc(stands, f.isLike) {
-			marks = append(marks, newMark(r.at, levelOK, "%s", strings.Replace(endings[f.Kind], "%s", f.Pool+f.Quorum, 1)))
+		if !slices.ContainsFunc(stands, f.IsLike) {
+			marks = append(marks, newMark(r.At, findings.LevelOK, "%s", strings.Replace(endings[f.Kind], "%s", f.Pool+f.Quorum, 1)))
 		}
 	}
-	if r.reloads.Applied > before.reloads.Applied {
-		marks = append(marks, newMark(r.reloads.Since, levelNotice, "The configuration was reloaded."))
+	if r.Reloads.Applied > before.Reloads.Applied {
+		marks = append(marks, newMark(r.Reloads.Since, findings.LevelNotice, "The configuration was reloaded."))
 	}
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Compare(a.At, b.At) })
 	return marks
@@ -71,29 +72,29 @@ func marksBetween(before, r *reading, stood, stands []finding, first bool) (mark
 
 // serverChange is something that happens to servers. text follows "Node a of pool main", or "Nodes a and b of pool main".
 type serverChange struct {
-	level level
+	level findings.Level
 	text  string
 	// ofCopies is set if the state of the node, and so its Since, need not have changed.
 	ofCopies bool
 }
 
 var (
-	wentDown    = serverChange{level: levelCritical, text: "went down"}
-	wentOut     = serverChange{level: levelWarning, text: "went out of use, and the others stood in"}
-	blinked     = serverChange{level: levelWarning, text: "went down for a moment"}
-	wasDrained  = serverChange{level: levelNotice, text: "got drained"}
-	wentToStop  = serverChange{level: levelNotice, text: "went out of use for a planned stop"}
-	joined      = serverChange{level: levelOK, text: "joined"}
-	cameBack    = serverChange{level: levelOK, text: "came back"}
-	failedOver  = serverChange{level: levelWarning, text: "failed over to a replica", ofCopies: true}
-	lostCopies  = serverChange{level: levelWarning, text: "went down to one copy", ofCopies: true}
-	gainsCopies = serverChange{level: levelOK, text: "got a replica in sync", ofCopies: true}
+	wentDown    = serverChange{level: findings.LevelCritical, text: "went down"}
+	wentOut     = serverChange{level: findings.LevelWarning, text: "went out of use, and the others stood in"}
+	blinked     = serverChange{level: findings.LevelWarning, text: "went down for a moment"}
+	wasDrained  = serverChange{level: findings.LevelNotice, text: "got drained"}
+	wentToStop  = serverChange{level: findings.LevelNotice, text: "went out of use for a planned stop"}
+	joined      = serverChange{level: findings.LevelOK, text: "joined"}
+	cameBack    = serverChange{level: findings.LevelOK, text: "came back"}
+	failedOver  = serverChange{level: findings.LevelWarning, text: "failed over to a replica", ofCopies: true}
+	lostCopies  = serverChange{level: findings.LevelWarning, text: "went down to one copy", ofCopies: true}
+	gainsCopies = serverChange{level: findings.LevelOK, text: "got a replica in sync", ofCopies: true}
 
 	serverChanges = []serverChange{wentDown, wentOut, blinked, wasDrained, wentToStop, joined, cameBack, failedOver, lostCopies, gainsCopies}
 )
 
 // serverMarks returns one mark for all servers of a pool to which the same has happened. stood is the pool in the reading before.
-func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks []mark) {
+func serverMarks(before, r *findings.Reading, stood, p api.PoolState, first bool) (marks []mark) {
 	olds := map[string]api.ServerState{}
 	for _, s := range stood.Servers {
 		olds[s.Node] = s
@@ -111,12 +112,12 @@ func serverMarks(before, r *reading, stood, p api.PoolState, first bool) (marks 
 		}
 		at := list[0].Since
 		if c.ofCopies {
-			at = r.at
+			at = r.At
 		}
-		if at.Before(before.at) { // Since does not change with every state
-			at = before.at
+		if at.Before(before.At) { // Since does not change with every state
+			at = before.At
 		}
-		marks = append(marks, newMark(at, c.level, "%s of pool %s %s.", subjectOf(list), p.Name, c.text))
+		marks = append(marks, newMark(at, c.level, "%s of pool %s %s.", findings.SubjectOf(list), p.Name, c.text))
 	}
 	return marks
 }
@@ -166,15 +167,15 @@ func failoverTime(s api.ServerState) time.Time {
 
 // moveEndings has the level and the words for each way in which a move ends.
 var moveEndings = map[move.Phase]struct {
-	level level
+	level findings.Level
 	text  string
-}{move.Done: {levelOK, "finished"}, move.Cancelled: {levelNotice, "was cancelled"}, move.Failed: {levelWarning, "failed"}}
+}{move.Done: {findings.LevelOK, "finished"}, move.Cancelled: {findings.LevelNotice, "was cancelled"}, move.Failed: {findings.LevelWarning, "failed"}}
 
 // moveMarks compares the moves of a pool at the times from and to. Each can be nil.
 func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []mark) {
 	if s == nil { // a follower does not learn the outcome
 		if old.Active() {
-			marks = append(marks, newMark(to, levelNotice, "The move in pool %s ended.", pool))
+			marks = append(marks, newMark(to, findings.LevelNotice, "The move in pool %s ended.", pool))
 		}
 		return marks
 	}
@@ -190,7 +191,7 @@ func moveMarks(pool string, old, s *move.Status, from, to time.Time) (marks []ma
 		if s.Change != "" { // a follower knows no details
 			change = ": " + s.Change
 		}
-		marks = append(marks, newMark(cmp.Or(s.Since, to), levelNotice, "A move began in pool %s%s.", pool, change))
+		marks = append(marks, newMark(cmp.Or(s.Since, to), findings.LevelNotice, "A move began in pool %s%s.", pool, change))
 	}
 	if !s.Active() && (begun || old.Active()) {
 		ending := moveEndings[s.Phase]

@@ -18,6 +18,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
@@ -77,13 +78,13 @@ func withProcess(a *Admin) *Admin {
 			{Pool: "main", Node: "b"}: {Memory: no, MemoryLimit: no, Keys: 0, Hits: no, Misses: no, Evictions: no},
 		}
 	}
-	opt.Certificates = func() []Certificate {
-		return []Certificate{{Setting: "pools.main.tls", Server: "h:1", End: time.Unix(940, 0), Urgency: 2},
+	opt.Certificates = func() []findings.Certificate {
+		return []findings.Certificate{{Setting: "pools.main.tls", Server: "h:1", End: time.Unix(940, 0), Urgency: 2},
 			{Setting: "topology.raft.tls.cert_file", End: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}}
 	}
 	opt.Process = func() ProcessStats {
 		return ProcessStats{Accepted: 900, Refused: [metric.Refusals]uint64{901, 902}, BufferLimit: 903, FailedUpgrades: 908, NearBytes: 915, NearInvalidated: 916,
-			Reloads: ReloadStats{Applied: 905, Refused: 906, LastFailed: true, Since: time.Unix(907, 0)}, Traces: TraceStats{Sent: 912, Dropped: 913, Failed: 914}}
+			Reloads: findings.ReloadStats{Applied: 905, Refused: 906, LastFailed: true, Since: time.Unix(907, 0)}, Traces: TraceStats{Sent: 912, Dropped: 913, Failed: 914}}
 	}
 	return New(opt)
 }

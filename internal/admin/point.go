@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -50,23 +51,20 @@ func ratio(a, b float64) gauge {
 	return gauge(a / b)
 }
 
-// growth is how much a counter has grown, or 0 if it has been reset.
-func growth[T uint64 | float64](before, after T) float64 { return float64(after - min(before, after)) }
-
 // pointBetween compares two readings. A server that several pools share counts once, and a replica only adds its reads.
-func pointBetween(before, r *reading) point {
+func pointBetween(before, r *findings.Reading) point {
 	var sum usageSum
 	seen := map[string]bool{}
-	for _, pool := range r.pools {
+	for _, pool := range r.Pools {
 		for _, s := range pool.Servers {
 			name, id := api.Server{Pool: pool.Name, Node: s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
-			if now := r.servers[name]; !seen[id] && now.Usage != (api.Usage{}) {
+			if now := r.Servers[name]; !seen[id] && now.Usage != (api.Usage{}) {
 				seen[id] = true
-				sum.add(before.servers[name], now, r.at.Sub(before.at), !s.Replica)
+				sum.add(before.Servers[name], now, r.At.Sub(before.At), !s.Replica)
 			}
 		}
 	}
-	return newPoint(before.traffic, r.traffic, r.at, r.at.Sub(before.at), sum)
+	return newPoint(before.Traffic, r.Traffic, r.At, r.At.Sub(before.At), sum)
 }
 
 // serverPoint is a point for one server.
@@ -77,33 +75,33 @@ type serverPoint struct {
 }
 
 // serverPoints compares two readings for each server.
-func serverPoints(before, r *reading) []serverPoint {
+func serverPoints(before, r *findings.Reading) []serverPoint {
 	list := []serverPoint{}
-	for _, pool := range r.pools {
+	for _, pool := range r.Pools {
 		for _, s := range pool.Servers {
-			old, now := before.servers[api.Server{Pool: pool.Name, Node: s.Node}], r.servers[api.Server{Pool: pool.Name, Node: s.Node}]
+			old, now := before.Servers[api.Server{Pool: pool.Name, Node: s.Node}], r.Servers[api.Server{Pool: pool.Name, Node: s.Node}]
 			var sum usageSum
-			sum.add(old, now, r.at.Sub(before.at), true)
-			if old.word == "" { // it has just joined
+			sum.add(old, now, r.At.Sub(before.At), true)
+			if old.Word == "" { // it has just joined
 				old = now
 			}
-			list = append(list, serverPoint{pool.Name, s.Node, newPoint(old.traffic, now.traffic, r.at, r.at.Sub(before.at), sum)})
+			list = append(list, serverPoint{pool.Name, s.Node, newPoint(old.Traffic, now.Traffic, r.At, r.At.Sub(before.At), sum)})
 		}
 	}
 	return list
 }
 
-func newPoint(old, now traffic, at time.Time, span time.Duration, u usageSum) point {
+func newPoint(old, now findings.Traffic, at time.Time, span time.Duration, u usageSum) point {
 	var buckets [metric.Bounded + 1]float64
 	timed := 0.0
 	for i := range buckets {
-		buckets[i] = growth(old.duration.Buckets[i], now.duration.Buckets[i])
+		buckets[i] = findings.Growth(old.Duration.Buckets[i], now.Duration.Buckets[i])
 		timed += buckets[i]
 	}
 	u.limit.known = u.limit.known && !u.unlimited
 	return point{
-		At: at.UnixMilli(), Commands: ratio(growth(old.commands, now.commands), span.Seconds()), Errors: ratio(growth(old.errors, now.errors), span.Seconds()),
-		Latency: ratio(growth(old.duration.Sum, now.duration.Sum), timed), Slowest: durationAt(0.99*timed, buckets[:]),
+		At: at.UnixMilli(), Commands: ratio(findings.Growth(old.Commands, now.Commands), span.Seconds()), Errors: ratio(findings.Growth(old.Errors, now.Errors), span.Seconds()),
+		Latency: ratio(findings.Growth(old.Duration.Sum, now.Duration.Sum), timed), Slowest: durationAt(0.99*timed, buckets[:]),
 		HitRate: ratio(u.hits.sum, u.hits.sum+u.misses.sum), Evictions: u.evictions.gauge(), Keys: u.keys.gauge(), Memory: u.memory.gauge(), MemoryLimit: u.limit.gauge(),
 		Polled: u.polled,
 	}
@@ -134,13 +132,13 @@ type usageSum struct {
 
 // add adds a server, and its keys and memory if stored is set. Counters need two readings of the same process, so a server that
 // joins, leaves or restarts causes no spike.
-func (u *usageSum) add(old, now serverReading, span time.Duration, stored bool) {
-	if old.address == now.address && !fell(old.Hits, now.Hits) && !fell(old.Misses, now.Misses) && !fell(old.Evictions, now.Evictions) {
+func (u *usageSum) add(old, now findings.ServerReading, span time.Duration, stored bool) {
+	if old.Address == now.Address && !fell(old.Hits, now.Hits) && !fell(old.Misses, now.Misses) && !fell(old.Evictions, now.Evictions) {
 		seconds := now.ReportedAt.Sub(old.ReportedAt).Seconds()
 		var reads total
 		reads.addRate(old.Hits, now.Hits, seconds)
 		reads.addRate(old.Misses, now.Misses, seconds)
-		if now.inFleet && reads.known && PollsDominate(growth(old.commands, now.commands)/span.Seconds(), reads.sum) {
+		if now.InFleet && reads.known && PollsDominate(findings.Growth(old.Commands, now.Commands)/span.Seconds(), reads.sum) {
 			u.polled = true
 		} else {
 			u.hits.addRate(old.Hits, now.Hits, seconds)

@@ -5,19 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
-
-// ReloadStats are the counters of reloads.
-type ReloadStats struct {
-	Applied, Refused uint64
-	// Since is when the configuration came into force. LastFailed is set if the latest reload was refused.
-	Since      time.Time
-	LastFailed bool
-}
 
 // config sends the configuration in force.
 func (a *Admin) config(w http.ResponseWriter, r *http.Request) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 )
 
 func (operator *fakeOperator) FailOver(ctx context.Context, pool, node string, f api.Failover) (api.FailedOver, error) {
@@ -43,21 +44,21 @@ func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
 	for _, c := range []struct {
 		copies, minCopies int
 		replicas          []api.Replica
-		level             level
+		level             findings.Level
 		kind, says        string
 	}{
-		{2, 2, []api.Replica{inSync}, levelOK, "ok", "all 3 nodes are up, with 4 servers"},
-		{1, 1, []api.Replica{dead}, levelWarning, "one_copy", "Replica r:3 of node a refuses connections. Start it"},
-		{1, 1, []api.Replica{joining}, levelWarning, "one_copy", "Replica r:2 of node a is joining. If it does not catch up"},
-		{1, 1, nil, levelWarning, "one_copy", "Give node a a replica"},
-		{1, 2, []api.Replica{dead}, levelCritical, "too_few_copies", "writes are refused"},
-		{2, 1, []api.Replica{inSync, dead}, levelWarning, "replica_out", "r:3"},
-		{2, 1, []api.Replica{inSync, joining}, levelNotice, "replica_joins", "catching up"},
+		{2, 2, []api.Replica{inSync}, findings.LevelOK, "ok", "all 3 nodes are up, with 4 servers"},
+		{1, 1, []api.Replica{dead}, findings.LevelWarning, "one_copy", "Replica r:3 of node a refuses connections. Start it"},
+		{1, 1, []api.Replica{joining}, findings.LevelWarning, "one_copy", "Replica r:2 of node a is joining. If it does not catch up"},
+		{1, 1, nil, findings.LevelWarning, "one_copy", "Give node a a replica"},
+		{1, 2, []api.Replica{dead}, findings.LevelCritical, "too_few_copies", "writes are refused"},
+		{2, 1, []api.Replica{inSync, dead}, findings.LevelWarning, "replica_out", "r:3"},
+		{2, 1, []api.Replica{inSync, joining}, findings.LevelNotice, "replica_joins", "catching up"},
 	} {
-		r := readingAt(10, func(r *reading) {
-			r.pools[0].Servers[0].Replication = &api.Replication{Copies: c.copies, MinCopies: c.minCopies, Replicas: c.replicas}
+		r := readingAt(10, func(r *findings.Reading) {
+			r.Pools[0].Servers[0].Replication = &api.Replication{Copies: c.copies, MinCopies: c.minCopies, Replicas: c.replicas}
 		})
-		found := diagnose(readingAt(0), r)
+		found := findings.Diagnose(readingAt(0), r)
 		if f := found[0]; len(found) != 1 || f.Level != c.level || f.Kind != c.kind || !strings.Contains(f.Text+" "+f.Action, c.says) {
 			t.Errorf("%+v: %+v", c, found)
 		}
@@ -97,11 +98,11 @@ func TestRebuildAndFormatNeedTheTokenAndValidParameters(t *testing.T) {
 }
 
 func TestAllCopiesOnOneMachineAreANotice(t *testing.T) {
-	found := diagnose(readingAt(0), readingAt(10, func(r *reading) {
+	found := findings.Diagnose(readingAt(0), readingAt(10, func(r *findings.Reading) {
 		replicas := []api.Replica{{Address: "db:2", State: api.ReplicaInSync}}
-		r.pools[0].Servers[0].Replication = &api.Replication{Copies: 2, MinCopies: 1, OneMachine: "db", Replicas: replicas}
+		r.Pools[0].Servers[0].Replication = &api.Replication{Copies: 2, MinCopies: 1, OneMachine: "db", Replicas: replicas}
 	}))
-	if f := found[0]; len(found) != 1 || f.Kind != "one_machine" || f.Level != levelNotice || !strings.Contains(f.Action, "If db fails") {
+	if f := found[0]; len(found) != 1 || f.Kind != "one_machine" || f.Level != findings.LevelNotice || !strings.Contains(f.Action, "If db fails") {
 		t.Errorf("%+v", found)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 )
 
 // wordings has sentences for the log messages that the rules of sentenceOf would not tell well. {name} stands for a detail.
@@ -88,7 +89,7 @@ func sentenceOf(e api.Event) string {
 	if len(others) > 0 {
 		text = strings.TrimRight(text, ".") + " (" + strings.Join(others, ", ") + ")"
 	}
-	return sentence(text)
+	return findings.Sentence(text)
 }
 
 // mainClause returns the event's message with names in it, and the details that it leaves out.

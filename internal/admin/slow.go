@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -57,12 +58,8 @@ type serverSpeed struct {
 type speedSample struct {
 	at   time.Time
 	slow bool
-	slowness
+	findings.Slowness
 }
-
-// slowness has the mean times of replies, in seconds. peers is 0 if there are none; for a replica, it is the time of its primary.
-// stall is as in load.
-type slowness struct{ own, peers, stall float64 }
 
 // load is what a server has done during a sample.
 type load struct {
@@ -75,51 +72,51 @@ type load struct {
 func (s *serverSpeed) advance(total metric.Histogram) (l load) {
 	stalls := 0.0
 	for i := range total.Buckets {
-		n := growth(s.total.Buckets[i], total.Buckets[i])
+		n := findings.Growth(s.total.Buckets[i], total.Buckets[i])
 		l.requests += n
 		if i > 0 && metric.Bound(i-1) >= stallReply {
 			stalls += n
 			l.stalled += n * metric.Bound(i-1)
 		}
 	}
-	l.mean = growth(s.total.Sum, total.Sum) / max(1, l.requests)
+	l.mean = findings.Growth(s.total.Sum, total.Sum) / max(1, l.requests)
 	l.stall = l.stalled / max(1, stalls)
 	s.total = total
 	return l
 }
 
 // observe takes a sample if one is due, and adds the verdicts to r.
-func (w *speedWatch) observe(r *reading) {
+func (w *speedWatch) observe(r *findings.Reading) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if span := r.at.Sub(w.at); span >= sampleSpan {
+	if span := r.At.Sub(w.at); span >= sampleSpan {
 		next := map[speedName]*serverSpeed{}
-		for _, p := range r.pools {
+		for _, p := range r.Pools {
 			w.sample(r, p, span, next)
 		}
-		if r.storeCalls != nil {
-			calls := w.store.advance(*r.storeCalls)
+		if r.StoreCalls != nil {
+			calls := w.store.advance(*r.StoreCalls)
 			w.store.add(r, span, calls, speedSample{slow: calls.mean >= slowCall})
 		}
-		w.at, w.servers = r.at, next
+		w.at, w.servers = r.At, next
 	}
 	if w.store.slow {
-		r.slowStore = w.store.latestSlowness()
+		r.SlowStore = w.store.latestSlowness()
 	}
 	for name, speed := range w.servers {
-		s := r.servers[name.Server]
-		if !speed.slow || s.word != "up" || s.address != speed.address {
+		s := r.Servers[name.Server]
+		if !speed.slow || s.Word != "up" || s.Address != speed.address {
 			continue
 		}
 		switch {
 		case name.replica == "":
-			s.slow = speed.latestSlowness()
-		case s.slowReplicas == nil:
-			s.slowReplicas = map[string]*slowness{name.replica: speed.latestSlowness()}
+			s.Slow = speed.latestSlowness()
+		case s.SlowReplicas == nil:
+			s.SlowReplicas = map[string]*findings.Slowness{name.replica: speed.latestSlowness()}
 		default:
-			s.slowReplicas[name.replica] = speed.latestSlowness()
+			s.SlowReplicas[name.replica] = speed.latestSlowness()
 		}
-		r.servers[name.Server] = s
+		r.Servers[name.Server] = s
 	}
 }
 
@@ -130,9 +127,9 @@ type speedGroup struct {
 }
 
 // sample adds the servers of a pool to next. One that has been down or out, or whose node has another address, begins anew.
-func (w *speedWatch) sample(r *reading, p api.PoolState, span time.Duration, next map[speedName]*serverSpeed) {
+func (w *speedWatch) sample(r *findings.Reading, p api.PoolState, span time.Duration, next map[speedName]*serverSpeed) {
 	join := func(g *speedGroup, name speedName, total metric.Histogram) load {
-		speed, address := w.servers[name], r.servers[name.Server].address
+		speed, address := w.servers[name], r.Servers[name.Server].Address
 		if speed == nil || speed.address != address {
 			speed = &serverSpeed{address: address, total: total}
 		}
@@ -145,12 +142,12 @@ func (w *speedWatch) sample(r *reading, p api.PoolState, span time.Duration, nex
 	var primaries []load // of each of the replicas
 	for _, state := range p.Servers {
 		name := speedName{Server: api.Server{Pool: p.Name, Node: state.Node}}
-		s := r.servers[name.Server]
-		if s.word != "up" || next[name] != nil {
+		s := r.Servers[name.Server]
+		if s.Word != "up" || next[name] != nil {
 			continue
 		}
-		own := join(&servers, name, s.replies)
-		for _, replica := range s.replicas {
+		own := join(&servers, name, s.Replies)
+		for _, replica := range s.Replicas {
 			join(&replicas, speedName{name.Server, replica.Address}, histogramOf(replica.Delay))
 			primaries = append(primaries, own)
 		}
@@ -180,8 +177,8 @@ func judge(loads []load, i int, span time.Duration) (sample speedSample) {
 		return sample
 	}
 	slices.Sort(means)
-	sample.peers = means[(len(means)-1)/2] // the lower median, so that two slow servers of three do not hide each other
-	sample.slow = own.mean >= slowFactor*sample.peers
+	sample.Peers = means[(len(means)-1)/2] // the lower median, so that two slow servers of three do not hide each other
+	sample.slow = own.mean >= slowFactor*sample.Peers
 	return sample
 }
 
@@ -192,18 +189,18 @@ func judgeReplica(loads []load, i int, primary load, span time.Duration) speedSa
 	lags := own.mean >= lateReplica && own.mean >= slowFactor*primary.mean
 	stalls := own.stalled >= stalledPart*span.Seconds() && own.stalled >= slowFactor*primary.stalled
 	standsOut := judge(loads, i, span).slow && own.mean >= primary.mean/2
-	return speedSample{slow: lags || stalls || standsOut, slowness: slowness{peers: primary.mean}}
+	return speedSample{slow: lags || stalls || standsOut, Slowness: findings.Slowness{Peers: primary.mean}}
 }
 
 // add completes the sample of the load l, which covers the span before r, and sets s.slow. A delay that this proxy's own stalls can
 // explain is not held against anybody else.
-func (s *serverSpeed) add(r *reading, span time.Duration, l load, sample speedSample) {
+func (s *serverSpeed) add(r *findings.Reading, span time.Duration, l load, sample speedSample) {
 	if l.requests > 0 {
-		sample.at, sample.own, sample.stall = r.at, l.mean, l.stall
-		sample.slow = sample.slow && !r.stalls.explains(seconds(max(l.mean, l.stall)), span+figuresAge)
+		sample.at, sample.Own, sample.Stall = r.At, l.mean, l.stall
+		sample.slow = sample.slow && !r.Stalls.Explains(findings.Seconds(max(l.mean, l.stall)), span+findings.FiguresAge)
 		s.samples = append(s.samples, sample)
 	}
-	s.decide(r.at)
+	s.decide(r.At)
 }
 
 // decide drops old samples, and sets s.slow.
@@ -221,10 +218,10 @@ func (s *serverSpeed) decide(now time.Time) {
 }
 
 // latestSlowness returns the figures of the latest slow sample, or nil.
-func (s *serverSpeed) latestSlowness() *slowness {
+func (s *serverSpeed) latestSlowness() *findings.Slowness {
 	for _, sample := range slices.Backward(s.samples) {
 		if sample.slow {
-			return &sample.slowness
+			return &sample.Slowness
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -27,21 +28,21 @@ const fast = 100 * time.Microsecond
 type timeline struct {
 	watch   speedWatch
 	seconds int
-	totals  [3]serverReading
+	totals  [3]findings.ServerReading
 }
 
 // run takes samples, and returns the first finding after the last one.
-func (l *timeline) run(samples int, a, b, c replies, edits ...func(*reading)) (f finding) {
+func (l *timeline) run(samples int, a, b, c replies, edits ...func(*findings.Reading)) (f findings.Finding) {
 	for range samples {
 		l.seconds += 2
 		all := edits[:len(edits):len(edits)]
 		for i, server := range []replies{a, b, c} {
-			server.addTo(&l.totals[i].replies)
+			server.addTo(&l.totals[i].Replies)
 			all = append(all, reporting(string(rune('a'+i)), l.totals[i]))
 		}
 		r := readingAt(l.seconds, all...)
 		l.watch.observe(r)
-		f = diagnose(r, r)[0]
+		f = findings.Diagnose(r, r)[0]
 	}
 	return f
 }
@@ -75,7 +76,7 @@ func TestServerIsSlowOnlyBesideFasterPeers(t *testing.T) {
 func TestSlownessMustLastAndEndsAfterIt(t *testing.T) {
 	usual, slow := replies{fast: 100}, replies{300 * time.Millisecond: 25}
 	var l timeline
-	expect := func(when, kind string, f finding) {
+	expect := func(when, kind string, f findings.Finding) {
 		t.Helper()
 		if f.Kind != kind || l.watch.isSlow(api.Server{Pool: "main", Node: "c"}) != (kind == "slow") {
 			t.Fatalf("%s: %+v", when, f)
@@ -97,7 +98,7 @@ func TestSlownessMustLastAndEndsAfterIt(t *testing.T) {
 	expect("without requests", "ok", l.run(20, usual, usual, nil))
 
 	expect("again", "slow", l.run(maxSamples, usual, usual, slow))
-	expect("after a failover", "ok", l.run(1, usual, usual, slow, func(r *reading) { r.pools[0].Servers[2].Address = "d:6379" }))
+	expect("after a failover", "ok", l.run(1, usual, usual, slow, func(r *findings.Reading) { r.Pools[0].Servers[2].Address = "d:6379" }))
 }
 
 // replicated is a timeline of the nodes a and b, each with one replica.
@@ -109,29 +110,29 @@ type replicated struct {
 
 // run takes samples in which the primary of a, its replica, the primary of b and its replica have these durations. It returns the
 // findings after the last one.
-func (l *replicated) run(samples int, durations [4]replies, edits ...func(*reading)) (list []finding) {
+func (l *replicated) run(samples int, durations [4]replies, edits ...func(*findings.Reading)) (list []findings.Finding) {
 	for range samples {
 		l.seconds += 2
 		for i, server := range durations {
 			server.addTo(&l.totals[i])
 		}
-		r := readingAt(l.seconds, append([]func(*reading){l.report}, edits...)...)
+		r := readingAt(l.seconds, append([]func(*findings.Reading){l.report}, edits...)...)
 		l.watch.observe(r)
-		list = diagnose(r, r)
+		list = findings.Diagnose(r, r)
 	}
 	return list
 }
 
-func (l *replicated) report(r *reading) {
+func (l *replicated) report(r *findings.Reading) {
 	for i, node := range []string{"a", "b"} {
 		address := node + "2:6379"
-		r.pools[0].Servers[i].Replication = &api.Replication{Copies: 2, Replicas: []api.Replica{{Address: address, State: api.ReplicaInSync}}}
-		reporting(node, serverReading{replies: l.totals[2*i], replicas: []api.ReplicaFigures{{Address: address, Delay: durationsOf(new(l.totals[2*i+1]))}}})(r)
+		r.Pools[0].Servers[i].Replication = &api.Replication{Copies: 2, Replicas: []api.Replica{{Address: address, State: api.ReplicaInSync}}}
+		reporting(node, findings.ServerReading{Replies: l.totals[2*i], Replicas: []api.ReplicaFigures{{Address: address, Delay: durationsOf(new(l.totals[2*i+1]))}}})(r)
 	}
 }
 
 // blamed lists the kinds of the findings, each with its replicas, or else its nodes.
-func blamed(list []finding) string {
+func blamed(list []findings.Finding) string {
 	var words []string
 	for _, f := range list {
 		names := f.Addresses
@@ -172,7 +173,7 @@ func TestSlowReplicaMustLastAndEndsAfterIt(t *testing.T) {
 	usual := replies{fast: 100}
 	calm, slow := [4]replies{usual, usual}, [4]replies{usual, {300 * time.Millisecond: 25}}
 	var l replicated
-	expect := func(when, kind string, list []finding) {
+	expect := func(when, kind string, list []findings.Finding) {
 		t.Helper()
 		if list[0].Kind != kind || l.watch.isReplicaSlow(api.Server{Pool: "main", Node: "a"}, "a2:6379") != (kind != "ok") {
 			t.Fatalf("%s: %+v", when, list)
@@ -190,12 +191,12 @@ func TestSlowReplicaMustLastAndEndsAfterIt(t *testing.T) {
 }
 
 // stalling gives a reading stalls of this length that have ended a second apart.
-func stalling(count int, length time.Duration) func(*reading) {
-	return func(r *reading) {
-		r.stalls = stallReport{at: r.at, slow: count >= manyStalls}
+func stalling(count int, length time.Duration) func(*findings.Reading) {
+	return func(r *findings.Reading) {
+		r.Stalls = findings.StallReport{At: r.At, Slow: count >= manyStalls}
 		for i := range count {
-			until := r.at.Add(time.Duration(i+1-count) * time.Second)
-			r.stalls.recent = append(r.stalls.recent, stall{until.Add(-length), until})
+			until := r.At.Add(time.Duration(i+1-count) * time.Second)
+			r.Stalls.Recent = append(r.Stalls.Recent, findings.Stall{From: until.Add(-length), Until: until})
 		}
 	}
 }
@@ -208,9 +209,9 @@ func TestServersAreNotBlamedForTheProxysStalls(t *testing.T) {
 	if got := blamed(new(replicated).run(maxSamples, [4]replies{late}, stalling(10, minStall))); got != "slow_proxy slow a" {
 		t.Errorf("stalls that are too short for the delay: %s", got)
 	}
-	waiting := reporting("a", serverReading{waits: []api.Wait{{Cause: "reply", Commands: 1, Seconds: 3}}})
+	waiting := reporting("a", findings.ServerReading{Waits: []api.Wait{{Cause: "reply", Commands: 1, Seconds: 3}}})
 	r := readingAt(0, waiting, stalling(1, 2*time.Second))
-	if f := diagnose(r, r)[0]; !strings.Contains(f.Action, "because this proxy has stood still") {
+	if f := findings.Diagnose(r, r)[0]; !strings.Contains(f.Action, "because this proxy has stood still") {
 		t.Errorf("%+v", f)
 	}
 }
@@ -219,9 +220,9 @@ func TestStoreIsSlowIfItsCallsAreForLong(t *testing.T) {
 	var l replicated
 	var total metric.Histogram
 	run := func(samples int, calls replies, answers bool) string {
-		return blamed(l.run(samples, [4]replies{}, func(r *reading) {
+		return blamed(l.run(samples, [4]replies{}, func(r *findings.Reading) {
 			calls.addTo(&total)
-			r.storeCalls, r.pools[0].Fleet = new(total), &api.FleetState{Store: "etcd", StoreAnswers: answers}
+			r.StoreCalls, r.Pools[0].Fleet = new(total), &api.FleetState{Store: "etcd", StoreAnswers: answers}
 		}))
 	}
 	slow := replies{time.Millisecond: 6, 700 * time.Millisecond: 3}
@@ -260,7 +261,7 @@ func TestSlowDiskIsNamedButOnlyMeasuredOnRequest(t *testing.T) {
 		t.Error("the history makes idle members use their disks")
 	}
 	list := a.status().Findings
-	i := slices.IndexFunc(list, func(f finding) bool { return f.Kind == "slow_disk" })
+	i := slices.IndexFunc(list, func(f findings.Finding) bool { return f.Kind == "slow_disk" })
 	if i < 0 || !strings.HasPrefix(list[i].Action, "On m2:7390, a sync in /var/lib/ringmain takes 700 ms.") ||
 		list[i].Runbook != "docs/runbooks.md#the-store-is-slow" {
 		t.Errorf("%+v", list)

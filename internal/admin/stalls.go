@@ -4,13 +4,13 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ringmain/internal/admin/findings"
 )
 
 const (
-	// A heartbeat that is late by minStall shows a stall. The status knows those of the last stallSpan.
-	minStall, stallSpan = 50 * time.Millisecond, 15 * time.Second
-	// A single stall is news from longStall on.
-	longStall = 500 * time.Millisecond
+	// A heartbeat that is late by minStall shows a stall.
+	minStall = 50 * time.Millisecond
 	// The proxy is slow after manyStalls, or after severalStalls that add up to muchStalled. It stays so while there are severalStalls.
 	manyStalls, severalStalls, muchStalled = 5, 3, 1500 * time.Millisecond
 )
@@ -19,15 +19,11 @@ const (
 // before a heartbeat is due, so all its figures are lower bounds. Any goroutine may call its methods.
 type stallWatch struct {
 	mu     sync.Mutex
-	due    time.Time // of the next heartbeat, or zero
-	recent []stall   // the newest last; they do not overlap
+	due    time.Time        // of the next heartbeat, or zero
+	recent []findings.Stall // the newest last; they do not overlap
 	total  time.Duration
 	slow   bool
 }
-
-type stall struct{ from, until time.Time }
-
-func (s stall) length() time.Duration { return s.until.Sub(s.from) }
 
 // expect says when the next heartbeat is due, or with the zero time that there is none.
 func (w *stallWatch) expect(due time.Time) {
@@ -43,72 +39,40 @@ func (w *stallWatch) note(due time.Time) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.add(stall{due, time.Now()})
+	w.add(findings.Stall{From: due, Until: time.Now()})
 }
 
 // add merges a stall that ends now with those that it overlaps.
-func (w *stallWatch) add(s stall) {
-	for n := len(w.recent); n > 0 && !w.recent[n-1].until.Before(s.from); n-- {
+func (w *stallWatch) add(s findings.Stall) {
+	for n := len(w.recent); n > 0 && !w.recent[n-1].Until.Before(s.From); n-- {
 		last := w.recent[n-1]
-		if last.from.Before(s.from) {
-			s.from = last.from
+		if last.From.Before(s.From) {
+			s.From = last.From
 		}
-		w.total -= last.length()
+		w.total -= last.Length()
 		w.recent = w.recent[:n-1]
 	}
-	w.total += s.length()
+	w.total += s.Length()
 	w.recent = append(w.recent, s)
-	w.forget(s.until)
+	w.forget(s.Until)
 }
 
 func (w *stallWatch) forget(now time.Time) {
-	w.recent = slices.DeleteFunc(w.recent, func(s stall) bool { return now.Sub(s.until) > stallSpan })
-}
-
-// stallReport describes the stalls of the process at one time.
-type stallReport struct {
-	at     time.Time
-	recent []stall
-	total  time.Duration // since the start
-	slow   bool
+	w.recent = slices.DeleteFunc(w.recent, func(s findings.Stall) bool { return now.Sub(s.Until) > findings.StallSpan })
 }
 
 // report includes a heartbeat that is overdue, because after a stall, a reading may get its turn first.
-func (w *stallWatch) report() stallReport {
+func (w *stallWatch) report() findings.StallReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
 	if !w.due.IsZero() && now.Sub(w.due) >= minStall {
-		w.add(stall{w.due, now})
+		w.add(findings.Stall{From: w.due, Until: now})
 	}
 	w.forget(now)
-	r := stallReport{at: now, recent: slices.Clone(w.recent), total: w.total}
-	n := len(r.recent)
-	w.slow = n >= manyStalls || n >= severalStalls && (w.slow || r.within(stallSpan) >= muchStalled)
-	r.slow = w.slow
+	r := findings.StallReport{At: now, Recent: slices.Clone(w.recent), Total: w.total}
+	n := len(r.Recent)
+	w.slow = n >= manyStalls || n >= severalStalls && (w.slow || r.Within(findings.StallSpan) >= muchStalled)
+	r.Slow = w.slow
 	return r
-}
-
-// within returns for how much of the last span the proxy has stood still.
-func (r stallReport) within(span time.Duration) (sum time.Duration) {
-	for _, s := range r.recent {
-		sum += max(0, min(s.length(), span-r.at.Sub(s.until)))
-	}
-	return sum
-}
-
-func (r stallReport) longest() (longest time.Duration) {
-	for _, s := range r.recent {
-		longest = max(longest, s.length())
-	}
-	return longest
-}
-
-// explains reports whether a delay during the last span may have been this proxy's own. On average, the heartbeats show half of a stall.
-func (r stallReport) explains(delay, span time.Duration) bool {
-	seen := r.within(span)
-	if r.slow { // no heartbeat need have met the stalls of this span
-		seen = max(seen, r.longest())
-	}
-	return seen > 0 && 2*seen >= delay
 }

@@ -1,15 +1,18 @@
 package admin
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"ringmain/internal/admin/findings"
 )
 
 // stallKind returns the kind of the finding about the stalls so far, or "".
 func stallKind(w *stallWatch) string {
-	return blamed(diagnoseStalls(w.report(), machineProxies{}))
+	return blamed(stallFindings(w.report()))
 }
 
 func TestStallsAreNewsOrAWarningAndEnd(t *testing.T) {
@@ -22,7 +25,7 @@ func TestStallsAreNewsOrAWarningAndEnd(t *testing.T) {
 		"a busy machine":   {30, minStall - ms, ""},
 		"a few short ones": {manyStalls - 1, 200 * ms, ""},
 		"one long one":     {1, time.Minute, "stood_still"},
-		"several long":     {severalStalls, longStall, "slow_proxy"},
+		"several long":     {severalStalls, findings.LongStall, "slow_proxy"},
 		"a CPU limit":      {manyStalls, 70 * ms, "slow_proxy"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -37,10 +40,10 @@ func TestStallsAreNewsOrAWarningAndEnd(t *testing.T) {
 			if got := stallKind(&w); got != c.want {
 				t.Errorf("%s: got %q, want %q", name, got, c.want)
 			}
-			if total := w.report().total; c.length >= minStall && total != time.Duration(c.count)*c.length {
+			if total := w.report().Total; c.length >= minStall && total != time.Duration(c.count)*c.length {
 				t.Errorf("%s: the total is %v", name, total)
 			}
-			pass(stallSpan)
+			pass(findings.StallSpan)
 			if got := stallKind(&w); got != "" {
 				t.Errorf("%s: %s does not end", name, got)
 			}
@@ -53,7 +56,7 @@ func TestReadingKnowsOfAStallBeforeTheHeartbeatDoes(t *testing.T) {
 		var w stallWatch
 		w.expect(time.Now().Add(time.Second))
 		pass(4 * time.Second)
-		if list := diagnoseStalls(w.report(), machineProxies{}); len(list) != 1 || !strings.Contains(list[0].Text, "for at least 3.0 s") {
+		if list := stallFindings(w.report()); len(list) != 1 || !strings.Contains(list[0].Text, "for at least 3.0 s") {
 			t.Errorf("%+v", list)
 		}
 	})
@@ -90,4 +93,10 @@ func TestHeartbeatsMeetEachPartOfAShortPeriod(t *testing.T) {
 			t.Errorf("the quarters are %v", met)
 		}
 	})
+}
+
+// stallFindings returns what is wrong with a proxy that has only these stalls.
+func stallFindings(stalls findings.StallReport) []findings.Finding {
+	r := &findings.Reading{Stalls: stalls}
+	return slices.DeleteFunc(findings.Diagnose(r, r), func(f findings.Finding) bool { return f.Level == findings.LevelOK })
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 )
 
@@ -51,7 +52,7 @@ type ProcessStats struct {
 	FailedUpgrades uint64
 	// BufferLimit is the limit for all buffers, in bytes.
 	BufferLimit int
-	Reloads     ReloadStats
+	Reloads     findings.ReloadStats
 	// NearBytes is the size of the near cache, in bytes. NearInvalidated is the number of changed keys that servers have
 	// reported to the near cache.
 	NearBytes       int

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/config"
 )
 
@@ -29,10 +29,10 @@ func (a *App) tlsSections() []config.TLSSection {
 }
 
 // certificateEnds is admin.Options.Certificates.
-func (a *App) certificateEnds() (list []admin.Certificate) {
+func (a *App) certificateEnds() (list []findings.Certificate) {
 	now := time.Now()
 	for _, end := range a.certificates.Ends(now) {
-		list = append(list, admin.Certificate{Setting: end.Setting, Server: end.Server, Name: end.Name, End: end.NotAfter, Urgency: int(end.Urgency(now))})
+		list = append(list, findings.Certificate{Setting: end.Setting, Server: end.Server, Name: end.Name, End: end.NotAfter, Urgency: int(end.Urgency(now))})
 	}
 	return list
 }

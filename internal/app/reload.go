@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/preview"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
@@ -237,10 +237,10 @@ func (a *App) configuration() api.Configuration {
 	return a
 }
 
-func (a *App) reloadStats() admin.ReloadStats {
+func (a *App) reloadStats() findings.ReloadStats {
 	r := &a.reloading
 	last := r.last.Load()
-	return admin.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
+	return findings.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
 }
 
 // recordReload logs and counts a reload. costs only count if it has succeeded.

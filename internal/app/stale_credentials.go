@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/quorums"
@@ -58,9 +58,9 @@ func (a *App) findEarlierPasswords(ctx context.Context) {
 }
 
 // staleCredentials is admin.Options.StaleCredentials.
-func (a *App) staleCredentials() (list []admin.StaleCredential) {
+func (a *App) staleCredentials() (list []findings.StaleCredential) {
 	for _, r := range slices.Concat(a.earlier.list(), a.certificates.StaleCredentials()) {
-		list = append(list, admin.StaleCredential{Setting: r.Setting, Server: r.Server, Certificates: r.Cause != ""})
+		list = append(list, findings.StaleCredential{Setting: r.Setting, Server: r.Server, Certificates: r.Cause != ""})
 	}
 	return list
 }

@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write testdata/status.txt")
 
 // The replies are those of TestFindingsAreAsRecorded: one for each kind of finding on each platform.
 func TestStatusPrintsEachFindingAsRecorded(t *testing.T) {
-	replies, err := os.ReadFile("../admin/testdata/replies.txt")
+	replies, err := os.ReadFile("../admin/findings/testdata/replies.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -79,7 +79,7 @@ func unitMutants() []unitMutant {
 			"TestOwnLookWithholdsAdviceThatLosesData", "its certificate: "},
 		{"a server is dead if only one side uses TLS", "pools/last_probe_tls.go", `if «t.mismatch == ""» {`, "true",
 			"TestServerIsNotDeadIfOnlyOneSideUsesTLS", "a server that expects TLS counts as"},
-		{"status gives up keys that may return", "admin/status_down.go", "return «s.Condition.MayReturn» ||", "false",
+		{"status gives up keys that may return", "admin/findings/down.go", "return «s.Condition.MayReturn» ||", "false",
 			"TestKeysAreOnlyGivenUpAfterLastingSilence", "after a short silence, the advice is"},
 
 		// No time limit ends a copy or a save that makes progress.

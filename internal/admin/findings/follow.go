@@ -1,0 +1,38 @@
+package findings
+
+import (
+	"fmt"
+
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
+)
+
+// checkFollowing finds proxies that use the servers of a fleet without following its plan, or those of another pool with another placement.
+func (d *poolFindings) checkFollowing() {
+	if len(d.Outsiders) > 0 {
+		var list []state.Outsider
+		for _, o := range d.Outsiders {
+			list = append(list, state.Outsider(o))
+		}
+		d.add(LevelWarning, "outsiders", "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
+			"Clients can miss keys or read old values, and no key moves. "+Sentence(advice.OutsiderAdvice))
+	}
+	if len(d.Dissenters) > 0 {
+		first, others := d.Dissenters[0], ""
+		if len(d.Dissenters) > 1 {
+			others = " So do others."
+		}
+		text := fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but places keys differently: %s.%s",
+			first.Address, first.Node, d.Name, advice.DissentHarm, others)
+		d.add(LevelWarning, "dissenters", text, Sentence(advice.DissentAdvice)+" "+d.runbook("Proxies place keys differently"))
+		d.list[len(d.list)-1].Nodes = []string{first.Node}
+	}
+	if d.Unfollowed != "" {
+		d.add(LevelCritical, "unfollowed", "This proxy follows no plan, although its servers belong to a managed pool.", Sentence(d.Unfollowed))
+	}
+	if len(d.UnusedURLs) > 0 {
+		d.add(LevelNotice, "unused_urls", "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",
+			"Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool.")
+	}
+}

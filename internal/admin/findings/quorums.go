@@ -1,0 +1,69 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/quorums/voting"
+)
+
+// Quorum is the state of a quorum.
+type Quorum struct {
+	Name string `json:"name"`
+	// Majority is the number of servers that must agree. Voting is the number of servers that vote
+	// on locks and counters now.
+	Majority int `json:"majority"`
+	Voting   int `json:"voting"`
+	// Repaired is how many servers this process has repaired.
+	Repaired uint64         `json:"repaired"`
+	Servers  []QuorumServer `json:"servers"`
+}
+
+// QuorumServer is the state of a server of a quorum. State is one of the states in package voting,
+// such as voting.StateVotes.
+type QuorumServer struct {
+	Node   string    `json:"node"`
+	State  string    `json:"state"`
+	Since  time.Time `json:"since"`
+	Reason string    `json:"reason,omitempty"`
+	// Copied is the number of counters that were already copied to the server in the current
+	// repair.
+	Copied int `json:"copied,omitempty"`
+}
+
+func diagnoseQuorum(q Quorum) []Finding {
+	out := slices.DeleteFunc(slices.Clone(q.Servers), func(s QuorumServer) bool { return s.State == voting.StateVotes })
+	if len(out) == 0 {
+		return nil
+	}
+	f := Finding{Quorum: q.Name}
+	broken, waiting := -1, 0 // broken is the first server that needs an operator
+	for i, s := range out {
+		f.Nodes = append(f.Nodes, s.Node)
+		if s.State == voting.StateQuarantine {
+			waiting++
+		} else if broken < 0 && s.State != voting.StateRepair {
+			broken = i
+		}
+	}
+	shown := out[max(0, broken)]
+	f.Action = fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority, Sentence("server "+shown.Node+" "+shown.Reason))
+	switch {
+	case q.Voting >= q.Majority:
+		f.Level, f.Kind, f.Text = LevelWarning, "quorum_degraded", "Quorum "+q.Name+" works, but not with all its servers."
+	case q.Voting+waiting >= q.Majority:
+		f.Level, f.Kind, f.Text = LevelWarning, "quorum_quarantine", "Quorum "+q.Name+" grants no locks until a quarantine ends."
+	default:
+		f.Level, f.Kind, f.Text = LevelCritical, "quorum_lost", "Quorum "+q.Name+" is lost: its locks and counters fail."
+	}
+	switch {
+	case broken < 0:
+		f.Action += " This ends by itself if the servers stay up. If it lasts, read the log."
+	case f.Kind == "quorum_lost":
+		f.Action += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
+	default:
+		f.Action += " Bring it back before another one fails."
+	}
+	return []Finding{f}
+}
