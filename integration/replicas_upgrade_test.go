@@ -95,6 +95,24 @@ func TestPoolAndBackupOf050ServeAfterAnUpgradeAndARollback(t *testing.T) {
 	p := startReplicatedWith(t, released, fourProxies, []int{2, 2}, spreadCache)
 	storePlain(t, p.Addr())
 	backup := p.backUp()
+	p.upgradeAndGoBack(released)
+	expectRestored(t, backup)
+}
+
+func TestFleetOf060ServesAfterAnUpgradeAndARollback(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	released := buildRelease(t, release060)
+	p := startReplicatedWith(t, released, fourProxies, []int{2, 2}, spreadCache)
+	storePlain(t, p.Addr())
+	p.upgradeAndGoBack(released)
+}
+
+// upgradeAndGoBack replaces the proxies under load, first by the current program and then by the released one. A primary fails after each
+// round. The pool must have `spread`, and the keys of storePlain.
+func (p *replicatedPool) upgradeAndGoBack(released string) {
+	t := p.t
+	t.Helper()
 	for _, program := range []string{currentProgram(t), released} {
 		p.audited("the proxies are replaced, and a primary fails", func(served func()) {
 			for _, d := range p.proxies {
@@ -106,7 +124,6 @@ func TestPoolAndBackupOf050ServeAfterAnUpgradeAndARollback(t *testing.T) {
 		p.prints("has format 4", "format", "main")
 		expectEqual(t, "the keys from before the upgrade", countPlain(t, p.Addr()), plainKeys)
 	}
-	expectRestored(t, backup)
 }
 
 // failOverBeside kills the primary of the first node, and switches that of the second. odd is the only member with its release. It asks for
