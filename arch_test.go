@@ -20,8 +20,8 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn"},
+	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn"},
 	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
@@ -37,7 +37,8 @@ var mayImport = map[string][]string{
 	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo", "servererr"},
 	"api":      {"move", "state", "voting"},
-	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state", "wording"},
+	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state", "wording", "findings"},
+	"findings": {"advice", "api", "dashboard", "metric", "move", "router", "state", "traits", "voting", "wording"},
 	"lock":     {"voting", "resp", "wording"},
 	"counter":  {"voting", "resp"},
 	"topology": {"advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits", "wording", "servererr"},
@@ -129,7 +130,7 @@ var mayImportInProxy = map[string][]string{
 }
 
 // dataPlane are the parts that do no I/O.
-var dataPlane = []string{"api", "backend", "command", "metric", "proxy", "voting", "resp", "router", "advice", "replset", "state"}
+var dataPlane = []string{"findings", "api", "backend", "command", "metric", "proxy", "voting", "resp", "router", "advice", "replset", "state"}
 
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}

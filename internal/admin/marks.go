@@ -28,15 +28,15 @@ func newMark(at time.Time, l findings.Level, format string, args ...any) mark {
 }
 
 // endings has the kinds of findings that are marked, with a sentence for their end. %s stands for the name of the pool or quorum.
-var endings = map[string]string{
-	"full":         "No node of pool %s is full any more.",
-	"slow":         "No node of pool %s is slow any more.",
-	"slow_replica": "No replica of pool %s is slow any more.",
-	"slow_proxy":   "This proxy is not slow any more.",
-	"slow_store":   "The store is not slow any more.",
-	"strays":       "Pool %s has no strays any more.",
-	"quorum_lost":  "Quorum %s is back.",
-	"store_silent": "The fleet of pool %s has its store back.",
+var endings = map[findings.Kind]string{
+	findings.KindFull:        "No node of pool %s is full any more.",
+	findings.KindSlow:        "No node of pool %s is slow any more.",
+	findings.KindSlowReplica: "No replica of pool %s is slow any more.",
+	findings.KindSlowProxy:   "This proxy is not slow any more.",
+	findings.KindSlowStore:   "The store is not slow any more.",
+	findings.KindStrays:      "Pool %s has no strays any more.",
+	findings.KindQuorumLost:  "Quorum %s is back.",
+	findings.KindStoreSilent: "The fleet of pool %s has its store back.",
 }
 
 // marksBetween returns what has happened between two readings, sorted by time. stood and stands are their marked findings. If before

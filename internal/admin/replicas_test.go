@@ -59,7 +59,7 @@ func TestNodeWithTooFewCopiesIsAFinding(t *testing.T) {
 			r.Pools[0].Servers[0].Replication = &api.Replication{Copies: c.copies, MinCopies: c.minCopies, Replicas: c.replicas}
 		})
 		found := findings.Diagnose(readingAt(0), r)
-		if f := found[0]; len(found) != 1 || f.Level != c.level || f.Kind != c.kind || !strings.Contains(f.Text+" "+f.Action, c.says) {
+		if f := found[0]; len(found) != 1 || f.Level != c.level || string(f.Kind) != c.kind || !strings.Contains(f.Text+" "+f.Action, c.says) {
 			t.Errorf("%+v: %+v", c, found)
 		}
 	}

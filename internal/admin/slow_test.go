@@ -78,7 +78,7 @@ func TestSlownessMustLastAndEndsAfterIt(t *testing.T) {
 	var l timeline
 	expect := func(when, kind string, f findings.Finding) {
 		t.Helper()
-		if f.Kind != kind || l.watch.isSlow(api.Server{Pool: "main", Node: "c"}) != (kind == "slow") {
+		if string(f.Kind) != kind || l.watch.isSlow(api.Server{Pool: "main", Node: "c"}) != (kind == "slow") {
 			t.Fatalf("%s: %+v", when, f)
 		}
 	}
@@ -139,7 +139,7 @@ func blamed(list []findings.Finding) string {
 		if names == nil {
 			names = f.Nodes
 		}
-		words = append(append(words, f.Kind), names...)
+		words = append(append(words, string(f.Kind)), names...)
 	}
 	return strings.Join(words, " ")
 }
@@ -175,7 +175,7 @@ func TestSlowReplicaMustLastAndEndsAfterIt(t *testing.T) {
 	var l replicated
 	expect := func(when, kind string, list []findings.Finding) {
 		t.Helper()
-		if list[0].Kind != kind || l.watch.isReplicaSlow(api.Server{Pool: "main", Node: "a"}, "a2:6379") != (kind != "ok") {
+		if string(list[0].Kind) != kind || l.watch.isReplicaSlow(api.Server{Pool: "main", Node: "a"}, "a2:6379") != (kind != "ok") {
 			t.Fatalf("%s: %+v", when, list)
 		}
 	}

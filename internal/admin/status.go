@@ -2,12 +2,14 @@ package admin
 
 import (
 	"net/http"
+	"os/exec"
 	"slices"
 	"sync"
 	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/pools/advice"
 )
 
 // status is the reply to /api/status.
@@ -53,10 +55,10 @@ func (a *Admin) status() status {
 		if a.opt.StaleCredentials != nil {
 			r.StaleCredentials = a.opt.StaleCredentials()
 		}
+		r.HasServerCLI = hasServerCLI()
 		before := a.history.before(r)
 		carryOver(before, r)
 		list := findings.Diagnose(before, r)
-		findings.NameServerCLI(list)
 		last.at = time.Now()
 		last.status = status{
 			Level: list[0].Level, Findings: list, Now: pointBetween(before, r), Servers: serverPoints(before, r),
@@ -82,4 +84,10 @@ func (a *Admin) statusFor(r *http.Request) status {
 		}
 	}
 	return s
+}
+
+// hasServerCLI reports whether advice.ServerCLI is in the PATH.
+func hasServerCLI() bool {
+	_, err := exec.LookPath(advice.ServerCLI)
+	return err == nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 )
 
 var statusCommand = Command{
@@ -49,15 +50,15 @@ type verdict struct {
 }
 
 type finding struct {
-	Level     string   `json:"level"`
-	Kind      string   `json:"kind"`
-	Pool      string   `json:"pool,omitempty"`
-	Quorum    string   `json:"quorum,omitempty"`
-	Nodes     []string `json:"nodes,omitempty"`
-	Addresses []string `json:"addresses,omitempty"`
-	Text      string   `json:"text"`
-	Action    string   `json:"action,omitempty"`
-	Runbook   string   `json:"runbook,omitempty"`
+	Level     string        `json:"level"`
+	Kind      findings.Kind `json:"kind"`
+	Pool      string        `json:"pool,omitempty"`
+	Quorum    string        `json:"quorum,omitempty"`
+	Nodes     []string      `json:"nodes,omitempty"`
+	Addresses []string      `json:"addresses,omitempty"`
+	Text      string        `json:"text"`
+	Action    string        `json:"action,omitempty"`
+	Runbook   string        `json:"runbook,omitempty"`
 	// PrefixesHidden is set if Action lacks prefixes of keys, because the request was not privileged.
 	PrefixesHidden bool `json:"prefixes_hidden,omitempty"`
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/preview"
 	"ringmain/internal/wording"
 )
@@ -98,7 +99,7 @@ func (v verdict) serverRows(p api.PoolState) [][]string {
 
 func (v verdict) isSlowReplica(p api.PoolState, r api.Replica) bool {
 	return slices.ContainsFunc(v.Findings, func(f finding) bool {
-		return f.Kind == "slow_replica" && f.Pool == p.Name && slices.Contains(f.Addresses, r.Address)
+		return f.Kind == findings.KindSlowReplica && f.Pool == p.Name && slices.Contains(f.Addresses, r.Address)
 	})
 }
 
@@ -106,10 +107,17 @@ func (v verdict) isSlowReplica(p api.PoolState, r api.Replica) bool {
 const notOnDisk = "not on disk yet"
 
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
-var stateNotes = map[string]string{
-	"slow": "slow", "full": "full", "nearly_full": "nearly full", "emptied": "came back empty", "from_dump": "back from a dump",
-	"one_copy": "one copy", "too_few_copies": "too few copies", "unsaved": "cannot save", "replica_stalls": "stalled",
-	"uncounted": "writes not counted",
+var stateNotes = map[findings.Kind]string{
+	findings.KindSlow:          "slow",
+	findings.KindFull:          "full",
+	findings.KindNearlyFull:    "nearly full",
+	findings.KindEmptied:       "came back empty",
+	findings.KindFromDump:      "back from a dump",
+	findings.KindOneCopy:       "one copy",
+	findings.KindTooFewCopies:  "too few copies",
+	findings.KindUnsaved:       "cannot save",
+	findings.KindReplicaStalls: "stalled",
+	findings.KindUncounted:     "writes not counted",
 }
 
 // stateOf returns the state of a server, such as "up, slow".

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/progress"
 )
 
@@ -61,13 +62,13 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 
 // cannotFailOver has the kinds of findings with which a pool cannot react to the stop of a further machine. Without a coordinator,
 // the states of its replicas can also be outdated.
-var cannotFailOver = []string{"store_silent", "members", "no_coordinator", "trouble"}
+var cannotFailOver = []findings.Kind{findings.KindStoreSilent, findings.KindMembers, findings.KindNoCoordinator, findings.KindTrouble}
 
 // missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
 // that of different versions during an upgrade. Nor does a certificate, whose renewal waits for this.
 func (v verdict) missing() string {
 	for _, f := range v.Findings {
-		if f.Level == "critical" && f.Kind != "certificate_ends" || f.Kind == "stopping" {
+		if f.Level == "critical" && f.Kind != findings.KindCertificateEnds || f.Kind == findings.KindStopping {
 			return "all commands to work (" + strings.TrimSuffix(f.Text, ".") + ")"
 		}
 	}

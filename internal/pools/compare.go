@@ -55,7 +55,7 @@ func risksOf(servers []traits.Server, record *state.Replication) (risks []api.Ri
 	for i, s := range servers {
 		setup := record.Setup(s.Address)
 		if danger := setup.Role.Danger(); danger != "" {
-			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskSavedRole, Text: danger})
+			risks = append(risks, api.Risk{Address: s.Address, Kind: api.RiskSavedRole, Text: danger, Role: setup.Role})
 		}
 		if s.HasAllClients && record.Replica(s.Address).IsAwaited() {
 			text := "has reached its maxclients, so commands wait on each proxy that is not connected to it yet: raise that limit."

@@ -45,6 +45,8 @@ type Risk struct {
 	Aspect string `json:"aspect,omitempty"`
 	// Text has sentences with the cause and the cure. The first lacks its subject, the server.
 	Text string `json:"text"`
+	// Role is what Text describes for RiskSavedRole. Only the findings of this process get it.
+	Role state.SavedRole `json:"-"`
 }
 
 // The kinds of a Risk, which are also those of its finding.

@@ -12,29 +12,29 @@ import (
 func (d *poolFindings) checkBackups(now time.Time) {
 	b := d.Backups
 	utc := func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
-	dismiss := func(kind string) string { return d.command("dismiss %s --pool %s", kind, d.Name) }
+	dismiss := func(kind Kind) string { return d.command("dismiss %s --pool %s", kind, d.Name) }
 	if HasIncompleteRestore(&d.PoolState) {
-		d.add(LevelWarning, "restore_incomplete",
+		d.add(LevelWarning, KindRestoreIncomplete,
 			fmt.Sprintf("A restore into pool %s began at %s, and is incomplete: keys of %s may be missing.",
 				d.Name, utc(b.Restores[0].Began), b.Restores[0].Source()),
-			"Unless its command still runs, it was interrupted: run "+d.proxies.restore("`ringmain restore`")+
+			say("Unless its command still runs, it was interrupted: run "+d.proxies.restore("`ringmain restore`")+
 				" again with the same files and --yes, and only then start the applications. "+
-				"To do without the remaining keys, run "+dismiss("restore_incomplete")+". "+d.runbook("Restore a backup"))
+				"To do without the remaining keys, run "+dismiss(KindRestoreIncomplete)+"."))
 	}
 	if b.IsOverdue(now) {
-		d.add(LevelWarning, "backup_overdue", fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
-			d.proxies.repeatBackup()+" If you want no regular backups, run "+
-				dismiss("backup_overdue")+". "+d.runbook("Backups have stopped"))
+		d.add(LevelWarning, KindBackupOverdue, fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
+			say(d.proxies.repeatBackup()+" If you want no regular backups, run "+
+				dismiss(KindBackupOverdue)+"."))
 	}
 	if b.Fall.At.IsZero() {
 		return
 	}
 	fall := fmt.Sprintf("The keys of pool %s fell from %d to %d before its backup of %s", d.Name, b.Fall.From, b.Fall.To, utc(b.Fall.At))
-	release := d.proxies.pruner() + " spares the last backup from before until you run " + dismiss("keys_fell") + ". " + d.runbook("The number of keys has fallen")
+	release := d.proxies.pruner() + " spares the last backup from before until you run " + dismiss(KindKeysFell) + "."
 	if b.LacksKeys() {
-		d.add(LevelWarning, "keys_fell", fall+".", "If that was an accident, restore an earlier backup. Then make a new one, which ends this warning. "+release)
+		d.add(LevelWarning, KindKeysFell, fall+".", say("If that was an accident, restore an earlier backup. Then make a new one, which ends this warning. "+release))
 	} else {
-		d.add(LevelNotice, "keys_fell", fmt.Sprintf("%s, and are back at %d.", fall, b.Keys), release)
+		d.add(LevelNotice, KindKeysFell, fmt.Sprintf("%s, and are back at %d.", fall, b.Keys), say(release))
 	}
 }
 

@@ -37,7 +37,7 @@ func diagnoseCertificates(all []Certificate, now time.Time, steps proxySteps) []
 		return cmp.Or(b.Urgency-a.Urgency, a.End.Compare(b.End), cmp.Compare(a.Server, b.Server))
 	})
 	first := ending[0]
-	f := Finding{Level: LevelWarning, Kind: "certificate_ends", Action: steps.renewCertificate() + " "}
+	f := Finding{Level: LevelWarning, Kind: KindCertificateEnds, todo: say(steps.renewCertificate())}
 	if first.Urgency > 1 {
 		f.Level = LevelCritical
 	}
@@ -47,7 +47,7 @@ func diagnoseCertificates(all []Certificate, now time.Time, steps proxySteps) []
 	}
 	f.Text = fmt.Sprintf(text, first.Name, first.place(), first.End.UTC().Format(time.DateTime))
 	if first.Server != "" {
-		f.Action = "Renew it, and let the server load it. "
+		f.todo.text = "Renew it, and let the server load it."
 	}
 	var others []string
 	for _, c := range ending {
@@ -59,9 +59,7 @@ func diagnoseCertificates(all []Certificate, now time.Time, steps proxySteps) []
 		}
 	}
 	if len(others) > 0 {
-		f.Action += "This also concerns " + wording.Enumerate(others) + ". "
+		f.todo.text += " This also concerns " + wording.Enumerate(others) + "."
 	}
-	f.Action += steps.runbook("A certificate ends soon")
-	f.linkRunbook()
 	return []Finding{f}
 }

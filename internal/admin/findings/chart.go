@@ -116,37 +116,6 @@ func (chartProxies) restore(string) string { return "a restore" }
 
 func (c chartProxies) pruner() string { return "The CronJob " + c.site.Name() + "-backup" }
 
-// The sections of the runbooks for the chart.
-const (
-	podsRunbook      = "In the Pods of the chart"
-	serverPodRunbook = "The Pod of a server is down"
-	memberPodRunbook = "The Pod of a member is down"
-)
-
-// chartPages replaces sections of the runbooks by those of the chart's page.
-var chartPages = map[string]string{
-	"Backups have stopped": advice.ChartBackups, "Restore a backup": advice.ChartBackups,
-	"Clients use an old password or no TLS": advice.ChartPasswords + " or " + advice.ChartTLS,
-}
-
-// shellRunbooks has the other sections with commands for machines. podsRunbook translates these.
-var shellRunbooks = []string{
-	"A server is down", "A server stays dead", "A server is slow", "A replica is slow", "This proxy is slow", "A server is full",
-	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon",
-}
-
-func (chartProxies) runbook(section string) string {
-	switch {
-	case chartPages[section] != "":
-		return "See " + chartPages[section] + "."
-	case section == "The store is lost":
-		return runbook(memberPodRunbook)
-	case slices.Contains(shellRunbooks, section):
-		return runbook(section) + fmt.Sprintf(" For its commands, see %q in docs/runbooks.md.", podsRunbook)
-	}
-	return runbook(section)
-}
-
 // chartServers is for the servers that the chart runs.
 type chartServers struct {
 	site advice.Site
@@ -158,7 +127,7 @@ func (c chartServers) pod(address string) string {
 	return cmp.Or(c.site.ServerPod(address), "POD")
 }
 
-func (c chartServers) comeback(s api.ServerState) string {
+func (c chartServers) comeback(s api.ServerState) action {
 	text := "Kubernetes restarts its Pod, and Ringmain then uses it again by itself. If it stays down, see " + inspect(c.site, c.pod(s.Address)) + ". "
 	switch {
 	case c.d.Setup != api.SetupDurable: // it has no volume
@@ -172,31 +141,31 @@ func (c chartServers) comeback(s api.ServerState) string {
 		text += "Only if the volumes of all its servers are lost for good, make sure that these servers are stopped. Then give up the node's keys: " +
 			renewVolumes(c.site, pods...) + ". "
 	}
-	return text + runbook(serverPodRunbook)
+	return see(section(serverPodRunbook)).between(text, "").with(advice.ShowsLogCommand)
 }
 
-func (c chartServers) startReplica(_ api.ServerState, address string) string {
+func (c chartServers) startReplica(_ api.ServerState, address string) action {
 	pod := c.pod(address)
-	return "Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. A new Pod first waits for DNS, by default for 35 s. If it stays out, see " + inspect(c.site, pod) +
-		". If its volume is lost, " + renewVolumes(c.site, pod) + " gives it an empty one."
+	return say("Kubernetes restarts it if it has stopped, and Ringmain attaches it again by itself. A new Pod first waits for DNS, by default for 35 s. If it stays out, see " + inspect(c.site, pod) +
+		". If its volume is lost, " + renewVolumes(c.site, pod) + " gives it an empty one.").with(advice.ShowsLogCommand)
 }
 
-func (c chartServers) addReplica(s api.ServerState) string {
+func (c chartServers) addReplica(s api.ServerState) action {
 	if s.Replication.MinCopies > 2 {
-		return "the chart has only two servers for each node, so run " + c.site.Upgrade("pool.min_copies=2") + " instead"
+		return say("the chart has only two servers for each node, so run " + c.site.Upgrade("pool.min_copies=2") + " instead")
 	}
-	return "run " + c.d.command("servers %s replicas %s ADDRESS --yes", c.d.Name, s.Node) + " with the address of its other Pod"
+	return say("run " + c.d.command("servers %s replicas %s ADDRESS --yes", c.d.Name, s.Node) + " with the address of its other Pod")
 }
 
-func (c chartServers) moveReplica(_ api.ServerState, address string) string {
-	return "run `kubectl cordon MACHINE`, and move the Pod with " + c.site.Kubectl("delete pod "+c.pod(address))
+func (c chartServers) moveReplica(_ api.ServerState, address string) action {
+	return say("run `kubectl cordon MACHINE`, and move the Pod with " + c.site.Kubectl("delete pod "+c.pod(address)))
 }
 
 func (c chartServers) movePrimary(s api.ServerState) string {
-	return "If it is the machine, " + c.moveReplica(s, s.Address) + ": its server first hands its role over."
+	return "If it is the machine, " + c.moveReplica(s, s.Address).text + ": its server first hands its role over."
 }
 
-func (c chartServers) raiseMemory(s shortage) string {
+func (c chartServers) raiseMemory(s shortage) action {
 	addNode := c.site.Upgrade(fmt.Sprint("servers.count=", countNodes(s.pool.Servers)+1))
 	raise := c.site.Upgrade("servers.maxmemory=SIZE")
 	if s.pool.Setup == api.SetupDurable {
@@ -204,7 +173,7 @@ func (c chartServers) raiseMemory(s shortage) string {
 		if !s.onlyAnchor {
 			text += "Or add a node with " + addNode + ". "
 		}
-		return text + "Evictions would delete data."
+		return say(text + "Evictions would delete data.")
 	}
 	text := "Add a node with " + addNode + ". Or run "
 	if s.onlyAnchor {
@@ -214,17 +183,22 @@ func (c chartServers) raiseMemory(s shortage) string {
 	if !s.usage.EvictsAnyKey() {
 		text += ", or let the servers evict: take `--maxmemory-policy` out of `servers.args`"
 	}
-	return text + ". That restarts the servers, which empties the cache."
+	return say(text + ". That restarts the servers, which empties the cache.")
 }
 
-func (chartServers) memoryPages() string { return "See " + advice.ChartSizes + "." }
+func (c chartServers) memoryPages() action { return c.d.runbook(rowOf(KindFull).runbook) }
 
-func (c chartServers) mendSaving(s api.ServerState) string {
-	return Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGSAVE"))
+func (c chartServers) mendSaving(s api.ServerState) action {
+	return say(Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGSAVE"))).with(advice.MendVolumeSteps)
 }
 
 func (chartServers) keepData() string { return "" }
 
 func (chartServers) useAppendOnlyFile() string {
 	return "Give it an append-only file: take `--appendonly` out of `servers.args`, with `helm upgrade`."
+}
+
+// chartRunsServers is false outside the chart, and with existingServers.
+func chartRunsServers(site advice.Site, p api.PoolState) bool {
+	return slices.ContainsFunc(p.Servers, func(s api.ServerState) bool { return site.ServerPod(s.Address) != "" })
 }

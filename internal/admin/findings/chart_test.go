@@ -2,8 +2,6 @@ package findings
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -84,8 +82,9 @@ func replicaOut(c state.Condition) func(*Reading) {
 }
 
 var (
-	deadMember    = inStore(func(f *api.FleetState) { f.Members[2].State = api.MemberGone })
-	overdueBackup = inPool(func(p *api.PoolState) {
+	deadMember       = inStore(func(f *api.FleetState) { f.Members[2].State = api.MemberGone })
+	previousPassword = func(r *Reading) { r.Outdated = []api.OutdatedClients{{Kind: api.PreviousPassword}} }
+	overdueBackup    = inPool(func(p *api.PoolState) {
 		p.Backups.LastSuccess, p.Backups.Due = noon.Add(-48*time.Hour), noon.Add(-time.Hour)
 	})
 )
@@ -139,7 +138,7 @@ func troublesOfKinds() []func(*Reading) {
 			n.Unsaved, n.Condition = true, state.Condition{Code: state.FirstFileFails}
 			n.Reason = advice.Clause(nodeA, n.Condition)
 			for _, f := range riskFindings {
-				n.Risks = append(n.Risks, api.Risk{Kind: f.kind, Text: state.RoleInFile.Danger()})
+				n.Risks = append(n.Risks, api.Risk{Kind: string(f.kind), Role: state.RoleInFile, Text: state.RoleInFile.Danger()})
 			}
 		}),
 	}
@@ -155,28 +154,15 @@ func troublesOfConditions() (list []func(*Reading)) {
 			list = append(list, serverDown(c), replicaOut(c),
 				inPool(func(p *api.PoolState) { p.Condition, p.Trouble = c, advice.PoolWaits(advice.Subject{Pool: "main"}, c) }))
 			if choice == "" && strings.HasPrefix(advice.Clause(nodeA, c), "waits for ") {
-				list = append(list, withMove(move.Status{Phase: move.Securing, Note: advice.MoveWaits(c)}))
+				list = append(list, withMove(move.Status{Phase: move.Securing, Note: advice.MoveWaits(c), Condition: c}))
 			}
 		}
 	}
 	return list
 }
 
-// kindsInSource returns the kinds of findings that the package's code names.
-func kindsInSource(t *testing.T) (kinds []string) {
-	files, _ := filepath.Glob("*.go")
-	kind := regexp.MustCompile(`(?:Level(?:Notice|Warning|Critical), (?:Kind: )?|Level\(\), |, l, |add\((?:l|true|false), )"(\w+)"`)
-	for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range kind.FindAllSubmatch(text, -1) {
-			kinds = append(kinds, string(match[1]))
-		}
-	}
-	return kinds
-}
+// namedRunbook matches a reference to the runbooks.
+var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.`)
 
 // runbookText returns a section of the runbooks without its subsections, or "".
 func runbookText(heading string) string {
@@ -203,11 +189,11 @@ func TestAdviceInTheChartNamesOnlyWhatItsOperatorCanDo(t *testing.T) {
 		{regexp.MustCompile(`SLOWLOG|SCRIPT KILL|BGSAVE|BGREWRITEAOF|FLUSHALL`), "redis-cli", true},
 		{regexp.MustCompile(`maxclients|maxmemory|buffer-limit|replicaof|set it to`), "helm ", true},
 	}
-	seen := map[string]bool{"hash_slots": true} // the chart has no Redis Cluster
+	seen := map[Kind]bool{KindHashSlots: true} // the chart has no Redis Cluster
 	forMachines := regexp.MustCompile(`ssh|sudo|systemctl|vmstat`)
 	for pod, setups := range map[string][]string{"ringmain-1": {"cache", "durable", "existing"}, "ringmain-followers-x": {"cache"}, "web-x": {"durable"}} {
 		for _, setup := range setups {
-			for _, trouble := range troubles() {
+			for _, trouble := range append(troubles(), previousPassword) {
 				for _, f := range Diagnose(readingAt(0), readingAt(10, inChart(pod, setup), trouble)) {
 					seen[f.Kind] = true
 					wrong := anywhere.FindString(strings.ReplaceAll(f.Action, "`ringmain COMMAND`", ""))
@@ -221,7 +207,7 @@ func TestAdviceInTheChartNamesOnlyWhatItsOperatorCanDo(t *testing.T) {
 					}
 					for _, named := range namedRunbook.FindAllStringSubmatch(f.Action, -1) {
 						text := runbookText(named[1])
-						if named[1] != "" && (text == "" || !strings.Contains(f.Action, podsRunbook) && forMachines.MatchString(text)) {
+						if text == "" || !strings.Contains(f.Action, podsRunbook) && forMachines.MatchString(text) {
 							wrong += named[0]
 						}
 					}
@@ -232,9 +218,9 @@ func TestAdviceInTheChartNamesOnlyWhatItsOperatorCanDo(t *testing.T) {
 			}
 		}
 	}
-	for _, kind := range kindsInSource(t) {
-		if !seen[kind] {
-			t.Errorf("no trouble leads to the finding %s", kind)
+	for _, r := range allRows() {
+		if !seen[r.kind] {
+			t.Errorf("no trouble leads to the finding %s", r.kind)
 		}
 	}
 }

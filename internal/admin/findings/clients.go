@@ -8,7 +8,7 @@ import (
 )
 
 // diagnoseClients reports the clients for which a rotation, or the change to TLS, cannot be finished yet.
-func diagnoseClients(outdated []api.OutdatedClients, steps proxySteps) (list []Finding) {
+func diagnoseClients(outdated []api.OutdatedClients) (list []Finding) {
 	for _, c := range outdated {
 		what, advice := "use a previous password", "Give them the new password before you finish the rotation."
 		if c.Kind == api.PlainClients {
@@ -21,8 +21,7 @@ func diagnoseClients(outdated []api.OutdatedClients, steps proxySteps) (list []F
 		if len(c.Addresses) > 0 {
 			text += ", such as " + wording.Enumerate(c.Addresses)
 		}
-		f := Finding{Level: LevelNotice, Kind: c.Kind, Text: text + ".", Action: advice + " " + steps.runbook("Clients use an old password or no TLS")}
-		f.linkRunbook()
+		f := Finding{Level: LevelNotice, Kind: Kind(c.Kind), Text: text + ".", todo: say(advice)}
 		list = append(list, f)
 	}
 	return list

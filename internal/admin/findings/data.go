@@ -14,18 +14,17 @@ const emptiedSpan = 24 * time.Hour
 
 // checkData reports the servers of a durable pool that have lost their keys, or have strays. now is the time of the reading.
 func (d *poolFindings) checkData(now time.Time) {
-	restore := func(s api.ServerState) string {
+	restore := func(s api.ServerState) action {
 		event := fmt.Sprintf("Node %s came back empty at %s UTC. If it has started without its volume, save the writes since with %s, "+
 			"restart all its servers with their volumes, and then restore the node's file in %s. ",
 			s.Node, s.EmptiedAt.UTC().Format(time.DateTime), d.proxies.backup(d.command("backup DIR --pool %s", d.Name)), d.proxies.backupPlace())
 		if address := replicaWithLostWrites(s); address != "" { // a backup would put older values in their way
-			return event + "Restore no backup yet: its server " + address + " may still have the keys. " + d.runbook("Rebuild a replica")
+			return join(say(event+"Restore no backup yet: its server "+address+" may still have the keys."), d.runbook("Rebuild a replica"))
 		}
-		return event + fmt.Sprintf("Otherwise, %sif you have a backup, run %s with the node's file. "+
-			"This warning ends after a day. %s", d.servers.keepData(), d.proxies.restore(d.command("restore FILE --pool %s --yes", d.Name)),
-			d.runbook("Restore a backup"))
+		return say(event + fmt.Sprintf("Otherwise, %sif you have a backup, run %s with the node's file. "+
+			"This warning ends after a day.", d.servers.keepData(), d.proxies.restore(d.command("restore FILE --pool %s --yes", d.Name))))
 	}
-	d.addFor(LevelWarning, "emptied", "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
+	d.addFor(LevelWarning, KindEmptied, "back without {its|their} data: {its|their} earlier keys are lost.", restore, func(s api.ServerState) bool {
 		return !s.EmptiedAt.IsZero() && now.Sub(s.EmptiedAt) < emptiedSpan
 	})
 
@@ -33,15 +32,15 @@ func (d *poolFindings) checkData(now time.Time) {
 	for _, s := range d.Servers {
 		strays += s.Strays
 	}
-	rehome := func(api.ServerState) string {
-		return fmt.Sprintf("They may be the only copies. %s brings them to their servers, and without --yes only counts them. "+
-			"No key moves until then. %s", d.command("rehome %s --yes", d.Name), d.runbook("Strays"))
+	rehome := func(api.ServerState) action {
+		return say(fmt.Sprintf("They may be the only copies. %s brings them to their servers, and without --yes only counts them. "+
+			"No key moves until then.", d.command("rehome %s --yes", d.Name)))
 	}
 	text := fmt.Sprintf("holding %d strays: keys of other nodes, which clients cannot see.", strays)
 	if strays == 1 {
 		text = "holding a stray: a key of another node, which clients cannot see."
 	}
-	d.addFor(LevelWarning, "strays", text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
+	d.addFor(LevelWarning, KindStrays, text, rehome, func(s api.ServerState) bool { return s.Strays > 0 })
 }
 
 // replicaWithLostWrites returns the address of a replica that is kept out with writes that its primary may lack, or "".
@@ -57,12 +56,12 @@ func replicaWithLostWrites(s api.ServerState) string {
 // checkRestarts reports the servers of a durable pool that have come back with a dump. Nothing tells whether that was saved at a
 // clean shutdown, or long before. An append-only file is written before each reply.
 func (d *poolFindings) checkRestarts(r *Reading) {
-	action := func(s api.ServerState) string {
-		return fmt.Sprintf("Node %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
-			"%s This warning ends then, or after a day. %s",
-			s.Node, s.RestartedAt.UTC().Format(time.DateTime), d.servers.useAppendOnlyFile(), d.runbook("Restore a backup"))
+	todo := func(s api.ServerState) action {
+		return say(fmt.Sprintf("Node %s came back with a dump at %s UTC. Unless it saved that as it stopped, the later writes are lost. "+
+			"%s This warning ends then, or after a day.",
+			s.Node, s.RestartedAt.UTC().Format(time.DateTime), d.servers.useAppendOnlyFile()))
 	}
-	d.addFor(LevelWarning, "from_dump", "back from a dump: acknowledged writes may be lost.", action, func(s api.ServerState) bool {
+	d.addFor(LevelWarning, KindFromDump, "back from a dump: acknowledged writes may be lost.", todo, func(s api.ServerState) bool {
 		usage := r.Servers[api.Server{Pool: d.Name, Node: s.Node}].Usage
 		hasOnlyDumps := !usage.ReportedAt.IsZero() && !usage.HasAppendOnlyFile()
 		return r.At.Sub(s.RestartedAt) < emptiedSpan && !s.EmptiedAt.After(s.RestartedAt) && hasOnlyDumps
@@ -71,20 +70,20 @@ func (d *poolFindings) checkRestarts(r *Reading) {
 
 // checkSaving reports the servers whose latest attempt to save has failed. By default, Redis then refuses writes.
 func (d *poolFindings) checkSaving(r *Reading) {
-	action := d.servers.mendSaving
+	todo := d.servers.mendSaving
 	refusesWrites := func(s api.ServerState) bool {
 		return s.State == "up" && s.Replication != nil && s.Replication.CannotSave
 	}
-	orFailOver := func(s api.ServerState) string {
+	orFailOver := func(s api.ServerState) action {
 		if s.Replication.Copies < 2 {
-			return action(s)
+			return todo(s)
 		}
-		return action(s) + " A replica takes over by itself only if it can save, and has not lately failed to. Otherwise, " +
-			d.command("failover %s %s", d.Name, s.Node) + " lets it."
+		return join(todo(s), say("A replica takes over by itself only if it can save, and has not lately failed to. Otherwise, "+
+			d.command("failover %s %s", d.Name, s.Node)+" lets it."))
 	}
-	d.addFor(LevelCritical, "unsaved", "unable to save {its|their} data: writes fail with MISCONF.", orFailOver, refusesWrites)
+	d.addFor(LevelCritical, KindUnsaved, "unable to save {its|their} data: writes fail with MISCONF.", orFailOver, refusesWrites)
 	text := "unable to save {its|their} data: writes may fail with MISCONF."
-	d.addFor(LevelWarning, "unsaved", text, action, func(s api.ServerState) bool {
+	d.addFor(LevelWarning, KindUnsaved, text, todo, func(s api.ServerState) bool {
 		return s.State == "up" && !s.Replica && r.Servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed && !refusesWrites(s)
 	})
 }

@@ -1,4 +1,4 @@
-// Package findings turns readings of a proxy into findings, which say what is wrong and what to do.
+// Package findings turns readings of a proxy into findings, which say what is wrong and what to do. It does no I/O.
 package findings
 
 import (
@@ -14,7 +14,7 @@ import (
 type Finding struct {
 	Level Level `json:"level"`
 	// Kind is a fixed word for programs. It occurs at most once for each pool or quorum.
-	Kind   string   `json:"kind"`
+	Kind   Kind     `json:"kind"`
 	Pool   string   `json:"pool,omitempty"`
 	Quorum string   `json:"quorum,omitempty"`
 	Nodes  []string `json:"nodes,omitempty"`
@@ -28,6 +28,8 @@ type Finding struct {
 	// PrefixesHidden is set if Action would name prefixes of keys to a reader who may see them. shortage then has what it needs.
 	PrefixesHidden bool `json:"prefixes_hidden,omitempty"`
 	shortage       *shortage
+	// todo is what the check advises. complete makes Action and Runbook of it.
+	todo action
 }
 
 // IsLike reports whether both findings have the same kind, and the same pool or quorum.
@@ -62,13 +64,10 @@ const (
 func Diagnose(before, r *Reading) (list []Finding) {
 	steps := stepsAt(r.Site)
 	if r.Blocked {
-		list = append(list, Finding{Level: LevelCritical, Kind: "blocked", Text: "An event loop is blocked: its clients get no replies.", Action: steps.unblock()})
+		list = append(list, Finding{Level: LevelCritical, Kind: KindBlocked, Text: "An event loop is blocked: its clients get no replies.", todo: say(steps.unblock())})
 	}
 	list = append(list, diagnoseStalls(r.Stalls, steps)...) // first among equals, because it can be the cause of the others
 	list = append(list, diagnoseStore(r)...)
-	for i := range list {
-		list[i].linkRunbook()
-	}
 	for _, p := range r.Pools {
 		list = append(list, diagnosePool(before, r, p)...)
 	}
@@ -76,15 +75,15 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		list = append(list, diagnoseQuorum(q)...)
 	}
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
-		list = append(list, Finding{Level: LevelWarning, Kind: "buffers", Text: "Ringmain's buffers are nearly full.",
-			Action: "Look for clients that do not read their replies, or " + steps.raiseBuffers() + "."})
+		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",
+			todo: say("Look for clients that do not read their replies, or " + steps.raiseBuffers() + ".")})
 	}
 	errors, commands := Growth(before.Errors, r.Errors), Growth(before.Commands, r.Commands)
 	explained := slices.ContainsFunc(list, func(f Finding) bool { return f.Level == LevelCritical })
 	if errors >= minErrors && errors >= manyErrors*commands && !explained {
-		f := Finding{Level: LevelWarning, Kind: "errors", Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
-			Action: r.Site.Command("top") + " shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run " +
-				r.Site.Command("plan") + "."}
+		f := Finding{Level: LevelWarning, Kind: KindErrors, Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
+			todo: say(r.Site.Command("top") + " shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run " +
+				r.Site.Command("plan") + ".")}
 		if 2*errors >= commands {
 			f.Level = LevelCritical
 		}
@@ -93,18 +92,18 @@ func Diagnose(before, r *Reading) (list []Finding) {
 	list = append(list, diagnoseCertificates(r.Certificates, r.At, steps)...)
 	list = append(list, diagnoseStaleCredentials(r.StaleCredentials, steps)...)
 	if r.Reloads.LastFailed {
-		list = append(list, Finding{Level: LevelWarning, Kind: "reload_refused", Text: "The latest reload was refused: the earlier configuration is still in force.",
-			Action: steps.retryReload()})
+		list = append(list, Finding{Level: LevelWarning, Kind: KindReloadRefused, Text: "The latest reload was refused: the earlier configuration is still in force.",
+			todo: say(steps.retryReload())})
 	}
 	if r.Stopping {
-		list = append(list, Finding{Level: LevelNotice, Kind: "stopping", Text: "Ringmain is stopping."})
+		list = append(list, Finding{Level: LevelNotice, Kind: KindStopping, Text: "Ringmain is stopping."})
 	}
-	list = append(list, diagnoseClients(r.Outdated, steps)...)
+	list = append(list, diagnoseClients(r.Outdated)...)
 	if len(list) == 0 {
 		return []Finding{allWell(r)}
 	}
-	if r.Site.InChart() {
-		addChartNotes(list, r.Site, r.Pools)
+	for i := range list {
+		list[i].complete(r)
 	}
 	slices.SortStableFunc(list, func(a, b Finding) int { return cmp.Compare(b.Level, a.Level) })
 	return list
@@ -131,7 +130,7 @@ func allWell(r *Reading) Finding {
 	if len(r.Quorums) > 0 {
 		text += ", and every quorum is complete"
 	}
-	return Finding{Kind: "ok", Text: text + "."}
+	return Finding{Kind: KindOK, Text: text + "."}
 }
 
 // Sentence gives a clause a capital letter and a full stop. It must not begin with a name.

@@ -123,7 +123,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		list := Diagnose(readingAt(0), readingAt(10, c.edits...))
 		var kinds []string
 		for _, f := range list {
-			kinds = append(kinds, f.Kind)
+			kinds = append(kinds, string(f.Kind))
 		}
 		if f := list[0]; f.Level != c.level || strings.Join(kinds, " ") != c.kinds || !strings.Contains(f.Text+" "+f.Action, c.says) {
 			t.Errorf("%s: %+v", name, list)
@@ -182,7 +182,7 @@ func TestAdviceDependsOnThePool(t *testing.T) {
 		"cannot save": {edits{reporting("a", ServerReading{Usage: api.Usage{Persistence: api.Persistence{SaveFailed: true}}})}, "unsaved",
 			"a (a:6379)"},
 	} {
-		if f := Diagnose(readingAt(0), readingAt(10, c.edits...))[0]; f.Kind != c.kind || !strings.Contains(f.Action, c.says) {
+		if f := Diagnose(readingAt(0), readingAt(10, c.edits...))[0]; string(f.Kind) != c.kind || !strings.Contains(f.Action, c.says) {
 			t.Errorf("%s: %+v", name, f)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/wording"
 )
 
@@ -30,25 +31,26 @@ func (d *poolFindings) checkMembers() {
 	}
 	switch {
 	case !f.StoreAnswers && f.Expected > 1 && len(f.Members) == 0 && d.View != nil && d.View.PermitSeconds <= 0: // as in a first start
+		runbook := runbookAt(d.site, false, rowOf(KindStoreSilent).runbook)
 		first := fmt.Sprintf("A new fleet begins only when all %d members have started: the log names those that are missing. ", f.Expected)
-		d.add(LevelWarning, "store_silent", "This member has not reached the store of pool "+d.Name+" yet.",
-			first+"If the fleet has run before, "+strings.Replace(d.runbook("The store is lost"), "See", "see", 1))
+		d.add(LevelWarning, KindStoreSilent, "This member has not reached the store of pool "+d.Name+" yet.",
+			runbook.between(first+"If the fleet has run before, see ", ".").with(advice.ReadLog))
 	case !f.StoreAnswers:
 		text := "The fleet of pool " + d.Name + " has lost its store: it cannot react if a server fails."
-		d.add(LevelWarning, "store_silent", text, d.proxies.restoreStore(f)+" "+d.runbook("The store is lost"))
+		d.add(LevelWarning, KindStoreSilent, text, say(d.proxies.restoreStore(f)))
 	case live < f.Expected:
 		missing := "the others"
 		if len(silent)+len(gone) == f.Expected-live { // otherwise, some have never run, or have been replaced
 			missing = strings.Join(append(silent, gone...), " and ")
 		}
-		d.add(LevelWarning, "members", fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name),
-			d.proxies.startMembers(f, missing))
+		d.add(LevelWarning, KindMembers, fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name),
+			say(d.proxies.startMembers(f, missing)))
 	case d.View != nil && !slices.ContainsFunc(f.Members, func(m api.Member) bool { return m.Coordinator && m.State == api.MemberLive }):
-		d.add(LevelWarning, "no_coordinator", "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
-			"A member takes over within seconds, if enough servers take writes. If none does, their logs say why.")
+		d.add(LevelWarning, KindNoCoordinator, "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
+			say("A member takes over within seconds, if enough servers take writes. If none does, their logs say why."))
 	case len(silent) > 0:
-		d.add(LevelNotice, "members", fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, wording.Enumerate(silent)),
-			"This is normal while a member restarts or leaves.")
+		d.add(LevelNotice, KindMembers, fmt.Sprintf("The fleet of pool %s has no news from %s.", d.Name, wording.Enumerate(silent)),
+			say("This is normal while a member restarts or leaves."))
 	}
 }
 

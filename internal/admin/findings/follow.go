@@ -15,8 +15,8 @@ func (d *poolFindings) checkFollowing() {
 		for _, o := range d.Outsiders {
 			list = append(list, state.Outsider(o))
 		}
-		d.add(LevelWarning, "outsiders", "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
-			"Clients can miss keys or read old values, and no key moves. "+Sentence(advice.OutsiderAdvice))
+		d.add(LevelWarning, KindOutsiders, "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
+			say("Clients can miss keys or read old values, and no key moves. "+Sentence(advice.OutsiderAdvice)))
 	}
 	if len(d.Dissenters) > 0 {
 		first, others := d.Dissenters[0], ""
@@ -25,14 +25,14 @@ func (d *poolFindings) checkFollowing() {
 		}
 		text := fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but places keys differently: %s.%s",
 			first.Address, first.Node, d.Name, advice.DissentHarm, others)
-		d.add(LevelWarning, "dissenters", text, Sentence(advice.DissentAdvice)+" "+d.runbook("Proxies place keys differently"))
+		d.add(LevelWarning, KindDissenters, text, say(Sentence(advice.DissentAdvice)))
 		d.list[len(d.list)-1].Nodes = []string{first.Node}
 	}
 	if d.Unfollowed != "" {
-		d.add(LevelCritical, "unfollowed", "This proxy follows no plan, although its servers belong to a managed pool.", Sentence(d.Unfollowed))
+		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.", uncoded(Sentence(d.Unfollowed)))
 	}
 	if len(d.UnusedURLs) > 0 {
-		d.add(LevelNotice, "unused_urls", "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",
-			"Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool.")
+		d.add(LevelNotice, KindUnusedURLs, "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",
+			say("Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool."))
 	}
 }

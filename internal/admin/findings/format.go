@@ -44,9 +44,9 @@ func (w *CounterWatch) Observe(r *Reading) {
 func (d *poolFindings) checkFormat() {
 	isEarlier := d.Format == state.ReplicasFormat || d.Format == state.SpreadFormat && d.AllowedFormat == state.ReplicasFormat
 	if isEarlier && slices.ContainsFunc(d.Servers, hasReplicas) {
-		d.add(LevelNotice, "earlier_format", "Pool "+d.Name+" has format 2, which needs an operator more often than format 3.",
-			"In format 3, "+api.FormatGains+". First upgrade all proxies to "+state.CountingRelease+" or later, including followers. Then run "+
-				d.command("format %s 3", d.Name)+".")
+		d.add(LevelNotice, KindEarlierFormat, "Pool "+d.Name+" has format 2, which needs an operator more often than format 3.",
+			say("In format 3, "+api.FormatGains+". First upgrade all proxies to "+state.CountingRelease+" or later, including followers. Then run "+
+				d.command("format %s 3", d.Name)+"."))
 	}
 	var nodes []string
 	for _, s := range d.Servers {
@@ -56,8 +56,8 @@ func (d *poolFindings) checkFormat() {
 		}
 	}
 	if len(nodes) > 0 {
-		d.addAbout(nodes, LevelWarning, "uncounted", "no write counter: a restart of all servers may need an operator",
-			"Let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: "+d.site.Command("check --acl")+" prints its ACL. "+
-				"Counting then begins by itself. The log has the refusal.")
+		d.addAbout(nodes, LevelWarning, KindUncounted, "no write counter: a restart of all servers may need an operator",
+			say("Let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: "+d.site.Command("check --acl")+" prints its ACL. "+
+				"Counting then begins by itself. The log has the refusal."))
 	}
 }

@@ -37,7 +37,7 @@ func TestMissingWriteCounterIsAWarningOnceItLasts(t *testing.T) {
 		r := readingAt(10, withReplicas(3))
 		r.At, r.Pools[0].Servers[0].Replication.CountsWrites = start.Add(step.after), step.counts
 		watch.Observe(r)
-		if found := Diagnose(r, r); found[0].Kind != step.kind {
+		if found := Diagnose(r, r); string(found[0].Kind) != step.kind {
 			t.Errorf("%+v: %+v", step, found)
 		}
 	}

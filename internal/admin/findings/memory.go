@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/wording"
 )
 
@@ -19,17 +20,17 @@ func (d *poolFindings) checkMemory(before, r *Reading) {
 		name := api.Server{Pool: d.Name, Node: s.Node}
 		return !s.Replica && (r.Servers[name].OOM > before.Servers[name].OOM || uses(s, 1))
 	}
-	d.addShortage(LevelCritical, "full", "full: writes fail with OOM.", full)
-	d.addShortage(LevelWarning, "nearly_full", "nearly full, with no evictions to make room.", func(s api.ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
+	d.addShortage(LevelCritical, KindFull, "full: writes fail with OOM.", full)
+	d.addShortage(LevelWarning, KindNearlyFull, "nearly full, with no evictions to make room.", func(s api.ServerState) bool { return !s.Replica && !full(s) && uses(s, nearlyFull) })
 }
 
 // addShortage is addFor for servers that are short of memory.
-func (d *poolFindings) addShortage(l Level, kind, text string, is func(api.ServerState) bool) {
+func (d *poolFindings) addShortage(l Level, kind Kind, text string, is func(api.ServerState) bool) {
 	var short *shortage
-	d.addFor(l, kind, text, func(s api.ServerState) string {
+	d.addFor(l, kind, text, func(s api.ServerState) action {
 		short = &shortage{pool: d.PoolState, server: s, proxies: d.proxies, servers: d.servers,
 			usage: d.reading.Servers[api.Server{Pool: d.Name, Node: s.Node}].Usage}
-		return ""
+		return action{}
 	}, is)
 	if short == nil {
 		return
@@ -38,7 +39,7 @@ func (d *poolFindings) addShortage(l Level, kind, text string, is func(api.Serve
 	if short.hasAnchor = d.Spread != nil && slices.Contains(f.Nodes, d.Spread.Anchor); short.hasAnchor {
 		short.onlyAnchor, f.PrefixesHidden, f.shortage = len(f.Nodes) == 1, true, short
 	}
-	f.Action = short.makeRoom(d.site.Command("status --prefixes") + " names them.")
+	f.todo = short.makeRoom(d.site.Command("status --prefixes") + " names them.")
 }
 
 // shortage describes the servers of a finding that are short of memory. It is immutable once the finding is complete.
@@ -53,35 +54,37 @@ type shortage struct {
 }
 
 // makeRoom returns the action. prefixes is the sentence about the largest prefixes of the keys that are not spread.
-func (s shortage) makeRoom(prefixes string) string {
+func (s shortage) makeRoom(prefixes string) action {
 	if !s.hasAnchor {
-		return s.servers.raiseMemory(s) + " " + s.servers.memoryPages()
+		return join(s.servers.raiseMemory(s), s.servers.memoryPages())
 	}
 	cure := "add their largest prefixes to " + s.proxies.poolSetting("spread")
 	if countNodes(s.pool.Servers) == 1 {
 		cure += ", together with a second node"
 	}
-	return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew: %s. %s %s %s",
-		s.servers.raiseMemory(s), s.pool.Spread.Anchor, cure, prefixes, s.proxies.previewSpread(), s.servers.memoryPages())
+	anchor := fmt.Sprintf("Node %s has the keys that are not spread, and they would stay there if the pool grew: %s. %s %s",
+		s.pool.Spread.Anchor, cure, prefixes, s.proxies.previewSpread())
+	return join(s.servers.raiseMemory(s), say(anchor), s.servers.memoryPages())
 }
 
 // raise is raiseMemory for machineServers.
-func (s shortage) raise() string {
+func (s shortage) raise() action {
 	switch durable := s.pool.Setup == api.SetupDurable; {
 	case durable && hasReplicas(s.server) && s.onlyAnchor:
-		return "Raise `maxmemory` on all servers of the node, replicas first. Evictions would delete data."
+		return say("Raise `maxmemory` on all servers of the node, replicas first. Evictions would delete data.")
 	case durable && hasReplicas(s.server):
-		return "Raise `maxmemory` on all servers of the node, replicas first. Then add a node. Evictions would delete data."
+		return say("Raise `maxmemory` on all servers of the node, replicas first. Then add a node. Evictions would delete data.")
 	case durable && s.onlyAnchor:
-		return "Raise `maxmemory`. Evictions would delete the only copy of keys."
+		return say("Raise `maxmemory`. Evictions would delete the only copy of keys.")
 	case durable:
-		return "Raise `maxmemory`, then add a node. Evictions would delete the only copy of keys."
+		return say("Raise `maxmemory`, then add a node. Evictions would delete the only copy of keys.")
 	case s.usage.EvictsAnyKey():
-		return "Raise `maxmemory`: it is too low even with evictions."
+		return say("Raise `maxmemory`: it is too low even with evictions.")
 	case s.pool.Setup == api.SetupCache:
-		return "Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its configuration file. Or raise `maxmemory`."
+		return say("Let it evict keys with `CONFIG SET maxmemory-policy allkeys-lru`, also in its configuration file. Or raise `maxmemory`.").
+			with(advice.UseServerCLI)
 	}
-	return "Raise `maxmemory`, or have its owner do so. If it only holds a cache, set `maxmemory-policy allkeys-lru`."
+	return say("Raise `maxmemory`, or have its owner do so. If it only holds a cache, set `maxmemory-policy allkeys-lru`.")
 }
 
 const (
@@ -92,7 +95,7 @@ const (
 )
 
 // makeRoomFor is makeRoom for a reader who may see the names of keys.
-func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
+func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) action {
 	switch {
 	case !isKnown:
 		return s.makeRoom("Its server has given no sample with `SCAN` and `MEMORY USAGE`, so they are not known.")
@@ -100,9 +103,10 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
 		s.hasAnchor, s.onlyAnchor = false, false
 		return s.makeRoom("")
 	case len(keys.Prefixes) == 0:
-		return fmt.Sprintf("%s Node %s has the keys that are not spread, and they would stay there if the pool grew. They are used together, or have no "+
-			"common prefix for `spread`: give the node more memory, or an application its own pool. %s",
-			s.servers.raiseMemory(s), s.pool.Spread.Anchor, s.servers.memoryPages())
+		anchor := fmt.Sprintf("Node %s has the keys that are not spread, and they would stay there if the pool grew. They are used together, or have no "+
+			"common prefix for `spread`: give the node more memory, or an application its own pool.",
+			s.pool.Spread.Anchor)
+		return join(s.servers.raiseMemory(s), say(anchor), s.servers.memoryPages())
 	}
 	var named []string
 	for _, p := range keys.Prefixes[:min(len(keys.Prefixes), shownPrefixes)] {
@@ -114,5 +118,5 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) string {
 // ShowPrefixes rewrites the Action of a finding with PrefixesHidden for a reader who may see the names of keys. isKnown is false if the
 // server has given no sample.
 func (f *Finding) ShowPrefixes(keys api.Anchored, isKnown bool) {
-	f.Action, f.PrefixesHidden = f.shortage.makeRoomFor(keys, isKnown), false
+	f.Action, f.PrefixesHidden = f.shortage.makeRoomFor(keys, isKnown).text, false
 }

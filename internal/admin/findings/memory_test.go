@@ -31,9 +31,9 @@ func TestAdviceForAFullNodeDependsOnItsKeys(t *testing.T) {
 			t.Fatalf("%s: %+v", c.full, f)
 		}
 		if c.keys != nil {
-			f.Action = f.shortage.makeRoomFor(*c.keys, true)
+			f.ShowPrefixes(*c.keys, true)
 		}
-		if !strings.Contains(f.Action, c.want) || strings.Contains(f.Action, c.refute) || !strings.HasSuffix(f.Action, runbook("A server is full")) {
+		if !strings.Contains(f.Action, c.want) || strings.Contains(f.Action, c.refute) || !strings.HasSuffix(f.Action, see(section("A server is full")).text) {
 			t.Errorf("%s, %+v: want %q and not %q in %q", c.full, c.keys, c.want, c.refute, f.Action)
 		}
 	}

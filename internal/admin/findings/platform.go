@@ -33,24 +33,21 @@ type proxySteps interface {
 	backupPlace() string
 	restore(command string) string
 	pruner() string
-
-	// runbook refers to a section of the runbooks, or to what replaces it.
-	runbook(section string) string
 }
 
 // serverSteps has the advice that depends on what runs a pool's servers. With existingServers, the chart only runs the proxies.
 type serverSteps interface {
 	// comeback is for a dead server, and startReplica for a replica that is out without a sign of life.
-	comeback(s api.ServerState) string
-	startReplica(s api.ServerState, address string) string
+	comeback(s api.ServerState) action
+	startReplica(s api.ServerState, address string) action
 	// addReplica and moveReplica return clauses. moveReplica takes a replica off its machine, and movePrimary a primary.
-	addReplica(s api.ServerState) string
-	moveReplica(s api.ServerState, address string) string
+	addReplica(s api.ServerState) action
+	moveReplica(s api.ServerState, address string) action
 	movePrimary(s api.ServerState) string
 	// raiseMemory gives room without a change to the pool's spread, and memoryPages refers to the manual.
-	raiseMemory(s shortage) string
-	memoryPages() string
-	mendSaving(s api.ServerState) string
+	raiseMemory(s shortage) action
+	memoryPages() action
+	mendSaving(s api.ServerState) action
 	// keepData returns the beginning of a clause, which goes on with what else to do, or "".
 	keepData() string
 	useAppendOnlyFile() string
@@ -118,7 +115,6 @@ func (machineProxies) backup(command string) string  { return command }
 func (machineProxies) backupPlace() string           { return "DIR" }
 func (machineProxies) restore(command string) string { return command }
 func (machineProxies) pruner() string                { return "`ringmain backup --keep`" }
-func (machineProxies) runbook(section string) string { return runbook(section) }
 
 // podProxies is for proxies in Pods of which nothing else is known.
 type podProxies struct{ machineProxies }
@@ -130,15 +126,15 @@ func (podProxies) repeatBackup() string {
 // machineServers is for servers that the operator starts and configures.
 type machineServers struct{ d *poolFindings }
 
-func (m machineServers) comeback(s api.ServerState) string { return m.d.comeback(s) }
+func (m machineServers) comeback(s api.ServerState) action { return m.d.comeback(s) }
 
-func (m machineServers) startReplica(s api.ServerState, address string) string {
-	return "Start it if it has stopped: Ringmain attaches it again by itself. If it stays dead, " + m.d.replicaReplacement(s, address) + "."
+func (m machineServers) startReplica(s api.ServerState, address string) action {
+	return m.d.replicaReplacement(s, address).between("Start it if it has stopped: Ringmain attaches it again by itself. If it stays dead, ", ".")
 }
 
-func (m machineServers) addReplica(s api.ServerState) string { return m.d.replicaReplacement(s, "") }
+func (m machineServers) addReplica(s api.ServerState) action { return m.d.replicaReplacement(s, "") }
 
-func (m machineServers) moveReplica(s api.ServerState, address string) string {
+func (m machineServers) moveReplica(s api.ServerState, address string) action {
 	return m.d.replicaReplacement(s, address)
 }
 
@@ -147,17 +143,18 @@ func (m machineServers) movePrimary(s api.ServerState) string {
 		m.d.command("failover %s %s", m.d.Name, s.Node))
 }
 
-func (machineServers) raiseMemory(s shortage) string { return s.raise() }
+func (machineServers) raiseMemory(s shortage) action { return s.raise() }
 
-func (m machineServers) memoryPages() string {
+func (m machineServers) memoryPages() action {
+	runbook := m.d.runbook(rowOf(KindFull).runbook)
 	if !m.d.Managed || m.d.site.InChart() { // the page is about generated machines
-		return m.d.runbook("A server is full")
+		return runbook
 	}
-	return "More memory needs no restart (docs/changes.md#raise-the-memory). " + m.d.runbook("A server is full")
+	return join(say("More memory needs no restart (docs/changes.md#raise-the-memory)."), runbook)
 }
 
-func (machineServers) mendSaving(s api.ServerState) string {
-	return "Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`."
+func (machineServers) mendSaving(s api.ServerState) action {
+	return say("Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`.")
 }
 
 func (machineServers) keepData() string { return "let it save its data (`appendonly yes`), and " }

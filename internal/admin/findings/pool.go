@@ -54,24 +54,23 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkMachines()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
-		d.add(LevelWarning, "recorded", text, Sentence(api.RecordAdvice))
+		d.add(LevelWarning, KindRecorded, text, say(Sentence(api.RecordAdvice)))
 		d.list[len(d.list)-1].Nodes = p.Recorded
 	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
-		d.add(LevelCritical, "hash_slots", fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name),
-			"Run `redis-cli --cluster check` with the address of one of its nodes.")
+		d.add(LevelCritical, KindHashSlots, fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name),
+			say("Run `redis-cli --cluster check` with the address of one of its nodes."))
 	}
-	d.linkRunbooks()
 	return d.list
 }
 
-func (d *poolFindings) add(l Level, kind, text, action string) {
-	d.list = append(d.list, Finding{Level: l, Kind: kind, Pool: d.Name, Text: text, Action: action})
+func (d *poolFindings) add(l Level, kind Kind, text string, todo action) {
+	d.list = append(d.list, Finding{Level: l, Kind: kind, Pool: d.Name, Text: text, todo: todo})
 }
 
 // addFor adds a finding if there are servers for which is returns true. text follows their names and "is" or "are". In it,
-// {it|them} and {its|their} follow their number. action gets the first of the servers that has a problem of its own, if any.
-func (d *poolFindings) addFor(l Level, kind, text string, action func(api.ServerState) string, is func(api.ServerState) bool) {
+// {it|them} and {its|their} follow their number. todo gets the first of the servers that has a problem of its own, if any.
+func (d *poolFindings) addFor(l Level, kind Kind, text string, todo func(api.ServerState) action, is func(api.ServerState) bool) {
 	servers := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool { return !is(s) })
 	if len(servers) == 0 {
 		return
@@ -83,7 +82,7 @@ func (d *poolFindings) addFor(l Level, kind, text string, action func(api.Server
 	case n > 1:
 		subject, words = fmt.Sprintf("%s of pool %s are ", SubjectOf(servers), d.Name), plural
 	}
-	d.add(l, kind, subject+words.Replace(text), action(servers[max(0, slices.IndexFunc(servers, isAtFault))]))
+	d.add(l, kind, subject+words.Replace(text), todo(servers[max(0, slices.IndexFunc(servers, isAtFault))]))
 	d.list[len(d.list)-1].Nodes = nodesOf(servers)
 }
 
@@ -125,42 +124,41 @@ func (d *poolFindings) checkStates() {
 	if d.OnNodeDown == "wait" {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
-	d.addFor(LevelCritical, "down", down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
-	d.addFor(LevelWarning, "rerouted", "out: the other nodes stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
+	d.addFor(LevelCritical, KindDown, down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
+	d.addFor(LevelWarning, KindRerouted, "out: the other nodes stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
 		return s.Word() == "rerouted" && s.Condition.Code != state.Undrained && s.Condition.Code != state.Refilling
 	})
-	d.addFor(LevelWarning, "replica_down", "down: {its|their} reads go to other servers.", d.repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
-	d.addFor(LevelNotice, "drained", "drained.",
-		func(s api.ServerState) string {
-			return "After the maintenance, run " + d.command("undrain %s", d.nodeArgument(s)) + "."
+	d.addFor(LevelWarning, KindReplicaDown, "down: {its|their} reads go to other servers.", d.repair, func(s api.ServerState) bool { return s.State == "down" && s.Replica })
+	d.addFor(LevelNotice, KindDrained, "drained.",
+		func(s api.ServerState) action {
+			return say("After the maintenance, run " + d.command("undrain %s", d.nodeArgument(s)) + ".")
 		},
 		func(s api.ServerState) bool { return s.Word() == "drained" })
-	d.addFor(LevelNotice, "planned_stop", "out for a planned stop: the other nodes stand in for {it|them}.",
-		func(api.ServerState) string {
-			return "A server returns after its restart, or once its `" + state.StopSetting + "` is no longer " + state.StopValue + "."
+	d.addFor(LevelNotice, KindPlannedStop, "out for a planned stop: the other nodes stand in for {it|them}.",
+		func(api.ServerState) action {
+			return say("A server returns after its restart, or once its `" + state.StopSetting + "` is no longer " + state.StopValue + ".")
 		},
 		func(s api.ServerState) bool { return s.Word() == "stopping" })
-	d.addFor(LevelNotice, "starting", "not in use yet.", func(api.ServerState) string { return "" }, func(s api.ServerState) bool { return s.State == "starting" })
+	d.addFor(LevelNotice, KindStarting, "not in use yet.", func(api.ServerState) action { return action{} }, func(s api.ServerState) bool { return s.State == "starting" })
 	if len(d.Servers) == 0 {
-		d.add(LevelCritical, "no_servers", "Pool "+d.Name+" has no servers.", "Run "+d.site.Command("check --servers")+".")
+		d.add(LevelCritical, KindNoServers, "Pool "+d.Name+" has no servers.", say("Run "+d.site.Command("check --servers")+"."))
 	}
 }
 
 func (d *poolFindings) checkFleet() {
 	switch {
 	case d.View != nil && d.View.PermitSeconds <= 0:
-		d.add(LevelCritical, "not_served", "This proxy does not serve pool "+d.Name+".",
-			Sentence(cmp.Or(d.Trouble, "check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")))
+		d.add(LevelCritical, KindNotServed, "This proxy does not serve pool "+d.Name+".",
+			cmp.Or(d.obstacle(advice.Site{}), say("check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")).sentence(""))
 	case d.Condition.Code == state.LayoutUndecided && slices.ContainsFunc(d.Servers, mayReturn):
 		early := state.Condition{Code: state.LayoutUndecided, MayReturn: true}
-		d.add(LevelCritical, "waits", "Pool "+d.Name+" waits for its servers.", Sentence(advice.PoolWaits(advice.Subject{}, early)))
+		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for its servers.", say(Sentence(advice.PoolWaits(advice.Subject{}, early))))
 	case !d.Condition.IsZero():
-		trouble := reword(advice.PoolWaits, d.about("", ""), d.Trouble, d.Condition)
-		d.add(LevelCritical, "waits", "Pool "+d.Name+" waits for you.", Sentence(trouble))
+		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for you.", d.obstacle(d.site).sentence(""))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:
-		d.add(LevelWarning, "trouble", "Pool "+d.Name+" can neither move keys nor fail over.", Sentence(d.Trouble))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" can neither move keys nor fail over.", uncoded(Sentence(d.Trouble)))
 	case d.Trouble != "":
-		d.add(LevelWarning, "trouble", "Pool "+d.Name+" does not reroute.", Sentence(d.Trouble))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", uncoded(Sentence(d.Trouble)))
 	}
 	d.checkMembers()
 }
@@ -172,26 +170,26 @@ func (d *poolFindings) checkMove(r *Reading) {
 	steer := d.command("move %s", d.Name) + " shows the progress and what it waits for, and has --rate and --cancel."
 	switch s := d.Move; {
 	case s.Active() && (s.Change == move.CheckFiles || s.Change == move.RestoreFiles):
-		d.add(LevelNotice, "move", "A restore into pool "+d.Name+" is running.", steer)
+		d.add(LevelNotice, KindMove, "A restore into pool "+d.Name+" is running.", say(steer))
 	case s.Active() && s.Phase == move.Searching:
-		d.add(LevelNotice, "move", "Pool "+d.Name+" is being searched for strays.", steer)
+		d.add(LevelNotice, KindMove, "Pool "+d.Name+" is being searched for strays.", say(steer))
 	case s.Active():
-		text, action := "Keys of pool "+d.Name+" are moving.", cmp.Or(Sentence(s.Note), steer)
+		text, todo := "Keys of pool "+d.Name+" are moving.", cmp.Or(noteOf(s), say(steer))
 		if s.Change != "" { // a follower knows no details
-			text, action = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), "Change: "+s.Change+". "+action
+			text, todo = fmt.Sprintf("Keys of pool %s are moving: %.0f %% done.", d.Name, 100*s.Progress()), todo.between("Change: "+s.Change+". ", "")
 		}
-		d.add(LevelNotice, "move", text, action)
+		d.add(LevelNotice, KindMove, text, todo)
 	case d.Unconfirmed:
-		d.add(LevelWarning, "unconfirmed", "A change of pool "+d.Name+" waits for your confirmation.", Sentence(d.Outlook))
+		d.add(LevelWarning, KindUnconfirmed, "A change of pool "+d.Name+" waits for your confirmation.", uncoded(Sentence(d.Outlook)))
 	case d.Retries:
-		d.add(LevelNotice, "move_waits", "A change of the servers of pool "+d.Name+" is waiting.", Sentence(d.Outlook))
+		d.add(LevelNotice, KindMoveWaits, "A change of the servers of pool "+d.Name+" is waiting.", uncoded(Sentence(d.Outlook)))
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.At.Sub(s.Since) < failedMoveSpan):
-		d.add(LevelWarning, "move_failed", fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), Sentence(cmp.Or(s.Note, d.Outlook)))
+		d.add(LevelWarning, KindMoveFailed, fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), uncoded(Sentence(cmp.Or(s.Note, d.Outlook))))
 	case d.Outlook != "" || d.Differs != "":
-		action := Sentence(d.Outlook)
+		todo := uncoded(Sentence(d.Outlook))
 		if d.Differs != "" { // it can begin with a name
-			action = strings.TrimSpace(Sentence("the difference: "+d.Differs) + " " + action)
+			todo = join(say(d.Differs).sentence("the difference: "), todo)
 		}
-		d.add(LevelNotice, "list", "Pool "+d.Name+" does not use the servers in this proxy's configuration.", action)
+		d.add(LevelNotice, KindList, "Pool "+d.Name+" does not use the servers in this proxy's configuration.", todo)
 	}
 }

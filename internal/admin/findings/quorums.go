@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -48,22 +49,27 @@ func diagnoseQuorum(q Quorum) []Finding {
 		}
 	}
 	shown := out[max(0, broken)]
-	f.Action = fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority, Sentence("server "+shown.Node+" "+shown.Reason))
+	f.todo = say(fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority,
+		Sentence("server "+shown.Node+" "+shown.Reason)))
+	if shown.Reason == voting.OtherQuorum {
+		f.todo.steps |= advice.RestartProxies
+	}
 	switch {
 	case q.Voting >= q.Majority:
-		f.Level, f.Kind, f.Text = LevelWarning, "quorum_degraded", "Quorum "+q.Name+" works, but not with all its servers."
+		f.Level, f.Kind, f.Text = LevelWarning, KindQuorumDegraded, "Quorum "+q.Name+" works, but not with all its servers."
 	case q.Voting+waiting >= q.Majority:
-		f.Level, f.Kind, f.Text = LevelWarning, "quorum_quarantine", "Quorum "+q.Name+" grants no locks until a quarantine ends."
+		f.Level, f.Kind, f.Text = LevelWarning, KindQuorumQuarantine, "Quorum "+q.Name+" grants no locks until a quarantine ends."
 	default:
-		f.Level, f.Kind, f.Text = LevelCritical, "quorum_lost", "Quorum "+q.Name+" is lost: its locks and counters fail."
+		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumLost, "Quorum "+q.Name+" is lost: its locks and counters fail."
 	}
 	switch {
 	case broken < 0:
-		f.Action += " This ends by itself if the servers stay up. If it lasts, read the log."
-	case f.Kind == "quorum_lost":
-		f.Action += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
+		f.todo.text += " This ends by itself if the servers stay up. If it lasts, read the log."
+		f.todo.steps |= advice.ReadLog
+	case f.Kind == KindQuorumLost:
+		f.todo.text += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
 	default:
-		f.Action += " Bring it back before another one fails."
+		f.todo.text += " Bring it back before another one fails."
 	}
 	return []Finding{f}
 }

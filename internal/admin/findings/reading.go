@@ -14,6 +14,8 @@ import (
 type Reading struct {
 	At   time.Time
 	Site advice.Site
+	// HasServerCLI is set if advice.ServerCLI is installed, as on a generated machine. It is not in the history.
+	HasServerCLI bool
 	Traffic
 	Pools   []api.PoolState
 	Servers map[api.Server]ServerReading

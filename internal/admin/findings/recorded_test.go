@@ -1,5 +1,3 @@
-//go:build unix
-
 package findings
 
 import (
@@ -67,10 +65,8 @@ func (p platform) replyTo(trouble func(*Reading)) statusReply {
 	if p.isAlone {
 		r.Pools[0].View, r.Pools[0].Fleet = nil, nil
 	}
+	r.HasServerCLI = p.hasServerCLI
 	list := Diagnose(readingAt(0), r)
-	if p.hasServerCLI {
-		NameServerCLI(list)
-	}
 	return statusReply{list[0].Level, list, r.Pools, append([]Quorum{}, r.Quorums...)}
 }
 
@@ -130,7 +126,7 @@ func expectFile(t *testing.T, path, text string) {
 func revealed(f Finding) (list []Finding) {
 	prefixes := []api.AnchoredPrefix{{Text: "session:", Share: 0.6}}
 	for _, keys := range []api.Anchored{{}, {Share: 0.1}, {Share: 0.9}, {Share: 0.9, Prefixes: prefixes}} {
-		f.Action, f.PrefixesHidden = f.shortage.makeRoomFor(keys, keys.Share > 0), false
+		f.ShowPrefixes(keys, keys.Share > 0)
 		list = append(list, f)
 	}
 	return list
@@ -139,11 +135,6 @@ func revealed(f Finding) (list []Finding) {
 // testdata/kinds has each variant of each finding. testdata/replies.txt has a whole reply for each kind and main platform, from which
 // package cli records what ringmain status prints.
 func TestFindingsAreAsRecorded(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv("PATH", dir)
-	if err := os.WriteFile(filepath.Join(dir, advice.ServerCLI), nil, 0o700); err != nil {
-		t.Fatal(err)
-	}
 	files, hasReply := recordings{}, map[string]bool{}
 	record := func(p platform, trouble func(*Reading)) {
 		whole := p.replyTo(trouble)

@@ -4,45 +4,45 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/wording"
 )
 
 // checkStalls reports the nodes whose commands wait for a replica that cannot be dropped, also while no client sends any.
 func (d *poolFindings) checkStalls() {
 	var nodes []string
-	var action string
+	var todo action
 	for _, s := range d.Servers {
 		if s.Replication == nil || s.State != "up" {
 			continue
 		}
 		if i := slices.IndexFunc(s.Replication.Replicas, func(r api.Replica) bool { return r.Stalls }); i >= 0 {
 			nodes = append(nodes, s.Node)
-			action = cmp.Or(action, d.aboutReplica(s, s.Replication.Replicas[i]))
+			todo = cmp.Or(todo, d.aboutReplica(s, s.Replication.Replicas[i]))
 		}
 	}
 	if len(nodes) > 0 {
-		d.addAbout(nodes, LevelCritical, "replica_stalls", "a failed replica that cannot be dropped: commands wait", action)
+		d.addAbout(nodes, LevelCritical, KindReplicaStalls, "a failed replica that cannot be dropped: commands wait", todo)
 	}
 }
 
 // checkCopies reports the nodes that lack copies. One that is down or stalled has a graver finding.
 func (d *poolFindings) checkCopies() {
-	d.addForNodes(LevelCritical, "too_few_copies", "fewer copies than `min_copies`: writes are refused", func(r *api.Replication) bool {
+	d.addForNodes(LevelCritical, KindTooFewCopies, "fewer copies than `min_copies`: writes are refused", func(r *api.Replication) bool {
 		return r.Copies < r.MinCopies
 	})
-	d.addForNodes(LevelWarning, "one_copy", "only one copy: no replica can take over", func(r *api.Replication) bool {
+	d.addForNodes(LevelWarning, KindOneCopy, "only one copy: no replica can take over", func(r *api.Replication) bool {
 		return r.Copies == 1 && r.MinCopies <= 1
 	})
-	d.addForNodes(LevelWarning, "replica_out", "a replica that is out", func(r *api.Replication) bool {
+	d.addForNodes(LevelWarning, KindReplicaOut, "a replica that is out", func(r *api.Replication) bool {
 		return r.Shortage() == "" && slices.ContainsFunc(r.Replicas, isOut)
 	})
-	d.addForNodes(d.joinLevel(), "replica_joins", "a replica that is catching up", func(r *api.Replication) bool {
+	d.addForNodes(d.joinLevel(), KindReplicaJoins, "a replica that is catching up", func(r *api.Replication) bool {
 		return r.Shortage() == "" && !slices.ContainsFunc(r.Replicas, isOut) && r.Copies <= len(r.Replicas)
 	})
 }
@@ -51,12 +51,13 @@ func (d *poolFindings) checkCopies() {
 // or if no other disk has the node's writes.
 func (d *poolFindings) checkFirstFiles() {
 	const maxShown = 6
-	var nodes, sentences []string
+	var nodes []string
+	var sentences []action
 	l := LevelNotice
 	for _, s := range d.Servers {
 		for _, u := range s.Unsaved() {
 			nodes = append(nodes, s.Node)
-			sentences = append(sentences, Sentence("server "+u.Address+" "+reword(advice.Clause, d.about(s.Node, u.Address), u.Reason, u.Condition)))
+			sentences = append(sentences, clause(d.about(s.Node, u.Address), u.Reason, u.Condition).sentence("server "+u.Address+" "))
 			hasSavedCopy := !s.Replication.Unsaved || slices.ContainsFunc(s.Replication.Replicas, func(r api.Replica) bool {
 				return r.State == api.ReplicaInSync && !r.Unsaved
 			})
@@ -66,8 +67,8 @@ func (d *poolFindings) checkFirstFiles() {
 		}
 	}
 	if len(nodes) > 0 {
-		d.addAbout(slices.Compact(nodes), l, "first_file", "a copy that is not on disk yet", strings.Join(sentences[:min(len(sentences), maxShown)], " ")+
-			" A restart would lose that copy, so wait before you stop any server of the node: "+d.site.Command("status --wait 1h")+" does.")
+		d.addAbout(slices.Compact(nodes), l, KindFirstFile, "a copy that is not on disk yet", join(sentences[:min(len(sentences), maxShown)]...).between("",
+			" A restart would lose that copy, so wait before you stop any server of the node: "+d.site.Command("status --wait 1h")+" does."))
 	}
 }
 
@@ -84,32 +85,50 @@ func (d *poolFindings) joinLevel() Level {
 }
 
 // riskFindings has the text for each kind of risk, as for addForNodes.
-var riskFindings = []struct{ kind, text string }{
-	{api.RiskEvictionOff, "a server whose eviction is switched off"},
-	{api.RiskUnproven, "a replica that cannot take over"},
-	{api.RiskAllClients, "a replica that takes no more connections"},
-	{api.RiskSavedRole, "a server that restarts as a replica"},
-	{api.RiskWeaker, "a server that is weaker than another"},
+var riskFindings = []struct {
+	kind Kind
+	text string
+}{
+	{KindEvictionOff, "a server whose eviction is switched off"},
+	{KindUnprovenReplica, "a replica that cannot take over"},
+	{KindAllClients, "a replica that takes no more connections"},
+	{KindSavedRole, "a server that restarts as a replica"},
+	{KindWeakerServer, "a server that is weaker than another"},
+}
+
+// riskSteps returns the steps in the Text of a risk, besides those in its kind's row.
+func riskSteps(risk api.Risk) (steps advice.Steps) {
+	if risk.Role == state.RoleInFile {
+		steps |= advice.RunCommand
+	}
+	switch aspect := traits.Aspect(risk.Aspect); {
+	case aspect == traits.SaveStatus:
+		steps |= advice.ReadLog
+	case risk.Kind == api.RiskWeaker && aspect != traits.Modules:
+		steps |= advice.ConfigureServer
+	}
+	return steps
 }
 
 // checkRisks reports the risks of all nodes. Those that are down count, too: their servers are about to be restarted.
 func (d *poolFindings) checkRisks() {
 	const maxShown = 6
 	for _, f := range riskFindings {
-		var nodes, sentences []string
+		var nodes []string
+		var sentences []action
 		for _, s := range d.Servers {
 			for _, risk := range cmp.Or(s.Replication, &api.Replication{}).Risks {
-				if risk.Kind == f.kind {
+				if Kind(risk.Kind) == f.kind {
 					nodes = append(nodes, s.Node)
-					sentences = append(sentences, risk.Address+" "+risk.Text)
+					sentences = append(sentences, say(risk.Address+" "+risk.Text).with(riskSteps(risk)))
 				}
 			}
 		}
 		if len(sentences) > maxShown {
-			sentences = append(sentences[:maxShown], "`/api/pools` lists the rest.")
+			sentences = append(sentences[:maxShown], say("`/api/pools` lists the rest."))
 		}
 		if len(nodes) > 0 {
-			d.addAbout(slices.Compact(nodes), LevelWarning, f.kind, f.text, strings.Join(sentences, " "))
+			d.addAbout(slices.Compact(nodes), LevelWarning, f.kind, f.text, join(sentences...))
 		}
 	}
 }
@@ -118,16 +137,16 @@ func (d *poolFindings) checkRisks() {
 // exit status of `ringmain status` at 0.
 func (d *poolFindings) checkMachines() {
 	var nodes []string
-	var action string
+	var todo action
 	for _, s := range d.Servers {
 		if r := s.Replication; r != nil && r.OneMachine != "" {
 			nodes = append(nodes, s.Node)
-			action = cmp.Or(action, fmt.Sprintf("If %s fails, no replica of node %s can take over. Give it one on another machine: %s.",
-				r.OneMachine, s.Node, d.servers.addReplica(s)))
+			danger := fmt.Sprintf("If %s fails, no replica of node %s can take over. ", r.OneMachine, s.Node)
+			todo = cmp.Or(todo, d.servers.addReplica(s).between(danger+"Give it one on another machine: ", "."))
 		}
 	}
 	if len(nodes) > 0 {
-		d.addAbout(nodes, LevelNotice, "one_machine", "all copies on one machine", action)
+		d.addAbout(nodes, LevelNotice, KindOneMachine, "all copies on one machine", todo)
 	}
 }
 
@@ -148,15 +167,15 @@ func (d *poolFindings) checkFailovers(now time.Time) {
 	}
 	latest := slices.MaxFunc(nodes, func(a, b api.ServerState) int { return a.Replication.FailedOverAt.Compare(b.Replication.FailedOverAt) })
 	at := latest.Replication.FailedOverAt.UTC().Format(time.TimeOnly)
-	d.add(LevelNotice, "failed_over", text, fmt.Sprintf("Since %s UTC, the primary of node %s is %s. The configuration need not change. "+
-		"If nobody has asked for this, the log has the cause.", at, latest.Node, latest.Address))
+	d.add(LevelNotice, KindFailedOver, text, say(fmt.Sprintf("Since %s UTC, the primary of node %s is %s. The configuration need not change. "+
+		"If nobody has asked for this, the log has the cause.", at, latest.Node, latest.Address)))
 	d.list[len(d.list)-1].Nodes = nodesOf(nodes)
 }
 
 func isOut(r api.Replica) bool { return r.State == api.ReplicaOut }
 
 // addForNodes adds a finding if there are nodes in use for which has returns true. text follows their names and "has" or "have".
-func (d *poolFindings) addForNodes(l Level, kind, text string, has func(*api.Replication) bool) {
+func (d *poolFindings) addForNodes(l Level, kind Kind, text string, has func(*api.Replication) bool) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool {
 		return s.Replication == nil || s.State != "up" || s.Replication.IsStalled() || !has(s.Replication)
 	})
@@ -166,58 +185,58 @@ func (d *poolFindings) addForNodes(l Level, kind, text string, has func(*api.Rep
 }
 
 // addAbout adds a finding about the nodes with these names. text is as for addForNodes.
-func (d *poolFindings) addAbout(nodes []string, l Level, kind, text, action string) {
+func (d *poolFindings) addAbout(nodes []string, l Level, kind Kind, text string, todo action) {
 	subject := fmt.Sprintf("Node %s of pool %s has ", nodes[0], d.Name)
 	if len(nodes) > 1 {
 		subject = fmt.Sprintf("Nodes %s of pool %s have ", wording.Enumerate(nodes), d.Name)
 	}
-	d.add(l, kind, subject+text+".", action)
+	d.add(l, kind, subject+text+".", todo)
 	d.list[len(d.list)-1].Nodes = nodes
 }
 
 // restoreCopies returns the action for the first of these nodes that needs one.
-func (d *poolFindings) restoreCopies(nodes []api.ServerState) string {
+func (d *poolFindings) restoreCopies(nodes []api.ServerState) action {
 	for _, s := range nodes {
 		r := s.Replication
 		if i := slices.IndexFunc(r.Replicas, isOut); i >= 0 {
 			return d.aboutReplica(s, r.Replicas[i])
 		}
 		if 1+len(r.Replicas) < max(2, r.MinCopies) {
-			return fmt.Sprintf("Give node %s a replica: %s.", s.Node, d.servers.addReplica(s))
+			return d.servers.addReplica(s).between("Give node "+s.Node+" a replica: ", ".")
 		}
 	}
 	return d.catchingUp(nodes)
 }
 
 // aboutReplica returns the action for a replica of the node s that is out or stalls.
-func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) string {
+func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) action {
 	about := d.about(s.Node, r.Address)
-	reason := reword(advice.Clause, about, r.Reason, r.Condition)
-	text := Sentence(fmt.Sprintf("replica %s of node %s %s", r.Address, s.Node, cmp.Or(reason, "is out")))
-	var step string
+	reason := clause(about, r.Reason, r.Condition)
+	cause := cmp.Or(reason, say("is out")).sentence(fmt.Sprintf("replica %s of node %s ", r.Address, s.Node))
+	var step action
 	switch remedy := advice.RemedyOf(r.Condition); {
 	case r.Condition.Trouble != "":
-		step = advice.Revival(about, advice.TroubleOf(r.Condition))
+		step = revival(about, advice.TroubleOf(r.Condition))
 	case remedy == advice.Command:
-		step = strings.TrimSpace(d.onMember())
+		step = d.onMember()
 	case remedy != advice.NoRemedy:
 	case r.Condition.Code == state.TooManyClients:
-		step = "Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself."
+		step = say("Raise its `maxclients`, or close connections there: Ringmain then attaches it again by itself.").with(advice.ConfigureServer)
 	case r.Condition.ShowsLife():
-		step = advice.Revival(about, r.Condition)
+		step = revival(about, r.Condition)
 	case r.Condition.Code == state.Rebuilt:
-		step = "It gets a full copy of the primary's data next."
+		step = say("It gets a full copy of the primary's data next.")
 	case s.Replication.CannotSave:
-		step = "It cannot rejoin before the primary saves again."
+		step = say("It cannot rejoin before the primary saves again.")
 	default:
 		step = d.servers.startReplica(s, r.Address)
 	}
-	return joinSentences(text, r.History(), step, d.replicaRunbook(r.Condition))
+	return join(cause, d.history(s.Node, r), step, d.replicaRunbook(r.Condition))
 }
 
 // catchingUp returns the action for a replica of these nodes that is joining or awaited: one that keeps failing, or else the one that
 // has not been in sync for longest. A first attempt can fail, too, so it promises no end.
-func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
+func (d *poolFindings) catchingUp(nodes []api.ServerState) action {
 	var worst api.Replica
 	node, longest := "", time.Duration(-1)
 	for _, s := range nodes {
@@ -236,17 +255,14 @@ func (d *poolFindings) catchingUp(nodes []api.ServerState) string {
 	if longest >= time.Minute {
 		text += fmt.Sprintf(", and has not been in sync for %d min", int(longest.Minutes()))
 	}
+	history := d.history(node, worst)
 	if worst.KeepsFailing() {
-		return joinSentences(text+".", worst.History(), d.replicaRunbook(worst.Setbacks.Condition))
+		return join(say(text+"."), history, d.replicaRunbook(worst.Setbacks.Condition))
 	}
 	if worst.Condition.Progress != "" {
-		return joinSentences(text+".", Sentence("it "+worst.Reason), worst.History(), "Wait, and do not restart it.", d.runbook(busyRunbook))
+		progress := d.quote(node, worst.Reason, worst.Condition).sentence("it ")
+		return join(say(text+"."), progress, history, say("Wait, and do not restart it."), d.runbook(busyRunbook))
 	}
-	return joinSentences(text+".", worst.History(), "If it does not catch up, look in the primary's log for copies that begin again and again, "+
-		"as when `client-output-buffer-limit replica` is too low.")
-}
-
-// joinSentences leaves out the empty ones.
-func joinSentences(sentences ...string) string {
-	return strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), " ")
+	return join(say(text+"."), history, say("If it does not catch up, look in the primary's log for copies that begin again and again, "+
+		"as when `client-output-buffer-limit replica` is too low.").with(advice.ReadLog|advice.ConfigureServer))
 }

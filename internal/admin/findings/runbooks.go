@@ -2,34 +2,16 @@ package findings
 
 import (
 	"cmp"
-	"regexp"
-	"strings"
+	"fmt"
+	"slices"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
 // busyRunbook is the section for a server that only needs time.
 const busyRunbook = "A server loads, copies or saves"
-
-// durableRunbooks has the section for each kind of finding about a durable pool whose action names none.
-var durableRunbooks = map[string]string{
-	"down": "A server is down", "rerouted": "A server is down", "replica_down": "A server is down", "starting": "A server is down",
-	"failed_over": "A server is down",
-
-	"too_few_copies": "A node has one copy", "one_copy": "A node has one copy", "replica_out": "A node has one copy",
-	"replica_joins": "A node has one copy", api.RiskUnproven: "A node has one copy",
-
-	api.RiskEvictionOff: "A server is a risk", api.RiskSavedRole: "A server is a risk", api.RiskWeaker: "A server is a risk",
-	api.RiskAllClients: "A server is a risk", "one_machine": "A server is a risk", "unsaved": "A disk is full",
-
-	"first_file": busyRunbook,
-
-	"earlier_format": "A node does not count its writes", "uncounted": "A node does not count its writes",
-
-	"not_served": "Commands wait", "store_silent": "The store is lost", "members": "The store is lost", "no_coordinator": "The store is lost",
-}
 
 // replicaRunbooks has the section for each condition of a replica that "A node has one copy" does not cover.
 var replicaRunbooks = map[state.Code]string{
@@ -42,30 +24,70 @@ var replicaRunbooks = map[state.Code]string{
 }
 
 // replicaRunbook returns the sentence that refers to the section for a replica's condition.
-func (d *poolFindings) replicaRunbook(c state.Condition) string {
+func (d *poolFindings) replicaRunbook(c state.Condition) action {
 	return d.runbook(cmp.Or(replicaRunbooks[c.Code], "A node has one copy"))
 }
 
-// otherRunbook is the section for all other kinds.
-const otherRunbook = "A change does not finish"
+// changeRunbook is also the section for a finding about a durable pool whose kind has none.
+const changeRunbook = "A change does not finish"
 
-// namedRunbook matches the result of proxySteps.runbook.
-var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.|[Ss]ee (docs/kubernetes\.md#[a-z-]+)\.`)
+// The sections of the runbooks for the chart.
+const (
+	podsRunbook      = "In the Pods of the chart"
+	serverPodRunbook = "The Pod of a server is down"
+	memberPodRunbook = "The Pod of a member is down"
+)
 
-// linkRunbooks sets the Runbook of the findings. In a durable pool, each action then names a section.
-func (d *poolFindings) linkRunbooks() {
-	for i := range d.list {
-		f := &d.list[i]
-		if d.Setup == api.SetupDurable && !namedRunbook.MatchString(f.Action) {
-			f.Action = strings.TrimSpace(f.Action + " " + d.runbook(cmp.Or(durableRunbooks[f.Kind], otherRunbook)))
-		}
-		f.linkRunbook()
-	}
+// shellRunbooks has the sections with commands for machines. podsRunbook translates these.
+var shellRunbooks = []string{
+	"A server is down", "A server stays dead", "A server is slow", "A replica is slow", "This proxy is slow", "A server is full",
+	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon",
 }
 
-// linkRunbook sets Runbook if Action names a section.
-func (f *Finding) linkRunbook() {
-	if named := namedRunbook.FindStringSubmatch(f.Action); named != nil {
-		f.Runbook = cmp.Or(named[2], "docs/runbooks.md#"+dashboard.Anchor(named[1]))
+// chartReferences has what replaces a section of the runbooks in the chart.
+var chartReferences = map[string]action{
+	"Backups have stopped":                  page(advice.ChartBackups),
+	"Restore a backup":                      page(advice.ChartBackups),
+	"The store is lost":                     section(memberPodRunbook),
+	"Clients use an old password or no TLS": say(advice.ChartPasswords + " or " + advice.ChartTLS),
+}
+
+// chartServerReferences is chartReferences for the servers that the chart runs.
+var chartServerReferences = map[string]action{
+	"A server is down": section(serverPodRunbook),
+	"A server is full": page(advice.ChartSizes),
+}
+
+// section returns the reference to a heading of the runbooks. The dashboard shows this notation as a link.
+func section(heading string) action {
+	return action{text: fmt.Sprintf("%q in docs/runbooks.md", heading), link: "docs/runbooks.md#" + dashboard.Anchor(heading)}
+}
+
+// page returns the reference to another part of the manual.
+func page(link string) action { return action{text: link, link: link} }
+
+// see makes a reference a sentence.
+func see(reference action) action { return reference.between("See ", ".") }
+
+// runbookAt returns the reference to a heading of the runbooks, or to what replaces it at a site. runsServers is the result of
+// chartRunsServers.
+func runbookAt(site advice.Site, runsServers bool, heading string) action {
+	if !site.InChart() {
+		return section(heading)
 	}
+	if reference, found := chartServerReferences[heading]; found && runsServers {
+		return reference
+	}
+	if reference, found := chartReferences[heading]; found {
+		return reference
+	}
+	if slices.Contains(shellRunbooks, heading) {
+		return section(heading).between("", ". For its commands, see "+section(podsRunbook).text)
+	}
+	return section(heading)
+}
+
+// runbook returns the sentence that refers to a heading of the runbooks. It takes the place of the runbook in the kind's row.
+func (d *poolFindings) runbook(heading string) action {
+	return see(runbookAt(d.site, chartRunsServers(d.site, d.PoolState), heading))
 }

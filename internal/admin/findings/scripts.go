@@ -15,7 +15,7 @@ func (d *poolFindings) checkScripts() {
 	if len(names) > 1 {
 		subject = "Scripts " + wording.Enumerate(names) + " in pool " + d.Name + " have"
 	}
-	d.add(LevelWarning, "misplaced_scripts", subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
-		"Set "+d.proxies.poolSetting("strict_keys")+", so that such a call fails, or a narrower `spread` that keeps these keys together. "+
-			d.site.Command("plan")+" names a key. "+d.runbook("A script uses keys on the wrong node"))
+	d.add(LevelWarning, KindMisplacedScripts, subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
+		say("Set "+d.proxies.poolSetting("strict_keys")+", so that such a call fails, or a narrower `spread` that keeps these keys together. "+
+			d.site.Command("plan")+" names a key."))
 }

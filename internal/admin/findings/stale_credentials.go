@@ -16,7 +16,7 @@ type StaleCredential struct {
 
 // diagnoseStaleCredentials returns at most one finding for passwords, and one for certificates.
 func diagnoseStaleCredentials(all []StaleCredential, steps proxySteps) (list []Finding) {
-	add := func(certificates bool, kind, what, action string) {
+	add := func(certificates bool, kind Kind, what, cure string) {
 		var settings, servers []string
 		for _, r := range all {
 			if r.Certificates == certificates {
@@ -24,12 +24,12 @@ func diagnoseStaleCredentials(all []StaleCredential, steps proxySteps) (list []F
 			}
 		}
 		if servers = slices.Compact(slices.Sorted(slices.Values(servers))); len(servers) > 0 {
-			list = append(list, Finding{Level: LevelWarning, Kind: kind, Addresses: servers, Action: action,
+			list = append(list, Finding{Level: LevelWarning, Kind: kind, Addresses: servers, todo: say(cure),
 				Text: fmt.Sprintf("Ringmain only reaches %s with the earlier %s of %s, which a restart forgets.",
 					wording.Enumerate(servers), what, wording.Enumerate(slices.Compact(settings)))})
 		}
 	}
-	add(false, "earlier_password", "password", steps.correctPassword())
-	add(true, "earlier_certificates", "certificates", steps.correctCertificates())
+	add(false, KindEarlierPassword, "password", steps.correctPassword())
+	add(true, KindEarlierCertificates, "certificates", steps.correctCertificates())
 	return list
 }

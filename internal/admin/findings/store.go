@@ -10,9 +10,6 @@ import (
 	"ringmain/internal/wording"
 )
 
-// storeRunbook is the section for a slow store.
-const storeRunbook = "The store is slow"
-
 // diagnoseStore reports what makes the store slow. All pools share it, so the findings name none.
 func diagnoseStore(r *Reading) (list []Finding) {
 	steps := stepsAt(r.Site)
@@ -21,16 +18,16 @@ func diagnoseStore(r *Reading) (list []Finding) {
 	}
 	i := slices.IndexFunc(r.Pools, func(p api.PoolState) bool { return p.Fleet != nil && p.Fleet.StoreAnswers }) // or it is store_silent
 	if r.SlowStore != nil && i >= 0 {
-		list = append(list, Finding{Level: LevelWarning, Kind: "slow_store", Text: "The store is slow: failovers and changes take longer.",
-			Action: fmt.Sprintf("This member's calls to the store (%s) take %s. Check the disks and the load of its servers, and the network to them. %s",
-				r.Pools[i].Fleet.Store, lengthOf(r.SlowStore.Own), steps.runbook(storeRunbook))})
+		list = append(list, Finding{Level: LevelWarning, Kind: KindSlowStore, Text: "The store is slow: failovers and changes take longer.",
+			todo: say(fmt.Sprintf("This member's calls to the store (%s) take %s. Check the disks and the load of its servers, and the network to them.",
+				r.Pools[i].Fleet.Store, lengthOf(r.SlowStore.Own)))})
 	}
 	return list
 }
 
 func aboutDisks(disks []api.SlowDisk, steps proxySteps) Finding {
 	const maxShown = 5
-	f := Finding{Level: LevelWarning, Kind: "slow_disk"}
+	f := Finding{Level: LevelWarning, Kind: KindSlowDisk}
 	var sentences []string
 	for _, d := range disks {
 		place := "this member"
@@ -44,6 +41,6 @@ func aboutDisks(disks []api.SlowDisk, steps proxySteps) Finding {
 	if len(f.Addresses) > 1 {
 		f.Text = "The store's disks are slow on " + wording.Enumerate(f.Addresses) + ": failovers and changes take longer."
 	}
-	f.Action = strings.Join(sentences[:min(len(sentences), maxShown)], " ") + " " + steps.relieveStoreDisk() + " " + steps.runbook(storeRunbook)
+	f.todo.text = strings.Join(sentences[:min(len(sentences), maxShown)], " ") + " " + steps.relieveStoreDisk()
 	return f
 }

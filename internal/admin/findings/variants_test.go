@@ -9,6 +9,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/traits"
+	"ringmain/internal/quorums/voting"
 )
 
 // all combines edits.
@@ -48,7 +49,7 @@ func variantsOfKinds() []func(*Reading) {
 		all(withMove(move.Status{Phase: move.Switching}), reporting("a", ServerReading{Waits: []api.Wait{{Cause: "held", Seconds: 2}}})),
 		all(stalling(1, time.Minute), reporting("a", ServerReading{Waits: []api.Wait{{Cause: "reply", Seconds: 2}}})),
 		all(withQuorum("votes", "barred", "votes"), func(r *Reading) {
-			r.Quorums[0].Servers[1].Reason = "belongs to another quorum, or the quorum was initialised again: then restart Ringmain"
+			r.Quorums[0].Servers[1].Reason = voting.OtherQuorum
 		}),
 		func(r *Reading) {
 			r.Certificates = []Certificate{{Server: "a:1", Urgency: 2, End: noon.Add(time.Hour)}, {Setting: "admin.tls", Urgency: 1}}
@@ -115,7 +116,7 @@ func risks() []api.Risk {
 		{Kind: api.RiskUnproven, Text: "cannot take over: set it up like the primary, and restart it."},
 	}
 	for _, role := range []state.SavedRole{state.RoleAtStart, state.RolePerhapsAtStart, state.RoleInFile, state.RolePerhapsInFile} {
-		list = append(list, api.Risk{Kind: api.RiskSavedRole, Text: role.Danger()})
+		list = append(list, api.Risk{Kind: api.RiskSavedRole, Text: role.Danger(), Role: role})
 	}
 	strong := traits.Traits{Release: "redis 8.0", Modules: []string{"json"}, Commands: []string{"del", "set"}, Databases: 16,
 		Saving: traits.SavesLog, Memory: traits.Memory{Policy: traits.NoEviction}, Events: new("KA")}

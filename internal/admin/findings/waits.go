@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
+	"ringmain/internal/pools/advice"
 )
 
 // criticalWait is the wait from which the finding is critical: most clients have given up by then, and a failover is over.
@@ -52,39 +53,41 @@ func (d *poolFindings) checkWaits() {
 	if waits[0].Seconds >= criticalWait.Seconds() {
 		l = LevelCritical
 	}
-	d.add(l, "commands_wait", fmt.Sprintf("Commands wait for %s of pool %s.", counted("node", nodes), d.Name),
-		strings.Join(append(sentences, step, d.runbook("Commands wait")), " "))
+	d.add(l, KindCommandsWait, fmt.Sprintf("Commands wait for %s of pool %s.", counted("node", nodes), d.Name),
+		join(say(strings.Join(sentences, " ")), step))
 	d.list[len(d.list)-1].Nodes = nodes
 }
 
 // explainWait returns a clause with the cause of a wait, and a sentence with the next step.
-func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause, step string) {
+func (d *poolFindings) explainWait(s api.ServerState, w api.Wait) (cause string, step action) {
 	waited := Seconds(w.Seconds)
 	isForAnswer := slices.Contains([]metric.WaitCause{metric.WaitReply, metric.WaitReplica, metric.WaitPermit}, metric.WaitCause(w.Cause))
 	if isForAnswer && d.reading.Stalls.Explains(waited, waited+FiguresAge) {
-		return "this proxy has stood still", "Check its CPU limit, and its machine's load and swap."
+		return "this proxy has stood still", say("Check its CPU limit, and its machine's load and swap.")
 	}
 	switch metric.WaitCause(w.Cause) {
 	case metric.WaitDown:
 		if s.State == "down" {
-			return "it is down", "They go on when the node is back."
+			return "it is down", say("They go on when the node is back.")
 		}
-		return "this proxy cannot use " + serverName(s), "Check the server, and this proxy's connection to it."
+		return "this proxy cannot use " + serverName(s), say("Check the server, and this proxy's connection to it.")
 	case metric.WaitHeld:
 		if d.Move.Active() {
-			return "a move holds its commands", d.command("move %s", d.Name) + " says what the move waits for."
+			return "a move holds its commands", say(d.command("move %s", d.Name) + " says what the move waits for.")
 		}
-		return "a switchover or another change holds its commands", "If this lasts, the log says what the change waits for."
+		return "a switchover or another change holds its commands", say("If this lasts, the log says what the change waits for.").with(advice.ReadLog)
 	case metric.WaitPermit:
-		return "this proxy has no permit", "Check that it reaches most of the pool's servers, and that the fleet has a coordinator."
+		return "this proxy has no permit", say("Check that it reaches most of the pool's servers, and that the fleet has a coordinator.")
 	case metric.WaitReplica:
 		if s.Replication != nil && s.Replication.IsStalled() {
-			return "replica " + w.Replica + " does not confirm them", "They go on when it is back, or can be dropped."
+			return "replica " + w.Replica + " does not confirm them", say("They go on when it is back, or can be dropped.")
 		}
 		return "replica " + w.Replica + " does not confirm them",
-			"Check that " + w.Replica + " follows its primary, and accepts connections from this proxy (network, `maxclients`, account)."
+			say("Check that " + w.Replica + " follows its primary, and accepts connections from this proxy (network, `maxclients`, account).").
+				with(advice.ConfigureServer)
 	case metric.WaitQueue:
-		return "its queue is full, or no dedicated connection is free", "Check the server's load and network, and how many clients block or watch keys."
+		return "its queue is full, or no dedicated connection is free", say("Check the server's load and network, and how many clients block or watch keys.")
 	}
-	return serverName(s) + " has not answered them", "Look for a long script or command in its `SLOWLOG GET`, and check its machine and network."
+	return serverName(s) + " has not answered them",
+		say("Look for a long script or command in its `SLOWLOG GET`, and check its machine and network.").with(advice.SendCommand | advice.UseServerCLI)
 }

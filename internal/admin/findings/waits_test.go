@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"maps"
 	"net/http/httptest"
 	"regexp"
@@ -91,7 +92,11 @@ func TestDashboardServesTheRunbookOfEachKind(t *testing.T) {
 	const path = "/dashboard/runbooks.html"
 	w := httptest.NewRecorder()
 	dashboard.Files()[path].ServeHTTP(w, httptest.NewRequest("GET", path, nil))
-	for _, section := range append(slices.Collect(maps.Values(durableRunbooks)), otherRunbook) {
+	sections := slices.Collect(maps.Values(replicaRunbooks))
+	for _, r := range allRows() {
+		sections = append(sections, cmp.Or(r.runbook, changeRunbook))
+	}
+	for _, section := range sections {
 		if !strings.Contains(w.Body.String(), `id="`+dashboard.Anchor(section)+`"`) {
 			t.Errorf("there is no runbook %q", section)
 		}

@@ -12,6 +12,9 @@ const (
 	unconfirmed = "is not used before a majority confirms which quorum it belongs to"
 )
 
+// OtherQuorum is the Reason of a server whose identity is not that of this quorum.
+const OtherQuorum = "belongs to another quorum, or the quorum was initialised again: then restart Ringmain"
+
 // server has everything that a Set knows about one server.
 type server struct {
 	q     *Set
@@ -141,7 +144,7 @@ func (s *server) currentProblem() string {
 	case s.q.set == "":
 		return unconfirmed
 	case s.q.set != s.identity.Set:
-		return "belongs to another quorum, or the quorum was initialised again: then restart Ringmain"
+		return OtherQuorum
 	}
 	return ""
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package findings
+package admin
 
 import (
 	"os"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/pools/advice"
 )
 
@@ -15,8 +16,9 @@ func TestAdviceNamesTheServersClientWhereItIsInstalled(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
 	for _, isInstalled := range []bool{false, true} {
-		list := []Finding{{Action: "See its `SLOWLOG GET`."}, {Action: "Run `ringmain top`."}}
-		NameServerCLI(list)
+		r := readingAt(10, reporting("a", findings.ServerReading{Slow: &findings.Slowness{Own: 1}}))
+		r.HasServerCLI, r.Reloads.LastFailed = hasServerCLI(), true
+		list := findings.Diagnose(r, r) // one with a command for the server, and one with a command for the shell
 		if strings.Contains(list[0].Action, advice.ServerCLI) != isInstalled || strings.Contains(list[1].Action, advice.ServerCLI) {
 			t.Errorf("installed %v: %+v", isInstalled, list)
 		}

@@ -1,0 +1,45 @@
+package findings
+
+import (
+	"regexp"
+	"strings"
+
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
+)
+
+// Some advice arrives as finished text without a code: the clauses of other releases, a condition's Detail, and errors, which fleets
+// store and pass on as a move's Note or a pool's Outlook and Trouble. Only this file searches text. It has the words of the releases up
+// to 0.6.0, and must not grow: give new advice a state.Code or a Kind.
+
+// uncodedSteps has the words by which such a text asks for each step.
+var uncodedSteps = map[advice.Steps]*regexp.Regexp{
+	advice.RunCommand:       regexp.MustCompile("(^|[ `(])[Rr]ingmain (adopt|check|clean|drain|failover|format|move|plan|rebuild|rehome|reload|servers|status|top|undrain)\\b"),
+	advice.RestartProxies:   regexp.MustCompile(`[Rr]estart (Ringmain|this member)|this member[^.]*, and restart it`),
+	advice.EditNodes:        regexp.MustCompile(`their files, then|files of all members|(configured|present) (nodes|servers)|nodes in this file|[Cc]orrect (the|its) address|[Ll]ist all servers`),
+	advice.ReadLog:          regexp.MustCompile(`\b(its|[Tt]he|their|primary's|Ringmain's) logs?\b`),
+	advice.SendCommand:      regexp.MustCompile(`SLOWLOG GET|SCRIPT KILL|BGSAVE|BGREWRITEAOF|FLUSHALL|REPLICAOF NO ONE|delete the key`),
+	advice.ConfigureServer:  regexp.MustCompile(`maxclients|client-output-buffer-limit|\bmaxmemory[ ,:-]|\bset it\b|as there|replicaof|upgrade it|that version|one product|with databases`),
+	advice.UseServerCLI:     regexp.MustCompile("`(CONFIG SET|SLOWLOG GET|SCRIPT KILL)|run BGREWRITEAOF"),
+	advice.ShowsLogCommand:  regexp.MustCompile(` logs `),
+	advice.ShowsSendCommand: regexp.MustCompile(`redis-cli`),
+}
+
+// uncoded returns a text without a code as an action.
+func uncoded(text string) action {
+	a := say(text)
+	for step, words := range uncodedSteps {
+		if words.MatchString(text) {
+			a.steps |= step
+		}
+	}
+	return a
+}
+
+// withDetail adds the steps in a condition's Detail, if the action quotes that.
+func (a action) withDetail(c state.Condition) action {
+	if c.Detail == "" || !strings.Contains(a.text, c.Detail) {
+		return a
+	}
+	return a.with(uncoded(c.Detail).steps)
+}
