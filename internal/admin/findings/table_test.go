@@ -40,7 +40,7 @@ func TestEachKindHasOneRowAndARecording(t *testing.T) {
 
 const pageHead = `# Findings
 
-<!-- Generated from internal/admin/findings/table.go by go generate. -->
+<!-- Generated from the table in internal/admin/findings/table.go by go generate. -->
 
 [The status](monitoring.md) and the [dashboard](dashboard.md) report these kinds of findings. Texts can change, so scripts should go by the kind.
 
