@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/admin/findings"
+	"ringmain/internal/wording"
 )
 
 // wordings has sentences for the log messages that the rules of sentenceOf would not tell well. {name} stands for a detail.
@@ -89,13 +89,13 @@ func sentenceOf(e api.Event) string {
 	if len(others) > 0 {
 		text = strings.TrimRight(text, ".") + " (" + strings.Join(others, ", ") + ")"
 	}
-	return findings.Sentence(text)
+	return wording.Sentence(text)
 }
 
 // mainClause returns the event's message with names in it, and the details that it leaves out.
 func mainClause(e api.Event) (string, [][2]string) {
-	if wording, found := wordings[e.Text]; found {
-		if text, rest, complete := fill(wording, e.Details); complete {
+	if template, found := wordings[e.Text]; found {
+		if text, rest, complete := fill(template, e.Details); complete {
 			return text, rest
 		}
 	}
@@ -118,9 +118,9 @@ func isOfReplica(e api.Event) bool {
 }
 
 // fill replaces the placeholders in a wording, and returns the other details. A node's name also stands for its address.
-func fill(wording string, details [][2]string) (text string, rest [][2]string, complete bool) {
+func fill(template string, details [][2]string) (text string, rest [][2]string, complete bool) {
 	complete = true
-	text = placeholder.ReplaceAllStringFunc(wording, func(p string) string {
+	text = placeholder.ReplaceAllStringFunc(template, func(p string) string {
 		i := slices.IndexFunc(details, func(d [2]string) bool { return "{"+d[0]+"}" == p })
 		if i < 0 {
 			complete = false
@@ -129,7 +129,7 @@ func fill(wording string, details [][2]string) (text string, rest [][2]string, c
 		return details[i][1]
 	})
 	rest = slices.DeleteFunc(slices.Clone(details), func(d [2]string) bool {
-		return strings.Contains(wording, "{"+d[0]+"}") || d[0] == "address" && strings.Contains(wording, "{node}")
+		return strings.Contains(template, "{"+d[0]+"}") || d[0] == "address" && strings.Contains(template, "{node}")
 	})
 	return text, rest, complete
 }

@@ -1,10 +1,12 @@
-// Package wording formats counts, sizes and lists for messages to people.
+// Package wording formats counts, sizes, lists and sentences for messages to people.
 package wording
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Count returns a number with its noun, such as "1 server" or "2 servers". thing is the singular. Its plural must end in s.
@@ -37,4 +39,13 @@ func Enumerate(names []string) string {
 	default:
 		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
 	}
+}
+
+// Sentence gives a clause a capital letter and a full stop. It must not begin with a name.
+func Sentence(clause string) string {
+	if clause == "" {
+		return ""
+	}
+	first, size := utf8.DecodeRuneInString(clause)
+	return string(unicode.ToUpper(first)) + strings.TrimRight(clause[size:], ".: ") + "."
 }

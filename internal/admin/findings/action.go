@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/wording"
 )
 
 // action is advice, or a part of it, with the values that later decisions need. So nothing has to search its text.
@@ -34,7 +35,7 @@ func (a action) between(before, after string) action {
 
 // sentence makes a clause a sentence that begins with the subject, which is "" or ends with a space.
 func (a action) sentence(subject string) action {
-	a.text = Sentence(subject + a.text)
+	a.text = wording.Sentence(subject + a.text)
 	return a
 }
 

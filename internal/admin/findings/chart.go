@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/wording"
 )
 
 // This file has the advice for the Pods of the Helm chart. It repeats names from deploy/helm/ringmain.
@@ -189,7 +190,7 @@ func (c chartServers) raiseMemory(s shortage) action {
 func (c chartServers) memoryPages() action { return c.d.runbook(rowOf(KindFull).runbook) }
 
 func (c chartServers) mendSaving(s api.ServerState) action {
-	return say(Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGSAVE"))).with(advice.MendVolumeSteps)
+	return say(wording.Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGSAVE"))).with(advice.MendVolumeSteps)
 }
 
 func (chartServers) keepData() string { return "" }

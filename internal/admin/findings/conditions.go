@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/wording"
 )
 
 // clause returns the reason that the pool has given for a condition, for the subject's site: pools share their texts, and so word them
@@ -40,7 +41,7 @@ func noteOf(s *move.Status) action {
 	c := s.Condition
 	own := []string{advice.MoveWaits(c), advice.SwitchWaits(c), advice.ArrivalWaits(c), advice.RehomeWaits(c), advice.RestoreWaits(c)}
 	if c.Text != "" || !slices.Contains(own, s.Note) {
-		return uncoded(Sentence(s.Note))
+		return uncoded(wording.Sentence(s.Note))
 	}
 	return say(s.Note).with(advice.MoveSteps(c)).withDetail(c).sentence("")
 }

@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
-	"unicode/utf8"
 )
 
 // Finding says what is wrong, and what to do.
@@ -131,13 +128,4 @@ func allWell(r *Reading) Finding {
 		text += ", and every quorum is complete"
 	}
 	return Finding{Kind: KindOK, Text: text + "."}
-}
-
-// Sentence gives a clause a capital letter and a full stop. It must not begin with a name.
-func Sentence(clause string) string {
-	if clause == "" {
-		return ""
-	}
-	first, size := utf8.DecodeRuneInString(clause)
-	return string(unicode.ToUpper(first)) + strings.TrimRight(clause[size:], ".: ") + "."
 }

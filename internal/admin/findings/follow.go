@@ -16,7 +16,7 @@ func (d *poolFindings) checkFollowing() {
 			list = append(list, state.Outsider(o))
 		}
 		d.add(LevelWarning, KindOutsiders, "In pool "+d.Name+", "+advice.DescribeOutsiders(list)+".",
-			say("Clients can miss keys or read old values, and no key moves. "+Sentence(advice.OutsiderAdvice)))
+			say("Clients can miss keys or read old values, and no key moves. "+wording.Sentence(advice.OutsiderAdvice)))
 	}
 	if len(d.Dissenters) > 0 {
 		first, others := d.Dissenters[0], ""
@@ -25,11 +25,11 @@ func (d *poolFindings) checkFollowing() {
 		}
 		text := fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but places keys differently: %s.%s",
 			first.Address, first.Node, d.Name, advice.DissentHarm, others)
-		d.add(LevelWarning, KindDissenters, text, say(Sentence(advice.DissentAdvice)))
+		d.add(LevelWarning, KindDissenters, text, say(wording.Sentence(advice.DissentAdvice)))
 		d.list[len(d.list)-1].Nodes = []string{first.Node}
 	}
 	if d.Unfollowed != "" {
-		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.", uncoded(Sentence(d.Unfollowed)))
+		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.", uncoded(wording.Sentence(d.Unfollowed)))
 	}
 	if len(d.UnusedURLs) > 0 {
 		d.add(LevelNotice, KindUnusedURLs, "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",

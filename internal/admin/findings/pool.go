@@ -54,7 +54,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkMachines()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
-		d.add(LevelWarning, KindRecorded, text, say(Sentence(api.RecordAdvice)))
+		d.add(LevelWarning, KindRecorded, text, say(wording.Sentence(api.RecordAdvice)))
 		d.list[len(d.list)-1].Nodes = p.Recorded
 	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
@@ -152,13 +152,13 @@ func (d *poolFindings) checkFleet() {
 			cmp.Or(d.obstacle(advice.Site{}), say("check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")).sentence(""))
 	case d.Condition.Code == state.LayoutUndecided && slices.ContainsFunc(d.Servers, mayReturn):
 		early := state.Condition{Code: state.LayoutUndecided, MayReturn: true}
-		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for its servers.", say(Sentence(advice.PoolWaits(advice.Subject{}, early))))
+		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for its servers.", say(wording.Sentence(advice.PoolWaits(advice.Subject{}, early))))
 	case !d.Condition.IsZero():
 		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for you.", d.obstacle(d.site).sentence(""))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:
-		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" can neither move keys nor fail over.", uncoded(Sentence(d.Trouble)))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" can neither move keys nor fail over.", uncoded(wording.Sentence(d.Trouble)))
 	case d.Trouble != "":
-		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", uncoded(Sentence(d.Trouble)))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", uncoded(wording.Sentence(d.Trouble)))
 	}
 	d.checkMembers()
 }
@@ -180,13 +180,13 @@ func (d *poolFindings) checkMove(r *Reading) {
 		}
 		d.add(LevelNotice, KindMove, text, todo)
 	case d.Unconfirmed:
-		d.add(LevelWarning, KindUnconfirmed, "A change of pool "+d.Name+" waits for your confirmation.", uncoded(Sentence(d.Outlook)))
+		d.add(LevelWarning, KindUnconfirmed, "A change of pool "+d.Name+" waits for your confirmation.", uncoded(wording.Sentence(d.Outlook)))
 	case d.Retries:
-		d.add(LevelNotice, KindMoveWaits, "A change of the servers of pool "+d.Name+" is waiting.", uncoded(Sentence(d.Outlook)))
+		d.add(LevelNotice, KindMoveWaits, "A change of the servers of pool "+d.Name+" is waiting.", uncoded(wording.Sentence(d.Outlook)))
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.At.Sub(s.Since) < failedMoveSpan):
-		d.add(LevelWarning, KindMoveFailed, fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), uncoded(Sentence(cmp.Or(s.Note, d.Outlook))))
+		d.add(LevelWarning, KindMoveFailed, fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), uncoded(wording.Sentence(cmp.Or(s.Note, d.Outlook))))
 	case d.Outlook != "" || d.Differs != "":
-		todo := uncoded(Sentence(d.Outlook))
+		todo := uncoded(wording.Sentence(d.Outlook))
 		if d.Differs != "" { // it can begin with a name
 			todo = join(say(d.Differs).sentence("the difference: "), todo)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/wording"
 )
 
 // Quorum is the state of a quorum.
@@ -50,7 +51,7 @@ func diagnoseQuorum(q Quorum) []Finding {
 	}
 	shown := out[max(0, broken)]
 	f.todo = say(fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority,
-		Sentence("server "+shown.Node+" "+shown.Reason)))
+		wording.Sentence("server "+shown.Node+" "+shown.Reason)))
 	if shown.Reason == voting.OtherQuorum {
 		f.todo.steps |= advice.RestartProxies
 	}
