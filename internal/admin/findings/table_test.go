@@ -59,9 +59,9 @@ The commands here are for the first member of the release "ringmain" in the name
 |---|---|---|
 `
 
-// markdownLink returns a link from a page of the manual to a reference.
+// markdownLink returns a link from a page of the manual to a reference. Unlike the dashboard's anchors, Markdown's have no commas.
 func markdownLink(title string, reference action) string {
-	return "[" + title + "](" + strings.TrimPrefix(reference.link, "docs/") + ")"
+	return "[" + title + "](" + strings.NewReplacer("docs/", "", ",", "").Replace(reference.link) + ")"
 }
 
 func runbookCell(r row, chart advice.Site) string {
