@@ -40,7 +40,7 @@ var areas = map[string]area{
 	},
 	"deployment": {
 		topics: "generated setups demo",
-		paths:  "lab/deploy/ lab/cluster/ internal/kube/ internal/cli/production/ internal/cli/installer/ internal/demo/",
+		paths:  "lab/deploy/ lab/cluster/ internal/chartfiles/ internal/kube/ internal/cli/production/ internal/cli/installer/ internal/demo/",
 	},
 	"fleets": {
 		topics: "fleet member sidecar abandoned dissenters outsiders services permits process slowness",
