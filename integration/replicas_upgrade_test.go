@@ -5,6 +5,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -94,7 +95,8 @@ func TestPoolAndBackupOf050ServeAfterAnUpgradeAndARollback(t *testing.T) {
 	released := buildRelease(t, release050)
 	p := startReplicatedWith(t, released, fourProxies, []int{2, 2}, spreadCache)
 	storePlain(t, p.Addr())
-	backup := p.backUp()
+	backup := filepath.Join(t.TempDir(), "backup")
+	p.runOwnProgram(nil, "backup", backup)
 	p.upgradeAndGoBack(released)
 	expectRestored(t, backup)
 }
