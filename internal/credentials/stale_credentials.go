@@ -68,7 +68,7 @@ func Rejection(err error) string {
 	switch {
 	case servererr.Quotes(err, servererr.NeedsPassword):
 		return "it asks for a password"
-	case servererr.Quotes(err, servererr.WrongPassword, servererr.InvalidPassword), errors.Is(err, servererr.ErrLoginRejected):
+	case servererr.QuotesWrongPassword(err), errors.Is(err, servererr.ErrLoginRejected):
 		return "it rejects the user or the password"
 	case servererr.HasNoPassword(err):
 		return "it has no password, and rejects a login"

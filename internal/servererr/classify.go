@@ -147,6 +147,12 @@ func Quotes(err error, kinds ...Kind) bool {
 	return false
 }
 
+// QuotesWrongPassword reports whether err, which may be nil, quotes the rejection of a password. Compatible servers use the words of
+// InvalidPassword with other codes.
+func QuotesWrongPassword(err error) bool {
+	return err != nil && (Quotes(err, WrongPassword) || strings.Contains(err.Error(), "invalid password"))
+}
+
 // HasNoPassword reports whether err, which may be nil, quotes the reply to AUTH of a server without a password.
 func HasNoPassword(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "without any password") || strings.Contains(err.Error(), "no password is set"))

@@ -16,6 +16,11 @@ var (
 	refusingWords = regexp.MustCompile(`\b(command|denied|disabled|forbidden|not (allowed|implemented|permitted|support\w*)|reserved|restricted|unsupported)\b`)
 )
 
+// IsDenial reports whether the text of an error says in Redis' words that a server does not know a command, or does not permit it.
+func IsDenial(text string) bool {
+	return KindOf(text) == NoPermission || strings.HasPrefix(strings.ToLower(text), "err unknown")
+}
+
 // IsUnsupported reports whether the text of an error means that a server will not execute this valid command next time either, because
 // it lacks or forbids it. Each service has its own words for this, so only errors that are known to pass do not count.
 func IsUnsupported(text string) bool {

@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"math/bits"
@@ -89,7 +88,7 @@ func (s *groupServer) tallyAnswered(r request, refusal []byte) {
 
 // temporary reports whether a server that has returned this error may accept the same request later, as after BUSY.
 func temporary(refusal []byte) bool {
-	return servererr.KindOf(refusal) != servererr.NoPermission && !bytes.HasPrefix(refusal, []byte("ERR"))
+	return !servererr.KindOf(refusal).IsAboutCommand()
 }
 
 // refusesTallies reports whether the server has refused tallies on this connection, usually because of its ACL.

@@ -301,7 +301,7 @@ func (l *link) expect(command string) reply { return l.check(command, l.next()) 
 // check stops the link if r is an error.
 func (l *link) check(command string, r reply) reply {
 	switch refusal := r.refusal(); {
-	case isDenial(refusal):
+	case servererr.IsDenial(refusal):
 		l.deny(command, refusal)
 	case refusal != "":
 		l.stop(fmt.Errorf("node %q answers %s with: %.200s", l.Name, command, refusal))

@@ -94,14 +94,9 @@ func Databases(info serverinfo.Info, refuge int) (numbers []int, keys []int64) {
 	return numbers, keys
 }
 
-// isDenial reports whether a server's error says that it does not know a command, or does not permit it.
-func isDenial(refusal string) bool {
-	return servererr.KindOf(refusal) == servererr.NoPermission || strings.HasPrefix(strings.ToLower(refusal), "err unknown")
-}
-
 // isAboutPayload reports whether an error of RESTORE says that the server cannot read the value.
 func isAboutPayload(refusal string) bool {
-	return !isDenial(refusal) && (strings.Contains(refusal, "payload") || strings.Contains(refusal, "format") || strings.Contains(refusal, "checksum"))
+	return !servererr.IsDenial(refusal) && (strings.Contains(refusal, "payload") || strings.Contains(refusal, "format") || strings.Contains(refusal, "checksum"))
 }
 
 // isPassing reports whether a server's error is about its present state, and not about the command.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -145,7 +146,7 @@ func (t *transfer) receive() (commands [][]string) {
 	g, it, read := t.g, t.it, t.reads[0]
 	t.reads = t.reads[1:]
 	r := g.next()
-	if t.kind == ranked && t.received == 0 && isDenial(r.refusal()) { // the first read is alone
+	if t.kind == ranked && t.received == 0 && servererr.IsDenial(r.refusal()) { // the first read is alone
 		g.noRanks, t.kind = true, kinds[it.kind]
 		return nil
 	}

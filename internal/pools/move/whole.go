@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"ringmain/internal/servererr"
 )
 
 // This file has the parts of a key besides its value and its TTL, and says what happens if one cannot be copied.
@@ -78,7 +80,7 @@ func (c *Copier) checkRules(g *party, items []*item) {
 	}
 	for _, it := range items {
 		about := g.next()
-		if refusal := about.refusal(); isDenial(refusal) || isPassing(refusal) { // after other errors, a report of a change follows
+		if refusal := about.refusal(); servererr.IsDenial(refusal) || isPassing(refusal) { // after other errors, a report of a change follows
 			g.check("TS.INFO", about)
 		}
 		if len(about.field("rules").list()) > 0 || about.field("sourceKey").text() != "" {
