@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # costs.sh [PATTERN]: prints the costs of the tests that have passed in the runs in tmp/logs, beside those that .ci/gate.txt records. It
 # shows the tests of that list, or those whose names match PATTERN. Only runs with RINGMAIN_ALL count, and repetitions add up.
+# A test has outgrown its row if it costs over twice its share of the total.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 shopt -s nullglob
@@ -11,10 +12,12 @@ awk -v pattern="${1:-}" '
     print "measured recorded"
     fflush()
     for (test in measured) {
-      cost = measured[test] < 1 ? 1 : int(measured[test] + 0.5)
-      printf "%8d %8s  %s\n", cost, recorded[test], test | "sort -n"
-      sum += cost
+      sum += measured[test] = measured[test] < 1 ? 1 : int(measured[test] + 0.5)
       recordedSum += recorded[test]
+    }
+    for (test in measured) {
+      hasGrown = recorded[test] && measured[test] > 5 + 2 * recorded[test] * sum / recordedSum
+      printf "%8d %8s  %s%s\n", measured[test], recorded[test], test, (hasGrown ? ": has outgrown its row" : "") | "sort -n"
     }
     close("sort -n")
     printf "%8d %8d  in all\n", sum, recordedSum

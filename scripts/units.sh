@@ -28,7 +28,7 @@ summary='
   { text[test] = text[test] $0 "\n" }
   END { for (test in text) printf "%s", text[test] }'
 
-# A test costs its time, or that of its direct subtests if that is more, as with parallel ones. These share what it takes besides.
+# A test costs its time, or that of its direct subtests if that is more, as with parallel ones. Its overhead is split among them.
 # shellcheck disable=SC2016 # this is for awk
 costs='
   /^--- PASS/ { own[$3] = substr($4, 2) + 0 }

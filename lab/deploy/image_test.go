@@ -93,7 +93,7 @@ func mustImage(t *testing.T) *unpacked {
 	t.Helper()
 	tier.Long(t)
 	if os.Getuid() != 0 {
-		t.Fatal("building and running the image needs root, for mount and chroot: `sudo make test-all`")
+		t.Fatal("building and running the image needs root, for mount and chroot: `sudo make test-area AREA=deployment`")
 	}
 	u, err := image()
 	if err != nil {

@@ -34,7 +34,7 @@ var scratch string
 
 func TestMain(m *testing.M) {
 	if !tier.IsAll() {
-		fmt.Println("these tests need root and tools for packages: run `.ci/run`, or set RINGMAIN_ALL=1")
+		fmt.Println("these tests need root and tools for packages: run `make test-area AREA=deployment`, or set RINGMAIN_ALL=1")
 		return
 	}
 	dir, err := os.MkdirTemp("", "ringmain-deploy-")

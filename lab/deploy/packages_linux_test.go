@@ -15,7 +15,7 @@ import (
 func isolated(t *testing.T, script string, args ...string) string {
 	t.Helper()
 	if os.Getuid() != 0 {
-		t.Fatal("installing packages needs root: `sudo make test-all`")
+		t.Fatal("installing packages needs root: `sudo make test-area AREA=deployment`")
 	}
 	return must(t, "unshare", append([]string{"--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"bash", "-euc", "ip link set lo up" + functions + script, "bash"}, args...)...)

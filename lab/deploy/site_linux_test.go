@@ -37,7 +37,7 @@ func onSite(t *testing.T, hosts []string, scene func(*site)) {
 	tier.Long(t)
 	self, err := os.Executable()
 	if err != nil || os.Getuid() != 0 {
-		t.Fatalf("machines need root: `sudo make test-all` (%v)", err)
+		t.Fatalf("machines need root: `sudo make test-area AREA=deployment` (%v)", err)
 	}
 	if dir := os.Getenv(siteVariable); dir != "" {
 		scene(newSite(t, dir, self, hosts))

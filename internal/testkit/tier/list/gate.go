@@ -72,7 +72,7 @@ func parseGateList(text string) (gate gateList, err error) {
 		}
 		m := rowLine.FindStringSubmatch(line)
 		if m == nil {
-			return nil, fmt.Errorf("%s:%d: this is no row: write a cost of at least 1, a test or subtest, and what it guards", gateFile, i+1)
+			return nil, fmt.Errorf("%s:%d: invalid row: write a cost of at least 1, a test or subtest, and what it guards", gateFile, i+1)
 		}
 		cost, _ := strconv.Atoi(m[1]) // rowLine has checked it
 		r := row{line: i + 1, folder: folder, name: m[2], cost: cost, guards: m[3]}

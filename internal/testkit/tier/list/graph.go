@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -30,6 +31,9 @@ type graph struct {
 	tests []test
 }
 
+// testName includes fuzz targets, because go test runs their seeds.
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+
 // test is a function that go test runs.
 type test struct {
 	name   string // as go test prints it
@@ -38,8 +42,8 @@ type test struct {
 	symbol symbol
 }
 
-// listed is a package in the output of go list.
-type listed struct {
+// goPackage is a package in the output of go list.
+type goPackage struct {
 	ImportPath, Dir, Export, ForTest string
 	GoFiles                          []string
 	ImportMap                        map[string]string
@@ -51,9 +55,9 @@ func load(patterns []string) (*graph, error) {
 	if err != nil {
 		return nil, err
 	}
-	packages := map[string]listed{}
+	packages := map[string]goPackage{}
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
-		var p listed
+		var p goPackage
 		if err := decoder.Decode(&p); err != nil {
 			return nil, fmt.Errorf("go list %s: %w", patterns, err)
 		}
@@ -85,7 +89,7 @@ func goList(arguments ...string) ([]byte, error) {
 func isTestFile(name string) bool { return strings.HasSuffix(name, "_test.go") }
 
 // add reads the source of p. Its imports come from the compiled packages.
-func (g *graph) add(p listed, packages map[string]listed) error {
+func (g *graph) add(p goPackage, packages map[string]goPackage) error {
 	positions := token.NewFileSet()
 	var files []*ast.File
 	for _, name := range p.GoFiles {
@@ -110,7 +114,7 @@ func (g *graph) add(p listed, packages map[string]listed) error {
 			case *ast.FuncDecl:
 				name := n.Name.Name
 				g.addUses(info, n.Name, n)
-				if isTestFile(p.GoFiles[i]) && n.Recv == nil && strings.HasPrefix(name, "Test") && name != "TestMain" {
+				if isTestFile(p.GoFiles[i]) && n.Recv == nil && testName.MatchString(name) && name != "TestMain" {
 					g.tests = append(g.tests, test{name, folder, p.GoFiles[i], symbolOf(info.Defs[n.Name])})
 				}
 				return false

@@ -61,11 +61,13 @@ func joinsUnlisted(t test, declared []string) bool {
 	if hasAny("Long", "Seeds", "Variant", "Overload", "Torture") {
 		return false
 	}
-	switch t.folder {
-	case "proxy/simtest": // `make test` has run the scenes
+	switch {
+	case t.folder == "proxy/simtest": // `make test` has run the scenes
 		return false
-	case "integration": // `make test` has run the quick tests, but neither with the race detector nor on Redis 7.0
+	case t.folder == "integration": // `make test` has run the quick tests, but neither with the race detector nor on Redis 7.0
 		return hasAny("Race", "Newer") && !hasAny("All")
+	case strings.HasPrefix(t.folder, "lab/"):
+		return !hasAny("All", "Quiet")
 	}
-	return !hasAny("Quiet")
+	return true // a unit test, also with etcd or ZooKeeper
 }

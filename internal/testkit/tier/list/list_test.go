@@ -39,8 +39,9 @@ func TestCostlyTestJoinsTheGateOnlyByName(t *testing.T) {
 		{"proxy/simtest", "", "", "Release"},
 		{"internal/quorums/lock", "Seeds", "", "Release"},
 		{"internal/quorums/lock", "Long", "", "Release"},
-		{"internal/pools/store", "All", "", "Gate"},
+		{"internal/pools/store", "All Quiet", "", "Gate"},
 		{"lab/deploy", "Quiet", "", "Release"},
+		{"lab/bench", "All", "", "Release"},
 		{"lab/deploy", "", "", "Gate"},
 		{"lab/cluster", "", "", "Cluster"},
 	} {
@@ -53,10 +54,10 @@ func TestCostlyTestJoinsTheGateOnlyByName(t *testing.T) {
 
 func TestMistakesInTheGatesListAreRefused(t *testing.T) {
 	for rows, want := range map[string]string{
-		"3 TestA":                        "gate.txt:2: this is no row",
-		"TestA Locks":                    "gate.txt:2: this is no row",
-		"0 TestA Locks":                  "gate.txt:2: this is no row",
-		"3 TestA.* Locks":                "gate.txt:2: this is no row",
+		"3 TestA":                        "gate.txt:2: invalid row",
+		"TestA Locks":                    "gate.txt:2: invalid row",
+		"0 TestA Locks":                  "gate.txt:2: invalid row",
+		"3 TestA.* Locks":                "gate.txt:2: invalid row",
 		"3 TestA Locks\n3 TestA Order":   "gate.txt:3: line 2 already names TestA",
 		"3 TestA/b Locks\n3 TestA Order": "gate.txt:3: line 2 already names TestA/b",
 
