@@ -36,7 +36,7 @@ var mayImport = map[string][]string{
 
 	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo", "servererr"},
-	"api":      {"move", "state", "voting"},
+	"api":      {"advice", "move", "state", "voting"},
 	"admin":    {"api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state", "wording", "findings"},
 	"findings": {"advice", "api", "dashboard", "metric", "move", "router", "state", "traits", "voting", "wording"},
 	"lock":     {"voting", "resp", "wording"},

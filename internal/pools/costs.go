@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
@@ -271,7 +272,8 @@ func (p *pool) refusedCosts() rerouting.Outlook {
 		return rerouting.Outlook{}
 	}
 	refused := (*refusals)[i]
-	return rerouting.Outlook{Text: "the latest reload was refused: " + cause(refused), Unconfirmed: refused.Confirm == forceReload}
+	message := advice.Say("the latest reload was refused: "+cause(refused), advice.RunCommand)
+	return rerouting.Outlook{Message: message, Unconfirmed: refused.Confirm == forceReload}
 }
 
 // cause is unconfirmed without the name of the pool.

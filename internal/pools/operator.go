@@ -8,7 +8,6 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 )
 
@@ -35,16 +34,17 @@ func (p *pool) state() api.PoolState {
 	}
 	outlook := p.refusedCosts()
 	if r := p.rerouter; r != nil {
-		pool.Trouble, pool.Condition, pool.Differs, pool.View = r.Trouble(), r.Obstacle(), r.Differs(), r.View()
+		trouble := r.Trouble()
+		pool.Trouble, pool.TroubleAsks = trouble.Text, trouble.Asks
+		pool.Condition, pool.Differs, pool.View = r.Obstacle(), r.Differs(), r.View()
 		if record := r.Backups(); record != nil {
 			pool.Backups = record.Backups
 		}
 		if outlook.Text == "" {
-			outlook = r.Outlook(p.Config())
-			outlook.Text = move.WithoutKeys(outlook.Text)
+			outlook = r.Outlook(p.Config()).Public()
 		}
 	}
-	pool.Outlook, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Retries, outlook.Unconfirmed
+	pool.Outlook, pool.OutlookAsks, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Asks, outlook.Retries, outlook.Unconfirmed
 	pool.Format, pool.AllowedFormat = p.formats()
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
@@ -57,7 +57,8 @@ func (p *pool) state() api.PoolState {
 	if s := p.all.sidecar; s != nil && inFleet {
 		_, pool.UnusedURLs = s.state(f.List())
 	} else if p.sidecar != nil {
-		pool.Unfollowed, _ = s.state(nil)
+		problem, _ := s.state(nil)
+		pool.Unfollowed, pool.UnfollowedAsks = problem.Text, problem.Asks
 	}
 	if pool.Fleet != nil {
 		pool.Fleet.Store = p.all.cfg().Topology.Store

@@ -17,7 +17,7 @@ func (all *Pools) Awaited() string {
 		select {
 		case <-f.InUse():
 		default:
-			return strings.TrimSuffix(fmt.Sprintf("pool %s waits for its first plan: %s", name, f.Trouble()), ": ")
+			return strings.TrimSuffix(fmt.Sprintf("pool %s waits for its first plan: %s", name, f.Trouble().Text), ": ")
 		}
 	}
 	return ""

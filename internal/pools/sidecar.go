@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
@@ -40,8 +41,8 @@ type Sidecar struct {
 	hinted map[string]bool
 	// missed counts the successful probes of each URL that is not cleared.
 	missed map[string]int
-	// problem says why the proxy does not follow although it should, or is "".
-	problem string
+	// problem says why the proxy does not follow although it should, or is zero.
+	problem advice.Message
 	// looked is when the latest look has ended, and awaited is since when a fleet is about to serve, or 0. Both are from World.Clock.
 	looked, awaited time.Duration
 }
@@ -107,7 +108,7 @@ func (s *Sidecar) nextLook() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.followed != nil, s.problem != "":
+	case s.followed != nil, s.problem.Text != "":
 		return s.looked + lookRetry
 	case s.awaited > 0:
 		return s.looked + lookEager
@@ -195,7 +196,7 @@ func (s *Sidecar) follow(found *coordination.Traced) bool {
 		return false
 	}
 	s.followed = found
-	s.problem = ""
+	s.problem = advice.Message{}
 	s.log.Info("the servers belong to a fleet, so this proxy follows its plan instead of the URLs", "pool", found.Pool)
 	if len(found.Strangers) > 0 {
 		s.log.Warn("some URLs are not in the fleet's pool, and get no keys: remove them from the URLs", "urls", found.Strangers)
@@ -205,7 +206,7 @@ func (s *Sidecar) follow(found *coordination.Traced) bool {
 
 // goOnAlone lets the proxy place keys in its own way on the servers that have answered. mu must be locked.
 func (s *Sidecar) goOnAlone(found *coordination.Traced, answered []string) {
-	problem := found.Problem
+	problem, steps := found.Problem, advice.NoSteps
 	if !found.Found() || problem != "" {
 		s.awaited = 0
 	} else if s.awaited == 0 || found.Founding {
@@ -213,6 +214,7 @@ func (s *Sidecar) goOnAlone(found *coordination.Traced, answered []string) {
 	} else if s.looked-s.awaited > awaitPatience {
 		problem = fmt.Sprintf("the fleet on its servers does not serve yet, or this proxy does not reach them as %s. Run ringmain "+
 			"status on a member, and check these addresses from here", strings.Join(addressesOf(found.Layout), ", "))
+		steps = advice.RunCommand
 	}
 	if k := slices.IndexFunc(s.urls, func(address string) bool { return s.closed[address] && s.hinted[address] }); k >= 0 && problem == "" {
 		problem = fmt.Sprintf("a fleet has used %s, but the account in the URLs may not read its plan. Give the account the same "+
@@ -227,10 +229,10 @@ func (s *Sidecar) goOnAlone(found *coordination.Traced, answered []string) {
 			s.cleared[address] = true
 		}
 	}
-	if problem != "" && problem != s.problem {
+	if problem != "" && problem != s.problem.Text {
 		s.log.Warn("this proxy follows no plan, so other proxies may miss its keys, because " + problem)
 	}
-	s.problem = problem
+	s.problem = advice.Say(problem, steps)
 }
 
 // addressesOf returns the primaries of a layout that have keys.
@@ -248,14 +250,14 @@ func (s *Sidecar) bars(address string) string {
 	switch {
 	case s.cleared[address]:
 		return ""
-	case s.problem != "" && len(s.cleared) == 0:
+	case s.problem.Text != "" && len(s.cleared) == 0:
 		return "cannot be used: this proxy cannot follow the plan of its fleet, see ringmain status"
 	}
 	return "has not answered since Ringmain started"
 }
 
 // state returns the values for api.PoolState.Unfollowed and UnusedURLs. list has the servers in the plan in use.
-func (s *Sidecar) state(list []state.Listed) (problem string, unused []string) {
+func (s *Sidecar) state(list []state.Listed) (problem advice.Message, unused []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.followed == nil {
@@ -265,14 +267,14 @@ func (s *Sidecar) state(list []state.Listed) (problem string, unused []string) {
 		return slices.ContainsFunc(list, func(node state.Listed) bool { return node.Has(address) })
 	}
 	if !slices.ContainsFunc(s.urls, isListed) {
-		return "", s.urls
+		return advice.Message{}, s.urls
 	}
-	return "", slices.DeleteFunc(slices.Clone(s.followed.Strangers), isListed)
+	return advice.Message{}, slices.DeleteFunc(slices.Clone(s.followed.Strangers), isListed)
 }
 
 // knowsRecord reports whether the Sidecar has found the record of a managed pool, and so tells operators what they must know.
 func (s *Sidecar) knowsRecord() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.followed != nil || s.problem != "" || s.awaited > 0
+	return s.followed != nil || s.problem.Text != "" || s.awaited > 0
 }

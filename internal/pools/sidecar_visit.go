@@ -36,7 +36,7 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	address, idle := p.server.Address, s.world.Clock()-s.looked
 	isNews := hint && !s.hinted[address]
 	s.hinted[address] = hint
-	isAwaited := !s.cleared[address] && (len(s.cleared) > 0 || s.problem == "")
+	isAwaited := !s.cleared[address] && (len(s.cleared) > 0 || s.problem.Text == "")
 	if isAwaited && s.followed == nil && !hint {
 		if s.missed[address]++; s.missed[address] > maxMissedLooks {
 			s.cleared[address] = true

@@ -69,7 +69,7 @@ func (r *carelessRun) messages() string {
 		if p.rerouter == nil {
 			continue
 		}
-		lines = append(lines, p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()).Text)
+		lines = append(lines, p.rerouter.Trouble().Text, p.rerouter.Outlook(p.Config()).Text)
 		for _, slot := range slices.Sorted(maps.Keys(p.statuses)) {
 			switch status := p.statuses[slot]; {
 			case !status.InUse:

@@ -123,7 +123,7 @@ func (r *failoverRun) restoreStore(backup modelStore) {
 // restartProxiesWithLaterPlans plays the operator of a fleet whose store has gone back unnoticed, because its servers have restarted, too.
 func (r *failoverRun) restartProxiesWithLaterPlans() {
 	for _, p := range r.processes {
-		if laterPlan.when(r.hasOutdatedStore && p.rerouter != nil && p.rerouter.Trouble() != "") {
+		if laterPlan.when(r.hasOutdatedStore && p.rerouter != nil && p.rerouter.Trouble().Text != "") {
 			r.restart(p, 0)
 		}
 	}

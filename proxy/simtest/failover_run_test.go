@@ -413,7 +413,7 @@ func (r *failoverRun) followAdvice() {
 			}
 		}
 		if slot == 0 && !forceAdvice.MatchString(plain(reasons)) { // after a loss of the store, the statuses can be from the former plan
-			reasons += " " + p.rerouter.Trouble()
+			reasons += " " + p.rerouter.Trouble().Text
 		}
 		advice := forceAdvice.FindAllStringSubmatch(plain(reasons), -1)
 		if advice == nil {
@@ -506,7 +506,7 @@ func (r *failoverRun) describe() (text string) {
 		if p.rerouter == nil {
 			continue
 		}
-		text += fmt.Sprintf(" %q %q %+v", p.rerouter.Trouble(), p.rerouter.Outlook(p.Config()).Text, p.rerouter.Move())
+		text += fmt.Sprintf(" %q %q %+v", p.rerouter.Trouble().Text, p.rerouter.Outlook(p.Config()).Text, p.rerouter.Move())
 		for slot, node := range p.rerouter.Layout().Servers {
 			text += fmt.Sprintf("\n  %s %q %q %+v", node.Name, node.Servers(), p.statuses[slot].Reason, p.statuses[slot].Replication)
 		}

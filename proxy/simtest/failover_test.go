@@ -160,7 +160,7 @@ func TestFleetThatLosesItsStoreAndAPrimaryAsksTheOperator(t *testing.T) {
 		defer r.crashTo(primary, primary.Snapshot(), false)()
 		r.begin(storeLost, primary)()
 		for _, p := range r.processes {
-			if !r.soon(2*patience, func() bool { return forceAdvice.MatchString(p.rerouter.Trouble()) }) {
+			if !r.soon(2*patience, func() bool { return forceAdvice.MatchString(p.rerouter.Trouble().Text) }) {
 				return fmt.Errorf("%s names no command for the operator: %s", p.host, r.describe())
 			}
 		}

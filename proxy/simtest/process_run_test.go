@@ -294,7 +294,7 @@ func (r *poolRun) describe() (text string) {
 	for _, p := range r.processes {
 		text += fmt.Sprintf("\n%s: %q %+v", p.host, p.refusal, p.statuses)
 		if to := p.rerouter; to != nil {
-			text += fmt.Sprintf(" %q %q %+v %+v", to.Trouble(), to.Outlook(p.Config()).Text, to.Move(), to.Layout())
+			text += fmt.Sprintf(" %q %q %+v %+v", to.Trouble().Text, to.Outlook(p.Config()).Text, to.Move(), to.Layout())
 		}
 	}
 	return text

@@ -189,7 +189,7 @@ func (p *process) kill() {
 
 // healthy reports whether the process uses all servers in its list.
 func (p *process) healthy() bool {
-	if !p.serves || p.rerouter != nil && p.rerouter.Trouble() != "" {
+	if !p.serves || p.rerouter != nil && p.rerouter.Trouble().Text != "" {
 		return false
 	}
 	for slot, server := range p.pool().Layout().Slots {

@@ -3,6 +3,7 @@ package api
 import (
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 )
@@ -61,6 +62,8 @@ type PoolState struct {
 	Dissenters []Dissenter `json:"dissenters,omitempty"`
 	// Unfollowed says why a proxy from URLs follows no plan although its servers belong to a managed pool, and what to do.
 	Unfollowed string `json:"unfollowed,omitempty"`
+	// TroubleAsks, OutlookAsks and UnfollowedAsks belong to the texts of these names. Only the proxy itself has them.
+	TroubleAsks, OutlookAsks, UnfollowedAsks advice.Asks `json:"-"`
 	// UnusedURLs has the addresses in the URLs of a follower that should be replaced, because they may not lead to the pool.
 	UnusedURLs []string `json:"unused_urls,omitempty"`
 	// View is nil if the pool has no fleet. In this case, this proxy decides alone how the servers are used.

@@ -123,8 +123,11 @@ func troublesOfKinds() []func(*Reading) {
 			p.Unfollowed, p.UnusedURLs, p.Recorded, p.Format = "see ringmain status", []string{"a:1"}, []string{"a"}, state.ReplicasFormat
 			p.Trouble = "rerouting has ended; correct this, then restart Ringmain"
 			p.Outlook = "the list will change when these members have the same nodes, too: x. Edit their files, then reload or restart them"
+			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes
 		}),
-		inPool(func(p *api.PoolState) { p.Unconfirmed, p.Outlook = true, "to accept that, run ringmain reload --force" }),
+		inPool(func(p *api.PoolState) {
+			p.Unconfirmed, p.Outlook, p.OutlookAsks.Steps = true, "to accept that, run ringmain reload --force", advice.RunCommand
+		}),
 		inPool(func(p *api.PoolState) { p.Retries, p.View.PermitSeconds, p.Servers = true, 0, nil }),
 		inPool(func(p *api.PoolState) { p.Servers[0].State, p.Servers[0].Replica = "down", true }),
 		inStore(func(f *api.FleetState) { f.StoreAnswers = false }),

@@ -24,12 +24,21 @@ func (d *poolFindings) quote(node, given string, c state.Condition) action {
 	return clause(advice.Subject{Pool: d.Name, Node: node}, given, c)
 }
 
+// declared returns a text of the pool with the steps that its writer has declared, and those in the parts that it quotes.
+func (d *poolFindings) declared(text string, asks advice.Asks) action {
+	a := say(text).with(asks.Steps)
+	for _, q := range asks.Quotes {
+		a = a.with(d.quote(q.Node, q.Text, q.Condition).steps)
+	}
+	return a
+}
+
 // obstacle is clause for the Trouble of a pool, which has a condition if the pool does not start.
 func (d *poolFindings) obstacle(site advice.Site) action {
 	about, c := advice.Subject{Pool: d.Name, Site: site}, d.Condition
 	switch {
 	case d.Trouble != advice.PoolWaits(advice.Subject{Pool: d.Name}, c):
-		return uncoded(d.Trouble)
+		return d.declared(d.Trouble, d.TroubleAsks)
 	case c.Text != "":
 		return uncoded(advice.PoolWaits(about, c))
 	}

@@ -29,7 +29,8 @@ func (d *poolFindings) checkFollowing() {
 		d.list[len(d.list)-1].Nodes = []string{first.Node}
 	}
 	if d.Unfollowed != "" {
-		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.", uncoded(wording.Sentence(d.Unfollowed)))
+		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.",
+			d.declared(d.Unfollowed, d.UnfollowedAsks).sentence(""))
 	}
 	if len(d.UnusedURLs) > 0 {
 		d.add(LevelNotice, KindUnusedURLs, "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",

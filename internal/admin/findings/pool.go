@@ -156,9 +156,9 @@ func (d *poolFindings) checkFleet() {
 	case !d.Condition.IsZero():
 		d.add(LevelCritical, KindWaits, "Pool "+d.Name+" waits for you.", d.obstacle(d.site).sentence(""))
 	case d.Trouble != "" && d.Setup == api.SetupDurable:
-		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" can neither move keys nor fail over.", uncoded(wording.Sentence(d.Trouble)))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" can neither move keys nor fail over.", d.declared(d.Trouble, d.TroubleAsks).sentence(""))
 	case d.Trouble != "":
-		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", uncoded(wording.Sentence(d.Trouble)))
+		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", d.declared(d.Trouble, d.TroubleAsks).sentence(""))
 	}
 	d.checkMembers()
 }
@@ -168,6 +168,7 @@ const failedMoveSpan = time.Hour
 
 func (d *poolFindings) checkMove(r *Reading) {
 	steer := d.command("move %s", d.Name) + " shows the progress and what it waits for, and has --rate and --cancel."
+	outlook := d.declared(d.Outlook, d.OutlookAsks).sentence("")
 	switch s := d.Move; {
 	case s.Active() && (s.Change == move.CheckFiles || s.Change == move.RestoreFiles):
 		d.add(LevelNotice, KindMove, "A restore into pool "+d.Name+" is running.", say(steer))
@@ -180,13 +181,13 @@ func (d *poolFindings) checkMove(r *Reading) {
 		}
 		d.add(LevelNotice, KindMove, text, todo)
 	case d.Unconfirmed:
-		d.add(LevelWarning, KindUnconfirmed, "A change of pool "+d.Name+" waits for your confirmation.", uncoded(wording.Sentence(d.Outlook)))
+		d.add(LevelWarning, KindUnconfirmed, "A change of pool "+d.Name+" waits for your confirmation.", outlook)
 	case d.Retries:
-		d.add(LevelNotice, KindMoveWaits, "A change of the servers of pool "+d.Name+" is waiting.", uncoded(wording.Sentence(d.Outlook)))
+		d.add(LevelNotice, KindMoveWaits, "A change of the servers of pool "+d.Name+" is waiting.", outlook)
 	case s != nil && s.Phase == move.Failed && (d.Outlook != "" || r.At.Sub(s.Since) < failedMoveSpan):
-		d.add(LevelWarning, KindMoveFailed, fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), uncoded(wording.Sentence(cmp.Or(s.Note, d.Outlook))))
+		d.add(LevelWarning, KindMoveFailed, fmt.Sprintf("The latest move in pool %s (%s) has failed.", d.Name, s.Change), cmp.Or(uncoded(wording.Sentence(s.Note)), outlook))
 	case d.Outlook != "" || d.Differs != "":
-		todo := uncoded(wording.Sentence(d.Outlook))
+		todo := outlook
 		if d.Differs != "" { // it can begin with a name
 			todo = join(say(d.Differs).sentence("the difference: "), todo)
 		}

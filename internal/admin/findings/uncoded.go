@@ -8,9 +8,9 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// Some advice arrives as finished text without a code: the clauses of other releases, a condition's Detail, and errors, which fleets
-// store and pass on as a move's Note or a pool's Outlook and Trouble. Only this file searches text. It has the words of the releases up
-// to 0.6.0, and must not grow: give new advice a state.Code or a Kind.
+// Releases up to 0.6.0 store or send some advice as text without a code: a goal's Trouble, a move's Note, a condition's Detail, and clauses
+// that no code of this release yields. This release keeps these formats, so its own errors arrive in them, too. Only this file searches
+// text for steps. It has the words of the releases up to 0.6.0, and must not grow: give new advice a state.Code, a Kind or advice.Asks.
 
 // uncodedSteps has the words by which such a text asks for each step.
 var uncodedSteps = map[advice.Steps]*regexp.Regexp{

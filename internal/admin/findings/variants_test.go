@@ -103,7 +103,10 @@ func variantsOfConditions() (list []func(*Reading)) {
 		"the nodes in this file change nothing", "delete the copy with FLUSHALL there, or run ringmain reload --force",
 	} {
 		list = append(list, withMove(move.Status{Phase: move.Copying, Note: text}), withMove(move.Status{Phase: move.Failed, Since: noon, Note: text}),
-			inPool(func(p *api.PoolState) { p.Retries, p.Outlook, p.Trouble, p.View.PermitSeconds = true, text, text, 0 }))
+			inPool(func(p *api.PoolState) {
+				p.Retries, p.Outlook, p.Trouble, p.View.PermitSeconds = true, text, text, 0
+				p.OutlookAsks.Quotes, p.TroubleAsks.Quotes = []advice.Quote{{Text: text}}, []advice.Quote{{Text: text}}
+			}))
 	}
 	return list
 }

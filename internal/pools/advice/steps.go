@@ -21,6 +21,9 @@ const (
 	ShowsSendCommand
 )
 
+// NoSteps is for a text that asks for none of the steps.
+const NoSteps Steps = 0
+
 // MendVolumeSteps are the steps of MendVolume.
 const MendVolumeSteps = ShowsLogCommand | ShowsSendCommand
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -17,8 +16,8 @@ type Sighting struct {
 }
 
 // Screen decides which notices a proxy may believe that has no plan yet, because any address can be mistyped. file has the servers in
-// its configuration, and stored those in its store, if any. If problem is not "", it says why the proxy must wait for an operator.
-func (f *Follower) Screen(seen []Sighting, file, stored []state.Listed) (credible []Sighting, problem string) {
+// its configuration, and stored those in its store, if any. If problem is not zero, it says why the proxy must wait for an operator.
+func (f *Follower) Screen(seen []Sighting, file, stored []state.Listed) (credible []Sighting, problem state.Condition) {
 	durable := f.refuge == 0
 	active := map[string]*state.Plan{} // by the address in file
 	var others []Sighting
@@ -47,25 +46,25 @@ func (f *Follower) Screen(seen []Sighting, file, stored []state.Listed) (credibl
 			one = p.Identity()
 		}
 		if p.Identity().Differs(one, durable, "") {
-			return nil, advice.Obstacle(advice.Subject{}, state.MixedPoolsOf(first, one, node, p.Identity()))
+			return nil, state.MixedPoolsOf(first, one, node, p.Identity())
 		}
-		if problem := findOtherRecord(seen, file, node, p.Identity(), durable); problem != "" {
+		if problem := findOtherRecord(seen, file, node, p.Identity(), durable); !problem.IsZero() {
 			return nil, problem
 		}
 		// Followers have always been free to list bare addresses.
 		if node.Name != node.Address && state.LeadsAway(p.List(), file) {
-			return nil, advice.Obstacle(advice.Subject{}, state.StrangeRecordOf(node, p.List()))
+			return nil, state.StrangeRecordOf(node, p.List())
 		}
 	}
 	if len(credible) > 0 {
-		return credible, ""
+		return credible, state.Condition{}
 	}
-	return others, ""
+	return others, state.Condition{}
 }
 
 // findOtherRecord returns a problem if a server in a file has the marker of another pool than the one whose plan a node has. It may have
 // no valid notice, because it was restarted, or a sole proxy has used it. The coordinator judges the servers that are in the plan.
-func findOtherRecord(seen []Sighting, file []state.Listed, node state.Listed, planned state.Identity, durable bool) (problem string) {
+func findOtherRecord(seen []Sighting, file []state.Listed, node state.Listed, planned state.Identity, durable bool) (problem state.Condition) {
 	for _, own := range file {
 		k := slices.IndexFunc(seen, func(s Sighting) bool { return s.Address == own.Address })
 		if k < 0 || planned.Has(own.Address) {
@@ -73,8 +72,8 @@ func findOtherRecord(seen []Sighting, file []state.Listed, node state.Listed, pl
 		}
 		m, ok := state.ParseMarker(seen[k].Marker)
 		if ok && m.IsOriginal(seen[k].RunID, own.Address) && !m.IsIdle() && m.Identity().Differs(planned, durable, "") {
-			return advice.Obstacle(advice.Subject{}, state.MixedPoolsOf(own, m.Identity(), node, planned))
+			return state.MixedPoolsOf(own, m.Identity(), node, planned)
 		}
 	}
-	return ""
+	return state.Condition{}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -27,20 +28,20 @@ func (c *Coordinator) Explain(server int, status state.Status) {
 	})
 }
 
-// StartWaits returns the reasons that Explain has put into a plan which is not in use yet, or "".
-func StartWaits(p *state.Plan) string {
+// StartWaits returns the reasons that Explain has put into a plan which is not in use yet, if any.
+func StartWaits(p *state.Plan) advice.Message {
 	if slices.ContainsFunc(p.Servers, func(s state.Planned) bool { return s.RunID != "" }) {
-		return ""
+		return advice.Message{}
 	}
 	return nodesWait(p)
 }
 
 // UnseenWaits returns what the nodes wait for by a text from the store, if the plan that a proxy has cannot show that. known may be nil.
 // After a loss of the store, it can be the former fleet's, because a node that waits does not confirm the new one.
-func UnseenWaits(text string, known *state.Plan) string {
+func UnseenWaits(text string, known *state.Plan) advice.Message {
 	switch p, err := state.DecodePlan(text); {
 	case err != nil:
-		return ""
+		return advice.Message{}
 	case known != nil && known.Fleet != p.Fleet:
 		return nodesWait(p)
 	default:
@@ -49,12 +50,14 @@ func UnseenWaits(text string, known *state.Plan) string {
 }
 
 // nodesWait says why the nodes with replicas in a plan are out.
-func nodesWait(p *state.Plan) string {
+func nodesWait(p *state.Plan) advice.Message {
 	var reasons []string
+	var asks advice.Asks
 	for _, s := range p.Servers {
 		if s.Replicas != "" && s.Down != "" && s.Condition.Code != state.NotInUseYet {
 			reasons = append(reasons, fmt.Sprintf("node %q %s", s.Name, s.Down))
+			asks.Quotes = append(asks.Quotes, advice.Quote{Text: s.Down, Node: s.Name, Condition: s.Condition})
 		}
 	}
-	return strings.Join(reasons, "; ")
+	return advice.Message{Text: strings.Join(reasons, "; "), Asks: asks}
 }

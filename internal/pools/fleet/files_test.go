@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
@@ -100,6 +101,24 @@ func TestMemberThatWithdrawsAnUnconfirmedChangeIsNotAdvisedToForceIt(t *testing.
 	text := outlook("main", record, used, used, []string{"A", "B"}).Text
 	if strings.Contains(text, "--force") || !strings.Contains(text, "the list stays as it is when these members have the same nodes, too: host-b") {
 		t.Errorf("the outlook is %q", text)
+	}
+}
+
+func TestOutlookDeclaresItsStepsAndQuotesOnlyTheTrouble(t *testing.T) {
+	list := func(letters string) state.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
+	record := &coordination.Files{}
+	record.Enter("A", "host-a", list("abc"))
+	record.Enter("B", "host-b", list("abc"))
+	record.Complete = true
+	record.Goal = &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: `the key "k" is too large`, Paused: true}
+	record.Enter("A", "host-a", list("abe"))
+	record.Enter("B", "host-b", list("abd"))
+	got := outlook("main", record, list("abe"), list("abc"), []string{"A", "B"}).Public()
+	if want := advice.RunCommand | advice.EditNodes; got.Asks.Steps != want {
+		t.Errorf("steps %b, want %b for %q", got.Asks.Steps, want, got.Text)
+	}
+	if quotes := got.Asks.Quotes; len(quotes) != 1 || quotes[0].Text != "a key (see the log) is too large" {
+		t.Errorf("the quotes are %+v", quotes)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/advice"
 )
 
 // firstPlanPatience is for how many rounds a follower asks for its first plan before it says what it waits for.
@@ -16,8 +18,8 @@ func (f *Fleet) explainWait() {
 	}
 	if !slices.ContainsFunc(slices.Collect(maps.Values(f.heard)), func(h hearing) bool { return h.answered > 0 }) {
 		addresses := slices.Sorted(maps.Keys(f.addresses()))
-		f.report("none of its servers answers (" + some(addresses) + "): bring them back, or correct the addresses")
+		f.report("none of its servers answers ("+some(addresses)+"): bring them back, or correct the addresses", advice.EditNodes)
 		return
 	}
-	f.report("no server has a plan: start a member of the fleet, with the same on_node_down and refuge_database as this follower")
+	f.report("no server has a plan: start a member of the fleet, with the same on_node_down and refuge_database as this follower", advice.NoSteps)
 }

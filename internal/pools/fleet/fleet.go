@@ -3,6 +3,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
@@ -64,7 +66,7 @@ type Fleet struct {
 	differ      atomic.Pointer[string]   // the result of Differs; nil until a plan is in use
 	contacts    atomic.Pointer[contacts] // see Reach
 	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
-	startWaits atomic.Pointer[string]
+	startWaits atomic.Pointer[advice.Message]
 	// compared is the result of the method file when compareWithFile was last called.
 	compared *config.Pool
 	// mistaken has the nodes of a configuration that has turned out to lead to another pool, or is nil.
@@ -88,7 +90,7 @@ type Fleet struct {
 	waiting   bool                       // it was not, but commands wait for the next one
 	refusals  refusals
 	refused   [state.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
-	problem   atomic.Pointer[string]                       // why this proxy does not serve the pool, nil if it does
+	problem   atomic.Pointer[advice.Message]               // why this proxy does not serve the pool, nil if it does
 
 	membership
 	files files
@@ -191,11 +193,11 @@ func (f *Fleet) ask(ctx context.Context) {
 		if slices.Equal(file, f.mistaken) { // even if the servers that have shown this fail
 			return
 		}
-		var problem string
+		var problem state.Condition
 		seen, problem = f.follower.Screen(seen, file, f.files.storedLayout().Servers)
-		if problem != "" {
+		if !problem.IsZero() {
 			f.mistaken = file
-			f.report("this proxy waits, because " + problem)
+			f.report("this proxy waits, because "+advice.Obstacle(advice.Subject{}, problem), advice.PoolSteps(advice.Subject{}, problem))
 			return
 		}
 	}
@@ -204,8 +206,8 @@ func (f *Fleet) ask(ctx context.Context) {
 		f.follower.Learn(*text)
 	}
 	if f.follower.Plan() == nil && f.storeHasOtherServers() {
-		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. " +
-			"To use these servers instead, as after a restore, stop all members and empty the store")
+		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. "+
+			"To use these servers instead, as after a restore, stop all members and empty the store", advice.NoSteps)
 	}
 	f.learnLatest()
 	now := f.world.Clock()
@@ -278,9 +280,10 @@ func (f *Fleet) apply(ctx context.Context) {
 	case other == nil || f.permit.Valid():
 	case other.Format > state.Format:
 		f.report(fmt.Sprintf("this proxy does not serve the pool: it has format %d, and this release only knows format %d. Upgrade this proxy",
-			other.Format, state.Format))
+			other.Format, state.Format), advice.NoSteps)
 	default:
-		f.report("this proxy does not serve the pool: " + other.By + ", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database")
+		f.report("this proxy does not serve the pool: "+other.By+", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database",
+			advice.NoSteps)
 	}
 	if p == nil {
 		f.explainWait()
@@ -293,7 +296,11 @@ func (f *Fleet) apply(ctx context.Context) {
 	if p != f.applied.Load() {
 		if err := f.use(ctx, p); err != nil { // possible if the coordinator runs another version of Ringmain, because that version may allow more servers
 			f.revokePermits()
-			f.report("this proxy cannot use the list of servers that " + p.By + " has decided: " + err.Error())
+			steps := advice.NoSteps
+			if errors.Is(err, layout.ErrNeedsRestart) {
+				steps = advice.RestartProxies
+			}
+			f.report("this proxy cannot use the list of servers that "+p.By+" has decided: "+err.Error(), steps)
 			return
 		}
 		f.applied.Store(p)
@@ -315,9 +322,9 @@ func (f *Fleet) apply(ctx context.Context) {
 	}
 }
 
-// report logs why the pool is not served, unless it has just logged the same problem.
-func (f *Fleet) report(problem string) {
-	if old := f.problem.Swap(&problem); old == nil || *old != problem {
+// report logs why the pool is not served, unless it has just logged the same problem. steps are those that problem asks for.
+func (f *Fleet) report(problem string, steps advice.Steps) {
+	if old := f.problem.Swap(new(advice.Say(problem, steps))); old == nil || old.Text != problem {
 		f.log.Warn("pool is not served: "+problem, "pool", f.pool)
 	}
 }
@@ -396,14 +403,14 @@ func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 }
 
 // Trouble implements rerouting.Rerouter.
-func (f *Fleet) Trouble() string {
+func (f *Fleet) Trouble() advice.Message {
 	if obstacle := f.Obstacle(); !obstacle.IsZero() {
-		return advice.PoolWaits(advice.Subject{Pool: f.pool}, obstacle)
+		return rerouting.WaitsBecause(f.pool, obstacle)
 	}
-	if waits := f.startWaits.Load(); waits != nil && *waits != "" {
+	if waits := f.startWaits.Load(); waits != nil && waits.Text != "" {
 		return *waits
 	}
-	if p := f.Plan(); p != nil && coordination.StartWaits(p) != "" {
+	if p := f.Plan(); p != nil && coordination.StartWaits(p).Text != "" {
 		return coordination.StartWaits(p)
 	}
 	if problem := f.problem.Load(); problem != nil {

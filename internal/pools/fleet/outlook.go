@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
@@ -27,9 +28,10 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	case state.Fingerprint(file) == state.Fingerprint(used):
 		return rerouting.Outlook{}
 	case f.files.register == nil:
-		return rerouting.Outlook{Text: "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"}
+		const text = "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
+		return rerouting.Outlook{Message: advice.Say(text, advice.EditNodes)}
 	}
-	return rerouting.Outlook{Text: "the list cannot change while the topology.store does not answer"}
+	return rerouting.Outlook{Message: advice.Say("the list cannot change while the topology.store does not answer", advice.NoSteps)}
 }
 
 // outlook is Outlook for a member. The parameters are those of coordination.Files.Judge.
@@ -46,20 +48,23 @@ func outlook(pool string, record *coordination.Files, file, used state.Layout, l
 		}
 		withdraws := g.Unconfirmed && state.Fingerprint(file) == state.Fingerprint(used) // so it needs no advice to use --force
 		if withdraws {
-			return rerouting.Outlook{Text: fileOutlook(pool, record, file, used, live)}
+			return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live)}
 		}
 		if o.Text != "" {
-			return rerouting.Outlook{Text: o.Text + ". Then " + fileOutlook(pool, record, file, used, live), Retries: o.Retries}
+			next := fileOutlook(pool, record, file, used, live)
+			o.Text += ". Then " + next.Text
+			o.Asks.Steps |= next.Asks.Steps
+			return rerouting.Outlook{Message: o.Message, Retries: o.Retries}
 		}
 	}
 	if state.Fingerprint(file) == state.Fingerprint(used) {
 		return rerouting.Outlook{}
 	}
-	return rerouting.Outlook{Text: fileOutlook(pool, record, file, used, live)}
+	return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live)}
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.
-func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string) string {
+func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string) advice.Message {
 	steps, change := state.Steps(used.Servers, file.Servers), "the list stays as it is"
 	if state.Fingerprint(file) != state.Fingerprint(used) {
 		change = fmt.Sprintf("the list will change (%s)", state.Differences(used, file))
@@ -68,25 +73,31 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))
 	switch unnamed := len(awaited) - len(named); {
 	case verdict == coordination.NoEdit && file.Hashing != used.Hashing:
-		return fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing)
+		return advice.Say(fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing),
+			advice.NoSteps)
 	case verdict == coordination.NoEdit:
-		return fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool)
+		return advice.Say(fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool),
+			advice.EditNodes|advice.RunCommand)
 	case verdict == coordination.OldFile && len(steps) > 0:
-		return fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0])
+		return advice.Say(fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0]),
+			advice.EditNodes|advice.RunCommand)
 	case verdict == coordination.OldFile:
-		return "the nodes in this file change nothing, because a single new member cannot stop a change"
+		return advice.Say("the nodes in this file change nothing, because a single new member cannot stop a change", advice.EditNodes)
 	case verdict == coordination.AwaitsFiles && len(named) > 0:
-		return fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named))
+		return advice.Say(fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named)),
+			advice.EditNodes)
 	case verdict == coordination.AwaitsFiles:
-		return fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, wording.Count(unnamed, "member"))
+		return advice.Say(fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, wording.Count(unnamed, "member")),
+			advice.NoSteps)
 	case verdict == coordination.AwaitsKeepData:
-		return change + " " + whenAllKeepData(record, named)
+		return advice.Say(change+" "+whenAllKeepData(record, named), advice.EditNodes)
 	case verdict == coordination.AwaitsMissing && len(named) > 0:
-		return fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, coordination.GoneAfter, some(named))
+		return advice.Say(fmt.Sprintf("%s within %v, unless one of these members returns with other nodes: %s", change, coordination.GoneAfter, some(named)),
+			advice.NoSteps)
 	case verdict == coordination.AwaitsMissing:
-		return fmt.Sprintf("%s within %v, unless a member appears with other nodes", change, coordination.GoneAfter)
+		return advice.Say(fmt.Sprintf("%s within %v, unless a member appears with other nodes", change, coordination.GoneAfter), advice.NoSteps)
 	}
-	return change + " in a moment, because all live members have these nodes"
+	return advice.Say(change+" in a moment, because all live members have these nodes", advice.NoSteps)
 }
 
 // some joins the first elements of a list, and counts the others.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/state"
 	proxyservers "ringmain/proxy/servers"
@@ -108,9 +109,9 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 	case f.waiting:
 		f.log.Info("commands wait, because this proxy has stood still, or most of the pool's servers are busy or do not answer", "pool", f.pool)
 	case coordination.NodesStandAlone(p, f.isDurable()):
-		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail")
+		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail", advice.NoSteps)
 	default:
-		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail")
+		f.report("this proxy does not reach a majority of the pool's servers, so commands on its keys fail", advice.NoSteps)
 	}
 }
 

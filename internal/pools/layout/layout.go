@@ -2,6 +2,7 @@
 package layout
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -136,10 +137,13 @@ func (s *Step) Listing() *router.Listing {
 	return s.After.Listing
 }
 
-// Fits returns an error if the pool has too few server slots for n servers.
+// ErrNeedsRestart ends the error about a list that only a new process has room for.
+var ErrNeedsRestart = errors.New("restart Ringmain")
+
+// Fits returns an error with ErrNeedsRestart if the pool has too few server slots for n servers.
 func (l *Layout) Fits(n int) error {
 	if n > l.Primaries {
-		return fmt.Errorf("pools.%s.nodes: at most %d nodes while Ringmain runs, are %d: restart Ringmain", l.Pool, l.Primaries, n)
+		return fmt.Errorf("pools.%s.nodes: at most %d nodes while Ringmain runs, are %d: %w", l.Pool, l.Primaries, n, ErrNeedsRestart)
 	}
 	return nil
 }

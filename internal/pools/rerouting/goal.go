@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
@@ -157,7 +160,7 @@ func (r *Sole) reach(running context.Context) error {
 // CanAim reports whether the controller can go on with the layout of another configuration. If not, a new one must examine the
 // servers: the pool is not in use, rerouting has ended, a server waits for an operator, or the server slots are too few.
 func (r *Sole) CanAim(next *config.Pool) bool {
-	if !r.IsServed() || r.Trouble() != "" || r.awaitsOperator.Load() {
+	if !r.IsServed() || r.Trouble().Text != "" || r.awaitsOperator.Load() {
 		return false
 	}
 	_, err := LayoutOf(next).InSlotsOf(r.Layout().Servers, len(r.options))
@@ -220,18 +223,33 @@ func (r *Sole) Outlook(*config.Pool) Outlook {
 
 // Outlook says how the list of servers is going to change. The fields are as in api.PoolState, and zero if there is nothing to tell.
 type Outlook struct {
-	Text                 string
+	advice.Message
 	Retries, Unconfirmed bool
+}
+
+// Public returns a copy of o without key names.
+func (o Outlook) Public() Outlook {
+	o.Text = move.WithoutKeys(o.Text)
+	o.Asks.Quotes = slices.Clone(o.Asks.Quotes)
+	for i, q := range o.Asks.Quotes {
+		o.Asks.Quotes[i].Text = move.WithoutKeys(q.Text)
+	}
+	return o
 }
 
 // Stopped says why the change to a goal has stopped, and how it goes on. The text begins with lead.
 func Stopped(lead string, g *state.Goal) Outlook {
-	switch text := lead + g.Trouble; {
+	var o Outlook
+	o.Text, o.Asks.Quotes = lead+g.Trouble, []advice.Quote{{Text: g.Trouble}}
+	switch {
 	case g.Unconfirmed:
-		return Outlook{Text: text, Unconfirmed: true}
+		o.Unconfirmed = true
 	case g.Paused:
-		return Outlook{Text: text + ". To try again, run ringmain reload"}
+		o.Text += ". To try again, run ringmain reload"
+		o.Asks.Steps = advice.RunCommand
 	default:
-		return Outlook{Text: text + ". Ringmain keeps trying", Retries: true}
+		o.Text += ". Ringmain keeps trying"
+		o.Retries = true
 	}
+	return o
 }

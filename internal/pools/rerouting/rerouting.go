@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
@@ -36,8 +37,8 @@ type Rerouter interface {
 	HealthChanged(ctx context.Context, server int, down state.Condition)
 	// Reached is called when a new process answers at the address of a server.
 	Reached(ctx context.Context, server int, address, runID string)
-	// Trouble returns the reason why the pool does not reroute now, and what to do. It returns "" if the pool reroutes.
-	Trouble() string
+	// Trouble returns the reason why the pool does not reroute now, and what to do. It is zero if the pool reroutes.
+	Trouble() advice.Message
 	// Obstacle returns the condition that Trouble describes if the pool does not start.
 	Obstacle() state.Condition
 	// Differs says how the servers in the configuration differ from those in use. It returns "" if they are the same.

@@ -173,19 +173,28 @@ func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
 }
 
 // Trouble implements Rerouter.
-func (r *Sole) Trouble() string {
-	return cmp.Or(advice.PoolWaits(advice.Subject{Pool: r.pool}, r.Obstacle()), EndedBecause(r.ended.Load()))
+func (r *Sole) Trouble() advice.Message {
+	if obstacle := r.Obstacle(); !obstacle.IsZero() {
+		return WaitsBecause(r.pool, obstacle)
+	}
+	return EndedBecause(r.ended.Load())
 }
 
 // Obstacle implements Rerouter.
 func (r *Sole) Obstacle() state.Condition { return r.controller.Obstacle() }
 
-// EndedBecause says why rerouting has ended, and what to do. It returns "" if reason is nil.
-func EndedBecause(reason *string) string {
+// WaitsBecause says why a pool does not start, and what to do.
+func WaitsBecause(pool string, obstacle state.Condition) advice.Message {
+	about := advice.Subject{Pool: pool}
+	return advice.Say(advice.PoolWaits(about, obstacle), advice.PoolSteps(about, obstacle))
+}
+
+// EndedBecause says why rerouting has ended, and what to do. It is zero if reason is nil.
+func EndedBecause(reason *string) advice.Message {
 	if reason == nil {
-		return ""
+		return advice.Message{}
 	}
-	return "rerouting has ended: " + *reason + "; correct this, then restart Ringmain"
+	return advice.Say("rerouting has ended: "+*reason+"; correct this, then restart Ringmain", advice.RestartProxies)
 }
 
 // Drain implements Rerouter.
