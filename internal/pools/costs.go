@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
@@ -47,12 +46,15 @@ func (c *Costs) Refusal() error {
 }
 
 // unconfirmed says that a cost waits for its confirmation, in the form of an error.
-func unconfirmed(c api.Cost) string {
+func unconfirmed(c api.Cost) string { return "pool " + c.Pool + ": " + cause(c) }
+
+// cause is unconfirmed without the name of the pool.
+func cause(c api.Cost) string {
 	keep := ""
 	if c.Kind == api.CostMissing {
 		keep = " To keep them, go on with the earlier configuration."
 	}
-	return fmt.Sprintf("p%s%s To make the change nevertheless, run %s", strings.TrimPrefix(c.Text, "P"), keep, c.Confirm)
+	return fmt.Sprintf("%s%s To make the change nevertheless, run %s", c.TextWithoutPool, keep, c.Confirm)
 }
 
 // Costs returns what the configuration next would cost. It changes nothing. Any goroutine may call it.
@@ -275,9 +277,6 @@ func (p *pool) refusedCosts() rerouting.Outlook {
 	message := advice.Say("the latest reload was refused: "+cause(refused), advice.RunCommand)
 	return rerouting.Outlook{Message: message, Unconfirmed: refused.Confirm == forceReload}
 }
-
-// cause is unconfirmed without the name of the pool.
-func cause(c api.Cost) string { return strings.TrimPrefix(unconfirmed(c), "pool "+c.Pool+": ") }
 
 // stepsTo returns the owners in the layouts through which a fleet goes to another one, under the configuration next.
 func (p *pool) stepsTo(next *config.Pool, to state.Layout) (owners []cost.Owner) {

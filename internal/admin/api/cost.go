@@ -17,6 +17,8 @@ type Cost struct {
 	Detail string `json:"detail,omitempty"`
 	// Confirm is the command for which the pool waits before it accepts this cost, or "".
 	Confirm string `json:"confirm,omitempty"`
+	// TextWithoutPool is what follows "Pool NAME: " in Text, for refusals. It can be "" if the cost has no Confirm.
+	TextWithoutPool string `json:"-"`
 	// TextIfClientsAccepted replaces Text once an operator has agreed to leave direct clients behind. It is "" if that changes nothing.
 	TextIfClientsAccepted string `json:"-"`
 }

@@ -101,7 +101,7 @@ type weighing struct {
 
 // add adds a cost whose text continues "Pool NAME: ".
 func (w *weighing) add(c api.Cost) {
-	c.Pool = w.Pool
+	c.Pool, c.TextWithoutPool = w.Pool, c.Text
 	c.Text = "Pool " + w.Pool + ": " + c.Text
 	w.costs = append(w.costs, c)
 }
