@@ -2,6 +2,7 @@ package integration
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,8 +23,15 @@ import (
 // binaryDir holds the built program during the test run.
 var binaryDir string
 
+// parallelTests is the default of -parallel. Tests mostly wait, so one for each processor would bring a small machine close to the time
+// limit of go test.
+const parallelTests = 5
+
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "ringmain-")
+	if _, isScheduled := os.LookupEnv("RINGMAIN_NEEDS"); err == nil && !isScheduled {
+		err = flag.Set("test.parallel", strconv.Itoa(parallelTests)) // m.Run parses the command line afterwards
+	}
 	if err == nil {
 		err = linkValkeyTools(dir)
 	}
@@ -60,13 +68,13 @@ func linkValkeyTools(dir string) error {
 }
 
 // binary returns the program in RINGMAIN_PROGRAM, which scripts/integration.sh builds as the test's needs demand. Otherwise, it builds
-// the program once, without the race detector.
+// the program once, without the race detector, and without the profile, for which Go would compile all packages again.
 var binary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("RINGMAIN_PROGRAM"); path != "" {
 		return path, nil
 	}
 	path := filepath.Join(binaryDir, "ringmain")
-	out, err := exec.Command("go", "build", "-o", path, "ringmain").CombinedOutput()
+	out, err := exec.Command("go", "build", "-pgo=off", "-o", path, "ringmain").CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
