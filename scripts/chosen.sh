@@ -18,7 +18,11 @@ if [ -z "$plan" ]; then
   echo "$name: no test is chosen"
   exit 0
 fi
-# One argument has room for 128 KiB, which is about 2,000 names.
-pattern=$(awk '{ sub("/", "$/^", $1); print "^" $1 "$" }' <<<"$plan" | paste -s -d '|' -)
+# Whole tests share one group, because go test compiles each alternative outside parentheses again for every subtest. One argument has room
+# for 128 KiB, which is about 2,000 names.
+pattern=$(awk '
+  sub("/", "$/^", $1) { subtests = subtests "|^" $1 "$"; next }
+  { tests = tests "|" $1 }
+  END { print "^(" substr(tests, 2) ")$" subtests }' <<<"$plan")
 "$scripts/units.sh" "$name" -count=1 -run "$pattern" "${@:2}" "${packages[@]}"
 if [ -n "${RINGMAIN_ALL:-}" ] && [[ " ${choice[*]} " == *" +Gate "* ]]; then "$scripts/listed.sh" "$name" <<<"$plan"; fi
