@@ -43,7 +43,7 @@ all: build # `make` without a target
 	@$(MAKE) --no-print-directory help
 
 help: ## lists the targets
-	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 20
+	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 23
 
 build: ## builds the static binary ./ringmain
 	@GO="$(GO)" scripts/build.sh ringmain
