@@ -45,7 +45,7 @@ const pageHead = `# Findings
 [The status](monitoring.md) and the [dashboard](dashboard.md) report these kinds of findings. Texts can change, so scripts should go by the kind.
 
 The tables give each kind's usual runbook, and the [steps](#steps) that its advice always has. A finding can name another runbook and
-further steps for its cause, such as a server's [condition](conditions.md). In a durable pool, a kind without a runbook refers to
+further steps for its cause, such as a server's [condition](conditions.md). A finding about a durable pool otherwise refers to
 %s.
 `
 
