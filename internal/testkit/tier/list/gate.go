@@ -14,7 +14,7 @@ const (
 	gateFile = ".ci/gate.txt"
 	// budget limits the sum of the list's costs, in seconds. With the tests that need no row, the gate then stays within 35 minutes on
 	// the machine that the list names.
-	budget = 1400
+	budget = 1200
 )
 
 // row admits a costly test to the gate.
