@@ -28,6 +28,7 @@ func expectBeginning(t *testing.T, what, got, want string) {
 }
 
 var configSetScenes = map[string]string{
+	// PEXPIRE would not do: Redis 7.0 announces "del" instead of "expired" if the time runs out during that command.
 	"the start of Spring Session": `
 		a CONFIG GET notify-keyspace-events
 		a CONFIG SET notify-keyspace-events Egx
@@ -39,7 +40,7 @@ var configSetScenes = map[string]string{
 		s<
 		a DEL two
 		s<
-		a PEXPIRE three 1
+		a SET three 3 PX 1
 		s<
 		a CONFIG SET notify-keyspace-events ""
 		a CONFIG GET notify-keyspace-events`,
