@@ -32,7 +32,7 @@ var mayImport = map[string][]string{
 	"pools": {"api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
 	"quorums": {"api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
-		"proxy", "voting", "resp", "store", "wording", "redisconn"},
+		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
 	"proxy":    {"backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
 	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo", "servererr"},

@@ -28,17 +28,18 @@ func PersistenceOf(q *config.Quorum) voting.Persistence {
 // the server's index in the configuration. The client connects when it is first used. The caller must close it.
 func Client(cfg *config.Config, name string, server int) (redisconn.Client, error) {
 	auth := &cfg.Quorums[name].Auth
-	return clientWith(cfg, name, server, auth.Password.Reveal, auth.NextPassword)
+	return clientWith(realWorld{}, cfg, name, server, auth.Password.Reveal, auth.NextPassword)
 }
 
-// clientWith is Client with other passwords, as in health.Target.
-func clientWith(cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) (redisconn.Client, error) {
+// clientWith is Client in a World, and with other passwords, as in health.Target.
+func clientWith(world World, cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) (redisconn.Client, error) {
 	q := cfg.Quorums[name]
 	address := q.Nodes[server]
 	t := health.Target{
 		Username: q.Auth.Username, Password: password, NextPassword: next, Timeout: time.Duration(q.Timeouts.Connect),
 	}
 	t.Network, t.Address = health.SplitAddress(address)
+	t.Dial = world.Dialer(t)
 	if q.Secure.On {
 		secrets, err := credentials.ReadCertificates("quorums."+name+".tls", q.Secure.Files(), slog.New(slog.DiscardHandler), credentials.ForServers)
 		if err != nil {
@@ -71,7 +72,7 @@ func LoginTrials(cfg *config.Config, loginOf func(path string, s config.Secret) 
 
 // pingWith sends PING on a new connection. Its other arguments are those of clientWith.
 func pingWith(ctx context.Context, cfg *config.Config, name string, server int, password func() string, next func([]string) (string, bool)) error {
-	client, err := clientWith(cfg, name, server, password, next)
+	client, err := clientWith(realWorld{}, cfg, name, server, password, next)
 	if err != nil {
 		return err
 	}

@@ -130,15 +130,15 @@ const maxPast = 256
 
 // replace sets s.moves and s.epoch. former is the setup that s replaces. If too many reloads have changed the rules recently,
 // replace returns an error.
-func (s *setup) replace(former *setup) error {
-	m, err := former.moves.next(rulesOf(s), time.Now())
+func (s *setup) replace(former *setup, now time.Time) error {
+	m, err := former.moves.next(rulesOf(s), now)
 	if err != nil {
 		return err
 	}
 	s.moves, s.epoch, s.ordinary = m, former.epoch, former.ordinary
 	if !m.current.equal(former.moves.current) {
 		s.epoch++
-		s.ordinary = newOrdinaryHolders(m.current, former.ordinary, time.Now())
+		s.ordinary = newOrdinaryHolders(m.current, former.ordinary, now)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (m *moves) allExpired(now time.Time) bool {
 // LocksMoving returns how much longer clients can hold locks on servers that stored these locks before a reload. A new process
 // would not know about them. It returns 0 if there are no such locks. Any goroutine may call it.
 func (all *Quorums) LocksMoving() time.Duration {
-	return all.current.Load().moves.longestWait(time.Now())
+	return all.current.Load().moves.longestWait(all.World.Now())
 }
 
 // longestWait returns an upper bound for the results of remainingWait, for all keys.
@@ -308,24 +308,27 @@ func endOrdinary(uses []use, certain bool) []use {
 
 // quorumKeys returns a pattern that matches all keys that clients must not use yet. It must be the first pattern in
 // setup.quorumKeys.
-func (m *moves) quorumKeys() proxy.QuorumKeys {
+func (m *moves) quorumKeys(world World) proxy.QuorumKeys {
 	return proxy.QuorumKeys{
-		Name: "moved by a reload", Kind: proxy.KindLock, Executor: refusal{m},
+		Name: "moved by a reload", Kind: proxy.KindLock, Executor: refusal{m, world},
 		Matches: func(key []byte) bool {
-			now := time.Now()
+			now := world.Now()
 			return !m.allExpired(now) && m.remainingWait(key, now) > 0
 		},
 	}
 }
 
 // refusal refuses commands on keys that clients must not use yet. It implements proxy.Executor.
-type refusal struct{ moves *moves }
+type refusal struct {
+	moves *moves
+	world World
+}
 
 // Execute implements proxy.Executor.
 func (r refusal) Execute(_ ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
 	seconds := int64(1)
 	for _, i := range call.Keys {
-		seconds = max(seconds, int64((r.moves.remainingWait(call.Args[i], time.Now())+time.Second-1)/time.Second))
+		seconds = max(seconds, int64((r.moves.remainingWait(call.Args[i], r.world.Now())+time.Second-1)/time.Second))
 	}
 	lead, event := "NOQUORUM the configuration has changed", "change"
 	if r.moves.reloaded {

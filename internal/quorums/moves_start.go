@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/command"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
 )
@@ -33,7 +35,7 @@ func (all *Quorums) Rules() string {
 	var saved []savedRule
 	for i, p := range s.cfg.Patterns() {
 		one := s.moves.current.list[i]
-		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !s.ordinary.looks()})
+		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !s.ordinary.looks(all.World)})
 		if !p.Owner() && s.cfg.Quorums[p.Quorum].Embedded > 0 {
 			saved[i].Embedded = p.Quorum
 		}
@@ -63,12 +65,12 @@ func inheritedRules(text string, s *setup) (r *rules, settled bool) {
 // findHolders sets s.moves and s.ordinary for the start of the process.
 func (all *Quorums) findHolders(s *setup) {
 	m := &moves{current: rulesOf(s)}
-	s.moves, s.ordinary = m, newOrdinaryHolders(m.current, nil, time.Now())
+	s.moves, s.ordinary = m, newOrdinaryHolders(m.current, nil, all.World.Now())
 	switch before, settled := inheritedRules(all.Inherited, s); {
 	case before == nil:
 	case !before.equal(m.current):
 		m.past = []*rules{before}
-		m.end(time.Now()) // if locks move, the old process has stopped before this one starts
+		m.end(all.World.Now()) // if locks move, the old process has stopped before this one starts
 	case settled:
 		s.ordinary.assumedUntil = time.Time{}
 		s.ordinary.over.Store(true)
@@ -88,7 +90,7 @@ const (
 func (all *Quorums) findStrays(s *setup, m *moves) {
 	m.strays = map[string]time.Time{}
 	var mu sync.Mutex
-	var work sync.WaitGroup
+	work := pace.Group{World: all.World}
 	size := 0
 	add := func(key string, until time.Time) (ok bool) {
 		mu.Lock()
@@ -105,7 +107,9 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 		own := serversOf(q)
 		isStray := func(key string) bool { return m.current.ruleFor([]byte(key)).servers != own }
 		work.Go(func() {
-			if !askMajority(s, q, func(ctx context.Context, client redisconn.Client) bool { return scanStrays(ctx, client, isStray, add) }) {
+			if !askMajority(s, q, func(ctx context.Context, client redisconn.Client) bool {
+				return all.scanStrays(ctx, client, isStray, add)
+			}) {
 				all.Log.Warn("cannot read the locks of a quorum: if this start has moved locks away from it, they can have a second holder", "quorum", q.name)
 			}
 		})
@@ -116,38 +120,33 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 // askMajority calls ask for all servers of a quorum at the same time, and reports whether it has returned true for a majority
 // within straysLimit. All calls have ended when askMajority returns.
 func askMajority(s *setup, q *runner, ask func(context.Context, redisconn.Client) bool) bool {
-	var work sync.WaitGroup
-	defer work.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), straysLimit)
+	ctx, cancel := q.world.WithTimeout(context.Background(), straysLimit)
 	defer cancel()
-	results := make(chan bool, len(q.cfg.Nodes))
+	var succeeded atomic.Int64
+	majority := int64(len(q.cfg.Nodes)/2 + 1)
+	work := pace.Group{World: q.world}
 	for i := range q.cfg.Nodes {
+		client, err := clientWith(q.world, s.cfg, q.name, i, q.cfg.Auth.Password.Reveal, q.cfg.Auth.NextPassword)
+		if err != nil {
+			continue
+		}
 		work.Go(func() {
-			client, err := Client(s.cfg, q.name, i)
-			if err != nil {
-				results <- false
-				return
-			}
-			work.Go(func() {
-				<-ctx.Done()
-				_ = client.Close() // also ends a pending command
+			asked := q.world.Go(func() {
+				if ask(ctx, client) && succeeded.Add(1) == majority {
+					cancel()
+				}
 			})
-			results <- ask(ctx, client)
+			q.world.Wait(ctx, pace.Never, asked)
+			_ = client.Close() // also ends a pending command
+			q.world.Wait(context.Background(), pace.Never, asked)
 		})
 	}
-	missing := len(q.cfg.Nodes)/2 + 1
-	for range q.cfg.Nodes {
-		if <-results {
-			if missing--; missing == 0 {
-				break
-			}
-		}
-	}
-	return missing == 0
+	work.Wait()
+	return succeeded.Load() >= majority
 }
 
 // scanStrays calls add for the strays on a server. It reports whether it has passed on all of them.
-func scanStrays(ctx context.Context, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
+func (all *Quorums) scanStrays(ctx context.Context, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
 	const page = 1000
 	prefix := lock.CompanionOf("")
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
@@ -168,7 +167,7 @@ func scanStrays(ctx context.Context, client redisconn.Client, isStray func(key s
 			return false
 		}
 		for key, reply := range left {
-			if d := reply.Val(); d >= 0 && !add(key, time.Now().Add(min(d+time.Millisecond, longestLockLife))) {
+			if d := reply.Val(); d >= 0 && !add(key, all.World.Now().Add(min(d+time.Millisecond, longestLockLife))) {
 				return false
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
@@ -105,13 +106,13 @@ func (o *ordinaryHolders) record(key string, ms int64, now time.Time) (until tim
 }
 
 // looks reports whether commands on locks still need a lookup.
-func (o *ordinaryHolders) looks() bool {
+func (o *ordinaryHolders) looks(world World) bool {
 	if o.over.Load() {
 		return false
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Now().After(o.lookUntil) {
+	if world.Now().After(o.lookUntil) {
 		o.over.Store(true)
 		clear(o.held)
 	}
@@ -129,7 +130,7 @@ func (o *ordinaryHolders) assumed(key string) time.Time {
 }
 
 // search searches the pools once. It returns true if the result is final.
-func (o *ordinaryHolders) search(ctx context.Context, pools Pools) (final bool) {
+func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools) (final bool) {
 	var patterns []string
 	for _, one := range o.rules.list {
 		if one.lock {
@@ -145,7 +146,7 @@ func (o *ordinaryHolders) search(ctx context.Context, pools Pools) (final bool) 
 		return o.rules.ruleFor(key).lock && !strings.HasPrefix(string(key), config.Reserved)
 	}
 	complete, alone := pools.FindKeys(ctx, match, isLock, func(key string, ms int64) {
-		until := o.record(key, ms, time.Now())
+		until := o.record(key, ms, world.Now())
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		last = later(last, until)
@@ -163,10 +164,7 @@ func (all *Quorums) UsePools(pools Pools) { all.pools = pools }
 
 // AwaitSearch waits until the first search has ended, but at most for a second. Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
-	select {
-	case <-all.searched:
-	case <-time.After(time.Second):
-	}
+	all.World.Wait(context.Background(), all.World.Clock()+time.Second, all.searched)
 }
 
 // SearchPools searches the pools for holders of ordinary keys, at once and after each reload that changes the rules. If a result is
@@ -174,17 +172,18 @@ func (all *Quorums) AwaitSearch() {
 func (all *Quorums) SearchPools(ctx context.Context) error {
 	searched := sync.OnceFunc(func() { close(all.searched) })
 	for o, pause := all.current.Load().ordinary, time.Second; ; {
-		var again <-chan time.Time
-		if o.looks() && !o.search(ctx, all.pools) {
-			again = time.After(pause)
+		again := pace.Never
+		if o.looks(all.World) && !o.search(ctx, all.World, all.pools) {
+			again = all.World.Clock() + pause
 		}
 		searched()
-		select {
-		case <-ctx.Done():
+		changed := all.World.Wait(ctx, again, all.rulesChanged)
+		switch {
+		case ctx.Err() != nil:
 			return nil
-		case o = <-all.rulesChanged:
-			pause = time.Second
-		case <-again:
+		case changed:
+			o, pause = all.toSearch.Load(), time.Second
+		default:
 			pause = min(4*pause, longestLockLife)
 		}
 	}
@@ -199,12 +198,12 @@ type lockExecutor struct {
 
 // Execute implements proxy.Executor.
 func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
-	if x.all.pools == nil || !x.ordinary.looks() || len(call.Keys) > maxLookups {
+	if x.all.pools == nil || !x.ordinary.looks(x.all.World) || len(call.Keys) > maxLookups {
 		return x.next.Execute(loop, call, done)
 	}
 	c := &checkedCall{lockExecutor: x, loop: loop, call: call.Copy(nil), done: done, pending: len(call.Keys)}
 	// Holders of the lock on the quorum must be able to extend and release it while a server of a pool is down.
-	c.needsAll = slices.ContainsFunc(call.Keys, func(i int) bool { return x.ordinary.assumed(string(call.Args[i])).After(time.Now()) }) &&
+	c.needsAll = slices.ContainsFunc(call.Keys, func(i int) bool { return x.ordinary.assumed(string(call.Args[i])).After(x.all.World.Now()) }) &&
 		lock.MayGrant(voting.Command{Name: call.Name, Args: call.Args, Text: call.Text})
 	if !c.needsAll {
 		c.timer = loop.After(lookupPatience, c.proceed)
@@ -235,7 +234,7 @@ type checkedCall struct {
 
 // found takes the result of a lookup.
 func (c *checkedCall) found(key string, ms int64, err error) {
-	now, until, why := time.Now(), time.Time{}, ""
+	now, until, why := c.all.World.Now(), time.Time{}, ""
 	switch {
 	case err == nil || ms != noKey:
 		until, why = c.ordinary.record(key, ms, now), "which was found in a pool"

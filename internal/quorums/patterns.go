@@ -29,7 +29,7 @@ func (s *setup) assignPatterns(all *Quorums) {
 		s.patterns[q] = &patterns{}
 	}
 	if len(s.moves.past)+len(s.moves.strays) > 0 {
-		s.quorumKeys = append(s.quorumKeys, s.moves.quorumKeys())
+		s.quorumKeys = append(s.quorumKeys, s.moves.quorumKeys(all.World))
 	}
 	for _, p := range s.cfg.Patterns() {
 		quorumKeys := proxy.QuorumKeys{Name: p.Name(), Kind: p.Kind, Matches: command.NewGlob(p.Keys).Matches}

@@ -6,13 +6,9 @@ package quorums
 import (
 	"cmp"
 	"context"
-	crand "crypto/rand"
-	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,6 +19,7 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/embedded"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"
@@ -40,6 +37,8 @@ type Settings struct {
 	Log        *slog.Logger
 	// Inherited is the result of Rules in the process that this one replaces, or "".
 	Inherited string
+	// World is nil for the real world.
+	World World
 }
 
 // Quorums has all quorums of the process.
@@ -52,8 +51,9 @@ type Quorums struct {
 	// OpenStore changes the map.
 	textDeadlines map[string]time.Duration
 	pools         Pools // see UsePools
-	// rulesChanged tells SearchPools that all event loops use new rules.
-	rulesChanged chan *ordinaryHolders
+	// rulesChanged tells SearchPools that all event loops use new rules, whose holders are in toSearch.
+	rulesChanged chan struct{}
+	toSearch     atomic.Pointer[ordinaryHolders]
 	searched     chan struct{} // closed after the first search of the pools
 }
 
@@ -80,6 +80,7 @@ func (s *setup) findRunner(name string) *runner {
 
 // runner runs one quorum, with its locks and counters, on one event loop.
 type runner struct {
+	world     World
 	name      string
 	cfg       *config.Quorum
 	loop      ioloop.Loop
@@ -98,11 +99,14 @@ type runner struct {
 // New prepares the configured quorums, and starts their embedded servers. The caller must call Close, even if New returns
 // an error.
 func New(s Settings) (*Quorums, error) {
-	all := &Quorums{Settings: s, textDeadlines: map[string]time.Duration{}, rulesChanged: make(chan *ordinaryHolders, 1), searched: make(chan struct{})}
+	if s.World == nil {
+		s.World = realWorld{}
+	}
+	all := &Quorums{Settings: s, textDeadlines: map[string]time.Duration{}, rulesChanged: make(chan struct{}, 1), searched: make(chan struct{})}
 	current := &setup{cfg: s.Config}
 	all.current.Store(current)
 	for _, name := range slices.Sorted(maps.Keys(s.Config.Quorums)) {
-		q := &runner{name: name, cfg: s.Config.Quorums[name]}
+		q := &runner{world: all.World, name: name, cfg: s.Config.Quorums[name]}
 		current.runners = append(current.runners, q)
 		if err := all.findServers(q); err != nil {
 			return all, err
@@ -138,15 +142,11 @@ func (all *Quorums) Start(loops []ioloop.Loop) {
 // of a loop stays full for a second, Stop skips the quorum on this loop.
 func (all *Quorums) Stop() {
 	for _, q := range slices.Backward(all.current.Load().runners) {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		ended := make(chan struct{})
-		if ioloop.PostWithRetry(ctx, q.loop, func() {
+		ctx, cancel := all.World.WithTimeout(context.Background(), time.Second)
+		pace.OnLoop(ctx, all.World, q.loop, func() {
 			q.set.Close()
 			q.link.close()
-			close(ended)
-		}) {
-			<-ended
-		}
+		})
 		cancel()
 	}
 }
@@ -171,18 +171,18 @@ func (all *Quorums) start(q *runner, s *setup) {
 	settings := voting.Settings{
 		Name: q.name, Servers: q.names, Persistence: PersistenceOf(q.cfg), Nodes: q.cfg.SetHash(), Hash: sharedSettings(cfg, q.name),
 		MaxTTL: time.Duration(maxTTL), Drift: cmp.Or(drift, defaultDrift), Timeout: time.Duration(q.cfg.NodeTimeout),
-		Clock: &clock{loop: loop, began: time.Now()}, Link: q.link, Random: random64, Log: all.Log,
+		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, Random: all.random64, Log: all.Log,
 	}
 	q.set = voting.New(settings)
 	q.link.set = q.set
 	var fences lock.Fences
 	if q.set.Persistent() {
 		q.counters = counter.New(counter.Settings{Patterns: p.counters, FenceDeadline: fenceDeadline, TextDeadline: all.textDeadlines[q.name], NodeTimeout: settings.Timeout, AtEnd: loop.AtEnd},
-			q.set, settings.Clock, newRand(), incarnation())
+			q.set, settings.Clock, all.newRand(), all.incarnation())
 		fences = q.counters
 		q.setRepair(cfg.Repairs(q.name))
 	}
-	q.locks = lock.New(lock.Settings{NodeTimeout: settings.Timeout, Patterns: p.locks}, q.set, settings.Clock, newRand(), fences)
+	q.locks = lock.New(lock.Settings{NodeTimeout: settings.Timeout, Patterns: p.locks}, q.set, settings.Clock, all.newRand(), fences)
 	for _, other := range all.loops {
 		if other != loop {
 			q.mailboxes = append(q.mailboxes, &mailbox{from: other, to: loop, clock: settings.Clock})
@@ -229,45 +229,3 @@ func (q *runner) stats() api.QuorumStats {
 // defaultDrift is the value of voting.Settings.Drift for quorums without locks. For a quorum with locks, the value is the
 // largest drift_factor of these locks.
 const defaultDrift = 0.01
-
-func random64() string {
-	var b [8]byte
-	_, _ = crand.Read(b[:]) // never fails
-	return hex.EncodeToString(b[:])
-}
-
-// newRand returns a generator with a random seed.
-func newRand() *rand.Rand {
-	var seed [32]byte
-	_, _ = crand.Read(seed[:])
-	return rand.New(rand.NewChaCha8(seed))
-}
-
-// incarnation returns a random number other than zero.
-func incarnation() uint64 {
-	for {
-		var b [8]byte
-		_, _ = crand.Read(b[:])
-		if n := binary.BigEndian.Uint64(b[:]); n != 0 {
-			return n
-		}
-	}
-}
-
-// clock is the clock of an event loop. It implements voting.Clock.
-type clock struct {
-	loop  ioloop.Loop
-	began time.Time
-}
-
-// Now implements voting.Clock.
-func (c *clock) Now() voting.Instant {
-	now := time.Now()
-	return voting.Instant{Monotonic: now.Sub(c.began), Wall: time.Duration(now.UnixNano())}
-}
-
-// After implements voting.Clock. The loop would count d from the beginning of its current iteration, so After adds the
-// time that has passed since then.
-func (c *clock) After(d time.Duration, f func()) voting.Timer {
-	return c.loop.After(d+time.Since(c.loop.Now()), f)
-}

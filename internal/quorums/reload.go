@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/embedded"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/voting"
 )
 
@@ -39,7 +39,7 @@ func (all *Quorums) Prepare(ctx context.Context, next *config.Config, force bool
 	for _, name := range slices.Sorted(maps.Keys(next.Quorums)) {
 		q := current.findRunner(name)
 		if q == nil || !current.cfg.SameQuorum(next, name) {
-			q = &runner{name: name, cfg: next.Quorums[name], embedded: q.embeddedFor(next.Quorums[name])}
+			q = &runner{world: all.World, name: name, cfg: next.Quorums[name], embedded: q.embeddedFor(next.Quorums[name])}
 			c.started = append(c.started, q)
 		}
 		c.next.runners = append(c.next.runners, q)
@@ -74,7 +74,7 @@ func (c *Change) start() error {
 	all := c.all
 	err := c.findServers()
 	if err == nil {
-		err = c.next.replace(all.current.Load())
+		err = c.next.replace(all.current.Load(), all.World.Now())
 	}
 	if err != nil {
 		for _, q := range c.started {
@@ -112,7 +112,7 @@ const (
 // awaitUsable waits until each new quorum has a majority of usable servers (see voting.Set.Usable). If this takes longer
 // than usableLimit, awaitUsable returns an error with the reasons.
 func (c *Change) awaitUsable(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, usableLimit)
+	ctx, cancel := c.all.World.WithTimeout(ctx, usableLimit)
 	defer cancel()
 	var errs []error
 	for _, q := range c.started {
@@ -135,10 +135,9 @@ func (q *runner) await(ctx context.Context, condition func() bool) bool {
 		if met {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		q.world.Wait(ctx, q.world.Clock()+pollInterval, nil)
+		if ctx.Err() != nil {
 			return false
-		case <-time.After(pollInterval):
 		}
 	}
 }
@@ -199,7 +198,7 @@ func (c *Change) Use() {
 // Finish ends the former runners. It must be called after all event loops have stopped using them (see Use).
 func (c *Change) Finish() {
 	c.all.flush()
-	var work sync.WaitGroup
+	work := pace.Group{World: c.all.World}
 	for _, q := range c.former {
 		work.Go(func() {
 			q.end()
@@ -208,13 +207,13 @@ func (c *Change) Finish() {
 	}
 	work.Wait()
 	c.all.forgetPasswords(c.before)
-	c.next.moves.end(time.Now())
+	c.next.moves.end(c.all.World.Now())
 	if c.next.ordinary.rules == c.next.moves.current { // the rules have changed
+		c.all.toSearch.Store(c.next.ordinary)
 		select {
-		case <-c.all.rulesChanged: // from an earlier reload
-		default:
+		case c.all.rulesChanged <- struct{}{}:
+		default: // still set by an earlier reload
 		}
-		c.all.rulesChanged <- c.next.ordinary
 	}
 }
 
@@ -222,7 +221,8 @@ func (c *Change) Finish() {
 func (all *Quorums) flush() {
 	// If a mailbox has commands, it has already registered its method deliver with AtEnd, to pass the commands on.
 	// done is registered after deliver, so the event loop also calls it after deliver.
-	ioloop.AwaitAll(context.Background(), ioloop.Receive, all.loops, func(loop ioloop.Loop, done func()) { loop.AtEnd(done) })
+	receive := func(ctx context.Context, signal <-chan struct{}) bool { return all.World.Wait(ctx, pace.Never, signal) }
+	ioloop.AwaitAll(context.Background(), receive, all.loops, func(loop ioloop.Loop, done func()) { loop.AtEnd(done) })
 }
 
 const (
@@ -235,11 +235,11 @@ const (
 // end lets the commands in progress finish, and then closes the connections to the servers. Clients that are still
 // waiting for a lock (RINGMAIN.LOCK … WAIT) get an error.
 func (q *runner) end() {
-	ctx, cancel := context.WithTimeout(context.Background(), endLimit)
+	ctx, cancel := q.world.WithTimeout(context.Background(), endLimit)
 	q.await(ctx, func() bool { return q.inProgress() == 0 })
 	cancel()
 	q.onLoop(q.set.Close)
-	ctx, cancel = context.WithTimeout(context.Background(), refuseLimit)
+	ctx, cancel = q.world.WithTimeout(context.Background(), refuseLimit)
 	q.await(ctx, func() bool { return q.inProgress()+q.locks.Stats().Waiting == 0 })
 	cancel()
 	q.onLoop(q.link.close)
@@ -260,13 +260,7 @@ func (q *runner) login() string { return "quorums." + q.name + ".auth" }
 
 // onLoop calls f on the quorum's event loop, and waits until f has returned. The loop must be running.
 func (q *runner) onLoop(f func()) {
-	done := make(chan struct{})
-	if ioloop.PostWithRetry(context.Background(), q.loop, func() {
-		f()
-		close(done)
-	}) {
-		<-done
-	}
+	pace.OnLoop(context.Background(), q.world, q.loop, f)
 }
 
 // setRepair sets whether this proxy repairs servers of the quorum that have lost their data. It does not stop a repair that is

@@ -59,7 +59,7 @@ func (all *Quorums) connOptions(q *runner) *backend.Options {
 		Connect: time.Duration(q.cfg.Timeouts.Connect), Request: timeout, Slow: timeout,
 		Username: q.cfg.Auth.Username, Password: login.Password, NextPassword: login.Next, ClientName: all.ClientName,
 		Backoff: backend.Backoff{Min: 10 * time.Millisecond, Max: 100 * time.Millisecond},
-		Queue:   quorumQueue, Facts: learned, Fence: &backend.Fence{}, Unordered: true, Rand: rand.Float64, Log: withoutWarnings(all.Log),
+		Queue:   quorumQueue, Facts: learned, Fence: &backend.Fence{}, Unordered: true, Rand: rand.New(all.World).Float64, Log: withoutWarnings(all.Log),
 	}
 }
 

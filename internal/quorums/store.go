@@ -2,11 +2,11 @@ package quorums
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/store"
 	"ringmain/internal/quorums/counter"
 )
@@ -70,16 +70,21 @@ func (r *textRegister) Swap(ctx context.Context, revision uint64, text string) (
 // run calls begin on the quorum's event loop, to start an operation. When the operation ends, it passes its result
 // to done. run waits for this result, and returns it.
 func (r *textRegister) run(ctx context.Context, begin func(e *counter.Engine, done func(textAnswer))) textAnswer {
-	ctx, cancel := context.WithTimeoutCause(ctx, r.store.timeout, errors.New("no answer within "+r.store.timeout.String()))
+	world := r.store.all.World
+	limited, cancel := world.WithTimeout(ctx, r.store.timeout)
 	defer cancel()
-	answer := make(chan textAnswer, 1)
-	q := r.store.all.current.Load().findRunner(r.store.quorum) // looked up each time, because a reload can replace the runner
-	if ioloop.PostWithRetry(ctx, q.loop, func() { begin(q.counters, func(a textAnswer) { answer <- a }) }) {
-		select {
-		case a := <-answer:
-			return a
-		case <-ctx.Done():
-		}
+	var answer textAnswer
+	answered := make(chan struct{})
+	done := func(a textAnswer) {
+		answer = a
+		close(answered)
 	}
-	return textAnswer{err: fmt.Errorf("quorum %q: %w", q.name, context.Cause(ctx))}
+	q := r.store.all.current.Load().findRunner(r.store.quorum) // looked up each time, because a reload can replace the runner
+	if ioloop.PostWithRetry(limited, q.loop, func() { begin(q.counters, done) }) && world.Wait(limited, pace.Never, answered) {
+		return answer
+	}
+	if ctx.Err() != nil {
+		return textAnswer{err: fmt.Errorf("quorum %q: %w", q.name, context.Cause(ctx))}
+	}
+	return textAnswer{err: fmt.Errorf("quorum %q: no answer within %v", q.name, r.store.timeout)}
 }
