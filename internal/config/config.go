@@ -47,6 +47,10 @@ type Config struct {
 	// longest one applies; the order of the list does not matter. You need no routes if there is only one pool, or if you
 	// set `pool` for every listener.
 	Routes []Route `yaml:"routes" reload:"routes"`
+	// Databases are the [databases](caches.md#use-further-databases) that caches reroute, and in which the patterns of Locks and
+	// Counters apply, such as `[0, 1]`: numbers from 0 to 63, which must include 0. If empty, it is only database 0. In a cache,
+	// each needs a refuge of its own, counting down from `refuge_database`.
+	Databases []int `yaml:"databases" reload:"live"`
 	// Quorums are the groups of servers that store locks and counters, by name: at most 16.
 	Quorums map[string]*Quorum `yaml:"quorums" reload:"replace"`
 	// Locks are the patterns for keys that are locks, at most 100.

@@ -20,7 +20,7 @@ func (d *decoder) singleElement(n ast.Node, text string, scalar bool, element re
 	if scalar {
 		_, plain := reflect.New(element).Interface().(encoding.TextUnmarshaler)
 		switch {
-		case !plain && element.Kind() != reflect.String:
+		case !plain && element.Kind() != reflect.String && element.Kind() != reflect.Int:
 			return suchAs(reflect.SliceOf(element)) + onLines, false
 		case len(text) > 1 && text[0] == '-' && text[1] != ' ':
 			return ": a space is missing after the dash, as in \"- a\"", false

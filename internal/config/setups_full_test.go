@@ -95,7 +95,7 @@ func TestFullFileHasEveryKey(t *testing.T) {
 	said := map[string]int{}
 	agreement := withBlocks(t, "# quorums:")
 	for _, text := range []string{fullFile(t), withNodes(t), withBlocks(t, "# users:", "# tls:", "# sentinel:", "# zones:", "# addresses:", "# hedge:", "# on_node_down: reroute"),
-		withBlocks(t, "# keep_data: [old.example.com:6379]"), agreement, uncommented(agreement, "# tls:")} {
+		withBlocks(t, "# keep_data: [old.example.com:6379]", "# databases: [0, 1]"), agreement, uncommented(agreement, "# tls:")} {
 		_, d := decodeFile([]byte(text))
 		maps.Copy(said, d.lines)
 	}

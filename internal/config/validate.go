@@ -74,6 +74,7 @@ func (c *Config) check() Problems {
 	v.topology(&c.Topology)
 	v.pools(c.Pools)
 	v.rerouting(c)
+	v.databases(c)
 	v.routes(c)
 	v.unusedPools(c)
 	v.quorumKeys(c)

@@ -426,6 +426,11 @@ pools:
 #   - {prefix: "session:", pool: sessions}
 #   - {pool: main}
 
+# The databases that pools with on_node_down: reroute reroute, and in which the patterns of locks
+# and counters apply (0 to 63, including 0). Without this setting, it is only database 0. Each
+# needs a refuge of its own, counting down from refuge_database: here, 15 and 14.
+# databases: [0, 1]
+
 # Ringmain can store locks and counters on a quorum: 3 or 5 Redis servers that you use for nothing
 # else. A majority of them must agree on each change. docs/quorums.md explains how to set up these
 # servers. They need appendonly yes, appendfsync always and maxmemory-policy noeviction, and no
