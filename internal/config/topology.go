@@ -30,6 +30,10 @@ type Topology struct {
 	// Quorum is the name of the quorum, for `store: quorum`. This quorum must have `nodes` and persistence:
 	// fsync_always. It can also store locks and counters.
 	Quorum string `yaml:"quorum" reload:"section"`
+	// MaxMembers is how many proxies act as members at a time, for the stores `quorum`, `etcd` and `zookeeper`. The others
+	// are standbys: they follow, and replace members that leave. So any number of sidecars can have the same file. Of 3 to 15,
+	// 3 suits most fleets. With 0, each proxy is a member.
+	MaxMembers int `yaml:"max_members" reload:"section"`
 	// Etcd is how to reach etcd, for `store: etcd`.
 	Etcd Etcd `yaml:"etcd" reload:"section"`
 	// Raft is how the proxies reach each other, for `store: raft`.
@@ -119,7 +123,23 @@ func (v *validator) topology(t *Topology) {
 	}
 	v.serverTLS(path+".tls", &e.Secure, false, slices.IndexFunc(e.Endpoints, isUnix))
 	v.zooKeeper(t)
+	v.maxMembers(t)
 	if t.Shared() && t.SoleProxy {
 		v.problem("topology.sole_proxy", "must be false with topology.store: %s: a store is for several proxies; leave sole_proxy out", t.Store)
+	}
+}
+
+// maxSeats is the largest value of topology.max_members.
+const maxSeats = 15
+
+// maxMembers checks topology.max_members.
+func (v *validator) maxMembers(t *Topology) {
+	const path = "topology.max_members"
+	switch {
+	case t.MaxMembers == 0:
+	case !t.OnQuorum() && !t.InEtcd() && !t.InZooKeeper():
+		v.problem(path, "is only allowed with topology.store: quorum, etcd or zookeeper")
+	case t.MaxMembers < 3 || t.MaxMembers > maxSeats:
+		v.problem(path, "must be 3 to %d, so that the others outvote a member that is cut off, or 0 for no limit, is %d", maxSeats, t.MaxMembers)
 	}
 }

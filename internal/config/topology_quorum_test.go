@@ -10,6 +10,10 @@ func TestStoreQuorumNeedsSuitableQuorum(t *testing.T) {
 		"  forgetful: {nodes: ['h:4', 'h:5', 'h:6'], persistence: none}\n  inside: {embedded: 3}\ntopology: "
 	for topology, want := range map[string]string{
 		"{store: quorum, quorum: safe}":                   "",
+		"{store: quorum, quorum: safe, max_members: 3}":   "",
+		"{store: quorum, quorum: safe, max_members: 2}":   "topology.max_members: must be 3 to 15",
+		"{store: quorum, quorum: safe, max_members: 16}":  "topology.max_members: must be 3 to 15",
+		"{store: follow, max_members: 3}":                 "topology.max_members: is only allowed with topology.store: quorum, etcd or zookeeper",
 		"{store: quorum}":                                 "topology.quorum: must name a quorum",
 		"{store: quorum, quorum: other}":                  `topology.quorum: there is no quorum "other"; known quorums: "forgetful", "inside", "safe"`,
 		"{store: quorum, quorum: forgetful}":              "topology.quorum: must have persistence: fsync_always",

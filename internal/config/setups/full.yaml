@@ -536,6 +536,9 @@ topology:
   sole_proxy: false
   # For store: quorum, the name of the quorum.
   quorum:
+  # For the stores quorum, etcd and zookeeper: how many proxies act as members at a time (3 to 15).
+  # The others follow, and replace members that leave. With 0, each proxy is a member.
+  max_members: 0
   # For store: etcd.
   etcd:
     # The addresses of the members of etcd (1 to 16), such as [10.0.0.1:2379, 10.0.0.2:2379].
