@@ -30,10 +30,11 @@ func (a *Admin) livez(w http.ResponseWriter, _ *http.Request) {
 
 // readyz fails while clients should not connect. It does not fail if servers are down. The reason: if
 // Ringmain runs as a sidecar of an application and is not ready, Kubernetes sends no requests to this
-// application. But many applications also work without their cache.
+// application. But many applications also work without their cache. With ?plan=optional, it does not wait for a follower's first
+// plan either, which needs the servers and a member.
 func (a *Admin) readyz(w http.ResponseWriter, r *http.Request) {
 	awaited := ""
-	if a.opt.Awaited != nil {
+	if a.opt.Awaited != nil && r.URL.Query().Get("plan") != "optional" {
 		awaited = a.opt.Awaited()
 	}
 	if awaited == "" && a.phase.Load() == ready && r.URL.Query().Get("among") == "members" {

@@ -153,7 +153,7 @@ func TestInvalidCommandLinesAreUsageErrors(t *testing.T) {
 		`explain --escapes a\q`:           `is not a valid escape`,
 		"explain --listener x key":        "invalid value",
 		"import":                          "missing arguments nutcracker and FILE",
-		"probe":                           "missing argument live, ready or serving",
+		"probe":                           "missing argument live, listening, ready or serving",
 		"probe dead":                      `unknown probe "dead"`,
 		"probe live now":                  `unexpected argument "now"`,
 		"drain":                           "missing argument NODE",

@@ -12,10 +12,13 @@ import (
 )
 
 var probeCommand = Command{
-	Name: "probe", Arguments: "live|ready|serving [--config FILE | --address HOST:PORT]",
-	Summary: "Check whether a running Ringmain is live, ready or serving",
-	Details: `Exits with 0 if Ringmain works (live), accepts clients (ready), or can also serve keys (serving).
-Otherwise, it exits with 1 and prints the reason to standard error. It connects to
+	Name: "probe", Arguments: "live|listening|ready|serving [--config FILE | --address HOST:PORT]",
+	Summary: "Check whether a running Ringmain is live, listening, ready or serving",
+	Details: `Exits with 0 if Ringmain works (live), accepts clients (listening), has also had its first plan if it
+has topology.store: follow (ready), or can also serve keys (serving). An application that works
+without its cache should wait for listening.
+
+If the check fails, it exits with 1 and prints the reason to standard error. It connects to
 admin.probe_address in the configuration or, if there is none, to admin.address. The rest of the
 configuration need not be valid.`,
 }
@@ -26,7 +29,7 @@ const (
 	maxReason = 200
 )
 
-var probePaths = map[string]string{"live": "/livez", "ready": "/readyz", "serving": "/servez"}
+var probePaths = map[string]string{"live": "/livez", "listening": "/readyz?plan=optional", "ready": "/readyz", "serving": "/servez"}
 
 // probe runs `ringmain probe`.
 func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -38,9 +41,9 @@ func probe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case done:
 		return code
 	case len(rest) == 0:
-		return flags.UsageError("missing argument live, ready or serving")
+		return flags.UsageError("missing argument live, listening, ready or serving")
 	case probePaths[rest[0]] == "":
-		return flags.UsageError("unknown probe %q: use live, ready or serving", rest[0])
+		return flags.UsageError("unknown probe %q: use live, listening, ready or serving", rest[0])
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q", rest[1])
 	}
