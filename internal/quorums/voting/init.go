@@ -23,6 +23,8 @@ type Initialisation struct {
 	// them, and clients may still hold locks that the servers stored before that.
 	Quarantine time.Duration
 	Random     func() string
+	// BeforeWrite, if set, is called when all servers have turned out to be fit and empty. Its error ends the initialisation.
+	BeforeWrite func() error
 }
 
 // NewServer is a server to initialise, with the result of Inspect.
@@ -34,6 +36,9 @@ type NewServer struct {
 
 // The errors of Initialisation wrap ErrNothingChanged if no server was changed, or if all changes have been undone.
 var ErrNothingChanged = errors.New("nothing was changed")
+
+// ErrTryLater is wrapped by the error about a server that is still starting.
+var ErrTryLater = errors.New("try again later")
 
 func refused(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrNothingChanged, fmt.Sprintf(format, args...))
@@ -51,7 +56,7 @@ func checkServers(servers []NewServer) error {
 			return refused("%s %s", s.Name, problem)
 		}
 		if s.Inspection.facts.rewriting {
-			return refused("%s %s: try again later", s.Name, firstFile)
+			return fmt.Errorf("%w: %w", refused("%s %s", s.Name, firstFile), ErrTryLater)
 		}
 	}
 	return nil
@@ -89,6 +94,11 @@ func (f *Initialisation) Run(servers []NewServer) (already bool, err error) {
 	case len(initialised) > 0:
 		return false, refused("the quorum is already initialised (%s), and only %s is empty: the running Ringmain repairs it, if repair is auto. "+
 			"To start over without any locks and counters, empty all servers (FLUSHALL)", strings.Join(initialised, ", "), strings.Join(empty, ", "))
+	}
+	if f.BeforeWrite != nil {
+		if err := f.BeforeWrite(); err != nil {
+			return false, fmt.Errorf("%w: %w", ErrNothingChanged, err)
+		}
 	}
 	return false, f.write(servers)
 }

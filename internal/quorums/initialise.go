@@ -1,0 +1,179 @@
+package quorums
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/quorums/voting"
+)
+
+const (
+	// initTimeout limits one attempt of Initialise, for all servers together.
+	initTimeout = 30 * time.Second
+	// initRetryPause is the time between two attempts.
+	initRetryPause = 200 * time.Millisecond
+)
+
+// ErrInitialisedBefore means that an InitRecord exists, but most servers of its quorum are empty. Only an operator may start over.
+var ErrInitialisedBefore = errors.New("it was initialised before, but most of its servers are empty")
+
+// InitRecord remembers that a quorum has been initialised. It must outlast the servers' data, because wiped servers look new.
+type InitRecord interface {
+	// Exists reports whether Create has succeeded before, in any process.
+	Exists(ctx context.Context) (bool, error)
+	// Create stores the record durably. Of several concurrent calls, at most one may succeed.
+	Create(ctx context.Context) error
+}
+
+// InitOptions says how Initialise works.
+type InitOptions struct {
+	// AtOnce grants locks without a quarantine. It is only safe if no client can hold an earlier lock of these servers.
+	AtOnce bool
+	// Wait is how long to keep trying while servers do not answer, or are still starting.
+	Wait time.Duration
+	// Record, if set, makes Initialise safe to run unattended with each deployment. It then initialises at most once, and succeeds as soon
+	// as a majority of the servers is initialised.
+	Record InitRecord
+}
+
+// InitResult is what Initialise has done.
+type InitResult struct {
+	// Already is set if no server was changed.
+	Already bool
+	// Quarantine is the time until the quorum grants locks.
+	Quarantine time.Duration
+}
+
+// Initialise gives the empty servers of a persistent quorum in cfg their identities. A serving proxy must never call it.
+func Initialise(ctx context.Context, cfg *config.Config, name string, o InitOptions) (InitResult, error) {
+	switch q := cfg.Quorums[name]; {
+	case q == nil:
+		return InitResult{}, fmt.Errorf("the configuration has no quorum %q", name)
+	case q.Embedded > 0:
+		return InitResult{}, fmt.Errorf("quorum %q is embedded: it needs no initialisation", name)
+	case !q.Persistent():
+		return InitResult{}, fmt.Errorf("quorum %q has persistence: none: it needs no initialisation", name)
+	}
+	in := &initialiser{cfg: cfg, name: name, record: o.Record}
+	in.setup = voting.Initialisation{Nodes: cfg.Quorums[name].SetHash(), Hash: cfg.SettingsHash(name), Random: randomIdentity}
+	if ttl, drift := cfg.MaxTTL(name); !o.AtOnce {
+		in.setup.Quarantine = voting.Quarantine(time.Duration(ttl), drift)
+	}
+	for deadline := time.Now().Add(o.Wait); ; {
+		result, err := in.attempt(ctx)
+		if !errors.Is(err, errUnchecked) && !errors.Is(err, voting.ErrTryLater) || !time.Now().Before(deadline) {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return result, err
+		case <-time.After(initRetryPause):
+		}
+	}
+}
+
+// errUnchecked follows the address of a server that could not be inspected.
+var errUnchecked = errors.New("cannot be checked")
+
+// initialiser is the state of Initialise.
+type initialiser struct {
+	cfg    *config.Config
+	name   string
+	record InitRecord // can be nil
+	setup  voting.Initialisation
+}
+
+// attempt inspects the servers once, and initialises them if they and the record allow it.
+func (in *initialiser) attempt(ctx context.Context) (InitResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, initTimeout)
+	defer cancel()
+	servers, closeAll, unchecked := in.inspect(ctx)
+	defer closeAll()
+	setup := in.setup
+	if in.record != nil {
+		isRecorded, err := in.record.Exists(ctx)
+		if err != nil {
+			return InitResult{}, fmt.Errorf("%w: %w", voting.ErrNothingChanged, err)
+		}
+		matching, empty := in.count(servers)
+		switch half := len(servers) / 2; {
+		case matching > half && isRecorded:
+			return InitResult{Already: true}, nil
+		case matching > half:
+			return InitResult{Already: true}, in.record.Create(ctx)
+		case empty > half && isRecorded:
+			return InitResult{}, fmt.Errorf("%w in quorum %q: %w", voting.ErrNothingChanged, in.name, ErrInitialisedBefore)
+		}
+		// The record comes first. A crash in between then needs an operator, but never leaves a quorum in use without its record.
+		setup.BeforeWrite = func() error { return in.record.Create(ctx) }
+	}
+	if unchecked != nil {
+		return InitResult{}, unchecked
+	}
+	already, err := setup.Run(servers)
+	if already || err != nil {
+		return InitResult{Already: already}, err
+	}
+	return InitResult{Quarantine: setup.Quarantine}, nil
+}
+
+// count returns how many servers are initialised with these settings, and how many have no identity.
+func (in *initialiser) count(servers []voting.NewServer) (matching, empty int) {
+	for i, s := range servers {
+		switch {
+		case s.Inspection == nil:
+		case !s.Inspection.Initialised():
+			empty++
+		case s.Inspection.Mismatch(i, in.setup.Nodes, in.setup.Hash, voting.FsyncAlways) == "":
+			matching++
+		}
+	}
+	return matching, empty
+}
+
+// inspect connects to all servers. Those that cannot be inspected have no Inspection, and err is about the first of them. The caller must
+// always call closeAll.
+func (in *initialiser) inspect(ctx context.Context) (servers []voting.NewServer, closeAll func(), err error) {
+	addresses := in.cfg.Quorums[in.name].Nodes
+	servers = make([]voting.NewServer, len(addresses))
+	errs := make([]error, len(addresses))
+	var closers []func() error
+	var all sync.WaitGroup
+	for i, address := range addresses {
+		client, err := Client(in.cfg, in.name, i)
+		if err != nil {
+			errs[i] = err
+			continue
+		}
+		closers = append(closers, client.Close)
+		servers[i] = voting.NewServer{Name: address, Ask: AskThrough(ctx, client)}
+		all.Go(func() { servers[i].Inspection, errs[i] = voting.Inspect(voting.FsyncAlways, servers[i].Ask) })
+	}
+	all.Wait()
+	closeAll = func() {
+		for _, f := range closers {
+			_ = f() // all replies have been read
+		}
+	}
+	for i, err := range errs {
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = errors.New("it does not respond")
+		}
+		if err != nil {
+			return servers, closeAll, fmt.Errorf("%w: %s %w: %w", voting.ErrNothingChanged, addresses[i], errUnchecked, err)
+		}
+	}
+	return servers, closeAll, nil
+}
+
+func randomIdentity() string {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}
