@@ -18,9 +18,9 @@ func TestGenerateConfigPrintsTheFileOfASetup(t *testing.T) {
 		"config pass-through":  {cli.ExitOK, "# Pass-through", ""},
 		"config full":          {cli.ExitOK, "all settings, with their defaults", ""},
 		"config":               {cli.ExitOK, "all settings, with their defaults", ""},
-		"config sessions":      {cli.ExitUsage, "", `unknown set-up "sessions": use cache, durable, pass-through or full`},
+		"config sessions":      {cli.ExitUsage, "", `unknown set-up "sessions": use sidecar, cache, durable, pass-through or full`},
 		"config cache durable": {cli.ExitUsage, "", `unexpected argument "durable"`},
-		"bash":                 {cli.ExitOK, `words="config cache durable pass-through full production schema`, ""},
+		"bash":                 {cli.ExitOK, `words="config sidecar cache durable pass-through full production schema`, ""},
 	} {
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), t.Context(), strings.Fields("generate "+line), &stdout, &stderr)

@@ -12,7 +12,7 @@ import (
 )
 
 var generateCommand = Command{
-	Name: "generate", Arguments: "config [cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish | program FILE",
+	Name: "generate", Arguments: "config [sidecar|cache|durable|pass-through|full] | production HOST... | schema|man|bash|zsh|fish | program FILE",
 	Summary: "Make a configuration, the files for production, the man page or shell completions",
 	Details: setupDetails + "\n\n" + productionDetails + "\n\nThe flags are for this form only.\n\n" + schemaDetails + "\n\n" + shellDetails +
 		"\n\n" + programDetails,
@@ -20,6 +20,7 @@ var generateCommand = Command{
 
 const setupDetails = `Choose a set-up, and save its file, as in: ringmain generate config durable > config.yaml
 
+  sidecar        One for each application: a cache that reroutes, with Redlock and safe counters.
   cache          Forgets rather than fails: the other servers take over from one that is down.
   durable        Replicas, failover and moves, for data such as sessions and queues.
   pass-through   A hosted server, Sentinel or a Redis Cluster, whose owner keeps control.
@@ -56,7 +57,7 @@ func generateForms(flags *Flags) map[string]form {
 	shells := form{help("man|bash|zsh|fish", "Print the man page or shell completions", shellDetails), all}
 	return map[string]form{
 		"production": {help: help("production [HOST...] [FLAGS]", "Make the files for a pool on several machines", productionDetails)},
-		"config":     {help("config [cache|durable|pass-through|full]", "Print a configuration to start from", setupDetails), all},
+		"config":     {help("config [sidecar|cache|durable|pass-through|full]", "Print a configuration to start from", setupDetails), all},
 		"schema":     {help("schema", "Print the JSON Schema of the configuration", schemaDetails), all},
 		"program":    {help("program FILE", "Copy this program", programDetails), all},
 		"man":        shells, "bash": shells, "zsh": shells, "fish": shells,
@@ -121,7 +122,7 @@ func printSetup(flags *Flags, args []string) int {
 	}
 	text, ok := config.Setup(name)
 	if !ok {
-		return flags.UsageError("unknown set-up %q: use cache, durable, pass-through or full", name)
+		return flags.UsageError("unknown set-up %q: use sidecar, cache, durable, pass-through or full", name)
 	}
 	if _, err := io.WriteString(flags.stdout, text); err != nil {
 		return flags.Fail(err)

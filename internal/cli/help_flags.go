@@ -9,7 +9,7 @@ import (
 // give all commands the flags of serve.
 
 // proxyFlags describe a proxy without a file. Most commands only need to find it, with --admin.
-var proxyFlags = []string{"node", "listen", "allow-open", "data", "members", "member"}
+var proxyFlags = append([]string{"node", "listen", "allow-open", "data", "members", "member"}, sidecarFlags...)
 
 // hide leaves flags out of the help.
 func (f *Flags) hide(names ...string) { f.hidden = append(f.hidden, names...) }

@@ -28,6 +28,8 @@ type Source struct {
 	kind      atomic.Int32
 	site      advice.Site
 
+	sidecarValues map[string][]string // as typed, by the name of the flag
+
 	serves          bool   // the command is serve
 	isInstalled     bool   // findInstalled has chosen file
 	unusedInstalled string // for serve, a note if other commands would use the installed file
@@ -64,14 +66,15 @@ func (f *Flags) Config() *Source {
 	f.StringVar(&s.inline.Data, "data", "", "instead of a file: be a fleet's member, which moves keys and fails over, with this `FOLDER` (RINGMAIN_DATA)")
 	s.members = f.list("members", "with --data, for three or five members: their `ADDRESSES`, as HOST:PORT with commas (RINGMAIN_MEMBERS)")
 	f.StringVar(&s.inline.Member, "member", "", "with --members: this member's own `HOST:PORT`, on which it listens (RINGMAIN_MEMBER)")
+	s.defineSidecarFlags(f)
 	f.source = s
 	f.hide(proxyFlags...)
 	return s
 }
 
 // variables are the environment variables that can replace a file.
-var variables = []string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", "RINGMAIN_ALLOW_OPEN", config.ClientPasswordVariable,
-	"RINGMAIN_DATA", "RINGMAIN_MEMBERS", "RINGMAIN_MEMBER"}
+var variables = append([]string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_ADMIN", "RINGMAIN_ALLOW_OPEN", config.ClientPasswordVariable,
+	"RINGMAIN_DATA", "RINGMAIN_MEMBERS", "RINGMAIN_MEMBER"}, sidecarVariables...)
 
 // choose decides between the file, and the flags and variables. They are never mixed. The error is about the command line.
 func (s *Source) choose(f *Flags) error {
@@ -84,7 +87,8 @@ func (s *Source) choose(f *Flags) error {
 		s.notes = append(s.notes, invalid.Error())
 	}
 	forMember := slices.ContainsFunc([]string{"data", "members", "member"}, f.Given)
-	flagged := forMember || slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
+	sidecarFlag := slices.IndexFunc(sidecarFlags, f.Given)
+	flagged := forMember || sidecarFlag >= 0 || slices.ContainsFunc([]string{"node", "listen", "admin", "allow-open"}, f.Given)
 	set := slices.DeleteFunc(slices.Clone(variables), func(name string) bool {
 		value, exists := os.LookupEnv(name)
 		return value == "" && (!exists || name != "RINGMAIN_NODES" || s.hasFile()) // an empty list must not start embedded servers
@@ -95,6 +99,8 @@ func (s *Source) choose(f *Flags) error {
 	switch {
 	case forMember && !s.file.Optional:
 		return errors.New("--config cannot be used with --data, --members or --member: write topology.raft in the file")
+	case sidecarFlag >= 0 && !s.file.Optional:
+		return fmt.Errorf("--config cannot be used with --%s: write this setting in the file, as ringmain generate config sidecar shows", sidecarFlags[sidecarFlag])
 	case f.Given("data") && s.inline.Data == "":
 		return errors.New("--data is empty: give it a folder")
 	case flagged && !s.file.Optional:
@@ -146,7 +152,7 @@ func (s *Source) readVariables(f *Flags) (err error) {
 			return fmt.Errorf("RINGMAIN_ALLOW_OPEN %w", err)
 		}
 	}
-	return nil
+	return s.readSidecarSettings(f)
 }
 
 func (s *Source) hasFile() bool {

@@ -37,6 +37,15 @@ type Inline struct {
 	// in Raft.
 	Data, Member string
 	Members      []string
+	// Reroute makes the pool a cache. Its proxies agree on the quorum, unless Data is set.
+	Reroute bool
+	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
+	Quorum []string
+	// Locks and Counters are patterns of keys on the quorum, or the one word "none".
+	Locks, Counters []string
+	// MaxTTL is as in Lock, and Databases as in Config.
+	MaxTTL    Duration
+	Databases []int
 }
 
 // Load validates and resolves the configuration like that of a file. The error is Problems, whose paths are the names of flags
@@ -61,6 +70,8 @@ func (in Inline) Load() (*Config, error) {
 	if in.Data != "" {
 		c.Topology.Store = raftStore
 		c.Topology.Raft = Raft{Address: in.Member, Members: in.Members, Data: in.Data, Secure: c.Topology.Raft.Secure}
+	}
+	if in.Data != "" && !in.Reroute {
 		p.Managed = true
 		p.OnNodeDown = wait // ringmain servers can add replicas
 		p.Moves.MaxPause = memberMaxPause
@@ -68,6 +79,7 @@ func (in Inline) Load() (*Config, error) {
 	if in.Cluster {
 		p.Discovery = byCluster
 	}
+	in.addQuorum(c)
 	c, err := d.finish(c, "", os.DirFS("/"))
 	if problems, is := err.(Problems); is {
 		return nil, inlineProblems(problems)
@@ -78,8 +90,11 @@ func (in Inline) Load() (*Config, error) {
 	c.Warnings = append(c.Warnings, in.socketWarnings()...)
 	// These warnings are about files: nodes without names, and a password that others can read.
 	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {
-		return w.Path == "pools.main.nodes" || w.Path == "pools.main.auth.password"
+		return w.Path == "pools.main.nodes" || w.Path == "pools.main.auth.password" || w.Path == "quorums.safe.auth.password"
 	}))
+	if in.Reroute && len(p.Nodes) == 2 {
+		c.Warnings = append(c.Warnings, Problem{Path: "--node or RINGMAIN_NODES", Message: "has 2 servers: " + BothMustAnswer})
+	}
 	if p.replicas() > 0 && !p.Replicates() {
 		c.Warnings = append(c.Warnings, unusedReplicas)
 	}
@@ -102,23 +117,7 @@ func (in Inline) LoadAdmin() (Admin, error) {
 // check finds the mistakes for which the messages about a file would not do.
 func (in Inline) check() error {
 	v := &validator{}
-	for i, text := range in.Nodes {
-		if isNode(text) {
-			continue
-		}
-		path, hint := fmt.Sprintf("pools.main.nodes[%d]", i), typingHint(text)
-		if isURL(text) {
-			if _, _, err := parseServer(text); hint != "" {
-				v.problem(path, "%v%s", err, hint)
-			}
-			continue
-		}
-		if hint == "" && !slices.ContainsFunc(in.Nodes[:i], isURL) {
-			hint = addressHint(text)
-		}
-		// The text is not quoted: it may be the piece of a password after a comma.
-		v.problem(path, "must be one host:port, or one URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C%s", hint)
-	}
+	checkTypedServers(v, "pools.main.nodes", in.Nodes, isNode)
 	for _, own := range in.ownAddresses() {
 		if _, err := splitAddress(own.text); err != nil && typingHint(own.text) != "" {
 			v.problem(own.path, "%v%s", err, typingHint(own.text))
@@ -128,7 +127,29 @@ func (in Inline) check() error {
 		v.problem("listeners[0]", "other machines could connect to %q without a login: set %s, or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true", in.Listen, ClientPasswordVariable)
 	}
 	in.checkMember(v)
+	in.checkQuorum(v)
 	return inlineProblems(v.problems).orNil()
+}
+
+// checkTypedServers explains the entries of a list of servers that are not valid.
+func checkTypedServers(v *validator, list string, servers []string, isValid func(string) bool) {
+	for i, text := range servers {
+		if isValid(text) {
+			continue
+		}
+		path, hint := fmt.Sprintf("%s[%d]", list, i), typingHint(text)
+		if isURL(text) {
+			if _, _, err := parseServer(text); hint != "" {
+				v.problem(path, "%v%s", err, hint)
+			}
+			continue
+		}
+		if hint == "" && !slices.ContainsFunc(servers[:i], isURL) {
+			hint = addressHint(text)
+		}
+		// The text is not quoted: it may be the piece of a password after a comma.
+		v.problem(path, "must be one host:port, or one URL such as redis://user:password@host:6379/0, with a comma in the password as %%2C%s", hint)
+	}
 }
 
 // checkMember is the part of check about Data, Member and Members.
@@ -171,8 +192,11 @@ func (in Inline) socketWarnings() Problems {
 	return v.problems
 }
 
-// inlineNode matches the path of a node, and captures its index.
-var inlineNode = regexp.MustCompile(`pools\.main\.nodes\[(\d+)\](\.address)?`)
+// inlineNode matches the path of a node or of a quorum's server, and captures its index.
+var inlineNode = regexp.MustCompile(`(?:pools\.main|quorums\.safe)\.nodes\[(\d+)\](\.address)?`)
+
+// inlineEntry matches the path of an entry in another list, and captures the name of the list.
+var inlineEntry = regexp.MustCompile(`\b(locks|counters|databases)\[\d+\]`)
 
 // inlineNames has the flags and variables by the paths of their settings.
 var inlineNames = strings.NewReplacer(
@@ -185,17 +209,31 @@ var inlineNames = strings.NewReplacer(
 	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
 	"; to use one server for both nodes, give each node a name", ": remove one of them",
 	"put its certificate into ca_file, and set verify: ca", "name its certificate with ssl_ca_certs instead",
+	"pools.main.on_node_down", "--reroute or RINGMAIN_REROUTE", "with on_node_down: reroute", "with --reroute",
+	"quorums.safe.nodes", "--quorum or RINGMAIN_QUORUM", "quorums.safe.tls.verify", "the check of the quorum's certificates",
+	"quorums.safe.tls.ca_file", "the quorum's ssl_ca_certs", "quorums.safe.tls.cert_file", "the quorum's ssl_certfile",
+	"quorums.safe.tls.key_file", "the quorum's ssl_keyfile", "quorums.safe", "--quorum or RINGMAIN_QUORUM",
+	"locks[].max_ttl", "--max-ttl or RINGMAIN_MAX_TTL", "locks[].min_ttl", "the shortest TTL, which --max-ttl must not be below",
+	"locks[].keys", "--locks or RINGMAIN_LOCKS", "locks[]", "--locks",
+	"counters[].keys", "--counters or RINGMAIN_COUNTERS", "counters[]", "--counters", "databases[]", "--databases or RINGMAIN_DATABASES",
 	"; only admin.probe_address may be open", "", `, or "" to turn it off`, "", ": set tls", ": use a file with tls")
 
 // inlineProblems rewrites problems for a user who has no file.
 func inlineProblems(all Problems) Problems {
 	rename := func(text string) string {
+		text = inlineEntry.ReplaceAllString(text, "$1[]")
 		return inlineNames.Replace(inlineNode.ReplaceAllStringFunc(text, func(path string) string {
 			i, _ := strconv.Atoi(inlineNode.FindStringSubmatch(path)[1])
+			if strings.HasPrefix(path, "quorums") {
+				return fmt.Sprint("server ", i+1, " of the quorum")
+			}
 			return fmt.Sprint("node ", i+1)
 		}))
 	}
 	for i, p := range all {
+		if p.Path == "databases" {
+			p.Path += "[]"
+		}
 		all[i] = Problem{Path: rename(p.Path), Message: rename(p.Message)}
 	}
 	return all
@@ -225,6 +263,17 @@ func listText(texts []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
+// writeAuth writes the login of a pool or quorum, if it has one, with a variable in place of the password.
+func writeAuth(b *strings.Builder, auth *Auth, variable string) {
+	if auth.Password.Reveal() != "" {
+		b.WriteString("    auth:\n")
+		if auth.Username != "" {
+			fmt.Fprintf(b, "      username: %s\n", quoteYAML(auth.Username))
+		}
+		fmt.Fprintf(b, "      password_env: %s  # set it to the password in the URLs, without percent-encoding\n", variable)
+	}
+}
+
 // InlineText returns the file that is equivalent to c, a result of Inline.Load or Following. It names variables instead of passwords.
 func InlineText(c *Config) string {
 	var b strings.Builder
@@ -244,6 +293,10 @@ func InlineText(c *Config) string {
 	if c.Topology.Follows() {
 		fmt.Fprintf(&b, "topology: {store: %s}\n", followStore)
 	}
+	if t := c.Topology; t.OnQuorum() {
+		fmt.Fprintf(&b, "topology: {store: %s, quorum: %s, max_members: %d}\n", quorumStore, t.Quorum, t.MaxMembers)
+	}
+	writeQuorum(&b, c)
 	fmt.Fprintf(&b, "pools:\n  %s:\n", name)
 	if p.Reroutes() {
 		fmt.Fprintf(&b, "    on_node_down: %s\n    refuge_database: %d\n", reroute, p.RefugeDatabase)
@@ -262,13 +315,7 @@ func InlineText(c *Config) string {
 		return b.String()
 	}
 	fmt.Fprintf(&b, "    discovery: %s\n    database: %d\n    tls: %s\n", p.Discovery, p.Database, tlsText(&p.Secure))
-	if p.Auth.Password.Reveal() != "" {
-		b.WriteString("    auth:\n")
-		if p.Auth.Username != "" {
-			fmt.Fprintf(&b, "      username: %s\n", quoteYAML(p.Auth.Username))
-		}
-		fmt.Fprintf(&b, "      password_env: %s  # set it to the password in the URLs, without percent-encoding\n", serverPasswordVariable)
-	}
+	writeAuth(&b, &p.Auth, serverPasswordVariable)
 	b.WriteString("    nodes:\n")
 	for _, n := range p.Nodes {
 		if p.ByCluster() {

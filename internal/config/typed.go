@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -152,6 +153,38 @@ func TypedBool(text string) (bool, error) {
 		}
 		return value, nil
 	}
+}
+
+// TypedPatterns returns the patterns in a list with commas, without the quotation marks and spaces around each. Brackets belong to a
+// pattern.
+func TypedPatterns(text string) []string {
+	isWrapping := func(r rune) bool { return isPadding(r) || strings.ContainsRune(quotes, r) }
+	return split(text, func(r rune) bool { return r == ',' }, func(part string) string { return strings.TrimFunc(part, isWrapping) })
+}
+
+// TypedNumbers parses a list of whole numbers. The error continues a sentence about the setting.
+func TypedNumbers(text string) (numbers []int, _ error) {
+	invalid := errors.New("must be numbers with commas, such as 0,1")
+	for _, part := range split(unwrap(text), func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == ';' }, unwrap) {
+		n, err := strconv.Atoi(part)
+		if err != nil {
+			return nil, invalid
+		}
+		numbers = append(numbers, n)
+	}
+	if len(numbers) == 0 {
+		return nil, invalid
+	}
+	return numbers, nil
+}
+
+// TypedDuration parses a positive duration. The error continues a sentence about the setting.
+func TypedDuration(text string) (Duration, error) {
+	d, err := time.ParseDuration(unwrap(text))
+	if err != nil || d <= 0 {
+		return 0, errors.New("must be a positive duration with a unit, such as 90s or 5m")
+	}
+	return Duration(d), nil
 }
 
 // mistakes are what people paste by accident, in the order in which to look for it.
