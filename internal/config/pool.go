@@ -139,7 +139,7 @@ type PoolTLS struct {
 	// network can pose as the server.
 	Verify string `yaml:"verify" reload:"section"`
 	// Optional lets each server use either TLS or plain text on its port, and switch while it runs. Set it only while you turn TLS on or
-	// off, because others on the network can pose as a plain server. It is only for the servers of a pool, and not for a Redis Cluster.
+	// off, because others on the network can pose as a plain server. It is only for pools and quorums, and not for a Redis Cluster.
 	Optional bool `yaml:"optional" reload:"section"`
 }
 

@@ -172,11 +172,11 @@ func (v *validator) serverAddress(path, text string) {
 // isUnix reports whether an address is the path of a Unix socket.
 func isUnix(address string) bool { return strings.HasPrefix(address, unixPrefix) }
 
-// serverTLS is tlsSettings for all servers but those of a pool.
+// serverTLS is tlsSettings for all servers but those of a pool or a quorum.
 func (v *validator) serverTLS(path string, t *PoolTLS, embedded bool, onUnix int) {
 	v.tlsSettings(path, t, embedded, onUnix)
 	if t.Optional {
-		v.problem(path+".optional", "is only for listeners and the servers of a pool: leave it out")
+		v.problem(path+".optional", "is only for listeners and the servers of a pool or a quorum: leave it out")
 	}
 }
 

@@ -77,7 +77,7 @@ func (v *validator) quorum(path string, q *Quorum) {
 			v.problem(path+".auth", embeddedHasNoPassword)
 		}
 	}
-	v.serverTLS(path+".tls", &q.Secure, q.Embedded != 0, slices.IndexFunc(q.Nodes, isUnix))
+	v.tlsSettings(path+".tls", &q.Secure, q.Embedded != 0, slices.IndexFunc(q.Nodes, isUnix))
 }
 
 // quorumServers checks that the servers of each quorum are not in another quorum or in a pool. Otherwise, clients of

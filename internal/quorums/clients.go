@@ -46,6 +46,7 @@ func clientWith(world World, cfg *config.Config, name string, server int, passwo
 			return nil, err
 		}
 		t.TLS = func() *tls.Config { return secrets.For(address, &q.Secure) }
+		t.OptionalTLS = q.Secure.Optional
 	}
 	return redisconn.New(t), nil
 }

@@ -44,7 +44,11 @@ func (all *Quorums) dialer(q *runner) (dialFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	return secrets.Dialer(&q.cfg.Secure), nil
+	secure := secrets.Dialer(&q.cfg.Secure)
+	if q.cfg.Secure.Optional {
+		return backend.OptionalTLS(ioloop.Loop.Dial, secure), nil
+	}
+	return secure, nil
 }
 
 // connOptions returns the options that are the same for all servers of a quorum. The caller adds the name, the address and

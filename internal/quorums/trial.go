@@ -8,11 +8,14 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/redisconn"
 )
 
 // LostServers returns an error with a line for each server that works now, and rejects the user, the first password or the TLS settings
@@ -71,13 +74,24 @@ func (t trial) loss(ctx context.Context, address string) error {
 		return nil
 	case !is.On && !isSilent:
 		return fmt.Errorf(lost, t.quorum, "tls", address, "it expects TLS", "Keep this section, or switch the server first")
-	case !was.On: // a server without TLS may wait for the end of what it takes for a command
-		return fmt.Errorf(lost, t.quorum, "tls", address, "it answers without TLS", "Correct the port, or switch the server first")
+	case is.Required() && !was.Required() && t.answersPlainText(ctx, address): // it may take a handshake for an unfinished command
+		return fmt.Errorf(lost, t.quorum, "tls", address, "it answers without TLS", "Correct the port, or switch the server first, with optional: true meanwhile")
 	case !isSilent:
 		return fmt.Errorf(lost, t.quorum, "tls", address, fmt.Sprintf("TLS fails (%.200s)", err),
 			"Put the authority of the server's certificate into ca_file, and check server_name, cert_file and key_file")
 	}
 	return nil
+}
+
+// answersPlainText reports whether a server answers without TLS. It sends no password.
+func (t trial) answersPlainText(ctx context.Context, address string) bool {
+	target := health.Target{Timeout: time.Duration(t.now.Quorums[t.quorum].Timeouts.Connect)}
+	target.Network, target.Address = health.SplitAddress(address)
+	client := redisconn.New(target)
+	defer func() { _ = client.Close() }()
+	err := client.Ping(ctx).Err()
+	_, isReply := errors.AsType[redis.Error](err)
+	return err == nil || isReply
 }
 
 // logIn returns an error unless a new connection gets past TLS and the login, with any password that the quorum would try. The
