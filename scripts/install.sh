@@ -63,5 +63,5 @@ if [ "${TARGET:-$(uname)}" = Linux ]; then
   sed -e "s|/usr/local/bin/|$prefix/bin/|; s|/usr/share/doc/|$prefix/share/doc/|; s|/etc/ringmain/|$etc/ringmain/|" \
     deploy/systemd/ringmain.service | put 644 "$unit"
 fi
-[ -e "$config" ] || put 644 "$config" <config.yaml
+[ -e "$config" ] || put 644 "$config" <deploy/packages/config.yaml
 [ -n "${DESTDIR:-}" ] || echo "installed $to/bin/ringmain; to start it: ringmain --config $config"

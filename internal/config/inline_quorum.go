@@ -12,8 +12,7 @@ import (
 // InlineQuorum is the name of the quorum of an Inline.
 const InlineQuorum = "safe"
 
-// The defaults of an Inline with a quorum. The patterns, the TTL and the databases are in the hash that its servers store, so they must
-// never change.
+// The defaults of an Inline with a quorum. The patterns and the TTL are in the hash that its servers store, so they must never change.
 const (
 	inlineLocks    = "lock:*"
 	inlineCounters = "counter:*"

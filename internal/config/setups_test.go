@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"reflect"
 	"strings"
@@ -23,6 +24,7 @@ func TestSetupsAreShortAndHaveNoWarnings(t *testing.T) {
 	t.Setenv("REDIS_URL", "rediss://user:password@host:6380")
 	check := schemaCheck(t)
 	for name, fits := range map[string]func(*Pool) bool{
+		"sidecar":      (*Pool).Reroutes,
 		"cache":        (*Pool).Reroutes,
 		"durable":      func(p *Pool) bool { return p.Replicates() && p.OnNodeDown == "wait" },
 		"pass-through": func(p *Pool) bool { return !p.IsManaged() && p.Nodes[0].Address == "host:6380" },
@@ -43,8 +45,42 @@ func TestSetupsAreShortAndHaveNoWarnings(t *testing.T) {
 	}
 }
 
+// installedFile is the configuration that the packages and make install put in place.
+const installedFile = "../../deploy/packages/config.yaml"
+
+func TestCheckoutsFileOnlyAddsAnEmbeddedQuorumToTheInstalledOne(t *testing.T) {
+	checkout, err := Load("../../config.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	installed, err := Load(installedFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var patterns []string
+	for _, p := range checkout.Patterns() {
+		patterns = append(patterns, fmt.Sprint(p.Kind, " ", p.Keys, " ", checkout.Quorums[p.Quorum].Embedded))
+	}
+	if got := strings.Join(patterns, ", "); got != "lock redlock:* 3, counter serial:* 3" {
+		t.Errorf("the patterns are %s", got)
+	}
+	checkout.Quorums, checkout.Locks, checkout.Counters = nil, nil, nil
+	if changes := installed.Changes(checkout); len(changes) > 0 {
+		t.Errorf("the files also differ in %v", changes)
+	}
+}
+
+func TestEmbeddedQuorumBesideRealServersWarnsOfOtherProxies(t *testing.T) {
+	for pool, warns := range map[string]bool{"embedded: 3": false, "nodes: ['a:1']": true} {
+		c := mustParse(t, "pools: {main: {"+pool+"}}\nquorums: {q: {embedded: 3}}\nlocks: [{keys: 'l:*', quorum: q}]")
+		if strings.Contains(fmt.Sprint(c.Warnings), "other proxies cannot see these locks") != warns {
+			t.Errorf("with %s, the warnings are %q", pool, c.Warnings)
+		}
+	}
+}
+
 func TestShippedFileIsShortAndMeansTheSameAsTheFullOne(t *testing.T) {
-	data, err := os.ReadFile("../../config.yaml")
+	data, err := os.ReadFile(installedFile)
 	if err != nil {
 		t.Fatal(err)
 	}

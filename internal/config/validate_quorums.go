@@ -237,6 +237,16 @@ func (v *validator) sameRepair(c *Config) {
 	}
 }
 
+// hasRealPool reports whether a pool has servers that other proxies can use, too.
+func (c *Config) hasRealPool() bool {
+	for _, p := range c.Pools {
+		if p.Embedded == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // quorumWarnings adds warnings about quorums, locks and counters.
 func (v *validator) quorumWarnings(c *Config, d *decoder) {
 	if len(c.Quorums) > maxQuorums || len(c.Locks) > maxPatterns || len(c.Counters) > maxPatterns {
@@ -250,6 +260,9 @@ func (v *validator) quorumWarnings(c *Config, d *decoder) {
 			v.problem(path+".embedded", "embedded servers are for trying Ringmain out: locks and counters are lost when it stops")
 		case len(q.Nodes) == 1:
 			v.problem(path+".nodes", "is a single server: if it fails, locks and counters do not work; use 3 or 5")
+		}
+		if q.Embedded > 0 && c.hasRealPool() {
+			v.problem(path, "is embedded, beside real servers: other proxies cannot see these locks and counters; give it nodes, or remove it with its patterns")
 		}
 		if !slices.ContainsFunc(patterns, func(p Pattern) bool { return p.Quorum == name }) && c.Topology.Quorum != name {
 			v.problem(path, "is used by no lock and no counter")
