@@ -23,7 +23,7 @@ var mayImport = map[string][]string{
 	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings"},
 	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
 
-	"demo":    {"api", "app", "config", "localserver", "redisconn"},
+	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
 	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
 	"kube":    {"api", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
 	"preview": {"api", "config", "move", "pools", "router", "wording"},

@@ -201,6 +201,26 @@ func TestDemoRunsByItselfAndLosesNothing(t *testing.T) {
 	}
 }
 
+func TestSidecarDemoOutlivesAServerOfEachKind(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Race, tier.Quiet)
+	t.Parallel()
+	d := newDemo(t, "200ms", "")
+	d.command.Args = append(d.command.Args, "sidecars")
+	d.inPipe().exits(0)
+	if started, _ := d.servers(); started < 8 {
+		t.Errorf("%d servers have started, want six and two that return", started)
+	}
+	for row, isZero := range map[string]bool{
+		"Reads of the cache": false, "Forgotten values": false, "Locks granted": false, "Numbers drawn": false,
+		"Old or wrong values": true, "Second holders": true, "Repeated numbers": true,
+	} {
+		if n := d.count(row + ` +([\d,]+)`); (n == 0) != isZero {
+			t.Errorf("%s: %d", row, n)
+		}
+	}
+}
+
 func TestDemoFollowsEnterAndFailsIfKeysAreLost(t *testing.T) {
 	tier.Variant(t, "further faults")
 	t.Parallel()

@@ -4,17 +4,21 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"ringmain/internal/demo"
 )
 
 var demoCommand = Command{
-	Name: "demo", Arguments: "[--wait DURATION] [--server FILE]",
-	Summary: "Watch a move and a failover with real servers on this machine",
-	Details: `The demo starts redis-server or valkey-server six times, stores 100,000 keys, and runs clients that
-check every reply. It adds a server and kills a primary, while the dashboard shows it. Then it reads
-all keys, and prints the numbers of writes and losses, and the longest pause. A loss makes it fail.
+	Name: "demo", Arguments: "[sidecars|durable] [--wait DURATION] [--server FILE]",
+	Summary: "Watch real servers on this machine fail, while every reply is checked",
+	Details: `The demo starts redis-server or valkey-server six times, and runs clients that check every reply,
+while the dashboard shows what happens. A broken promise makes it fail.
+
+  sidecars   Two sidecars share a cache, a lock and a counter. One server of the cache and one of the
+             quorum die, and return empty.
+  durable    A pool with 100,000 keys gets another server, and loses a primary. This is the default.
 
 It uses free ports on 127.0.0.1, reads no configuration, and leaves nothing behind. To look around
 for as long as you like, run it with --wait 1h, and press Enter for each step.`,
@@ -34,13 +38,16 @@ func runDemo(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case done:
 		return code
-	case len(rest) > 0:
-		return flags.UsageError("unexpected argument %q", rest[0])
+	case len(rest) > 1:
+		return flags.UsageError("unexpected argument %q", rest[1])
+	case len(rest) == 1 && !slices.Contains([]string{"sidecars", "sidecar", "durable"}, rest[0]):
+		return flags.UsageError("unexpected argument %q: use sidecars or durable", rest[0])
 	case options.Wait < 0:
 		return flags.UsageError("--wait must not be negative")
 	case !flags.Given("wait") && !demo.IsKeyboard(options.Input):
 		options.Wait = unattendedWait
 	}
+	options.Sidecars = len(rest) == 1 && rest[0] != "durable"
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
 	if err := demo.Run(ctx, options); err != nil {

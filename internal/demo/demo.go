@@ -1,6 +1,6 @@
-// Package demo shows a move and a failover with real servers on this machine, under a load that checks every reply.
+// Package demo shows failures of real servers on this machine, under a load that checks every reply.
 //
-// The proxy runs in this process, from a configuration that exists only in memory. The servers are child processes that write no
+// Each proxy runs in this process, from a configuration that exists only in memory. The servers are child processes that leave no
 // files. So if this process is killed, only they could remain, and Linux ends them.
 package demo
 
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 
 // Options are the settings of a demo.
 type Options struct {
+	// Sidecars shows two sidecars with a cache and a quorum, in place of a durable pool.
+	Sidecars bool
 	// Program is the name or path of the server program. With "", it is redis-server or valkey-server in PATH.
 	Program string
 	// Wait is how long the demo waits for Enter before each step.
@@ -51,8 +54,12 @@ func Run(ctx context.Context, o Options) error {
 	}
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	d := &demo{program: programs[0], password: rand.Text(), wait: o.Wait, input: o.Input, screen: newScreen(o.Output, stop)}
-	result, err := d.run(running)
+	d := &environment{program: programs[0], password: rand.Text(), wait: o.Wait, input: o.Input, screen: newScreen(o.Output, stop)}
+	var shown scenario = &durableDemo{environment: d}
+	if o.Sidecars {
+		shown = &sidecarDemo{environment: d}
+	}
+	err = d.run(running, shown)
 	d.screen.clearStatus()
 	switch {
 	case d.screen.err != nil:
@@ -62,12 +69,21 @@ func Run(ctx context.Context, o Options) error {
 	case err != nil:
 		return err
 	}
-	d.report(result)
-	return errors.Join(d.screen.err, result.verdict())
+	verdict := shown.report()
+	return errors.Join(d.screen.err, verdict)
 }
 
-// demo is the state of Run, and belongs to its goroutine.
-type demo struct {
+// scenario is one of the demos.
+type scenario interface {
+	steps() []func(context.Context) error
+	// close ends the clients and proxies that the steps have started so far.
+	close() error
+	// report prints the result after close, and returns an error if Ringmain has broken a promise.
+	report() error
+}
+
+// environment is what all scenarios use. It belongs to the goroutine of Run.
+type environment struct {
 	program  localserver.Program
 	password string // of the servers, so that Ringmain never uses another server that takes a killed one's port
 	wait     time.Duration
@@ -75,32 +91,47 @@ type demo struct {
 	screen   *screen
 
 	servers []*localserver.Server
-	proxy   *proxy
-	load    *load
 }
 
 // run goes through all steps, and ends what they have started.
-func (d *demo) run(ctx context.Context) (result counts, err error) {
-	defer func() { err = errors.Join(err, d.close()) }()
-	for _, step := range []func(context.Context) error{d.start, d.addServer, d.killPrimary, d.readAll} {
+func (d *environment) run(ctx context.Context, s scenario) (err error) {
+	defer func() {
+		err = errors.Join(err, s.close())
+		for _, server := range d.servers {
+			server.Kill()
+		}
+	}()
+	for _, step := range s.steps() {
 		if err := step(ctx); err != nil {
-			return counts{}, err
+			return err
 		}
 	}
-	return d.load.counts(), nil
+	return nil
 }
 
-func (d *demo) close() (err error) {
-	if d.load != nil {
-		d.load.close()
+// startServer starts an empty server with further lines of redis.conf, on a free port.
+func (d *environment) startServer(ctx context.Context, settings string) (*localserver.Server, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	s, err := d.program.Start(ctx, localserver.Options{Password: d.password, Settings: settings})
+	if err == nil {
+		d.servers = append(d.servers, s)
 	}
-	if d.proxy != nil {
-		err = d.proxy.close()
+	return s, err
+}
+
+// prompt waits until Enter is pressed or the time is up, and shows the clients' counts meanwhile.
+func (d *environment) prompt(ctx context.Context, next string, counts func() string) error {
+	if d.wait > 0 && IsKeyboard(d.input) {
+		d.screen.say("\nPress Enter to %s, or wait.", next)
 	}
-	for _, s := range d.servers {
-		s.Kill()
+	for end := time.Now().Add(d.wait); time.Now().Before(end); {
+		d.screen.status("%s. Next step in %.0f s.", counts(), math.Ceil(time.Until(end).Seconds()))
+		if !sleep(ctx, pollInterval) || enterPressed(d.input) {
+			break
+		}
 	}
-	return err
+	return ctx.Err()
 }
 
 // await calls check until it returns nil. what is the subject of the error if this takes longer than patience.

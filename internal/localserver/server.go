@@ -53,6 +53,7 @@ type Server struct {
 	Address string
 	// StartLog is the end of its output until it was ready.
 	StartLog string
+	port     int
 	folder   string // its working directory
 	stop     context.CancelFunc
 	ended    chan struct{} // closed when the process has ended
@@ -97,6 +98,11 @@ func (p Program) Start(ctx context.Context, o Options) (s *Server, err error) {
 	return s, nil
 }
 
+// StartAgain is Start on the port of a server that was killed. It fails while another program has that port.
+func (p Program) StartAgain(ctx context.Context, o Options, killed *Server) (*Server, error) {
+	return p.startOn(ctx, o, killed.port)
+}
+
 func freePort() (int, error) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -122,7 +128,7 @@ func (p Program) startOn(ctx context.Context, o Options, port int) (*Server, err
 		}
 	}
 	life, stop := context.WithCancel(context.Background())
-	s := &Server{Address: fmt.Sprint("127.0.0.1:", port), folder: folder, stop: stop, ended: make(chan struct{})}
+	s := &Server{Address: fmt.Sprint("127.0.0.1:", port), port: port, folder: folder, stop: stop, ended: make(chan struct{})}
 	log := &startLog{ready: make(chan struct{})}
 	command := exec.CommandContext(life, p.Path, "-")
 	command.Stdin = strings.NewReader(o.config(port)) // other users can see arguments

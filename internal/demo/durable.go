@@ -4,30 +4,99 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/localserver"
 )
 
+// durableConfig is the durable set-up on free ports, up to its nodes. Its limits are long, because the machine may be busy. They
+// do not delay the failover, since a killed server refuses connections.
+const durableConfig = `
+listeners: [{address: "127.0.0.1:0"}]
+admin: {address: "127.0.0.1:0"}
+loops: 1
+topology: {sole_proxy: true}
+pools:
+  main:
+    managed: true
+    auth: {password: %q}
+    moves: {max_pause: 3s}
+    timeouts: {connect: 10s, request: 10s}
+    health: {timeout: 10s}
+    nodes:
+`
+
+// moveLimit is how long the move may take.
+const moveLimit = 5 * time.Minute
+
+// node has the addresses with which a node begins.
+type node struct{ name, primary, replica string }
+
+// durableDemo is the scenario with a move and a failover.
+type durableDemo struct {
+	*environment
+	proxy *proxy
+	load  *load
+
+	mu    sync.Mutex // guards nodes once the proxy runs, because the operator's own reloads read them
+	nodes []node
+}
+
+func (d *durableDemo) steps() []func(context.Context) error {
+	return []func(context.Context) error{d.start, d.addServer, d.killPrimary, d.readAll}
+}
+
+func (d *durableDemo) close() error {
+	if d.load != nil {
+		d.load.close()
+	}
+	if d.proxy != nil {
+		return d.proxy.close()
+	}
+	return nil
+}
+
+func (d *durableDemo) brief() string { return d.load.counts().brief() }
+
+func (d *durableDemo) config() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	text := fmt.Sprintf(durableConfig, d.password)
+	for _, n := range d.nodes {
+		text += fmt.Sprintf("      - {name: %s, address: %q, replicas: [%q]}\n", n.name, n.primary, n.replica)
+	}
+	return text
+}
+
+// add reloads the configuration with another node, and returns when its keys have moved.
+func (d *durableDemo) add(ctx context.Context, n node) error {
+	d.mu.Lock()
+	d.nodes = append(d.nodes, n)
+	d.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, moveLimit)
+	defer cancel()
+	_, err := d.proxy.app.Reload(ctx, false)
+	return err
+}
+
 // start brings up two nodes and the proxy, stores the keys, and starts the clients.
-func (d *demo) start(ctx context.Context) (err error) {
+func (d *durableDemo) start(ctx context.Context) (err error) {
 	d.screen.say("This demo adds a server and kills a primary, while clients check every reply.")
 	d.screen.say("It stays on this machine, and leaves nothing behind. Ctrl-C ends it.")
 	d.screen.heading("1. Start")
 	d.screen.say("Ringmain spreads the keys over two nodes. Their servers are %s.", d.program.Title)
-	var nodes []node
 	for _, name := range []string{"a", "b"} {
 		n, err := d.startNode(ctx, name)
 		if err != nil {
 			return err
 		}
-		nodes = append(nodes, n)
+		d.nodes = append(d.nodes, n)
 	}
-	if d.proxy, err = startProxy(nodes, d.password); err != nil {
+	if d.proxy, err = startProxy(d.config); err != nil {
 		return err
 	}
 	if _, err := d.awaitCopies(ctx); err != nil {
@@ -47,16 +116,13 @@ func (d *demo) start(ctx context.Context) (err error) {
 }
 
 // startNode starts two empty servers. Ringmain makes the second one a replica.
-func (d *demo) startNode(ctx context.Context, name string) (node, error) {
+func (d *durableDemo) startNode(ctx context.Context, name string) (node, error) {
 	var addresses [2]string
 	for i := range addresses {
-		starting, cancel := context.WithTimeout(ctx, patience)
-		s, err := d.program.Start(starting, localserver.Options{Password: d.password})
-		cancel()
+		s, err := d.startServer(ctx, "")
 		if err != nil {
 			return node{}, err
 		}
-		d.servers = append(d.servers, s)
 		addresses[i] = s.Address
 	}
 	n := node{name: name, primary: addresses[0], replica: addresses[1]}
@@ -65,8 +131,8 @@ func (d *demo) startNode(ctx context.Context, name string) (node, error) {
 }
 
 // addServer adds a third node with a reload, and waits until its keys have moved.
-func (d *demo) addServer(ctx context.Context) error {
-	if err := d.prompt(ctx, "add a server"); err != nil {
+func (d *durableDemo) addServer(ctx context.Context) error {
+	if err := d.prompt(ctx, "add a server", d.brief); err != nil {
 		return err
 	}
 	d.screen.heading("2. Add a server")
@@ -93,9 +159,9 @@ func (d *demo) addServer(ctx context.Context) error {
 }
 
 // move adds a node to the pool, and shows the progress until its keys have moved.
-func (d *demo) move(ctx context.Context, n node) error {
+func (d *durableDemo) move(ctx context.Context, n node) error {
 	ended := make(chan error, 1)
-	go func() { ended <- d.proxy.add(ctx, n) }()
+	go func() { ended <- d.add(ctx, n) }()
 	for {
 		select {
 		case err := <-ended:
@@ -109,8 +175,8 @@ func (d *demo) move(ctx context.Context, n node) error {
 }
 
 // killPrimary kills the primary of the new node, so the keys that have just moved must survive that, too.
-func (d *demo) killPrimary(ctx context.Context) error {
-	if err := d.prompt(ctx, "kill a primary"); err != nil {
+func (d *durableDemo) killPrimary(ctx context.Context) error {
+	if err := d.prompt(ctx, "kill a primary", d.brief); err != nil {
 		return err
 	}
 	d.screen.heading("3. Kill a primary")
@@ -151,8 +217,8 @@ func (d *demo) killPrimary(ctx context.Context) error {
 }
 
 // readAll stops the clients, and checks the last write of each key.
-func (d *demo) readAll(ctx context.Context) error {
-	if err := d.prompt(ctx, "check all keys and end the demo"); err != nil {
+func (d *durableDemo) readAll(ctx context.Context) error {
+	if err := d.prompt(ctx, "check all keys and end the demo", d.brief); err != nil {
 		return err
 	}
 	d.screen.heading("4. Check all keys")
@@ -161,7 +227,8 @@ func (d *demo) readAll(ctx context.Context) error {
 }
 
 // report prints the result, after the servers have ended.
-func (d *demo) report(c counts) {
+func (d *durableDemo) report() error {
+	c := d.load.counts()
 	row := func(name, value string) { d.screen.say("  %-24s%9s", name, value) }
 	d.screen.say("The clients have stopped, and all %s keys were read once more.\n", number(c.swept))
 	row("Acknowledged writes", number(c.writes))
@@ -175,24 +242,11 @@ func (d *demo) report(c counts) {
 	}
 	d.screen.say("\nAll servers have ended. To set this up with your own:")
 	d.screen.say("  ringmain generate config durable > config.yaml")
-}
-
-// prompt waits until Enter is pressed or the time is up, and shows the clients' counts meanwhile.
-func (d *demo) prompt(ctx context.Context, next string) error {
-	if d.wait > 0 && IsKeyboard(d.input) {
-		d.screen.say("\nPress Enter to %s, or wait.", next)
-	}
-	for end := time.Now().Add(d.wait); time.Now().Before(end); {
-		d.screen.status("%s. Next step in %.0f s.", d.load.counts().brief(), math.Ceil(time.Until(end).Seconds()))
-		if !sleep(ctx, pollInterval) || enterPressed(d.input) {
-			break
-		}
-	}
-	return ctx.Err()
+	return c.verdict()
 }
 
 // sayPause prints the longest pause of the step, once it has ended for all clients.
-func (d *demo) sayPause(ctx context.Context) error {
+func (d *durableDemo) sayPause(ctx context.Context) error {
 	if err := d.load.awaitProgress(ctx); err != nil {
 		return err
 	}
@@ -201,7 +255,7 @@ func (d *demo) sayPause(ctx context.Context) error {
 }
 
 // awaitCopies returns the state of the pool once each node is up, and has its replica in sync.
-func (d *demo) awaitCopies(ctx context.Context) (pool api.PoolState, err error) {
+func (d *durableDemo) awaitCopies(ctx context.Context) (pool api.PoolState, err error) {
 	err = await(ctx, "the replication", func() (err error) {
 		if pool, err = d.proxy.pool(ctx); err != nil {
 			return err
