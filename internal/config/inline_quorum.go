@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // This file gives an Inline the set-up of setups/sidecar.yaml: rerouting, locks and counters.
@@ -63,6 +64,8 @@ func checkTypedPatterns(v *validator, path string, patterns []string) {
 		switch {
 		case pattern == noPatterns && len(patterns) > 1:
 			v.problem(at, "has both %s and patterns: remove one of them", noPatterns)
+		case !utf8.ValidString(pattern):
+			v.problem(at, "%+q is not UTF-8: type it again", clip(pattern))
 		case strings.ContainsAny(pattern, quotes+";，；、") || strings.ContainsFunc(pattern, isPadding) || strings.Contains(pattern, "${") ||
 			strings.Contains(pattern, "$("):
 			v.problem(at, "%+q has a space, a semicolon, a quotation mark or a variable: separate patterns with commas, and write ? for such a character in a key",
