@@ -1,4 +1,4 @@
-# The configuration of Ringmain for compose.yaml. `ringmain generate config full` explains all settings.
+# The configuration of both sidecars in compose.yaml. `ringmain generate config full` explains all settings.
 
 # Ringmain listens on all interfaces of the container. compose.yaml decides who can connect.
 listeners:
@@ -20,8 +20,21 @@ limits:
   client_output: 32MiB
   node_queue: 32MiB
 
+# The sidecars agree on the quorum which servers are in use. Up to three decide, and any others follow.
+topology: {store: quorum, quorum: safe, max_members: 3}
+databases: [0, 1]
+
+quorums:
+  safe: {nodes: ["quorum-a:6379", "quorum-b:6379", "quorum-c:6379"], node_timeout: 400ms}
+locks:
+  - {keys: "lock:*", quorum: safe, max_ttl: 2m}
+counters:
+  - {keys: "counter:*", quorum: safe}
+
+# A cache: Ringmain may delete any key on these servers.
 pools:
   main:
+    on_node_down: reroute
     nodes:
       - {name: a, address: "${REDIS_A}"}
       - {name: b, address: "${REDIS_B}"}

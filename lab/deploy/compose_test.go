@@ -89,7 +89,7 @@ func TestComposeFileRunsRingmainInFrontOfThreePrivateServers(t *testing.T) {
 			t.Errorf("%s has no health check", name)
 		}
 	}
-	if len(p.Services) != 4 {
+	if len(p.Services) != 11 {
 		t.Errorf("there are %d services", len(p.Services))
 	}
 	for _, port := range s.Ports {
@@ -98,6 +98,32 @@ func TestComposeFileRunsRingmainInFrontOfThreePrivateServers(t *testing.T) {
 		}
 	}
 	checkService(t, &s)
+}
+
+func TestComposeFileKeepsItsRecordApartAndWaitsForNoCache(t *testing.T) {
+	p := compose(t, "compose")
+	volumes := map[string]bool{}
+	for _, name := range []string{"quorum-a", "quorum-b", "quorum-c", "quorum-init"} {
+		s := p.Services[name]
+		if len(s.Volumes) != 1 || s.Volumes[0].Target != "/data" || volumes[s.Volumes[0].Source] {
+			t.Fatalf("%s has no volume of its own: %v", name, s.Volumes)
+		}
+		volumes[s.Volumes[0].Source] = true
+		if _, isPrivate := s.Networks["servers"]; !isPrivate || len(s.Networks) != 1 || len(s.Ports) > 0 {
+			t.Errorf("%s can be reached by others", name)
+		}
+	}
+	for name, s := range p.Services {
+		for needed := range s.DependsOn {
+			if strings.HasPrefix(needed, "redis-") {
+				t.Errorf("%s waits for %s", name, needed)
+			}
+		}
+	}
+	for _, name := range []string{"ringmain-2", "quorum-init"} {
+		s := p.Services[name]
+		checkService(t, &s)
+	}
 }
 
 // checkService checks the image and the privileges of a service that runs Ringmain.

@@ -18,13 +18,14 @@ import (
 )
 
 func TestImageInTheComposeFileServesAndPassesItsHealthChecks(t *testing.T) {
-	ports := newPorts(t)
-	servers, env := startRedis(t)
-	project := compose(t, "compose")
-	w := composed(t, project, "ringmain", ports.in)
-	w.env = env
-	tree := unpackTree(t, w)
-	c := run(t, tree, w, w.args...)
+	project := startSidecarProject(t)
+	project.initialise(t, 0, "is initialised: ")
+	sidecar := project.startSidecar(t, "ringmain")
+	sidecar.serves(t, "at the start", "")
+	ports, servers, w, tree, c := sidecar.ports, project.cache, sidecar.w, sidecar.tree, sidecar.contained
+	if _, err := command(t, nil, "redis-cli", "-p", ports.port["6380"], "FLUSHDB"); err != nil {
+		t.Fatal(err)
+	}
 	c.eventually(t, "it is ready", testTimeout, func() error { return get(ports.addr("9381"), "/readyz", nil) })
 	c.checkIsolation(t, w)
 	serves(t, ports.addr("6380"), servers)
@@ -87,8 +88,7 @@ func TestSidecarInTheManifestsServesTheApplicationAndPassesItsProbes(t *testing.
 
 func TestProgramUsesTheMemoryLimitOfTheContainer(t *testing.T) {
 	ports := newPorts(t)
-	w := composed(t, compose(t, "compose"), "ringmain", ports.in)
-	_, w.env = startRedis(t)
+	w := startSidecarProject(t).workload(t, "ringmain", ports)
 	w.files["/proc/self/cgroup"] = "0::/\n"
 	w.files["/sys/fs/cgroup/memory.max"] = fmt.Sprintln(w.memory)
 	c := run(t, unpackTree(t, w), w, w.args...)
