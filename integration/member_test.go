@@ -20,12 +20,12 @@ type pageStep struct {
 	prints  []string
 }
 
-// stepsOfFleet returns the commands in the section "From sidecars to a fleet", up to its first subsection.
-func stepsOfFleet(t *testing.T, replace *strings.Replacer) (steps []pageStep) {
+// stepsOfSection returns the commands in docs/sidecar.md from a heading up to the next one.
+func stepsOfSection(t *testing.T, heading string, replace *strings.Replacer) (steps []pageStep) {
 	t.Helper()
 	page, err := os.ReadFile("../docs/sidecar.md")
 	succeed(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## From sidecars to a fleet\n")
+	_, section, _ := strings.Cut(string(page), heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	inBlock := false
 	for _, line := range strings.Split(replace.Replace(section), "\n") {
@@ -75,7 +75,7 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 
 	var member *envProxy
 	variables := map[string]string{}
-	for _, step := range stepsOfFleet(t, strings.NewReplacer(places...)) {
+	for _, step := range stepsOfSection(t, "## From sidecars to a fleet", strings.NewReplacer(places...)) {
 		switch words := strings.Fields(step.command); {
 		case words[0] == "export" && len(words) == 2:
 			name, value, _ := strings.Cut(words[1], "=")
