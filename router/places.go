@@ -207,7 +207,7 @@ func (s *Snapshot) poolAt(server int32) *pool {
 
 // MaySelect reports whether the settings of all pools that clients with this scope can use allow them to select a database.
 func (s *Snapshot) MaySelect(scope Scope, database int) bool {
-	return database == 0 || !s.anyPool(scope, func(p *pool) bool { return p.database != 0 || p.refuge != 0 && database >= int(p.refuge) })
+	return database == 0 || !s.anyPool(scope, func(p *pool) bool { return p.database != 0 || p.refuge != 0 && database >= p.databaseLimit() })
 }
 
 // UsesOtherDatabase reports whether clients with this scope can use a pool with a database other than 0.

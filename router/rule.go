@@ -1,5 +1,7 @@
 package router
 
+import "fmt"
+
 // Rule has all that decides the places of keys in a Listing, besides the names and weights of its servers.
 type Rule struct {
 	// Distribution, Hash and HashTag replace the pool's settings of these names, see Pool.
@@ -8,14 +10,17 @@ type Rule struct {
 	Spread *Spread
 	// Vacated has the slots whose servers have no keys. Each of their keys has its home on its next choice, and no other key moves.
 	Vacated ServerSet
+	// Databases replaces those of a pool that reroutes.
+	Databases Databases
 }
 
 // hashing is the part of a pool that a Rule can replace.
 type hashing struct {
-	tag    hashTag
-	kind   *distributionKind
-	hash   keyHash
-	spread *spread
+	tag       hashTag
+	kind      *distributionKind
+	hash      keyHash
+	spread    *spread
+	databases Databases
 }
 
 // ListBy is List with a Rule.
@@ -25,8 +30,11 @@ func (s *Snapshot) ListBy(scope Scope, slots []Slot, r Rule) (*Listing, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &hashing{alone.pools[0].tag, alone.pools[0].kind, alone.pools[0].hash, alone.pools[0].spread}
+	h := &hashing{alone.pools[0].tag, alone.pools[0].kind, alone.pools[0].hash, alone.pools[0].spread, r.Databases}
 	p.useHashing(h)
+	if !p.allRefuges().Fit() {
+		return nil, fmt.Errorf("the databases %v need a higher refuge than %d", p.databases, p.refuge)
+	}
 	l, err := p.list(slots, r.Vacated)
 	if err != nil {
 		return nil, err
@@ -38,6 +46,9 @@ func (s *Snapshot) ListBy(scope Scope, slots []Slot, r Rule) (*Listing, error) {
 func (p *pool) useHashing(h *hashing) {
 	p.tag, p.kind, p.hash, p.spread = h.tag, h.kind, h.hash, h.spread
 	p.expands = h.kind.evenHashes && h.hash.of32 != nil
+	if p.refuge != 0 {
+		p.databases = h.databases
+	}
 }
 
 // hashesLike reports whether both pools compute the same spot for each key.

@@ -37,6 +37,8 @@ type Pool struct {
 	// If a server is out, the other servers store its keys in the database Refuge. If Refuge is 0, the pool does
 	// not reroute.
 	Refuge int32
+	// Databases are those that the pool reroutes, see Refuges.
+	Databases Databases `json:",omitempty"`
 	// Distribution is one of the names that the function Distributions returns. The default is ring.
 	Distribution string
 	// Hash is one of the names that the function Hashes returns. The default is xxh64.
@@ -64,7 +66,7 @@ type Pool struct {
 type Place struct {
 	// Server is an index in Snapshot.Servers.
 	Server int32
-	// Database is the database on that server.
+	// Database is the database on that server for clients in database 0, see Snapshot.DatabaseAt.
 	Database int32
 	// Rerouted is true for a refuge: the server stores the key because another server is out.
 	Rerouted bool
@@ -119,6 +121,7 @@ type pool struct {
 	homes []Place
 	// keepOrder is Pool.KeepOrder.
 	keepOrder bool
+	databases Databases
 }
 
 // hashOf returns the hash of part in the form that the distribution needs.
@@ -177,7 +180,10 @@ func (s *Snapshot) add(p *Pool) error {
 	}
 	prepared := pool{
 		tag: tag, database: p.Database, refuge: p.Refuge, first: int32(len(s.Servers)), count: int32(len(p.Servers)),
-		name: p.Name, kind: p.kind(), hash: hashes[p.hash()], keepOrder: p.KeepOrder,
+		name: p.Name, kind: p.kind(), hash: hashes[p.hash()], keepOrder: p.KeepOrder, databases: p.Databases,
+	}
+	if !prepared.allRefuges().Fit() {
+		return fmt.Errorf("the databases %v need a higher refuge than %d", p.Databases, p.Refuge)
 	}
 	prepared.expands = prepared.kind.evenHashes && prepared.hash.of32 != nil
 	if p.Cluster {

@@ -32,9 +32,14 @@ type group struct {
 //
 // The time that Split takes depends only on the number of keys, and not on the number of groups.
 func (s *Snapshot) Split(into *Split, scope Scope, homes bool, args [][]byte, step int) {
+	s.SplitIn(into, scope, databaseFor(homes), args, step)
+}
+
+// SplitIn is Split for a client that has selected a database, see PickIn.
+func (s *Snapshot) SplitIn(into *Split, scope Scope, database int, args [][]byte, step int) {
 	s.BeginSplit(into)
 	for i := 0; i < len(args); i += step {
-		into.add(s.placeFor(scope, homes, args[i]))
+		into.add(s.PickIn(scope, database, args[i]))
 	}
 	into.order()
 }
@@ -45,17 +50,20 @@ func (s *Snapshot) BeginSplit(into *Split) { into.reset(len(s.Servers)) }
 
 // SplitKey adds a key and returns its group.
 func (s *Snapshot) SplitKey(into *Split, scope Scope, homes bool, key []byte) int32 {
-	return into.count(s.placeFor(scope, homes, key))
+	return s.SplitKeyIn(into, scope, databaseFor(homes), key)
 }
 
-// placeFor returns the place of a key. If homes is true, this is always the key's home, even if the key
-// is rerouted.
-func (s *Snapshot) placeFor(scope Scope, homes bool, key []byte) Place {
-	p := s.Pick(scope, key)
-	if p.Rerouted && homes {
-		p = s.Home(scope, key)
+// SplitKeyIn is SplitKey for a client that has selected a database, see PickIn.
+func (s *Snapshot) SplitKeyIn(into *Split, scope Scope, database int, key []byte) int32 {
+	return into.count(s.PickIn(scope, database, key))
+}
+
+// databaseFor returns a database that no pool reroutes if homes is true, and otherwise 0.
+func databaseFor(homes bool) int {
+	if homes {
+		return MaxDatabase + 1
 	}
-	return p
+	return 0
 }
 
 // Groups returns the number of groups. They are numbered from 0, in the order of their first keys.
