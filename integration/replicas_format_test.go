@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -173,7 +174,7 @@ func TestNewPoolBeginsWithFormat2WhileAProxyOf040IsConnected(t *testing.T) {
 	p := newReplicated(t, []int{2})
 	earlier := deployWith(t, buildRelease(t, release040), inFleet(nil), linesOf(p.nodes...), durablePool)
 	eventually(t, "the follower is connected", func() bool {
-		return len(coordination.EarlierProxiesIn(execute(t, p.nodes[0].servers[0].Server, "CLIENT", "LIST").(string))) > 0
+		return len(coordination.EarlierProxiesIn(execute(t, p.nodes[0].servers[0].Server, "CLIENT", "LIST").(string), state.CountingFormat)) > 0
 	})
 	p.start(currentProgram(t), fourProxies)
 	p.proxies = append(p.proxies, earlier)

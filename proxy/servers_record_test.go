@@ -113,7 +113,7 @@ func TestWriteIsNotAcknowledgedIfItsRecordIsRefused(t *testing.T) {
 
 func TestFlushOfAFleetOnlySucceedsIfARefugeHasVoidedTheRecord(t *testing.T) {
 	last := router.Place{Server: 2, Database: testRefuge, Rerouted: true}
-	flush := strings.Join([]string{"EVAL", fanout.FlushHome, "5", fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, record.Key(0), "15", "FLUSHALL"}, " ")
+	flush := strings.Join([]string{"EVAL", fanout.FlushHome, "5", fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, record.Key(0), "15", "0", "FLUSHALL"}, " ")
 	for _, reply := range []string{"+OK\r\n", "-BUSY\r\n"} {
 		r := newRecordScene(t)
 		r.sends("FLUSHALL\r\n")

@@ -163,7 +163,7 @@ func TestFlushIsRecordedForServersThatAreOut(t *testing.T) {
 		"FLUSHALL": "FLUSHALL", "FLUSHALL async": "FLUSHALL ASYNC", "FLUSHDB SYNC": "FLUSHDB SYNC",
 	} {
 		r := newRerouteScene(t, 3)
-		script := fmt.Sprintf("EVAL %s 4 %s %s %s %s %d %s", fanout.FlushHome, fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, testRefuge, words)
+		script := fmt.Sprintf("EVAL %s 4 %s %s %s %s %d 0 %s", fanout.FlushHome, fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, testRefuge, words)
 		r.sends(request + "\r\n")
 		for i := range 3 {
 			r.expects(r.home(i), script).replies("+OK\r\n")
@@ -240,7 +240,7 @@ func (s *flushServer) fills() {
 // flushes executes the script FlushHome with a command, such as FLUSHDB ASYNC.
 func (s *flushServer) flushes(command string) {
 	s.Helper()
-	args := []any{"EVAL", fanout.FlushHome, 4, fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, testRefuge}
+	args := []any{"EVAL", fanout.FlushHome, 4, fanout.Marker, fanout.Notice, fanout.Counter, fanout.Format, testRefuge, 0}
 	for _, word := range strings.Fields(command) {
 		args = append(args, word)
 	}

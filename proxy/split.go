@@ -27,7 +27,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 		}
 	}
 	c := s.core
-	c.Servers.Snapshot().Split(&c.split, s.Scope(), s.Client().Database != 0, args, step) // only keys in database 0 are rerouted
+	c.Servers.Snapshot().SplitIn(&c.split, s.Scope(), s.Client().Database, args, step)
 	if c.split.Groups() == 1 {
 		return s.sendWhole(s.PlaceForRead(cmd, c.split.Place(0), c.split.Keys()), cmd, r, size)
 	}

@@ -96,8 +96,8 @@ func printSummary(w io.Writer, file string, cfg *config.Config) {
 	printQuorums(w, cfg)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Pools)) {
 		if p := cfg.Pools[name]; p.Reroutes() {
-			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys on their servers, and everything in their database %d\n",
-				name, mayBeOut(cfg, p), wording.Count(len(p.Nodes), "node"), p.RefugeDatabase)
+			fmt.Fprintf(w, "reroutes: pools.%s: %s of %s may be out; Ringmain deletes keys on their servers, and everything in their %s\n",
+				name, mayBeOut(cfg, p), wording.Count(len(p.Nodes), "node"), nameRefuges(p))
 		} else if p.IsManaged() {
 			fmt.Fprintf(w, "managed: pools.%s: keys move with their servers; Ringmain deletes keys on these servers only where they do not belong\n", name)
 		}
@@ -194,4 +194,12 @@ func load(ctx context.Context, file *Source, offline bool) (*config.Config, *rou
 		return nil, nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return cfg, snapshot, nil
+}
+
+// nameRefuges returns a text such as "database 15".
+func nameRefuges(p *config.Pool) string {
+	if p.Databases == 0 {
+		return fmt.Sprintf("database %d", p.RefugeDatabase)
+	}
+	return fmt.Sprintf("databases %d to %d", p.Refuges().Lowest(), p.RefugeDatabase)
 }

@@ -103,6 +103,8 @@ func describeFormat(p api.PoolState) string {
 		return fmt.Sprintf("Pool %s is not managed, so it has no format.", name)
 	case p.Format == 0:
 		return fmt.Sprintf("Pool %s states no format: it is not in use yet, or the running Ringmain is of an earlier release.", name)
+	case p.Format == state.DatabasesFormat:
+		return fmt.Sprintf("Pool %s has format %d, because of the setting databases. To go back to 0.6.0, first remove that.", name, p.Format)
 	case p.Format == state.SpreadFormat:
 		text = fmt.Sprintf("Pool %s has format %d, because of its setting spread. To go back to 0.4.0, first remove that.", name, p.Format)
 		if p.AllowedFormat == 0 {

@@ -4,10 +4,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"ringmain/router"
 )
 
-// maxNamedDatabase is the highest number in Config.Databases.
-const maxNamedDatabase = 63
+// DatabaseSet returns Databases as a set.
+func (c *Config) DatabaseSet() router.Databases { return router.NewDatabases(c.Databases...) }
+
+// Refuges returns the refuges on each server of the pool. It is zero unless the pool reroutes.
+func (p *Pool) Refuges() router.Refuges {
+	if !p.Reroutes() {
+		return router.Refuges{}
+	}
+	return router.Refuges{Main: p.RefugeDatabase, Databases: p.Databases}
+}
 
 // databases checks the setting databases, and that each cache has room for their refuges.
 func (v *validator) databases(c *Config) {
@@ -17,7 +27,7 @@ func (v *validator) databases(c *Config) {
 	before := len(v.problems)
 	for i, database := range c.Databases {
 		path := fmt.Sprintf("databases[%d]", i)
-		inRange(v, path, database, 0, maxNamedDatabase)
+		inRange(v, path, database, 0, router.MaxDatabase)
 		if slices.Index(c.Databases, database) < i {
 			v.problem(path, "database %d is listed twice", database)
 		}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"ringmain/router"
 )
 
 // Pool is a group of servers. Each key of the pool is stored on one of them.
@@ -47,6 +49,8 @@ type Pool struct {
 	Spread Prefixes `yaml:"spread" reload:"hashing"`
 	// Anchor is the node of a managed pool in use that has the keys which are not spread, or "" for the first node.
 	Anchor string `yaml:"-"`
+	// Databases are those that a cache reroutes. In a resolved configuration, they are Config.Databases.
+	Databases router.Databases `yaml:"-"`
 	// StrictKeys refuses commands, transactions and scripts that use hashed keys with different hash tags together, as a Redis
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
 	// Ringmain only [reports such uses](keys.md).

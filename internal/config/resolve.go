@@ -54,6 +54,9 @@ func (c *Config) resolve(root fs.FS) {
 			}
 		}
 		p.mergeNodes()
+		if p.Reroutes() {
+			p.Databases = c.DatabaseSet()
+		}
 	}
 	c.noteUnmatched()
 }

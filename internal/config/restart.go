@@ -75,6 +75,11 @@ func (c *Config) ReplacedPools(next *Config) map[string]bool {
 			replaced[name] = true
 		}
 	}
+	for name, before := range c.Pools { // as with reloadHashing
+		if after := next.Pools[name]; after != nil && after.Databases != before.Databases && !c.Topology.Shared() {
+			replaced[name] = true
+		}
+	}
 	return replaced
 }
 

@@ -242,7 +242,7 @@ func clearNode(ctx context.Context, client redisconn.Client) error {
 // toCluster is the part of handover.run for a Redis Cluster.
 func (h *handover) toCluster(ctx context.Context) error {
 	a, served := h.to.access.Load(), h.from.rerouter.Layout()
-	r := &arrival{Pool: h.from.name, Layout: state.Layout{Hashing: served.Hashing, Servers: served.WithKeys(), Anchor: served.AnchorName()}, Refuge: h.job.Refuge, RunIDs: map[string]string{}}
+	r := &arrival{Pool: h.from.name, Layout: state.Layout{Hashing: served.Hashing, Servers: served.WithKeys(), Anchor: served.AnchorName()}, Refuge: h.from.Config().Refuge(), RunIDs: map[string]string{}}
 	var primaries []string
 	for _, s := range h.job.Servers {
 		if s.Gives {

@@ -163,7 +163,7 @@ const (
 // checkNewRefuges calls checkNewRefuge for each pool that the change replaces.
 func (c *Change) checkNewRefuges(ctx context.Context, force bool) error {
 	for _, p := range c.replaced() {
-		if err := c.checkNewRefuge(ctx, p, force); err != nil {
+		if err := cmp.Or(c.checkNewRefuge(ctx, p, force), c.checkFurtherRefuges(ctx, p)); err != nil {
 			return err
 		}
 	}
@@ -192,6 +192,26 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 		}
 		if foreign > 0 {
 			return fmt.Errorf("pools.%s.refuge_database: node %s has %s in database %d: choose a database that no client and no other program uses", pool, n.Name, wording.Count(int(foreign), "key"), next.RefugeDatabase)
+		}
+	}
+	return nil
+}
+
+// checkFurtherRefuges returns an error if the change would make a database with keys the refuge of a further database. It passes over
+// servers that do not answer, because the controller checks again before it claims a refuge.
+func (c *Change) checkFurtherRefuges(ctx context.Context, p *pool) error {
+	before, next := p.served(), c.Next.Pools[p.name]
+	for _, n := range next.Nodes {
+		if next.Databases == 0 || !before.HasServer(n) || p.stateOf(n.Name) != "up" {
+			continue
+		}
+		var used []int
+		_ = c.Access[p.name].Do(ctx, n.Address, func(client redisconn.Client) (err error) {
+			used, err = direct.Databases(ctx, client)
+			return err
+		})
+		if problem := direct.OccupiedRefuge(next.Refuges(), before.Refuges(), used); problem != "" {
+			return fmt.Errorf("databases: node %s of pool %s %s, then reload again", n.Name, p.name, problem)
 		}
 	}
 	return nil

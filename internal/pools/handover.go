@@ -149,7 +149,7 @@ func (h *handover) run(ctx context.Context) (err error) {
 // handoverJob returns the job that copies the keys of a pool to the servers in another layout, which a leads to. name is for the connections.
 func handoverJob(from *pool, to *layout.Layout, a *direct.Access, name string) (move.Job, error) {
 	l, cfg := from.Layout(), from.Config()
-	job := move.Job{Refuge: cfg.Refuge(), Lossless: cfg.IsManaged() && !cfg.Reroutes(), Cluster: a.Config.ByCluster(), Embedded: cfg.Embedded > 0}
+	job := move.Job{Refuges: cfg.Refuges().List(), Lossless: cfg.IsManaged() && !cfg.Reroutes(), Cluster: a.Config.ByCluster(), Embedded: cfg.Embedded > 0}
 	job.AcceptsLoss = a.Config.Moves.AcceptLoss
 	for slot, s := range l.Slots[:l.Primaries] {
 		server := move.Server{Name: s.Name, Gives: s.Weight > 0}

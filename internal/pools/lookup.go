@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/servererr"
@@ -18,12 +19,13 @@ import (
 
 // This file lets package quorums find ordinary keys that clients took as locks before these keys moved to a quorum.
 
-// PTTL implements quorums.Pools.
-func (all *Pools) PTTL(loop ioloop.Loop, key []byte, done func(ms int64, err error)) {
+// PTTL implements quorums.Pools. name is a result of dbkey.Name.
+func (all *Pools) PTTL(loop ioloop.Loop, name []byte, done func(ms int64, err error)) {
+	database, key := dbkey.Split(name)
 	set := all.loops.list[slices.IndexFunc(all.loops.list, func(l Loop) bool { return l.Loop == loop })].Core.Servers
 	var places []router.Place
 	for _, scope := range copies.Scopes(set.Snapshot(), all.cfg()) {
-		if at := set.Snapshot().Pick(scope, key); !slices.Contains(places, at) {
+		if at := set.Snapshot().PickIn(scope, database, key); set.Snapshot().MaySelect(scope, database) && !slices.Contains(places, at) {
 			places = append(places, at)
 		}
 	}
@@ -31,7 +33,7 @@ func (all *Pools) PTTL(loop ioloop.Loop, key []byte, done func(ms int64, err err
 	request := resp.AppendCommand(nil, "PTTL", string(key))
 	for i, at := range places {
 		if server := set.Server(at.Server); server.Admits(len(request)) {
-			server.Conn(2, int(at.Database)).Send(l, uint64(i), request, false, false)
+			server.Conn(2, set.Snapshot().DatabaseAt(at, database)).Send(l, uint64(i), request, false, false)
 		} else {
 			l.end(errors.New("its server is busy"))
 		}

@@ -251,7 +251,7 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 		return move.Job{}, err
 	}
 	job, err := topology.JobBetween(from, to, state.Layout.Owner, false)
-	job.Refuge = p.Config().Refuge()
+	job.Refuges = p.served().Refuges().List()
 	for i := range job.Servers {
 		s := &job.Servers[i]
 		s.Way = wayTo(a, s.Way.Address, remote.NamePrefix+remote.FollowerName)

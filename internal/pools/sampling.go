@@ -112,5 +112,5 @@ func sampleOn(ctx context.Context, client redisconn.Client, cfg *config.Pool, pa
 
 // holdsKeys reports whether a database of a pool's servers can be the home of its keys.
 func holdsKeys(cfg *config.Pool, database int) bool {
-	return (cfg.Database == 0 || database == cfg.Database) && (!cfg.Reroutes() || database != cfg.RefugeDatabase)
+	return (cfg.Database == 0 || database == cfg.Database) && !cfg.Refuges().Has(database)
 }

@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/wording"
 	"ringmain/proxy"
@@ -102,7 +103,7 @@ func countersOn(ctx context.Context, cfg *config.Config, quorum string, server i
 	keys := map[string]bool{}
 	scan := client.Scan(ctx, 0, counter.KeyPrefix+"*", countPage).Iterator()
 	for len(keys) < maxCounted && scan.Next(ctx) {
-		if key := strings.TrimPrefix(scan.Val(), counter.KeyPrefix); wanted([]byte(key)) {
+		if key := strings.TrimPrefix(scan.Val(), counter.KeyPrefix); wanted([]byte(dbkey.Key(key))) {
 			keys[key] = true
 		}
 	}

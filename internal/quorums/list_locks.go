@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/quorums/lock"
 	"ringmain/proxy"
@@ -45,10 +46,12 @@ func (all *Quorums) List(ctx context.Context) (*api.LockList, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(found, func(a, b quorumLock) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(found, compareLocks)
 	made := &api.LockList{Held: len(found), Locks: []api.Lock{}}
 	for _, l := range found[:min(len(found), maxShown)] {
-		made.Locks = append(made.Locks, api.Lock{Quorum: l.quorum, Key: l.Key, Left: l.Left.Seconds(), Fence: l.Fence, Servers: l.Servers, Waiting: l.Waiting})
+		database, key := dbkey.Split(l.Key)
+		made.Locks = append(made.Locks, api.Lock{Quorum: l.quorum, Key: key, Database: database, Left: l.Left.Seconds(),
+			Fence: l.Fence, Servers: l.Servers, Waiting: l.Waiting})
 	}
 	return made, nil
 }
@@ -93,7 +96,9 @@ func (all *Quorums) findLocks(ctx context.Context) ([]quorumLock, error) {
 // Locks implements proxy.LockLister.
 func (list lockList) Locks(from ioloop.Loop, pattern []byte, protocol int, done func(reply []byte)) {
 	r := &lockListReply{loop: from, missing: len(list), protocol: protocol, done: done}
-	match := func(key string) bool { return pattern == nil || command.MatchGlob(pattern, []byte(key), false) }
+	match := func(key string) bool {
+		return pattern == nil || command.MatchGlob(pattern, []byte(dbkey.Key(key)), false)
+	}
 	for _, q := range list {
 		q.listFor(r, match)
 	}
@@ -143,6 +148,13 @@ type quorumLock struct {
 	quorum string
 }
 
+// compareLocks orders locks by key, and then by database.
+func compareLocks(a, b quorumLock) int {
+	databaseA, keyA := dbkey.Split(a.Key)
+	databaseB, keyB := dbkey.Split(b.Key)
+	return cmp.Or(cmp.Compare(keyA, keyB), cmp.Compare(databaseA, databaseB))
+}
+
 // add stores the locks of one quorum, or its error. When all quorums have answered, it starts to write the reply.
 func (r *lockListReply) add(q *runner, all []lock.Listed, text string) {
 	for _, l := range all {
@@ -156,7 +168,7 @@ func (r *lockListReply) add(q *runner, all []lock.Listed, text string) {
 		r.done(redcon.AppendError(nil, r.fault))
 		return
 	}
-	slices.SortStableFunc(r.all, func(a, b quorumLock) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(r.all, compareLocks)
 	r.reply = redcon.AppendArray(nil, len(r.all))
 	r.write()
 }
@@ -181,13 +193,21 @@ func (l quorumLock) append(dst []byte, protocol int) []byte {
 	text := func(name, value string) {
 		dst = redcon.AppendBulkString(redcon.AppendBulkString(dst, name), value)
 	}
-	dst = resp.AppendMap(dst, protocol, 7)
-	text("key", l.Key)
+	database, key := dbkey.Split(l.Key)
+	fields := 7
+	if database != 0 {
+		fields++
+	}
+	dst = resp.AppendMap(dst, protocol, fields)
+	text("key", key)
 	text("token", l.Token)
 	number("milliseconds-left", l.Left.Milliseconds())
 	number("fence", l.Fence)
 	text("quorum", l.quorum)
 	number("servers", int64(l.Servers))
 	number("waiting-here", int64(l.Waiting))
+	if database != 0 {
+		number("database", int64(database))
+	}
 	return dst
 }

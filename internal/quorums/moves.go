@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/command"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/quorums/voting"
@@ -89,10 +90,10 @@ func serversOf(q *runner) storage {
 	return storage{quorum: q.name + " " + q.cfg.SetHash()}
 }
 
-// ruleFor returns the rule for a key.
+// ruleFor returns the rule for a key, or for its dbkey.Name.
 func (r *rules) ruleFor(key []byte) rule {
 	for _, one := range r.list {
-		if one.matches(key) {
+		if one.matches(dbkey.Key(key)) {
 			return one
 		}
 	}
@@ -289,7 +290,7 @@ func (m *moves) remainingWait(key []byte, now time.Time) (wait time.Duration) {
 		}
 		uses = append(uses, use{rules: r, rule: one, ended: end, certain: certain})
 	}
-	if until, found := m.strays[string(key)]; found {
+	if until, found := m.strays[string(dbkey.Key(key))]; found {
 		return max(wait, until.Sub(now))
 	}
 	return wait

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/command"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
@@ -167,7 +168,7 @@ func (all *Quorums) scanStrays(ctx context.Context, client redisconn.Client, isS
 			return false
 		}
 		for key, reply := range left {
-			if d := reply.Val(); d >= 0 && !add(key, all.World.Now().Add(min(d+time.Millisecond, longestLockLife))) {
+			if d := reply.Val(); d >= 0 && !add(dbkey.Key(key), all.World.Now().Add(min(d+time.Millisecond, longestLockLife))) {
 				return false
 			}
 		}

@@ -252,7 +252,7 @@ func (x *explanation) explainServer(p router.Place) {
 	switch {
 	case snapshot.IsCluster(p.Server):
 		later = "commands return CLUSTERDOWN until the cluster has another primary for the hash slot"
-	case snapshot.RefugeOf(p.Server) != 0:
+	case snapshot.RefugeOf(p.Server) != 0 && snapshot.RefugesOf(p.Server).Databases.Has(x.s.Client().Database):
 		later = "commands return CLUSTERDOWN until another server takes over its keys, which are then missing at first"
 	}
 	x.add("if node %q fails: the reply is %s; later %s", server.Name(), pending, later)

@@ -56,12 +56,18 @@ func keepingOf(s *session.Session) servers.Keeping {
 }
 
 // KeyPlaces returns the places in the session's default pool that can have keys of the client. They include refuges
-// only if the client uses database 0. In a durable pool, they include servers that are out, whose keys still exist.
+// only if the client's database is rerouted. In a durable pool, they include servers that are out, whose keys still exist.
 func KeyPlaces(s *session.Session) router.PoolPlaces {
 	if keepingOf(s).OwnKeys > 0 {
 		return s.Servers().Snapshot().PlacesToFlush(s.Scope())
 	}
-	return s.Servers().Snapshot().UsedPlaces(s.Scope(), s.Client().Database != 0)
+	return s.Servers().Snapshot().UsedPlaces(s.Scope(), !refugesOf(s).Databases.Has(s.Client().Database))
+}
+
+// refugesOf returns the refuges of the session's default pool.
+func refugesOf(s *session.Session) router.Refuges {
+	snapshot := s.Servers().Snapshot()
+	return snapshot.RefugesOf(snapshot.AllPlaces(s.Scope()).First)
 }
 
 // dbsize executes DBSIZE. Ringmain's own keys (ownKeys) are also in the refuges, and must not be counted. So

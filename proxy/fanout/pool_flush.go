@@ -25,18 +25,18 @@ const Notice = locate.Reserved + "plan"
 const Counter, Format = locate.Reserved + "writes", locate.Reserved + "format"
 
 // FlushHome is the script that executes FLUSHALL or FLUSHDB on a server of a managed pool. ARGV[1] is the number
-// of the refuge or 0, and the rest of ARGV is the command. For clients, keys in the refuge belong to database 0, so FLUSHDB
-// empties the refuge and database 0. The first four KEYS are Marker, Notice, Counter and Format, which the script keeps.
+// of a refuge or 0, ARGV[2] the database in which clients see its keys, and the rest of ARGV is the command. FLUSHDB
+// empties both databases. The first four KEYS are Marker, Notice, Counter and Format, which the script keeps.
 // The others are a fleet's records, in which it leaves the reason why they are gone.
 const FlushHome = `redis.call('SELECT', ARGV[1])
 local kept = {}
 for i, key in ipairs(KEYS) do
   if i <= 4 then kept[i] = redis.call('GET', key) else kept[i] = redis.call('EXISTS', key) == 1 and '` + record.Flushed + `' end
 end
-redis.call(unpack(ARGV, 2))
-if ARGV[2] == 'FLUSHDB' then
-  redis.call('SELECT', 0)
-  redis.call(unpack(ARGV, 2))
+redis.call(unpack(ARGV, 3))
+if ARGV[3] == 'FLUSHDB' then
+  redis.call('SELECT', ARGV[2])
+  redis.call(unpack(ARGV, 3))
   redis.call('SELECT', ARGV[1])
 end
 for i, key in ipairs(KEYS) do if kept[i] then redis.call('SET', key, kept[i]) end end
@@ -66,21 +66,22 @@ func flush(s *session.Session, cmd *command.Command, r *resp.Request, size int) 
 // flushRequest returns what each server gets for a client's FLUSHALL or FLUSHDB, or nil if its options are invalid.
 func flushRequest(s *session.Session, cmd *command.Command, args [][]byte) []byte {
 	places := s.Servers().Snapshot().PlacesToFlush(s.Scope())
+	refuges, name, database := refugesOf(s), "FLUSHALL", 0
+	if cmd.ID() == flushdbID {
+		name, database = "FLUSHDB", s.Client().Database
+	}
 	switch {
 	case places.Refuge == 0 && cmd.ID() == flushallID && places.Database != 0:
 		// The pool only uses this one database of its servers, so the other databases must not be emptied.
 		args = append([][]byte{[]byte("FLUSHDB")}, args[1:]...)
 		fallthrough
-	case places.Refuge == 0 && keepingOf(s).OwnKeys == 0 || cmd.ID() == flushdbID && s.Client().Database != 0:
+	case places.Refuge == 0 && keepingOf(s).OwnKeys == 0 || !refuges.Databases.Has(database):
 		return resp.AppendCommand(nil, args...)
 	case !validFlush(args):
 		return nil
 	}
 	own := ownKeys(s)
-	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(int(places.Refuge)), "FLUSHALL"})
-	if cmd.ID() == flushdbID {
-		words[len(words)-1] = "FLUSHDB"
-	}
+	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(refuges.Of(database)), strconv.Itoa(database), name})
 	for _, arg := range args[1:] {
 		words = append(words, string(bytes.ToUpper(arg)))
 	}

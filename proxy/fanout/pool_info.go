@@ -74,8 +74,9 @@ func InfoSteps(s *session.Session, place router.Place, view *local.View, reply f
 
 // totalsOf adds up the replies to INFO. parts[i] is from places.Place(i).
 func totalsOf(s *session.Session, snapshot *router.Snapshot, places router.PoolPlaces, parts []Part) *local.Totals {
-	totals := local.NewTotals(int(places.Database), int(places.Refuge))
+	totals := local.NewTotals(int(places.Database), snapshot.RefugesOf(places.First))
 	totals.RefugeKeys = refugeKeys(s, places)
+	totals.Records = int64(len(s.Servers().RecordKeys(s.Scope())))
 	refugeInUse := map[int32]bool{}
 	snapshot.EachRefugeOf(s.Scope(), func(p router.Place) { refugeInUse[p.Server] = true })
 	for i := range parts {
@@ -94,7 +95,7 @@ func homeKeys(s *session.Session, p router.Place) int64 {
 	return n
 }
 
-// refugeKeys returns how many of Ringmain's own keys are in each refuge of the session's default pool.
+// refugeKeys returns how many of Ringmain's own keys are in each main refuge of the session's default pool.
 func refugeKeys(s *session.Session, places router.PoolPlaces) int64 {
 	switch {
 	case places.Refuge == 0:

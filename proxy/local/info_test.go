@@ -8,11 +8,12 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/command"
+	"ringmain/router"
 )
 
 // viewOf returns a View with the INFO of one server.
 func viewOf(own int, info string) *View {
-	v := &View{Totals: NewTotals(own, 0), Counts: &Counts{Commands: make([]CommandCount, command.Len()+1), Errors: map[string]uint64{"ERR": 2, "WRONGTYPE": 1},
+	v := &View{Totals: NewTotals(own, router.Refuges{}), Counts: &Counts{Commands: make([]CommandCount, command.Len()+1), Errors: map[string]uint64{"ERR": 2, "WRONGTYPE": 1},
 		Received: 100, Sent: 200, Blocked: 3, Tracking: 4},
 		Servers: []ServerState{{Pool: "p", Name: "a", Address: "h:1", Version: "7.0.15", InFlight: 5}, {Index: 1, Pool: "p", Name: "b", Down: true}, {Index: 3, Pool: "q", Name: "c"}}}
 	v.Counts.Commands[command.ByName([]byte("get")).ID()] = CommandCount{Calls: 2, Failed: 1, Rejected: 3, Spent: 5 * time.Microsecond}

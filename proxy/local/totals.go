@@ -8,18 +8,21 @@ import (
 
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Totals sums up the servers' replies to INFO. Only one goroutine may use it.
 type Totals struct {
-	// RefugeKeys is how many keys Ringmain itself has stored in each refuge. Clients do not see these keys, so Totals does
+	// RefugeKeys is how many keys Ringmain itself has stored in each main refuge. Clients do not see these keys, so Totals does
 	// not count them.
 	RefugeKeys int64
+	// Records is the same for each further refuge.
+	Records int64
 	// HomeKeys is the number of Ringmain's own keys in database 0 of the server that is added next.
 	HomeKeys int64
 
-	ownDatabase int      // the only database that clients see, or 0, see NewTotals
-	refuge      int      // the number of the refuge, or 0, see NewTotals
+	ownDatabase int // the only database that clients see, or 0, see NewTotals
+	refuges     router.Refuges
 	answering   int      // how many servers have answered
 	missing     []string // names of servers that did not answer
 	replicas    []int    // for each call of AddReplicas
@@ -45,10 +48,10 @@ type keyspace struct {
 var expiringFieldCounts = []string{"subexpiry", "keys_with_volatile_items"}
 
 // NewTotals returns Totals without any server. own is the value of the pool's setting `database`. If it is not 0, clients
-// see only this database, as database 0. refuge is the number of the refuge, or 0 if the pool does not reroute. Clients see
-// the keys in the refuge as keys of database 0, and do not see databases with higher numbers than refuge.
-func NewTotals(own, refuge int) *Totals {
-	return &Totals{RefugeKeys: 1, ownDatabase: own, refuge: refuge, sums: map[string]int64{}, words: map[string]string{}, decimals: map[string]float64{}, keyspaces: map[int]*keyspace{}}
+// see only this database, as database 0. Clients see the keys in a refuge as keys of its rerouted database, and do not see
+// the databases above the refuges.
+func NewTotals(own int, refuges router.Refuges) *Totals {
+	return &Totals{RefugeKeys: 1, ownDatabase: own, refuges: refuges, sums: map[string]int64{}, words: map[string]string{}, decimals: map[string]float64{}, keyspaces: map[int]*keyspace{}}
 }
 
 // Add adds a server's reply to INFO. reply has the pieces of this reply. If the reply is nil or of the wrong type,
@@ -100,10 +103,14 @@ func (t *Totals) addKeyspace(database serverinfo.Database, usesRefuge bool) {
 		n = 0
 	case n == 0:
 		hidden = t.HomeKeys
-	case t.refuge == 0 || n < t.refuge: // clients see this database by its own number
-	case n > t.refuge || !usesRefuge:
+	case t.refuges.Main == 0 || n < t.refuges.Lowest(): // clients see this database by its own number
+	case n > t.refuges.Main || !usesRefuge:
 		return
-	default: // clients see the keys in the refuge as a part of database 0
+	case n < t.refuges.Main && database.Keys <= t.Records: // an empty database has no line
+		return
+	case n < t.refuges.Main:
+		n, hidden = t.refuges.SeenAs(n), t.Records
+	default: // clients see the keys in the main refuge as a part of database 0
 		n, hidden = 0, t.RefugeKeys
 	}
 	if t.HomeKeys > 0 && n == 0 && database.Keys == hidden {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/router"
 )
 
 func TestOwnDatabaseOfPoolIsShownAsZero(t *testing.T) {
@@ -26,7 +28,7 @@ func TestInfoSumsKeysWithExpiringFields(t *testing.T) {
 }
 
 func TestTotalsIgnoreInvalidValues(t *testing.T) {
-	totals := NewTotals(0, 0)
+	totals := NewTotals(0, router.Refuges{})
 	for _, text := range []string{"used_memory:99999999999999999999\r\n", "used_memory:-5\r\n", "used_memory:9223372036854775807\r\n",
 		"used_memory:9223372036854775807\r\n", "db0:\r\n", "db0:keys\r\n", "db0:keys=x,=,,expires=1,avg_ttl=9223372036854775807\r\n", ":\r\n", "\r\n",
 		"db:keys=1\r\n", "db-1:keys=1\r\n", "dbx:keys=1\r\n", "maxmemory_policy:a\r\n", "maxmemory_policy:b\r\n", "maxmemory_policy:b\r\n"} {
@@ -72,7 +74,7 @@ func TestConnectedSlavesIsTheLowestNumberThatWaitCanReach(t *testing.T) {
 		"a server refuses INFO":     {[]string{three, "-NOPERM no\r\n"}, 9, 0},
 		"a server does not tell it": {[]string{three, bulk("role:master\r\n")}, 9, 0},
 	} {
-		v := &View{Totals: NewTotals(0, 0)}
+		v := &View{Totals: NewTotals(0, router.Refuges{})}
 		for _, reply := range test.replies {
 			v.Totals.AddReplicas([][]byte{[]byte(reply)}, test.limit)
 		}

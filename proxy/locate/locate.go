@@ -16,12 +16,12 @@ type Finder struct {
 	Database int // the one that the client has selected
 }
 
-// Place returns the place where a key is served for this client. This can be a refuge, but only if the client uses
-// database 0. In other databases, each key is served at its home.
+// Place returns the place where a key is served for this client. This can be a refuge, but only if the pool reroutes
+// the client's database. In other databases, each key is served at its home.
 func (f Finder) Place(key []byte) router.Place {
 	p := f.Snapshot.Pick(f.Scope, key)
 	if p.Rerouted && f.Database != 0 {
-		return f.Snapshot.Home(f.Scope, key)
+		return f.Snapshot.PickIn(f.Scope, f.Database, key)
 	}
 	return p
 }

@@ -106,12 +106,12 @@ func (f Finder) patternStaysAt(place router.Place, pattern []byte) bool {
 // not use this database. It also returns an error if the server that owns the key is out, and the key is therefore in
 // a refuge. Otherwise, it returns "".
 func (f Finder) databaseError(cmd *command.Command, number []byte, place router.Place) string {
-	refuge := f.Snapshot.RefugeOf(place.Server)
+	limit := f.Snapshot.DatabaseLimit(place.Server)
 	n, ok := resp.ParseInteger(number)
 	switch {
 	case place.Rerouted:
 		return "ERR " + strings.ToUpper(cmd.Name) + " to a database is not supported while the server of the key is out: the key is in the refuge of another server"
-	case place.Database != 0, refuge != 0 && ok && n >= int64(refuge):
+	case place.Database != 0, limit != 0 && ok && n >= int64(limit):
 		return resp.TextDatabase
 	}
 	return ""

@@ -150,7 +150,7 @@ func recordWrites(s Client, tx *Transaction, conn *backend.Conn) {
 			if tx.Unproven {
 				set.RecordUndeclared(owner(args[i]))
 			}
-			set.RecordWrite(owner(args[i]), args[i])
+			set.RecordWrite(owner(args[i]), s.Client().Database, args[i])
 		}
 	})
 	set.SendRecords(conn, tx.Slow)

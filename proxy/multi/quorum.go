@@ -51,7 +51,7 @@ func watchLock(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, a
 	case tx != nil && tx.LockWatch == nil:
 		text = errWatchMixed
 	case tx == nil:
-	case !bytes.Equal(tx.LockWatch.Key, key):
+	case !tx.LockWatch.Is(s.Client().Database, key):
 		text = s.Quorum().Unsupported(quorumKeys, cmd, key, "", lockTransaction)
 	}
 	for _, other := range args[2:] {
@@ -64,7 +64,7 @@ func watchLock(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, a
 		s.Unsupported(text)
 		return
 	case tx == nil:
-		s.SetTx(&Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, key)})
+		s.SetTx(&Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, s.Client().Database, key)})
 	}
 	s.Answer(session.ReplyOK)
 }
@@ -105,7 +105,7 @@ func quorumTransactionError(s Client, quorumKeys *session.QuorumKeys, cmd *comma
 		text = "ERR command '" + cmd.Name + "' is not supported while a lock is watched: " + lockTransaction
 	case watched == nil:
 		text = singleCommandError(s, quorumKeys, cmd, args)
-	case quorumKeys.Kind != session.KindLock || !watched.Allows(cmd, args) || len(tx.Queued) > 0:
+	case quorumKeys.Kind != session.KindLock || !watched.Allows(s.Client().Database, cmd, args) || len(tx.Queued) > 0:
 		text = s.Quorum().Unsupported(quorumKeys, cmd, cmd.FirstKey(args), "", lockTransaction)
 	case !watched.ValueKnown:
 		text = s.Quorum().Unsupported(quorumKeys, cmd, watched.Key, "", "there was no GET of it since WATCH, and "+lockTransaction)

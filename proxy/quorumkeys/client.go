@@ -3,8 +3,6 @@
 package quorumkeys
 
 import (
-	"bytes"
-
 	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -59,7 +57,7 @@ func (c Client) execute(quorumKeys *session.QuorumKeys, cmd *command.Command, r 
 		return false
 	}
 	q := c.pool.get()
-	if watched != nil && cmd.ID() == getID && bytes.Equal(r.Args[1], watched.Key) {
+	if watched != nil && cmd.ID() == getID && watched.Is(c.s.Client().Database, r.Args[1]) {
 		q.lockWatch = watched
 	}
 	c.submit(q, quorumKeys, c.Call(cmd, r.Args, keys), size, blocks)
@@ -94,5 +92,5 @@ func (c Client) submit(q *request, quorumKeys *session.QuorumKeys, call session.
 	} else if quorumKeys.Kind == session.KindLock {
 		c.s.Suspend()
 	}
-	q.submit(c.s, c.pending, quorumKeys.Executor, call, seq)
+	q.submit(c.s, c.pending, quorumKeys.Executor, withNames(call, c.s.Client().Database), seq)
 }

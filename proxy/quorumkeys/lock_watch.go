@@ -15,8 +15,9 @@ import (
 // has the value that GET returned. On EXEC, Ringmain executes the whole transaction as a single command, so no server
 // has to watch the key.
 type LockWatch struct {
-	Pattern *session.QuorumKeys
-	Key     []byte
+	Pattern  *session.QuorumKeys
+	Key      []byte
+	database int
 	// ValueKnown is set when a GET after the WATCH has returned the value of the key. value is this value, or nil if
 	// the key did not exist.
 	ValueKnown bool
@@ -24,8 +25,13 @@ type LockWatch struct {
 }
 
 // NewLockWatch returns the state after a WATCH of key, which matches pattern. It copies key.
-func NewLockWatch(pattern *session.QuorumKeys, key []byte) *LockWatch {
-	return &LockWatch{Pattern: pattern, Key: bytes.Clone(key)}
+func NewLockWatch(pattern *session.QuorumKeys, database int, key []byte) *LockWatch {
+	return &LockWatch{Pattern: pattern, Key: bytes.Clone(key), database: database}
+}
+
+// Is reports whether a key in a database is the watched lock.
+func (w *LockWatch) Is(database int, key []byte) bool {
+	return database == w.database && bytes.Equal(key, w.Key)
 }
 
 var (
@@ -46,13 +52,13 @@ func (w *LockWatch) setValue(reply []byte) {
 	}
 }
 
-// Allows reports whether a transaction on the watched lock may contain a command.
-func (w *LockWatch) Allows(cmd *command.Command, args [][]byte) bool {
+// Allows reports whether a transaction on the watched lock may contain a command in a database.
+func (w *LockWatch) Allows(database int, cmd *command.Command, args [][]byte) bool {
 	switch cmd.ID() {
 	case delID, unlinkID:
-		return len(args) == 2 && bytes.Equal(args[1], w.Key)
+		return len(args) == 2 && w.Is(database, args[1])
 	}
-	return w.IsExpire(cmd) && len(args) == 3 && bytes.Equal(args[1], w.Key)
+	return w.IsExpire(cmd) && len(args) == 3 && w.Is(database, args[1])
 }
 
 // IsExpire reports whether cmd is EXPIRE or PEXPIRE.

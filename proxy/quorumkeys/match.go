@@ -24,8 +24,8 @@ func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *ses
 		return nil, nil, ""
 	case other != nil:
 		text = c.Unsupported(quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
-	case c.s.Client().Database != 0:
-		text = c.Unsupported(quorumKeys, cmd, own, "", "such keys exist in database 0 only, and the client has selected another one")
+	case !c.inListedDatabase():
+		text = c.Unsupported(quorumKeys, cmd, own, "", c.unlistedDatabase())
 	case cmd.Flags&command.ReadOnly != 0 && mayCache(c.s.Client().Tracking, own):
 		text = c.Unsupported(quorumKeys, cmd, own, "", "the client may cache the value (CLIENT TRACKING), and would not be told when it changes")
 	}

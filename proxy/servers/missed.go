@@ -1,9 +1,12 @@
 package servers
 
+import "ringmain/internal/dbkey"
+
 // While a server is out, other servers store its keys. Missed describes which writes the server has missed during this
 // time.
 type Missed struct {
-	// Keys are this server's keys for which writes were sent to other servers since the last call of TakeMissed.
+	// Keys are this server's keys for which writes were sent to other servers since the last call of TakeMissed,
+	// as results of dbkey.Name.
 	Keys []string
 	// Incomplete is set if there were too many keys to record them all.
 	Incomplete bool
@@ -27,16 +30,17 @@ const (
 )
 
 // RecordWrite must be called before a key is written on a server that is not its owner. owner is the number of
-// the key's owner. If the owner is out, RecordWrite records the key. SendRecords must follow.
-func (s *Set) RecordWrite(owner int32, key []byte) {
+// the key's owner, and database the client's. If the owner is out, RecordWrite records the key. SendRecords must follow.
+func (s *Set) RecordWrite(owner int32, database int, key []byte) {
 	if r := s.records[owner]; r != nil {
-		s.recordShared(r, key)
+		s.recordShared(r, key) // each refuge has its own part
 		return
 	}
 	m := s.missed[owner]
 	if m == nil || m.incomplete {
 		return
 	}
+	key = dbkey.Name(database, key)
 	if _, known := m.keys[string(key)]; known {
 		return
 	}

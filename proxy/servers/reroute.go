@@ -50,25 +50,29 @@ func (s *Set) Drain(server int, settled func()) {
 }
 
 func (s *Set) drainPlaces(abandoned []router.Place, settled func()) {
-	pending := len(abandoned) + 1 // one more for the call at the end, in case abandoned is empty
+	pending := 1 // for the call at the end
 	done := func() {
 		if pending--; pending == 0 {
 			settled()
 		}
 	}
 	for _, p := range abandoned {
-		database := int(p.Database)
-		if !p.Rerouted {
-			database = backend.AllDatabases // clients can select all databases, but only keys in database 0 are rerouted
-		}
 		n := s.servers[p.Server]
+		if p.Rerouted {
+			for _, refuge := range s.snapshot.RefugesOf(p.Server).List() {
+				pending++
+				n.Drain(refuge, done)
+			}
+			continue
+		}
 		for _, reader := range n.Readers() { // a failover closes their connections, too
 			if reader != n {
 				pending++
-				reader.Drain(database, done)
+				reader.Drain(backend.AllDatabases, done)
 			}
 		}
-		n.Drain(database, done)
+		pending++
+		n.Drain(backend.AllDatabases, done)
 	}
 	done()
 }
@@ -137,7 +141,11 @@ func (s *Set) Follow(pool router.Scope, p *Plan) {
 	}
 	recordEnds := s.followRecords(p)
 	if recordEnds { // the coordinator cannot close a connection that is not established yet
-		before.EachRefugeOf(pool, func(p router.Place) { s.servers[p.Server].DropUnsent(int(p.Database)) })
+		before.EachRefugeOf(pool, func(p router.Place) {
+			for _, refuge := range before.RefugesOf(p.Server).List() {
+				s.servers[p.Server].DropUnsent(refuge)
+			}
+		})
 	}
 	s.applyUses(p)
 	if p.Next == nil {
@@ -208,9 +216,12 @@ func (s *Set) leaveRefuges(before *router.Snapshot) {
 	used := map[router.Place]bool{}
 	s.snapshot.EachRefuge(func(p router.Place) { used[p] = true })
 	before.EachRefuge(func(p router.Place) {
-		if !used[p] {
-			s.servers[p.Server].DropUnsent(int(p.Database))
-			s.servers[p.Server].Drain(int(p.Database), func() {})
+		if used[p] {
+			return
+		}
+		for _, refuge := range before.RefugesOf(p.Server).List() {
+			s.servers[p.Server].DropUnsent(refuge)
+			s.servers[p.Server].Drain(refuge, func() {})
 		}
 	})
 }

@@ -52,6 +52,8 @@ type Config struct {
 	Preconnect []router.Place
 	// QuorumKeys are the patterns of locks and counters. If several patterns match a key, the first one applies.
 	QuorumKeys []QuorumKeys
+	// Databases are those in which clients can use these keys, besides the ones that their caches reroute.
+	Databases router.Databases
 	// If a new Config changes which keys belong to which quorum, it has another QuorumKeysEpoch.
 	QuorumKeysEpoch uint64
 	// Locks answers RINGMAIN LOCKS; nil if there are no locks.

@@ -31,7 +31,7 @@ func (s *Session) Finder() locate.Finder {
 // (see settings.Select).
 func (s *Session) Database(p router.Place) int {
 	if p.Rerouted {
-		return int(p.Database)
+		return s.Loop.Servers.Snapshot().DatabaseAt(p, s.client.Database)
 	}
 	return int(p.Database) + s.client.Database
 }
@@ -88,7 +88,7 @@ func (s *Session) RecordWrites(conn *backend.Conn, cmd *command.Command, args []
 
 // RecordWrite records a key that is about to be written in a refuge, see RecordWrites.
 func (s *Session) RecordWrite(key []byte) {
-	s.Loop.Servers.RecordWrite(s.Loop.Servers.Snapshot().Home(s.scope, key).Server, key)
+	s.Loop.Servers.RecordWrite(s.Loop.Servers.Snapshot().Home(s.scope, key).Server, s.client.Database, key)
 }
 
 // SendRerouted sends an unchanged request to a refuge that has admitted it.

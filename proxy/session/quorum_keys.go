@@ -37,7 +37,8 @@ const (
 type QuorumCall struct {
 	Name string // in lower case, such as "config|get"
 	// Args has all arguments of the request, beginning with the name. Keys has the positions of the keys in Args. Both
-	// are only valid until Execute returns. An Executor that needs them for longer must use Copy.
+	// are only valid until Execute returns. An Executor that needs them for longer must use Copy. An Executor gets each key as
+	// its dbkey.Name.
 	Args [][]byte
 	Keys []int
 	// If the command is EVALSHA, Text is the script. It is nil if Ringmain does not have the script, or if the account

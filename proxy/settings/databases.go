@@ -57,8 +57,8 @@ func Databases(s *session.Session) int {
 		if have == 0 {
 			have = unknownDatabases
 		}
-		if refuge := int(s.Servers().Snapshot().RefugeOf(int32(i))); refuge != 0 {
-			have = min(have, refuge) // clients cannot select the refuge
+		if limit := s.Servers().Snapshot().DatabaseLimit(int32(i)); limit != 0 {
+			have = min(have, limit) // clients cannot select a refuge
 		}
 		if least == 0 || have < least {
 			least = have

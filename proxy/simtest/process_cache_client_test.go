@@ -12,11 +12,12 @@ import (
 
 // sceneClient is a connection on which the script of a cacheScene sends commands. It enters them into the history.
 type sceneClient struct {
-	s       *cacheScene
-	peer    *sim.Peer
-	session int
-	pending []*history.Call // nil for a reply that the history does not need
-	input   []byte
+	s        *cacheScene
+	peer     *sim.Peer
+	session  int
+	database int
+	pending  []*history.Call // nil for a reply that the history does not need
+	input    []byte
 }
 
 // connect opens a connection to a proxy or a server.
@@ -24,12 +25,17 @@ func (s *cacheScene) connect(address string) *sceneClient {
 	peer, err := s.w.DialPeer(clientHost, address)
 	s.require(address+" accepts a connection", err == nil)
 	s.sessions++
-	return &sceneClient{s: s, peer: peer, session: s.sessions}
+	c := &sceneClient{s: s, peer: peer, session: s.sessions, database: s.database}
+	if c.database != 0 {
+		c.transmit(nil, "SELECT", fmt.Sprint(c.database))
+		s.require("the database can be selected", c.succeeds())
+	}
+	return c
 }
 
 // send sends a command, and does not wait for its reply.
 func (c *sceneClient) send(args ...string) *sceneClient {
-	c.transmit(c.s.history.Send(c.s.w.Now(), c.session, args...), args...)
+	c.transmit(c.s.history.Send(c.s.w.Now(), c.session, inDatabase(c.database, args)...), args...)
 	return c
 }
 
@@ -37,7 +43,7 @@ func (c *sceneClient) send(args ...string) *sceneClient {
 func (c *sceneClient) sendTransaction(args ...string) {
 	c.transmit(nil, "MULTI")
 	c.transmit(nil, args...)
-	c.transmit(c.s.history.SendAll(c.s.w.Now(), c.session, [][]string{args}), "EXEC")
+	c.transmit(c.s.history.SendAll(c.s.w.Now(), c.session, [][]string{inDatabase(c.database, args)}), "EXEC")
 }
 
 func (c *sceneClient) transmit(call *history.Call, args ...string) {

@@ -29,9 +29,10 @@ type cacheScene struct {
 	// main is the sole proxy, or the only member of the fleet. follower is nil without a fleet. Each has two event loops.
 	main, follower *process
 	// key belongs to the server a. Its next choices are b and c.
-	key     string
-	mistake cacheMistake
-	log     strings.Builder
+	key      string
+	database int // the one that new clients select
+	mistake  cacheMistake
+	log      strings.Builder
 
 	unreachable                [5]bool     // by server: each command breaks its connection
 	rules                      []queryRule // nil for those that have ended
@@ -57,8 +58,9 @@ const (
 type cacheScript struct {
 	name        string
 	fleet, near bool
-	durable     bool // the pool is no cache, so no key may be lost
-	servers     int  // in the first list; three if it is 0
+	durable     bool   // the pool is no cache, so no key may be lost
+	servers     int    // in the first list; three if it is 0
+	databases   string // as in poolRun
 	play        func(*cacheScene)
 	catches     []cacheMutant
 }
@@ -114,6 +116,7 @@ func newCacheScene(seed uint64, trace io.Writer, c cacheScript) *cacheScene {
 		rerouterConns: map[string]bool{}, directConns: map[string]bool{}}
 	s.cached, s.tap, s.directTap = c.near, noteConns(s.rerouterConns), noteConns(s.directConns)
 	s.cfg.Log = slog.New(slog.NewTextHandler(io.MultiWriter(&s.log, traceLog{s.w}), nil))
+	s.databases = c.databases
 	s.addFifthServer(seed)
 	for i := range s.servers {
 		s.restartServer(i, simredis.Snapshot{})

@@ -76,8 +76,8 @@ func flushRefuge(call func(...string) []byte, keys, argv [][]byte) []byte {
 // flushHome is the script fanout.FlushHome for the model servers: it executes FLUSHALL or FLUSHDB, but
 // keeps Ringmain's own keys, and marks the records as incomplete.
 func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
-	flush := []string{string(argv[1])}
-	for _, arg := range argv[2:] {
+	flush := []string{string(argv[2])}
+	for _, arg := range argv[3:] {
 		flush = append(flush, string(arg))
 	}
 	call("select", string(argv[0]))
@@ -91,7 +91,7 @@ func flushHome(call func(...string) []byte, keys, argv [][]byte) []byte {
 	}
 	call(flush...)
 	if flush[0] == "FLUSHDB" {
-		call("select", "0")
+		call("select", string(argv[1]))
 		call(flush...)
 		call("select", string(argv[0]))
 	}

@@ -35,6 +35,8 @@ type poolRun struct {
 	history   *history.History
 	closing   bool // clients end, and operators do nothing new
 
+	databases string        // the setting of this name in the next file, or ""
+	selects   int           // clients select each database up to this one, and use the same keys in all
 	settings  func() string // the lines of the pool in a file, besides its nodes
 	tap       tap           // for the connections of the rerouters, or nil
 	directTap tap           // for those of package direct, or nil
@@ -55,7 +57,11 @@ type poolMutant struct {
 // newPoolRun starts the servers and the processes. The pool begins with all servers but the last one. In a quarter of the runs, it
 // forgets the keys that move.
 func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRun {
-	r := newPoolServers(seed, trace, shared, m)
+	return newPoolServers(seed, trace, shared, m).startCache(seed)
+}
+
+// startCache is the rest of newPoolRun.
+func (r *poolRun) startCache(seed uint64) *poolRun {
 	r.settings = func() string {
 		return "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n" +
 			"    moves: {keys: " + []string{"forget", "keep", "keep", "keep"}[seed/2%4] + "}\n"
@@ -116,6 +122,9 @@ func (r *poolRun) file(list []*server) *config.Config {
 	if r.shared {
 		text = "loops: 2\ntopology: {store: follow}\n"
 	}
+	if r.databases != "" {
+		text += "databases: " + r.databases + "\n"
+	}
 	text += "pools:\n  main:\n    health: {interval: 300ms, timeout: 100ms, fall: 2, rise: 2, hold: 50ms, hold_max: 400ms}\n"
 	text += r.settings()
 	if r.cached {
@@ -165,9 +174,17 @@ func (r *poolRun) await(cond func() bool) bool {
 // startClient starts a client of a proxy. Half of its keys are used through this proxy alone, so their values must always be
 // current. The other proxy changes the rest, which a GET may notice a little later if there is a near cache.
 func (r *poolRun) startClient(p *process, loop int, writes bool) *client {
+	return r.startClientIn(0, p, loop, writes)
+}
+
+// startClientIn is startClient for any database.
+func (r *poolRun) startClientIn(database int, p *process, loop int, writes bool) *client {
 	r.sessions++
 	session, rng := r.sessions, r.w.Rand()
 	c := &client{s: &r.scene, address: p.address(loop), think: func() time.Duration { return r.between(0, 80*time.Millisecond) }}
+	if database != 0 {
+		c.greeting = []string{"SELECT", strconv.Itoa(database)}
+	}
 	var call *history.Call
 	c.next = func() []string {
 		if r.closing {
@@ -189,7 +206,7 @@ func (r *poolRun) startClient(p *process, loop int, writes bool) *client {
 		case nearCacheLags.when(shared && r.cached):
 			began -= near.MaxDelay
 		}
-		call = r.history.Send(began, session, args...)
+		call = r.history.Send(began, session, inDatabase(database, args)...)
 		return args
 	}
 	c.done = func(_ []string, reply []byte) {
@@ -257,6 +274,9 @@ func (r *poolRun) play() error {
 	for i, p := range r.processes {
 		r.startClient(p, 0, false)
 		r.startClient(p, 1, i > 0 || !r.shared || r.w.Rand().IntN(2) == 0)
+		for database := 1; database <= r.selects; database++ {
+			r.startClientIn(database, p, database, true)
+		}
 	}
 	const span = 8 * time.Second
 	gentle := r.w.Rand().IntN(8) == 0 && !r.starves

@@ -72,7 +72,7 @@ func sourceMutants() []sourceMutant {
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
-	return slices.Concat(leaseMutants(), slownessMutants(), keepMutants(), []sourceMutant{
+	return slices.Concat(leaseMutants(), slownessMutants(), keepMutants(), databaseMutants(), []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
@@ -119,7 +119,7 @@ func sourceMutants() []sourceMutant {
 		{"an empty voter gets no notice", standIns, "if «info.IsReplica()» ||", "true", emptyVoterScene.run, errStalled},
 		{"a stand-in confirms after its restart", standIns, "«shown.runID == named»", "true", strandedStandInsScene(true).run, errOldValue},
 		{"a stand-in confirms despite a later notice", standIns, "«head.Epoch <= p.Epoch»", "true", strandedStandInsScene(false).run, errOldValue},
-		{"silence counts as an earlier proxy", "pools/topology/format.go", "(slots)\n\tif «len(hosts) > 0» {", "err != nil",
+		{"silence counts as an earlier proxy", "pools/topology/format.go", "(slots, state.CountingFormat)\n\tif «len(hosts) > 0» {", "err != nil",
 			runFoundingInDoubt, errEarlierFormat},
 		{"silence counts as an earlier proxy", "pools/topology/format.go", "(reached); «err != nil» {", "false", nil, nil},
 

@@ -16,7 +16,7 @@ func (t *State) Follow(done func()) {
 		if d == nil {
 			continue
 		}
-		database := d.Database()
+		database := t.s.Servers().Snapshot().RefugesOf(int32(i / 2)).Of(t.client.Database)
 		if isRefuge := i%2 == 1; !isRefuge {
 			database = int(t.s.Servers().Snapshot().DatabaseOf(int32(i/2))) + t.client.Database
 		}

@@ -64,7 +64,7 @@ func (t *State) eachPlace(do func(router.Place)) {
 			do(router.Place{Server: i, Database: snapshot.DatabaseOf(i)})
 		}
 	}
-	if t.client.Database == 0 {
+	if snapshot.Reroutes(t.s.Scope(), t.client.Database) {
 		snapshot.EachRefugeOf(t.s.Scope(), do)
 	}
 }

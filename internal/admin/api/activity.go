@@ -65,6 +65,8 @@ type LockList struct {
 type Lock struct {
 	Quorum string `json:"quorum"`
 	Key    string `json:"key"`
+	// Database is the one in which clients use the key.
+	Database int `json:"database,omitempty"`
 	// Left is the time until the lock ends if the client does not extend it. Fence is the fencing number, or 0 if there is
 	// none.
 	Left  float64 `json:"seconds_left"`

@@ -28,7 +28,7 @@ type PoolState struct {
 	Backups state.Backups `json:"backups,omitzero"`
 	// Spread is nil if all keys are hashed.
 	Spread *Spread `json:"spread,omitempty"`
-	// Format is that of what a managed pool stores: 4 with a Spread, else 1 without replicas, and otherwise 2 or 3.
+	// Format is that of what a managed pool stores: 5 with further databases, else 4 with a Spread, else 1 without replicas, and otherwise 2 or 3.
 	// AllowedFormat is the one that a durable
 	// pool uses if it has replicas. Both are 0 until the pool is in use, and releases up to 0.4.0 do not state them.
 	Format        int `json:"format,omitempty"`

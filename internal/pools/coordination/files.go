@@ -124,7 +124,9 @@ const (
 func (f *Files) Judge(file, used state.Layout, live []string) (v Verdict, awaited []string) {
 	list := state.Fingerprint(file)
 	inUse := list == state.Fingerprint(used) && f.Goal == nil
-	if slices.Contains(f.Standing, list) && (!inUse || len(f.Standing) == 1) {
+	// A fleet begins without its further databases if proxies of an earlier release are connected.
+	lacksDatabases := f.Goal == nil && file.Databases != 0 && state.Fingerprint(file.WithDatabases(0)) == state.Fingerprint(used)
+	if slices.Contains(f.Standing, list) && !lacksDatabases && (!inUse || len(f.Standing) == 1) {
 		return NoEdit, nil
 	}
 	changed, edited := 0, false
@@ -152,7 +154,7 @@ func (f *Files) Judge(file, used state.Layout, live []string) (v Verdict, awaite
 	}
 	// A single member that appears with a list looks the same whether its file is new or old.
 	deliberate := edited || changed >= 2
-	back := !inUse && slices.Contains(f.Earlier, list)
+	back := !inUse && slices.Contains(f.Earlier, list) && !slices.Contains(f.Standing, list)
 	switch {
 	case back && !deliberate:
 		return OldFile, nil

@@ -29,13 +29,17 @@ func OutsidersIn(clientList string) (found []state.Outsider) {
 	return found
 }
 
-// EarlierProxiesIn returns the hosts in a reply to CLIENT LIST whose proxies may not know state.CountingFormat: those that read notices
-// under another name than remote.PlansName, and outsiders, which do not tell their release.
-func EarlierProxiesIn(clientList string) (hosts []string) {
+// EarlierProxiesIn returns the hosts in a reply to CLIENT LIST whose proxies may not know a format from 3 on: those that read notices
+// under the name of an earlier release, and outsiders, which do not tell their release.
+func EarlierProxiesIn(clientList string, format int) (hosts []string) {
+	knowing := remote.CountingPlansName
+	if format >= state.DatabasesFormat {
+		knowing = remote.PlansName
+	}
 	var addresses []string
 	for _, conn := range remote.ConnsIn(clientList) {
 		claims := strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName
-		if conn.Name == remote.NamePrefix+remote.NoticesName || claims && !strings.HasPrefix(conn.Name, remote.PlansName) {
+		if conn.Name == remote.NamePrefix+remote.NoticesName || claims && !strings.HasPrefix(conn.Name, knowing) {
 			addresses = append(addresses, conn.Address)
 		}
 	}

@@ -9,10 +9,12 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/router"
 )
 
 // maxSearched is the size of the largest database that FindKeys searches, in keys.
@@ -35,7 +37,7 @@ func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []by
 					shared.Store(true)
 				}
 			}
-			return findKeys(ctx, client, p, match, wanted, found)
+			return findKeys(ctx, client, p, now.Config.DatabaseSet(), match, wanted, found)
 		}) != nil {
 			incomplete.Store(true)
 		}
@@ -43,14 +45,12 @@ func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []by
 	return !incomplete.Load(), !shared.Load()
 }
 
-// findKeys does the work of FindKeys on one server of the pool p.
-func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, match string, wanted func([]byte) bool, found func(string, int64)) error {
-	databases := []int{p.Database}
-	if p.Reroutes() {
-		databases = append(databases, p.RefugeDatabase)
-	}
+// findKeys does the work of FindKeys on one server of the pool p. listed are the databases that have locks.
+func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, listed router.Databases, match string,
+	wanted func([]byte) bool, found func(string, int64)) error {
 	info := client.Info(ctx, "keyspace").Val() // without it, the number of pages is the limit
-	for _, database := range databases {
+	for _, database := range databasesToSearch(p, listed, serverinfo.Info(info)) {
+		seenAs := p.Refuges().SeenAs(database) - p.Database
 		size := int(serverinfo.Info(info).Keys(database))
 		for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
 			if max(size, pages*direct.Page) > maxSearched {
@@ -77,9 +77,26 @@ func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, matc
 				if err != nil {
 					return err
 				}
-				found(keys[i], ms)
+				found(dbkey.Name(seenAs, keys[i]), ms)
 			}
 		}
 	}
 	return nil
+}
+
+// databasesToSearch returns the databases of a server in which clients may hold ordinary keys as locks. keyspace is from its INFO, or "".
+// In a managed pool, those that are not listed count if they can be searched, because they may be listed before their holders have ended.
+func databasesToSearch(p *config.Pool, listed router.Databases, keyspace serverinfo.Info) []int {
+	if p.Database != 0 {
+		return []int{p.Database}
+	}
+	databases := append([]int{0}, p.Refuges().List()...)
+	for n := 1; n <= router.MaxDatabase; n++ {
+		keys := keyspace.Keys(n)
+		isNeeded := (listed.Has(n) || p.Databases.Has(n)) && (keys > 0 || keyspace == "")
+		if !p.Refuges().Has(n) && (isNeeded || p.IsManaged() && keys > 0 && keys < maxSearched/2) {
+			databases = append(databases, n)
+		}
+	}
+	return databases
 }

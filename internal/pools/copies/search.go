@@ -191,7 +191,7 @@ func (s *copySearch) search(ctx context.Context, client redisconn.Conn, at place
 	}
 	for _, database := range databases {
 		at.database = database
-		if s.cfg.Reroutes() && database == s.cfg.RefugeDatabase && !at.joins || s.isRefuge(at) { // see checkRefuges
+		if s.cfg.Refuges().Has(database) && !at.joins || s.isRefuge(at) { // see checkRefuges
 			continue
 		}
 		if err := client.Select(ctx, database).Err(); err != nil {

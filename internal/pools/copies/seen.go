@@ -189,7 +189,7 @@ func (s *copySearch) isRefuge(at place) bool {
 		if !s.placementBefore.Has(number) || address != at.address && (at.process == "" || s.processes[i] != at.process) {
 			continue
 		}
-		if refuge := int(s.placementBefore.RefugeOf(number)); refuge != 0 && refuge == at.database {
+		if s.placementBefore.RefugesOf(number).Has(at.database) {
 			return true
 		}
 	}

@@ -78,8 +78,10 @@ func (s *Server) readInfo(info serverinfo.Info, a *direct.Access) {
 		s.Keys = Unknown
 	case cfg.Database != 0:
 		s.Keys = info.Keys(cfg.Database)
-	case cfg.Refuge() != 0:
-		s.Keys -= info.Keys(cfg.Refuge())
+	default:
+		for _, refuge := range cfg.Refuges().List() {
+			s.Keys -= info.Keys(refuge)
+		}
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/wording"
+	"ringmain/router"
 )
 
 // CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
@@ -31,11 +32,25 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 	case foreign > 0:
 		return fmt.Sprintf("has %s in database %d, the refuge_database, but no marker of this pool there: choose a database that no other program uses",
 			wording.Count(int(foreign), "key"), refuge)
-	case marked:
-		return ""
 	}
-	if databases, err := Databases(ctx, client); err == nil && len(databases) > 0 {
+	databases, _ := Databases(ctx, conn) // none if the server does not tell
+	m, _ := state.ReadMarker(conn.Get(ctx, state.MarkerKey).Val(), pool)
+	if problem := OccupiedRefuge(a.Config.Refuges(), router.Refuges{Main: refuge, Databases: m.Databases}, databases); problem != "" {
+		return problem
+	}
+	if !marked && len(databases) > 0 {
 		return "has data, but no marker of this pool: unless all its keys belong there, decide with `ringmain adopt " + pool + "` whether to keep this data, once Ringmain runs"
+	}
+	return ""
+}
+
+// OccupiedRefuge returns a clause about a server if a further refuge that it needs is not claimed yet, and is among the databases
+// that have keys. Otherwise, it returns "".
+func OccupiedRefuge(needed, claimed router.Refuges, withKeys []int) (problem string) {
+	for _, n := range withKeys {
+		if needed.Has(n) && n != needed.Main && !claimed.Has(n) {
+			return fmt.Sprintf("has keys in database %d, which would become the refuge of database %d: move or delete them", n, needed.SeenAs(n))
+		}
 	}
 	return ""
 }

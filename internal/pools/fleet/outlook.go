@@ -72,6 +72,9 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 	verdict, awaited := record.Judge(file, used, live)
 	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))
 	switch unnamed := len(awaited) - len(named); {
+	case verdict == coordination.NoEdit && file.Databases != used.Databases:
+		return advice.Say(fmt.Sprintf("the databases in this file are outdated, and change nothing: the fleet reroutes %v", used.Databases),
+			advice.NoSteps)
 	case verdict == coordination.NoEdit && file.Hashing != used.Hashing:
 		return advice.Say(fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing),
 			advice.NoSteps)

@@ -45,7 +45,7 @@ func poolOf(name string, p *config.Pool) router.Pool {
 		return pool
 	}
 	if p.Reroutes() {
-		pool.Refuge = int32(p.RefugeDatabase)
+		pool.Refuge, pool.Databases = int32(p.RefugeDatabase), p.Databases
 	}
 	pool.Servers = FromFile(p).Placed()
 	for _, s := range p.Shares {

@@ -447,7 +447,7 @@ func (c *Copier) tend() {
 
 // findDatabases adds the databases that have keys now to those of a giver.
 func (c *Copier) findDatabases(g *party) {
-	numbers, _ := Databases(g.info("keyspace"), c.job.Refuge)
+	numbers, _ := Databases(g.info("keyspace"), c.job.Refuges...)
 	for _, database := range numbers {
 		if !slices.Contains(g.databases, database) {
 			g.databases = append(g.databases, database)

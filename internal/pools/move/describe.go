@@ -18,7 +18,7 @@ func (c *Copier) Describe(server int, key string) (Description, error) {
 		return d, nil
 	}
 	d.Info = serverinfo.Info(p.do("INFO").text())
-	databases, _ := Databases(d.Info, 0)
+	databases, _ := Databases(d.Info)
 	for _, database := range databases {
 		p.mustUse(database)
 		if p.do("TYPE", key).text() == "string" {

@@ -135,7 +135,7 @@ func copyTime(g *party, it *item) time.Duration {
 
 // estimatePauseOn adds the keys of a giver to p. reports is as for estimateBusyKeys.
 func (c *Copier) estimatePauseOn(g *party, reports map[string]int, p *Pause) {
-	databases, counts := Databases(g.info("keyspace"), c.job.Refuge)
+	databases, counts := Databases(g.info("keyspace"), c.job.Refuges...)
 	for i, database := range databases {
 		g.mustUse(database)
 		c.estimateBusyKeys(g, reports, p)

@@ -170,7 +170,7 @@ func (h *Homing) begin() {
 	total := int64(0)
 	for k, pass := range h.passes {
 		s := &h.sources[pass.Source]
-		databases, keys := Databases(c.parties[s.Server].info("keyspace"), 0)
+		databases, keys := Databases(c.parties[s.Server].info("keyspace"))
 		for n, database := range databases {
 			if !slices.Contains(s.Refuges, database) {
 				h.turns = append(h.turns, turn{pass: k, source: pass.Source, database: database, cursor: "0"})

@@ -18,8 +18,8 @@ type Job struct {
 	Servers []Server
 	// From and To return the index in Servers of a key's present and next server.
 	From, To func(key []byte) int
-	// Refuge is a database whose keys stay, or 0.
-	Refuge int
+	// Refuges are databases whose keys stay.
+	Refuges []int
 	// Lossless is set if the move must fail rather than forget a key.
 	Lossless bool
 	// AcceptsLoss is set if a Lossless job may leave out the parts of keys that cannot be copied, such as compaction rules.

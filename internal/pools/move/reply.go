@@ -83,10 +83,10 @@ func (r reply) page() (cursor string, elements []string) {
 }
 
 // Databases returns the numbers of the databases with keys in a reply to INFO, in ascending order, and the number of keys in each. It
-// leaves out the refuge, unless that is 0.
-func Databases(info serverinfo.Info, refuge int) (numbers []int, keys []int64) {
+// leaves out the refuges.
+func Databases(info serverinfo.Info, refuges ...int) (numbers []int, keys []int64) {
 	for database := range info.Databases() {
-		if database.Number != refuge || refuge == 0 {
+		if !slices.Contains(refuges, database.Number) {
 			numbers = append(numbers, database.Number)
 			keys = append(keys, max(0, database.Keys))
 		}

@@ -9,10 +9,10 @@ import (
 )
 
 func TestDatabasesLeaveOutTheRefuge(t *testing.T) {
-	const info = serverinfo.Info("# Keyspace\r\ndb0:keys=7,expires=0\r\ndb3:keys=2,expires=1\r\ndb15:keys=1\r\nother:keys=4\r\n")
-	for refuge, want := range map[int][]int{0: {0, 3, 15}, 15: {0, 3}} {
-		if numbers, keys := Databases(info, refuge); !slices.Equal(numbers, want) || keys[1] != 2 {
-			t.Errorf("with the refuge %d: %v and %v", refuge, numbers, keys)
+	const info = serverinfo.Info("# Keyspace\r\ndb0:keys=7,expires=0\r\ndb3:keys=2,expires=1\r\ndb14:keys=1\r\ndb15:keys=1\r\nother:keys=4\r\n")
+	for _, c := range []struct{ refuges, want []int }{{nil, []int{0, 3, 14, 15}}, {[]int{15}, []int{0, 3, 14}}, {[]int{15, 14}, []int{0, 3}}} {
+		if numbers, keys := Databases(info, c.refuges...); !slices.Equal(numbers, c.want) || keys[1] != 2 {
+			t.Errorf("with the refuges %v: %v and %v", c.refuges, numbers, keys)
 		}
 	}
 }

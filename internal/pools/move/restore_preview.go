@@ -45,7 +45,7 @@ func (p *party) listIfFew() map[string]bool {
 		return nil
 	}
 	names := map[string]bool{}
-	databases, _ := Databases(keyspace, 0)
+	databases, _ := Databases(keyspace)
 	for _, database := range databases {
 		p.mustUse(database)
 		cursor, keys := p.do("SCAN", "0", "COUNT", digits(2*fewKeys)).page()

@@ -104,7 +104,7 @@ func (c *Copier) tryCommands(p *party) {
 
 // sample adds the keys of a giver to an estimate, and what each taker gets to gained, by the index of the server.
 func (c *Copier) sample(g *party, e *Estimate, gained []gain) {
-	databases, counts := Databases(g.info("keyspace"), c.job.Refuge)
+	databases, counts := Databases(g.info("keyspace"), c.job.Refuges...)
 	stored := int64(0)
 	for _, n := range counts {
 		stored += n

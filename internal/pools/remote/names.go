@@ -17,7 +17,10 @@ const (
 )
 
 // PlansName states the latest format that the proxy knows. To all releases, it is a claim without slots, and further slots can follow.
-const PlansName = ClaimPrefix + "format-3"
+const PlansName = CountingPlansName + "+5"
+
+// CountingPlansName is the PlansName of 0.5.0 and 0.6.0, which recognise later releases by this prefix.
+const CountingPlansName = ClaimPrefix + "format-3"
 
 // ControlName is the part after NamePrefix in the names of a coordinator's connections.
 func ControlName(term uint64) string { return ControlPrefix + strconv.FormatUint(term, 10) }

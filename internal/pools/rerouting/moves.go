@@ -17,6 +17,7 @@ import (
 // LayoutOf returns the layout in the configuration of a pool.
 func LayoutOf(p *config.Pool) state.Layout {
 	hashing := state.Hashing{Distribution: p.Distribution, Hash: p.Hash, HashTag: p.HashTag, Spread: state.NewSpread(p.Spread)}
+	hashing.Databases = p.Refuges().Databases
 	return state.Layout{Hashing: hashing, Servers: ListOf(p), Anchor: p.Anchor}
 }
 
@@ -38,6 +39,7 @@ func WithLayout(p *config.Pool, l state.Layout) *config.Pool {
 	with := *p
 	with.Distribution, with.Hash, with.HashTag, with.Nodes = l.Distribution, l.Hash, l.HashTag, nil
 	with.Spread, with.Anchor = l.Spread.Prefixes(), l.AnchorName()
+	with.Databases = l.Databases
 	for _, s := range l.WithKeys() {
 		n := config.Node{Name: s.Name, Address: s.Address, Weight: s.Weight, Replicas: s.Replicas.List()}
 		n.Master, _ = config.MasterAt(s.Address)

@@ -2,7 +2,7 @@ package state
 
 // Format is the latest version of all that this release stores about a pool: markers, plans and registers. 1 is the format of 0.3.0, and
 // of all that states no version. A pool only gets a higher one when it uses a feature that the former format cannot describe.
-const Format = SpreadFormat
+const Format = DatabasesFormat
 
 const (
 	// ReplicasFormat is the first Format with replicas.
@@ -11,6 +11,8 @@ const (
 	CountingFormat = 3
 	// SpreadFormat is that of a pool with a Spread, for as long as it has one. Its nodes count their writes if CountingFormat is allowed.
 	SpreadFormat = 4
+	// DatabasesFormat is that of a cache for as long as it reroutes further databases than 0.
+	DatabasesFormat = 5
 )
 
 // CountingRelease is the first release that knows CountingFormat.

@@ -166,6 +166,9 @@ func (h Hashing) String() string {
 	if h.Spread != "" {
 		text += ", spread " + string(h.Spread)
 	}
+	if h.Databases != 0 {
+		text += ", databases " + h.Databases.String()
+	}
 	return text
 }
 
@@ -173,11 +176,14 @@ func (h Hashing) String() string {
 func Differences(from, to Layout) string {
 	const shown = 5
 	var texts []string
-	if from.Hashing != to.Hashing {
+	if from.WithDatabases(to.Databases).Hashing != to.Hashing {
 		texts = append(texts, Rehash+" "+to.Hashing.String())
 	}
 	for _, step := range Steps(from.Servers, to.Servers) {
 		texts = append(texts, step.String())
+	}
+	if from.Databases != to.Databases {
+		texts = append(texts, "reroute the databases "+to.Databases.String())
 	}
 	if more := len(texts) - shown; more > 0 {
 		texts = append(texts[:shown], fmt.Sprintf("and %d more", more))

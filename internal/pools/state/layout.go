@@ -16,6 +16,8 @@ type Hashing struct {
 	Hash         string `json:"hash"`
 	HashTag      string `json:"hash_tag"`
 	Spread       Spread `json:"spread,omitempty"`
+	// Databases are those that a cache reroutes. They decide where keys are while a server is out, and move no home.
+	Databases router.Databases `json:"databases,omitempty"`
 }
 
 // Placement returns a hash of the settings and the number of the refuge. Earlier releases compare it.
@@ -59,6 +61,7 @@ func (l Layout) InOrder() (slots []int) {
 // Rule returns the rest of the layout in the form that package router needs.
 func (l Layout) Rule() router.Rule {
 	rule := router.Rule{Distribution: l.Distribution, Hash: l.Hash, HashTag: l.HashTag, Vacated: router.NewServerSet(l.Vacated...)}
+	rule.Databases = l.Databases
 	if l.Spread != "" {
 		rule.Spread = &router.Spread{Prefixes: l.Spread.Prefixes(), Anchor: l.AnchorName()}
 	}
@@ -148,6 +151,12 @@ func (l Layout) Equal(other Layout) bool {
 // Reaches reports whether the layout has the servers and the hash settings of a configuration. Drains, failovers and the anchor do not count.
 func (l Layout) Reaches(file Layout) bool {
 	return l.Hashing == file.Hashing && slices.Equal(l.WithKeys(), file.WithPrimariesOf(l).WithKeys())
+}
+
+// WithDatabases returns the layout with other rerouted databases.
+func (l Layout) WithDatabases(d router.Databases) Layout {
+	l.Databases = d
+	return l
 }
 
 // IsValid checks the indexes in a layout from outside.

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+
+	"ringmain/router"
 )
 
 // IsLaterThan compares the markers of two servers of one node. The term counts first, because a start that reaches only a former primary
@@ -72,6 +74,8 @@ type Marker struct {
 	Parties []int     `json:"parties,omitempty"`
 	// Replication is the record of the marker's own node, or nil.
 	Replication *Replication `json:"replication,omitempty"`
+	// Databases are those whose refuges the pool has claimed on this server.
+	Databases router.Databases `json:"databases,omitempty"`
 
 	Annex `json:"-"`
 }
@@ -81,11 +85,19 @@ type Marker struct {
 // the pool, and waits for an operator. The cover of a marker with a Spread has spreadCoverPlacement, at which 0.4.0 stops in the same way.
 const coverPlacement, spreadCoverPlacement = "format 2", "format 4"
 
+// databasesCoverPlacement is that of the cover of a marker with further Databases, at which 0.6.0 stops. The cover's incarnation begins with
+// that of the marker, because a sidecar of 0.6.0 would otherwise take a fleet for a sole proxy, and serve keys without its plan.
+const databasesCoverPlacement = "format 5"
+
 func (m *Marker) Encode() string {
 	written := *m
 	written.Replication, written.node = m.Replication.splitAnnex()
 	written.Incarnation += written.Annex.String()
 	switch {
+	case m.Databases != 0:
+		writer, _, _ := strings.Cut(m.Incarnation, " ")
+		covered := writer + strings.ReplaceAll(written.marshal(), " ", `\u0020`)
+		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: covered, Placement: databasesCoverPlacement}
 	case m.Layout != nil && m.Layout.Spread != "":
 		covered := strings.ReplaceAll(written.marshal(), " ", `\u0020`) // 0.4.0 would read an Annex after a space
 		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: covered, Placement: spreadCoverPlacement}
@@ -113,8 +125,8 @@ func ParseMarker(text string) (m Marker, ok bool) {
 	if text == "" || len(text) > maxMarker || json.Unmarshal([]byte(text), &m) != nil {
 		return Marker{}, false
 	}
-	if m.Placement == coverPlacement || m.Placement == spreadCoverPlacement {
-		covered := m.Incarnation
+	if m.Placement == coverPlacement || m.Placement == spreadCoverPlacement || m.Placement == databasesCoverPlacement {
+		covered := m.Incarnation[max(0, strings.IndexByte(m.Incarnation, '{')):]
 		m = Marker{}
 		if json.Unmarshal([]byte(covered), &m) != nil {
 			return Marker{}, false

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"ringmain/router"
 )
 
 // A plan with replicas has format 2 or later. Its text is an array with the plan as the only element, which 0.3.0 cannot decode. So 0.3.0
@@ -23,13 +25,21 @@ func (p *Plan) HasReplicas() bool {
 
 // NeededFormat returns the earliest format that can describe the plan.
 func (p *Plan) NeededFormat() int {
+	if p.anyDatabases(func(d router.Databases) bool { return d != 0 }) {
+		return DatabasesFormat
+	}
 	if p.HasSpread() {
 		return SpreadFormat
 	}
 	return p.FormatOfNodes()
 }
 
-// FormatOfNodes is NeededFormat without regard to a Spread.
+// anyDatabases reports whether a condition holds for the rerouted databases of the plan, or for those that it announces.
+func (p *Plan) anyDatabases(holds func(router.Databases) bool) bool {
+	return p.Hashing != nil && holds(p.Hashing.Databases) || p.Change != nil && p.Change.Hashing != nil && holds(p.Change.Hashing.Databases)
+}
+
+// FormatOfNodes is NeededFormat without regard to the Hashing.
 func (p *Plan) FormatOfNodes() int {
 	counts := func(s Planned) bool { return s.Replication.Counts() }
 	switch {
@@ -67,7 +77,8 @@ func DecodePlan(text string) (*Plan, error) {
 	if err := json.Unmarshal([]byte(text), p); err != nil {
 		return nil, err
 	}
-	if !p.consistent() || p.Format <= Format && !p.hasValidNodes() {
+	lackRefuges := func(d router.Databases) bool { return !router.Refuges{Main: p.Refuge, Databases: d}.Fit() }
+	if !p.consistent() || p.Format <= Format && (!p.hasValidNodes() || p.anyDatabases(lackRefuges)) {
 		return nil, fmt.Errorf("the plan with epoch %d is inconsistent", p.Epoch)
 	}
 	return p, nil

@@ -71,7 +71,7 @@ type Use struct {
 }
 
 // Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
-// have written on other servers in the meantime. Incomplete is set if there were too many keys to record. Flushed is set
+// have written on other servers in the meantime, see dbkey.Name. Incomplete is set if there were too many keys to record. Flushed is set
 // if a client has flushed the pool, and Undeclared if a script may have written keys that are not in Keys.
 type Missed struct {
 	Keys                            []string

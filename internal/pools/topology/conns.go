@@ -9,7 +9,7 @@ import (
 )
 
 // foreignConns returns the connections from Ringmain processes to a server, except for those of this Controller and of the event
-// loops that it controls. If database is not allDatabases, the result has only the connections that use this database. The result
+// loops that it controls. If database is not allDatabases, the result has only the connections that use it, see isIn. The result
 // never has connections that are only used to read notices.
 func (c *Controller) foreignConns(server, database int) ([]remote.Conn, error) {
 	list, err := c.callString(server, homeDatabase, "CLIENT", "LIST")
@@ -21,7 +21,7 @@ func (c *Controller) foreignIn(list string, database int) (conns []remote.Conn) 
 	own := remote.NamePrefix + c.set.Incarnation
 	for _, conn := range remote.ConnsIn(list) {
 		foreign := strings.HasPrefix(conn.Name, remote.NamePrefix) && conn.Name != own+conn.Label().String() && !conn.Follows()
-		if foreign && (database == allDatabases || conn.Database == strconv.Itoa(database)) {
+		if foreign && (database == allDatabases || c.isIn(conn, database)) {
 			conns = append(conns, conn)
 		}
 	}
@@ -29,6 +29,12 @@ func (c *Controller) foreignIn(list string, database int) (conns []remote.Conn) 
 }
 
 const allDatabases = -1
+
+// isIn reports whether a connection uses a database. The main refuge stands for all refuges.
+func (c *Controller) isIn(conn remote.Conn, database int) bool {
+	used, err := strconv.Atoi(conn.Database)
+	return err == nil && (used == database || database == c.set.Refuge && c.refuges().Has(used))
+}
 
 // unusedID is a client id that no connection has.
 const unusedID = "9223372036854775807"

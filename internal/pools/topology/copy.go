@@ -92,7 +92,7 @@ func (c *Controller) withCopier(job move.Job, f func(*move.Copier) error) (err e
 func (a *attempt) job() (move.Job, error) {
 	c := a.c
 	job, err := JobBetween(c.layout(), a.next, c.owners.of, a.move.takesAll)
-	job.Refuge = c.set.Refuge
+	job.Refuges = c.refuges().List()
 	job.Lossless = c.isDurable()
 	for i := range job.Servers {
 		j := &job.Servers[i]
@@ -131,7 +131,7 @@ func JobBetween(from, to state.Layout, owner func(state.Layout) (func(key []byte
 	}
 	// If all names keep their shares, a server only loses keys if it loses all.
 	allGive := !slices.EqualFunc(from.WithKeys(), to.WithKeys(), func(a, b state.Listed) bool { return a.Name == b.Name && a.Weight == b.Weight }) ||
-		from.Hashing != to.Hashing || from.AnchorName() != to.AnchorName() ||
+		from.WithDatabases(to.Databases).Hashing != to.Hashing || from.AnchorName() != to.AnchorName() ||
 		slices.ContainsFunc(from.Vacated, to.HasKeys) || len(from.Vacated) > 0 && !slices.Equal(from.Servers, to.Servers)
 	for i := range job.Servers {
 		s := &job.Servers[i]

@@ -1,6 +1,10 @@
 package topology
 
-import "ringmain/internal/pools/state"
+import (
+	"cmp"
+
+	"ringmain/internal/pools/state"
+)
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.
 
@@ -32,6 +36,7 @@ type situation struct {
 	// For an arrival: marked, hasData and refugeKeys are as in findings.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
+	unclaimed                   int   // as in findings
 	keptData                    bool  // it has left a pool with its keys, and no operator has asked for them
 	// For an arrival or a comeback: otherPool is zero, or names the pool that the server belongs to. adoptable is set if an
 	// operator may take it.
@@ -173,5 +178,6 @@ func (s situation) foreignData() state.Condition {
 
 // foreignRefuge is the condition for such data in the refuge.
 func (s situation) foreignRefuge() state.Condition {
+	s.refuge = cmp.Or(s.unclaimed, s.refuge)
 	return s.withData(state.Condition{Code: state.ForeignRefuge})
 }

@@ -51,6 +51,14 @@ var cacheTable = table{
 		waits: situation.foreignRefuge,
 	},
 	{
+		on: arrival, name: "usable, but for keys in a new refuge",
+		when: func(s situation) bool {
+			return s.unclaimed != 0 && (s.doubt.IsZero() && s.adopted != adoptEmpty || s.adopted == adoptData)
+		},
+		do:    awaitOperator,
+		waits: situation.foreignRefuge,
+	},
+	{
 		on: arrival, name: "current",
 		when: func(s situation) bool { return s.doubt.IsZero() },
 		do:   use,

@@ -61,6 +61,8 @@ func TestEachRowForCaches(t *testing.T) {
 			{"another pool's", situation{otherPool: poolX, adoptable: true, keys: 7}, awaitOperator, "deletes those of its 7 keys"},
 			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
 				awaitOperator, "foreign keys in database 15"},
+			{"usable, but for keys in a new refuge", situation{marked: true, hasData: true, refugeKeys: true, unclaimed: 14, known: true},
+				awaitOperator, "foreign keys in database 14"},
 			{"current", situation{marked: true, hasData: true, refugeKeys: true, known: true}, use, ""},
 			{"has left with its data", situation{keptData: true, hasData: true, neverRerouted: true}, awaitOperator, "has missed all later writes"},
 			{"blank", situation{doubt: doubt, known: true}, use, ""},

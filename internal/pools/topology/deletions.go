@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/state"
 )
@@ -39,10 +40,15 @@ func (c *Controller) flushAll(server int, why erase.Reason, cause string) error 
 	return nil
 }
 
-// flushRefuge deletes the keys of other servers from a server's refuge, and writes a new marker. If
+// flushRefuge deletes the keys of other servers from a server's refuges, and writes a new marker. If
 // marker is "", the existing marker stays.
 func (c *Controller) flushRefuge(server int, marker string) error {
 	s := &c.servers[server]
+	for _, refuge := range c.furtherRefuges() {
+		if err := c.flushFurtherRefuge(server, refuge); err != nil {
+			return err
+		}
+	}
 	if marker != "" {
 		s.marker = unknownMarker
 	}
@@ -56,6 +62,11 @@ func (c *Controller) flushRefuge(server int, marker string) error {
 	return nil
 }
 
+// flushFurtherRefuge flushes a refuge other than the main one, which has the marker.
+func (c *Controller) flushFurtherRefuge(server, refuge int) error {
+	return c.eraser(server, refuge).Refuge(erase.Rerouted, erase.Kept{MarkerKey: state.MarkerKey, Records: c.partsOn(server), Refuge: refuge})
+}
+
 // deleteBatch is how many keys are deleted with one command.
 const deleteBatch = 1000
 
@@ -66,12 +77,19 @@ func (c *Controller) deleteRecorded(server int) error {
 		c.log(server).Info("old values are deleted", "keys", len(keys),
 			"reason", "clients have written these keys elsewhere while the server was out")
 	}
-	for batch := range slices.Chunk(slices.Collect(maps.Keys(keys)), deleteBatch) {
-		if err := c.eraser(server, homeDatabase).Keys(erase.Outdated, batch...); err != nil {
-			return err
-		}
-		for _, key := range batch {
-			delete(keys, key)
+	byDatabase := map[int][]string{}
+	for name := range keys {
+		database, key := dbkey.Split(name)
+		byDatabase[database] = append(byDatabase[database], key)
+	}
+	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
+		for batch := range slices.Chunk(byDatabase[database], deleteBatch) {
+			if err := c.eraser(server, database).Keys(erase.Outdated, batch...); err != nil {
+				return err
+			}
+			for _, key := range batch {
+				delete(keys, dbkey.Name(database, key))
+			}
 		}
 	}
 	return nil

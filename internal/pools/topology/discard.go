@@ -38,7 +38,7 @@ func (e *errand) discardOn(i int, found *move.Strays) error {
 	if err != nil {
 		return c.aboutNode(i, err)
 	}
-	databases, _ := move.Databases(serverinfo.Info(info), 0)
+	databases, _ := move.Databases(serverinfo.Info(info))
 	board.Update(func(s *move.Status) { s.Total = s.Examined + serverinfo.Info(info).AllKeys() })
 	source := len(found.Sources) - 1
 	cursor := "0"

@@ -18,9 +18,11 @@ type findings struct {
 	marker state.Marker
 	marked bool  // the server has a marker of this pool
 	data   bool  // the server has keys other than Ringmain's own
-	refuge bool  // some of these keys are in the refuge
+	refuge bool  // some of these keys are in a refuge
 	keys   int64 // their number
 	notice bool  // it has a notice in the refuge
+	// unclaimed is a further refuge that has keys although the marker does not claim it, or 0.
+	unclaimed int
 	// counting is how many of state.CountingKeys it has.
 	counting int64
 
@@ -177,7 +179,10 @@ func (c *Controller) findKeys(server int, g *findings) error {
 		if database.Keys > own {
 			g.data = true
 			g.keys += database.Keys - own
-			g.refuge = g.refuge || database.Number == c.set.Refuge && !c.isDurable()
+			g.refuge = g.refuge || c.refuges().Has(database.Number)
+			if c.refuges().Has(database.Number) && !c.claimedOn(g).Has(database.Number) {
+				g.unclaimed = database.Number
+			}
 		}
 	}
 	return nil
@@ -205,9 +210,9 @@ func (c *Controller) countOwnKeys(server, database int, g *findings) (own int64,
 	return c.callInteger(server, database, "EXISTS", state.MarkerKey, state.NoticeKey)
 }
 
-// databases returns the databases of a server that have keys, except for the refuge.
+// databases returns the databases of a server that have keys, except for the refuges.
 func (c *Controller) databases(i int) ([]int, error) {
 	info, err := c.callString(i, homeDatabase, "INFO", "keyspace")
-	numbers, _ := move.Databases(serverinfo.Info(info), c.set.Refuge)
+	numbers, _ := move.Databases(serverinfo.Info(info), c.refuges().List()...)
 	return numbers, err
 }

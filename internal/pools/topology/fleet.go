@@ -177,15 +177,15 @@ func (a *fleet) othersReach(address string) bool {
 }
 
 // earlierProxies asks the servers in some slots, because followers leave no trace in the store.
-func (a *fleet) earlierProxies(slots []int) (hosts []string, err error) {
+func (a *fleet) earlierProxies(slots []int, format int) (hosts []string, err error) {
 	err = a.c.askAgain(func() (err error) {
-		hosts, err = a.askForEarlierProxies(slots)
+		hosts, err = a.askForEarlierProxies(slots, format)
 		return err
 	})
 	return hosts, err
 }
 
-func (a *fleet) askForEarlierProxies(slots []int) (hosts []string, _ error) {
+func (a *fleet) askForEarlierProxies(slots []int, format int) (hosts []string, _ error) {
 	calls := make([]remote.Call, len(slots))
 	for n, i := range slots {
 		calls[n] = remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}}
@@ -196,7 +196,7 @@ func (a *fleet) askForEarlierProxies(slots []int) (hosts []string, _ error) {
 		if err != nil {
 			return nil, a.c.aboutNode(k.Server, err)
 		}
-		hosts = append(hosts, coordination.EarlierProxiesIn(list)...)
+		hosts = append(hosts, coordination.EarlierProxiesIn(list, format)...)
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts), nil

@@ -68,7 +68,7 @@ func (c *Controller) spareEarlierProxies(slots []int) error {
 	if c.allowed < state.CountingFormat {
 		return nil
 	}
-	hosts, err := c.agreement.earlierProxies(slots)
+	hosts, err := c.agreement.earlierProxies(slots, state.CountingFormat)
 	if len(hosts) > 0 {
 		c.allowed = 0
 		c.set.Log.Warn("the pool keeps format 2, because proxies of an earlier release may use it: upgrade them, then run ringmain format",
@@ -79,7 +79,7 @@ func (c *Controller) spareEarlierProxies(slots []int) error {
 
 // mayBeginSpread returns an error while proxies are connected that would stop serving the pool in state.SpreadFormat.
 func (c *Controller) mayBeginSpread() error {
-	hosts, err := c.agreement.earlierProxies(c.inUse())
+	hosts, err := c.agreement.earlierProxies(c.inUse(), state.SpreadFormat)
 	if len(hosts) > 0 {
 		return state.Refused(fmt.Sprintf("proxies of an earlier release are connected from %.300s, and do not know spread: upgrade or stop them",
 			strings.Join(hosts, ", ")))
@@ -141,7 +141,7 @@ func (c *Controller) maySetFormat(format int, forced bool) error {
 	if format < state.CountingFormat || forced {
 		return nil
 	}
-	hosts, err := c.agreement.earlierProxies(c.inUse())
+	hosts, err := c.agreement.earlierProxies(c.inUse(), state.CountingFormat)
 	if len(hosts) > 0 {
 		return state.Refused(fmt.Sprintf("proxies of an earlier release are connected from %.300s, and would stop serving the pool: "+
 			"upgrade them, or add --force", strings.Join(hosts, ", ")))

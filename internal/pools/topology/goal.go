@@ -42,6 +42,8 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	if !g.LeadsThrough(c.list()) {
 		return nil, ErrOverruled
 	}
+	wanted := g.Hashing
+	g.Hashing.Databases = c.hashing.Databases // these change last, because that needs all servers
 	step, more := state.NextStep(c.list(), g.To, func(slot int) bool { return c.servers[slot].state != up })
 	if next := (state.Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
 		step, more = state.ListChange{Action: state.Rehash, Name: g.Hashing.String(), Hashing: g.Hashing}, true // first, if the weights allow it
@@ -50,12 +52,14 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	case undecided >= 0: // each further step could leave more keys without a server
 		err = state.Refused(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.clause(undecided)))
 	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():
+	case !more && wanted != c.hashing:
+		err = c.setDatabases(wanted.Databases)
 	case !more:
 		return nil, nil
 	default:
 		err = c.stepTowards(g, step)
 	}
-	rest = &state.Goal{From: state.WithKeys(c.list()), To: g.To, Hashing: g.Hashing}
+	rest = &state.Goal{From: state.WithKeys(c.list()), To: g.To, Hashing: wanted}
 	if err != nil {
 		StopGoal(rest, err)
 	}

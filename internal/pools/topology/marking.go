@@ -99,6 +99,7 @@ type markers struct {
 func (c *Controller) markersOf(epoch uint64) *markers {
 	m := state.Marker{Pool: c.set.Pool, Epoch: epoch, Incarnation: c.set.Incarnation, Placement: c.placement()}
 	m.ID = c.id
+	m.Databases = c.hashing.Databases
 	m.Moves = c.moves
 	m.Allowed = c.allowed
 	m.Backups = c.ownBackups()

@@ -22,19 +22,27 @@ func (c *Controller) Reach(ctx context.Context, file state.Layout, abandons bool
 		if err := c.reachReplicas(file.Servers, superseded); err != nil {
 			return err
 		}
-		if c.layout().Reaches(file) {
-			return nil
+		if err := c.moveTo(file.WithDatabases(c.hashing.Databases), abandons, superseded); err != nil {
+			return err
 		}
-		var abandoned map[string]bool
-		if abandons {
-			abandoned = c.serversOut()
-		}
-		return c.carryOut(&plannedMove{
-			what:       state.Differences(c.layout(), file),
-			plan:       func() (*change, error) { return c.changeTo(file, abandoned) },
-			insists:    true,
-			superseded: superseded,
-		})
+		return c.setDatabases(file.Databases)
+	})
+}
+
+// moveTo is the move of Reach, if one is needed.
+func (c *Controller) moveTo(file state.Layout, abandons bool, superseded func() bool) error {
+	if c.layout().Reaches(file) {
+		return nil
+	}
+	var abandoned map[string]bool
+	if abandons {
+		abandoned = c.serversOut()
+	}
+	return c.carryOut(&plannedMove{
+		what:       state.Differences(c.layout(), file),
+		plan:       func() (*change, error) { return c.changeTo(file, abandoned) },
+		insists:    true,
+		superseded: superseded,
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
@@ -104,8 +105,10 @@ func (r *refugeRecords) beginParts(i int) (lost string) {
 			return earlierRelease
 		}
 		parts[k], holder.refugeUsed = holder.runID, true
-		if _, err := c.callInteger(k, c.set.Refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord)); err != nil {
-			return r.unusablePart(k, err)
+		for _, refuge := range c.refuges().List() {
+			if _, err := c.callInteger(k, refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord)); err != nil {
+				return r.unusablePart(k, err)
+			}
 		}
 	}
 	return ""
@@ -118,7 +121,9 @@ func (r *refugeRecords) dropParts(i int) {
 	parts := c.servers[i].shared.parts
 	for _, k := range slices.Sorted(maps.Keys(parts)) {
 		if c.servers[k].state == up && c.latest[k].down.IsZero() {
-			_ = c.eraser(k, c.set.Refuge).Own(record.Key(i))
+			for _, refuge := range c.refuges().List() {
+				_ = c.eraser(k, refuge).Own(record.Key(i))
+			}
 		}
 	}
 	clear(parts)
@@ -128,8 +133,10 @@ func (r *refugeRecords) dropParts(i int) {
 func (r *refugeRecords) inspect(k int) {
 	c := r.c
 	for i := range c.servers {
-		if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
-			_, s.recordLost, _ = r.examinePart(i, k) // the next inspection tries again
+		for _, refuge := range c.refuges().List() {
+			if s := &c.servers[i]; s.isRecorded() && s.shared.parts[k] != "" {
+				_, s.recordLost, _ = r.examinePart(i, k, refuge) // the next inspection tries again
+			}
 		}
 	}
 }
@@ -160,16 +167,16 @@ func (r *refugeRecords) watch() {
 	}
 }
 
-// examinePart reads the state of the part of server i's record on server k. lost is a value for recordLost.
-func (r *refugeRecords) examinePart(i, k int) (hasNames bool, lost string, err error) {
+// examinePart reads the state of the part of server i's record in a refuge of server k. lost is a value for recordLost.
+func (r *refugeRecords) examinePart(i, k, refuge int) (hasNames bool, lost string, err error) {
 	c := r.c
-	room, err := c.callString(k, c.set.Refuge, "HGET", record.Key(i), record.Room)
+	room, err := c.callString(k, refuge, "HGET", record.Key(i), record.Room)
 	if room != "" {
 		return room != strconv.Itoa(maxRecord), "", nil
 	}
 	if isWrongType(err) {
 		const maxReason = 400
-		lost, err = c.callString(k, c.set.Refuge, "GET", record.Key(i))
+		lost, err = c.callString(k, refuge, "GET", record.Key(i))
 		lost = lost[:min(len(lost), maxReason)]
 	}
 	switch {
@@ -240,7 +247,7 @@ type nameSet struct {
 	size  int
 }
 
-// readPart reads the part of server i's record on server k. lost is a value for recordLost.
+// readPart reads the parts of server i's record on server k. lost is a value for recordLost.
 func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err error) {
 	c := r.c
 	if down := c.latest[k].down; !down.IsZero() && c.servers[k].state != up {
@@ -250,14 +257,13 @@ func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err erro
 	if err := c.killConns(k, c.set.Refuge); err != nil {
 		return "", err
 	}
-	hasNames, lost, err := r.examinePart(i, k)
-	if hasNames {
-		if lost, err = r.scanPart(i, k, into); lost == "" && err == nil {
-			_, lost, err = r.examinePart(i, k) // an eviction ends a scan like its last page
+	for _, refuge := range c.refuges().List() {
+		if lost, err = r.readRefuge(i, k, refuge, into); err != nil {
+			return "", err
 		}
-	}
-	if err != nil {
-		return "", err
+		if lost != "" {
+			break
+		}
 	}
 	runID, err := c.runID(k)
 	if err == nil && runID != c.servers[i].shared.parts[k] { // it may have loaded an older part
@@ -266,11 +272,23 @@ func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err erro
 	return lost, err
 }
 
+// readRefuge is readPart for one refuge, whose connections are closed.
+func (r *refugeRecords) readRefuge(i, k, refuge int, into *nameSet) (lost string, err error) {
+	hasNames, lost, err := r.examinePart(i, k, refuge)
+	if hasNames {
+		if lost, err = r.scanPart(i, k, refuge, into); lost == "" && err == nil {
+			_, lost, err = r.examinePart(i, k, refuge) // an eviction ends a scan like its last page
+		}
+	}
+	return lost, err
+}
+
 // scanPart reads the names of a part. lost is a value for recordLost.
-func (r *refugeRecords) scanPart(i, k int, into *nameSet) (lost string, err error) {
+func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, err error) {
 	c := r.c
+	database := c.refuges().SeenAs(refuge)
 	for cursor := "0"; ; {
-		reply, err := c.call(k, c.set.Refuge, "HSCAN", record.Key(i), cursor, "COUNT", strconv.Itoa(deleteBatch))
+		reply, err := c.call(k, refuge, "HSCAN", record.Key(i), cursor, "COUNT", strconv.Itoa(deleteBatch))
 		if err != nil {
 			return "", err
 		}
@@ -279,8 +297,9 @@ func (r *refugeRecords) scanPart(i, k int, into *nameSet) (lost string, err erro
 			return "", fmt.Errorf("HSCAN: %w", remote.ErrReply)
 		}
 		for pair := range slices.Chunk(fields, 2) {
-			if _, known := into.names[pair[0]]; !known && pair[0] != record.Room {
-				into.names[pair[0]], into.size = struct{}{}, into.size+len(pair[0])+keyCost
+			name := dbkey.Name(database, pair[0])
+			if _, known := into.names[name]; !known && pair[0] != record.Room {
+				into.names[name], into.size = struct{}{}, into.size+len(name)+keyCost
 			}
 		}
 		if into.size > maxRecord {

@@ -177,7 +177,7 @@ func (u *startup) mayFollow(l state.Layout, seen []*findings) bool {
 			return false
 		}
 	}
-	return !c.set.Moves.Forgets() || l.Reaches(c.layout())
+	return !c.set.Moves.Forgets() || l.Reaches(c.layout().WithDatabases(l.Databases))
 }
 
 // follow makes a recorded layout the present one, and reports whether this has changed anything.
@@ -193,6 +193,7 @@ func (u *startup) follow(l state.Layout) (changed bool) {
 		return false
 	}
 	next = c.agreement.arrange(next)
+	next.Databases = u.databasesOf(l)
 	for i := range next.Servers {
 		if !c.isDurable() {
 			next.Servers[i].Replicas = ""

@@ -44,9 +44,9 @@ func (*sole) abandonCommand(string, state.Layout) string { return "ringmain relo
 func (*sole) commitRequests()                            {}
 func (a *sole) commitSweep()                             { a.c.serve() }
 
-func (*sole) othersReach(string) bool                { return false }
-func (*sole) earlierProxies([]int) ([]string, error) { return nil, nil }
-func (*sole) hasLeftCountingFormat() bool            { return true }
+func (*sole) othersReach(string) bool                     { return false }
+func (*sole) earlierProxies([]int, int) ([]string, error) { return nil, nil }
+func (*sole) hasLeftCountingFormat() bool                 { return true }
 
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }

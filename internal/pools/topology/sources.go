@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
+	"ringmain/router"
 )
 
 // source is a server whose strays go home.
@@ -165,7 +166,8 @@ func (c *Controller) outsideSource(server move.Server, about move.Description) s
 	s := source{Source: move.Source{Outside: true}, outside: server}
 	for _, database := range slices.Sorted(maps.Keys(about.Values)) {
 		if database != homeDatabase {
-			s.Refuges = append(s.Refuges, database)
+			m, _ := state.ParseMarker(about.Values[database]) // if it is none, there are no further refuges
+			s.Refuges = append(s.Refuges, router.Refuges{Main: database, Databases: m.Databases}.List()...)
 		}
 		if m, ok := state.ParseMarker(about.Values[database]); ok && s.marked == "" {
 			s.origin = originOf(&findings{record: &m})

@@ -53,7 +53,7 @@ func (u *startup) run() bool {
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	c.learnBackups(seen)
-	if !u.findFormat(seen) {
+	if !u.findFormat(seen) || !u.deferDatabases(seen) {
 		return false
 	}
 	c.ensureID()

@@ -43,6 +43,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.marked = g.marked
 	at.hasData = g.data
 	at.refugeKeys = g.refuge
+	at.unclaimed = g.unclaimed
 	at.sameProcess = g.runID == s.runID
 	at.recordLost = s.recordLost
 	at.keys = g.keys
@@ -188,6 +189,9 @@ func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied st
 		if err := c.deleteRecorded(i); err != nil {
 			return "", err
 		}
+	}
+	if err := c.flushFormerRefuges(i, g); err != nil {
+		return "", err
 	}
 	if err := c.flushRefuge(i, ""); err != nil {
 		return "", err

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"fmt"
 	"strconv"
 
 	"ringmain/internal/pools/state"
@@ -81,5 +82,11 @@ func (c *Controller) inspectRefuge(i int) {
 	}
 	if keys, err := c.callInteger(i, c.set.Refuge, "DBSIZE"); err == nil && keys > own {
 		c.endRerouting("database " + strconv.Itoa(c.set.Refuge) + " of node " + strconv.Quote(c.servers[i].Name) + ", the refuge_database, has keys of another application")
+	}
+	for _, refuge := range c.furtherRefuges() {
+		if keys, err := c.callInteger(i, refuge, "DBSIZE"); err == nil && keys > 0 {
+			c.endRerouting(fmt.Sprintf("database %d of node %q, the refuge of database %d, has keys of another application",
+				refuge, c.servers[i].Name, c.refuges().SeenAs(refuge)))
+		}
 	}
 }

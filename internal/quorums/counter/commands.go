@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/voting"
 	"ringmain/resp"
 )
@@ -26,7 +27,7 @@ func (e *Engine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
 		return nil
 	}
 	for _, k := range c.Keys {
-		if len(c.Args[k]) > maxKeyLen {
+		if len(dbkey.Key(c.Args[k])) > maxKeyLen {
 			refuse("ERR the name of a counter is longer than 1024 bytes")
 			return nil
 		}

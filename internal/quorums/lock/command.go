@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/lock/scripts"
 	"ringmain/internal/quorums/voting"
 	"ringmain/resp"
@@ -68,7 +69,7 @@ func (e *Engine) Do(request voting.Command, done func(reply []byte)) (cancel fun
 		return c.fail(fmt.Sprintf("ERR at most %d lock keys in one command", maxKeys))
 	}
 	for _, k := range c.Keys {
-		if len(c.Args[k]) > maxSize {
+		if len(dbkey.Key(c.Args[k])) > maxSize {
 			return c.fail(fmt.Sprintf("ERR lock keys are at most %d bytes long", maxSize))
 		}
 	}

@@ -23,7 +23,7 @@ function quorumView(quorum) {
 }
 
 const locks = table('Locks', [
-  { title: 'Lock', text: (l) => visible(l.key) },
+  { title: 'Lock', text: (l) => visible(l.key) + (l.database ? ` (database ${l.database})` : '') },
   { title: 'Quorum', className: 'field', text: (l) => visible(l.quorum) },
   { title: 'Time left', className: 'number', hint: 'Until the lock ends, if its holder does not extend it', text: (l) => format.age(l.seconds_left * 1000) },
   { title: 'Fencing number', className: 'number', text: (l) => (l.fence ? String(l.fence) : '–') },

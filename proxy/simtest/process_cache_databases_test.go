@@ -1,0 +1,341 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/record"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/testkit/history"
+	"ringmain/router"
+)
+
+const (
+	twoDatabases = "[0, 1]"
+	secondRefuge = refuge - 1
+)
+
+// inDatabase returns a command with at most one key as the history sees it, which knows no databases.
+func inDatabase(database int, args []string) []string {
+	if database == 0 || len(args) < 2 {
+		return args
+	}
+	return slices.Concat(args[:1], []string{fmt.Sprint(args[1], " in ", database)}, args[2:])
+}
+
+// runDatabases is runPool with clients in three databases. In half of the runs, the files get other databases amid the faults.
+func runDatabases(seed uint64, trace io.Writer, shared bool) (*poolRun, error) {
+	r := newPoolServers(seed, trace, shared, poolMutant{})
+	settings, rng := []string{twoDatabases, "[0, 1, 2]", "[0, 2]", ""}, r.w.Rand()
+	r.databases, r.selects = settings[rng.IntN(3)], 2
+	if rng.IntN(2) == 0 {
+		r.databases = settings[rng.IntN(4)]
+		r.chaos.After(r.between(time.Second, 7*time.Second), func() {
+			r.databases = settings[rng.IntN(4)]
+			r.editFiles(r.servers[3])
+		})
+	}
+	return r, r.startCache(seed).play()
+}
+
+func TestNoDatabaseReturnsAnOlderValue(t *testing.T) {
+	for name, shared := range map[string]bool{"sole": false, "fleet": true} {
+		t.Run(name, func(t *testing.T) {
+			var rerouted atomic.Int64
+			n := costlySeeds(60, 20_000)
+			explore(t, n, func(seed uint64, trace io.Writer) error {
+				r, err := runDatabases(seed, trace, shared)
+				rerouted.Add(int64(r.stats.rerouted))
+				return err
+			})
+			if _, _, replay := oneSeed(t); !replay && rerouted.Load() <= int64(n/4) {
+				t.Errorf("keys were only rerouted %d times", rerouted.Load())
+			}
+		})
+	}
+}
+
+// in makes new clients select a database.
+func (s *cacheScene) in(database int) *cacheScene {
+	s.database = database
+	return s
+}
+
+// has reports whether the key is in a database of a server.
+func (s *cacheScene) has(server, database int) bool {
+	_, found := s.servers[server].Get(database, s.key)
+	return found
+}
+
+// directly executes a command in a database of a server, as another application would.
+func (s *cacheScene) directly(server, database int, args ...string) *sceneClient {
+	defer s.in(s.database)
+	c := s.in(database).connect(s.servers[server].Address())
+	c.transmit(nil, args...)
+	s.require("the server executes "+args[0], c.succeeds())
+	return c
+}
+
+// setDatabases reloads main with another setting. A follower keeps its file.
+func (s *cacheScene) setDatabases(setting string) {
+	s.databases = setting
+	s.main.file = s.file(s.servers[:3])
+	s.main.reload()
+}
+
+// reroutes reports whether all processes reroute these further databases.
+func (s *cacheScene) reroutes(further ...int) bool {
+	return !slices.ContainsFunc(s.processes, func(p *process) bool {
+		return !p.serves || p.rerouter.Layout().Databases != router.NewDatabases(further...)
+	})
+}
+
+func (s *cacheScene) awaitDatabases(further ...int) {
+	s.until("the databases have changed", func() bool { return s.reroutes(further...) })
+	s.settle()
+}
+
+// awaitRefusal waits until main says why the databases stay.
+func (s *cacheScene) awaitRefusal(text string) {
+	s.require("the change is refused with "+text, s.await(func() bool {
+		return strings.Contains(s.main.refusal+s.main.rerouter.Outlook(s.main.Config()).Text, text)
+	}))
+}
+
+// twoOutages writes the key in database 1 before, during and between two outages of its server. Database 0 keeps its own.
+func twoOutages(s *cacheScene) {
+	p := s.processes[0]
+	s.in(1).write(p)
+	s.takeAway(nodeA)
+	s.write(p)
+	s.in(0).read(p)
+	s.bringBack(nodeA)
+	s.in(1).read(p)
+	s.require("database 0 keeps its key", s.has(nodeA, 0))
+	s.write(p)
+	s.takeAway(nodeA)
+	s.read(p)
+	s.bringBack(nodeA)
+	s.require("database 1 keeps its key", s.has(nodeA, 1))
+}
+
+func addAndRemoveDatabase(s *cacheScene) {
+	s.in(1).write(s.main)
+	s.setDatabases(twoDatabases)
+	s.awaitDatabases(1)
+	s.require("no key is lost", s.has(nodeA, 0) && s.has(nodeA, 1))
+	twoOutages(s)
+	s.setDatabases("")
+	s.awaitDatabases()
+	s.require("0.6.0 can read what is stored", !strings.Contains(s.markerOn(nodeA)+s.noticeOn(nodeA), "databases"))
+	s.in(secondRefuge).write(s.main)
+	s.takeAway(nodeB)
+	s.bringBack(nodeB)
+	s.require("the former refuge keeps its key", s.has(nodeA, secondRefuge))
+}
+
+func occupiedRefuge(s *cacheScene) {
+	s.in(secondRefuge).write(s.main)
+	c := s.connect(s.main.address(0))
+	s.setDatabases(twoDatabases)
+	s.awaitRefusal("database 14")
+	s.require("its client stays connected", c.send("DEL", s.key).succeeds())
+	s.awaitDatabases(1)
+	s.require("its client is disconnected", !c.send(s.setKey()...).succeeds() && !s.has(nodeA, secondRefuge))
+}
+
+// writeDuringClaim lets a key arrive in the future refuge just after it was found empty.
+func writeDuringClaim(s *cacheScene) {
+	s.setDatabases(twoDatabases)
+	s.until("the change is announced", func() bool { return strings.Contains(s.noticeOn(nodeA), `"change"`) })
+	s.directly(nodeA, secondRefuge, "SET", s.key, "foreign")
+	s.awaitRefusal("database 14")
+}
+
+func changeDuringOutage(s *cacheScene) {
+	s.in(1).write(s.main)
+	s.takeAway(nodeA)
+	s.write(s.main)
+	s.setDatabases("[0, 2]") // the refuge of database 1 would become that of 2
+	s.run(8 * time.Second)
+	s.in(2).try(s.main, s.getKey)
+	s.awaitRefusal("all nodes must be in use")
+	s.bringBack(nodeA)
+	s.awaitDatabases(2)
+	s.in(1).read(s.main)
+}
+
+// connectEarlierProxy imitates a follower of 0.6.0, until upgrade is called.
+func (s *cacheScene) connectEarlierProxy() (upgrade func()) {
+	c := s.directly(nodeB, 0, "CLIENT", "SETNAME", remote.CountingPlansName)
+	return func() { c.transmit(nil, "CLIENT", "SETNAME", remote.PlansName) }
+}
+
+func earlierProxyDelaysDatabases(s *cacheScene) {
+	upgrade := s.connectEarlierProxy()
+	s.setDatabases(twoDatabases)
+	s.awaitRefusal("earlier release")
+	upgrade()
+	s.awaitDatabases(1)
+}
+
+// foundAnew replaces the fleet by one with an empty store and these databases. The servers keep their markers.
+func (s *cacheScene) foundAnew(setting string) {
+	for _, p := range s.processes {
+		p.kill()
+	}
+	s.settle()
+	clear(s.store.texts)
+	for _, host := range s.servers {
+		host.Remove(refuge, state.NoticeKey)
+	}
+	s.databases = setting
+	s.main.file = s.file(s.servers[:3])
+	for _, p := range s.processes {
+		p.start()
+	}
+}
+
+func foundedBesideEarlierProxy(s *cacheScene) {
+	upgrade := s.connectEarlierProxy()
+	s.foundAnew(twoDatabases)
+	s.until("the pool is in use", s.healthy)
+	s.require("0.6.0 can follow the plan", s.reroutes())
+	upgrade()
+	s.awaitDatabases(1)
+}
+
+func foundedOnOccupiedRefuge(s *cacheScene) {
+	s.in(secondRefuge).write(s.main)
+	s.foundAnew(twoDatabases)
+	s.awaitStatus(nodeA, "left to the operator", func(status state.Status) bool { return strings.Contains(status.Reason, "database 14") })
+	s.require("the key stays", s.has(nodeA, secondRefuge))
+}
+
+func foundedWithoutDatabases(s *cacheScene) {
+	s.takeAway(nodeA)
+	s.in(1).write(s.main)
+	s.foundAnew("")
+	s.bringBack(nodeA)
+	s.require("the former refuge is empty", !s.has(nodeB, secondRefuge))
+}
+
+func foreignKeyInRefuge(s *cacheScene) {
+	s.directly(nodeA, secondRefuge, "SET", s.key, "foreign")
+	s.until("rerouting ends", func() bool { return strings.Contains(s.main.rerouter.Trouble().Text, "database 14") })
+}
+
+// duringOutage returns a script in which something happens in database 1 while the key's server is out.
+func duringOutage(events func(*cacheScene)) func(*cacheScene) {
+	return func(s *cacheScene) {
+		s.in(1).write(s.main)
+		s.takeAway(nodeA)
+		events(s)
+		s.bringBack(nodeA)
+		s.read(s.main)
+	}
+}
+
+// databaseScripts returns the scenes. The names of those with a fleet end with " in a fleet".
+func databaseScripts() (all []cacheScript) {
+	both := []cacheScript{
+		{name: "two outages", databases: twoDatabases, play: twoOutages},
+		{name: "a database comes and goes", play: addAndRemoveDatabase},
+		{name: "an occupied refuge", play: occupiedRefuge},
+		{name: "a change during an outage", databases: twoDatabases, play: changeDuringOutage},
+		{name: "a foreign key", databases: twoDatabases, play: foreignKeyInRefuge},
+		{name: "a restart", databases: twoDatabases, play: duringOutage(func(s *cacheScene) {
+			s.write(s.main)
+			s.relaunch(s.main)
+		})},
+		{name: "a transaction", databases: twoDatabases, play: duringOutage(func(s *cacheScene) {
+			s.read(s.main)
+			c := s.connect(s.main.address(1))
+			c.sendTransaction(s.setKey()...)
+			s.require("the transaction succeeds", c.succeeds())
+		})},
+	}
+	inFleets := []cacheScript{
+		{name: "a write during the claim", play: writeDuringClaim},
+		{name: "an earlier proxy", play: earlierProxyDelaysDatabases},
+		{name: "a start beside an earlier proxy", play: foundedBesideEarlierProxy},
+		{name: "a start on an occupied refuge", play: foundedOnOccupiedRefuge},
+		{name: "a start without the databases", databases: twoDatabases, play: foundedWithoutDatabases},
+		{name: "a late write", databases: twoDatabases, play: duringOutage(func(s *cacheScene) { s.overtake(s.setKey()) })},
+		{name: "an evicted record", databases: twoDatabases, play: duringOutage(func(s *cacheScene) {
+			s.write(s.follower)
+			s.servers[nodeB].Remove(secondRefuge, record.Key(nodeA))
+		})},
+	}
+	for _, script := range slices.Concat(both, inFleets) {
+		script.name, script.fleet = script.name+" in a fleet", true
+		all = append(all, script)
+	}
+	return append(all, both...)
+}
+
+func TestFurtherDatabasesHaveTheirOwnRefuges(t *testing.T) { playCacheScripts(t, databaseScripts()) }
+
+var (
+	errReadInDatabase = errors.New("a client has read a value that its database does not have")
+	errDatabaseScene  = errors.New("a scene about databases has taken another course")
+)
+
+// databaseScene returns the run of one of databaseScripts.
+func databaseScene(name string) func(seed uint64, trace io.Writer) error {
+	scripts := databaseScripts()
+	script := scripts[slices.IndexFunc(scripts, func(c cacheScript) bool { return c.name == name })]
+	return func(seed uint64, trace io.Writer) error {
+		switch err := script.run(seed, trace, nil); {
+		case errors.As(err, new(*history.Fault)):
+			return fmt.Errorf("%w: %w", errReadInDatabase, err)
+		case err != nil:
+			return fmt.Errorf("%w: %w", errDatabaseScene, err)
+		}
+		return nil
+	}
+}
+
+func databaseMutants() []sourceMutant {
+	const (
+		topology  = "pools/topology/"
+		databases = topology + "databases.go"
+	)
+	return []sourceMutant{
+		{"databases share a refuge", "../proxy/session/place.go", "DatabaseAt(p, «s.client.Database»)", "0",
+			databaseScene("two outages"), errReadInDatabase},
+		{"a loop's record knows no databases", "../proxy/servers/missed.go", "dbkey.Name(«database», key)", "0",
+			databaseScene("two outages"), errReadInDatabase},
+		{"a fleet's record knows no databases", topology + "record.go", "database := «c.refuges().SeenAs(refuge)»", "0",
+			databaseScene("two outages in a fleet"), errReadInDatabase},
+		{"further refuges are not flushed", topology + "deletions.go", "range «c.furtherRefuges()»", "nil",
+			databaseScene("two outages"), errDatabaseScene},
+		{"connections to further refuges stay open", topology + "conns.go", "«c.refuges().Has(used)»", "false",
+			databaseScene("a late write in a fleet"), errReadInDatabase},
+		{"databases change during an outage", databases, "«(s.state != up || s.dirty)»", "false",
+			databaseScene("a change during an outage"), errReadInDatabase},
+		{"an occupied refuge is announced", databases, "err = c.checkEmpty(«added»)", "nil",
+			databaseScene("an occupied refuge in a fleet"), errDatabaseScene},
+		{"a refuge is claimed without a second look", databases, "err := c.checkEmpty(«added»)", "nil",
+			databaseScene("a write during the claim in a fleet"), errDatabaseScene},
+		{"a start flushes an unclaimed refuge", topology + "verdicts.go", "at.unclaimed = «g.unclaimed»", "0",
+			databaseScene("a start on an occupied refuge in a fleet"), errDatabaseScene},
+		{"a former refuge keeps its keys", databases, "DeleteFunc(«c.claimedOn(g).List()»,", "nil",
+			databaseScene("a start without the databases in a fleet"), errDatabaseScene},
+		{"further refuges are not inspected", topology + "watch.go", "range «c.furtherRefuges()»", "nil",
+			databaseScene("a foreign key"), errDatabaseScene},
+		{"databases are added beside 0.6.0", databases, "if «c.hashing.Databases != 0» {", "true",
+			databaseScene("an earlier proxy in a fleet"), errDatabaseScene},
+		{"a fleet begins with databases beside 0.6.0", databases, "if «c.hashing.Databases == 0» ||", "true",
+			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
+		{"deferred databases never come", "pools/coordination/files.go", "«file.Databases != 0»", "false",
+			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
+	}
+}
