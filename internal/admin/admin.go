@@ -78,6 +78,10 @@ type Options struct {
 	StaleCredentials func() []findings.StaleCredential
 	// Awaited says what the proxy waits for before it is ready, or returns "". Any goroutine may call it. It may be nil.
 	Awaited func() string
+	// AwaitFirstProbes is called before a request for the status is answered. It may wait for a few seconds, and may be nil.
+	AwaitFirstProbes func(context.Context)
+	// FromFlags is as in findings.Reading.
+	FromFlags bool
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
 	Unserved func() string
 	// OtherMembers returns the probe addresses of the fleet's other members. Any goroutine may call it. It may be nil.

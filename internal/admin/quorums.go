@@ -24,7 +24,7 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 					state.Voting++
 				}
 				state.Servers = append(state.Servers, findings.QuorumServer{
-					Node: s.Name, State: s.State, Since: now.Add(-s.InState).UTC(), Reason: s.Reason, Copied: s.Copied,
+					Node: s.Name, State: s.State, Since: now.Add(-s.InState).UTC(), Reason: s.Reason, Copied: s.Copied, Cause: s.Cause,
 				})
 			}
 			list = append(list, state)

@@ -97,3 +97,20 @@ func TestReadinessAmongMembersAsksTheOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheProbeWithAnOptionalPlanPassesWithoutOne(t *testing.T) {
+	a := newAdmin()
+	a.opt.Awaited = func() string { return "no plan" }
+	expect := func(path, want string) {
+		t.Helper()
+		if w := get(a, path); strings.TrimSpace(w.Body.String()) != want || (w.Code == http.StatusOK) != (want == "ok") {
+			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+		}
+	}
+	expect("/readyz?plan=optional", "starting")
+	a.SetReady()
+	expect("/readyz?plan=optional", "ok")
+	expect("/readyz", "no plan")
+	a.SetDraining()
+	expect("/readyz?plan=optional", "draining")
+}

@@ -55,7 +55,7 @@ func (a *Admin) status() status {
 		if a.opt.StaleCredentials != nil {
 			r.StaleCredentials = a.opt.StaleCredentials()
 		}
-		r.HasServerCLI = hasServerCLI()
+		r.HasServerCLI, r.FromFlags = hasServerCLI(), a.opt.FromFlags
 		before := a.history.before(r)
 		carryOver(before, r)
 		list := findings.Diagnose(before, r)
@@ -70,6 +70,9 @@ func (a *Admin) status() status {
 
 // statusFor returns the status with the prefixes that the sender of r may see. Only then is a full node sampled.
 func (a *Admin) statusFor(r *http.Request) status {
+	if a.opt.AwaitFirstProbes != nil {
+		a.opt.AwaitFirstProbes(r.Context())
+	}
 	s := a.status()
 	if a.opt.Anchored == nil || !slices.ContainsFunc(s.Findings, func(f findings.Finding) bool { return f.PrefixesHidden }) {
 		return s

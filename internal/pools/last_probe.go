@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
@@ -117,6 +118,9 @@ func (p *pool) refreshMembers(list []member) {
 		lastProbes := p.lastProbesOf(slot, m.Address)
 		own := lastProbes[m.Address]
 		c := own.refresh(m.condition)
+		if c.Code == state.NotInUseYet && isSilence(own.condition) && !isDurable && p.lacksPlan() {
+			c = own.condition
+		}
 		if isDurable && c.Code != state.LayoutUndecided {
 			if isSilence(c) && own.condition.Code == state.AnswersAgain && p.all.cfg().Topology.SoleProxy {
 				c = own.condition
@@ -132,6 +136,12 @@ func (p *pool) refreshMembers(list []member) {
 			p.setCondition(&list[slot], c)
 		}
 	}
+}
+
+// lacksPlan reports whether this proxy has yet to get a plan of the pool's fleet, which would say why a server is out.
+func (p *pool) lacksPlan() bool {
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	return inFleet && f.Plan() == nil
 }
 
 // withLastProbes withholds the advice to give up a durable node, or some of its writes, while one of its servers may still have them.

@@ -83,8 +83,8 @@ func (p *pool) state() api.PoolState {
 		if at := s.holdings.RestartedAt; at != 0 {
 			state.RestartedAt = time.Unix(at, 0).UTC()
 		}
-		if inFleet && state.State == "up" {
-			state.Unusable = f.Unusable(slot)
+		if state.State == "up" {
+			state.Unusable = p.unusable(slot)
 		}
 		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n

@@ -42,6 +42,8 @@ type prober struct {
 
 	lastProbe atomic.Pointer[lastProbe] // nil before the first probe
 	trial     tlsTrial
+	// hasSucceeded is set once a probe has.
+	hasSucceeded atomic.Bool
 
 	// These are nil before the first search.
 	outsiders  atomic.Pointer[outsiderSearch]
@@ -158,6 +160,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	case h.probers[slot].Load() != p:
 		return outcome, false
 	case outcome.Kind == health.OK:
+		p.hasSucceeded.Store(true)
 		h.learn(ctx, slot, p)
 		clientList := sync.OnceValues(func() (string, error) { return p.ClientList(ctx) })
 		h.pool.all.guard.LearnBadges(router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, clientList)

@@ -125,6 +125,8 @@ type View struct {
 	// PermitSeconds is the time until this proxy's permit ends. If the proxy gets no new permit until then, it stops
 	// serving the pool.
 	PermitSeconds float64 `json:"permit_seconds"`
+	// Stuck is set if commands on some keys fail until the next plan, which is overdue.
+	Stuck bool `json:"stuck,omitempty"`
 }
 
 // ServerState is the state of a server. State is a word, such as up or down.
@@ -151,7 +153,8 @@ type ServerState struct {
 	RestartedAt time.Time `json:"restarted_at,omitzero"`
 	// Replication is nil unless Ringmain sets up replicas in the pool. Address is then that of the node's primary.
 	Replication *Replication `json:"replication,omitempty"`
-	// In a fleet, State comes from the plan. Unusable is set if the server is up there, but this proxy fails its commands.
+	// Unusable is set if this proxy fails the commands of a server whose State is up: by the plan of a fleet, or because its health
+	// checks have only just begun.
 	Unusable *Unusable `json:"unusable,omitempty"`
 	// Waits is as in ServerFigures. Only /api/status has it.
 	Waits []Wait `json:"waits,omitempty"`

@@ -38,7 +38,7 @@ func (d *poolFindings) onMember() action {
 
 // needsMember reports whether this proxy only follows the pool's fleet, and commands do not lead to a member by themselves.
 func (d *poolFindings) needsMember() bool {
-	return d.View != nil && d.Fleet == nil && !d.site.InChart()
+	return d.isFollower() && !d.site.InChart()
 }
 
 // about returns the subject for advice on the server of a node at an address.

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/quorums/voting"
 )
 
 // chartAddress returns the address of a server such as a-0, in the release ringmain in the namespace prod.
@@ -97,6 +98,7 @@ func troublesOfKinds() []func(*Reading) {
 	return []func(*Reading){
 		inState(1, "rerouted", "is about to stop"), deadMember, overdueBackup, stalling(manyStalls, time.Second), stalling(1, time.Minute), inState(0, "starting", ""),
 		inState(0, "rerouted", "is drained"), inState(0, "rerouted", "does not answer"), unusable(0, "does not answer"),
+		stuckPlan, unusableFor(state.Restarted), barredQuorum(voting.NoIdentity), barredQuorum(voting.OtherConfig),
 		withQuorum("votes", "down", "votes"), withQuorum("votes", "quarantine", "quarantine"), withQuorum("down"),
 		reporting("a", filled(95, 0)), withPolicy("allkeys-lru", 0, ServerReading{OOM: 1}),
 		reporting("a", ServerReading{Slow: slow, SlowReplicas: map[string]*Slowness{chartAddress("b-0"): slow}}),

@@ -47,15 +47,22 @@ func (d *poolFindings) repair(s api.ServerState) action {
 	case life.Code == state.Loading || life.Code == state.StillCopying:
 		return join(cause, aboutReplica, revival(about, life), d.runbook(busyRunbook))
 	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
-		return join(cause, aboutReplica, revival(about, life))
+		return join(cause, aboutReplica, revival(about, life), d.reading.inURLs("--node", "RINGMAIN_NODES"))
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
 		return join(cause, say("The fleet cannot react without its store, even if the server is back: restore the store first."))
 	case s.Replication != nil && s.Replication.Heir != "":
 		return join(cause, say("Its replica "+s.Replication.Heir+" is taking over. "+
 			"If that takes more than a few seconds, check that server, and read the log.").with(advice.ReadLog))
+	case s.Unusable != nil && s.Condition.Code == state.Restarted:
+		return join(cause, say("It may have old data, so the coordinator must take it back."), d.findCoordinator())
+	case s.Condition.Code == state.NotInUseYet && d.View != nil && d.View.Epoch == 0 && d.View.PermitSeconds <= 0:
+		return join(cause, say("It needs a plan from the coordinator."), d.findCoordinator())
 	case s.Unusable != nil && d.View != nil && d.View.PermitSeconds <= 0: // the plan may not be able to change
 		return join(cause, say("If it runs, check this proxy's connection to it."), d.servers.comeback(s))
-	case s.Unusable != nil:
+	case s.Unusable != nil && d.isFollower():
+		return join(cause, say("The fleet still uses it: check the server, and this proxy's connection to it. "+
+			"If it is down for all proxies, the coordinator must take it out."), d.findCoordinator())
+	case s.Unusable != nil && d.View != nil:
 		return join(cause, say("The fleet still uses it: check the server, and this proxy's connection to it."))
 	case s.Condition.Code == state.CannotSave: // it has all its data
 		return join(cause, d.runbook("A disk is full"))
@@ -63,6 +70,8 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, aboutReplica, revival(about, life))
 	case s.Replica:
 		return join(cause, say("Bring it back as a replica: Ringmain then reads from it again by itself."))
+	case d.isFollower() && d.Setup == api.SetupCache:
+		return join(cause, say("It only returns while a member of the fleet runs."), d.servers.comeback(s))
 	}
 	return join(cause, d.servers.comeback(s))
 }

@@ -110,7 +110,7 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"missing member":    {edits{inFleet(api.FleetState{StoreAnswers: true, Expected: 3, Members: []api.Member{{State: api.MemberLive}, {State: api.MemberLive}, {State: api.MemberGone}}})}, LevelWarning, "members", "2 of 3"},
 		"scaled down":       {edits{inFleet(api.FleetState{StoreAnswers: true, Members: []api.Member{{State: api.MemberLive}, {State: api.MemberGone}}})}, LevelOK, "ok", "All is well"},
 		"no permit":         {edits{func(r *Reading) { r.Pools[0].View = &api.View{} }}, LevelCritical, "not_served", "does not serve pool main"},
-		"unusable here":     {edits{unusable(1, "refuses connections")}, LevelCritical, "down", "Node b of pool main is down: commands on its keys fail. Node b (b:6379) refuses connections. The fleet still"},
+		"unusable here":     {edits{withPermit, unusable(1, "refuses connections")}, LevelCritical, "down", "Node b of pool main is down: commands on its keys fail. Node b (b:6379) refuses connections. The fleet still"},
 		"all unusable":      {edits{unusable(0, advice.Clause(advice.Subject{}, state.Condition{Code: state.NoPermit})), unusable(1, "is dead"), unusable(2, "is dead")}, LevelCritical, "down", "All 3 nodes of pool main are down: commands on their keys fail. Node b"},
 		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, LevelOK, "ok", "All is well"},
 		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, LevelOK, "ok", "All is well"},

@@ -37,7 +37,11 @@ func (d *poolFindings) checkMembers() {
 			runbook.between(first+"If the fleet has run before, see ", ".").with(advice.ReadLog))
 	case !f.StoreAnswers:
 		text := "The fleet of pool " + d.Name + " has lost its store: it cannot react if a server fails."
-		d.add(LevelWarning, KindStoreSilent, text, say(d.proxies.restoreStore(f)))
+		step := d.proxies.restoreStore(f)
+		if f.Store == "quorum" { // an empty one in its place would repeat numbers
+			step = "The store is on a quorum, and is back as soon as this proxy can use most of that quorum's servers."
+		}
+		d.add(LevelWarning, KindStoreSilent, text, say(step))
 	case live < f.Expected:
 		missing := "the others"
 		if len(silent)+len(gone) == f.Expected-live { // otherwise, some have never run, or have been replaced

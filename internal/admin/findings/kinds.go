@@ -64,6 +64,7 @@ const (
 	KindWaits         Kind = "waits"
 	KindTrouble       Kind = "trouble"
 	KindNotServed     Kind = "not_served"
+	KindPlanStuck     Kind = "plan_stuck"
 	KindStoreSilent   Kind = "store_silent"
 	KindMembers       Kind = "members"
 	KindNoCoordinator Kind = "no_coordinator"

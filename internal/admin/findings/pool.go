@@ -160,6 +160,7 @@ func (d *poolFindings) checkFleet() {
 	case d.Trouble != "":
 		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", d.declared(d.Trouble, d.TroubleAsks).sentence(""))
 	}
+	d.checkStuckPlan()
 	d.checkMembers()
 }
 

@@ -25,16 +25,17 @@ type Quorum struct {
 // QuorumServer is the state of a server of a quorum. State is one of the states in package voting,
 // such as voting.StateVotes.
 type QuorumServer struct {
-	Node   string    `json:"node"`
-	State  string    `json:"state"`
-	Since  time.Time `json:"since"`
-	Reason string    `json:"reason,omitempty"`
+	Node   string       `json:"node"`
+	State  string       `json:"state"`
+	Since  time.Time    `json:"since"`
+	Reason string       `json:"reason,omitempty"`
+	Cause  voting.Cause `json:"cause,omitempty"`
 	// Copied is the number of counters that were already copied to the server in the current
 	// repair.
 	Copied int `json:"copied,omitempty"`
 }
 
-func diagnoseQuorum(q Quorum) []Finding {
+func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 	out := slices.DeleteFunc(slices.Clone(q.Servers), func(s QuorumServer) bool { return s.State == voting.StateVotes })
 	if len(out) == 0 {
 		return nil
@@ -68,9 +69,37 @@ func diagnoseQuorum(q Quorum) []Finding {
 		f.todo.text += " This ends by itself if the servers stay up. If it lasts, read the log."
 		f.todo.steps |= advice.ReadLog
 	case f.Kind == KindQuorumLost:
-		f.todo.text += fmt.Sprintf(" Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out))
+		f.todo = join(f.todo, regainQuorum(r, q, out))
 	default:
 		f.todo.text += " Bring it back before another one fails."
 	}
 	return []Finding{f}
+}
+
+// regainQuorum returns what to do about a quorum that is lost. out has its servers that do not vote.
+func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
+	causes := map[voting.Cause]int{}
+	for _, s := range out {
+		causes[s.Cause]++
+	}
+	switch spare := len(q.Servers) - q.Majority; {
+	case causes[voting.NoIdentity] >= q.Majority:
+		settings := "file"
+		if r.FromFlags {
+			settings = "flags or variables"
+		}
+		return say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s. If it has been used, its counters would repeat "+
+			"numbers: see docs/quorums.md#start-over.", r.Site.Command("quorum init "+q.Name), settings))
+	case causes[voting.OtherConfig] > spare:
+		step := "Give this proxy the same `quorums`, `locks` and `counters` as the others"
+		if r.FromFlags {
+			step = "Restart this proxy with the same `--quorum`, `--locks` and `--counters` as the others, or with their file"
+		}
+		return say(step + ". The order of the servers counts. To change them for all proxies, see docs/quorums.md#change-servers-or-settings.")
+	}
+	todo := say(fmt.Sprintf("Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out)))
+	if q.Voting == 0 {
+		todo = join(todo, say("If they run, check this proxy's addresses, login and TLS for them."), r.inURLs("--quorum", "RINGMAIN_QUORUM"))
+	}
+	return todo
 }

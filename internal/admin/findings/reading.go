@@ -16,6 +16,8 @@ type Reading struct {
 	Site advice.Site
 	// HasServerCLI is set if advice.ServerCLI is installed, as on a generated machine. It is not in the history.
 	HasServerCLI bool
+	// FromFlags is set if flags or variables take the place of a file. It is not in the history either.
+	FromFlags bool
 	Traffic
 	Pools   []api.PoolState
 	Servers map[api.Server]ServerReading

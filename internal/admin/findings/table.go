@@ -123,6 +123,8 @@ var table = []struct {
 		{kind: KindTrouble, meaning: "A pool cannot reroute, move keys or fail over."},
 		{kind: KindNotServed, meaning: "This proxy has no permit to serve a pool.",
 			runbook: "Commands wait", ifDurable: true},
+		{kind: KindPlanStuck, meaning: "Commands on some keys fail until a coordinator finishes a change.",
+			runbook: "Commands wait", ifDurable: true},
 		{kind: KindStoreSilent, meaning: "The fleet's store does not answer.",
 			runbook: "The store is lost"},
 		{kind: KindMembers, meaning: "Members of the fleet are missing or silent.",

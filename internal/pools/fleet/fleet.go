@@ -77,6 +77,7 @@ type Fleet struct {
 	stalls pace.Delays
 	// roundBegan is when the latest round of Run has begun, or 0.
 	roundBegan atomic.Int64
+	unattended unattended
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
@@ -338,7 +339,9 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
 	}
 	own, now := f.ownFindings(), f.world.Clock()
 	defer f.publishRefusals(own)
-	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), now-f.since > maxHold+4*f.slack(now)) {
+	isLate := now-f.since > maxHold+4*f.slack(now)
+	f.unattended.review(p, f.heard, isLate, f.world.Now())
+	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), isLate) {
 		reason := advice.Clause(advice.Subject{Pool: f.pool}, f.refusals.reasons[i])
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {
@@ -423,7 +426,7 @@ func (f *Fleet) Trouble() advice.Message {
 func (f *Fleet) View() *api.View {
 	v := &api.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
 	if p := f.applied.Load(); p != nil {
-		v.Epoch = p.Epoch
+		v.Epoch, v.Stuck = p.Epoch, f.unattended.stuck.Load()
 	}
 	return v
 }

@@ -101,13 +101,17 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 	if f.waiting {
 		f.since = now // no change of the plan can end while most servers are busy
 	}
+	needsReason := !f.usable && !f.waiting && f.follower.Foreign() == nil // it can change while commands fail
 	switch {
-	case f.usable == wasUsable && f.waiting == wasWaiting:
+	case f.usable == wasUsable && f.waiting == wasWaiting && !needsReason:
 	case f.usable:
 		f.problem.Store(nil)
 		f.log.Info("pool is served", "pool", f.pool, "epoch", p.Epoch)
 	case f.waiting:
 		f.log.Info("commands wait, because this proxy has stood still, or most of the pool's servers are busy or do not answer", "pool", f.pool)
+	case f.heard.haveLostPlan(p, f.isDurable(), now):
+		f.report("its servers answer, but too many have lost the plan, as in a restart. Only a member of the fleet writes it again: "+
+			"check that one runs, and reaches its store", advice.NoSteps)
 	case coordination.NodesStandAlone(p, f.isDurable()):
 		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail", advice.NoSteps)
 	default:

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 )
 
 // A proxy asks all servers for the plan in *rounds*. This file collects their answers, and measures their silence. An answer counts even
@@ -68,6 +69,9 @@ type hearing struct {
 	// answered is the time of the latest request that the server has answered, or 0. isPrompt is as in that notice.
 	answered time.Duration
 	isPrompt bool
+	// runID is that of the process that has given this answer. hasNotice is set if it had a notice that was written to it.
+	runID     string
+	hasNotice bool
 	// open has the times of the first requests after that one.
 	open []time.Duration
 }
@@ -93,6 +97,8 @@ func (all hearings) ask(addresses map[string]bool, asked time.Duration) {
 func (all hearings) answer(n notice) {
 	h := all[n.address]
 	h.answered, h.isPrompt = n.asked, n.isPrompt
+	head, isNotice := state.HeadOf(n.text)
+	h.runID, h.hasNotice = n.runID, isNotice && head.RunID == n.runID
 	h.open = slices.DeleteFunc(h.open, func(asked time.Duration) bool { return asked <= n.asked })
 	all[n.address] = h
 }

@@ -16,6 +16,8 @@ type ServerStatus struct {
 	Name string
 	// State is one of the constants below. Reason explains the state. It is "" if State is StateVotes.
 	State, Reason string
+	// Cause is only set in StateBarred.
+	Cause Cause
 	// InState is how long the server has been in this State.
 	InState time.Duration
 	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
@@ -27,6 +29,16 @@ type ServerStatus struct {
 	// Jumps is the number of times that the server's clock has jumped.
 	Jumps uint64
 }
+
+// Cause tells those reasons for StateBarred apart that an operator resolves in a way of their own. It is "" for any other.
+type Cause string
+
+const (
+	// NoIdentity means that the server is new, or has lost its data.
+	NoIdentity Cause = "no_identity"
+	// OtherConfig means that the server was initialised with other servers or settings than this proxy has.
+	OtherConfig Cause = "other_config"
+)
 
 // States of a server.
 const (
@@ -51,8 +63,13 @@ func (q *Set) Status() Status {
 		state, reason := s.state()
 		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
 			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
-		if state == StateRepair {
+		switch {
+		case state == StateRepair:
 			one.Copied = q.repair.registers()
+		case state == StateBarred && s.problem == noIdentity:
+			one.Cause = NoIdentity
+		case state == StateBarred && s.otherConfig:
+			one.Cause = OtherConfig
 		}
 		status.Servers = append(status.Servers, one)
 	}
