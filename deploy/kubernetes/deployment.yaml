@@ -44,10 +44,10 @@ spec:
           ports:
             - name: probes
               containerPort: 9381
-          # The application starts after this probe has succeeded.
+          # The application starts after this probe has succeeded, which needs no Redis server.
           startupProbe:
             httpGet:
-              path: /readyz
+              path: "/readyz?plan=optional"
               port: probes
             periodSeconds: 1
             timeoutSeconds: 2
@@ -62,7 +62,7 @@ spec:
             failureThreshold: 3
           readinessProbe:
             httpGet:
-              path: /readyz
+              path: "/readyz?plan=optional"
               port: probes
             periodSeconds: 2
             timeoutSeconds: 2
