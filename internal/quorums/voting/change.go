@@ -65,7 +65,7 @@ const change = `local known = redis.call('MGET', KEYS[1], KEYS[2])
 if known[1] ~= ARGV[1] or known[2] ~= ARGV[2] then return 0 end
 redis.call('MSET', KEYS[1], ARGV[3], KEYS[2], ARGV[4])
 local ms = tonumber(ARGV[5])
-if ms > redis.call('PTTL', KEYS[3]) then redis.call('SET', KEYS[3], '1', 'PX', ms) end
+if ms > 0 and ms > redis.call('PTTL', KEYS[3]) then redis.call('SET', KEYS[3], '1', 'PX', ms) end
 return 1
 `
 
