@@ -17,6 +17,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/quorums"
 )
 
 // Source says how a running App gets a new configuration, and when.
@@ -60,6 +61,8 @@ type reloading struct {
 
 	applied, refused atomic.Uint64 // how many new configurations were applied, and how many were refused
 	last             atomic.Pointer[api.ConfigState]
+	// lacksQuorum is set if the last attempt has failed with a quorums.UnusableError.
+	lacksQuorum atomic.Bool
 }
 
 // ReloadFrom lets operators reload the configuration. Call it before Run.
@@ -105,6 +108,8 @@ func (a *App) reload(ctx context.Context, force bool) ([]api.ConfigChange, error
 		changes, costs, err = a.apply(ctx, next, force)
 	}
 	a.recordReload(changes, costs, err)
+	_, lacksQuorum := errors.AsType[*quorums.UnusableError](err)
+	r.lacksQuorum.Store(lacksQuorum)
 	if err != nil {
 		return nil, api.Refused("%v", err)
 	}

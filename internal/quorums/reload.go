@@ -109,6 +109,13 @@ const (
 	pollInterval = 5 * time.Millisecond
 )
 
+// UnusableError means that a new or changed quorum has no majority of usable servers. The same configuration may succeed later.
+type UnusableError struct{ quorum, cause string }
+
+func (e *UnusableError) Error() string {
+	return fmt.Sprintf("quorums.%s: %s. To reload nevertheless, use ringmain reload --force", e.quorum, e.cause)
+}
+
 // awaitUsable waits until each new quorum has a majority of usable servers (see voting.Set.Usable). If this takes longer
 // than usableLimit, awaitUsable returns an error with the reasons.
 func (c *Change) awaitUsable(ctx context.Context) error {
@@ -120,7 +127,7 @@ func (c *Change) awaitUsable(ctx context.Context) error {
 		if !q.await(ctx, func() bool { return q.set.Usable() }) {
 			q.onLoop(func() { why = q.set.Refusal(voting.Register) })
 			_, why, _ = strings.Cut(why, " ") // the first word is the error code
-			errs = append(errs, fmt.Errorf("quorums.%s: %s. To reload nevertheless, use ringmain reload --force", q.name, why))
+			errs = append(errs, &UnusableError{quorum: q.name, cause: why})
 		}
 	}
 	return errors.Join(errs...)
