@@ -1,10 +1,12 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,16 +16,19 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 )
 
-// This file changes the password of running servers. The Scaler reads the Secret from the API server, and so has a new password
+// This file changes the password of running servers. A rotation reads the Secret from the API server, and so has a new password
 // within a second. The kubelets take a minute or two to update the files of running proxies, but a Pod that starts gets it at once.
 // So for a while, all servers accept both.
 
 const (
 	// passwordKey is the key of the servers' password in Scaler.Secret, and recordKey that of a record in Scaler.RecordSecret.
 	passwordKey, recordKey = "redis-password", "passwords"
+	// defaultUser may change the passwords of all users.
+	defaultUser = "default"
 	// overlap is how long servers accept a former password.
 	overlap = 5 * time.Minute
 	// repeatAfter is the pause before the servers get the passwords again. One that restarts only knows the new one.
@@ -32,16 +37,31 @@ const (
 	maxFormer = 8
 )
 
-// record says which passwords the servers may have. It is stored before any server changes, so a new Scaler can log in everywhere.
+// record says which passwords the servers may have. It is stored before any server changes, so a new process can log in everywhere.
 type record struct {
 	Current string    `json:"current"`
 	Former  []string  `json:"former,omitempty"` // the newest first
 	Changed time.Time `json:"changed,omitzero"`
 }
 
-// rotation follows the Secret. It only reads the exported fields of its Scaler.
+// account is a user of some servers, whose password is in a Secret.
+type account struct {
+	api  *Namespace
+	log  *slog.Logger
+	user string
+	// These name the Secrets and their keys with the password, and with its record.
+	secret, key, recordSecret, recordKey string
+	// pods lists the servers' Pods.
+	pods func(context.Context) ([]string, error)
+	// connect returns a new client that logs in as defaultUser. Any goroutine may call it.
+	connect func(pod, password string) (redisconn.Client, error)
+}
+
+// rotation gives the servers the password of an account.
 type rotation struct {
-	*Scaler
+	account
+	// admin is the rotation of defaultUser, or nil if this is the one. Both must run on the same goroutine.
+	admin  *rotation
 	result status
 	record record    // as stored; empty until it has been read
 	next   time.Time // when to visit the servers again
@@ -49,13 +69,16 @@ type rotation struct {
 	unreadable time.Time
 }
 
-// newRotation assumes that the Secret was unreadable until now, because a Scaler does not know what happened before its start.
-func newRotation(s *Scaler, now time.Time) *rotation { return &rotation{Scaler: s, unreadable: now} }
+// newRotation assumes that the Secret was unreadable until now, because a process does not know what happened before its start.
+func newRotation(a account, now time.Time) *rotation { return &rotation{account: a, unreadable: now} }
 
-func (r *rotation) run(ctx context.Context) {
+// rotate runs the rotations until ctx ends.
+func rotate(ctx context.Context, all ...*rotation) {
 	for {
-		if err := r.step(ctx, time.Now()); ctx.Err() == nil && r.result.set(err) && err != nil {
-			r.Log.Warn("the servers may not have the password in the Secret", "cause", err.Error())
+		for _, r := range all {
+			if err := r.step(ctx, time.Now()); ctx.Err() == nil && r.result.set(err) && err != nil {
+				r.log.Warn("the servers may not have the password in the Secret", "cause", err.Error())
+			}
 		}
 		if !pause(ctx, interval) {
 			return
@@ -83,7 +106,7 @@ func (r *rotation) step(ctx context.Context, now time.Time) error {
 			return err
 		}
 		if r.next = now; len(former) > 0 {
-			r.Log.Info("the Secret has a new password for the servers", "overlap", overlap)
+			r.log.Info("the Secret has a new password for the servers", "overlap", overlap)
 		}
 	}
 	if len(r.record.Former) == 0 {
@@ -97,7 +120,7 @@ func (r *rotation) step(ctx context.Context, now time.Time) error {
 	if err := r.visitServers(ctx, isOver); err != nil || !isOver {
 		return err
 	}
-	r.Log.Info("the servers only accept the new password")
+	r.log.Info("the servers only accept the new password")
 	return r.store(ctx, record{Current: wanted})
 }
 
@@ -105,26 +128,26 @@ func (r *rotation) step(ctx context.Context, now time.Time) error {
 type secret struct{ Data map[string][]byte }
 
 // password returns the servers' password in the Secret. Like Ringmain, it ignores line breaks at the end.
-func (s *Scaler) password(ctx context.Context) (string, error) {
+func (a account) password(ctx context.Context) (string, error) {
 	var found secret
-	if err := s.API.exchange(ctx, http.MethodGet, core, "secrets/"+url.PathEscape(s.Secret), nil, &found); err != nil {
+	if err := a.api.exchange(ctx, http.MethodGet, core, "secrets/"+url.PathEscape(a.secret), nil, &found); err != nil {
 		return "", err
 	}
-	password := strings.TrimRight(string(found.Data[passwordKey]), "\r\n")
+	password := strings.TrimRight(string(found.Data[a.key]), "\r\n")
 	if password == "" {
-		return "", fmt.Errorf("the Secret %s has no %s: put it back", s.Secret, passwordKey)
+		return "", fmt.Errorf("the Secret %s has no %s: put it back", a.secret, a.key)
 	}
 	return password, nil
 }
 
 func (r *rotation) load(ctx context.Context) error {
 	var found secret
-	if err := r.API.exchange(ctx, http.MethodGet, core, "secrets/"+url.PathEscape(r.RecordSecret), nil, &found); err != nil {
+	if err := r.api.exchange(ctx, http.MethodGet, core, "secrets/"+url.PathEscape(r.recordSecret), nil, &found); err != nil {
 		return err
 	}
-	if text := found.Data[recordKey]; len(text) > 0 && json.Unmarshal(text, &r.record) != nil {
+	if text := found.Data[r.recordKey]; len(text) > 0 && json.Unmarshal(text, &r.record) != nil {
 		r.record = record{}
-		return fmt.Errorf("the key %s of the Secret %s is damaged: delete that key", recordKey, r.RecordSecret)
+		return fmt.Errorf("the key %s of the Secret %s is damaged: delete that key", r.recordKey, r.recordSecret)
 	}
 	return nil
 }
@@ -134,8 +157,8 @@ func (r *rotation) store(ctx context.Context, next record) error {
 	if err != nil {
 		return err
 	}
-	patch := object{"data": object{recordKey: text}}
-	if err := r.API.exchange(ctx, http.MethodPatch, core, "secrets/"+url.PathEscape(r.RecordSecret), patch, &struct{}{}); err != nil {
+	patch := object{"data": object{r.recordKey: text}}
+	if err := r.api.exchange(ctx, http.MethodPatch, core, "secrets/"+url.PathEscape(r.recordSecret), patch, &struct{}{}); err != nil {
 		return err
 	}
 	r.record = next
@@ -144,21 +167,15 @@ func (r *rotation) store(ctx context.Context, next record) error {
 
 // visitServers gives all servers the current password. It removes the former ones if isOver is set, and otherwise adds them.
 func (r *rotation) visitServers(ctx context.Context, isOver bool) error {
-	command := []any{"ACL", "SETUSER", "default", ">" + r.record.Current}
+	command := []any{"ACL", "SETUSER", r.user, ">" + r.record.Current}
 	for _, former := range r.record.Former {
 		if command = append(command, ">"+former); isOver { // a server refuses to remove a password that it lacks
 			command = append(command, "<"+former)
 		}
 	}
-	var pods []string
-	for _, set := range r.sets() {
-		present, err := set.read(ctx)
-		if err != nil {
-			return err
-		}
-		for i := range min(present.Spec.Replicas, MaxServers) {
-			pods = append(pods, set.podName(i))
-		}
+	pods, err := r.pods(ctx)
+	if err != nil {
+		return err
 	}
 	errs := make([]error, len(pods))
 	var visits sync.WaitGroup
@@ -171,9 +188,13 @@ func (r *rotation) visitServers(ctx context.Context, isOver bool) error {
 
 // sendWithAnyPassword sends a command to the server in a Pod. Its error has no password.
 func (r *rotation) sendWithAnyPassword(ctx context.Context, pod string, command []any) error {
-	for _, password := range append([]string{r.record.Current}, r.record.Former...) {
-		client := r.Connect(pod, password)
-		err := client.Do(ctx, command...).Err()
+	logins := cmp.Or(r.admin, r).record
+	for _, password := range append([]string{logins.Current}, logins.Former...) {
+		client, err := r.connect(pod, password)
+		if err != nil {
+			return err
+		}
+		err = client.Do(ctx, command...).Err()
 		_ = client.Close()
 		switch _, isReply := errors.AsType[redis.Error](err); {
 		case err == nil:

@@ -76,7 +76,7 @@ func TestServersAcceptBothPasswordsForAWhile(t *testing.T) {
 	step := func(after time.Duration, want string) {
 		t.Helper()
 		now = now.Add(after)
-		expectReason(t, "the step", (&rotation{Scaler: w.Scaler}).step(t.Context(), now), want)
+		expectReason(t, "the step", (&rotation{account: w.account()}).step(t.Context(), now), want)
 	}
 	restartWith := func(password string) {
 		t.Helper()
@@ -118,7 +118,7 @@ func TestServersAcceptBothPasswordsForAWhile(t *testing.T) {
 
 func TestTimeWithoutTheSecretDoesNotCountAsOverlap(t *testing.T) {
 	w, now := newPasswordWorld(t, servePods(nil, nil)), time.Now()
-	r := &rotation{Scaler: w.Scaler}
+	r := &rotation{account: w.account()}
 	step := func(after time.Duration, want string) {
 		t.Helper()
 		now = now.Add(after)
@@ -138,13 +138,13 @@ func TestTimeWithoutTheSecretDoesNotCountAsOverlap(t *testing.T) {
 
 func TestTimeWithoutAScalerDoesNotCountAsOverlap(t *testing.T) {
 	w, now := newPasswordWorld(t, servePods(nil, nil)), time.Now()
-	r := newRotation(w.Scaler, now)
+	r := newRotation(w.account(), now)
 	expectReason(t, "the first step", r.step(t.Context(), now), "<nil>")
 	w.setPassword("second")
 	expectReason(t, "the change", r.step(t.Context(), now), "<nil>")
 
 	now = now.Add(time.Hour)
-	r = newRotation(w.Scaler, now)
+	r = newRotation(w.account(), now)
 	expectReason(t, "the step after the restart", r.step(t.Context(), now), "<nil>")
 	w.accept(t, "first,second")
 	expectReason(t, "the step after the overlap", r.step(t.Context(), now.Add(overlap)), "<nil>")

@@ -1,6 +1,6 @@
 // Package kube runs Redis servers in Kubernetes StatefulSets, so that no server stops while the pool needs it. The Scaler sets their
 // number, replaces their Pods in an update, enlarges their volumes, spreads their primaries, and changes their password.
-// The Attendant runs beside a server whose node has replicas, and delays its stop.
+// The Attendant runs beside a server whose node has replicas, and delays its stop. The Keeper initialises and changes a quorum.
 //
 // The Scaler decides from what the members of the fleet and the API server report, and only stores the former passwords. So it does not matter
 // how long a move takes, whether it fails, or in which order the members and the scaler learn of a new size.
@@ -68,13 +68,37 @@ func (s *Scaler) sets() (sets []statefulSet) {
 	return sets
 }
 
+// account returns the servers' only user.
+func (s *Scaler) account() account {
+	return account{
+		api: s.API, log: s.Log, user: defaultUser, secret: s.Secret, key: passwordKey, recordSecret: s.RecordSecret, recordKey: recordKey,
+		pods:    s.podNames,
+		connect: func(pod, password string) (redisconn.Client, error) { return s.Connect(pod, password), nil },
+	}
+}
+
+// podNames lists the Pods of all StatefulSets at their present sizes.
+func (s *Scaler) podNames(ctx context.Context) ([]string, error) {
+	var pods []string
+	for _, set := range s.sets() {
+		present, err := set.read(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for i := range min(present.Spec.Replicas, MaxServers) {
+			pods = append(pods, set.podName(i))
+		}
+	}
+	return pods, nil
+}
+
 // Run scales until ctx ends. It logs errors, and tries again. Meanwhile, Ready returns nil if the StatefulSets and the pool have exactly
 // the wanted servers, and all are up, in sync and up to date.
 func (s *Scaler) Run(ctx context.Context) {
 	var passwords sync.WaitGroup
 	defer passwords.Wait()
 	if s.Secret != "" { // proxies that restart need a new password at once, whatever a round waits for
-		passwords.Go(func() { newRotation(s, time.Now()).run(ctx) })
+		passwords.Go(func() { rotate(ctx, newRotation(s.account(), time.Now())) })
 	}
 	for {
 		s.round(ctx)

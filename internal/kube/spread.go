@@ -117,7 +117,7 @@ func (s *Scaler) places(ctx context.Context) (map[string]string, error) {
 
 // withdrawEarlierRequests ends the yielding that a killed Scaler has left behind.
 func (s *Scaler) withdrawEarlierRequests(ctx context.Context, pods []pod) error {
-	password, err := s.password(ctx)
+	password, err := s.account().password(ctx)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (s *Scaler) withdrawEarlierRequests(ctx context.Context, pods []pod) error 
 
 // switchOver lets a primary yield, and waits until the members have moved its role. Both servers stay in sync.
 func (s *Scaler) switchOver(ctx context.Context, from, to pod) error {
-	password, err := s.password(ctx)
+	password, err := s.account().password(ctx)
 	if err != nil {
 		return err
 	}
