@@ -25,7 +25,7 @@ var mayImport = map[string][]string{
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
 	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
-	"kube":    {"api", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
+	"kube":    {"api", "config", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
 	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 

@@ -51,7 +51,7 @@ func Commands() []Command {
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
 		statusCommand.withRun(runStatus), topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
 		attendCommand.withRun(runAttend), backupCommand.withRun(runBackup), restoreCommand.withRun(runRestore), dismissCommand.withRun(runDismiss),
-		installCommand.withRun(runInstall),
+		installCommand.withRun(runInstall), keepCommand.withRun(runKeep),
 	}
 }
 

@@ -16,7 +16,7 @@ var groups = []struct{ title, names string }{
 	{"Change servers", "plan move failover drain undrain format"},
 	{"Save and repair data", "backup restore dismiss rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},
-	{"Set up locks and Kubernetes", "quorum probe scale attend"},
+	{"Set up locks and Kubernetes", "quorum probe scale attend keep"},
 }
 
 // placeOf returns the title of a command's group, and its rank in the usage text.

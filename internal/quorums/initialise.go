@@ -23,13 +23,8 @@ const (
 // ErrInitialisedBefore means that an InitRecord exists, but most servers of its quorum are empty. Only an operator may start over.
 var ErrInitialisedBefore = errors.New("it was initialised before, but most of its servers are empty")
 
-// InitRecord remembers that a quorum has been initialised. It must outlast the servers' data, because wiped servers look new.
-type InitRecord interface {
-	// Exists reports whether Create has succeeded before, in any process.
-	Exists(ctx context.Context) (bool, error)
-	// Create stores the record durably. Of several concurrent calls, at most one may succeed.
-	Create(ctx context.Context) error
-}
+// InitRecord remembers that a quorum has been initialised.
+type InitRecord = voting.InitRecord
 
 // InitOptions says how Initialise works.
 type InitOptions struct {

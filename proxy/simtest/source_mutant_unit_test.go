@@ -44,7 +44,7 @@ func unitMutants() []unitMutant {
 		lastProbe   = "pools/last_probe.go"
 		waits       = "pools/replset/waits.go"
 	)
-	return []unitMutant{
+	return slices.Concat(keeperMutants(), []unitMutant{
 		// A server is only overwritten with proof.
 		{"only the history keeps a server", attach, "&& «a.found.proofIn(n.record) == unproven» {", "false",
 			"TestServerWithoutProofIsMarkedAsDiverged", "0.5.0 would overwrite the server"},
@@ -194,7 +194,7 @@ func unitMutants() []unitMutant {
 			"TestMembersOnlyAgreeWhileAllHaveTheSetting", "is patient while a member names itself"},
 		{"earlier clients get the long lease", "pools/presence/agreement.go", "wasAgreed && «w.office.IsSettled()»", "true",
 			"TestClientsFromBeforeTheAgreementKeepTheShortLease", "before its loops have set these clients apart"},
-	}
+	})
 }
 
 // Reading the tests also keeps Go from reusing a result of this package after one of them has changed.
