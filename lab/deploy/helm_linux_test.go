@@ -77,6 +77,8 @@ func TestChartOnAnAPIServer(t *testing.T) {
 	t.Run("upgrade from 0.3.0", a.testUpgradeFrom030)
 	t.Run("upgrade of durable servers from 0.4.0", a.testDurableUpgradeFrom040)
 	t.Run("upgrade from 0.5.0", a.testUpgradeFrom050)
+	t.Run("upgrade from 0.6.0 to a quorum", a.testQuorumForReleasesOf060)
+	t.Run("upgrades spare the quorum", a.testUpgradesSpareTheQuorum)
 	t.Run("volumes", a.testVolumes)
 	t.Run("clients' certificates need a CA", a.testClientsNeedACA)
 	t.Run("durable servers stay apart, and do not wait for tainted machines", a.testSpread) // last, because it starts a scheduler

@@ -48,6 +48,11 @@ var variants = map[string]string{
 	"durable-backup": `{setup: durable, backup: {enabled: true}, auth: {tokenSecret: own, allowCommands: [flushall, config get]}, tls: {existingSecret: tls, authClients: true}}`,
 	"durable-openshift": `{setup: durable, openShift: true, followers: {perNode: true}, pool: {reads: primary, on_node_down: fail},
   servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
+
+	"quorum": `{quorum: {enabled: true, counters: []}, followers: {replicas: 1}, databases: [0, 1, 2]}`,
+	"quorum-durable": `{setup: durable, openShift: true, backup: {enabled: true}, auth: {tokenSecret: own}, tls: {existingSecret: tls},
+  quorum: {enabled: true, count: 5, tlsSecret: tls, volume: {storageClass: fast},
+    counters: [{keys: "{rate}:*", mode: owner}, {keys: "*:serial", max_keys: 2000000}]}}`,
 }
 
 // helmCommand returns a command that knows no cluster, plug-in or cache of the user.
@@ -306,6 +311,13 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{setup: durable, servers: {maxmemory: 4gb, volume: {size: 2Gi}}}`:    "set servers.volume.size to 16Gi",
 		`{setup: durable, servers: {volume: {size: 2Gi, initialSize: 4Gi}}}`:  "cannot shrink",
 
+		`{quorum: {enabled: true, count: 4}}`:                    "count",
+		`{quorum: {enabled: true, locks: [], counters: []}}`:     "the quorum has no keys",
+		`{quorum: {enabled: true, locks: [{max_ttl: 1m}]}}`:      "keys",
+		`{quorum: {enabled: true, locks: [{keys: a, tll: 1m}]}}`: "tll",
+		`{quorum: {enabled: true, maxmemory: 1gb}}`:              "raise quorum.resources.limits.memory",
+		`{databases: [1]}`: "databases",
+
 		`{auth: {allowCommands: [keys, flushal]}}`:           `"flushal" is no command`,
 		`{backup: {enabled: true}}`:                          "a cache has no backups",
 		`{setup: durable, backup: {enabled: true, keep: 0}}`: "keep",
@@ -359,7 +371,7 @@ func (a *apiServer) testVariants(t *testing.T) {
 					admitAsOpenShift(t, &pod)
 				}
 				n.do(t, http.MethodPost, n.core+"pods?dryRun=All", corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}, nil)
-				if pod.Spec.ServiceAccountName != release+"-scaler" { // which needs its token
+				if account := pod.Spec.ServiceAccountName; account != release+"-scaler" && account != release+"-keeper" { // which need their tokens
 					checkPrivileges(t, &pod.Spec)
 				}
 				if box := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)[0]; box.Name == "ringmain" {

@@ -273,6 +273,13 @@ func checkProbes(t *testing.T, pod *corev1.PodTemplateSpec, box *corev1.Containe
 			t.Errorf("the %s probe uses port %v of %v; admin.probe_address has %s", name, p.HTTPGet.Port.StrVal, box.Ports, port)
 		}
 	}
+	if isSidecar := box.RestartPolicy != nil; isSidecar && cfg.Pools["main"].Reroutes() {
+		for _, p := range []*corev1.Probe{box.StartupProbe, box.ReadinessProbe} {
+			if p.HTTPGet.Path != "/readyz?plan=optional" {
+				t.Errorf("with the probe %s, a dead cache holds the application back", p.HTTPGet.Path)
+			}
+		}
+	}
 	if got := pod.Annotations["prometheus.io/port"]; got != port {
 		t.Errorf("the annotation for Prometheus has port %s, want %s", got, port)
 	}

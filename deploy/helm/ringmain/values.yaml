@@ -20,7 +20,7 @@ auth:
   # A Secret with the keys `password` (for clients) and `redis-password` (of the servers). If empty, the chart generates both, and
   # keeps them in upgrades. `helm template` cannot see earlier passwords, so tools that use it, such as Argo CD, need this value.
   # You can change both in the Secret, and clients may also use its key `previous-password`. An upgrade can only switch to a Secret with
-  # the same redis-password. Members and followers mount all its keys.
+  # the same redis-password. Members and followers mount all its keys. A quorum also needs `quorum-password` and `quorum-admin-password`.
   existingSecret: ""
   # A Secret with the admin token of members and followers in the key `token`. The dashboard needs it to show keys and to drain.
   tokenSecret: ""
@@ -49,7 +49,7 @@ service:
 commonLabels: {}
 commonAnnotations: {}
 
-# For all Pods. The sections servers, members, followers, scaler and backup take the same four values, which go first. Except for scaler,
+# For all Pods. The sections servers, quorum, members, followers, scaler and backup take the same four values, which go first. Except for scaler,
 # they also take extraContainers, extraInitContainers and extraVolumes, and extraVolumeMounts and extraEnv for their main container.
 # A container without a securityContext runs as the user of its Pod, without privileges. A change replaces the Pods,
 # which empties a cache.
@@ -109,6 +109,33 @@ existingServers:
   # A Secret with the keys `tls.crt` and `tls.key`, if they ask their clients for a certificate.
   certificateSecret: ""
 
+# Further servers, which keep locks (Redlock) and counters safe. They run servers.image. It needs a Ringmain of 0.7.0 or later.
+quorum:
+  # You can add it to a running release. Members and followers restart, and sidecars need the new snippet from the notes.
+  enabled: false
+  # As in config.yaml, without the key quorum. After a change of the patterns or TTLs, no lock is granted for the former max_ttl.
+  locks: [{keys: "lock:*", max_ttl: 2m}]
+  counters: [{keys: "counter:*"}]
+  # 3 or 5. An upgrade cannot change it.
+  count: 3
+  # A Secret with `tls.crt`, `tls.key` and `ca.crt`, for the name *.ringmain-quorum.NAMESPACE.svc. Servers pick up a renewed certificate.
+  tlsSecret: ""
+  # To give a running quorum TLS, take these in turn. prepare: proxies can use it. switch: the servers use it. require: proxies insist on it.
+  tlsStep: require
+  # The memory limit must be at least twice as much.
+  maxmemory: 128mb
+  resources:
+    requests: {cpu: 100m, memory: 320Mi}
+    limits: {cpu: "1", memory: 320Mi}
+  # Each server's volume, which stays after `helm uninstall`. An upgrade cannot change these two.
+  volume: {size: 2Gi, storageClass: ""}
+  nodeSelector: {}
+  tolerations: []
+
+# The databases that a cache reroutes, and that can have locks and counters. If empty, they are 0 and 1 with a quorum, but only 0 without
+# one, or in a cache on your own servers. It needs an image of 0.7.0 or later, also in all sidecars.
+databases: []
+
 # The three proxies that decide which servers are in use. They also serve the clients, unless there are followers.
 members:
   # Of the volumes for Raft. If empty, the cluster's default.
@@ -116,7 +143,7 @@ members:
   resources:
     requests: {cpu: 100m, memory: 64Mi}
     limits: {cpu: "1", memory: 256Mi}
-  # These two also apply to the scaler.
+  # These two also apply to the scaler and the keeper.
   nodeSelector: {}
   tolerations: []
 
@@ -133,7 +160,7 @@ followers:
   nodeSelector: {}
   tolerations: []
 
-# The Pod that adds, removes and updates servers.
+# The Pod that adds, removes and updates servers. Its values also apply to the quorum's keeper.
 scaler: {}
 
 # Not for a cache. It needs an image of 0.6.0 or later.

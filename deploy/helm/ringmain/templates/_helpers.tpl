@@ -63,7 +63,7 @@ labels:
 {{/* What all Pods have in their spec: (list $ VALUES COMPONENT USER). */}}
 {{- define "ringmain.pod" -}}
 {{- $root := first . -}}
-automountServiceAccountToken: {{ eq (index . 2) "scaler" }}
+automountServiceAccountToken: {{ has (index . 2) (list "scaler" "keeper") }}
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
@@ -71,7 +71,7 @@ securityContext:
   fsGroup: {{ last . }}
   {{- end }}
   seccompProfile: {type: RuntimeDefault}
-{{- $secrets := (ternary $root.Values.servers $root.Values (eq (index . 2) "server")).imagePullSecrets }}
+{{- $secrets := (ternary $root.Values.servers $root.Values (has (index . 2) (list "server" "quorum"))).imagePullSecrets }}
 {{- if or (and (eq (index . 2) "server") (include "ringmain.durable" $root)) (eq (index . 2) "backup") }}{{/* These have both images. */}}
 {{- $secrets = concat ($root.Values.servers.imagePullSecrets | default list) ($root.Values.imagePullSecrets | default list) | uniq }}
 {{- end }}

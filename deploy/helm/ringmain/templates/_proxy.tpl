@@ -88,7 +88,34 @@ topology:
   store: follow
 {{- end }}
 {{ toYaml (merge (dict "pools" (dict "main" (mergeOverwrite $pool $own))) .Values.config) }}
+{{- with include "ringmain.databases" . }}
+databases: {{ . }}
+{{- end }}
+{{- if include "ringmain.hasQuorum" . }}
+{{ include "ringmain.quorumConfig" . }}
+{{- end }}
 {{- end -}}
+{{- end -}}
+
+{{/* Not empty if the pool is a cache. */}}
+{{- define "ringmain.reroutes" -}}
+{{- if or (eq (toString .Values.pool.on_node_down) "reroute") (not (or .Values.existingServers.urls (include "ringmain.durable" .))) }}true{{ end -}}
+{{- end -}}
+
+{{/* The data of a ConfigMap with the files of all roles, on new lines. */}}
+{{- define "ringmain.files" -}}
+  {{- $files := dict }}
+  {{- range $values := list .Values (omit .Values "tls") (omit .Values "backup") (omit .Values "tls" "backup") }}
+  {{- $root := dict "Values" $values "Release" $.Release }}
+  {{- range list "member" "follower" "sidecar" "sidecar-socket" (ternary "" "backup" (empty (include "ringmain.hasBackup" $root))) | compact }}
+  {{- $key := include "ringmain.configKey" (list $root .) }}
+  {{- if not (hasKey $files $key) }}
+  {{- $_ := set $files $key true }}
+  {{ $key }}: |
+    {{- include "ringmain.config" (list $root .) | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  {{- end }}
 {{- end -}}
 
 {{/* The addresses of the members, with commas: (list $ PORT). */}}
@@ -134,9 +161,11 @@ topology:
     {{- include "ringmain.extra" (list $values.extraEnv 4) }}
   {{- /* A follower is not ready before its first plan, which a new pool only has once its members and servers run. */}}
   {{- $seconds := ternary 30 900 (eq $role "member") }}
-  startupProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
+  {{- /* A dead cache must keep no application from starting. Images before 0.7.0 ignore the query. */}}
+  {{- $ready := ternary `"/readyz?plan=optional"` "/readyz" (and (hasPrefix "sidecar" $role) (not (empty (include "ringmain.reroutes" .)))) }}
+  startupProbe: {httpGet: {path: {{ $ready }}, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
-  readinessProbe: {httpGet: {path: {{ ternary `"/readyz?among=members"` "/readyz" (eq $role "member") }}, port: probes}, periodSeconds: 2, timeoutSeconds: {{ ternary 5 2 (eq $role "member") }}, failureThreshold: 1}
+  readinessProbe: {httpGet: {path: {{ ternary `"/readyz?among=members"` $ready (eq $role "member") }}, port: probes}, periodSeconds: 2, timeoutSeconds: {{ ternary 5 2 (eq $role "member") }}, failureThreshold: 1}
   resources: {{ toJson (ternary .Values.members .Values.followers (eq $role "member")).resources }}
   volumeMounts:
     - {name: ringmain-config, mountPath: /etc/ringmain, readOnly: true}
@@ -163,7 +192,7 @@ own, and Pods from before keep one with which they can start.
 {{- define "ringmain.volumes" -}}
 {{- $key := include "ringmain.configKey" . -}}
 {{- $file := print (last .) ".yaml" -}}
-- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" (first .) }}{{ if ne $key $file }}, items: [{key: {{ $key }}, path: {{ $file }}}]{{ end }}}}
+- {name: ringmain-config, configMap: {name: {{ include "ringmain.name" (first .) }}{{ include "ringmain.configSuffix" (first .) }}{{ if ne $key $file }}, items: [{key: {{ $key }}, path: {{ $file }}}]{{ end }}}}
 {{- with include "ringmain.secretSources" . }}
 - name: ringmain-secrets
   projected:
@@ -192,6 +221,12 @@ own, and Pods from before keep one with which they can start.
 {{- end }}
 {{- with include "ringmain.serverSecret" . }}
 - secret: {name: {{ quote . }}, items: [{key: redis-password, path: redis-password}]}
+{{- end }}
+{{- if include "ringmain.hasQuorum" . }}
+- secret: {name: {{ include "ringmain.secret" . | quote }}, items: [{key: quorum-password, path: quorum-password}]}
+{{- with .Values.quorum.tlsSecret }}
+- secret: {name: {{ quote . }}, items: [{key: ca.crt, path: quorum-ca.crt}]}
+{{- end }}
 {{- end }}
 {{- with .Values.existingServers.caSecret }}
 - secret: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}

@@ -95,18 +95,7 @@ kind: ConfigMap
 metadata:
   {{- include "ringmain.metadata" (list . "" "config" (dict "ringmain/setup" $setup "ringmain/fixed" $fixed "ringmain/existing-secret" $wanted)) | nindent 2 }}
 data:
-  {{- $files := dict }}
-  {{- range $values := list .Values (omit .Values "tls") (omit .Values "backup") (omit .Values "tls" "backup") }}
-  {{- $root := dict "Values" $values "Release" $.Release }}
-  {{- range list "member" "follower" "sidecar" "sidecar-socket" (ternary "" "backup" (empty (include "ringmain.hasBackup" $root))) | compact }}
-  {{- $key := include "ringmain.configKey" (list $root .) }}
-  {{- if not (hasKey $files $key) }}
-  {{- $_ := set $files $key true }}
-  {{ $key }}: |
-    {{- include "ringmain.config" (list $root .) | nindent 4 }}
-  {{- end }}
-  {{- end }}
-  {{- end }}
+  {{- include "ringmain.files" (dict "Values" (omit .Values "quorum") "Release" .Release) }}
 {{- if or (not $wanted) (and $generated (eq $wanted $name)) }}
 ---
 apiVersion: v1
@@ -115,7 +104,11 @@ metadata:
   {{- include "ringmain.metadata" (list . "" "config" (dict "ringmain/generated" "true")) | nindent 2 }}
 type: Opaque
 data:
-  {{- range ternary (list "password" "redis-password") (list "password") (empty $existing.urls) }}
+  {{- $keys := ternary (list "password" "redis-password") (list "password") (empty $existing.urls) }}
+  {{- if include "ringmain.hasQuorum" . }}
+  {{- $keys = concat $keys (list "quorum-password" "quorum-admin-password") }}
+  {{- end }}
+  {{- range $keys }}
   {{ . }}: {{ dig "data" . (randAlphaNum 32 | b64enc) $earlier | quote }}
   {{- end }}
 {{- end }}
