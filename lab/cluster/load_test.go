@@ -44,8 +44,15 @@ func (r *release) login() []string {
 	return []string{"-address", r.address(), "-password", r.secret("password")}
 }
 
-// writeThroughSidecar starts a writer with a snippet from the notes: the first for TCP, or the second for a Unix socket.
+// writeThroughSidecar starts a writer with a sidecar.
 func (r *release) writeThroughSidecar(name string, overSocket bool) *writer {
+	r.Helper()
+	spec, reach := r.sidecar(overSocket)
+	return r.startWriter(name, spec, reach)
+}
+
+// sidecar returns a snippet from the notes, the first for TCP or the second for a Unix socket, and the arguments that lead a writer to it.
+func (r *release) sidecar(overSocket bool) (corev1.PodSpec, []string) {
 	r.Helper()
 	snippets := regexp.MustCompile(`(?m)(^      .*\n)+`).FindAllString(r.must("", "helm", "get", "notes", r.name)+"\n", -1)
 	if len(snippets) != 2 {
@@ -57,15 +64,27 @@ func (r *release) writeThroughSidecar(name string, overSocket bool) *writer {
 	}
 	var spec corev1.PodSpec
 	r.check("the snippet", yaml.UnmarshalStrict([]byte(snippet), &spec))
-	return r.startWriter(name, spec, reach)
+	return spec, reach
 }
 
 // startWriter waits for the first writes, none of which may fail.
 func (n *namespace) startWriter(name string, spec corev1.PodSpec, reach []string) *writer {
 	n.Helper()
+	n.startPod(name, spec, reach)
+	w := &writer{namespace: n, name: name, reach: reach}
+	if first := w.awaitWrites(); first.Failed > 0 {
+		n.Errorf("%s begins with failures: %+v", name, first)
+	}
+	n.writers = append(n.writers, w)
+	return w
+}
+
+// startPod adds the application with these arguments to a Pod, and waits until that is ready.
+func (n *namespace) startPod(name string, spec corev1.PodSpec, args []string) {
+	n.Helper()
 	box := corev1.Container{
 		Name: "writer", Image: repository + ":" + n.built().writer, ImagePullPolicy: corev1.PullIfNotPresent,
-		Args: append([]string{"-prefix", name}, reach...),
+		Args: append([]string{"-prefix", name}, args...),
 		SecurityContext: &corev1.SecurityContext{
 			RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
@@ -77,12 +96,6 @@ func (n *namespace) startWriter(name string, spec corev1.PodSpec, reach []string
 	spec.Containers, spec.RestartPolicy = []corev1.Container{box}, corev1.RestartPolicyNever
 	n.create(corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec})
 	n.kubectl("wait", "--for=condition=Ready", "pod/"+name, "--timeout", patience.String())
-	w := &writer{namespace: n, name: name, reach: reach}
-	if first := w.awaitWrites(); first.Failed > 0 {
-		n.Errorf("%s begins with failures: %+v", name, first)
-	}
-	n.writers = append(n.writers, w)
-	return w
 }
 
 // lastLine decodes the last line of a writer's output.

@@ -19,7 +19,13 @@ type release struct {
 // install waits until the release is ready. earlier selects the chart and the program of 0.5.0. values are as for --set.
 func (n *namespace) install(name string, earlier bool, values string) *release {
 	n.Helper()
-	r, b := &release{n, name}, n.built()
+	r := &release{n, name}
+	r.helm(r.installArguments(earlier, values)...)
+	return r
+}
+
+func (r *release) installArguments(earlier bool, values string) []string {
+	b := r.built()
 	from, tag := chart, b.present
 	if earlier {
 		from, tag = b.earlierChart, b.earlier
@@ -27,8 +33,7 @@ func (n *namespace) install(name string, earlier bool, values string) *release {
 	if image := os.Getenv(serverVariable); image != "" {
 		values += ",servers.image=" + image
 	}
-	r.helm("install", name, from, "--set", "image.repository="+repository, "--set-string", "image.tag="+tag, "--set", values)
-	return r
+	return []string{"install", r.name, from, "--set", "image.repository=" + repository, "--set-string", "image.tag=" + tag, "--set", values}
 }
 
 // helm runs a command with --wait.

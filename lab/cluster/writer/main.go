@@ -2,7 +2,7 @@
 // acknowledged, and keeps reading earlier ones. Each second, it prints a line of JSON with its counts. After SIGTERM, it goes on for
 // lastWords, as an application that finishes its requests.
 //
-// With -check N, it only reads the first N keys, and prints one such line.
+// With -check N, it only reads the first N keys, and prints one such line. With -turns, it competes for a lock instead: see takeTurns.
 package main
 
 import (
@@ -59,6 +59,7 @@ func main() {
 	flag.StringVar(&w.options.Password, "password", "", "the password")
 	authority := flag.String("ca", "", "use TLS, and trust this certificate, given as PEM")
 	check := flag.Int("check", 0, "only read this many keys")
+	turns := flag.Bool("turns", false, "take a lock and count, instead of writing keys")
 	flag.Parse()
 	logging.Disable()
 	if *authority != "" {
@@ -66,9 +67,12 @@ func main() {
 		w.options.TLSConfig.RootCAs.AppendCertsFromPEM([]byte(*authority))
 	}
 	w.reconnect()
-	if *check > 0 {
+	switch {
+	case *turns:
+		takeTurns(w.client)
+	case *check > 0:
 		w.check(*check)
-	} else {
+	default:
 		w.run()
 	}
 	w.Ended = true
