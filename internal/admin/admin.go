@@ -64,6 +64,8 @@ type Options struct {
 	Store Store
 	// Operator executes the requests of operators. If it is nil, there is no API.
 	Operator api.Operator
+	// Attend is called before each request to the API, and done after it. Meanwhile, a standby keeps reading the store. It may be nil.
+	Attend func(ctx context.Context) (done func())
 	// Configuration lets operators see and reload the configuration. It may be nil.
 	Configuration api.Configuration
 	// Activity reports what clients do. It may be nil.

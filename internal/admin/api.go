@@ -45,6 +45,9 @@ func (a *Admin) api(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, err)
 		return
 	}
+	if a.opt.Attend != nil {
+		defer a.opt.Attend(r.Context())()
+	}
 	switch {
 	case len(path) == 1:
 		a.processAPI(w, r, path[0])

@@ -88,6 +88,7 @@ func (a *App) Reload(ctx context.Context, force bool) ([]api.ConfigChange, error
 
 // reloadUnasked is Reload without an operator who waits. The log has the errors.
 func (a *App) reloadUnasked(ctx context.Context) {
+	defer a.pools.Attend(ctx)()
 	if _, err := a.reload(ctx, false); err == nil {
 		a.pools.TakeUp(ctx)
 	}

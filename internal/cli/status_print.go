@@ -37,6 +37,7 @@ func (v verdict) describe() string {
 		}
 		if p.Fleet != nil {
 			printTable(&b, "Fleet of pool "+p.Name, memberRows(p.Fleet))
+			b.WriteString(describeStandbys(p.Fleet))
 		} else if p.View != nil && p.View.Coordinator != "" {
 			fmt.Fprintf(&b, "\nThis proxy follows the fleet of pool %s. Its members list each other.\n", printable(p.Name))
 		}
@@ -157,6 +158,17 @@ func memberRows(f *api.FleetState) [][]string {
 		rows = append(rows, []string{m.Name, cmp.Or(m.Release, "-"), state})
 	}
 	return rows
+}
+
+// describeStandbys returns a line for the end of the members' table, or "".
+func describeStandbys(f *api.FleetState) string {
+	switch {
+	case f.Standby:
+		return fmt.Sprintf("  Standbys: %d, including this proxy.\n", f.Standbys)
+	case f.Standbys > 0:
+		return fmt.Sprintf("  Standbys: %d.\n", f.Standbys)
+	}
+	return ""
 }
 
 // printTable prints an empty line, a title, and indented rows.

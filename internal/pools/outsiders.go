@@ -33,7 +33,11 @@ type outsiderSearch struct {
 // searchOutsiders is called after each successful probe, with p.mu locked.
 func (h *checks) searchOutsiders(ctx context.Context, p *prober) {
 	f, inFleet := h.pool.rerouter.(*fleet.Fleet)
-	if !inFleet || h.pool.all.store == nil || f.Plan() == nil || !f.Plan().UsesServers() {
+	if !inFleet || !f.IsMember() {
+		p.outsiders.Store(nil)
+		return
+	}
+	if f.Plan() == nil || !f.Plan().UsesServers() {
 		return
 	}
 	before, now := p.outsiders.Load(), h.pool.all.world.Clock()
@@ -73,7 +77,11 @@ func (h *checks) outsiders() (found []state.Outsider) {
 
 // outsiderStates is checks.outsiders for operators.
 func (p *pool) outsiderStates() (list []api.Outsider) {
-	for _, o := range p.checks.outsiders() {
+	found := p.checks.outsiders()
+	if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && !f.IsMember() {
+		found = f.Outsiders()
+	}
+	for _, o := range found {
 		list = append(list, api.Outsider(o))
 	}
 	return list

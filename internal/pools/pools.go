@@ -65,6 +65,7 @@ type Pools struct {
 	passwords   *credentials.Passwords
 	incarnation string
 	member      coordination.Naming // the name of this proxy in a fleet
+	maxMembers  int                 // topology.max_members
 	release     string
 	background  func(func(context.Context) error)
 	log         *slog.Logger
@@ -98,6 +99,7 @@ type version struct {
 // method Start completes. Close must be called even after an error.
 func New(set Settings) (*Pools, error) {
 	all := &Pools{world: set.World, passwords: set.Passwords, incarnation: set.Incarnation, background: set.Background, log: set.Log}
+	all.maxMembers = set.Config.Topology.MaxMembers
 	all.member = fleet.NamingOf(set.Config, cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation)))
 	all.release = set.Release
 	all.clients = set.Clients

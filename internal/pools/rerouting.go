@@ -36,6 +36,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: all.world, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
 	set.Sentinels = p.sentinels()
 	if l.Source == layout.Fleet {
+		set.MaxMembers = all.maxMembers
 		p.rerouter = fleet.New(set, all.store, all.member, all.release)
 	} else {
 		p.rerouter = rerouting.NewSole(set, from)

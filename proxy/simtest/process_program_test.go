@@ -45,6 +45,8 @@ type program struct {
 	pools *pools.Pools
 	cfg   *proxy.Config
 	cores []*proxy.Core
+	// stopPools makes the pools end their work, as when the proxy stops in order.
+	stopPools func()
 }
 
 // begin makes a new process, without tasks.
@@ -58,7 +60,8 @@ func (p *program) begin() {
 // boot starts the pools and the cores. model has the settings that are not about pools. Its backends, if any, have the sizes of replies
 // and spare connections for the first servers. number is different for each start. The result is that of pools.Unmoved.
 func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*config.Config, error) {
-	ctx := context.Background()
+	ctx, stop := context.WithCancel(context.Background())
+	p.stopPools = stop
 	log := model.Log.With("host", p.host)
 	if err := pools.CheckStart(ctx, p.world, file, log); err != nil {
 		return nil, err

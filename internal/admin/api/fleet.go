@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// FleetState is what a member knows about the other members of its fleet.
+// FleetState is what a member or standby knows about the members of its fleet.
 type FleetState struct {
 	// StoreAnswers is set if the topology.store has answered within the last seconds.
 	StoreAnswers bool `json:"store_answers"`
@@ -10,6 +10,11 @@ type FleetState struct {
 	Store string `json:"store,omitempty"`
 	// Expected is the number of members that run the store themselves, or 0 if other programs run it.
 	Expected int `json:"expected,omitempty"`
+	// MaxMembers is topology.max_members. With it, Standbys is the number of proxies that have lately stood by, and Standby is set if this
+	// one does.
+	MaxMembers int  `json:"max_members,omitempty"`
+	Standbys   int  `json:"standbys,omitempty"`
+	Standby    bool `json:"standby,omitempty"`
 	// Members is sorted by name.
 	Members []Member `json:"members"`
 }

@@ -30,6 +30,8 @@ type Files struct {
 	// Move is the status of the coordinator's latest move, and Order what operators want of it.
 	Move  *move.Status `json:"move,omitempty"`
 	Order *move.Order  `json:"order,omitempty"`
+	// Census is not stored with the rest. Judge and FileWatch.Review need it, and the latter updates its Size.
+	Census Census `json:"-"`
 }
 
 // MemberFile is the list in the file of one process.
@@ -117,6 +119,7 @@ const (
 	OldFile                      // the fleet has left this list behind, and nothing shows that an operator wants it back
 	Agreed
 	AwaitsKeepData // live members have the list, but lack addresses that others have in moves.keep_data
+	AwaitsStandbys // live members have the list, but standbys have other files
 )
 
 // Judge decides about the list in the file of a live member. live has the incarnations of all live members, and used is the list
@@ -147,20 +150,29 @@ func (f *Files) Judge(file, used state.Layout, live []string) (v Verdict, awaite
 	if lacking := f.WithoutKeepData(live); len(lacking) > 0 && list != state.Fingerprint(used) {
 		return AwaitsKeepData, lacking
 	}
+	standbys := f.Census.Standbys(live)
+	awaited, changedStandbys, editedStandby := f.judgeStandbys(list, standbys)
+	if len(awaited) > 0 {
+		return AwaitsStandbys, awaited
+	}
+	changed += changedStandbys
 	for i, m := range f.Members {
 		if !m.Gone && m.List != list && f.latest(m.Name) == i {
 			awaited = append(awaited, m.Name)
 		}
 	}
-	// A single member that appears with a list looks the same whether its file is new or old.
-	deliberate := edited || changed >= 2
+	isWhole := len(awaited) == 0 || changed >= max(2, len(awaited))
+	if f.Census.Size > 0 {
+		isWhole, awaited = len(live)+len(standbys) >= f.Census.Size, nil
+	}
+	deliberate := f.Census.Backs(changed, edited || editedStandby)
 	back := !inUse && slices.Contains(f.Earlier, list) && !slices.Contains(f.Standing, list)
 	switch {
 	case back && !deliberate:
 		return OldFile, nil
 	case !f.Complete:
 		return AwaitsMissing, awaited
-	case len(awaited) == 0, deliberate && !back, changed >= max(2, len(awaited)):
+	case isWhole, deliberate && !back:
 		return Agreed, nil
 	}
 	return AwaitsMissing, awaited
@@ -201,8 +213,20 @@ func (w *FileWatch) Review(f *Files, file, used state.Layout, live []string, now
 	if !f.Complete && !slices.ContainsFunc(live, func(incarnation string) bool { return !f.Has(incarnation) }) {
 		f.Complete = len(live) >= f.Expected || lasts("too few", GoneAfter)
 	}
-	if v, _ := f.Judge(file, used, live); v == Agreed && lasts("agreed "+state.Fingerprint(file), agreeFor) {
+	if f.Census.Limited {
+		f.forgetFormerMembers(live)
+		f.reviewSize(live, lasts)
+	}
+	v, _ := f.Judge(file, used, live)
+	if v == AwaitsMissing && f.Complete && f.Census.Size > 0 && lasts("fewer with "+state.Fingerprint(file), GoneAfter) {
+		v = Agreed
+	}
+	// A census from before the agreement may lack a standby with another list.
+	if v == Agreed && lasts("agreed "+state.Fingerprint(file), max(agreeFor, f.Census.Age)) {
 		f.agree(file, used)
+		if f.Census.Limited {
+			f.Census.Size = len(live) + len(f.Census.Standbys(live))
+		}
 	}
 }
 

@@ -30,9 +30,12 @@ type planConns struct {
 	unreachable func(address string)
 	// readsMarkers is set while ask must also read the markers. Only the caller of ask uses it.
 	readsMarkers bool
+	// suffix ends the names of the connections. Likewise, only that caller uses it.
+	suffix string
 	// The other fields are used on the loop only, and have the address as their key.
 	servers map[string]*backend.Server
-	named   map[string]bool // the name of the connection may have claims
+	options map[string]*backend.Options
+	named   map[string]bool // the name of the connection may have claims, or an earlier suffix
 	known   map[string]*knownNotice
 
 	inbox inbox
@@ -57,7 +60,7 @@ func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigi
 	return &planConns{
 		world: world, loop: loop, template: &own, vigil: vigil,
 		servers: map[string]*backend.Server{}, named: map[string]bool{}, known: map[string]*knownNotice{},
-		inbox: inbox{arrived: make(chan struct{}, 1)},
+		options: map[string]*backend.Options{}, inbox: inbox{arrived: make(chan struct{}, 1)},
 	}
 }
 
@@ -73,9 +76,20 @@ func (a *planConns) server(address string) *backend.Server {
 			}
 		}
 		s = backend.NewServer(a.loop, &opt)
-		a.servers[address] = s
+		a.servers[address], a.options[address] = s, &opt
 	}
 	return s
+}
+
+// setUsualName sets the name of connections without claims. showClaims renames those that are open. It must be called on the loop.
+func (a *planConns) setUsualName(name string) {
+	if name == a.template.ClientName {
+		return
+	}
+	a.template.ClientName = name
+	for address, opt := range a.options {
+		opt.ClientName, a.named[address] = name, true
+	}
 }
 
 // close closes the connections. It gives up after a second if the loop accepts no more work.
@@ -91,6 +105,7 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 		if !addresses[address] {
 			a.servers[address].Close()
 			delete(a.servers, address)
+			delete(a.options, address)
 			delete(a.named, address)
 			delete(a.known, address)
 		}
@@ -141,9 +156,10 @@ func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 // inbox, however late they are, and count for the vigil if they take no longer than prompt. ask also closes the connections to all other
 // servers.
 func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, asked, prompt time.Duration) {
-	name, readsMarkers := a.vigil.ConnName(), a.readsMarkers
+	usual, name, readsMarkers := remote.PlansName+a.suffix, a.vigil.ConnName()+a.suffix, a.readsMarkers
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
+		a.setUsualName(usual)
 		due := a.world.Clock() + prompt
 		for _, address := range slices.Sorted(maps.Keys(addresses)) {
 			conn := a.server(address).Conn(2, database)

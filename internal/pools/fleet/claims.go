@@ -40,7 +40,7 @@ func (a *planConns) showClaims(address string, conn *backend.Conn, name string) 
 	a.named[address] = true
 	send(conn, func(reply []byte, failure *backend.Failure) { // replies arrive in order, so the latest name has the last word
 		if failure == nil && !resp.IsError(reply) && a.servers[address] != nil {
-			a.named[address] = claims
+			a.named[address] = name != a.template.ClientName
 		}
 	}, "CLIENT", "SETNAME", name)
 }

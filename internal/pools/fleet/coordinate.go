@@ -81,6 +81,8 @@ func (f *Fleet) knowsLatestPlan() bool {
 // lead tries to make this proxy the coordinator. If this succeeds, lead returns when another proxy takes over, when this
 // proxy resigns, or when ctx ends. beat is the revision of its heartbeat.
 func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
+	f.seat.leads.Store(true)
+	defer f.seat.leads.Store(false)
 	latest := f.latest.Load()
 	ctx, stop := context.WithCancel(ctx)
 	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}

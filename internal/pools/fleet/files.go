@@ -86,8 +86,8 @@ func decodeFiles(text string) *coordination.Files {
 	return record
 }
 
-// changeFiles enters this member's file into the record in the store, applies edit, and returns the result. It writes only if
-// something has changed, and starts over if another member was faster.
+// changeFiles enters this proxy's file into the record in the store, unless it is a standby, applies edit, and returns the result. It
+// writes only if something has changed, and starts over if another member was faster.
 func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.Files, file state.Layout)) (*coordination.Files, error) {
 	if !f.world.Wait(ctx, pace.Never, f.files.free) {
 		return nil, ctx.Err()
@@ -109,11 +109,9 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.
 		}
 		cfg := f.file()
 		file := rerouting.LayoutOf(cfg)
-		if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
-			record.Enter(f.incarnation, f.files.member.NameIn(record), f.files.began)
+		if !f.seat.isStandby.Load() {
+			f.enterMember(record, cfg)
 		}
-		f.enterFile(record, cfg)
-		f.files.member.Review(record, f.incarnation, f.files.liveAt(f.world.Clock()), f.world.Clock())
 		edit(record, file)
 		if encodeFiles(record) != text {
 			record.Version++
@@ -124,10 +122,41 @@ func (f *Fleet) changeFiles(ctx context.Context, edit func(record *coordination.
 				continue
 			}
 		}
-		f.files.known.Store(&text)
-		f.files.decoded.Store(record)
+		f.rememberFiles(text, record)
 		return record, nil
 	}
+}
+
+// enterMember is the part of changeFiles for members. cfg is the configuration in force.
+func (f *Fleet) enterMember(record *coordination.Files, cfg *config.Pool) {
+	if f.files.known.Load() == nil && !record.Has(f.incarnation) { // a reload before the store has answered is an edit, too
+		record.Enter(f.incarnation, f.files.member.NameIn(record), f.files.began)
+	}
+	f.enterFile(record, cfg)
+	f.files.member.Review(record, f.incarnation, f.files.liveAt(f.world.Clock()), f.world.Clock())
+}
+
+// rememberFiles takes a text that the store has, with its record.
+func (f *Fleet) rememberFiles(text string, record *coordination.Files) {
+	f.files.known.Store(&text)
+	f.files.decoded.Store(record)
+	f.tag.compare(record)
+}
+
+// filesWith returns a copy of the known record as it would be if this proxy were a member with cfg, or nil. live is for
+// coordination.Files.Judge, or nil if the store does not answer.
+func (f *Fleet) filesWith(cfg *config.Pool) (record *coordination.Files, live []string) {
+	known := f.files.known.Load()
+	if known == nil {
+		return nil, nil
+	}
+	record = decodeFiles(*known)
+	f.enterFile(record, cfg)
+	record.Census = f.Census()
+	if live = f.knownMembers(); live != nil && !slices.Contains(live, f.incarnation) {
+		live = append(slices.Clone(live), f.incarnation)
+	}
+	return record, live
 }
 
 func encodeFiles(record *coordination.Files) string {
@@ -149,7 +178,13 @@ func (f *Fleet) shareFile(ctx context.Context) {
 	tick := pace.Every(f.world, filesInterval)
 	for logged := ""; ctx.Err() == nil; {
 		f.findList(ctx)
+		if f.seat.isLimited() && !f.seat.leads.Load() {
+			_ = f.census.load(ctx) // changeFiles fails, too
+		}
 		if record, err := f.changeFiles(ctx, f.shareMove); err == nil && f.files.live.Load() != nil {
+			if f.dependsOnCensus() {
+				notify(f.census.wanted)
+			}
 			outlook, level := f.Outlook(f.file()).Text, slog.LevelInfo
 			if record.Goal != nil && record.Goal.Trouble != "" {
 				level = slog.LevelWarn
@@ -201,17 +236,25 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 	var watch coordination.FileWatch
 	var failed *state.Goal // not tried again before retry
 	var retry time.Duration
+	summary := summaryWriter{f: f}
 	tick := pace.Every(f.world, filesInterval)
 	for ctx.Err() == nil {
 		live, used := f.files.liveAt(f.world.Clock()), f.files.storedLayout()
 		if f.Plan() != nil {
 			used = f.Layout()
 		}
+		if !summary.isReady(ctx) {
+			live = nil
+		}
 		record, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
+			record.Census = f.Census()
 			if live != nil && len(used.Servers) > 0 {
 				watch.Review(record, file, used, live, f.world.Clock())
 			}
 		})
+		if err == nil && live != nil && f.seat.isLimited() {
+			summary.write(ctx, record, live)
+		}
 		switch {
 		case err != nil || live == nil:
 			watch = coordination.FileWatch{}

@@ -94,7 +94,11 @@ type Fleet struct {
 	problem   atomic.Pointer[advice.Message]               // why this proxy does not serve the pool, nil if it does
 
 	membership
-	files files
+	files   files
+	seat    seat
+	standby standby
+	census  census
+	tag     ownTag
 }
 
 // maxHold is the maximum time for which commands wait while their server is drained or returns to service, in a calm fleet.
@@ -130,6 +134,11 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 		f.openRegisters(shared)
 		f.files.member, f.files.began = member, file
 		f.formats.release = release
+		f.seat.limit = set.MaxMembers
+		f.seat.isStandby.Store(f.seat.isLimited())
+		f.standby.wake, f.census.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
+		f.tag.tag.Process = coordination.ShortName(f.incarnation)
+		f.tag.of(pool)
 	}
 	return f
 }
@@ -142,10 +151,8 @@ func (f *Fleet) Run(ctx context.Context) error {
 	defer f.planConns.close()
 	work := pace.Group{World: f.world}
 	if f.plans != nil {
-		work.Go(func() { f.coordinate(ctx) })
-		work.Go(func() { f.exchangeReports(ctx) })
-		work.Go(func() { f.shareFile(ctx) })
-		work.Go(func() { f.stateFormat(ctx) })
+		work.Go(func() { f.takePart(ctx) })
+		work.Go(func() { f.takeCensuses(ctx) })
 	}
 	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
@@ -157,6 +164,8 @@ func (f *Fleet) Run(ctx context.Context) error {
 		if f.plans != nil {
 			f.noteAwaited(f.applied.Load())
 			f.noteFindings()
+			f.countMissed(f.world.Clock())
+			f.standby.noteRound(f.awaited.Load())
 		}
 		tick.Wait(ctx, nil)
 	}

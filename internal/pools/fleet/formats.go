@@ -64,6 +64,14 @@ func (s *formats) exchange(ctx context.Context, own string, live []string) bool 
 	return true
 }
 
+// read reads all statements, for a standby. After a failure, the known ones stay.
+func (s *formats) read(ctx context.Context) {
+	var all statements
+	if text, _, err := s.register.Load(ctx); err == nil && json.Unmarshal([]byte(text), &all) == nil {
+		s.known.Store(&all)
+	}
+}
+
 // of returns the statement of an incarnation. It is the zero Statement if there is none.
 func (s *formats) of(incarnation string) (stated state.Statement) {
 	if all := s.known.Load(); all != nil && json.Unmarshal((*all)[incarnation], &stated) == nil {

@@ -17,13 +17,11 @@ func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 	if f.Plan() == nil || state.Fingerprint(file) == state.Fingerprint(f.Layout()) {
 		return false
 	}
-	known := f.files.known.Load()
-	if known == nil { // a follower
+	record, live := f.filesWith(cfg)
+	if record == nil { // a follower
 		return state.Fingerprint(file) != state.Fingerprint(rerouting.LayoutOf(f.file()))
 	}
-	record := decodeFiles(*known)
-	f.enterFile(record, cfg)
-	verdict, _ := record.Judge(file, f.Layout(), f.files.liveAt(f.world.Clock()))
+	verdict, _ := record.Judge(file, f.Layout(), live)
 	return isFor(record.Goal, file) || verdict != coordination.NoEdit
 }
 

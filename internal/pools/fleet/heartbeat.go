@@ -70,13 +70,7 @@ func (f *Fleet) coordinatorIsMissing(ctx context.Context, w *heartbeatWatch) boo
 	}
 	text, revision, err := f.beats.Load(ctx)
 	f.noteStore(asked, err)
-	switch fails := err != nil && ctx.Err() == nil; {
-	case fails && w.outage.isNews(err.Error()):
-		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
-	case !fails && w.outage.hasBegun():
-		w.outage = outage{}
-		f.log.Info("the topology.store answers again", "pool", f.pool)
-	}
+	f.logOutage(ctx, &w.outage, err)
 	now := f.world.Clock()
 	if err != nil {
 		return false

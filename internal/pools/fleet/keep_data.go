@@ -16,6 +16,11 @@ import (
 
 // enterFile enters a configuration of this member into a record.
 func (f *Fleet) enterFile(record *coordination.Files, cfg *config.Pool) {
+	if f.seat.isLimited() && !record.Has(f.incarnation) {
+		inForce := f.file()
+		record.Enter(f.incarnation, f.files.member.NameIn(record), rerouting.LayoutOf(inForce))
+		record.EnterOrigin(f.incarnation, f.tag.of(inForce).Origin)
+	}
 	record.Enter(f.incarnation, f.files.member.NameIn(record), rerouting.LayoutOf(cfg))
 	record.EnterKeepData(f.incarnation, state.NewAddresses(cfg.Moves.KeepData...))
 }
@@ -41,10 +46,15 @@ func (f *Fleet) keepSetting(list []state.Listed) (named []string, wanted []state
 
 // checkKeepData refuses an order that moves keys while a member lacks the setting. It may run 0.5.0, and be the coordinator.
 func (f *Fleet) checkKeepData() error {
-	if record := f.files.decoded.Load(); record != nil {
-		if names := record.WithoutKeepData(f.files.liveAt(f.world.Clock())); len(names) > 0 {
-			return api.Refused("pool %q: keys only move %s", f.pool, whenAllKeepData(record, names))
-		}
+	if f.files.known.Load() == nil {
+		return nil
+	}
+	record, live := f.filesWith(f.file())
+	if names := record.WithoutKeepData(live); len(names) > 0 {
+		return api.Refused("pool %q: keys only move %s", f.pool, whenAllKeepData(record, names))
+	}
+	if standby := f.census.known().OtherKeepData; standby != "" {
+		return api.Refused("pool %q: keys only move when the members have the same moves.keep_data as the standby %s. Edit the files, then reload them", f.pool, standby)
 	}
 	return nil
 }

@@ -34,6 +34,9 @@ type report struct {
 	Silent []string `json:"silent,omitempty"`
 	// Reached is reach.own. Members of 0.4.0 leave it out, and drop it.
 	Reached int `json:"reached,omitempty"`
+	// Missed counts the servers that do not answer its requests for the plan, and one more while it has no plan. A standby with a lower
+	// number takes its seat. Members of 0.6.0 leave it out, and drop it.
+	Missed int `json:"missed,omitempty"`
 }
 
 // storedReport is a report with the clauses of its conditions, which are all that 0.4.0 writes and reads.
@@ -77,6 +80,10 @@ type members struct {
 	asked, lastAsked time.Duration
 	// slack lengthens the time limits while the store or this process is slow.
 	slack time.Duration
+	// freesSeats is set if silent reports are deleted at once, because a new standby would take them for members.
+	freesSeats bool
+	// hasLeft is set once this proxy has deleted its report.
+	hasLeft bool
 }
 
 // member is one of the proxies in members, with its latest report.
@@ -97,10 +104,7 @@ func (m *members) patience() time.Duration { return silentAfter + 2*m.slack }
 
 // read updates the members from the text in the store. If the text is invalid, it counts as a text without reports.
 func (m *members) read(text string, now time.Duration) {
-	var reports map[string]report
-	if json.Unmarshal([]byte(text), &reports) != nil {
-		reports = nil
-	}
+	reports := decodeReports(text)
 	undated := m.lastRead == 0 || now-m.lastRead > m.patience()
 	after, before := m.lastAsked, m.lastRead
 	wasLive := func(known *member) bool {
@@ -134,14 +138,16 @@ func (m *members) write(found report, now time.Duration) (text string, ok bool) 
 	}
 	found.Count = own.Count + 1
 	*own = member{report: found, changed: now}
-	reports := map[string]report{}
+	reports, keepFor := map[string]report{}, forgetAfter
+	if m.freesSeats {
+		keepFor = m.patience()
+	}
 	for name, known := range m.known {
-		if now-known.changed <= forgetAfter {
+		if now-known.changed <= keepFor {
 			reports[name] = known.report
 		}
 	}
-	b, err := json.Marshal(reports)
-	return string(b), err == nil
+	return encodeReports(reports), true
 }
 
 // live returns the incarnations of the active proxies, sorted.
@@ -198,13 +204,14 @@ func (m *members) agreed(now time.Duration) map[int]state.Condition {
 	return reasons
 }
 
-// exchangeReports shares the findings of the health checks with the other proxies, until ctx ends.
+// exchangeReports shares the findings of the health checks with the other proxies, until ctx ends or this proxy leaves its seat.
 func (f *Fleet) exchangeReports(ctx context.Context) {
 	m := newMembers(f.incarnation)
+	m.freesSeats = f.seat.isLimited()
 	tick := pace.Every(f.world, askInterval)
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !m.hasLeft {
 		switch {
-		case f.exchange(ctx, m):
+		case f.exchange(ctx, m), m.hasLeft:
 		case f.awaitsVotes():
 			f.world.Wait(ctx, f.world.Clock()+closeLookInterval, f.checked)
 		case f.onlyReports() && f.world.Clock() < m.known[m.own].changed+reportInterval:
@@ -260,7 +267,12 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	now := f.world.Clock()
 	m.slack = f.slack(now)
 	m.read(text, now)
-	text, isDue := m.write(report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached()}, now)
+	if f.seat.isLimited() && f.seat.isSurplus(m, now) {
+		m.hasLeft, err = f.deleteReport(ctx, text, revision) // so only as many leave as are too many
+		return err == nil && !m.hasLeft
+	}
+	found := report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached(), Missed: int(f.seat.missed.Load())}
+	text, isDue := m.write(found, now)
 	f.setAgreed(m.agreed(now))
 	f.setAgreedSilent(m.agreedSilent(now))
 	f.compareReach(m, now)

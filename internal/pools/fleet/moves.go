@@ -91,7 +91,7 @@ func (f *Fleet) TakeUp(ctx context.Context) { f.takeUp(ctx) }
 
 // takeUp reports whether this proxy has reached the store.
 func (f *Fleet) takeUp(ctx context.Context) bool {
-	if f.files.register == nil || f.Plan() == nil || f.files.liveAt(f.world.Clock()) == nil {
+	if f.files.register == nil || f.Plan() == nil || f.knownMembers() == nil {
 		return false
 	}
 	_, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
@@ -104,12 +104,15 @@ func (f *Fleet) takeUp(ctx context.Context) bool {
 
 // Settle implements rerouting.Rerouter. It only waits if all members have the same file. Otherwise, Outlook says what will happen.
 func (f *Fleet) Settle(ctx context.Context, _ bool) error {
+	defer f.Attend(ctx)()
 	if !f.takeUp(ctx) {
 		return nil
 	}
+	f.awaitCensus(ctx)
 	tick := pace.Every(f.world, askInterval)
 	for busy, waited := f.world.Clock(), false; f.world.Clock()-busy < idleLimit; waited = true {
-		record, file, live := decodeFiles(*f.files.known.Load()), rerouting.LayoutOf(f.file()), f.files.liveAt(f.world.Clock())
+		file := rerouting.LayoutOf(f.file())
+		record, live := f.filesWith(f.file())
 		switch verdict, _ := record.Judge(file, f.Layout(), live); {
 		case live == nil:
 		case isFor(record.Goal, file) && record.Goal.Trouble != "":

@@ -1,6 +1,9 @@
 package fleet
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // maxCauses limits the lines that one outage of the store adds to the log.
 const maxCauses = 8
@@ -23,4 +26,15 @@ func (o *outage) isNews(cause string) bool {
 	}
 	o.logged = append(o.logged, cause)
 	return true
+}
+
+// logOutage takes the result of a request to the store, and logs what is new about it.
+func (f *Fleet) logOutage(ctx context.Context, o *outage, err error) {
+	switch fails := err != nil && ctx.Err() == nil; {
+	case fails && o.isNews(err.Error()):
+		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
+	case !fails && o.hasBegun():
+		*o = outage{}
+		f.log.Info("the topology.store answers again", "pool", f.pool)
+	}
 }

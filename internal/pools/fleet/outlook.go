@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/wording"
@@ -17,13 +18,11 @@ import (
 // waits for. It is zero if there is nothing to tell. It does not wait for the store. Any goroutine may call it.
 func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	file, used := rerouting.LayoutOf(cfg), f.Layout()
-	known, live := f.files.known.Load(), f.files.liveAt(f.world.Clock())
+	record, live := f.filesWith(cfg)
 	switch {
 	case f.Plan() == nil, cfg.FromPlan:
 		return rerouting.Outlook{}
-	case known != nil && live != nil:
-		record := decodeFiles(*known)
-		f.enterFile(record, cfg)
+	case live != nil:
 		return outlook(f.pool, record, file, used, live)
 	case state.Fingerprint(file) == state.Fingerprint(used):
 		return rerouting.Outlook{}
@@ -81,6 +80,14 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 	case verdict == coordination.NoEdit:
 		return advice.Say(fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool),
 			advice.EditNodes|advice.RunCommand)
+	case verdict == coordination.AwaitsStandbys:
+		return advice.Say(fmt.Sprintf("%s when these standbys have the same nodes and moves.keep_data as the members: %s. Edit the files, then reload or restart", change, some(named)),
+			advice.EditNodes)
+	case record.Census.Limited && record.Census.Age == pace.Never && verdict != coordination.AwaitsFiles && verdict != coordination.AwaitsKeepData:
+		return advice.Say(change+" if all standbys have the same nodes, too", advice.NoSteps)
+	case verdict == coordination.OldFile && len(steps) > 0 && record.Census.Size > 0:
+		return advice.Say(fmt.Sprintf("the nodes in this file are an earlier list, which only comes back if most of the fleet's %d proxies are started with it: to go back now, run ringmain servers %s %v",
+			record.Census.Size, pool, steps[0]), advice.EditNodes|advice.RunCommand)
 	case verdict == coordination.OldFile && len(steps) > 0:
 		return advice.Say(fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0]),
 			advice.EditNodes|advice.RunCommand)

@@ -13,6 +13,7 @@ func (f *Fleet) openRegisters(shared store.Store) {
 	f.reports = store.InMemory(shared, "reports/"+f.pool)
 	f.orders = shared.Register("orders/" + f.pool)
 	f.files.register = shared.Register("files/" + f.pool)
+	f.census.register = shared.Register("census/" + f.pool)
 	f.formats.register = shared.Register("formats/" + f.pool)
 }
 

@@ -19,9 +19,20 @@ func (f *Fleet) State() *api.FleetState {
 	if known := f.files.known.Load(); known != nil {
 		files = decodeFiles(*known).Members
 	}
-	live := f.files.liveAt(f.world.Clock())
-	return &api.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
+	live := f.knownMembers()
+	if f.seat.isLimited() && live != nil { // nobody waits for a former member
+		files = slices.DeleteFunc(files, func(m coordination.MemberFile) bool { return !slices.Contains(live, m.Incarnation) })
+	}
+	s := &api.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
+	s.MaxMembers, s.Standbys = f.seat.limit, f.census.known().Standbys
+	if s.Standby = f.seat.isStandby.Load(); s.Standby {
+		s.Standbys = max(s.Standbys, 1)
+	}
+	return s
 }
+
+// Outsiders returns the proxies that the coordinator has found not to follow the plan, for a standby. Any goroutine may call it.
+func (f *Fleet) Outsiders() []state.Outsider { return f.census.known().Outsiders }
 
 // roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
 // result of Fleet.name. stated is formats.of.

@@ -80,6 +80,8 @@ type Settings struct {
 	SealChannel string
 	// Sentinels is for topology.Moves.
 	Sentinels topology.Sentinels
+	// MaxMembers is topology.max_members.
+	MaxMembers int
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.
@@ -117,6 +119,10 @@ type Pool interface {
 	// MayHaveOwnStore reports whether a second process with the same settings could have a store of its own: this one is a single
 	// Raft member, or has no file.
 	MayHaveOwnStore() bool
+	// ClientLists returns the replies to CLIENT LIST of those servers that give one. It waits for about health.timeout.
+	ClientLists(ctx context.Context, addresses []string) []string
+	// Outsiders returns the proxies that this member has found not to follow the plan.
+	Outsiders() []state.Outsider
 	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.
 	// answered is false if no server has answered.
 	FindCoordinator(ctx context.Context, servers []state.Listed) (address string, answered bool)
