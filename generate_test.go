@@ -60,6 +60,15 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"production --update production --back", cli.ExitOK, "as before the latest step"},
 		{"production --update production --rotate passwords", cli.ExitOK, "  ringmain generate production --update production --continue\n"},
 		{"production --update production --continue", cli.ExitOK, "step 2 of 2"},
+		{"production --update production --quorum", cli.ExitError, "name the quorum's keys"},
+		{"production --update production --locks=", cli.ExitUsage, "--locks needs a value"},
+		{"production --update production --locks a:* --tls", cli.ExitUsage, "one of these changes at a time"},
+		{"production --update more --locks a:*", cli.ExitError, "another change is under way (tls)"},
+		{"production --update production --counters serial:*", cli.ExitOK, "7201.\nCounters: serial:*.\nThey begin at 0"},
+		{"production --update production --locks a:*,b:*", cli.ExitOK, "--pause-quorum.\nLocks: a:*, b:*, with"},
+		{"production db1 db2 db3 --out both --quorum", cli.ExitOK, "vote again.\nCounters: counter:*.\n"},
+		{"production db1 db2 db3 --out counts --quorum --locks none", cli.ExitOK, "7201.\nCounters: counter:*.\n"},
+		{"production db1 db2 db3 --out x --quorum --move-in redis://old", cli.ExitUsage, "add it after the move"},
 	} {
 		var out bytes.Buffer
 		if code := run(t.Context(), t.Context(), strings.Fields("generate "+c.line), &out, &out); code != c.code || !strings.Contains(out.String(), c.want) {

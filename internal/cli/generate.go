@@ -36,7 +36,8 @@ docs/production.md has the whole way, and docs/move-in.md that from a running Re
 
 Later, --update changes these files, as docs/changes.md shows:
 
-  ringmain generate production --update production --maxmemory 8gb`
+  ringmain generate production --update production --maxmemory 8gb
+  ringmain generate production --update production --locks 'lock:*' --counters 'serial:*'`
 
 const schemaDetails = `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:

@@ -18,7 +18,8 @@ type productionFlags struct {
 	out, update, grow                *string
 	server, maxMemory, spread, cache *string
 	moveIn, certificates, rotate     *string
-	tls, next, back                  *bool
+	locks, counters                  *string
+	quorum, tls, next, back          *bool
 	keepBackups                      *int
 }
 
@@ -32,6 +33,9 @@ func addProductionFlags(flags *Flags) productionFlags {
 		maxMemory:    flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
 		spread:       flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
 		cache:        flags.String("cache", "", "also run a cache that evicts keys, with `SIZE` on each machine"),
+		quorum:       flags.Bool("quorum", false, "also run a quorum for locks and counters: in a new set-up, for lock:* and counter:* by default"),
+		locks:        flags.list("locks", "add `PATTERNS` of locks, such as 'lock:*,shop:lock:*', and a quorum if there is none"),
+		counters:     flags.list("counters", "add `PATTERNS` of counters in the same way; the values of existing keys are not taken over"),
 		moveIn:       flags.String("move-in", "", "begin in front of the server at `URL`, and later move its keys in"),
 		tls:          flags.Bool("tls", false, "encrypt all connections, with certificates of a new authority"),
 		certificates: flags.String("certificates", "", "use TLS with your own files in `DIR`: ca.crt, and HOST.crt and HOST.key for each machine"),
@@ -56,7 +60,7 @@ func (p productionFlags) generate(hosts []string) int {
 	var setup *production.Setup
 	if p.isNew() {
 		setup, err = production.New(hosts, production.Options{Server: *p.server, MaxMemory: *p.maxMemory, Spread: spread,
-			KeepBackups: *p.keepBackups, TLS: *p.tls, Certificates: *p.certificates, Cache: *p.cache, MoveIn: *p.moveIn})
+			KeepBackups: *p.keepBackups, TLS: *p.tls, Certificates: *p.certificates, Cache: *p.cache, MoveIn: *p.moveIn, Quorum: p.patterns()})
 		if err != nil {
 			return p.UsageError("%v", err)
 		}
@@ -74,6 +78,27 @@ func (p productionFlags) generate(hosts []string) int {
 	return ExitOK
 }
 
+// patterns returns the keys to put on the quorum, or nil if no flag asks for one. Only a new set-up has defaults, which could otherwise
+// hide keys of the pool.
+func (p productionFlags) patterns() *production.Patterns {
+	if !*p.quorum && len(p.given("locks", "counters")) == 0 {
+		return nil
+	}
+	split := func(list, usual string) (patterns []string) {
+		if list == "" && *p.quorum && p.isNew() {
+			list = usual
+		}
+		if list == "" || list == "none" {
+			return nil
+		}
+		for keys := range strings.SplitSeq(list, ",") {
+			patterns = append(patterns, strings.TrimSpace(keys))
+		}
+		return patterns
+	}
+	return &production.Patterns{Locks: split(*p.locks, "lock:*"), Counters: split(*p.counters, "counter:*")}
+}
+
 // given returns those of some flags that the command line has.
 func (p productionFlags) given(names ...string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !p.Given(name) })
@@ -87,7 +112,8 @@ func (p productionFlags) check(hosts []string) error {
 			return usageError("--out, --update, --grow and --certificates need a folder")
 		}
 	}
-	for name, value := range map[string]string{"move-in": *p.moveIn, "cache": *p.cache, "rotate": strings.Trim(*p.rotate, ", ")} {
+	for name, value := range map[string]string{"move-in": *p.moveIn, "cache": *p.cache, "locks": *p.locks, "counters": *p.counters,
+		"rotate": strings.Trim(*p.rotate, ", ")} {
 		if p.Given(name) && value == "" {
 			return fmt.Errorf("--%s needs a value", name)
 		}
@@ -102,7 +128,7 @@ func (p productionFlags) check(hosts []string) error {
 		return usageError("--update changes the folder itself: leave --grow and --out out")
 	case *p.grow != "" && len(hosts) == 0 && !p.Given("keep-backups"):
 		return fmt.Errorf("missing argument HOST: name the machines to add to %s, or change it with --update instead", *p.grow)
-	case *p.grow != "" && len(p.given("server", "maxmemory", "spread", "cache", "tls")) > 0:
+	case *p.grow != "" && len(p.given("server", "maxmemory", "spread", "cache", "tls", "quorum", "locks", "counters")) > 0:
 		return usageError("--grow keeps the settings: change them with --update")
 	case len(onlyNew) > 0:
 		return fmt.Errorf("--%s is only for a new set-up", onlyNew[0])
@@ -115,8 +141,11 @@ func (p productionFlags) check(hosts []string) error {
 	if *p.tls || *p.certificates != "" && len(hosts) == 0 {
 		exclusive++
 	}
+	if p.patterns() != nil {
+		exclusive++
+	}
 	if exclusive > 1 {
-		return usageError("make and apply one of these changes at a time: hosts, --cache, --tls or --certificates, --rotate, --continue, --back")
+		return usageError("make and apply one of these changes at a time: hosts, --cache, --locks and --counters, --tls or --certificates, --rotate, --continue, --back")
 	}
 	return nil
 }
@@ -139,6 +168,7 @@ func (p productionFlags) change(hosts, spread []string) (*production.Setup, erro
 		{p.Given("spread"), func() error { return s.SetSpread(spread) }},
 		{p.Given("keep-backups"), func() error { return s.KeepBackups(*p.keepBackups) }},
 		{p.Given("cache"), func() error { return s.SetCache(*p.cache) }},
+		{p.patterns() != nil, func() error { return s.AddPatterns(*p.patterns()) }},
 		{len(hosts) > 0, func() error { return s.AddHosts(hosts, *p.certificates) }},
 		{len(hosts) == 0 && (*p.tls || *p.certificates != ""), func() error { return s.UseTLS(*p.certificates) }},
 		{p.Given("rotate"), func() error { return s.Rotate(strings.Fields(strings.ReplaceAll(*p.rotate, ",", " "))) }},

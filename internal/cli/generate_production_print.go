@@ -24,6 +24,7 @@ func (p productionFlags) describe(s *production.Setup, dir string, added []strin
 	if *p.cache != "" {
 		text.WriteString("\nThe cache is the master \"cache\" for Sentinel clients, and port 6382 for others. Its servers have port 7000.\n")
 	}
+	text.WriteString(p.describeQuorum(s, added))
 	if s.HasTLS() && (p.isNew() || *p.tls) {
 		fmt.Fprintf(&text, "\nFor TLS, applications need %s/ca.crt.\n", printable(dir))
 	}
@@ -37,6 +38,36 @@ func (p productionFlags) describe(s *production.Setup, dir string, added []strin
 		text.WriteString("\nThe files are as before the latest step. If that was applied, first take back what you have changed in applications.\n")
 	}
 	return text.String() + nextSteps(s, dir, added)
+}
+
+// describeQuorum says what the command means for locks and counters.
+func (p productionFlags) describeQuorum(s *production.Setup, added []string) (text string) {
+	if s.AddsQuorum() || s.HasQuorum() && len(added) > 0 {
+		text = fmt.Sprintf("\nThe quorum's servers are on %s. All machines must reach their port 7201.\n", strings.Join(s.QuorumHosts(), ", "))
+	}
+	patterns := p.patterns()
+	if patterns == nil {
+		return text
+	}
+	if !s.AddsQuorum() {
+		text += "\nThe earlier patterns stay. New ones pause a running quorum's locks for their max_ttl, so apply.sh asks for --pause-quorum.\n"
+	}
+	if len(patterns.Locks) > 0 {
+		text += fmt.Sprintf("Locks: %s, with a TTL of up to 2m. A replaced server needs as long to vote again.\n", printable(strings.Join(patterns.Locks, ", ")))
+	}
+	if len(patterns.Locks) > 0 && s.AddsQuorum() && !p.isNew() {
+		text += "Running proxies first refuse these keys for 2m, because the pool may have granted such locks.\n"
+	}
+	if len(patterns.Counters) > 0 {
+		text += fmt.Sprintf("Counters: %s.\n", printable(strings.Join(patterns.Counters, ", ")))
+	}
+	if len(patterns.Counters) > 0 && !p.isNew() {
+		text += "They begin at 0: values in the pool are not taken over, and apply.sh refuses if it finds such keys.\n"
+	}
+	if !s.NamesDatabases() {
+		text += "These keys are refused outside database 0. For database 1, too, add databases: [0, 1] to each config.yaml.\n"
+	}
+	return text
 }
 
 // describeSetup says what runs where.

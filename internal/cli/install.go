@@ -16,7 +16,7 @@ import (
 )
 
 var installCommand = Command{
-	Name: "install", Arguments: "DIR [--check] [--force]",
+	Name: "install", Arguments: "DIR [--check] [--force] | --init-quorum | --await-quorum",
 	Summary: "Install a machine's folder from ringmain generate production: all of it, or nothing",
 	Details: `The generated install.sh and apply.sh run this command, as root. It first checks the configuration,
 each file that it names, the units, and the servers' settings, with a server on a loopback port. It
@@ -27,7 +27,11 @@ that it replaces are kept as FILE.~1~, FILE.~2~ and so on. Running servers get t
 at once, and it names those that need a restart.
 
 It starts no service. Afterwards, run systemctl restart ringmain on a new machine. On others, run
-systemctl start ringmain, which starts added servers, and then ringmain reload. apply.sh does all that.`,
+systemctl start ringmain, which starts added servers, and then ringmain reload. apply.sh does all that.
+
+If the folders bring a new quorum, run ringmain install --init-quorum on one machine before the
+reloads, and then --await-quorum on each. Both leave a record in /etc/ringmain, after which that machine
+never initialises it again. Never automate --init-quorum: a reinstalled machine has no record.`,
 }
 
 // runInstall runs `ringmain install`.
@@ -37,10 +41,21 @@ func runInstall(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags.BoolVar(&o.CheckOnly, "check", false, "only check the folder")
 	flags.BoolVar(&o.Force, "force", false, "accept the harm that a run without this flag names")
 	flags.StringVar(&o.Save, "save", "", "first copy the installed files to the new folder `DIR`, for the way back")
+	flags.BoolVar(&o.PauseQuorum, "pause-quorum", false, "accept that locks and counters pause, for a change of their patterns")
+	initQuorum := flags.Bool("init-quorum", false, "only initialise the installed quorum, which has never been used")
+	awaitQuorum := flags.Bool("await-quorum", false, "only wait for the installed quorum, and record that it is initialised")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
 		return code
+	case *initQuorum || *awaitQuorum:
+		if flags.NFlag()+len(rest) > 1 {
+			return flags.UsageError("--init-quorum and --await-quorum use the installed files: give one of them, and nothing else")
+		}
+		if err := installer.AwaitQuorum(ctx, *initQuorum, stdout); err != nil {
+			return flags.invalid(installedFile, err)
+		}
+		return ExitOK
 	case len(rest) == 0:
 		return flags.UsageError("missing argument DIR")
 	case len(rest) > 1:

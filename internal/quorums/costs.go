@@ -28,7 +28,7 @@ const (
 // Costs returns a warning for each quorum with counters that clients would no longer find after a change of the patterns. Locks need
 // none, because they are refused until their holders have ended. It changes nothing, and leaves out embedded servers.
 func Costs(ctx context.Context, now, next *config.Config) (costs []api.Cost) {
-	before, after := counterQuorums(now), counterQuorums(next)
+	before, after := CounterQuorums(now), CounterQuorums(next)
 	for _, name := range slices.Sorted(maps.Keys(now.Quorums)) {
 		q := now.Quorums[name]
 		hasCounters := slices.ContainsFunc(now.Counters, func(c config.Counter) bool { return c.Quorum == name })
@@ -55,8 +55,8 @@ func Costs(ctx context.Context, now, next *config.Config) (costs []api.Cost) {
 	return costs
 }
 
-// counterQuorums returns a function that finds the quorum on which a key is a counter, or "". Any goroutine may call it.
-func counterQuorums(cfg *config.Config) func(key []byte) string {
+// CounterQuorums returns a function that finds the quorum on which a key is a counter, or "". Any goroutine may call it.
+func CounterQuorums(cfg *config.Config) func(key []byte) string {
 	patterns := cfg.Patterns()
 	var globs []func([]byte) bool
 	for _, p := range patterns {

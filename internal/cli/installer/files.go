@@ -62,7 +62,7 @@ func load(pathOf func(name string) string, stage string) (*fileSet, error) {
 	if s.line(production.MachineFile) == "" {
 		return s, fmt.Errorf("%s is empty: copy it from %s", pathOf(production.MachineFile), production.Installed)
 	}
-	return s, cmp.Or(s.loadConfig(), s.loadUnits(), s.loadSteps())
+	return s, cmp.Or(s.loadConfig(), s.loadUnits(), s.loadSteps(), s.loadQuorum())
 }
 
 // add reads and stages a file, unless the set has it.

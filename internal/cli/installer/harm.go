@@ -23,15 +23,22 @@ func (c *change) checkHarm(ctx context.Context) error {
 			harms = append(harms, fmt.Errorf("the running proxy does not say what it uses (%w): try again", err))
 		}
 	}
-	if err := c.checkMovedIn(proxy); err != nil || c.Force {
+	if err := c.checkMovedIn(proxy); err != nil {
 		return err
+	}
+	toQuorum := errors.Join(c.planQuorumUpdate(ctx), c.checkCounters(ctx))
+	if c.Force {
+		if toQuorum != nil { // Force may have been meant for something else
+			c.printf("warning: %v", toQuorum)
+		}
+		return nil
 	}
 	if c.before.config == nil {
 		harms = append(harms, c.checkServersElsewhere(ctx))
 	} else if err := c.checkSteps(proxy != nil); err != nil {
 		return err // all else follows from it
 	}
-	harms = append(harms, c.checkRestart(ctx))
+	harms = append(harms, c.checkRestart(ctx), toQuorum)
 	for _, u := range c.updates {
 		harms = append(harms, u.harms...)
 	}

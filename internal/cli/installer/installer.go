@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
@@ -26,6 +27,8 @@ type Options struct {
 	Dir string
 	// CheckOnly changes nothing. Force accepts a valid folder that may lock clients or proxies out.
 	CheckOnly, Force bool
+	// PauseQuorum accepts a change that interrupts locks and counters. Force includes it.
+	PauseQuorum bool
 	// Save is a new folder for the files that are installed now, or "". Installing it takes the change back.
 	Save string
 	// Ask returns what the proxy with these settings reports, or nil if it does not run.
@@ -47,7 +50,8 @@ type change struct {
 	Options
 	// before has no files on a new machine, and may be incomplete on a damaged one.
 	before, after *fileSet
-	updates       []*update // of the running servers
+	updates       []*update     // of the running servers
+	quorumUpdate  *quorumUpdate // can be nil
 }
 
 // Run checks a folder, and installs it. After an error, the machine is as before, unless the error says otherwise. Once it has begun to
@@ -123,7 +127,7 @@ func (c *change) install(ctx context.Context) error {
 	var j journal
 	defer j.discardDrafts()
 	if err := c.write(ctx, &j); err != nil {
-		errBack := j.takeBack()
+		errBack := errors.Join(j.takeBack(), c.quorumUpdate.takeBack(ctx))
 		for _, u := range c.updates {
 			errBack = errors.Join(errBack, u.takeBack(ctx))
 		}
@@ -140,6 +144,9 @@ func (c *change) install(ctx context.Context) error {
 	}
 	for _, u := range c.updates {
 		c.finish(ctx, u)
+	}
+	if c.quorumUpdate != nil {
+		c.printf("the quorum's server has the new settings, and votes on locks again in %v", c.before.quarantine().Round(time.Second))
 	}
 	return nil
 }
@@ -159,6 +166,10 @@ func (c *change) write(ctx context.Context, j *journal) error {
 		if err := j.draft(path, text, permissions{mode: 0o755}); err != nil {
 			c.printf("warning: the command %s is missing: %v", filepath.Base(path), err)
 		}
+	}
+	// This precedes the configuration, from which the next process would learn the earlier settings if this one is killed.
+	if err := c.quorumUpdate.apply(ctx); err != nil {
+		return err
 	}
 	// The servers' settings come last. So if this process is killed, the next one still sees what the running servers lack.
 	for _, f := range slices.DeleteFunc(files, (*file).configuresServers) {

@@ -19,7 +19,7 @@ import (
 // This file finds the mistakes that a trial as root does not show, and that would only strike at the next restart.
 
 func (c *change) checkRestart(ctx context.Context) error {
-	errs := []error{c.after.checkServersAreStarted(), c.after.checkListeners(), c.checkRaft()}
+	errs := []error{c.after.checkServersAreStarted(), c.after.checkQuorumIsStarted(), c.after.checkListeners(), c.checkRaft()}
 	for _, path := range slices.Sorted(maps.Keys(c.after.outside)) {
 		errs = append(errs, checkReadable(ctx, path, c.after.outside[path]))
 	}

@@ -61,9 +61,13 @@ func (s *fileSet) startTrial(ctx context.Context, one *server) (*localserver.Ser
 }
 
 // poolOf returns the pool whose login a server needs, and the addresses of the node's other servers. One that no node lists is for main.
+// A server of the generated quorum gets a pool with only its login and TLS.
 func (s *fileSet) poolOf(one *server) (_ *config.Pool, peers []string) {
 	if s.config == nil {
 		return nil, nil
+	}
+	if s.isInQuorum(one) {
+		return &config.Pool{Auth: s.quorum().Auth, Secure: s.quorum().Secure}, nil
 	}
 	address := s.addressOf(one)
 	for _, name := range slices.Sorted(maps.Keys(s.config.Pools)) {
@@ -114,9 +118,12 @@ func (c *change) tryServer(ctx context.Context, s *server) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("the proxy could not use the server on port %s (%w): the password and TLS in the server's files must match the pool's auth and tls", s.port, err)
+		return fmt.Errorf("the proxy could not use the server on port %s (%w): the password and TLS in the server's files must match auth and tls of its pool or quorum", s.port, err)
 	}
 	defer func() { _ = model.Close() }()
+	if err := c.after.checkMayVote(ctx, s, model); err != nil {
+		return err
+	}
 	u, err := c.planUpdate(ctx, s, model)
 	if err != nil || u == nil || !u.admitsOthers {
 		return err

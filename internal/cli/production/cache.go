@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 )
 
 // A cache is a second pool, with a listener of its own, and a server on each machine that evicts keys and saves nothing.
@@ -29,19 +28,10 @@ func (s *Setup) SetCache(size string) error {
 	if err := s.checkNoChange(); err != nil {
 		return err
 	}
-	settings := render(cacheSettings, "@MEMORY@", strconv.Itoa(memory))
-	if s.HasTLS() {
-		settings += includeServerTLS
-	}
-	s.put(cacheSettings, file{settings, plain})
 	for _, host := range s.Hosts {
-		f := s.folders[host]
-		if !strings.Contains(f[serverUnit].text, Installed+serverSettings) {
-			return fmt.Errorf("%s of %s does not name %s: put that back into ExecStart", serverUnit, host, Installed+serverSettings)
+		if err := s.addServer(host, cacheServer, render(cacheSettings, "@MEMORY@", strconv.Itoa(memory))); err != nil {
+			return err
 		}
-		forCache := strings.NewReplacer(Installed+serverSettings, Installed+cacheSettings, "Ringmain's pool", "Ringmain's cache")
-		f[cacheUnit] = file{forCache.Replace(f[serverUnit].text), plain}
-		f.want(cacheUnit, cacheServerPort)
 	}
 	return s.editConfigs(s.addCacheTo)
 }
@@ -54,15 +44,10 @@ func (s *Setup) addCacheTo(host string, d *document) {
 		d.set("routes", "[{pool: main}]")
 	}
 	listener := fmt.Sprintf(`{address: ":%d", announce: %s, mode: standalone, pool: cache`, cacheClientPort, quotedAddress(host, cacheClientPort))
-	pool := "\non_node_down: reroute\nsplit_transactions: true\nauth:\n  password_file: " + Installed + ServerPasswordFile
-	if previous := previousOf(ServerPasswordFile); s.folders[host].has(previous) {
-		pool += "\n  previous_password_file: " + Installed + previous
-	}
 	if s.HasTLS() {
 		listener += ", tls: " + listenerTLS
-		pool += "\ntls: " + poolTLS
 	}
-	pool += "\nnodes:"
+	pool := "\non_node_down: reroute\nsplit_transactions: true" + s.accessLines(host) + "\nnodes:"
 	for _, other := range s.Hosts {
 		pool += "\n  - " + cacheNode(other)
 	}

@@ -49,6 +49,9 @@ func (s *Setup) writeFiles(dir string) error {
 	if s.Progress.Steps > 0 {
 		all[sumFile] = file{s.checksum(), secret}
 	}
+	if s.addsQuorum {
+		all[newQuorumFile] = file{newQuorumText, plain}
+	}
 	followers := slices.DeleteFunc(slices.Clone(s.Hosts), s.IsMember)
 	all[ApplyScript] = file{render(ApplyScript, "@MEMBERS@", strings.Join(s.members(), " "), "@FOLLOWERS@", strings.Join(followers, " ")), executable}
 	for host, files := range s.folders {

@@ -30,12 +30,20 @@ func (s *Setup) editConfigs(edit func(host string, d *document)) error {
 // replaceIn replaces what a pattern matches in a file of each machine. wanted describes the pattern for the error if it matches nothing.
 func (s *Setup) replaceIn(name string, pattern *regexp.Regexp, text, wanted string) error {
 	for _, host := range s.Hosts {
-		f := s.folders[host]
-		if !pattern.MatchString(f[name].text) {
-			return fmt.Errorf("%s of %s lacks %s: put that back", name, host, wanted)
+		if err := s.replaceOn(host, name, pattern, text, wanted); err != nil {
+			return err
 		}
-		f[name] = file{pattern.ReplaceAllLiteralString(f[name].text, text), f[name].mode}
 	}
+	return nil
+}
+
+// replaceOn is replaceIn for one machine.
+func (s *Setup) replaceOn(host, name string, pattern *regexp.Regexp, text, wanted string) error {
+	f := s.folders[host]
+	if !pattern.MatchString(f[name].text) {
+		return fmt.Errorf("%s of %s lacks %s: put that back", name, host, wanted)
+	}
+	f[name] = file{pattern.ReplaceAllLiteralString(f[name].text, text), f[name].mode}
 	return nil
 }
 

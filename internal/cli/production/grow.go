@@ -30,6 +30,10 @@ func (s *Setup) AddHosts(hosts []string, certificates string) error {
 	for _, name := range []string{raftCertificate, raftKey, BackupService, BackupTimer, ServersFile} {
 		delete(common, name)
 	}
+	if s.HasQuorum() { // its number of servers is fixed
+		delete(common, quorumUnit)
+		delete(common, quorumSettings)
+	}
 	own, shared, found := strings.Cut(common[ConfigFile].text, sharedLine)
 	if !found {
 		return fmt.Errorf("%s of %s lacks the line %q: put it back below topology", ConfigFile, model, strings.TrimSpace(sharedLine))

@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// The ports of each proxy's listeners, and that of each machine's server of a cache.
+// The ports of each proxy's listeners, and those of a machine's servers of the cache and the quorum.
 const (
 	clientPort      = 6380
 	replicaPort     = 6381
 	cacheClientPort = 6382
 	sentinelPort    = 26379
 	cacheServerPort = 7000
+	quorumPort      = 7201
 )
 
 const (

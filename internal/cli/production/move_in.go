@@ -33,6 +33,9 @@ const plannedNodes = "nodes.yaml"
 
 // moveIn makes a new set-up begin in front of the server with a URL.
 func (s *Setup) moveIn(url string) error {
+	if s.HasQuorum() {
+		return errors.New("--move-in: the old server's clients would not see the locks and counters of a quorum: add it after the move, with --update")
+	}
 	old, err := s.readOldServer(url)
 	if err != nil {
 		return fmt.Errorf("--move-in: %w", err)

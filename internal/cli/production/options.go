@@ -21,6 +21,8 @@ type Options struct {
 	Certificates string
 	Cache        string // the size of each server of a cache, or "" for none
 	MoveIn       string // the URL of the server whose data the pool takes over, or ""
+	// Quorum names the keys on a quorum. If it is nil, there is no quorum.
+	Quorum *Patterns
 }
 
 var (

@@ -23,6 +23,8 @@ type Setup struct {
 
 	folders map[string]folder // by host
 	top     folder            // the files beside these folders, which no machine gets
+
+	addsQuorum bool // see newQuorumFile
 }
 
 // folder has the files of a machine, by name.
@@ -131,6 +133,9 @@ func (s *Setup) addOptions(o Options) (err error) {
 	}
 	if err == nil && o.Cache != "" {
 		err = s.SetCache(o.Cache)
+	}
+	if err == nil && o.Quorum != nil {
+		err = s.AddPatterns(*o.Quorum)
 	}
 	if err == nil && o.MoveIn != "" {
 		err = s.moveIn(o.MoveIn)

@@ -60,17 +60,15 @@ func (s *Setup) replaceToken() error {
 }
 
 // loginsIn returns the paths of the sections with a password that the set-up decides on. That of a server elsewhere is not its own.
-func loginsIn(d *document) []string {
+func (s *Setup) loginsIn(d *document) []string {
 	paths := d.children("users")
-	for _, owner := range slices.Concat(d.children("listeners"), ownPools(d)) {
-		paths = append(paths, owner+".auth")
+	for _, owner := range slices.Concat(d.children("listeners"), s.ownServers(d)) {
+		// Only the password that the servers share is changed in their files.
+		if owner != quorumPath || fileAt(d, owner+".auth.password_file") == ServerPasswordFile {
+			paths = append(paths, owner+".auth")
+		}
 	}
 	return paths
-}
-
-// ownPools returns the paths of the pools whose servers the set-up runs.
-func ownPools(d *document) []string {
-	return slices.DeleteFunc(d.children("pools"), func(pool string) bool { return fileAt(d, pool+".auth.password_file") != ServerPasswordFile })
 }
 
 // fileAt returns the name that the file of a setting has in a machine's folder.
@@ -79,7 +77,7 @@ func fileAt(d *document, path string) string { return strings.TrimPrefix(d.get(p
 // passwordFiles returns the names of the files with the passwords of loginsIn.
 func (s *Setup) passwordFiles() (names []string, _ error) {
 	err := s.editConfigs(func(host string, d *document) {
-		for _, login := range loginsIn(d) {
+		for _, login := range s.loginsIn(d) {
 			if name := fileAt(d, login+".password_file"); s.folders[host].has(name) && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
@@ -119,7 +117,7 @@ func (s *Setup) addPassword(name string) error {
 		}
 	}
 	return s.editConfigs(func(_ string, d *document) {
-		for _, login := range loginsIn(d) {
+		for _, login := range s.loginsIn(d) {
 			if fileAt(d, login+".password_file") == name && fileAt(d, login+".previous_password_file") != previousOf(name) {
 				d.set(login+".previous_password_file", quoted(Installed+previousOf(name)))
 			}

@@ -173,9 +173,9 @@ func (s *Setup) offerTLS() error {
 		if d.has(mainPool+".tls") || fileAt(d, mainPool+".auth.password_file") != ServerPasswordFile {
 			d.fail(errors.New("pool main has its own tls or auth, so go on by hand: see docs/deploy.md"))
 		}
-		for _, pool := range ownPools(d) {
-			d.set(pool+".tls", poolTLS)
-			d.set(pool+".tls.optional", "true")
+		for _, owner := range s.ownServers(d) {
+			d.set(owner+".tls", poolTLS)
+			d.set(owner+".tls.optional", "true")
 		}
 	})
 }
@@ -184,14 +184,19 @@ func (s *Setup) offerTLS() error {
 var plainPort = regexp.MustCompile(` --port %i\b`)
 
 func (s *Setup) encryptServers() error {
-	for unit, settings := range map[string]string{serverUnit: serverSettings, cacheUnit: cacheSettings} {
-		if !s.first().has(unit) {
-			continue
-		}
-		if err := s.replaceIn(unit, plainPort, " --port 0 --tls-port %i", "--port %i in ExecStart"); err != nil {
-			return err
-		}
-		for _, f := range s.folders {
+	settingsOf := map[string]string{serverUnit: serverSettings, cacheUnit: cacheSettings}
+	if s.HasQuorum() {
+		settingsOf[quorumUnit] = quorumSettings
+	}
+	for _, host := range s.Hosts {
+		f := s.folders[host]
+		for unit, settings := range settingsOf {
+			if !f.has(unit) {
+				continue
+			}
+			if err := s.replaceOn(host, unit, plainPort, " --port 0 --tls-port %i", "--port %i in ExecStart"); err != nil {
+				return err
+			}
 			f[settings] = file{f[settings].text + includeServerTLS, f[settings].mode}
 		}
 	}
@@ -205,8 +210,8 @@ func (s *Setup) requireTLS() error {
 				d.remove(listener + ".tls.optional")
 			}
 		}
-		for _, pool := range ownPools(d) {
-			d.remove(pool + ".tls.optional")
+		for _, owner := range s.ownServers(d) {
+			d.remove(owner + ".tls.optional")
 		}
 	})
 }

@@ -43,7 +43,7 @@ func (s *Setup) Update(dir string) (earlier string, err error) {
 	for _, name := range slices.Concat(topNames, before.Hosts) {
 		moves = append(moves, move{filepath.Join(dir, name), filepath.Join(gone, name)})
 	}
-	for _, name := range slices.Concat(topNames, s.Hosts) {
+	for _, name := range slices.Concat(topNames, s.Hosts, []string{newQuorumFile}) {
 		moves = append(moves, move{filepath.Join(coming, name), filepath.Join(dir, name)})
 	}
 	// No earlier copy is deleted, because the machines may have its secrets.

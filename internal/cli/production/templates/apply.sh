@@ -5,11 +5,12 @@
 set -eu
 members="@MEMBERS@"
 followers="@FOLLOWERS@"
-usage="usage: $0 [--check] [--force] [--restart] [HOST...]
-  --check    only check the folders on their machines
-  --force    accept what ringmain install and ringmain reload would refuse
-  --restart  restart the proxies in turn, for settings that a reload cannot change
-  HOST       only these machines, of: $members $followers"
+usage="usage: $0 [--check] [--force] [--restart] [--pause-quorum] [HOST...]
+  --check         only check the folders on their machines
+  --force         accept what ringmain install and ringmain reload would refuse
+  --restart       restart the proxies in turn, for settings that a reload cannot change
+  --pause-quorum  accept that locks and counters pause, for a change of their patterns
+  HOST            only these machines, of: $members $followers"
 cd "$(dirname "$0")"
 
 fail() {
@@ -23,12 +24,13 @@ is_among() {
   return 1
 }
 
-check='' force='' restart='' named=''
+check='' force='' restart='' pause='' named=''
 for word; do
   case $word in
     --check) check=yes ;;
     --force) force=--force ;;
     --restart) restart=yes ;;
+    --pause-quorum) pause=--pause-quorum ;;
     -h | --help) echo "$usage" && exit ;;
     *)
       is_among "${word:-?}" "$members $followers" || fail "unknown argument '$word'; $usage"
@@ -42,7 +44,7 @@ for host in $members $followers; do
 done
 
 work=.ringmain-apply-$$ # in the home folder on each machine
-copied='' new='' installed='' reloaded='' restarted=''
+copied='' new='' installed='' reloaded='' restarted='' with_quorum='' quorum_was_used=''
 trap 'for host in $copied; do ssh "$host" "sudo rm -rf $work || rm -rf $work" </dev/null || true; done' EXIT
 trap 'fail "interrupted: run this again to finish"' HUP INT TERM
 
@@ -92,29 +94,72 @@ for host in $hosts; do
   copied="$copied $host"
   (cd "$host" && tar -chf - .) | ssh "$host" "cd $work/$host && tar -xf -"
   on "$host" "sudo ringmain install --help >/dev/null" || fail "$host needs Ringmain's current package, and sudo without a password. Nothing has changed."
-  on "$host" "cd $work && sudo ringmain install --check $force $host" || fail "$host refuses its folder. Nothing has changed."
+  if [ -e "$host/generated-quorum" ]; then
+    with_quorum="$with_quorum $host"
+    on "$host" "sudo ringmain install --help | grep -q await-quorum" || fail "$host needs Ringmain's current package. Nothing has changed."
+    answer=$(on "$host" "sudo sh -c 'test -e /etc/ringmain/quorum-initialised || echo no-record'")
+    case $answer in *no-record*) ;; *) quorum_was_used=yes ;; esac
+  fi
+  on "$host" "cd $work && sudo ringmain install --check $force $pause $host" || fail "$host refuses its folder. Nothing has changed."
   # Until its first restart, a new machine runs with the package's file.
   answer=$(on "$host" "sudo sh -c 'ls /etc/ringmain/machine /var/lib/ringmain-server/[0-9]* >/dev/null 2>&1 || echo is-new'")
   case $answer in *is-new*) new="$new $host" ;; esac
 done
 
-# pools_of HOST: prints the section pools, without comments, spaces and quotes. A typo has been named by now.
-pools_of() { sed -n '/^pools:/,/^[a-z]/{/^ /p;}' "$1/config.yaml" | sed 's/ #.*//' | tr -d " \r\"'" | grep . | sort; }
-for host in $members $followers; do
-  if [ -z "$force" ] && [ -d "$host" ] && [ -d "$model" ] && [ "$(pools_of "$model")" != "$(pools_of "$host")" ]; then
-    fail "$model/config.yaml and $host/config.yaml differ in their pools: make the same edit for all machines, or add --force. Nothing has changed."
-  fi
+# section_of HOST NAME: prints a section, without comments, spaces and quotes. A typo has been named by now.
+section_of() {
+  order='sort'
+  if is_among "$2" "locks counters"; then order='cat'; fi # the first matching pattern applies
+  sed -n "/^$2:/,/^[a-z]/{/^[ -]/p;/^$2:/p;}" "$1/config.yaml" | sed 's/ #.*//' | tr -d " \r\"'" | grep . | $order
+}
+for section in pools databases ${with_quorum:+quorums locks counters}; do
+  for host in $members $followers; do
+    if [ -z "$force" ] && [ -d "$host" ] && [ -d "$model" ] && [ "$(section_of "$model" "$section")" != "$(section_of "$host" "$section")" ]; then
+      fail "$model/config.yaml and $host/config.yaml differ in their $section: make the same edit for all machines, or add --force. Nothing has changed."
+    fi
+  done
 done
+
+# Wiped servers and reinstalled machines look new. So a quorum is only new if the generator says so, and no machine remembers it.
+quorum_is_new=''
+if [ -n "$with_quorum" ] && [ -e .new-quorum ] && [ -z "$quorum_was_used" ]; then
+  quorum_is_new=yes
+  for host in $members $followers; do
+    is_among "$host" "$hosts" ||
+      fail "a new quorum needs all machines: name none. If it is in use already, delete $PWD/.new-quorum. Nothing has changed."
+  done
+fi
 [ -z "$check" ] || exit 0
 
 # All new servers run before the first proxy looks for them.
 for host in $hosts; do
   echo "== $host: install"
-  on "$host" "cd $work && sudo ringmain install --save earlier $force $host" || take_back "the installation on $host has failed"
+  on "$host" "cd $work && sudo ringmain install --save earlier $force $pause $host" || take_back "the installation on $host has failed"
   installed="$installed $host"
   verb=start
   if is_among "$host" "$new"; then verb=restart; fi
   on "$host" "sudo systemctl $verb ringmain" || take_back "Ringmain does not start on $host (see journalctl -u ringmain there)"
+done
+
+if [ -n "$quorum_is_new" ]; then
+  echo "== $model: initialise the quorum"
+  note=$(cat .new-quorum)
+  rm -f .new-quorum || take_back "this folder cannot record that the quorum is initialised"
+  if ! on "$model" "sudo ringmain install --init-quorum"; then
+    # The record precedes all changes of the servers, so without it, they are still new.
+    if on "$model" "sudo test ! -e /etc/ringmain/quorum-initialised"; then echo "$note" >.new-quorum; fi
+    take_back "the quorum could not be initialised"
+  fi
+elif [ -n "$quorum_was_used" ]; then
+  rm -f .new-quorum || true # of a copy from before that; the machines' records overrule it
+fi
+for host in $with_quorum; do
+  echo "== $host: quorum"
+  on "$host" "sudo ringmain install --await-quorum" && continue
+  [ -z "$force" ] || break
+  # Servers with new patterns refuse the running proxies. Otherwise the files stay, because ringmain quorum init needs them.
+  [ -z "$pause" ] || take_back "$host cannot use the quorum"
+  fail "the files are installed, but no proxy was reloaded, because $host cannot use the quorum. Correct the cause, and run this again. To go on without locks and counters, add --force."
 done
 
 for host in $hosts; do

@@ -15,6 +15,8 @@ admin:
 
 drain: {delay: 2s}          # Sentinel clients change to another proxy before this one stops
 
+databases: [0, 1]           # those that a cache reroutes, and in which a quorum keeps locks and counters
+
 pools:
   main:
     managed: true

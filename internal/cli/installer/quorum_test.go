@@ -1,0 +1,165 @@
+package installer
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"ringmain/internal/cli/production"
+	"ringmain/internal/config"
+	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/counter"
+	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/redistest"
+)
+
+const (
+	someLocks    = "locks: [{keys: 'lock:*', quorum: safe, max_ttl: 1h}]\n"
+	someCounters = "counters: [{keys: 'serial:rate:*', mode: owner}, {keys: 'serial:*', quorum: safe}]\n"
+)
+
+// machine has a real server of a pool, and those of a quorum, of which the first is its own.
+type machine struct {
+	t      *testing.T
+	pool   *redistest.Server
+	quorum []*redistest.Server
+}
+
+func newMachine(t *testing.T) *machine {
+	m := &machine{t: t, pool: redistest.Start(t)}
+	for range 3 {
+		m.quorum = append(m.quorum, redistest.Start(t, "appendonly", "yes", "appendfsync", "always"))
+	}
+	return m
+}
+
+// expect checks that an error has a text, or is nil if that is "".
+func (m *machine) expect(what string, err error, want string) {
+	m.t.Helper()
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		m.t.Fatalf("%s: got %v, want %q", what, err, want)
+	}
+}
+
+func (m *machine) do(s *redistest.Server, args ...any) any {
+	m.t.Helper()
+	reply, err := s.Do(args...)
+	m.expect(fmt.Sprint(args), err, "")
+	return reply
+}
+
+// files returns those with some patterns. Without any, they have no quorum.
+func (m *machine) files(patterns string) *fileSet {
+	s := &fileSet{files: map[string]*file{production.MachineFile: {text: "127.0.0.1 in set-up x"}}, servers: []*server{{port: strconv.Itoa(m.pool.Port())}}}
+	text := fmt.Sprintf("pools: {main: {nodes: [%q]}}\n%s", m.pool.Addr(), patterns)
+	if patterns != "" {
+		text += fmt.Sprintf("quorums: {safe: {timeouts: {connect: 30s}, nodes: [%q, %q, %q]}}\n", m.quorum[0].Addr(), m.quorum[1].Addr(), m.quorum[2].Addr())
+		s.files[production.QuorumFile] = &file{text: "safe\n"}
+		s.servers = append(s.servers, &server{port: strconv.Itoa(m.quorum[0].Port())})
+	}
+	var err error
+	s.config, err = config.Parse("test", []byte(text))
+	m.expect("the file", err, "")
+	return s
+}
+
+// change returns one between two sets of patterns, connected to the running servers.
+func (m *machine) change(before, after string) *change {
+	c := &change{Options: Options{Out: io.Discard}, before: m.files(before), after: m.files(after)}
+	m.t.Cleanup(c.disconnect)
+	for _, s := range c.before.servers {
+		u := &update{server: s}
+		m.expect("a connection", c.reach(m.t.Context(), u), "")
+		c.updates = append(c.updates, u)
+	}
+	return c
+}
+
+func (m *machine) newRecord() quorums.InitFile {
+	return quorums.InitFile(filepath.Join(m.t.TempDir(), quorumRecord))
+}
+
+func (m *machine) await(record quorums.InitFile, isNew bool) error {
+	return awaitQuorum(m.t.Context(), m.files(someLocks).config, "safe", record, isNew)
+}
+
+func TestQuorumIsInitialisedOnlyOnceAndOnRequest(t *testing.T) {
+	const refusal = "sudo ringmain quorum init safe"
+	m := newMachine(t)
+	first, second := m.newRecord(), m.newRecord()
+	m.expect("a reinstalled machine", m.await(first, false), refusal)
+	m.expect("a new quorum", m.await(first, true), "")
+	if m.do(m.quorum[0], "EXISTS", voting.QuarantineKey) != int64(0) {
+		t.Error("a new quorum has a quarantine")
+	}
+	m.do(m.quorum[0], "FLUSHALL")
+	m.expect("a replaced machine", m.await(second, false), "")
+	for _, s := range m.quorum[1:] {
+		m.do(s, "FLUSHALL")
+		m.expect("the machine that has initialised it", m.await(first, true), refusal)
+		m.expect("a machine that has seen it", m.await(second, true), refusal)
+	}
+}
+
+func TestChangedPatternsNeedConsentAndCanBeTakenBack(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	m.expect("a new quorum", m.await(m.newRecord(), true), "")
+	expectSettings := func(of *fileSet) {
+		t.Helper()
+		if got := m.do(m.quorum[0], "GET", voting.SettingsKey); got != of.sharedSettings().Hash {
+			t.Fatalf("the server has the settings %v, want %v", got, of.sharedSettings())
+		}
+	}
+	shorter := strings.Replace(someLocks, "1h", "1s", 1)
+	m.expect("no change", m.change(someLocks, someLocks).planQuorumUpdate(ctx), "")
+	m.expect("unknown settings", m.change(someCounters, shorter).planQuorumUpdate(ctx), "neither")
+	c := m.change(someLocks, shorter)
+	m.expect("a stopped server", (&change{before: c.before, after: c.after}).planQuorumUpdate(ctx), "start it")
+	m.expect("without consent", c.planQuorumUpdate(ctx), "--pause-quorum")
+	c.PauseQuorum = true
+	m.expect("with consent", c.planQuorumUpdate(ctx), "")
+	expectSettings(c.before)
+	m.expect("the update", c.quorumUpdate.apply(ctx), "")
+	expectSettings(c.after)
+	if left, _ := m.do(m.quorum[0], "TTL", voting.QuarantineKey).(int64); left < 3000 {
+		t.Errorf("earlier locks outlast the quarantine of %d s", left)
+	}
+	m.expect("after a killed run", m.change(someLocks, shorter).planQuorumUpdate(ctx), "")
+	m.expect("the way back", c.quorumUpdate.takeBack(ctx), "")
+	expectSettings(c.before)
+}
+
+func TestNoCounterStartsOverUnnoticed(t *testing.T) {
+	m := newMachine(t)
+	check := func(before, after string) error { return m.change(before, after).checkCounters(t.Context()) }
+	m.do(m.pool, "EVAL", "for i = 1, 5000 do redis.call('SET', 'serial:rate:' .. i, 1) redis.call('MOVE', 'serial:rate:' .. i, 1) end return 1", 0)
+	m.do(m.pool, "SET", "lock:held", "token")
+	m.expect("keys that become no counters", check("", someLocks+someCounters), "")
+	m.expect("a stopped server", (&change{before: m.files(""), after: m.files(someCounters)}).checkCounters(t.Context()), "start it")
+
+	m.do(m.pool, "SET", "serial:invoice", 4711)
+	m.expect("a new quorum", check("", someCounters), `"serial:invoice" in database 0`)
+	m.do(m.pool, "MOVE", "serial:invoice", 1)
+	m.expect("a new pattern", check(someLocks, someLocks+someCounters), `"serial:invoice" in database 1`)
+	m.expect("a key that was hidden before", check(someCounters, someLocks+someCounters), "")
+
+	m.do(m.quorum[0], "SET", counter.KeyPrefix+"serial:order", "any")
+	m.expect("a folder from before the quorum", check(someCounters, ""), "1 counter will be missing")
+}
+
+func TestQuorumsServerMustStartAndBeAbleToVote(t *testing.T) {
+	m := newMachine(t)
+	c := m.change(someLocks, someLocks)
+	mayVote := func(u *update) error { return c.after.checkMayVote(t.Context(), u.server, u.client) }
+	for _, u := range c.updates {
+		m.expect("as generated", mayVote(u), "")
+	}
+	m.do(m.quorum[0], "CONFIG", "SET", "appendfsync", "everysec")
+	m.expect("with everysec", mayVote(c.updates[1]), "appendfsync")
+	m.expect("with its unit", c.after.checkQuorumIsStarted(), "")
+	c.after.servers = c.after.servers[:1]
+	m.expect("without its unit", c.after.checkQuorumIsStarted(), "Wants=ringmain-quorum@")
+}
