@@ -16,6 +16,8 @@ import (
 const (
 	// initTimeout limits one attempt of Initialise, for all servers together.
 	initTimeout = 30 * time.Second
+	// initCommandTimeout is the least time for a command. The first fsync of a new volume can be slow, and a record allows no second attempt.
+	initCommandTimeout = 5 * time.Second
 	// initRetryPause is the time between two attempts.
 	initRetryPause = 200 * time.Millisecond
 )
@@ -138,10 +140,13 @@ func (in *initialiser) inspect(ctx context.Context) (servers []voting.NewServer,
 	addresses := in.cfg.Quorums[in.name].Nodes
 	servers = make([]voting.NewServer, len(addresses))
 	errs := make([]error, len(addresses))
+	q := *in.cfg.Quorums[in.name]
+	q.Timeouts.Connect = max(q.Timeouts.Connect, config.Duration(initCommandTimeout))
+	patient := &config.Config{Quorums: map[string]*config.Quorum{in.name: &q}}
 	var closers []func() error
 	var all sync.WaitGroup
 	for i, address := range addresses {
-		client, err := Client(in.cfg, in.name, i)
+		client, err := Client(patient, in.name, i)
 		if err != nil {
 			errs[i] = err
 			continue
