@@ -17,6 +17,10 @@ import (
 func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	var plan scripts.Plan
 	s.planScript(&plan, keys, cmd, r.Args)
+	if plan.LeavesDatabase && !scripts.MayLeaveDatabase(s.core.Servers.Snapshot(), place) {
+		s.Fail(scripts.ErrLeavesRefuge)
+		return true
+	}
 	if plan.Unproven && place.Rerouted {
 		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.Scope(), keys.First).Server)
 	}

@@ -56,6 +56,11 @@ func execWhole(s Client, size int) (done bool) {
 		s.Fail(text)
 		return true
 	}
+	if s.Transaction().leavesRefuge(s) {
+		End(s)
+		s.Fail(scripts.ErrLeavesRefuge)
+		return true
+	}
 	conn := connForExec(s)
 	if conn == nil {
 		return false

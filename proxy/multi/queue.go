@@ -120,7 +120,7 @@ func queueScript(s Client, plan scripts.Plan, anchored bool, cmd *command.Comman
 	if !queueForServer(s, cmd, sent) {
 		return
 	}
-	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven, anchored})
+	tx.addScript(&scriptNeeds{[...]*scripts.Script{plan.Original, plan.Called}, plan.Unproven, anchored, plan.LeavesDatabase})
 	if sent != r {
 		tx.Queued[len(tx.Queued)-1].Called = session.CopyArgs(r.Args[:2])
 	}

@@ -11,6 +11,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/fanout"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"
@@ -38,6 +39,9 @@ func execSpread(s Client, size int) (done bool) {
 	case d.refused: // since a reload
 		End(s)
 		s.Fail(resp.TextCrossSlot)
+	case slices.ContainsFunc(d.parts, func(part *Transaction) bool { return part.leavesRefuge(s) }):
+		End(s)
+		s.Fail(scripts.ErrLeavesRefuge)
 	case !d.ready(s, tx):
 		return false
 	case s.FailIfDown(len(d.parts), d.place), tx.Writes && s.FailIfRefused(len(d.parts), d.place):

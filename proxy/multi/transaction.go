@@ -50,8 +50,9 @@ type Transaction struct {
 	Writes      bool              // a command can write
 	Scripts     []*scripts.Script // the scripts that the server must have
 	// Unproven is set if it is in the scripts.Plan of a script.
-	Unproven bool
-	anchored bool // as in the scriptNeeds of any script
+	Unproven       bool
+	anchored       bool // as in the scriptNeeds of any script
+	leavesDatabase bool // likewise
 	// Settings has the servers' settings, if a queued command such as CONFIG GET needs them.
 	Settings *local.Settings
 	// Counts has the statistics of all loops, from when the first INFO was queued.
@@ -79,9 +80,15 @@ type Queued struct {
 
 // scriptNeeds is what a transaction keeps of a scripts.Plan.
 type scriptNeeds struct {
-	scripts  [2]*scripts.Script // can be nil
-	unproven bool
-	anchored bool // it declares no keys, but must run where the anchored ones are
+	scripts        [2]*scripts.Script // can be nil
+	unproven       bool
+	anchored       bool // it declares no keys, but must run where the anchored ones are
+	leavesDatabase bool
+}
+
+// leavesRefuge reports whether the transaction must fail with scripts.ErrLeavesRefuge.
+func (tx *Transaction) leavesRefuge(s Client) bool {
+	return tx.leavesDatabase && !scripts.MayLeaveDatabase(s.Servers().Snapshot(), tx.Place)
 }
 
 // addScript notes what the latest command needs. n may be nil.
@@ -91,6 +98,7 @@ func (tx *Transaction) addScript(n *scriptNeeds) {
 	}
 	tx.Queued[len(tx.Queued)-1].script = n
 	tx.Unproven = tx.Unproven || n.unproven
+	tx.leavesDatabase = tx.leavesDatabase || n.leavesDatabase
 	tx.anchored = tx.anchored || n.anchored
 	for _, script := range n.scripts {
 		if script != nil {

@@ -29,6 +29,8 @@ type analysis struct {
 	writes bool
 	// searches is set if one of them concerns keys that it does not name, see search.go.
 	searches bool
+	// leavesDatabase is set if one of them names a database, see databases.go.
+	leavesDatabase bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
 	flushes flushSet
 	// sureFlushes has those that every call reaches, unless it fails before.
@@ -465,6 +467,7 @@ func (w *walker) command(list []ast.Expr) {
 	}
 	w.names = append(w.names, string(args.texts[0]))
 	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
+	w.leavesDatabase = w.leavesDatabase || namesDatabase(cmd, args.texts)
 	w.searches = w.searches || isSearch(cmd)
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	if !w.branches {

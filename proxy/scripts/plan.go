@@ -39,6 +39,8 @@ type Plan struct {
 	Original *Script
 	// Unproven is set if a call with keys may write others, too.
 	Unproven bool
+	// LeavesDatabase is set if the script's text names a database, see MayLeaveDatabase.
+	LeavesDatabase bool
 	// Flushes has the names of the flushes that the call probably uses, and may use.
 	Flushes []string
 	// Failure is the reply if nothing is sent.
@@ -134,6 +136,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else if script = g.known.Keep(args[1]); script == nil {
 		script, isStored = unstored(args[1]), false
 	}
+	plan.LeavesDatabase = script != nil && script.analysed().leavesDatabase
 	var barred flushSet
 	if script != nil && script.mayFlush(args[3:]) {
 		barred = barredFor(s)
