@@ -137,7 +137,8 @@ func (s *setup) replace(former *setup, now time.Time) error {
 		return err
 	}
 	s.moves, s.epoch, s.ordinary = m, former.epoch, former.ordinary
-	if !m.current.equal(former.moves.current) {
+	addsDatabase := s.cfg.DatabaseSet()&^former.cfg.DatabaseSet() != 0 // the last search may have left it out
+	if !m.current.equal(former.moves.current) || addsDatabase {
 		s.epoch++
 		s.ordinary = newOrdinaryHolders(m.current, former.ordinary, now)
 	}
