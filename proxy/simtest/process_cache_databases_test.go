@@ -232,6 +232,32 @@ func foreignKeyInRefuge(s *cacheScene) {
 	s.until("rerouting ends", func() bool { return strings.Contains(s.main.rerouter.Trouble().Text, "database 14") })
 }
 
+// delayedWriteInRefuge keeps a write on its way to the refuge while its server returns. The next outage must not show it.
+func delayedWriteInRefuge(s *cacheScene) {
+	s.takeAway(nodeA)
+	s.in(1).read(s.main)
+	c, release := s.delayWrite()
+	s.unreachable[nodeA] = false
+	s.run(2 * time.Second)
+	release()
+	c.succeeds()
+	s.bringBack(nodeA)
+	s.write(s.main)
+	s.takeAway(nodeA)
+	s.read(s.main)
+	s.require("the refuge is empty", !s.has(nodeB, secondRefuge))
+}
+
+// clientInAnnouncedRefuge selects the future refuge when the follower knows of the claim.
+func clientInAnnouncedRefuge(s *cacheScene) {
+	s.setDatabases(twoDatabases)
+	s.until("the change is announced", func() bool { return strings.Contains(s.noticeOn(nodeA), `"change"`) })
+	s.run(500 * time.Millisecond)
+	c := s.connect(s.follower.address(0))
+	c.transmit(nil, "SELECT", fmt.Sprint(secondRefuge))
+	s.require("the refuge cannot be selected", !c.succeeds())
+}
+
 // duringOutage returns a script in which something happens in database 1 while the key's server is out.
 func duringOutage(events func(*cacheScene)) func(*cacheScene) {
 	return func(s *cacheScene) {
@@ -251,6 +277,7 @@ func databaseScripts() (all []cacheScript) {
 		{name: "an occupied refuge", play: occupiedRefuge},
 		{name: "a change during an outage", databases: twoDatabases, play: changeDuringOutage},
 		{name: "a foreign key", databases: twoDatabases, play: foreignKeyInRefuge},
+		{name: "a delayed write", databases: twoDatabases, play: delayedWriteInRefuge},
 		{name: "a restart", databases: twoDatabases, play: duringOutage(func(s *cacheScene) {
 			s.write(s.main)
 			s.relaunch(s.main)
@@ -264,6 +291,7 @@ func databaseScripts() (all []cacheScript) {
 	}
 	inFleets := []cacheScript{
 		{name: "a write during the claim", play: writeDuringClaim},
+		{name: "a client during the claim", play: clientInAnnouncedRefuge},
 		{name: "an earlier proxy", play: earlierProxyDelaysDatabases},
 		{name: "a start beside an earlier proxy", play: foundedBesideEarlierProxy},
 		{name: "a start on an occupied refuge", play: foundedOnOccupiedRefuge},
@@ -319,6 +347,10 @@ func databaseMutants() []sourceMutant {
 			databaseScene("two outages"), errDatabaseScene},
 		{"connections to further refuges stay open", topology + "conns.go", "«c.refuges().Has(used)»", "false",
 			databaseScene("a late write in a fleet"), errReadInDatabase},
+		{"a return does not wait for further refuges", "../proxy/servers/reroute.go", "n.Drain(«refuge», done)", "int(p.Database)",
+			databaseScene("a delayed write"), errDatabaseScene},
+		{"an announced refuge can be selected", "../proxy/settings/databases.go", "«s.Servers().Snapshot().DatabaseLimit(int32(i))»",
+			"s.Servers().Snapshot().RefugesOf(int32(i)).Lowest()", databaseScene("a client during the claim in a fleet"), errDatabaseScene},
 		{"databases change during an outage", databases, "«(s.state != up || s.dirty)»", "false",
 			databaseScene("a change during an outage"), errReadInDatabase},
 		{"an occupied refuge is announced", databases, "err = c.checkEmpty(«added»)", "nil",
@@ -337,5 +369,22 @@ func databaseMutants() []sourceMutant {
 			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
 		{"deferred databases never come", "pools/coordination/files.go", "«file.Databases != 0»", "false",
 			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
+	}
+}
+
+func databaseUnitMutants() []unitMutant {
+	return []unitMutant{
+		{"databases share their locks", "../proxy/quorumkeys/databases.go", "if «database == 0» {", "true",
+			"../proxy/TestExecutorGetsTheNamesOfKeysInTheirDatabase", "db1:count:a"},
+		{"a watch covers the lock of each database", "../proxy/quorumkeys/lock_watch.go", "«database == w.database»", "true",
+			"../proxy/TestWatchOfALockDoesNotCoverAnotherDatabase", "QUEUED"},
+		{"a new database is not searched for holders", "quorums/moves.go", "«s.cfg.DatabaseSet()&^former.cfg.DatabaseSet() != 0»", "false",
+			"TestAddedDatabaseIsSearchedForOrdinaryHolders", "searched again"},
+		{"a script leaves its refuge", "../proxy/scripts/databases.go", "return «!at.Rerouted» ||", "true",
+			"TestScriptThatNamesADatabaseDoesNotRunInARefuge", "may run"},
+		{"0.6.0 follows a plan with databases", "pools/state/plan_format.go", "{ return «d != 0» }", "false",
+			"TestOnlyPlansWithFurtherDatabasesHaveFormat5", "want format 5"},
+		{"0.6.0 reads a marker with databases", "pools/state/marker.go", "case «m.Databases != 0»:", "false",
+			"TestMarkerWithFurtherDatabasesIsCovered", "would misread"},
 	}
 }

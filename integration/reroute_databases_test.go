@@ -1,0 +1,290 @@
+//go:build linux
+
+package integration
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+const twoDatabases = "databases: [0, 1]\n"
+
+// dialDatabase connects to a proxy or a server, and selects a database.
+func dialDatabase(t *testing.T, address string, database int) *wire {
+	t.Helper()
+	w := dial(t, address)
+	expect(t, "SELECT", w.do("SELECT", fmt.Sprint(database)), "+OK\r\n")
+	return w
+}
+
+// answersWith sends a command, whose words are separated by spaces, and expects a text in the reply.
+func answersWith(t *testing.T, w *wire, command, text string) {
+	t.Helper()
+	if got := w.do(strings.Fields(command)...); !strings.Contains(got, text) {
+		t.Fatalf("%s: got %q, want %q in it", command, clip(got), text)
+	}
+}
+
+// databaseCache is a cache of three servers, whose drains reroute the keys.
+type databaseCache struct {
+	*deployed
+	list []*redistest.Server
+	key  string // a hash tag that belongs to the first server
+}
+
+func deployCache(t *testing.T, program string, topology option, list []*redistest.Server) *deployed {
+	return deployWith(t, program, topology, nodesAt(list...), "on_node_down: reroute", "moves: {keys: forget}", "split_transactions: true")
+}
+
+// startDatabaseCache starts an empty cache that only reroutes database 0.
+func startDatabaseCache(t *testing.T, topology option) *databaseCache {
+	c := &databaseCache{list: startRedis(t, 3)}
+	c.deployed = deployCache(t, currentProgram(t), topology, c.list)
+	c.serves()
+	c.key = fmt.Sprint("{", execute(t, c.list[0], "RANDOMKEY"), "}")
+	execute(t, c.Server, "FLUSHALL")
+	return c
+}
+
+// setDatabases writes twoDatabases or "" into the file.
+func (c *databaseCache) setDatabases(line string) {
+	c.head = line + strings.TrimPrefix(c.head, twoDatabases)
+	c.edit(nodesAt(c.list...))
+}
+
+func (c *databaseCache) awaitFormat(format int) {
+	c.t.Helper()
+	c.await(fmt.Sprint("the pool has format ", format), func() bool {
+		state := c.http.poolState(c.t)
+		return state.Format == format && state.Outlook == ""
+	})
+}
+
+// reloadDatabases is setDatabases with a reload, and waits for its effect.
+func (c *databaseCache) reloadDatabases(line string, format int) {
+	c.t.Helper()
+	c.setDatabases(line)
+	c.must("reload")
+	c.awaitFormat(format)
+}
+
+// setOut drains or undrains the key's server, and waits until the key is served again.
+func (c *databaseCache) setOut(command string) {
+	c.t.Helper()
+	c.must(command, "a")
+	w := dial(c.t, c.Addr())
+	defer w.Close()
+	c.await("the key is served", func() bool {
+		return (stateOf(c.Addr(), "a") == "up") == (command == "undrain") && w.do("EXISTS", c.key)[0] == ':'
+	})
+}
+
+// runProgram restarts the proxy with a program.
+func (c *databaseCache) runProgram(program string) {
+	c.t.Helper()
+	succeed(c.t, c.Terminate(testTimeout))
+	succeed(c.t, os.Remove(c.program))
+	succeed(c.t, os.Symlink(program, c.program))
+	succeed(c.t, c.Restart())
+}
+
+// withEachDatabaseCache runs a test with a sole proxy, and with a member.
+func withEachDatabaseCache(t *testing.T, test func(*testing.T, *databaseCache)) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	t.Run("sole", func(t *testing.T) { test(t, startDatabaseCache(t, soleProxy)) })
+	t.Run("fleet", func(t *testing.T) { test(t, startDatabaseCache(t, inFleet(redistest.StartEtcd(t)))) })
+}
+
+func TestDatabasesStayApartWhileTheirKeysAreRerouted(t *testing.T) {
+	withEachDatabaseCache(t, func(t *testing.T, c *databaseCache) {
+		c.reloadDatabases(twoDatabases, 5)
+		zero, one, key := dial(t, c.Addr()), dialDatabase(t, c.Addr(), 1), c.key
+		for _, command := range []string{"SELECT 14", "MOVE k 14", "COPY {k}a {k}b DB 14"} {
+			answersWith(t, zero, command, "out of range")
+		}
+		answersWith(t, zero, "MSET "+key+"a old0 "+key+"b old0", "+OK")
+		answersWith(t, one, "MSET "+key+"a old1 "+key+"b old1 "+key+"s old1", "+OK")
+
+		c.setOut("drain")
+		answersWith(t, dialDatabase(t, c.Addr(), 2), "GET "+key, "-CLUSTERDOWN")
+		answersWith(t, zero, "SET "+key+"a new0", "+OK")
+		answersWith(t, one, "MSET "+key+"b new1", "+OK")
+		answersWith(t, one, "MGET "+key+"a "+key+"b", "$-1\r\n$4\r\nnew1")
+		answersWith(t, one, "KEYS *", array(key+"b"))
+		answersWith(t, one, "EVAL return(redis.call('set',KEYS[1],'new1')) 1 "+key+"s", "+OK")
+		answersWith(t, zero, "DBSIZE", ":1\r\n")
+		answersWith(t, one, "DBSIZE", ":2\r\n")
+		answersWith(t, one, "RANDOMKEY", key)
+		answersWith(t, one, "INFO keyspace", "db0:keys=1,")
+		answersWith(t, one, "INFO keyspace", "db1:keys=2,")
+		expectEqual(t, "the keys that SCAN finds", countScanned(one), 2)
+		expectNoWayOutOfTheRefuge(t, one, key+"b")
+		expectOwnConnectionsInTheRefuge(t, c, one)
+
+		c.setOut("undrain")
+		answersWith(t, zero, "MGET "+key+"a "+key+"b", "$-1\r\n$4\r\nold0")
+		answersWith(t, one, "MGET "+key+"a "+key+"b "+key+"s", "old1\r\n$-1\r\n$-1")
+
+		c.setOut("drain")
+		answersWith(t, one, "DBSIZE", ":0\r\n")
+		for _, flusher := range [][2]*wire{{one, zero}, {zero, one}} {
+			answersWith(t, zero, "SET "+key+" v", "+OK")
+			answersWith(t, one, "SET "+key+" v", "+OK")
+			answersWith(t, flusher[0], "FLUSHDB", "+OK")
+			answersWith(t, flusher[0], "EXISTS "+key, ":0")
+			answersWith(t, flusher[1], "EXISTS "+key, ":1")
+		}
+		answersWith(t, zero, "FLUSHALL", "+OK")
+		answersWith(t, one, "EXISTS "+key, ":0")
+		c.setOut("undrain")
+		answersWith(t, one, "EXISTS "+key+"a", ":0")
+	})
+}
+
+// countScanned returns the number of keys in a whole SCAN.
+func countScanned(w *wire) (n int) {
+	for cursor := "0"; ; {
+		lines := strings.Fields(w.do("SCAN", cursor))
+		n += len(lines[4:]) / 2
+		if cursor = lines[2]; cursor == "0" {
+			return n
+		}
+	}
+}
+
+// expectNoWayOutOfTheRefuge checks that no command takes a rerouted key to a database of the wrong server.
+func expectNoWayOutOfTheRefuge(t *testing.T, w *wire, key string) {
+	t.Helper()
+	answersWith(t, w, "MOVE "+key+" 0", "is not supported while")
+	for _, call := range []string{"'select',0", "'move',KEYS[1],0", "'copy',KEYS[1],KEYS[1],'DB',0"} {
+		script := "EVAL redis.call(" + call + ") 1 " + key
+		answersWith(t, w, script, "-CLUSTERDOWN a script")
+		for _, others := range []int{0, 20} { // with these, the transaction is split
+			answersWith(t, w, "MULTI", "+OK")
+			answersWith(t, w, script, "+QUEUED")
+			for i := range others {
+				answersWith(t, w, fmt.Sprint("GET other", i), "+QUEUED")
+			}
+			answersWith(t, w, "EXEC", "-CLUSTERDOWN a script")
+		}
+	}
+}
+
+// expectOwnConnectionsInTheRefuge checks clients that block, watch or track in database 1. one is another client there.
+func expectOwnConnectionsInTheRefuge(t *testing.T, c *databaseCache, one *wire) {
+	t.Helper()
+	w, key := dialDatabase(t, c.Addr(), 1), c.key
+	w.command("BLPOP", key+"list", "0")
+	answersWith(t, one, "RPUSH "+key+"list job", ":1")
+	expect(t, "BLPOP", w.next(), array(key+"list", "job"))
+
+	answersWith(t, w, "WATCH "+key+"b", "+OK")
+	answersWith(t, one, "SET "+key+"b new1", "+OK")
+	answersWith(t, w, "MULTI", "+OK")
+	answersWith(t, w, "DEL "+key+"b", "+QUEUED")
+	answersWith(t, w, "EXEC", "*-1")
+
+	w = dial(t, c.Addr())
+	answersWith(t, w, "HELLO 3", "proto")
+	answersWith(t, w, "CLIENT TRACKING ON", "+OK")
+	answersWith(t, w, "GET "+key+"a", "new0")
+	answersWith(t, w, "SELECT 1", "+OK")
+	answersWith(t, w, "GET "+key+"b", "new1")
+	answersWith(t, one, "SET "+key+"b newer", "+OK")
+	expect(t, "the push", w.next(), ">2\r\n$10\r\ninvalidate\r\n"+array(key+"b"))
+}
+
+func TestRelease060OnlyServesACacheAgainWithoutItsFurtherDatabases(t *testing.T) {
+	withEachDatabaseCache(t, func(t *testing.T, c *databaseCache) {
+		released := buildRelease(t, release060)
+		c.serves() // this writes keys to all servers; 0.6.0 may use an empty one
+		answersWith(t, dialDatabase(t, c.Addr(), 1), "SET "+c.key+" kept", "+OK")
+		c.reloadDatabases(twoDatabases, 5)
+		c.setDatabases("") // 0.6.0 refuses the setting
+		c.runProgram(released)
+		c.await("0.6.0 says that it stops", func() bool {
+			out, _ := c.run("status")
+			return strings.Contains(out, "format 5") || strings.Contains(out, "ringmain adopt")
+		})
+		answersWith(t, dialDatabase(t, c.Addr(), 1), "GET "+c.key, "-CLUSTERDOWN")
+
+		c.setDatabases(twoDatabases)
+		c.restart()
+		c.awaitFormat(5)
+		c.reloadDatabases("", 1)
+		c.runProgram(released)
+		c.serves()
+		answersWith(t, dialDatabase(t, c.Addr(), 1), "GET "+c.key, "kept")
+	})
+}
+
+func TestSidecarsLearnTheDatabasesFromThePlanUnlessTheyAreOf060(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	released, c := buildRelease(t, release060), startDatabaseCache(t, inFleet(redistest.StartEtcd(t)))
+	earlier := []*redistest.Server{
+		deployCache(t, released, func(cfg *config.Config) { cfg.Topology.Store = "follow" }, c.list).Server,
+		startURLSidecarOf(t, released, c.list),
+	}
+	sidecar := startEnvSidecar(t, urlsOf(c.list...))
+	c.setDatabases(twoDatabases)
+	c.refuses("earlier release", "reload")
+	for _, p := range earlier {
+		c.await("0.6.0 still serves", func() bool { return refusals(t, p.Addr()) == 0 })
+	}
+	for _, p := range earlier {
+		p.Kill()
+	}
+	c.awaitFormat(5)
+	for _, p := range earlier {
+		succeed(t, p.Restart())
+		c.await("0.6.0 says that it stops", func() bool { return strings.Contains(p.Log(), "it has format 5") })
+		expectEqual(t, "the keys that 0.6.0 refuses", refusals(t, p.Addr()), fleetKeys)
+	}
+	c.list[0].Kill()
+	w := dialDatabase(t, sidecar.Addr(), 1)
+	c.await("the sidecar reroutes database 1", func() bool { return w.do("SET", c.key, "new") == "+OK\r\n" })
+	w = dialDatabase(t, c.Addr(), 1)
+	c.await("the member finds the key", func() bool { return w.do("GET", c.key) == "$3\r\nnew\r\n" })
+}
+
+// startURLSidecarOf runs a program with nothing but the URLs of some servers.
+func startURLSidecarOf(t *testing.T, program string, list []*redistest.Server) *redistest.Server {
+	return redistest.StartProgram(t, redistest.Program{
+		Name: "ringmain", Path: "env", Ready: redistest.AnswersPing, Within: testTimeout,
+		Args: func(port int, _ string) ([]string, error) {
+			return []string{fmt.Sprint("RINGMAIN_LISTEN=127.0.0.1:", port), "RINGMAIN_ADMIN=" + redistest.FreeAddress(t),
+				"RINGMAIN_NODES=" + urlsOf(list...), program}, nil
+		},
+	})
+}
+
+// Such a sidecar would go on placing keys by itself if it could not read the first plan.
+func TestNewFleetWithFurtherDatabasesTakesOverFromASidecarOf060(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	list, q := startRedis(t, 3), startQuorum(t, 3, persistAll, 1)
+	earlier := startURLSidecarOf(t, buildRelease(t, release060), list)
+	eventually(t, "0.6.0 serves", func() bool { return refusals(t, earlier.Addr()) == 0 })
+	member := startEnvProxy(t, map[string]string{"RINGMAIN_NODES": urlsOf(list...), "RINGMAIN_REROUTE": "true",
+		"RINGMAIN_QUORUM": urlsOf(q.servers[0].Server, q.servers[1].Server, q.servers[2].Server)})
+	if out, err := member.command("quorum", "init", "--at-once"); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	member.awaitText("status", "the rerouted databases cannot change")
+	eventually(t, "0.6.0 follows the plan", func() bool {
+		return strings.Contains(earlier.Log(), "follows its plan") && refusals(t, earlier.Addr()) == 0
+	})
+	earlier.Kill()
+	member.awaitText("format main", "has format 5")
+}
