@@ -85,7 +85,7 @@ type Pool struct {
 	OnNodeReturn string `yaml:"on_node_return" reload:"replace"`
 	// RefugeDatabase is the database in which each server stores the keys that it has taken over from other
 	// servers: 1 to 2,147,483,646. This is only for pools with on_node_down: reroute. The database must not be
-	// used for anything else, and clients cannot select it.
+	// used for anything else, and clients cannot select it. Each further entry of `databases` takes one more, below this one.
 	RefugeDatabase int `yaml:"refuge_database" reload:"refuge"`
 	// Reads is which servers answer commands that only read. `primary`: the server of the key. `replica`: its
 	// replicas, or the server itself if no replica can. `any`: the server or any of its replicas. In a managed pool,

@@ -118,7 +118,7 @@ func (v *validator) checkReroutingPool(path string, p *Pool, t *Topology) {
 		v.problem(path+".discovery", "must be static with on_node_down: reroute: %s", why)
 	}
 	if p.Database != 0 {
-		v.problem(path+".database", "must be 0 with on_node_down: reroute, is %d: only the keys of database 0 are rerouted; leave it out, as the pool has its servers to itself", p.Database)
+		v.problem(path+".database", "must be 0 with on_node_down: reroute, is %d: rerouted databases keep their numbers for clients; leave it out, as the pool has its servers to itself", p.Database)
 	}
 	if p.Reads != "primary" {
 		v.problem(path+".reads", "must be primary with on_node_down: reroute: replicas may still have deleted keys; add them to the pool as empty servers, or use on_node_down: fail")

@@ -354,6 +354,7 @@ const (
 
 // examples has a short value of each structure, for error messages.
 var examples = map[reflect.Type]string{
+	reflect.TypeFor[int]():          "0, 1", // only for lists
 	reflect.TypeFor[Config]():       `{pools: {main: {nodes: ["127.0.0.1:6379"]}}}`,
 	reflect.TypeFor[Listener]():     `{address: "127.0.0.1:6380"}`,
 	reflect.TypeFor[ListenerTLS]():  "{cert_file: FILE, key_file: FILE}",

@@ -22,6 +22,11 @@ func duringReload(current, next *config.Config, changes []config.Change) []strin
 			s.add("If a server is down or drained during the reload, Ringmain deletes its data in %s when it is used again.", "pool "+name)
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(next.Pools)) {
+		if before, after := current.Pools[name], next.Pools[name]; before != nil && before.Reroutes() && after.Reroutes() && before.Databases != after.Databases {
+			s.add("The rerouted databases of %s change once all servers are in use. Clients that have selected a new refuge are disconnected.", "pool "+name)
+		}
+	}
 	s.subscribers(current, next)
 	for i, l := range next.Listeners {
 		if k := sameListener(current, l); k >= 0 && !l.IsSentinel() && usesDatabase(next, next.Listeners[i]) && !usesDatabase(current, current.Listeners[k]) {

@@ -11,6 +11,8 @@ admin:
 topology:
   sole_proxy: true            # all clients use this one proxy; for several, see docs/fleet.md
 
+databases: [0, 1]             # these are rerouted; Ringmain reserves databases 14 and 15 for that
+
 pools:
   main:
     on_node_down: reroute
