@@ -23,8 +23,11 @@ func (v *value) field(name []byte) int {
 	return slices.IndexFunc(v.fields, func(f [2][]byte) bool { return bytes.Equal(f[0], name) })
 }
 
-// runHSet takes only one field.
 func runHSet(c *client, args [][]byte) {
+	if len(args)%2 != 0 {
+		c.fail(wrongArity("hset"))
+		return
+	}
 	v, ok := c.lookupHash(args[1])
 	if !ok {
 		return
@@ -33,14 +36,26 @@ func runHSet(c *client, args [][]byte) {
 		v = &value{}
 		c.put(args[1], v)
 	}
-	pair, added := [2][]byte{bytes.Clone(args[2]), bytes.Clone(args[3])}, int64(0)
-	if i := v.field(args[2]); i >= 0 {
-		v.fields[i] = pair
-	} else {
-		v.fields, added = append(v.fields, pair), 1
+	added := int64(0)
+	for words := range slices.Chunk(args[2:], 2) {
+		pair := [2][]byte{bytes.Clone(words[0]), bytes.Clone(words[1])}
+		if i := v.field(pair[0]); i >= 0 {
+			v.fields[i] = pair
+		} else {
+			v.fields = append(v.fields, pair)
+			added++
+		}
 	}
 	c.changed(args[1])
 	c.integer(added)
+}
+
+func runHSetNX(c *client, args [][]byte) {
+	if c.lookup(args[1]).field(args[2]) >= 0 {
+		c.integer(0)
+		return
+	}
+	runHSet(c, args)
 }
 
 func runHGet(c *client, args [][]byte) {
@@ -49,6 +64,21 @@ func runHGet(c *client, args [][]byte) {
 		c.text(string(v.fields[i][1]))
 	} else if ok {
 		c.null()
+	}
+}
+
+func runHGetAll(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if !ok {
+		return
+	}
+	if v == nil {
+		v = &value{}
+	}
+	c.pairs(len(v.fields))
+	for _, f := range v.fields {
+		c.text(string(f[0]))
+		c.text(string(f[1]))
 	}
 }
 

@@ -128,3 +128,21 @@ func runFlushAll(c *client, args [][]byte) {
 	c.s.invalidateAll(c)
 	c.ok()
 }
+
+func runMove(c *client, args [][]byte) {
+	db, valid := integer(args[2])
+	v, target := c.lookup(args[1]), place{int(db), string(args[1])}
+	switch {
+	case !valid || db < 0 || db >= databases:
+		c.fail("ERR DB index is out of range")
+	case target.db == c.db:
+		c.fail("ERR source and destination objects are the same")
+	case v == nil || c.s.lookup(target) != nil:
+		c.integer(0)
+	default:
+		c.remove(args[1])
+		c.s.database(target.db)[target.key] = v
+		c.s.changed(c, target)
+		c.integer(1)
+	}
+}

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// The model has no Lua. It can execute scripts that only return a number, and scripts that consist of one redis.call, with or
+// Without Server.Interpret, the model can execute scripts that only return a number, and scripts that consist of one redis.call, with or
 // without a comment after it. For all other scripts, tests must call DefineScript.
 var (
 	callBody   = regexp.MustCompile(`^return redis\.call\('([a-z]+)'((?:, ?(?:KEYS|ARGV)\[[1-9]\])*)\)(?: -- .*)?$`)
@@ -51,6 +51,9 @@ func runScriptLoad(c *client, args [][]byte) {
 
 // loadScript stores a script.
 func (s *Server) loadScript(body []byte) (fault string) {
+	if s.Interpret != nil && s.effects[string(body)] == nil {
+		s.DefineScript(string(body), s.Interpret(string(body)))
+	}
 	if !callBody.Match(body) && !numberBody.Match(body) && s.effects[string(body)] == nil {
 		return "ERR Error compiling script (new function): the model does not know this script"
 	}

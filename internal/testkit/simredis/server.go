@@ -3,7 +3,7 @@
 //
 // It has strings, lists, numbered databases, transactions, blocking commands, publish and subscribe, client tracking, and
 // the redirects of a Redis Cluster (JoinCluster). It executes scripts that consist of one call. For other scripts, the test
-// must define the effect with DefineScript. A test compares the model's replies with those of a real server. The server has
+// must define the effect with DefineScript, or set Server.Interpret. A test compares the model's replies with those of a real server. The server has
 // a clock of its own, which decides when keys expire. Tests can change this clock.
 //
 // Servers replicate each other over the simulated network, with the ids, offsets and partial resynchronisations of Redis (ReplicaOf).
@@ -59,6 +59,10 @@ type Server struct {
 	DiskFull bool
 	// RewriteTime, if set, gives the server an append-only file, and is how long a rewrite takes. See OnDisk.
 	RewriteTime time.Duration
+	// SyncsAlways makes CONFIG GET tell of an append-only file with appendfsync always, as a quorum demands.
+	SyncsAlways bool
+	// Interpret, if set, returns the effect of a script that DefineScript has not defined, or nil if it is invalid. See Lua.
+	Interpret func(body string) Effect
 	// HandshakeTime is how long each new connection keeps the server of a Host busy.
 	HandshakeTime time.Duration
 	// Cost, if set, is called before each command is executed, and returns how long it keeps the server of a Host busy. args is only

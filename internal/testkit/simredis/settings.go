@@ -45,10 +45,14 @@ var configCommands = map[string]command{
 
 func runConfigGet(c *client, args [][]byte) {
 	var found []string
-	for _, parameter := range [][]string{
+	parameters := [][]string{
 		{"databases", strconv.Itoa(cmp.Or(c.s.Databases, databases))}, {"masteruser", c.s.primaryUser}, {"masterauth", c.s.primaryPassword},
 		{"busy-reply-threshold", "5000"}, {"repl-diskless-load", "disabled"}, {"replica-priority", cmp.Or(c.s.priority, "100")},
-	} {
+	}
+	if c.s.SyncsAlways {
+		parameters = append(parameters, [][]string{{"appendonly", "yes"}, {"appendfsync", "always"}, {"no-appendfsync-on-rewrite", "no"}}...)
+	}
+	for _, parameter := range parameters {
 		wanted := func(pattern []byte) bool { return matches(strings.ToLower(string(pattern)), parameter[0]) }
 		if slices.ContainsFunc(args[2:], wanted) {
 			found = append(found, parameter...)

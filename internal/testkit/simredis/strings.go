@@ -188,11 +188,11 @@ func runStrLen(c *client, args [][]byte) {
 	}
 }
 
-// runGetRange knows no negative offsets.
+// runGetRange knows no negative start.
 func runGetRange(c *client, args [][]byte) {
 	first, firstValid := integer(args[2])
 	last, lastValid := integer(args[3])
-	if !firstValid || !lastValid || first < 0 || last < 0 {
+	if !firstValid || !lastValid || first < 0 {
 		c.fail(errInteger)
 		return
 	}
@@ -202,9 +202,37 @@ func runGetRange(c *client, args [][]byte) {
 	case v == nil:
 		c.text("")
 	default:
+		if last < 0 {
+			last = max(0, int64(len(v.text))+last)
+		}
 		end := min(last, int64(len(v.text))-1) + 1
 		c.text(string(v.text[min(first, end):end]))
 	}
+}
+
+func runSetRange(c *client, args [][]byte) {
+	offset, valid := integer(args[2])
+	if !valid || offset < 0 {
+		c.fail(errInteger)
+		return
+	}
+	if len(args[3]) == 0 {
+		runStrLen(c, args)
+		return
+	}
+	v, ok := c.lookupString(args[1])
+	if !ok {
+		return
+	}
+	if v == nil {
+		v = &value{}
+		c.put(args[1], v)
+	}
+	missing := max(0, int(offset)+len(args[3])-len(v.text))
+	v.text = append(v.text, make([]byte, missing)...)
+	copy(v.text[offset:], args[3])
+	c.changed(args[1])
+	c.integer(int64(len(v.text)))
 }
 
 // add returns the implementation of INCR or DECR. n is 1 or -1.
