@@ -11,6 +11,10 @@
 // ringmain clean. Only the probes and the store are models. Servers, processes and the store fail, while operators drain servers,
 // change their list, and move the keys to a Redis Cluster.
 //
+// The sidecar tests add the real package quorums to such proxies: locks, counters, repairs, and the fleet's store. Their servers execute
+// Ringmain's own Lua. Identical sidecars are replaced, while one server of the cache and one of the quorum hang, crash or lose their
+// disks. Nobody intervenes. The probes and the wiring of package app are models, and all clocks have the same speed.
+//
 // The move tests change the layout of such a pool again and again, including the prefixes that it spreads, with faults at each step.
 //
 // The cache scenes script one situation for each rule of rerouting, and must show an old value with the mutant that breaks the rule. The

@@ -1,0 +1,186 @@
+package sidecarcheck
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"ringmain/internal/testkit/lockcheck"
+)
+
+// The numbers of keys in a database. The first ones are contended. The last ones change so rarely that a loss has time to show.
+const cacheKeysPerTag, lockKeys, counterKeys = 3, 3, 6
+
+// releaseScript is that of the documentation of Redis.
+const releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
+
+// Work is what an application does.
+type Work int
+
+// With a connection for each, a hanging cache does not slow down the load on the quorum.
+const (
+	Caching Work = iota
+	LockingAndCounting
+)
+
+// application is a Client that never finishes.
+type application struct {
+	*Audit
+	*database
+	work     Work
+	number   int
+	rng      *rand.Rand
+	commands int
+	held     *heldLock // or nil
+
+	pending []string
+	handle  handler // of the pending command
+}
+
+// handler takes a reply, which may be an error. It returns false if it is another reply that the command cannot have.
+type handler func(now time.Duration, reply any) (valid bool)
+
+type heldLock struct {
+	*lockcheck.Hold
+	key, token string
+	ttl        time.Duration
+}
+
+// NewApplication returns a client that never finishes. Each of its connections must first select the database.
+func (a *Audit) NewApplication(database int, work Work) Client {
+	number := a.newClient()
+	return &application{Audit: a, database: a.databases[database], work: work, number: number, rng: rand.New(rand.NewPCG(a.options.Seed, uint64(number)))}
+}
+
+// Next implements Client.
+func (c *application) Next(now time.Duration) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.commands++
+	switch {
+	case c.work == Caching:
+		c.pending, c.handle = c.useCache(now)
+	case c.rng.IntN(5) < 2:
+		c.pending, c.handle = c.increment()
+	case c.held == nil:
+		c.pending, c.handle = c.takeLock(now)
+	case c.rng.IntN(3) == 0:
+		c.pending, c.handle = c.extendLock(now)
+	default:
+		c.pending, c.handle = c.releaseLock(now)
+	}
+	return c.pending
+}
+
+// Done implements Client.
+func (c *application) Done(now time.Duration, reply any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	valid := c.handle(now, reply)
+	if code := errorCode(reply); code != "" {
+		if reply != ErrLost {
+			c.counts.Errors++
+		}
+		valid = code == "UNCERTAIN" || code == "CLUSTERDOWN" && c.work == Caching || code == "NOQUORUM" && c.work == LockingAndCounting
+	}
+	if !valid {
+		c.reject(c.pending, reply)
+	}
+}
+
+// skewed returns a number below n. Each is three times as likely as the next.
+func (c *application) skewed(n int) (i int) {
+	for i < n-1 && c.rng.IntN(3) == 0 {
+		i++
+	}
+	return i
+}
+
+// unique returns a text that no other command has.
+func (c *application) unique() string { return fmt.Sprint("v", c.number, ".", c.commands) }
+
+func (c *application) useCache(now time.Duration) ([]string, handler) {
+	tag := c.options.Tags[c.rng.IntN(len(c.options.Tags))]
+	command := []string{"GET", fmt.Sprint(tag, c.rng.IntN(cacheKeysPerTag))}
+	switch key, kind := fmt.Sprint(tag, c.skewed(cacheKeysPerTag)), c.rng.IntN(20); {
+	case kind == 0:
+		command = []string{"DEL", key}
+	case kind < 7:
+		command = []string{"SET", key, c.unique()}
+	}
+	call := c.cache.Send(now, c.number, command...)
+	return command, func(now time.Duration, reply any) bool {
+		call.Reply(now, reply)
+		if _, found := reply.(string); found && command[0] == "GET" {
+			c.counts.Hits++
+		}
+		return true // the history judges it
+	}
+}
+
+func (c *application) increment() ([]string, handler) {
+	i := c.skewed(counterKeys)
+	key := fmt.Sprint("counter:", i)
+	record := c.counters[i].send(key)
+	return []string{"INCR", key}, func(now time.Duration, reply any) bool {
+		record(now, reply)
+		_, counted := reply.(int64)
+		if counted {
+			c.counts.Numbers++
+		}
+		return counted
+	}
+}
+
+// takeLock leaves some locks to their TTL, but never the first, so that this one changes hands often.
+func (c *application) takeLock(sent time.Duration) ([]string, handler) {
+	l := &heldLock{key: fmt.Sprint("lock:", c.rng.IntN(lockKeys)), token: c.unique(), ttl: c.options.MaxTTL >> c.skewed(2)}
+	command := []string{"SET", l.key, l.token, "NX", "PX", milliseconds(l.ttl)}
+	if c.rng.IntN(3) == 0 {
+		command = []string{"RINGMAIN.LOCK", l.key, l.token, "PX", milliseconds(l.ttl)}
+	}
+	return command, func(now time.Duration, reply any) bool {
+		granted, denied, fence := reply == "OK", reply == nil, int64(0)
+		if list, _ := reply.([]any); len(list) == 3 {
+			fence, _ = list[1].(int64)
+			granted, denied = list[0] == int64(1) && fence > 0, list[0] == int64(0)
+		}
+		if denied {
+			c.counts.Denials++
+		}
+		if !granted {
+			return denied
+		}
+		c.counts.Grants++
+		l.Hold = c.locks.Granted(l.key, l.token, sent, now, l.ttl)
+		if now < l.Until() { // a later reply may have been overtaken by that of the next holder
+			l.SetFence(fence)
+		}
+		if l.key == "lock:0" || c.rng.IntN(3) > 0 {
+			c.held = l
+		}
+		return true
+	}
+}
+
+// extendLock goes on holding the lock for its earlier TTL if the extension fails.
+func (c *application) extendLock(sent time.Duration) ([]string, handler) {
+	l := c.held
+	return []string{"RINGMAIN.EXTEND", l.key, l.token, "PX", milliseconds(l.ttl)}, func(now time.Duration, reply any) bool {
+		if reply == int64(1) {
+			l.Extended(sent, now, l.ttl)
+		}
+		return isZeroOrOne(now, reply)
+	}
+}
+
+func (c *application) releaseLock(now time.Duration) ([]string, handler) {
+	l := c.held
+	c.held = nil
+	l.Ended(now)
+	return []string{"EVAL", releaseScript, "1", l.key, l.token}, isZeroOrOne
+}
+
+func isZeroOrOne(_ time.Duration, reply any) bool { return reply == int64(0) || reply == int64(1) }
+
+func milliseconds(d time.Duration) string { return fmt.Sprint(d.Milliseconds()) }

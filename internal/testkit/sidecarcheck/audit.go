@@ -1,0 +1,138 @@
+// Package sidecarcheck has the applications of a fleet of sidecars, which use a cache, the locks lock:* and the counters counter:* in
+// several databases, and checks their replies. It has no I/O and no clock, so a simulation and a test with real processes can share it.
+//
+// All databases use the same names. Times are durations since any fixed moment. Replies are nil, int64, string, []any or error.
+package sidecarcheck
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"sync"
+	"time"
+
+	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/lockcheck"
+)
+
+// The errors of Check wrap these.
+var (
+	ErrOldValue       = errors.New("an old value")
+	ErrSecondHolder   = errors.New("a second holder")
+	ErrRepeatedNumber = errors.New("a repeated number")
+	ErrWrongReply     = errors.New("a wrong reply")
+)
+
+// ErrLost takes the place of a reply if the connection has ended.
+var ErrLost = errors.New("UNCERTAIN the connection has ended")
+
+// Client decides what one connection sends. One goroutine calls its methods in turn.
+type Client interface {
+	// Next returns a command, or nil if the client has finished.
+	Next(now time.Duration) []string
+	// Done takes the reply to that command.
+	Done(now time.Duration, reply any)
+}
+
+// Options describe the set-up.
+type Options struct {
+	// Databases is how many are used, from 0 on.
+	Databases int
+	// Tags has hash tags with their braces, at least one for each server of the cache.
+	Tags []string
+	// MaxTTL is max_ttl of the locks.
+	MaxTTL time.Duration
+	Seed   uint64
+}
+
+// Audit has the commands and replies of all clients. It may be used concurrently.
+type Audit struct {
+	options   Options
+	databases []*database
+
+	mu      sync.Mutex // also guards the databases
+	clients int
+	counts  Counts
+	wrong   error // the first reply that no rule allows
+}
+
+type database struct {
+	cache    *history.History
+	locks    *lockcheck.Log
+	counters [counterKeys]counter
+}
+
+// Counts show whether a run proves anything. They leave out probes.
+type Counts struct {
+	// Hits is the number of reads that found a value, and Denials that of attempts to take a lock that was held.
+	Hits, Grants, Denials, Numbers int
+	// Errors does not include ErrLost.
+	Errors int
+}
+
+// New returns an audit without clients.
+func New(o Options) *Audit {
+	a := &Audit{options: o}
+	fromRequest := func(time.Duration) time.Duration { return 0 } // holders count the TTL from before their request
+	for range o.Databases {
+		d := &database{cache: history.New(), locks: lockcheck.New(fromRequest)}
+		d.cache.Forget(0, math.MaxInt64) // a Probe shows that the cache keeps anything at all
+		a.databases = append(a.databases, d)
+	}
+	return a
+}
+
+// Counts returns the numbers so far.
+func (a *Audit) Counts() Counts {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.counts
+}
+
+// Check returns the first broken promise of each kind and database, or nil.
+func (a *Audit) Check() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	found := []error{a.wrong}
+	for number, d := range a.databases {
+		report := func(kind error, cases ...string) {
+			if len(cases) > 0 {
+				found = append(found, fmt.Errorf("%w in database %d: %s", kind, number, cases[0]))
+			}
+		}
+		if err := d.cache.Check(); err != nil {
+			report(ErrOldValue, err.Error())
+		}
+		report(ErrSecondHolder, d.locks.Overlaps()...)
+		report(ErrRepeatedNumber, d.locks.FencesOutOfOrder()...)
+		for _, c := range d.counters {
+			report(ErrRepeatedNumber, c.repeated...)
+			report(ErrWrongReply, c.excessive...)
+		}
+	}
+	return errors.Join(found...)
+}
+
+// newClient returns a number that no other client has.
+func (a *Audit) newClient() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.clients++
+	return a.clients
+}
+
+// reject records a reply that no rule allows. The caller has the lock.
+func (a *Audit) reject(command []string, reply any) {
+	if a.wrong == nil {
+		a.wrong = fmt.Errorf("%w: %q gets %v", ErrWrongReply, command, reply)
+	}
+}
+
+// errorCode returns the first word of an error, or "" for another reply.
+func errorCode(reply any) (code string) {
+	if err, failed := reply.(error); failed {
+		code, _, _ = strings.Cut(err.Error(), " ")
+	}
+	return code
+}

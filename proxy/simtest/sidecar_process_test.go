@@ -1,0 +1,209 @@
+package simtest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ringmain/internal/credentials"
+	"ringmain/internal/ioloop"
+	"ringmain/internal/pools"
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/voting"
+	"ringmain/proxy"
+	"ringmain/proxy/fairness"
+	"ringmain/router"
+)
+
+// sidecar is a process with the real packages pools and quorums. It runs once: its replacement has another host, as a Pod has.
+type sidecar struct {
+	program
+	r       *sidecarRun
+	quorums *quorums.Quorums
+
+	tasks     pace.Group
+	endTasks  context.CancelFunc
+	listeners []func() // each closes one
+	serves    bool     // it accepts clients
+	gone      bool     // it has ended, or is about to
+	clients   []*client
+}
+
+// addSidecar starts a sidecar. Its applications start when it listens.
+func (r *sidecarRun) addSidecar() *sidecar {
+	p := &sidecar{r: r, program: program{s: &r.scene, host: fmt.Sprint("sidecar", len(r.started))}}
+	for i := range 1 + r.w.Rand().IntN(4)/3 {
+		p.loops = append(p.loops, r.w.NewLoop(fmt.Sprint(p.host, "/", i)))
+	}
+	p.control = r.w.NewLoop(p.host + "/control")
+	r.started = append(r.started, p)
+	r.note("%s starts", p.host)
+	p.begin()
+	p.world.monitor = func(c pools.Checked) pools.Monitor {
+		timeout := time.Duration(r.file.Pools["main"].Health.Timeout)
+		return &timedMonitor{Checked: c, world: p.world, timeout: timeout, probers: map[int]*timedProber{}, news: make(chan struct{}, 1)}
+	}
+	p.pace.Go(func() {
+		if err := p.start(); err != nil {
+			r.fail("%s does not start: %v", p.host, err)
+			return
+		}
+		p.listen()
+		r.startApplications(p)
+	})
+	return p
+}
+
+// start makes the calls of App.start, in the same order.
+func (p *sidecar) start() (err error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	p.tasks, p.endTasks = pace.Group{World: p.world}, cancel
+	background := func(f func(context.Context) error) {
+		p.tasks.Go(func() {
+			if err := f(ctx); err != nil {
+				p.r.fail("%s ends: %v", p.host, err)
+			}
+		})
+	}
+	if err := p.build(ctx, background); err != nil {
+		return err
+	}
+	var loops []ioloop.Loop
+	var poolLoops []pools.Loop
+	for _, loop := range p.loops {
+		core := proxy.NewCore(loop, p.cfg)
+		p.cores = append(p.cores, core)
+		loops = append(loops, loop)
+		poolLoops = append(poolLoops, pools.Loop{Loop: loop, Core: core})
+	}
+	p.quorums.Start(loops)
+	p.pools.Start(ctx, poolLoops)
+	background(p.quorums.SearchPools)
+	p.pools.Await()
+	p.quorums.AwaitSearch()
+	return nil
+}
+
+// build makes the quorums, the pools and the settings of the event loops.
+func (p *sidecar) build(ctx context.Context, background func(func(context.Context) error)) (err error) {
+	file, log := p.r.file, p.r.model.Log.With("host", p.host)
+	passwords := credentials.NewPasswords(log)
+	incarnation := fmt.Sprintf("%016x%024d", p.world.Uint64(), 0)
+	p.quorums, err = quorums.New(quorums.Settings{World: p.world, Config: file, Passwords: passwords, ClientName: "ringmain-" + incarnation, Log: log})
+	if err != nil {
+		return err
+	}
+	if err := pools.CheckStart(ctx, p.world, file, log); err != nil {
+		return err
+	}
+	if file, err = pools.Unmoved(ctx, p.world, file, log); err != nil {
+		return err
+	}
+	p.pools, err = pools.New(pools.Settings{World: p.world, Config: file, Passwords: passwords, Incarnation: incarnation, Member: p.host,
+		OnQuorum: p.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: background, Log: log})
+	if err != nil {
+		return err
+	}
+	p.quorums.UsePools(p.pools)
+	p.cfg = &proxy.Config{Limits: p.r.model.Limits, QuorumKeys: p.quorums.QuorumKeys(), Locks: p.quorums.Locks(), Local: p.r.answers(),
+		Databases: file.DatabaseSet(), Memory: fairness.NewMemory(1<<30, len(p.loops)), Peers: &proxy.Peers{}, Log: log}
+	p.pools.Configure(p.cfg)
+	return nil
+}
+
+func (p *sidecar) listen() {
+	p.serves = true
+	for i, core := range p.cores {
+		p.listeners = append(p.listeners, p.r.w.Listen(p.address(i), p.loops[i], func() ioloop.Handler {
+			p.r.ids++
+			return core.NewSession(p.r.ids, router.ByRoutes)
+		}))
+	}
+}
+
+func (p *sidecar) address(loop int) string { return fmt.Sprint(p.host, ":", 6380+loop) }
+
+// leave ends the sidecar in one of the ways in which a Pod ends.
+func (p *sidecar) leave() {
+	switch way := p.r.w.Rand().IntN(4); {
+	case way < 2 && p.serves:
+		p.r.note("%s stops", p.host)
+		p.endApplications()
+		p.pace.Go(p.stop)
+	case way == 2:
+		p.r.note("%s vanishes with its machine, and leaves its connections open", p.host)
+		for _, host := range p.r.servers {
+			p.r.w.Partition(p.host, host.Loop.Host(), true)
+		}
+		p.kill()
+	default:
+		p.r.note("%s is killed", p.host)
+		p.kill()
+	}
+}
+
+// stop makes the calls of App.drain and App.stop.
+func (p *sidecar) stop() {
+	for i, core := range p.cores {
+		p.listeners[i]()
+		drained := make(chan struct{})
+		p.loops[i].Post(func() { core.Drain(func() { close(drained) }) })
+		p.world.Wait(context.Background(), p.world.Clock()+time.Duration(p.r.file.Drain.Timeout), drained)
+	}
+	p.endTasks()
+	p.tasks.Wait()
+	p.quorums.Stop()
+	p.r.chaos.After(0, p.kill)
+}
+
+func (p *sidecar) kill() {
+	p.endApplications()
+	p.pace.kill()
+	for _, loop := range p.allLoops() {
+		loop.Crash()
+	}
+}
+
+// endApplications keeps the clients from sending more, and from connecting again. They go on holding their locks.
+func (p *sidecar) endApplications() {
+	p.serves, p.gone = false, true
+	for _, c := range p.clients {
+		c.ended = true
+		c.think = func() time.Duration { return time.Hour }
+	}
+}
+
+// usesCache reports whether a sidecar that serves uses all servers of the cache.
+func (p *sidecar) usesCache() bool {
+	for slot := range p.r.cache {
+		if !p.pools.Status("main", slot).InUse {
+			return false
+		}
+	}
+	return p.pools.Rerouter("main").Trouble().Text == ""
+}
+
+// usesQuorum reports whether all servers of the quorum vote for a sidecar that serves.
+func (p *sidecar) usesQuorum() bool {
+	return !slices.ContainsFunc(p.voters(), func(s voting.ServerStatus) bool { return s.State != voting.StateVotes })
+}
+
+func (p *sidecar) voters() []voting.ServerStatus {
+	return p.quorums.StatsOn(p.loops[0])[0].Status.Servers
+}
+
+// describe returns how a sidecar that serves sees the servers.
+func (p *sidecar) describe() string {
+	to := p.pools.Rerouter("main")
+	text := fmt.Sprintf("%s: %+v %q, cache", p.host, to.View(), to.Trouble().Text)
+	for slot := range p.r.cache {
+		text += fmt.Sprintf(" %q", p.pools.Status("main", slot).Reason)
+	}
+	text += ", quorum"
+	for _, s := range p.voters() {
+		text += fmt.Sprintf(" %q", s.Reason)
+	}
+	return text
+}

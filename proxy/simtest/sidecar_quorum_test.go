@@ -1,0 +1,41 @@
+package simtest
+
+import (
+	"fmt"
+	"io"
+	"sync/atomic"
+	"testing"
+
+	"ringmain/internal/testkit/tier"
+)
+
+func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing.T) {
+	var runs, hits, grants, denials, numbers atomic.Int64
+	explore(t, costlySeeds(40, 5000), func(seed uint64, trace io.Writer) error {
+		r, err := runSidecars(seed, trace, nil, (*sidecarRun).storm)
+		counts := r.audit.Counts()
+		runs.Add(1)
+		hits.Add(int64(counts.Hits))
+		grants.Add(int64(counts.Grants))
+		denials.Add(int64(counts.Denials))
+		numbers.Add(int64(counts.Numbers))
+		return err
+	})
+	t.Logf("%d hits, %d locks granted and %d denied, %d numbers", hits.Load(), grants.Load(), denials.Load(), numbers.Load())
+	if n := runs.Load(); n > 1 && min(hits.Load(), grants.Load(), denials.Load(), numbers.Load()) < 3*n {
+		t.Error("the applications get too few replies to prove anything")
+	}
+}
+
+func TestRunsOfSidecarsDependOnlyOnTheSeed(t *testing.T) {
+	explore(t, tier.Seeds(5, 100), func(seed uint64, trace io.Writer) error {
+		outcome := func() string {
+			r, err := runSidecars(seed, trace, nil, (*sidecarRun).storm)
+			return fmt.Sprint(r.audit.Counts(), r.w.Now(), r.w.Rand().Uint64(), err)
+		}
+		if first, second := outcome(), outcome(); first != second {
+			return fmt.Errorf("%s, and then %s", first, second)
+		}
+		return nil
+	})
+}

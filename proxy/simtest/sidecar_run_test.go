@@ -1,0 +1,324 @@
+package simtest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"ringmain/health"
+	"ringmain/internal/config"
+	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/history"
+	"ringmain/internal/testkit/sidecarcheck"
+	"ringmain/internal/testkit/simredis"
+	"ringmain/proxy"
+	"ringmain/router"
+)
+
+// sidecarFile is the set-up of docs/sidecar.md, with the default timeouts. Only max_ttl is shorter, and with it each quarantine.
+var sidecarFile = sync.OnceValue(func() *config.Config {
+	cfg, err := config.Parse("simulation", []byte(`loops: 2
+topology: {store: quorum, quorum: safe, max_members: 3}
+databases: [0, 1]
+pools:
+  main:
+    on_node_down: reroute
+    nodes: [{name: a, address: '10.0.1.1:6379'}, {name: b, address: '10.0.1.2:6379'}, {name: c, address: '10.0.1.3:6379'}]
+quorums: {safe: {nodes: ['10.0.1.4:6379', '10.0.1.5:6379', '10.0.1.6:6379'], node_timeout: 400ms}}
+locks: [{keys: 'lock:*', quorum: safe, max_ttl: 3s}]
+counters: [{keys: 'counter:*', quorum: safe}]
+`))
+	if err != nil {
+		panic(err)
+	}
+	return cfg
+})
+
+const (
+	sidecarDatabases = 2
+	// sidecarPatience limits each wait for the fleet. It counts from the latest start of a sidecar, if that is later.
+	sidecarPatience = 30 * time.Second
+)
+
+var errNeedsOperator = errors.New("the sidecars do not recover by themselves")
+
+// sidecarRun is a fleet of identical sidecars with their applications, a cache and a quorum. After the quorum's initialisation, it has no
+// operator. Methods that wait are for tasks of director.
+type sidecarRun struct {
+	scene
+	file          *config.Config
+	model         *proxy.Config // has the limits and the log
+	cache, quorum []*server
+	started       []*sidecar // including those that are gone
+	director      *simPace
+	audit         *sidecarcheck.Audit
+	story         []string // see note
+	stuck         error    // see fail
+}
+
+// runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
+func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script func(*sidecarRun)) (*sidecarRun, error) {
+	w := sim.New(seed)
+	w.Trace(trace)
+	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile()}
+	r.model = r.config(seed, trace, options{servers: 6, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
+	r.cache, r.quorum = r.servers[:3], r.servers[3:]
+	lua := simredis.NewLua()
+	for _, host := range r.servers {
+		if trace == nil {
+			host.OnExecute = nil
+		}
+		host.SyncsAlways = slices.Contains(r.quorum, host)
+		host.Interpret = func(body string) simredis.Effect {
+			return lua.Effect(cmp.Or(mistake, strings.NewReplacer()).Replace(body))
+		}
+	}
+	r.audit = sidecarcheck.New(sidecarcheck.Options{Databases: sidecarDatabases, Tags: sidecarTags(), MaxTTL: time.Duration(r.file.Locks[0].MaxTTL), Seed: seed})
+	r.director = newSimPace(&r.scene, r.chaos)
+	defer r.end()
+	ended := false
+	r.director.Go(func() {
+		r.initialiseQuorum()
+		script(r)
+		r.awaitRecovery()
+		ended = true
+	})
+	for !ended && r.stuck == nil {
+		r.run(10 * time.Millisecond)
+	}
+	if err := errors.Join(r.audit.Check(), r.stuck); err != nil {
+		return r, fmt.Errorf("%w\n%s", err, strings.Join(r.story, "\n"))
+	}
+	return r, nil
+}
+
+// sidecarTags returns a hash tag for each server of the cache.
+var sidecarTags = sync.OnceValue(func() []string {
+	settings := sidecarFile().Pools["main"]
+	pool := router.Pool{Name: "main", Distribution: settings.Distribution, Hash: settings.Hash}
+	for _, node := range settings.Nodes {
+		pool.Servers = append(pool.Servers, router.Server{Name: node.Name, Weight: 1})
+	}
+	placed, err := router.New(1, []router.Pool{pool}, nil)
+	if err != nil {
+		panic(err)
+	}
+	tags := make([]string, len(pool.Servers))
+	for i := 0; slices.Contains(tags, ""); i++ {
+		tags[placed.Home(0, []byte(strconv.Itoa(i))).Server] = fmt.Sprint("{", i, "}")
+	}
+	return tags
+})
+
+func (r *sidecarRun) end() {
+	r.director.kill()
+	for _, p := range r.started {
+		p.kill()
+	}
+}
+
+// note records an event for the report of a failure.
+func (r *sidecarRun) note(format string, args ...any) {
+	r.w.Logf("director", format, args...)
+	r.story = append(r.story, fmt.Sprintf("%8.3f ", r.w.Now().Seconds())+fmt.Sprintf(format, args...))
+}
+
+// fail ends the run with errNeedsOperator.
+func (r *sidecarRun) fail(format string, args ...any) {
+	if r.stuck != nil {
+		return
+	}
+	r.stuck = fmt.Errorf("%w: %s", errNeedsOperator, fmt.Sprintf(format, args...))
+	for _, p := range r.serving() {
+		r.note("%s", p.describe())
+	}
+}
+
+// initialiseQuorum is ringmain quorum init --at-once.
+func (r *sidecarRun) initialiseQuorum() {
+	world := &simWorld{simPace: r.director}
+	var servers []voting.NewServer
+	for _, host := range r.quorum {
+		conn, _ := world.Dialer(health.Target{Address: host.Address(), Timeout: time.Second})(context.Background())
+		defer conn.Close()
+		ask := func(args ...any) (any, error) {
+			var words []string
+			for _, arg := range args {
+				words = append(words, fmt.Sprint(arg))
+			}
+			reply, err := roundTrip(conn, words...)
+			return history.Parse(reply), err
+		}
+		inspection, err := voting.Inspect(voting.FsyncAlways, ask)
+		if err != nil {
+			panic(err)
+		}
+		servers = append(servers, voting.NewServer{Name: host.Address(), Inspection: inspection, Ask: ask})
+	}
+	setup := voting.Initialisation{Nodes: r.file.Quorums["safe"].SetHash(), Hash: r.file.SettingsHash("safe"),
+		Random: func() string { return fmt.Sprintf("%016x", world.Uint64()) }}
+	if _, err := setup.Run(servers); err != nil {
+		panic(err)
+	}
+}
+
+// present returns the sidecars that serve or are starting.
+func (r *sidecarRun) present() []*sidecar {
+	return slices.DeleteFunc(slices.Clone(r.started), func(p *sidecar) bool { return p.gone })
+}
+
+func (r *sidecarRun) serving() []*sidecar {
+	return slices.DeleteFunc(r.present(), func(p *sidecar) bool { return !p.serves })
+}
+
+func (r *sidecarRun) startApplications(p *sidecar) {
+	for database := range sidecarDatabases {
+		greeting := []string{"SELECT", strconv.Itoa(database)}
+		r.connect(p, r.audit.NewApplication(database, sidecarcheck.Caching), r.upTo(400*time.Millisecond)).greeting = greeting
+		r.connect(p, r.audit.NewApplication(database, sidecarcheck.LockingAndCounting), r.upTo(time.Second)).greeting = greeting
+	}
+}
+
+func (r *sidecarRun) upTo(longest time.Duration) func() time.Duration {
+	return func() time.Duration { return r.between(0, longest) }
+}
+
+// connect runs a client on a random loop of a sidecar.
+func (r *sidecarRun) connect(p *sidecar, logic sidecarcheck.Client, think func() time.Duration) *client {
+	c := &client{s: &r.scene, address: p.address(r.w.Rand().IntN(len(p.loops))), think: think}
+	c.next = func() []string { return logic.Next(r.w.Now()) }
+	c.done = func(args []string, reply []byte) {
+		r.w.Logf(p.host, "answers %q with %q", args, reply)
+		if reply == nil {
+			logic.Done(r.w.Now(), sidecarcheck.ErrLost)
+		} else {
+			logic.Done(r.w.Now(), history.Parse(reply))
+		}
+	}
+	p.clients = append(p.clients, c)
+	c.start()
+	return c
+}
+
+// await waits until obstacle returns "". If that takes too long, the run fails.
+func (r *sidecarRun) await(obstacle func() string) {
+	began, starts := r.w.Now(), len(r.started)
+	for text := obstacle(); text != ""; text = obstacle() {
+		if len(r.started) > starts {
+			began, starts = r.w.Now(), len(r.started)
+		}
+		if r.w.Now()-began > sidecarPatience {
+			r.fail("since %v, %s", began, text)
+		}
+		r.director.sleep(100 * time.Millisecond)
+	}
+}
+
+// awaitAll waits until there is a sidecar, and all serve and meet a condition. otherwise describes one that does not.
+func (r *sidecarRun) awaitAll(condition func(*sidecar) bool, otherwise string) {
+	r.await(func() string {
+		list := r.serving()
+		for _, p := range list {
+			if !condition(p) {
+				return p.host + " " + otherwise
+			}
+		}
+		if len(list) == 0 {
+			return "no sidecar listens"
+		}
+		return ""
+	})
+}
+
+func (r *sidecarRun) awaitStart(list ...*sidecar) {
+	for _, p := range list {
+		r.await(func() string {
+			if p.serves || p.gone {
+				return ""
+			}
+			return p.host + " does not listen"
+		})
+	}
+}
+
+// awaitProbe waits until a sidecar has served everything, or is gone.
+func (r *sidecarRun) awaitProbe(p *sidecar) {
+	if r.awaitStart(p); p.gone {
+		return
+	}
+	probe, failure := r.audit.NewProbe(), "no reply"
+	c := r.connect(p, probe, func() time.Duration {
+		if probe.Failure == "" {
+			return 0
+		}
+		failure = probe.Failure
+		return 300 * time.Millisecond
+	})
+	r.await(func() string {
+		if c.ended {
+			return ""
+		}
+		return p.host + " does not serve: " + failure
+	})
+}
+
+// awaitService waits until a random sidecar has served everything. If that one leaves, it asks another.
+func (r *sidecarRun) awaitService() {
+	for {
+		r.awaitAll(func(*sidecar) bool { return true }, "")
+		list := r.serving()
+		p := list[r.w.Rand().IntN(len(list))]
+		if r.awaitProbe(p); !p.gone {
+			return
+		}
+	}
+}
+
+// awaitRecovery waits until all sidecars use all servers, and serve everything. Those that were told to stop must have done so.
+func (r *sidecarRun) awaitRecovery() {
+	r.awaitStart(r.present()...)
+	r.awaitCache()
+	r.director.sleep(time.Second) // the applications read what has returned
+	r.awaitQuorum()
+	for _, p := range r.present() {
+		r.awaitProbe(p)
+	}
+	r.await(func() string {
+		for _, p := range r.started {
+			if p.gone && !p.pace.killed {
+				return p.host + " does not stop"
+			}
+		}
+		return ""
+	})
+}
+
+// awaitCache waits until the cache has got over its latest fault.
+func (r *sidecarRun) awaitCache() {
+	r.awaitAll(func(p *sidecar) bool { return p.usesCache() && !slices.ContainsFunc(r.cache, lacksNotice) }, "does not use the whole cache")
+}
+
+// lacksNotice reports whether no coordinator has written to the present process of a server.
+func lacksNotice(host *server) bool {
+	notice, _ := host.Get(refuge, state.NoticeKey)
+	return !strings.HasPrefix(notice, host.RunID())
+}
+
+// awaitQuorum waits until the quorum has got over its latest fault.
+func (r *sidecarRun) awaitQuorum() {
+	r.awaitAll(func(p *sidecar) bool { return p.usesQuorum() && !slices.ContainsFunc(r.quorum, lacksIdentity) }, "does not use the whole quorum")
+}
+
+func lacksIdentity(host *server) bool {
+	_, found := host.Get(0, voting.IdentityKey)
+	return !found
+}

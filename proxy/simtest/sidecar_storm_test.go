@@ -1,0 +1,121 @@
+package simtest
+
+import (
+	"time"
+
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/testkit/simredis"
+)
+
+// serverFault begins a fault of a server, and returns the function that ends it.
+type serverFault func(r *sidecarRun, host *server) (end func())
+
+func (r *sidecarRun) hang(host *server) (end func()) {
+	r.note("%s hangs", host.Address())
+	host.Loop.Pause()
+	return func() {
+		r.note("%s continues", host.Address())
+		host.Loop.Resume()
+	}
+}
+
+// crash keeps what the server has saved: everything in a quorum, and an earlier dump in the cache.
+func (r *sidecarRun) crash(host *server) (end func()) {
+	r.note("%s crashes", host.Address())
+	host.Crash()
+	if host.SyncsAlways {
+		host.saved = host.OnDisk()
+	}
+	return func() {
+		r.note("%s restarts", host.Address())
+		host.Restart(host.saved)
+	}
+}
+
+func (r *sidecarRun) wipe(host *server) (end func()) {
+	end = r.crash(host)
+	r.note("%s loses its disk", host.Address())
+	host.saved = simredis.Snapshot{}
+	return end
+}
+
+// startFleet starts n sidecars together, and waits until they serve.
+func (r *sidecarRun) startFleet(n int) {
+	for range n {
+		r.addSidecar()
+	}
+	r.awaitStart(r.present()...)
+	r.awaitService()
+}
+
+// replaceOneByOne is a rolling deployment, which only waits until each new sidecar listens.
+func (r *sidecarRun) replaceOneByOne() {
+	rng, list := r.w.Rand(), r.present()
+	surges := rng.IntN(2) == 0
+	for _, i := range rng.Perm(len(list)) {
+		if !surges {
+			list[i].leave()
+		}
+		r.awaitStart(r.addSidecar())
+		if surges {
+			list[i].leave()
+		}
+		r.director.sleep(r.between(0, time.Second))
+	}
+}
+
+// replaceAll ends all sidecars, calls meanwhile, and starts as many new ones.
+func (r *sidecarRun) replaceAll(meanwhile func()) {
+	list := r.present()
+	for _, p := range list {
+		p.leave()
+	}
+	meanwhile()
+	for range list {
+		r.addSidecar()
+	}
+}
+
+// storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways. Meanwhile, one server of each
+// kind has a fault. In a quarter of the runs, all this begins before the fleet has formed.
+func (r *sidecarRun) storm() {
+	rng := r.w.Rand()
+	for range []int{1, 1, 2, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 5, 5, 10}[rng.IntN(16)] {
+		r.addSidecar()
+	}
+	if rng.IntN(4) > 0 {
+		r.awaitService()
+	}
+	replaced := false
+	faults := pace.Group{World: r.director}
+	faults.Go(func() { r.disturbUntil(&replaced, r.cache, r.awaitCache) })
+	faults.Go(func() { r.disturbUntil(&replaced, r.quorum, r.awaitQuorum) })
+	withNone := r.between(0, []time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second}[rng.IntN(4)])
+	deployments := []func(){r.replaceOneByOne, func() { r.replaceAll(func() { r.director.sleep(withNone) }) }}
+	order := rng.Perm(len(deployments))
+	if rng.IntN(4) > 0 {
+		order = order[:1]
+	}
+	for _, i := range order {
+		r.director.sleep(r.between(0, 4*time.Second))
+		deployments[i]()
+	}
+	replaced = true
+	faults.Wait()
+}
+
+// disturbUntil gives one server after the other a fault. Half of the faults last until the fleet serves everything in spite of them.
+func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery func()) {
+	faults := []serverFault{(*sidecarRun).hang, (*sidecarRun).crash, (*sidecarRun).wipe}
+	for rng := r.w.Rand(); !*enough; awaitRecovery() {
+		host := servers[rng.IntN(len(servers))]
+		host.saved = host.Snapshot()
+		r.director.sleep(r.between(0, 2*time.Second))
+		end := faults[rng.IntN(len(faults))](r, host)
+		if rng.IntN(2) == 0 {
+			r.awaitService()
+		}
+		r.director.sleep(r.between(0, 3*time.Second) >> rng.IntN(3))
+		end()
+	}
+}
