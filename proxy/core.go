@@ -39,6 +39,7 @@ type Core struct {
 	session.Loop
 
 	retired   []retiredNumbers // see ReleaseNumbers
+	refusals  *Refusals        // see Refuse
 	settings  settings.Queries
 	hedgers   replica.Hedgers
 	learned   unlisted.Answers

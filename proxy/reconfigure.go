@@ -5,8 +5,12 @@ package proxy
 // Limits, Local, Traces, Backends, Hedges, StrictKeys, SplitTransactions, Waits, QuorumKeys, QuorumKeysEpoch, Databases and Locks of cfg
 // may differ from the earlier Config. The comment on backend.Server.Use says which options in Backends can change.
 func (c *Core) Reconfigure(cfg *Config) {
-	regrouped := cfg.QuorumKeysEpoch != c.QuorumKeysEpoch
-	c.Use(cfg)
+	c.reconfigure(cfg, cfg.QuorumKeysEpoch != c.QuorumKeysEpoch)
+}
+
+// reconfigure is Reconfigure. regrouped is set if other keys belong to quorums than before.
+func (c *Core) reconfigure(cfg *Config, regrouped bool) {
+	c.Use(c.withRefusals(cfg))
 	c.hedgers.Use(c.Events, c.Hedges, c.Backends)
 	c.WatchIdle()
 	for _, s := range c.sessions() {

@@ -162,13 +162,14 @@ func execSingle(s Client, size int) (done bool) {
 }
 
 // Regroup is called when other keys belong to quorums than before. If commands are queued for a pool, and their keys now
-// belong to a quorum, the transaction fails. tx may be nil.
+// belong to a quorum, the transaction fails. So does any whose keys are now refused. tx may be nil.
 func (tx *Transaction) Regroup(q quorumkeys.Client) {
-	if !tx.Queueing() || tx.QuorumKeys != nil || tx.LockWatch != nil {
+	if !tx.Queueing() {
 		return
 	}
+	isForPool := tx.QuorumKeys == nil && tx.LockWatch == nil
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
-		if quorumKeys, _, _, _ := q.Match(cmd, args); quorumKeys != nil {
+		if quorumKeys, _, _, _ := q.Match(cmd, args); quorumKeys != nil && (isForPool || quorumKeys.Refusal != "") {
 			tx.Abort()
 		}
 	})

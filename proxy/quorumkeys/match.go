@@ -22,6 +22,8 @@ func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *ses
 	switch {
 	case quorumKeys == nil:
 		return nil, nil, ""
+	case quorumKeys.Refusal != "":
+		text = quorumKeys.Refusal
 	case other != nil:
 		text = c.Unsupported(quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
 	case !c.inListedDatabase():

@@ -22,6 +22,8 @@ type QuorumKeys struct {
 	// Executor executes the commands on these keys. It is nil if the configuration has `mode: owner` for this pattern.
 	// The keys are then ordinary keys, and a pool stores them.
 	Executor Executor
+	// Refusal is "", or the error for all commands on these keys, which then need no Executor.
+	Refusal string
 }
 
 // The kinds of quorum keys.
@@ -113,7 +115,7 @@ func (c *QuorumKeys) AllowedCommands() string {
 func (c *Config) QuorumKeysOf(key []byte) *QuorumKeys {
 	for i := range c.QuorumKeys {
 		if quorumKeys := &c.QuorumKeys[i]; quorumKeys.Matches(key) {
-			if quorumKeys.Executor == nil || locate.IsReserved(key) {
+			if quorumKeys.Executor == nil && quorumKeys.Refusal == "" || locate.IsReserved(key) {
 				return nil
 			}
 			return quorumKeys
