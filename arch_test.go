@@ -29,9 +29,9 @@ var mayImport = map[string][]string{
 	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
-	"pools": {"dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
+	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
-	"quorums": {"dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
+	"quorums": {"patterns", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
 	"proxy":    {"dbkey", "backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
@@ -46,6 +46,7 @@ var mayImport = map[string][]string{
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 
+	"patterns":     {"command", "config", "coordination", "pace", "proxy", "remote", "state", "store"},
 	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
 	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits", "servererr"},
 	"replset":      {"advice", "state", "traits"},

@@ -35,6 +35,24 @@ func (p Pattern) Name() string { return fmt.Sprintf("%s %q", p.Path, p.Keys) }
 // Owner reports whether the pattern has mode: owner. Its keys are then ordinary keys in a pool.
 func (p Pattern) Owner() bool { return p.Mode == ownerMode }
 
+// MayOverlap reports whether some keys may match both patterns.
+func (p Pattern) MayOverlap(other Pattern) bool { return mayOverlap(p.Keys, other.Keys) }
+
+// Covers reports whether all keys of another pattern certainly match p.
+func (p Pattern) Covers(other Pattern) bool { return covers(p.Keys, other.Keys) }
+
+// MayRouteLocksTo reports whether a pool could get the key of a lock on a quorum, if that were an ordinary key.
+func (c *Config) MayRouteLocksTo(pool string) bool {
+	if slices.ContainsFunc(c.KeyListeners(), func(l Listener) bool { return l.Pool == pool }) {
+		return true
+	}
+	return slices.ContainsFunc(c.Locks, func(l Lock) bool {
+		prefix, _ := literal(l.Keys)
+		takesSome := func(r Route) bool { return r.Pool == pool && strings.HasPrefix(r.Prefix, prefix) }
+		return l.Mode != ownerMode && (c.PoolFor(prefix) == pool || slices.ContainsFunc(c.Routes, takesSome))
+	})
+}
+
 // Patterns returns the patterns of locks, followed by those of counters. If a key matches several
 // patterns, the first one applies.
 func (c *Config) Patterns() []Pattern {

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
 )
@@ -45,6 +46,8 @@ type census struct {
 	hasOwn, showsLabel, hasPeer bool
 	// dissenters has the oldest connection of each, up to maxDissenters.
 	dissenters []remote.Conn
+	// byPatterns has the names of those that only differ in their locks and counters.
+	byPatterns []string
 }
 
 // takeCensus reads a reply to CLIENT LIST for the process with the name own. Dedicated connections and subscriptions keep their labels
@@ -93,6 +96,8 @@ type dissenterSearch struct {
 	recheck time.Duration
 	// lasting has those that were seen twice. A proxy needs a moment to show its labels after a reload.
 	lasting []remote.Conn
+	// byPatterns is that of the census which has seen them last.
+	byPatterns []string
 	// isBlind is set if the first search came before all servers were known. It is then repeated once.
 	isBlind bool
 	// hasPeer is set once a search has found another proxy. Then the connections were last given the label shown, in the layout shownIn.
@@ -127,6 +132,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	case now >= s.due:
 		list, err := clientList()
 		c := takeCensus(list, h.pool.connName, label)
+		c.addOtherPatterns(list, h.pool.connName, label, follow.PlacementOf(h.pool.all.cfg()))
 		s.isBlind = s.due == 0 && label.Servers == remote.UnknownServers
 		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
 		if s.hasPeer = s.hasPeer || c.hasOwn && c.hasPeer; s.hasPeer && err == nil && !c.showsLabel {
@@ -138,7 +144,9 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 			ids = append(ids, conn.ID)
 		}
 		list, err := p.ClientsByID(ctx, ids...)
-		s.rechecked(takeCensus(list, h.pool.connName, label), err, now, rand.New(h.pool.all.world).Float64())
+		c := takeCensus(list, h.pool.connName, label)
+		c.addOtherPatterns(list, h.pool.connName, label, "")
+		s.rechecked(c, err, now, rand.New(h.pool.all.world).Float64())
 	default:
 		return
 	}
@@ -159,6 +167,7 @@ func (s *dissenterSearch) searched(c census, size int, err error, now time.Durat
 			return !slices.ContainsFunc(s.found, func(earlier remote.Conn) bool { return earlier.Name == conn.Name })
 		})
 		s.round, s.found, s.recheck = searchRound(c.searchers, size), c.dissenters, 0
+		s.byPatterns = c.byPatterns
 		if len(s.found) > 0 {
 			s.recheck = now + recheckPause
 		}
@@ -177,12 +186,15 @@ func (s *dissenterSearch) rechecked(c census, err error, now time.Duration, rand
 		s.lasting, s.recheck = nil, 0
 		s.due = min(s.due, now+time.Duration(random*float64(s.round)))
 	default:
-		s.lasting = c.dissenters
+		s.lasting, s.byPatterns = c.dissenters, c.byPatterns
 	}
 }
 
 // dissenters returns some of the pool's dissenters, each with the first node that shows it. Any goroutine may call it.
-func (p *pool) dissenters() (list []api.Dissenter) {
+func (p *pool) dissenters() []api.Dissenter { return p.dissentersBy(false) }
+
+// dissentersBy returns either those that only differ in their patterns, or the others.
+func (p *pool) dissentersBy(patterns bool) (list []api.Dissenter) {
 	for slot := range p.checks.probers {
 		prober := p.checks.probers[slot].Load()
 		if prober == nil {
@@ -193,6 +205,9 @@ func (p *pool) dissenters() (list []api.Dissenter) {
 			continue
 		}
 		for _, conn := range search.lasting {
+			if slices.Contains(search.byPatterns, conn.Name) != patterns {
+				continue
+			}
 			if len(list) < maxDissenters && !slices.ContainsFunc(list, func(d api.Dissenter) bool { return d.Name == conn.Name }) {
 				list = append(list, api.Dissenter{Node: prober.server.Name, Name: conn.Name, Address: conn.Address})
 			}

@@ -70,7 +70,11 @@ func (p *pool) label(l *layout.Layout, slot int) remote.Label {
 		latest = &labelled{l, labelsOf(l, p.Config())}
 		p.labelled.Store(latest)
 	}
-	return latest.labels[slot]
+	label := latest.labels[slot]
+	if label != (remote.Label{}) {
+		label.Patterns = p.all.patterns.File().Digest()
+	}
+	return label
 }
 
 // promptInterval is the longest health.interval with which a proxy renews its labels before others confirm a dissenter. That takes one

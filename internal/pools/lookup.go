@@ -25,6 +25,9 @@ func (all *Pools) PTTL(loop ioloop.Loop, name []byte, done func(ms int64, err er
 	set := all.loops.list[slices.IndexFunc(all.loops.list, func(l Loop) bool { return l.Loop == loop })].Core.Servers
 	var places []router.Place
 	for _, scope := range copies.Scopes(set.Snapshot(), all.cfg()) {
+		if all.patterns.IsSettled(set.Snapshot().PoolOf(scope, key).Name, key) {
+			continue
+		}
 		if at := set.Snapshot().PickIn(scope, database, key); set.Snapshot().MaySelect(scope, database) && !slices.Contains(places, at) {
 			places = append(places, at)
 		}
@@ -91,5 +94,21 @@ func (l *lookup) end(err error) {
 
 // FindKeys implements quorums.Pools.
 func (all *Pools) FindKeys(ctx context.Context, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool) {
-	return all.guard.FindKeys(ctx, match, wanted, found)
+	var own []string
+	current, awaitsPlan, hasFleet := all.current.Load(), false, false
+	for name, p := range inOrder(current.pools) {
+		switch {
+		case all.patterns.FleetSearches(name):
+			hasFleet = true
+		case p.awaitsPlan():
+			awaitsPlan, hasFleet = true, true
+		default:
+			own = append(own, name)
+		}
+	}
+	if hasFleet { // otherwise, this start may have changed the routes together with the patterns
+		own = slices.DeleteFunc(own, func(pool string) bool { return !current.Config.MayRouteLocksTo(pool) })
+	}
+	complete, alone = all.guard.FindKeys(ctx, own, match, wanted, found)
+	return complete && !awaitsPlan, alone
 }

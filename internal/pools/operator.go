@@ -48,6 +48,7 @@ func (p *pool) state() api.PoolState {
 	pool.Format, pool.AllowedFormat = p.formats()
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
+	pool.Patterns, pool.OtherPatterns = p.patternStates(), p.dissentersBy(true)
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {
 		if pool.Fleet = f.State(); pool.Fleet != nil && p.all.cfg().Topology.Store == "raft" {

@@ -20,6 +20,7 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/store"
 	"ringmain/proxy"
@@ -79,6 +80,9 @@ type Pools struct {
 	versions int         // of pools that reroute and were made by a reload, see pool.connName
 	starting []*pool     // see Await
 
+	patterns     *patterns.Table
+	patternWatch *patternWatch // nil without UseQuorums
+
 	sidecar  *Sidecar
 	files    *backend.Files
 	clients  Clients
@@ -102,6 +106,7 @@ func New(set Settings) (*Pools, error) {
 	all.maxMembers = set.Config.Topology.MaxMembers
 	all.member = fleet.NamingOf(set.Config, cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation)))
 	all.release = set.Release
+	all.patterns = patterns.NewTable(patterns.FileOf(set.Config, nil))
 	all.clients = set.Clients
 	all.sidecar, all.files = set.Sidecar, set.Files
 	all.reloaded = make(chan struct{}, 1)
@@ -157,6 +162,9 @@ func (all *Pools) Start(ctx context.Context, list []Loop) {
 	all.apply(all.first)
 	all.first = nil
 	all.background(all.guard.WarnOfLeftovers)
+	if all.patternWatch != nil {
+		all.background(all.patternWatch.run)
+	}
 	if all.clients != nil {
 		all.background(all.watchPairs)
 		all.background(all.watchRecords)

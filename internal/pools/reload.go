@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
@@ -229,7 +230,9 @@ func (c *Change) discard() {
 // the clients of all removed listeners are disconnected, the caller must also call RemoveUnused.
 func (all *Pools) Use(c *Change) {
 	defer c.ShowBadge(all.loops.ctx)()
+	all.changePatterns(all.loops.ctx, func(t *patterns.Table) { t.BeginReload(patterns.FileOf(c.Next, nil)) })
 	all.apply(c)
+	all.showPatterns(c)
 	all.Await()
 	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) {
 		all.guard.KeysMoved()
@@ -284,9 +287,10 @@ func (all *Pools) apply(c *Change) {
 
 // RemoveUnused removes all pools that the configuration in force no longer contains. The clients of these pools must
 // already be disconnected, but some of their commands may still be pending. So RemoveUnused first waits for all replies
-// from the servers of these pools.
+// from the servers of these pools. It also ends the refusals that only the earlier configuration has needed.
 func (all *Pools) RemoveUnused() {
 	from := all.current.Load()
+	all.changePatterns(all.loops.ctx, func(t *patterns.Table) { t.EndReload(func(pool string) bool { return from.Config.Pools[pool] != nil }) })
 	plan := from.PlanRemoval()
 	if plan == nil {
 		return

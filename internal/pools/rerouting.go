@@ -37,7 +37,11 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	set.Sentinels = p.sentinels()
 	if l.Source == layout.Fleet {
 		set.MaxMembers = all.maxMembers
-		p.rerouter = fleet.New(set, all.store, all.member, all.release)
+		f := fleet.New(set, all.store, all.member, all.release)
+		if all.patternWatch != nil {
+			f.SharePatterns(host{p})
+		}
+		p.rerouter = f
 	} else {
 		p.rerouter = rerouting.NewSole(set, from)
 	}

@@ -256,6 +256,13 @@ func (s *Sidecar) bars(address string) string {
 	return "has not answered since Ringmain started"
 }
 
+// barsAll reports whether no server has got commands yet.
+func (s *Sidecar) barsAll() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.cleared) == 0
+}
+
 // state returns the values for api.PoolState.Unfollowed and UnusedURLs. list has the servers in the plan in use.
 func (s *Sidecar) state(list []state.Listed) (problem advice.Message, unused []string) {
 	s.mu.Lock()

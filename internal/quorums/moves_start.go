@@ -36,7 +36,7 @@ func (all *Quorums) Rules() string {
 	var saved []savedRule
 	for i, p := range s.cfg.Patterns() {
 		one := s.moves.current.list[i]
-		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !s.ordinary.looks(all.World)})
+		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !all.needsLookups(s.ordinary)})
 		if !p.Owner() && s.cfg.Quorums[p.Quorum].Embedded > 0 {
 			saved[i].Embedded = p.Quorum
 		}

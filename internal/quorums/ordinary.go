@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
@@ -33,6 +34,14 @@ type Pools interface {
 	// complete is false if a server has not answered or has too many keys. alone is false if other proxies may use the servers with
 	// another configuration.
 	FindKeys(ctx context.Context, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool)
+
+	// The coordinator of a fleet searches its pool for all proxies, see package patterns. FindKeys leaves such a pool out, and so does
+	// PTTL once the key's pattern is settled. AwaitsSettling reports whether a pattern is not.
+	AwaitsSettling() bool
+	// UseQuorums lets the fleets agree on the patterns. It is called before the pools start.
+	UseQuorums(patterns.Quorums)
+	// AwaitPatterns waits a few seconds at most, until this proxy knows which patterns are settled, and its fleets heed the others.
+	AwaitPatterns()
 }
 
 const (
@@ -131,15 +140,15 @@ func (o *ordinaryHolders) assumed(key string) time.Time {
 
 // search searches the pools once. It returns true if the result is final.
 func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools) (final bool) {
-	var patterns []string
+	var globs []string
 	for _, one := range o.rules.list {
 		if one.lock {
-			patterns = append(patterns, one.pattern)
+			globs = append(globs, one.pattern)
 		}
 	}
 	match := ""
-	if len(patterns) == 1 {
-		match = patterns[0]
+	if len(globs) == 1 {
+		match = globs[0]
 	}
 	var last time.Time // when the last holder ends; under o.mu
 	isLock := func(key []byte) bool {
@@ -160,11 +169,21 @@ func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools) 
 }
 
 // UsePools makes locks respect the holders of ordinary keys. Call it before Start, and run SearchPools once the pools have started.
-func (all *Quorums) UsePools(pools Pools) { all.pools = pools }
+func (all *Quorums) UsePools(pools Pools) {
+	all.pools = pools
+	pools.UseQuorums(all)
+}
 
-// AwaitSearch waits until the first search has ended, but at most for a second. Call it before clients can connect.
+// needsLookups reports whether commands on locks must ask the pools.
+func (all *Quorums) needsLookups(o *ordinaryHolders) bool {
+	return o.looks(all.World) || all.pools != nil && all.pools.AwaitsSettling()
+}
+
+// AwaitSearch waits until the first search has ended, but at most for a second, and then for Pools.AwaitPatterns.
+// Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
 	all.World.Wait(context.Background(), all.World.Clock()+time.Second, all.searched)
+	all.pools.AwaitPatterns()
 }
 
 // SearchPools searches the pools for holders of ordinary keys, at once and after each reload that changes the rules. If a result is
@@ -198,12 +217,12 @@ type lockExecutor struct {
 
 // Execute implements proxy.Executor.
 func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
-	if x.all.pools == nil || !x.ordinary.looks(x.all.World) || len(call.Keys) > maxLookups {
+	if x.all.pools == nil || !x.all.needsLookups(x.ordinary) || len(call.Keys) > maxLookups {
 		return x.next.Execute(loop, call, done)
 	}
 	c := &checkedCall{lockExecutor: x, loop: loop, call: call.Copy(nil), done: done, pending: len(call.Keys)}
 	// Holders of the lock on the quorum must be able to extend and release it while a server of a pool is down.
-	c.needsAll = slices.ContainsFunc(call.Keys, func(i int) bool { return x.ordinary.assumed(string(call.Args[i])).After(x.all.World.Now()) }) &&
+	c.needsAll = slices.ContainsFunc(call.Keys, func(i int) bool { return x.assumed(string(call.Args[i])).After(x.all.World.Now()) }) &&
 		lock.MayGrant(voting.Command{Name: call.Name, Args: call.Args, Text: call.Text})
 	if !c.needsAll {
 		c.timer = loop.After(lookupPatience, c.proceed)
@@ -213,6 +232,14 @@ func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done fun
 		x.all.pools.PTTL(loop, call.Args[i], func(ms int64, err error) { c.found(key, ms, err) })
 	}
 	return c.cancel
+}
+
+// assumed is ordinaryHolders.assumed, whose search says nothing about the pools that it has left to a coordinator.
+func (x *lockExecutor) assumed(key string) time.Time {
+	if x.all.pools.AwaitsSettling() {
+		return later(x.ordinary.assumed(key), x.ordinary.assumedUntil)
+	}
+	return x.ordinary.assumed(key)
 }
 
 // maxLookups is the maximum number of keys in a command on locks. The lock engine refuses commands with more.
@@ -239,7 +266,7 @@ func (c *checkedCall) found(key string, ms int64, err error) {
 	case err == nil || ms != noKey:
 		until, why = c.ordinary.record(key, ms, now), "which was found in a pool"
 	case c.needsAll:
-		until, why = c.ordinary.assumed(key), "and its pool cannot be asked: "+err.Error()
+		until, why = c.assumed(key), "and its pool cannot be asked: "+err.Error()
 	}
 	if c.pending--; until.After(now) {
 		c.refuse(fmt.Sprintf("NOQUORUM a client may hold this lock as an ordinary key, %s. Try again in %d s", why, (until.Sub(now)+time.Second-1)/time.Second))

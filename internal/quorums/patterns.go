@@ -14,9 +14,9 @@ import (
 // fenceDeadline is the maximum time to get a fencing number.
 const fenceDeadline = 500 * time.Millisecond
 
-// patterns has the patterns of a quorum's keys with their settings: one list for the lock engine, and one for the counter
+// enginePatterns has the patterns of a quorum's keys with their settings: one list for the lock engine, and one for the counter
 // engine.
-type patterns struct {
+type enginePatterns struct {
 	locks    []lock.Pattern
 	counters []counter.Pattern
 }
@@ -24,9 +24,9 @@ type patterns struct {
 // assignPatterns sets s.quorumKeys and s.patterns. Sessions use quorumKeys to find the commands that they must pass to a
 // quorum. patterns has the settings for the engines of each quorum. All other fields must already be set.
 func (s *setup) assignPatterns(all *Quorums) {
-	s.patterns = map[*runner]*patterns{}
+	s.patterns = map[*runner]*enginePatterns{}
 	for _, q := range s.runners {
-		s.patterns[q] = &patterns{}
+		s.patterns[q] = &enginePatterns{}
 	}
 	if len(s.moves.past)+len(s.moves.strays) > 0 {
 		s.quorumKeys = append(s.quorumKeys, s.moves.quorumKeys(all.World))
@@ -67,7 +67,7 @@ func KeysIn(cfg *config.Config) func(key []byte) bool {
 
 // add adds the pattern p of the quorum q, and returns the executor for the keys that match p. allows lists the commands
 // that these keys support, for error messages.
-func (all *patterns) add(cfg *config.Config, q *runner, p config.Pattern) (x *executor, allows string) {
+func (all *enginePatterns) add(cfg *config.Config, q *runner, p config.Pattern) (x *executor, allows string) {
 	x = &executor{quorum: q}
 	switch p.Kind {
 	case proxy.KindLock:

@@ -62,7 +62,7 @@ type setup struct {
 	cfg        *config.Config
 	runners    []*runner // ordered by name
 	quorumKeys []proxy.QuorumKeys
-	patterns   map[*runner]*patterns
+	patterns   map[*runner]*enginePatterns
 	moves      *moves
 	ordinary   *ordinaryHolders
 	epoch      uint64 // grows with each reload that changes moves.current, the rules for quorum keys
@@ -177,7 +177,7 @@ func (all *Quorums) start(q *runner, s *setup) {
 	q.link.set = q.set
 	var fences lock.Fences
 	if q.set.Persistent() {
-		q.counters = counter.New(counter.Settings{Patterns: p.counters, FenceDeadline: fenceDeadline, TextDeadline: all.textDeadlines[q.name], NodeTimeout: settings.Timeout, AtEnd: loop.AtEnd},
+		q.counters = counter.New(counter.Settings{Patterns: p.counters, FenceDeadline: fenceDeadline, TextDeadline: all.textDeadline(q.name), NodeTimeout: settings.Timeout, AtEnd: loop.AtEnd},
 			q.set, settings.Clock, all.newRand(), all.incarnation())
 		fences = q.counters
 		q.setRepair(cfg.Repairs(q.name))

@@ -80,6 +80,9 @@ func (r *textRegister) run(ctx context.Context, begin func(e *counter.Engine, do
 		close(answered)
 	}
 	q := r.store.all.current.Load().findRunner(r.store.quorum) // looked up each time, because a reload can replace the runner
+	if q == nil || !q.cfg.Persistent() {
+		return textAnswer{err: fmt.Errorf("a reload has removed quorum %q", r.store.quorum)}
+	}
 	if ioloop.PostWithRetry(limited, q.loop, func() { begin(q.counters, done) }) && world.Wait(limited, pace.Never, answered) {
 		return answer
 	}

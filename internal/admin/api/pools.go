@@ -60,6 +60,10 @@ type PoolState struct {
 	// Dissenters has up to eight proxies that place the pool's keys differently on its servers. Only pools that list their servers and are
 	// not managed search for them.
 	Dissenters []Dissenter `json:"dissenters,omitempty"`
+	// OtherPatterns is like Dissenters, for proxies that keep other keys on quorums.
+	OtherPatterns []Dissenter `json:"other_patterns,omitempty"`
+	// Patterns is nil unless the pool is a fleet's, and its plan or this proxy has locks or counters.
+	Patterns *Patterns `json:"patterns,omitempty"`
 	// Unfollowed says why a proxy from URLs follows no plan although its servers belong to a managed pool, and what to do.
 	Unfollowed string `json:"unfollowed,omitempty"`
 	// TroubleAsks, OutlookAsks and UnfollowedAsks belong to the texts of these names. Only the proxy itself has them.

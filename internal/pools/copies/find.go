@@ -3,6 +3,7 @@ package copies
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -20,15 +21,15 @@ import (
 // maxSearched is the size of the largest database that FindKeys searches, in keys.
 const maxSearched = 1_000_000
 
-// FindKeys is the method of quorums.Pools with this name.
-func (g *Guard) FindKeys(ctx context.Context, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool) {
+// FindKeys is the method of quorums.Pools with this name, for some pools.
+func (g *Guard) FindKeys(ctx context.Context, pools []string, match string, wanted func(key []byte) bool, found func(key string, ms int64)) (complete, alone bool) {
 	now := g.Proxy.Present()
 	var incomplete, shared atomic.Bool
 	placement := follow.PlacementOf(now.Config)
 	direct.Each(g.World, now.Servers, func(i int) {
 		server := now.Servers[i]
 		p, access := now.Config.Pools[server.Pool], now.Access[server.Pool]
-		if server.Name == "" || server.Replica {
+		if server.Name == "" || server.Replica || !slices.Contains(pools, server.Pool) {
 			return
 		}
 		if p == nil || server.Address == "" || access.Do(ctx, server.Address, func(client redisconn.Client) error {
@@ -51,34 +52,69 @@ func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, list
 	info := client.Info(ctx, "keyspace").Val() // without it, the number of pages is the limit
 	for _, database := range databasesToSearch(p, listed, serverinfo.Info(info)) {
 		seenAs := p.Refuges().SeenAs(database) - p.Database
-		size := int(serverinfo.Info(info).Keys(database))
-		for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
-			if max(size, pages*direct.Page) > maxSearched {
-				return errors.New("too many keys")
+		if serverinfo.Info(info).Keys(database) > maxSearched {
+			return errTooManyKeys
+		}
+		s := keySearch{client, match, wanted, func(key string, ms int64) { found(dbkey.Name(seenAs, key), ms) }}
+		if err := s.scan(ctx, database, maxSearched/direct.Page+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// FindInAllDatabases searches one server, whatever its size. The other parameters are those of FindKeys, but found gets plain keys.
+func FindInAllDatabases(ctx context.Context, client redisconn.Client, match string, wanted func([]byte) bool, found func(string, int64)) error {
+	databases, err := direct.Databases(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, database := range databases {
+		if err := (keySearch{client, match, wanted, found}).scan(ctx, database, math.MaxInt); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errTooManyKeys = errors.New("too many keys")
+
+// keySearch passes the wanted keys of a server to found, with their replies to PTTL.
+type keySearch struct {
+	client redisconn.Client
+	match  string
+	wanted func([]byte) bool
+	found  func(string, int64)
+}
+
+// scan searches a database with at most maxPages calls of SCAN.
+func (s keySearch) scan(ctx context.Context, database, maxPages int) error {
+	for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
+		if pages == maxPages {
+			return errTooManyKeys
+		}
+		keys, next, err := direct.ScanPage(ctx, s.client, database, cursor, s.match)
+		if err != nil {
+			return err
+		}
+		cursor, keys = next, slices.DeleteFunc(keys, func(key string) bool { return !s.wanted([]byte(key)) })
+		if len(keys) == 0 {
+			continue
+		}
+		var replies []*redis.Cmd
+		if err := direct.InDatabase(ctx, s.client, database, func(pipe redis.Pipeliner) {
+			for _, key := range keys {
+				replies = append(replies, pipe.Do(ctx, "PTTL", key))
 			}
-			keys, next, err := direct.ScanPage(ctx, client, database, cursor, match)
+		}); err != nil {
+			return err
+		}
+		for i, reply := range replies {
+			ms, err := reply.Int64()
 			if err != nil {
 				return err
 			}
-			cursor, keys = next, slices.DeleteFunc(keys, func(key string) bool { return !wanted([]byte(key)) })
-			if len(keys) == 0 {
-				continue
-			}
-			var replies []*redis.Cmd
-			if err := direct.InDatabase(ctx, client, database, func(pipe redis.Pipeliner) {
-				for _, key := range keys {
-					replies = append(replies, pipe.Do(ctx, "PTTL", key))
-				}
-			}); err != nil {
-				return err
-			}
-			for i, reply := range replies {
-				ms, err := reply.Int64()
-				if err != nil {
-					return err
-				}
-				found(dbkey.Name(seenAs, keys[i]), ms)
-			}
+			s.found(keys[i], ms)
 		}
 	}
 	return nil

@@ -117,6 +117,7 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
+	f.startSteward(ctx, &work, c)
 	controller := topology.New(f.settings(ctx, c, &w.control), c)
 	f.setController(controller)
 	f.log.Info("this proxy decides which servers are in use", "pool", f.pool, "term", c.Term())

@@ -93,6 +93,8 @@ type Fleet struct {
 	refused   [state.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
 	problem   atomic.Pointer[advice.Message]               // why this proxy does not serve the pool, nil if it does
 
+	patterns sharedPatterns
+
 	membership
 	files   files
 	seat    seat
@@ -154,6 +156,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 		work.Go(func() { f.takePart(ctx) })
 		work.Go(func() { f.takeCensuses(ctx) })
 	}
+	f.startDelegate(ctx, &work)
 	tick := pace.Every(f.world, askInterval)
 	for ctx.Err() == nil {
 		now := f.world.Clock()

@@ -114,6 +114,7 @@ func (f *Fleet) useList(ctx context.Context, p *state.Plan) error {
 	if err != nil {
 		return err
 	}
+	f.heedPatterns(ctx, p)
 	grace := rerouting.AwaitTransactions(ctx, f.host, f.first, f.disturbedBy(p))
 	l := p.Layout(f.hashing)
 	left, err := f.host.Relist(l, func(listing *router.Listing, joined []int) {

@@ -14,6 +14,7 @@ func (f *Fleet) openRegisters(shared store.Store) {
 	f.orders = shared.Register("orders/" + f.pool)
 	f.files.register = shared.Register("files/" + f.pool)
 	f.census.register = shared.Register("census/" + f.pool)
+	f.patterns.tally = shared.Register("patterns/" + f.pool)
 	f.formats.register = shared.Register("formats/" + f.pool)
 }
 

@@ -125,8 +125,9 @@ func (f *Fleet) runRound(ctx context.Context, addresses map[string]bool, asked t
 	answers := &f.planConns.inbox
 	answers.begin(asked, len(addresses))
 	f.planConns.readsMarkers = f.follower.Plan() == nil
+	f.planConns.suffix = f.objections()
 	if f.seat.isLimited() {
-		f.planConns.suffix = "," + f.tag.of(f.file()).Word()
+		f.planConns.suffix += "," + f.tag.of(f.file()).Word()
 	}
 	f.planConns.ask(ctx, f.refuge, addresses, asked, time.Duration(f.file().Health.Timeout)+f.stalls.Slack(asked))
 	reached = map[string]bool{}

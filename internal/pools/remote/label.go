@@ -15,6 +15,8 @@ type Label struct {
 	// Routes stands for the names of the pools that the proxy's routes lead to, and in its second half for the keys that each of them gets.
 	// It is empty if there is only one such pool, if the proxy probes too seldom, and whenever Servers is empty.
 	Routes string
+	// Patterns stands for the keys that the proxy keeps on quorums, and is empty without any. 0.6.0 overlooks a label that has it.
+	Patterns string
 }
 
 // RoutesDiffer reports whether two proxies divide keys differently among the same pools. With other pools, they may do so on purpose.
@@ -33,7 +35,7 @@ func (l Label) String() string {
 	if l == (Label{}) {
 		return ""
 	}
-	return strings.TrimRight("."+l.Group+"-"+l.Digest+"-"+l.Servers+"-"+l.Routes, "-")
+	return strings.TrimRight("."+l.Group+"-"+l.Digest+"-"+l.Servers+"-"+l.Routes+"-"+l.Patterns, "-")
 }
 
 // Label returns the zero Label if the name of the connection has none.
@@ -43,9 +45,10 @@ func (c *Conn) Label() Label {
 	group, digest, _ := strings.Cut(rest, "-")
 	digest, servers, _ := strings.Cut(digest, "-")
 	servers, routes, _ := strings.Cut(servers, "-")
+	routes, patterns, _ := strings.Cut(routes, "-")
 	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits ||
-		servers != "" && len(servers) != LabelDigits || routes != "" && len(routes) != 2*LabelDigits {
+		servers != "" && len(servers) != LabelDigits || routes != "" && len(routes) != 2*LabelDigits || patterns != "" && len(patterns) != LabelDigits {
 		return Label{}
 	}
-	return Label{group, digest, servers, routes}
+	return Label{group, digest, servers, routes, patterns}
 }

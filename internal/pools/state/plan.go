@@ -39,6 +39,8 @@ type Plan struct {
 	Allowed int `json:"allowed,omitempty"`
 	// Backups is as in Declaration. A coordinator of 0.5.0 leaves it out.
 	Backups *BackupRecord `json:"backups,omitempty"`
+	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
+	Patterns *Patterns `json:"patterns,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
@@ -283,7 +285,7 @@ func LayoutIn(text string, own Hashing) Layout {
 
 // consistent checks the rules that Apply relies on.
 func (p *Plan) consistent() bool {
-	if len(p.Servers) > MaxSlots || !p.Layout(Hashing{}).IsValid() {
+	if len(p.Servers) > MaxSlots || !p.Layout(Hashing{}).IsValid() || !p.Patterns.IsValid() {
 		return false
 	}
 	c := p.Change

@@ -152,6 +152,9 @@ func (q *Set) quarantineTime() time.Duration {
 	return Quarantine(q.MaxTTL, q.Drift)
 }
 
+// RandomName returns Identity.Set of a majority of the servers, or "" until that is known.
+func (q *Set) RandomName() string { return q.set }
+
 // Usable reports whether a majority of the servers may execute scripts. Servers in quarantine count, too, although they
 // do not vote on locks yet.
 func (q *Set) Usable() bool {

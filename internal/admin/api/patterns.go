@@ -1,0 +1,28 @@
+package api
+
+// Patterns says which keys a fleet keeps on quorums, and who disagrees.
+type Patterns struct {
+	Planned []Pattern `json:"planned,omitempty"`
+	// Unshared has the patterns of this proxy that the plan lacks.
+	Unshared []Pattern `json:"unshared,omitempty"`
+	// Ignorers has up to three hosts of proxies that may ignore the patterns, and Objectors of those that still have one that is leaving.
+	Ignorers  []string `json:"ignorers,omitempty"`
+	Objectors []string `json:"objectors,omitempty"`
+}
+
+// Pattern is a pattern of locks or counters.
+type Pattern struct {
+	// Kind is "lock" or "counter".
+	Kind string `json:"kind"`
+	Keys string `json:"keys"`
+	// Except has the earlier patterns that take some of these keys elsewhere.
+	Except []string `json:"except,omitempty"`
+	Quorum string   `json:"quorum"`
+	Nodes  []string `json:"nodes"`
+	// Settled is set for locks that no longer depend on the pool. Counters never do.
+	Settled bool `json:"settled,omitempty"`
+	// Leaving is set once the members have removed the pattern from their files.
+	Leaving bool `json:"leaving,omitempty"`
+	// Refused is set if this proxy lacks the pattern or its quorum, and so refuses its keys.
+	Refused bool `json:"refused,omitempty"`
+}

@@ -1,0 +1,48 @@
+package pools
+
+import (
+	"slices"
+	"strings"
+
+	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/patterns"
+	"ringmain/internal/pools/remote"
+)
+
+// addOtherPatterns adds the proxies that place keys as this one does, but keep others on quorums. The first parameters are those of
+// takeCensus. Releases up to 0.6.0 show no patterns in their labels, so a proxy without any only counts if its badge differs from
+// placement. If that is "", the list has only proxies that have counted before.
+func (c *census) addOtherPatterns(list, own string, label remote.Label, placement string) {
+	conns, badges := remote.ConnsIn(list), follow.BadgesIn(list, "")
+	conns = slices.DeleteFunc(conns, func(conn remote.Conn) bool { return conn.Label().Group != label.Group || conn.Subscribes })
+	isDone := map[string]bool{own: true}
+	for _, conn := range c.dissenters {
+		isDone[conn.Name] = true
+	}
+	for _, conn := range conns {
+		name, _, _ := conn.Process()
+		badge, hasBadge := badges[strings.TrimPrefix(name, remote.NamePrefix)]
+		shown := conn.Label().Patterns
+		if shown == label.Patterns || shown == "" && placement != "" && (!hasBadge || badge.Placement == placement) {
+			isDone[name] = true
+		}
+	}
+	for _, conn := range conns {
+		if name, _, _ := conn.Process(); !isDone[name] && len(c.dissenters) < maxDissenters {
+			isDone[name], conn.Name = true, name
+			c.dissenters, c.byPatterns = append(c.dissenters, conn), append(c.byPatterns, name)
+		}
+	}
+}
+
+// showPatterns renews the labels if a reload has changed the patterns.
+func (all *Pools) showPatterns(c *Change) {
+	if all.loops.ctx.Err() != nil || patterns.FileOf(c.from.Config, nil).Digest() == all.patterns.File().Digest() {
+		return
+	}
+	for _, p := range inOrder(all.current.Load().pools) {
+		if p.Config().UsesListedServers() {
+			p.relabel(p.watching.ctx)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package pools
+
+import (
+	"fmt"
+	"testing"
+
+	"ringmain/internal/pools/remote"
+)
+
+func TestLabelsAndBadgesShowOtherPatterns(t *testing.T) {
+	const a, b = "aaaaaaaa", "bbbbbbbb"
+	label := func(patterns string) remote.Label { return remote.Label{Group: a, Digest: a, Patterns: patterns} }
+	for name, c := range map[string]struct {
+		own, other, badge string
+		want              int
+	}{
+		"same":                     {a, a, ":else:1", 0},
+		"others":                   {a, b, ":same:1", 1},
+		"only there":               {"", a, "", 1},
+		"only here":                {a, "", ":else:1", 1},
+		"0.6.0 with the same file": {a, "", ":same:1", 0},
+		"0.6.0 that starts":        {a, "", "", 0},
+	} {
+		list := fmt.Sprintf("id=1 name=ringmain-2%s\nid=2 name=ringmain-2%s\n", label(c.other), c.badge)
+		found := takeCensus(list, "ringmain-1", label(c.own))
+		if found.addOtherPatterns(list, "ringmain-1", label(c.own), "same"); len(found.byPatterns) != c.want || len(found.dissenters) != c.want {
+			t.Errorf("%s: it finds %+v", name, found)
+		}
+	}
+}

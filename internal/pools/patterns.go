@@ -1,0 +1,195 @@
+package pools
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/patterns"
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/pools/store"
+	"ringmain/internal/redisconn"
+	"ringmain/proxy"
+)
+
+// This file connects package patterns with the event loops, the quorums and the status.
+
+const (
+	// patternsInterval is how often a proxy asks for the identities of its quorums, and for their records while it has no plan.
+	patternsInterval = time.Second
+	// The start waits for at most recordPatience for such a record, and for bindPatience until all proxies heed a new pattern. It looks
+	// after each startPoll.
+	recordPatience, bindPatience, startPoll = time.Second, 5 * time.Second, 50 * time.Millisecond
+)
+
+// patternWatch is the state of the goroutine that joins the patterns of the fleets with the quorums of this proxy.
+type patternWatch struct {
+	all     *Pools
+	quorums patterns.Quorums
+
+	cfg        *config.Config // that of the latest step
+	identities map[string]patterns.Identity
+	recorders  map[string]*patterns.Recorder // by pool
+
+	// since is when cfg was first seen, on World.Clock.
+	since atomic.Int64
+	// isInformed is set once each pool has had a plan or a record, if it can have any. isStarted is set when clients can connect.
+	isInformed, isStarted atomic.Bool
+}
+
+// UseQuorums implements quorums.Pools.
+func (all *Pools) UseQuorums(quorums patterns.Quorums) {
+	all.patternWatch = &patternWatch{all: all, quorums: quorums}
+}
+
+// run returns nil when ctx ends.
+func (w *patternWatch) run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		w.identify(ctx)
+		isInformed := true
+		for name, p := range inOrder(w.all.current.Load().pools) {
+			if w.recorders[name] == nil {
+				w.recorders[name] = &patterns.Recorder{World: w.all.world, Open: func(quorum string) store.Register { return w.quorums.Text(quorum, patterns.RecordName) }}
+			}
+			isInformed = w.exchangeRecord(ctx, p, w.recorders[name]) && isInformed
+		}
+		w.isInformed.Store(isInformed)
+		pause := patternsInterval
+		if !w.isStarted.Load() {
+			pause /= 5
+		}
+		w.all.world.Wait(ctx, w.all.world.Clock()+pause, nil)
+	}
+	return nil
+}
+
+// identify tells the table what the servers of the quorums have said.
+func (w *patternWatch) identify(ctx context.Context) {
+	cfg, identities := w.all.cfg(), map[string]patterns.Identity{}
+	isNew := cfg != w.cfg
+	if isNew {
+		w.cfg, w.recorders = cfg, map[string]*patterns.Recorder{}
+		w.since.Store(int64(w.all.world.Clock()))
+	}
+	if !cfg.Topology.Shared() {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(cfg.Quorums)) {
+		identities[name] = w.quorums.Identity(ctx, cfg, name)
+	}
+	if isNew || !maps.Equal(identities, w.identities) {
+		w.identities = identities
+		w.all.changePatterns(ctx, func(t *patterns.Table) { t.Identify(patterns.FileOf(cfg, identities)) })
+	}
+}
+
+// exchangeRecord reads the record of a pool without a plan, and writes that of one with a permit. It returns false if it has asked in vain.
+func (w *patternWatch) exchangeRecord(ctx context.Context, p *pool, r *patterns.Recorder) bool {
+	table := w.all.patterns
+	file := table.File()
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	switch {
+	case !slices.ContainsFunc(file.Patterns, state.Pattern.IsLock):
+	case p.awaitsPlan():
+		settled, ok := r.Read(ctx, file, rerouting.ListOf(p.Config()))
+		if ok {
+			table.UseRecord(p.name, settled)
+		}
+		return ok
+	case !inFleet:
+		if table.FleetSearches(p.name) && !table.AwaitsSettling() { // the servers at the URLs have returned without a plan
+			table.UseRecord(p.name, nil)
+		}
+	case f.Plan() != nil && f.View().PermitSeconds > 0:
+		r.Write(ctx, file, f.Plan(), f.View().Decides)
+	}
+	return true
+}
+
+// awaitsPlan reports whether the pool may be a fleet's, but serves no keys for want of its plan.
+func (p *pool) awaitsPlan() bool {
+	_, inFleet := p.rerouter.(*fleet.Fleet)
+	_, hasPlan := p.all.patterns.Planned(p.name)
+	return !hasPlan && (inFleet || p.sidecar != nil && p.sidecar.barsAll())
+}
+
+// AwaitPatterns implements quorums.Pools.
+func (all *Pools) AwaitPatterns() {
+	w, began := all.patternWatch, all.world.Clock()
+	defer w.isStarted.Store(true)
+	await := func(patience time.Duration, isPending func() bool) {
+		for isPending() && all.world.Clock() < began+patience && all.loops.ctx.Err() == nil {
+			all.world.Wait(all.loops.ctx, all.world.Clock()+startPoll, nil)
+		}
+	}
+	for name, p := range inOrder(all.current.Load().pools) {
+		await(recordPatience, func() bool { return p.awaitsPlan() && !w.isInformed.Load() })
+		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && all.store != nil {
+			await(bindPatience, func() bool { return f.Plan() != nil && len(all.patterns.Unshared(name, state.StageBinding)) > 0 })
+		}
+	}
+}
+
+// AwaitsSettling implements quorums.Pools.
+func (all *Pools) AwaitsSettling() bool { return all.patterns.AwaitsSettling() }
+
+// changePatterns edits the table, and waits until the event loops have its new refusals, if any.
+func (all *Pools) changePatterns(ctx context.Context, edit func(*patterns.Table)) {
+	before := all.patterns.Refusals()
+	if edit(all.patterns); all.patterns.Refusals() != before {
+		all.refuse(ctx)
+	}
+}
+
+// refuse lets each loop read the table itself, so that the latest refusals win if several goroutines call it.
+func (all *Pools) refuse(ctx context.Context) {
+	all.loops.each(ctx, func(core *proxy.Core) { core.Refuse(all.patterns.Refusals()) })
+}
+
+func (h host) PatternTable() *patterns.Table { return h.all.patterns }
+
+func (h host) Refuse(ctx context.Context) { h.all.refuse(ctx) }
+
+func (h host) FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(key string, ms int64)) error {
+	return h.access.Load().Do(ctx, address, func(client redisconn.Client) error {
+		return copies.FindInAllDatabases(ctx, client, match, wanted, found)
+	})
+}
+
+// patternStates returns the value for api.PoolState.Patterns.
+func (p *pool) patternStates() *api.Patterns {
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	if !inFleet || f.Plan() == nil || p.all.patternWatch == nil {
+		return nil
+	}
+	describe := func(one state.Pattern) api.Pattern {
+		return api.Pattern{Kind: patterns.KindOf(one), Keys: one.Keys, Except: one.Except, Quorum: one.Quorum.Name, Nodes: one.Quorum.Nodes,
+			Settled: one.Stage == state.StageSettled, Leaving: one.Leaving}
+	}
+	table, states := p.all.patterns, &api.Patterns{}
+	planned, _ := table.Planned(p.name)
+	for i, one := range planned {
+		states.Planned = append(states.Planned, describe(one))
+		states.Planned[i].Refused = table.File().Lacks(planned, i)
+	}
+	inPlan := f.Plan().Patterns
+	if inPlan != nil {
+		states.Ignorers, states.Objectors = inPlan.Ignorers, inPlan.Objectors
+	}
+	if p.all.store == nil || p.all.world.Clock() > time.Duration(p.all.patternWatch.since.Load())+bindPatience {
+		for _, one := range table.File().MissingIn(inPlan.All()) {
+			states.Unshared = append(states.Unshared, describe(one))
+		}
+	}
+	if len(states.Planned)+len(states.Unshared) == 0 {
+		return nil
+	}
+	return states
+}

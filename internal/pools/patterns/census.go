@@ -1,0 +1,97 @@
+package patterns
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+
+	"ringmain/internal/pools/coordination"
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+)
+
+// keepsWord and the ID of a leaving pattern are a word in the connection names of each proxy that still has this pattern.
+const keepsWord = "keeps."
+
+// Objections returns the words that a proxy with this file appends to the name of the connections on which it asks for the plan.
+func (f File) Objections(planned []state.Pattern) (words string) {
+	for _, p := range planned {
+		if p.Leaving && f.has(p) {
+			words += "," + keepsWord + p.ID
+		}
+	}
+	return words
+}
+
+// census is what the replies to CLIENT LIST say about the proxies of a pool.
+type census struct {
+	// ignorers has the hosts of the proxies that follow the plan with an earlier release.
+	ignorers []string
+	// suspects has the hosts of those that follow no plan, or read it as 0.2.0 to 0.4.0 do. A proxy that starts can look the same for a moment.
+	// Its keys recognise them in the next census.
+	suspects map[string]string
+	// objectors has the hosts of those that object to the removal of a pattern, by its ID.
+	objectors map[string][]string
+	// proxies counts those that heed the patterns, and size is that of the longest reply, in bytes.
+	proxies, size int
+	// isComplete is set if all servers in use have answered.
+	isComplete bool
+}
+
+func takeCensus(clientLists []string) census {
+	c := census{suspects: map[string]string{}, objectors: map[string][]string{}}
+	for _, list := range clientLists {
+		for _, o := range coordination.OutsidersIn(list) {
+			c.suspects[o.Name] = hostOf(o.Address)
+		}
+		proxies := 0
+		for _, conn := range remote.ConnsIn(list) {
+			switch host := hostOf(conn.Address); {
+			case strings.HasPrefix(conn.Name, remote.PlansName):
+				proxies++
+				c.addObjections(conn.Name, host)
+			case strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName:
+				c.ignorers = append(c.ignorers, host)
+			case conn.Name == remote.NamePrefix+remote.NoticesName, conn.Name == remote.NamePrefix+remote.FollowerName && conn.Command == "get":
+				c.suspects[conn.ID+" "+conn.Address] = host
+			}
+		}
+		c.proxies, c.size = max(c.proxies, proxies), max(c.size, len(list))
+	}
+	return c
+}
+
+func (c *census) addObjections(name, host string) {
+	for word := range strings.SplitSeq(name, ",") {
+		if id, ok := strings.CutPrefix(word, keepsWord); ok {
+			c.objectors[id] = append(c.objectors[id], host)
+		}
+	}
+}
+
+// confirm makes ignorers of the suspects that an earlier census had, too.
+func (c *census) confirm(earlier census) {
+	for key, host := range c.suspects {
+		if _, ok := earlier.suspects[key]; ok {
+			c.ignorers = append(c.ignorers, host)
+		}
+	}
+}
+
+// isClean reports whether all connected proxies heed the patterns.
+func (c *census) isClean() bool { return c.isComplete && len(c.ignorers)+len(c.suspects) == 0 }
+
+func hostOf(address string) string {
+	const maxHost = 128
+	host, _, _ := net.SplitHostPort(address) // a socket has none
+	host = cmp.Or(host, address)
+	return strings.ToValidUTF8(host[:min(len(host), maxHost)], "?")
+}
+
+// someHosts returns a few hosts for the plan, which must neither grow nor change with each proxy.
+func someHosts(hosts []string) []string {
+	const maxHosts = 3
+	hosts = slices.Compact(slices.Sorted(slices.Values(hosts)))
+	return hosts[:min(len(hosts), maxHosts)]
+}

@@ -1,0 +1,220 @@
+package patterns
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"ringmain/internal/pools/state"
+	"ringmain/proxy"
+)
+
+// Table compares the file of this proxy with the patterns of all its fleets. Any goroutine may call its methods. Those that only read
+// take no lock.
+type Table struct {
+	mu sync.Mutex
+	// files has the file in force last. During a reload, event loops may still use the one before it.
+	files []File
+	pools map[string]known // by name
+	view  atomic.Pointer[view]
+}
+
+// known is what a proxy has heard about the patterns of one pool.
+type known struct {
+	// planned has the patterns of the plan, or those that a coordinator of 0.6.0 has dropped from it.
+	planned []state.Pattern
+	hasPlan bool
+	// recorded has the patterns that the quorums call settled. They only count without a plan.
+	recorded []state.Pattern
+	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
+	wasCovered bool
+	settled    matcher
+}
+
+func (k known) list() []state.Pattern {
+	if k.hasPlan {
+		return k.planned
+	}
+	return k.recorded
+}
+
+// view is an immutable result of a Table.
+type view struct {
+	file     File
+	pools    map[string]known
+	refusals *proxy.Refusals
+	// refused describes refusals, which keep their pointer while it stays the same.
+	refused []refusal
+	awaits  bool
+}
+
+// refusal refuses the keys of a pattern, except those of the exempt ones.
+type refusal struct {
+	pattern state.Pattern
+	exempt  []state.Pattern
+}
+
+// NewTable returns the table of a proxy without a plan.
+func NewTable(file File) *Table {
+	t := &Table{files: []File{file}, pools: map[string]known{}}
+	t.view.Store(&view{file: file})
+	return t
+}
+
+// BeginReload adds the next file. Until EndReload, a key is refused if one of the files would misplace it.
+func (t *Table) BeginReload(next File) {
+	t.change(func() {
+		if next.Digest() != t.File().Digest() || next.hasEmbeddedLocks != t.File().hasEmbeddedLocks {
+			for name, k := range t.pools {
+				k.wasCovered = false
+				t.pools[name] = k
+			}
+		}
+		t.files = append(t.files, next)
+	})
+}
+
+// EndReload forgets the earlier files, and the pools for which remains returns false.
+func (t *Table) EndReload(remains func(pool string) bool) {
+	t.change(func() {
+		t.files = t.files[len(t.files)-1:]
+		maps.DeleteFunc(t.pools, func(name string, _ known) bool { return !remains(name) })
+	})
+}
+
+// Identify replaces the file in force by one that knows more about its quorums, unless a reload has changed the patterns meanwhile.
+func (t *Table) Identify(file File) {
+	t.change(func() {
+		if file.Digest() == t.File().Digest() {
+			t.files[len(t.files)-1] = file
+		}
+	})
+}
+
+// Follow takes the patterns in a pool's plan. They are nil if it never had any, or if its coordinator does not know them.
+func (t *Table) Follow(pool string, planned *state.Patterns) {
+	t.change(func() {
+		k := t.pools[pool]
+		k.hasPlan = true
+		if planned != nil {
+			k.planned = planned.List
+		} else {
+			k.planned = unconfirmed(k.planned)
+		}
+		t.pools[pool] = k
+	})
+}
+
+// UseRecord takes the patterns that the quorums call settled for a pool.
+func (t *Table) UseRecord(pool string, settled []state.Pattern) {
+	t.change(func() {
+		k := t.pools[pool]
+		k.recorded = settled
+		t.pools[pool] = k
+	})
+}
+
+// change applies an edit, and publishes the next view.
+func (t *Table) change(edit func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	edit()
+	before, next := t.view.Load(), &view{file: t.files[len(t.files)-1]}
+	locks := filter(next.file.Patterns, state.Pattern.IsLock)
+	for _, name := range slices.Sorted(maps.Keys(t.pools)) {
+		k := t.pools[name]
+		settled := filter(k.list(), isSettled)
+		k.settled = matcherOf(settled...)
+		k.wasCovered = k.wasCovered || !next.file.hasEmbeddedLocks && len(missingIn(k.list(), locks)) == 0
+		next.awaits = next.awaits || k.wasCovered && len(missingIn(settled, locks)) > 0
+		t.pools[name] = k
+		for _, file := range t.files {
+			next.addRefusals(file, k.planned)
+		}
+	}
+	next.pools, next.refusals = maps.Clone(t.pools), before.refusals
+	if !reflect.DeepEqual(next.refused, before.refused) {
+		next.refusals = compile(next.refused)
+	}
+	t.view.Store(next)
+}
+
+// missingIn returns the wanted patterns that a list lacks.
+func missingIn(list, wanted []state.Pattern) []state.Pattern {
+	return filter(wanted, func(p state.Pattern) bool { return index(list, p) < 0 })
+}
+
+// addRefusals adds the keys that a file does not put on the quorum that a plan demands.
+func (v *view) addRefusals(file File, planned []state.Pattern) {
+	for i, p := range planned {
+		if !file.Lacks(planned, i) {
+			continue
+		}
+		r := refusal{pattern: state.Pattern{Keys: p.Keys, Except: p.Except, Quorum: state.Quorum{Name: p.Quorum.Name}, MaxTTL: p.MaxTTL}}
+		onQuorum := filter(file.Patterns, func(own state.Pattern) bool { return own.Quorum.IsSame(p.Quorum) })
+		for _, other := range slices.Concat(planned[:i], onQuorum) {
+			r.exempt = append(r.exempt, state.Pattern{Keys: other.Keys, Except: other.Except})
+		}
+		if !slices.ContainsFunc(v.refused, func(other refusal) bool { return reflect.DeepEqual(other, r) }) {
+			v.refused = append(v.refused, r)
+		}
+	}
+}
+
+func compile(list []refusal) *proxy.Refusals {
+	if len(list) == 0 {
+		return nil
+	}
+	var all proxy.Refusals
+	for _, r := range list {
+		matches, isExempt, kind := matcherOf(r.pattern), matcherOf(r.exempt...), KindOf(r.pattern)
+		all = append(all, proxy.QuorumKeys{
+			Name: fmt.Sprintf("the fleet's %ss %q", kind, r.pattern.Keys), Kind: kind,
+			Matches: func(key []byte) bool { return matches(key) && !isExempt(key) },
+			Refusal: fmt.Sprintf("LOCKSET the fleet keeps the %ss %q on its quorum %q, but this proxy does not: give it that quorum and pattern, "+
+				"see ringmain status", kind, r.pattern.Keys, r.pattern.Quorum.Name),
+		})
+	}
+	return &all
+}
+
+// KindOf returns proxy.KindLock or proxy.KindCounter.
+func KindOf(p state.Pattern) string {
+	if p.IsLock() {
+		return proxy.KindLock
+	}
+	return proxy.KindCounter
+}
+
+// File returns the file in force.
+func (t *Table) File() File { return t.view.Load().file }
+
+// Refusals returns the argument for proxy.Core.Refuse. The pointer only changes with the keys.
+func (t *Table) Refusals() *proxy.Refusals { return t.view.Load().refusals }
+
+// Planned returns the patterns that this proxy heeds for a pool, which must not be changed.
+func (t *Table) Planned(pool string) (list []state.Pattern, hasPlan bool) {
+	k := t.view.Load().pools[pool]
+	return k.planned, k.hasPlan
+}
+
+// FleetSearches reports whether the coordinator searches a pool for the holders of all this proxy's locks, or has done so.
+func (t *Table) FleetSearches(pool string) bool { return t.view.Load().pools[pool].wasCovered }
+
+// AwaitsSettling reports whether such a search has yet to show that there are none.
+func (t *Table) AwaitsSettling() bool { return t.view.Load().awaits }
+
+// IsSettled reports whether no client can hold a lock as an ordinary key of a pool.
+func (t *Table) IsSettled(pool string, key []byte) bool {
+	k, ok := t.view.Load().pools[pool]
+	return ok && k.settled(key)
+}
+
+// Unshared returns the patterns of the file that a pool's plan does not have at a stage, or a later one.
+func (t *Table) Unshared(pool string, stage state.Stage) []state.Pattern {
+	v := t.view.Load()
+	return missingIn(filter(v.pools[pool].planned, func(p state.Pattern) bool { return p.Stage >= stage }), v.file.Patterns)
+}

@@ -1,0 +1,153 @@
+package patterns
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ringmain/internal/pools/state"
+	"ringmain/proxy"
+)
+
+func expectRefused(t *testing.T, table *Table, want string) {
+	t.Helper()
+	var got []string
+	for _, key := range []string{"lock:a", "lock:own:a", "n:a", "page"} {
+		if r := table.Refusals(); r != nil && slices.ContainsFunc(*r, func(k proxy.QuorumKeys) bool { return k.Matches([]byte(key)) }) {
+			got = append(got, key)
+		}
+	}
+	if text := strings.Join(got, " "); text != want {
+		t.Errorf("it refuses [%s], want [%s]", text, want)
+	}
+}
+
+func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
+	locks, withOwner, replaced := fileOf("lock:*=q"), fileOf("lock:own:*=owner", "lock:*=q"), fileOf("lock:*=q")
+	replaced.Patterns[0].Quorum = state.Quorum{Name: "other", Nodes: []string{"q1:1", "q2:1", "new:1"}}
+	for name, c := range map[string]struct {
+		own     File
+		planned []File
+		want    string
+	}{
+		"same":                {locks, []File{locks}, ""},
+		"none":                {File{}, []File{fileOf("lock:*=q", "n:*=q")}, "lock:a lock:own:a n:a"},
+		"no counters":         {locks, []File{fileOf("lock:*=q", "n:*=q")}, "n:a"},
+		"other quorum":        {fileOf("lock:*=r"), []File{locks}, "lock:a lock:own:a"},
+		"replaced server":     {replaced, []File{locks}, ""},
+		"embedded here":       {fileOf("lock:*=toy"), []File{locks}, "lock:a lock:own:a"},
+		"embedded there":      {File{}, []File{fileOf("lock:*=toy")}, ""},
+		"owner here":          {withOwner, []File{locks}, "lock:own:a"},
+		"owner there":         {File{}, []File{withOwner}, "lock:a"},
+		"owner too late":      {File{}, []File{fileOf("lock:*=q", "lock:own:*=owner")}, "lock:a lock:own:a"},
+		"narrower":            {fileOf("lock:own:*=q"), []File{locks}, "lock:a"},
+		"has the older":       {locks, []File{locks, fileOf("lock:*=r")}, ""},
+		"has the newer":       {fileOf("lock:*=r"), []File{locks, fileOf("lock:*=r")}, "lock:a lock:own:a"},
+		"older has some keys": {fileOf("lock:own:*=q"), []File{fileOf("lock:own:*=q"), fileOf("lock:*=r")}, "lock:a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			table := NewTable(c.own)
+			table.Follow("main", plannedAt(state.StageAnnounced, c.planned...))
+			expectRefused(t, table, c.want)
+			before := table.Refusals()
+			if table.Follow("main", plannedAt(state.StageSettled, c.planned...)); table.Refusals() != before || c.want == "" && before != nil {
+				t.Error("the event loops get needless refusals")
+			}
+		})
+	}
+}
+
+func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
+	table := NewTable(fileOf("n:*=q"))
+	table.Follow("main", plannedAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")))
+	table.BeginReload(fileOf("lock:a=q"))
+	expectRefused(t, table, "lock:a n:a")
+	table.EndReload(func(string) bool { return true })
+	expectRefused(t, table, "n:a")
+	table.EndReload(func(string) bool { return false })
+	expectRefused(t, table, "")
+}
+
+func TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing(t *testing.T) {
+	table := NewTable(fileOf("lock:*=q"))
+	table.Follow("main", plannedAt(state.StageSettled, fileOf("lock:*=q", "n:*=q")))
+	table.Follow("main", nil)
+	expectRefused(t, table, "n:a")
+	if !table.AwaitsSettling() || table.IsSettled("main", []byte("lock:a")) {
+		t.Error("the lock is still settled")
+	}
+	table.Follow("main", &state.Patterns{})
+	expectRefused(t, table, "")
+}
+
+func TestEachPoolSettlesByItsPlanOrElseByItsRecord(t *testing.T) {
+	file, key := fileOf("lock:*=q"), []byte("lock:a")
+	table := NewTable(file)
+	table.UseRecord("main", plannedAt(state.StageSettled, file).List)
+	if !table.IsSettled("main", key) || !table.FleetSearches("main") || table.AwaitsSettling() {
+		t.Error("the record does not count")
+	}
+	if table.Follow("other", nil); table.IsSettled("other", key) || table.FleetSearches("other") {
+		t.Error("the record counts for another pool")
+	}
+	if table.Follow("main", plannedAt(state.StageBinding, file)); table.IsSettled("main", key) || !table.AwaitsSettling() {
+		t.Error("the record overrules the plan")
+	}
+	for _, further := range []string{"job:*=q", "job:*=toy"} {
+		table.BeginReload(file)
+		if table.BeginReload(fileOf("lock:*=q", further)); table.FleetSearches("main") {
+			t.Errorf("nobody searches for %s", further)
+		}
+	}
+}
+
+func TestRecordOnTheQuorumFollowsThePlanOfItsOwnPool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file, text := fileOf("lock:*=q"), &register{}
+		plan, other := state.FirstPlan([]state.Listed{{Name: "a", Address: "a:1"}}), state.FirstPlan([]state.Listed{{Name: "a", Address: "b:1"}})
+		write := func(p *state.Plan, decides bool) {
+			r := Recorder{World: bubble{}, Open: text.open}
+			for range 100 {
+				r.Write(t.Context(), file, p, decides)
+				time.Sleep(time.Second)
+			}
+		}
+		expect := func(what string, p *state.Plan, want int) {
+			if got, _ := (&Recorder{Open: text.open}).Read(t.Context(), file, p.List()); len(got) != want {
+				t.Errorf("%s: %d patterns are settled", what, len(got))
+			}
+		}
+		plan.Patterns = plannedAt(state.StageSettled, file)
+		if write(plan, false); text.calls != 1 {
+			t.Errorf("a follower has read the record %d times", text.calls)
+		}
+		write(other, true)
+		expect("own pool", plan, 1)
+		expect("other pool", other, 0)
+		plan.Patterns = plannedAt(state.StageBinding, file)
+		write(plan, true)
+		expect("unsettled", plan, 0)
+	})
+}
+
+func FuzzTextsFromOutsideGiveValidPatterns(f *testing.F) {
+	list := plannedAt(state.StageSettled, fileOf("lock:own:*=owner", "lock:*=q")).List
+	f.Add(encode(tally{Planned: list, Proposed: list, Votes: []vote{{}}}))
+	f.Add(encode(records{{Settled: list}}))
+	f.Add(`{"planned":[{"id":"a b"}]}`)
+	f.Add("id=1 addr=x name=ringmain-follower:format-3+5,keeps.1\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		b, table := decodeTally(text), NewTable(File{})
+		planned := &state.Patterns{List: merged(b.Planned, b.Proposed, 0), Ignorers: someHosts(takeCensus([]string{text}).ignorers)}
+		if !planned.IsValid() {
+			t.Fatalf("the plan would get %+v", planned)
+		}
+		table.Follow("main", planned)
+		for _, r := range *decodeRecords(text) {
+			table.UseRecord("other", r.Settled)
+		}
+		table.IsSettled("other", []byte(text))
+	})
+}
