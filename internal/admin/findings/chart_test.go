@@ -114,6 +114,7 @@ func troublesOfKinds() []func(*Reading) {
 			r.uncounted = map[api.Server]time.Time{{Pool: "main", Node: "a"}: noon.Add(-time.Hour)}
 		},
 		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
+		otherPatterns(), otherPatterns("10.0.0.8"),
 		func(r *Reading) {
 			reporting("a", ServerReading{OOM: 1})(r)
 			p := &r.Pools[0]

@@ -86,3 +86,12 @@ const (
 	KindQuorumQuarantine Kind = "quorum_quarantine"
 	KindQuorumLost       Kind = "quorum_lost"
 )
+
+// Patterns of locks and counters.
+const (
+	KindPatternsLacked   Kind = "patterns_lacked"
+	KindPatternsUnshared Kind = "patterns_unshared"
+	KindPatternsIgnored  Kind = "patterns_ignored"
+	KindPatternsLeaving  Kind = "patterns_leaving"
+	KindPatternsDiffer   Kind = "patterns_differ"
+)

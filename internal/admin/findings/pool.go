@@ -47,6 +47,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkBackups(r.At)
 	d.checkFleet()
 	d.checkFollowing()
+	d.checkPatterns()
 	d.checkScripts()
 	d.checkMove(r)
 	d.checkWaits()

@@ -141,6 +141,11 @@ var table = []struct {
 		{kind: KindUnfollowed, meaning: "This proxy follows no plan, although its servers belong to a managed pool."},
 		{kind: KindUnusedURLs, meaning: "The plan does not list some of this proxy's URLs."},
 		{kind: KindRecorded, meaning: "A pool is not managed, but its servers have the record of a managed one."},
+		{kind: KindPatternsLacked, meaning: "This proxy lacks a pattern of the fleet's locks or counters, and refuses its keys."},
+		{kind: KindPatternsUnshared, meaning: "The fleet's plan lacks a pattern of this proxy's locks or counters."},
+		{kind: KindPatternsIgnored, meaning: "Other proxies may ignore the fleet's locks and counters."},
+		{kind: KindPatternsLeaving, meaning: "A pattern of locks or counters is being removed."},
+		{kind: KindPatternsDiffer, meaning: "Without a fleet, another proxy on the same servers has other locks or counters."},
 	}},
 	{"Changes", []row{
 		{kind: KindMove, meaning: "Keys are moving, or a restore or a search for strays is running.",

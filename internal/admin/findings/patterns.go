@@ -1,0 +1,69 @@
+package findings
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/wording"
+)
+
+// patternHarm is what follows if two proxies disagree on a pattern.
+const patternHarm = "A lock can have two holders, and a counter two values. "
+
+// checkPatterns finds proxies that disagree on which keys are locks and counters.
+func (d *poolFindings) checkPatterns() {
+	if len(d.OtherPatterns) > 0 {
+		first := d.OtherPatterns[0]
+		d.add(LevelWarning, KindPatternsDiffer,
+			fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but does not show the same locks and counters.", first.Address, first.Node, d.Name),
+			patternAdvice(patternHarm+"Give all proxies the same quorums, locks and counters. Those of 0.6.0 or earlier do not show theirs."))
+	}
+	p := d.Patterns
+	if p == nil {
+		return
+	}
+	if len(p.Ignorers) > 0 && len(p.Planned) > 0 {
+		d.add(LevelWarning, KindPatternsIgnored,
+			"Proxies at "+wording.Enumerate(p.Ignorers)+" may ignore the locks and counters of pool "+d.Name+": they run 0.6.0 or earlier, or follow no plan.",
+			patternAdvice("Unless they have the same patterns, a lock can have two holders, and a counter two values. Locks also depend on the pool until all proxies run this release, and follow the plan."))
+	}
+	if len(p.Unshared) > 0 {
+		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(p.Unshared)+", but the plan of pool "+d.Name+" does not.",
+			patternAdvice(patternHarm+"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
+	}
+	if lacked := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Refused && !one.Leaving }); len(lacked) > 0 {
+		d.add(LevelWarning, KindPatternsLacked, "The fleet of pool "+d.Name+" keeps "+describePatterns(lacked)+". This proxy does not, so it refuses these keys.",
+			patternAdvice("Give it the same quorums, locks and counters, as with --quorum, --locks and --counters. A pattern only ends when it is removed from all proxies that have it."))
+	}
+	if leaving := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Leaving }); len(leaving) > 0 {
+		text := "The members of pool " + d.Name + " have removed " + describePatterns(leaving) + "."
+		if len(p.Objectors) > 0 {
+			d.add(LevelWarning, KindPatternsLeaving, text, patternAdvice("The others refuse these keys until the proxies at "+wording.Enumerate(p.Objectors)+" drop the pattern, too."))
+		} else {
+			d.add(LevelNotice, KindPatternsLeaving, text, patternAdvice("These keys are refused for slightly over max_ttl, and at least 30 s."))
+		}
+	}
+}
+
+func patternsWith(list []api.Pattern, is func(api.Pattern) bool) []api.Pattern {
+	return slices.DeleteFunc(slices.Clone(list), func(p api.Pattern) bool { return !is(p) })
+}
+
+// describePatterns names each quorum after the last of its adjacent patterns.
+func describePatterns(list []api.Pattern) string {
+	var parts []string
+	for i, p := range list {
+		part := fmt.Sprintf("the %ss %q", p.Kind, p.Keys)
+		if i+1 == len(list) || !slices.Equal(list[i+1].Nodes, p.Nodes) {
+			part += fmt.Sprintf(" on quorum %s (%s)", p.Quorum, strings.Join(p.Nodes, ", "))
+		}
+		parts = append(parts, part)
+	}
+	return wording.Enumerate(parts)
+}
+
+func patternAdvice(text string) action {
+	return see(page("docs/locks.md#several-proxies")).between(text+" ", "")
+}

@@ -1,0 +1,20 @@
+package findings
+
+import "ringmain/internal/admin/api"
+
+// otherPatterns has each disagreement on locks and counters.
+func otherPatterns(objectors ...string) func(*Reading) {
+	nodes := []string{"a:7201", "b:7201", "c:7201"}
+	return inPool(func(p *api.PoolState) {
+		p.OtherPatterns = []api.Dissenter{{Node: "a", Address: "10.0.0.7:40000"}}
+		p.Patterns = &api.Patterns{
+			Planned: []api.Pattern{
+				{Kind: "lock", Keys: "lock:*", Quorum: "safe", Nodes: nodes, Refused: true},
+				{Kind: "counter", Keys: "counter:*", Quorum: "safe", Nodes: nodes, Refused: true},
+				{Kind: "lock", Keys: "old:*", Quorum: "safe", Nodes: nodes, Refused: true, Leaving: true},
+			},
+			Unshared: []api.Pattern{{Kind: "lock", Keys: "job:*", Quorum: "safe", Nodes: nodes}},
+			Ignorers: []string{"10.0.0.9"}, Objectors: objectors,
+		}
+	})
+}
