@@ -39,7 +39,14 @@ func runDatabases(seed uint64, trace io.Writer, shared bool) (*poolRun, error) {
 		r.databases = settings[rng.IntN(4)]
 		r.chaos.After(r.between(time.Second, 7*time.Second), func() {
 			r.databases = settings[rng.IntN(4)]
-			r.editFiles(r.servers[3])
+			if isDisturbed := r.sessions > 0 && r.stats.gentle == 0; isDisturbed {
+				r.editFiles(r.servers[3])
+				return
+			}
+			for _, p := range r.processes { // a restart during the outage of a gentle run would cost keys
+				p.file = r.file(r.servers[:3])
+				p.reload()
+			}
 		})
 	}
 	return r, r.startCache(seed).play()
