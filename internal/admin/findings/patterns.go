@@ -34,8 +34,12 @@ func (d *poolFindings) checkPatterns() {
 			patternAdvice(patternHarm+"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
 	}
 	if lacked := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Refused && !one.Leaving }); len(lacked) > 0 {
+		step := "Give it the same quorums, locks and counters, as with --quorum, --locks and --counters."
+		if d.site.InChart() {
+			step = getChartPatterns(d.reading)
+		}
 		d.add(LevelWarning, KindPatternsLacked, "The fleet of pool "+d.Name+" keeps "+describePatterns(lacked)+". This proxy does not, so it refuses these keys.",
-			patternAdvice("Give it the same quorums, locks and counters, as with --quorum, --locks and --counters. A pattern only ends when it is removed from all proxies that have it."))
+			patternAdvice(step+" A pattern only ends when it is removed from all proxies that have it."))
 	}
 	if leaving := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Leaving }); len(leaving) > 0 {
 		text := "The members of pool " + d.Name + " have removed " + describePatterns(leaving) + "."

@@ -83,6 +83,10 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 		causes[s.Cause]++
 	}
 	switch spare := len(q.Servers) - q.Majority; {
+	case r.Site.InChart() && causes[voting.OtherConfig] > spare:
+		return say(awaitChartPatterns + " " + askKeeper(r.Site))
+	case r.Site.InChart() && causes[voting.NoIdentity] >= q.Majority:
+		return say(askKeeper(r.Site))
 	case causes[voting.NoIdentity] >= q.Majority:
 		settings := "file"
 		if r.FromFlags {
