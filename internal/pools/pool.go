@@ -51,6 +51,7 @@ type pool struct {
 	rerouter  rerouting.Rerouter // nil if the pool is not managed
 	rerouting *task
 	replicas  *replicaWatch
+	gainedAt  atomic.Int64 // state.Routing.Checked
 	// handovers is the Board of the latest handover from or to this version, or nil. arrival is set if it has got its keys by one.
 	handovers atomic.Pointer[move.Board]
 	arrival   *arrival

@@ -231,8 +231,10 @@ func (c *Change) discard() {
 func (all *Pools) Use(c *Change) {
 	defer c.ShowBadge(all.loops.ctx)()
 	all.changePatterns(all.loops.ctx, func(t *patterns.Table) { t.BeginReload(patterns.FileOf(c.Next, nil)) })
+	c.noteGains()
 	all.apply(c)
 	all.showPatterns(c)
+	c.recordRoutes()
 	all.Await()
 	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) {
 		all.guard.KeysMoved()

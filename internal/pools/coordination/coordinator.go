@@ -140,7 +140,8 @@ func hasBeenUsed(p *state.Plan) bool {
 func (c *Coordinator) Resumed() state.Declaration { return c.declarationOf(c.Plan()) }
 
 func (c *Coordinator) declarationOf(p *state.Plan) state.Declaration {
-	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed, Backups: p.Backups}
+	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed, Backups: p.Backups,
+		Routes: p.Routes, DeletesOutdated: p.DeletesOutdated}
 }
 
 // Lost reports whether this proxy is no longer the coordinator.
@@ -172,7 +173,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 	c.storePlan(func(p *state.Plan) {
 		p.Servers = state.UnusedServers(l)
 		p.Change = nil
-		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups}
+		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups, Routes: p.Routes}
 		p.Declare(c.declared, c.set.Refuge)
 	})
 }

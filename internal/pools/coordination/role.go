@@ -120,7 +120,7 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	}
 	// Terms and epochs continue to grow, because they show which connections are older.
 	next := state.Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: state.UnusedServers(l)}
-	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed, Backups: latest.Backups}, set.Refuge)
+	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed, Backups: latest.Backups, Routes: latest.Routes}, set.Refuge)
 	next.Patterns = latest.Patterns
 	if latest.Suits(set.Hashing, set.Refuge) { // a proxy that is cut off may still get permits from these
 		next.Voters, next.NextVoters = latest.Voters, latest.NextVoters

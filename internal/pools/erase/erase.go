@@ -13,7 +13,7 @@ import (
 type Reason string
 
 const (
-	// Outdated keys are on a server that was out of use, and clients may have written them elsewhere since.
+	// Outdated keys are on a server that was out of use or had lost their route, and clients may have written them elsewhere since.
 	Outdated Reason = "Outdated"
 	// Rerouted keys are in a refuge, and may have another place by now.
 	Rerouted Reason = "Rerouted"
@@ -119,13 +119,13 @@ func (s Server) erase(why Reason, what extent, command []string) error {
 	return s.Send(command...)
 }
 
-// ownPrefix begins the names of Ringmain's own keys.
-const ownPrefix = "__ringmain:"
+// OwnPrefix begins the names of Ringmain's own keys.
+const OwnPrefix = "__ringmain:"
 
 // Own deletes some of Ringmain's own keys, such as a marker. That needs no Reason.
 func (s Server) Own(keys ...string) error {
 	for _, key := range keys {
-		if !strings.HasPrefix(key, ownPrefix) {
+		if !strings.HasPrefix(key, OwnPrefix) {
 			return fmt.Errorf("%q is not one of Ringmain's own keys: report this as a bug", key)
 		}
 	}

@@ -181,7 +181,8 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 			Busy:        func() bool { return f.vigil.Busy(f.world.Clock()) },
 			File:        rerouting.ListOf(f.file()),
 			Silent:      f.isSilent, Dissenter: f.host.Dissenter(),
-			LongSilent: func(address string) bool { return f.hasMissed(address, lostRounds) },
+			LongSilent:   func(address string) bool { return f.hasMissed(address, lostRounds) },
+			RoutesJudged: f.routes.isJudged.Load(),
 		},
 		Copies:         rerouting.CopiesOf(f.host),
 		HeedsStops:     func() bool { return f.host.Config().HandOver },
@@ -192,7 +193,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 		PinAt:          func(address, runID string) { control.PinAt(ctx, address, runID) },
 		Log:            f.log, StatusChanged: c.Explain, Ended: func(reason string) { f.ended.Store(&reason) },
 		Pace: f.world,
-		Ask:  f.host.Ask,
+		Ask:  f.host.Ask, Routing: f.routes.routing,
 	}
 }
 

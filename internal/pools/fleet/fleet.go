@@ -78,6 +78,7 @@ type Fleet struct {
 	// roundBegan is when the latest round of Run has begun, or 0.
 	roundBegan atomic.Int64
 	unattended unattended
+	routes     routeGate
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
@@ -124,6 +125,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 		membership: membership{checked: make(chan struct{}, 1), down: map[int]state.Condition{}},
 	}
 	f.listed.Store(&file)
+	f.routes.routing = set.Routing
 	f.planConns.unreachable = f.suspect
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
@@ -300,6 +302,9 @@ func (f *Fleet) apply(ctx context.Context) {
 	}
 	if p == nil {
 		f.explainWait()
+		return
+	}
+	if f.awaitsRoutes(ctx, p) {
 		return
 	}
 	if f.applied.Load() == nil {

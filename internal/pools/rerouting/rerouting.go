@@ -31,6 +31,9 @@ type Rerouter interface {
 	RecordBackup(ctx context.Context, event state.BackupEvent) error
 	// Backups returns Declaration.Backups of the latest plan, or nil.
 	Backups() *state.BackupRecord
+	// RouteHistory and RecordRoutes are as in topology.Controller.
+	RouteHistory() (state.RouteHistory, bool)
+	RecordRoutes(ctx context.Context)
 	// Slot returns the server slot of a node, or -1.
 	Slot(node string) int
 	// HealthChanged is called when the health checks consider a server down, or up again. down is zero if it is up.
@@ -82,6 +85,8 @@ type Settings struct {
 	Sentinels topology.Sentinels
 	// MaxMembers is topology.max_members.
 	MaxMembers int
+	// Routing is for topology.Settings.
+	Routing func() *state.Routing
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.

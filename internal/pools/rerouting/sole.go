@@ -93,6 +93,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		StatusChanged:  s.Pool.SetStatus,
 		Ended:          func(reason string) { r.ended.Store(&reason) },
 		Ask:            s.Pool.Ask,
+		Routing:        s.Routing,
 	}, r)
 	return r
 }

@@ -18,6 +18,8 @@ type Annex struct {
 	Retired bool
 	// KeepsData is as in Holdings.
 	KeepsData bool
+	// Routes is as in Declaration.
+	Routes RouteHistory
 
 	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
 	Moves  MoveNames
@@ -63,6 +65,7 @@ func (a Annex) String() string {
 	add(a.Copied != "", "copied="+a.Copied)
 	add(a.Allowed != 0, "allowed="+strconv.Itoa(a.Allowed))
 	add(a.Backups != nil, "backups="+a.Backups.word())
+	add(len(a.Routes) > 0, "routes="+a.Routes.word())
 	add(a.node != "", "node="+a.node)
 	return text.String()
 }
@@ -90,6 +93,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Pending.Homes = strings.Split(value, ",")
 		case "backups":
 			a.Backups = parseBackupRecord(value)
+		case "routes":
+			a.Routes = parseRouteHistory(value)
 		case "copied":
 			a.Copied = value
 		case "allowed":

@@ -206,6 +206,9 @@ type Declaration struct {
 	Allowed int
 	// Backups is nil until the first backup or restore. It is shared, and must not be changed.
 	Backups *BackupRecord
+	// Routes has the routes with which the pool has been used. DeletesOutdated is set while a cache deletes keys after a Detour.
+	Routes          RouteHistory
+	DeletesOutdated bool
 }
 
 // Fingerprint returns a short name for the hash settings and the servers of a layout, whatever their order and roles.

@@ -41,6 +41,9 @@ type Plan struct {
 	Backups *BackupRecord `json:"backups,omitempty"`
 	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
 	Patterns *Patterns `json:"patterns,omitempty"`
+	// Routes and DeletesOutdated are as in Declaration. A coordinator of 0.6.0 leaves them out.
+	Routes          RouteHistory `json:"routes,omitempty"`
+	DeletesOutdated bool         `json:"deletes_outdated,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
@@ -151,6 +154,7 @@ func (p *Plan) Declare(d Declaration, refuge int) {
 	p.Recorded = d.Epoch
 	p.Allowed = d.Allowed
 	p.Backups = d.Backups
+	p.Routes, p.DeletesOutdated = d.Routes, d.DeletesOutdated
 	p.Anchor = d.Layout.AnchorName()
 	p.Hashing, p.Refuge, p.Vacated, p.Copies, p.Intent = &d.Layout.Hashing, refuge, d.Layout.Vacated, d.Copies, d.Intent
 	if p.Placement = d.Layout.Hashing.Placement(refuge); p.Copies || len(p.Vacated) > 0 {

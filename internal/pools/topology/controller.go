@@ -36,6 +36,7 @@ type Controller struct {
 	owners    owners
 	startup   startup
 	sweeper   sweeper
+	routes    routeKeeper
 
 	// The start sets these.
 	id      string // see identity; "" until the start has found or made it
@@ -80,6 +81,7 @@ func New(set Settings, world World) *Controller {
 	c.latest = make([]report, len(set.Servers))
 	c.owners.find = set.Owner
 	c.startup.c = c
+	c.routes.c = c
 	c.sweeper = sweeper{c: c, unsecured: map[int]*Securing{}}
 	for _, s := range set.Servers {
 		c.servers = append(c.servers, server{Listed: s, state: unserved, condition: state.Condition{Code: state.NotInUseYet}})
@@ -95,6 +97,7 @@ func New(set Settings, world World) *Controller {
 		resumed := set.Fleet.Coordinator.Resumed()
 		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
 		c.backups = resumed.Backups
+		c.routes.history = resumed.Routes
 		for _, i := range resumed.Layout.Vacated {
 			c.servers[i].vacated = true
 		}
@@ -107,6 +110,7 @@ func New(set Settings, world World) *Controller {
 		c.id = set.Previous.id
 		c.allowed = set.Previous.allowed
 		c.backups = cmp.Or(c.backups, set.Previous.backups)
+		c.routes.history = set.Previous.routes
 	}
 	return c
 }

@@ -17,6 +17,7 @@ type Final struct {
 	id          string
 	allowed     int // see Controller.allowed
 	backups     *state.BackupRecord
+	routes      state.RouteHistory
 	incarnation string
 	limits      outLimits
 	// runIDs has the run ids of the servers that were in use. drained has the servers that an operator has drained. The keys of
@@ -82,7 +83,8 @@ func (c *Controller) inherit(s *server) {
 // placed is the layout of these servers, or nil if none describes where their keys are.
 func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
-		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true}
+		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true,
+			routes: previous.routes}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {
@@ -108,6 +110,7 @@ func (c *Controller) Final() *Final {
 	f.id = c.id
 	f.allowed = c.allowed
 	f.backups = c.ownBackups()
+	f.routes = c.routes.history
 	f.released = map[string]bool{}
 	for i := range c.servers {
 		s := &c.servers[i]

@@ -23,6 +23,8 @@ type FleetSettings struct {
 	LongSilent func(address string) bool
 	// File has the servers in the coordinator's configuration.
 	File []state.Listed
+	// RoutesJudged is set if this proxy has compared the plan with those of all other pools, and has served it since.
+	RoutesJudged bool
 	// Dissenter is nil unless the pool may take over from sidecars, see founding.go. It takes a reply to CLIENT LIST, and returns the host
 	// of a proxy that places keys otherwise than File, or "". untold is set if a proxy does not show how it places them.
 	Dissenter func(clientList string) (host string, untold bool)
@@ -109,6 +111,7 @@ func (a *fleet) resume() bool {
 		}
 	}
 	c.inherited, c.intent, c.startup.followed = a.resumed.Intent, a.resumed.Intent, c.epoch
+	c.routes.resume(a.resumed, a.set.RoutesJudged)
 	if c.records() {
 		a.resumeProof(seen)
 		c.revoke() // the previous coordinator may have ended between the markers of a switch and its plan

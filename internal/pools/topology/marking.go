@@ -103,6 +103,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 	m.Moves = c.moves
 	m.Allowed = c.allowed
 	m.Backups = c.ownBackups()
+	m.Routes = c.routes.history
 	m.Awaited = c.awaited()
 	m.Pending = c.sweeper.pending
 	m.MaxOut = max(c.maxOut(), c.limits.highest)

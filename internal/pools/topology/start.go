@@ -53,6 +53,7 @@ func (u *startup) run() bool {
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	c.learnBackups(seen)
+	c.routes.learn(seen)
 	if !u.findFormat(seen) || !u.deferDatabases(seen) {
 		return false
 	}
@@ -88,7 +89,7 @@ func (u *startup) run() bool {
 	if c.set.Previous != nil && c.set.Previous.unmarked && !slices.ContainsFunc(c.servers, func(s server) bool { return s.state == up || s.unknownData }) {
 		return false // as long as no server is in use, all data stays current
 	}
-	if !u.markFirstView() {
+	if !c.routes.start(seen) || !u.markFirstView() {
 		return false
 	}
 	for i := range c.servers {

@@ -176,7 +176,11 @@ func (c *Controller) step() {
 	if !goOn() {
 		return
 	}
-	if !c.world.Now().Before(c.tick) {
+	isDue := !c.world.Now().Before(c.tick)
+	if isDue || c.routes.isDeleting {
+		c.routes.review()
+	}
+	if isDue {
 		for i := 0; i < len(c.servers); i++ {
 			c.watch(i)
 			if c.pause(0); !goOn() {

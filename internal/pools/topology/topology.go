@@ -70,6 +70,8 @@ type Settings struct {
 	Misses func(slot int, address string) bool
 	// ModuleRefusals returns backend.Facts.ModuleRefusals for the server in a slot. It must not wait, and may be nil.
 	ModuleRefusals func(slot int) int64
+	// Routing returns a new value with the routes in force. It must not wait, and may be nil.
+	Routing func() *state.Routing
 	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
 	// Ended is called when rerouting ends. It must not wait, and may be nil.
