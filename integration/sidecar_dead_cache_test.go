@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
 
-// The timeouts of the pool are longer than the test waits, so the start must not depend on them.
 func TestSidecarListensWhileItsCacheIsDead(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -21,8 +21,12 @@ func TestSidecarListensWhileItsCacheIsDead(t *testing.T) {
 		q := startQuorum(t, 3, persistAll, 1)
 		q.initialise(t)
 		nodes := yamlList([]string{dead, hanging.Addr(), "unknown-cache.invalid:6379", "silent-cache.invalid:6379"})
-		text := strings.Replace(q.text(), "embedded: 1", "on_node_down: reroute, timeouts: {connect: 1m, request: 1m}, nodes: "+nodes, 1)
+		text := strings.Replace(q.text(), "embedded: 1", "on_node_down: reroute, timeouts: {connect: 1m, request: 1m, slow: 1m}, nodes: "+nodes, 1)
+		began := time.Now()
 		r := startFrom(t, text+fmt.Sprintf("topology: {store: %s}\nadmin: {address: '127.0.0.1:0'}\n", store))
+		if time.Since(began) >= time.Minute {
+			t.Errorf("with store: %s, the start waits for the pool's timeouts", store)
+		}
 		o := newOperator(t, r)
 		o.must("probe", "listening")
 		if _, err := o.run("probe", "ready"); (err != nil) != (store == "follow") {
