@@ -148,3 +148,18 @@ func TestCheckSuspectsTLSOnOneSideOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckWarnsOfKeysInAFurtherRefuge(t *testing.T) {
+	server := redistest.Start(t)
+	if _, err := server.Do("EVAL", "redis.call('SELECT', 14) return redis.call('SET', 'k', 1)", 0); err != nil {
+		t.Fatal(err)
+	}
+	text := cachePool + "nodes: [{name: a, address: '" + server.Addr() + "'}]}}"
+	if code, stdout, _ := call(t, text, "check", "--servers"); code != ExitOK {
+		t.Errorf("without further databases: exit code %d\n%s", code, stdout)
+	}
+	code, stdout, _ := call(t, "databases: [0, 1]\n"+text, "check", "--servers")
+	if code != ExitError || !strings.Contains(stdout, "has keys in database 14, which would become the refuge of database 1") {
+		t.Errorf("exit code %d\n%s", code, stdout)
+	}
+}

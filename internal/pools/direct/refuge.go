@@ -14,7 +14,7 @@ import (
 	"ringmain/router"
 )
 
-// CheckRefuge checks the refuge_database on a server of a pool that reroutes. If Ringmain could not use this database, the
+// CheckRefuge checks the refuges on a server of a pool that reroutes. If Ringmain could not use one, the
 // result says why, for example "has 3 keys in database 15, …". Otherwise, it is "". CheckRefuge only reads.
 func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem string) {
 	client := redisconn.New(a.Target(address))
@@ -25,7 +25,7 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 	if err := conn.Select(ctx, refuge).Err(); err != nil {
 		return fmt.Sprintf("does not let Ringmain select database %d, the refuge_database: %v. With only one database, use managed: true instead of on_node_down: reroute", refuge, err)
 	}
-	foreign, marked, err := foreignKeys(ctx, conn, pool)
+	foreign, _, err := foreignKeys(ctx, conn, pool)
 	switch {
 	case err != nil:
 		return fmt.Sprintf("does not let Ringmain read database %d, the refuge_database: %v", refuge, err)
@@ -35,13 +35,7 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 	}
 	databases, _ := Databases(ctx, conn) // none if the server does not tell
 	m, _ := state.ReadMarker(conn.Get(ctx, state.MarkerKey).Val(), pool)
-	if problem := OccupiedRefuge(a.Config.Refuges(), router.Refuges{Main: refuge, Databases: m.Databases}, databases); problem != "" {
-		return problem
-	}
-	if !marked && len(databases) > 0 {
-		return "has data, but no marker of this pool: unless all its keys belong there, decide with `ringmain adopt " + pool + "` whether to keep this data, once Ringmain runs"
-	}
-	return ""
+	return OccupiedRefuge(a.Config.Refuges(), router.Refuges{Main: refuge, Databases: m.Databases}, databases)
 }
 
 // OccupiedRefuge returns a clause about a server if a further refuge that it needs is not claimed yet, and is among the databases
