@@ -22,7 +22,7 @@ var areas = map[string]area{
 	},
 	"caches": {
 		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign leftovers near mixed process_run",
-		paths:  "health/ internal/pools/rerouting/ internal/pools/record/ internal/pools/topology/ proxy/near/",
+		paths:  "health/ internal/dbkey/ internal/pools/rerouting/ internal/pools/record/ internal/pools/topology/ proxy/near/",
 	},
 	"clients": {
 		topics: "clients frameworks jobs dramatiq goredis programs applications workers as_sentinel haproxy tenure",
