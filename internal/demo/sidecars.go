@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/localserver"
 	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/voting"
@@ -23,7 +25,7 @@ pools:
   main:
     on_node_down: reroute
     auth: {password: %[1]q}
-    timeouts: {connect: 10s, request: 10s}
+    timeouts: {connect: 10s, request: 3s}
     health: {timeout: 10s}
     nodes: [{name: a, address: %[3]q}, {name: b, address: %[4]q}, {name: c, address: %[5]q}]
 quorums:
@@ -201,12 +203,12 @@ func (d *sidecarDemo) sayPauses() {
 func (d *sidecarDemo) awaitAllServers(ctx context.Context) error {
 	d.screen.status("Waiting until the sidecars use all servers")
 	return await(ctx, "putting the servers to use", func() error {
-		return errors.Join(unusedServer(ctx, d.sidecars[0]), unusedServer(ctx, d.sidecars[1]))
+		return errors.Join(checkComplete(ctx, d.sidecars[0]), checkComplete(ctx, d.sidecars[1]))
 	})
 }
 
-// unusedServer returns an error about a server that a sidecar does not use fully, or nil.
-func unusedServer(ctx context.Context, p *proxy) error {
+// checkComplete returns an error unless a sidecar uses all servers fully, and needs only the quorum for locks.
+func checkComplete(ctx context.Context, p *proxy) error {
 	pool, err := p.pool(ctx)
 	if err != nil {
 		return err
@@ -215,6 +217,9 @@ func unusedServer(ctx context.Context, p *proxy) error {
 		if s.State != "up" {
 			return trouble(s)
 		}
+	}
+	if pool.Patterns == nil || !slices.ContainsFunc(pool.Patterns.Planned, func(p api.Pattern) bool { return p.Settled }) {
+		return errors.New("the locks still depend on the cache")
 	}
 	var status struct {
 		Quorums []struct {
