@@ -24,7 +24,7 @@ import (
 const (
 	// patternsInterval is how often a proxy asks for the identities of its quorums, and for their records while it has no plan.
 	patternsInterval = time.Second
-	// The start waits for at most recordPatience for such a record, and for bindPatience until all proxies heed a new pattern. It looks
+	// The start waits for at most recordPatience for the quorums, and for bindPatience until all proxies heed a new pattern. It looks
 	// after each startPoll.
 	recordPatience, bindPatience, startPoll = time.Second, 5 * time.Second, 50 * time.Millisecond
 )
@@ -121,7 +121,7 @@ func (p *pool) awaitsPlan() bool {
 }
 
 // AwaitPatterns implements quorums.Pools.
-func (all *Pools) AwaitPatterns() {
+func (all *Pools) AwaitPatterns(areNew bool) {
 	w, began := all.patternWatch, all.world.Clock()
 	defer w.isStarted.Store(true)
 	await := func(patience time.Duration, isPending func() bool) {
@@ -131,10 +131,19 @@ func (all *Pools) AwaitPatterns() {
 	}
 	for name, p := range inOrder(all.current.Load().pools) {
 		await(recordPatience, func() bool { return p.awaitsPlan() && !w.isInformed.Load() })
-		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && all.store != nil {
-			await(bindPatience, func() bool { return f.Plan() != nil && len(all.patterns.Unshared(name, state.StageBinding)) > 0 })
+		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && all.store != nil && areNew {
+			isUnbound := func() bool {
+				return f.Plan() != nil && len(all.patterns.Unshared(name, state.StageBinding)) > 0 && !hasEarlierCoordinator(f.State())
+			}
+			await(recordPatience, isUnbound)
+			await(bindPatience, func() bool { return isUnbound() && len(all.patterns.File().Accepting) > 0 })
 		}
 	}
+}
+
+// hasEarlierCoordinator reports whether the coordinator is known to run a release that puts no patterns into the plan.
+func hasEarlierCoordinator(s *api.FleetState) bool {
+	return slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Coordinator && m.Format > 0 && m.Format <= state.SpreadFormat })
 }
 
 // AwaitsSettling implements quorums.Pools.

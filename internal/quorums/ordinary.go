@@ -41,7 +41,8 @@ type Pools interface {
 	// UseQuorums lets the fleets agree on the patterns. It is called before the pools start.
 	UseQuorums(patterns.Quorums)
 	// AwaitPatterns waits a few seconds at most, until this proxy knows which patterns are settled, and its fleets heed the others.
-	AwaitPatterns()
+	// areNew is false if the process that this one replaces had the same patterns.
+	AwaitPatterns(areNew bool)
 }
 
 const (
@@ -183,7 +184,9 @@ func (all *Quorums) needsLookups(o *ordinaryHolders) bool {
 // Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
 	all.World.Wait(context.Background(), all.World.Clock()+time.Second, all.searched)
-	all.pools.AwaitPatterns()
+	s := all.current.Load()
+	before, _ := inheritedRules(all.Inherited, s)
+	all.pools.AwaitPatterns(before == nil || !before.equal(s.moves.current))
 }
 
 // SearchPools searches the pools for holders of ordinary keys, at once and after each reload that changes the rules. If a result is
