@@ -188,3 +188,22 @@ func TestOtherPatternsWithoutAFleetAreAFindingUntilAReload(t *testing.T) {
 	lacking.reload(plain + f.patterns)
 	eventually(t, "all agree", func() bool { return len(third.poolState(t).OtherPatterns)+len(lacking.poolState(t).OtherPatterns) == 0 })
 }
+
+func TestSettledFleetStillRespectsHoldersInAnUnmanagedPool(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f, plain := newLockFleet(t, "10m"), startRedis(t, 2)
+	f.pool += fmt.Sprintf("  side: {nodes: ['%s']}\n  pages: {nodes: ['%s']}\n", plain[0].Addr(), plain[1].Addr()) +
+		"routes: [{prefix: 'lock:side:', pool: side}, {prefix: 'page:', pool: pages}, {pool: main}]\n"
+	mustDo(t, plain[0], "SET", "lock:side:held", "first", "PX", "600000")
+	member := startFrom(t, f.pool+quorumMember+f.patterns)
+	eventually(t, "the locks are settled", func() bool {
+		_, body := member.get(t, "/api/pools")
+		return strings.Contains(body, `"settled"`)
+	})
+	w := dial(t, startFrom(t, f.pool+planFollower+f.patterns).addr)
+	expectReplies(t, w, [2]string{"SET lock:side:held second NX PX 1000", heldInPool})
+	if takesLock(t, w, "lock:free"); f.hasRun("pttl") {
+		t.Error("a lock is looked up in the settled pool")
+	}
+}

@@ -181,6 +181,9 @@ func (r *sidecarRun) serving() []*sidecar {
 }
 
 func (r *sidecarRun) startApplications(p *sidecar) {
+	if len(p.quorums.Config.Locks) == 0 { // they would take its refusals for wrong replies
+		return
+	}
 	for database := range sidecarDatabases {
 		greeting := []string{"SELECT", strconv.Itoa(database)}
 		r.connect(p, r.audit.NewApplication(database, sidecarcheck.Caching), r.upTo(400*time.Millisecond)).greeting = greeting
