@@ -35,6 +35,7 @@ func patternMutants() []unitMutant {
 		{"patterns: any quorum will do", file, "covers(own, p) && «own.Quorum.IsSame(p.Quorum)»", "true", refuses, "other_quorum"},
 		{"patterns: mode owner takes no keys", file, "&& «other.MayOverlap(p)» {", "false", refuses, "owner_here"},
 		{"patterns: the newer one decides", table, "slices.Concat(«planned[:i]», onQuorum)", "nil", refuses, "older_has_some_keys"},
+		{"patterns: a follower runs ahead", table, "if «!k.areDropped» {", "false", refuses, "ahead_of_the_members"},
 		{"patterns: a reload forgets the earlier file", table, "append(«t.files», next)", "nil", "TestReloadRefusesWhatEitherFileLacks", "it refuses [n:a]"},
 		{"patterns: a plan of 0.6.0 removes them", table, "k.planned = «unconfirmed(k.planned)»", "nil",
 			"TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing", "it refuses []"},

@@ -9,16 +9,14 @@ import (
 	"ringmain/internal/wording"
 )
 
-// patternHarm is what follows if two proxies disagree on a pattern.
-const patternHarm = "A lock can have two holders, and a counter two values. "
-
 // checkPatterns finds proxies that disagree on which keys are locks and counters.
 func (d *poolFindings) checkPatterns() {
 	if len(d.OtherPatterns) > 0 {
 		first := d.OtherPatterns[0]
 		d.add(LevelWarning, KindPatternsDiffer,
 			fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but does not show the same locks and counters.", first.Address, first.Node, d.Name),
-			patternAdvice(patternHarm+"Give all proxies the same quorums, locks and counters. Those of 0.6.0 or earlier do not show theirs."))
+			patternAdvice("A lock can have two holders, and a counter two values. "+
+				"Give all proxies the same quorums, locks and counters. Those of 0.6.0 or earlier do not show theirs."))
 	}
 	p := d.Patterns
 	if p == nil {
@@ -31,7 +29,8 @@ func (d *poolFindings) checkPatterns() {
 	}
 	if len(p.Unshared) > 0 {
 		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(p.Unshared)+", but the plan of pool "+d.Name+" does not.",
-			patternAdvice(patternHarm+"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
+			patternAdvice("These keys are refused if the fleet uses that quorum. Otherwise, a lock can have two holders, and a counter two values. "+
+				"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
 	}
 	if lacked := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Refused && !one.Leaving }); len(lacked) > 0 {
 		step := "Give it the same quorums, locks and counters, as with --quorum, --locks and --counters."

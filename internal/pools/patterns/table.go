@@ -25,8 +25,8 @@ type Table struct {
 // known is what a proxy has heard about the patterns of one pool.
 type known struct {
 	// planned has the patterns of the plan, or those that a coordinator of 0.6.0 has dropped from it.
-	planned []state.Pattern
-	hasPlan bool
+	planned             []state.Pattern
+	hasPlan, areDropped bool
 	// recorded has the patterns that the quorums call settled. They only count without a plan.
 	recorded []state.Pattern
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
@@ -55,6 +55,8 @@ type view struct {
 type refusal struct {
 	pattern state.Pattern
 	exempt  []state.Pattern
+	// isEarly is set for a pattern of the file, and not for one of the plan.
+	isEarly bool
 }
 
 // NewTable returns the table of a proxy without a plan.
@@ -98,7 +100,7 @@ func (t *Table) Identify(file File) {
 func (t *Table) Follow(pool string, planned *state.Patterns) {
 	t.change(func() {
 		k := t.pools[pool]
-		k.hasPlan = true
+		k.hasPlan, k.areDropped = true, planned == nil
 		if planned != nil {
 			k.planned = planned.List
 		} else {
@@ -133,6 +135,9 @@ func (t *Table) change(edit func()) {
 		t.pools[name] = k
 		for _, file := range t.files {
 			next.addRefusals(file, k.planned)
+			if !k.areDropped {
+				next.addEarly(file, k.planned)
+			}
 		}
 	}
 	next.pools, next.refusals = maps.Clone(t.pools), before.refusals
@@ -153,15 +158,40 @@ func (v *view) addRefusals(file File, planned []state.Pattern) {
 		if !file.Lacks(planned, i) {
 			continue
 		}
-		r := refusal{pattern: state.Pattern{Keys: p.Keys, Except: p.Except, Quorum: state.Quorum{Name: p.Quorum.Name}, MaxTTL: p.MaxTTL}}
 		onQuorum := filter(file.Patterns, func(own state.Pattern) bool { return own.Quorum.IsSame(p.Quorum) })
-		for _, other := range slices.Concat(planned[:i], onQuorum) {
-			r.exempt = append(r.exempt, state.Pattern{Keys: other.Keys, Except: other.Except})
-		}
-		if !slices.ContainsFunc(v.refused, func(other refusal) bool { return reflect.DeepEqual(other, r) }) {
-			v.refused = append(v.refused, r)
+		v.add(refusal{pattern: p, exempt: slices.Concat(planned[:i], onQuorum)})
+	}
+}
+
+// addEarly adds the keys that a file puts on a quorum of the fleet while the other proxies still serve them from the pool. A quorum accepts
+// only one list of patterns, so this cannot be meant to last.
+func (v *view) addEarly(file File, planned []state.Pattern) {
+	for _, own := range file.MissingIn(planned) {
+		if slices.ContainsFunc(planned, func(p state.Pattern) bool { return p.Quorum.IsSame(own.Quorum) }) {
+			v.add(refusal{pattern: own, exempt: slices.Clone(planned), isEarly: true})
 		}
 	}
+}
+
+// add keeps only the fields that clients can notice, because each change of the refusals makes them drop their cached values.
+func (v *view) add(r refusal) {
+	p := r.pattern
+	r.pattern = state.Pattern{Keys: p.Keys, Except: p.Except, Quorum: state.Quorum{Name: p.Quorum.Name}, MaxTTL: p.MaxTTL}
+	for i, other := range r.exempt {
+		r.exempt[i] = state.Pattern{Keys: other.Keys, Except: other.Except}
+	}
+	if !slices.ContainsFunc(v.refused, func(other refusal) bool { return reflect.DeepEqual(other, r) }) {
+		v.refused = append(v.refused, r)
+	}
+}
+
+// text returns the error for clients.
+func (r refusal) text() string {
+	keys := fmt.Sprintf("the %ss %q on its quorum %q", KindOf(r.pattern), r.pattern.Keys, r.pattern.Quorum.Name)
+	if r.isEarly {
+		return "LOCKSET the fleet does not keep " + keys + ", unlike this proxy: give its members the same patterns"
+	}
+	return "LOCKSET the fleet keeps " + keys + ", but this proxy does not: give it that quorum and pattern, see ringmain status"
 }
 
 func compile(list []refusal) *proxy.Refusals {
@@ -174,8 +204,7 @@ func compile(list []refusal) *proxy.Refusals {
 		all = append(all, proxy.QuorumKeys{
 			Name: fmt.Sprintf("the fleet's %ss %q", kind, r.pattern.Keys), Kind: kind,
 			Matches: func(key []byte) bool { return matches(key) && !isExempt(key) },
-			Refusal: fmt.Sprintf("LOCKSET the fleet keeps the %ss %q on its quorum %q, but this proxy does not: give it that quorum and pattern, "+
-				"see ringmain status", kind, r.pattern.Keys, r.pattern.Quorum.Name),
+			Refusal: r.text(),
 		})
 	}
 	return &all

@@ -32,20 +32,23 @@ func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
 		planned []File
 		want    string
 	}{
-		"same":                {locks, []File{locks}, ""},
-		"none":                {File{}, []File{fileOf("lock:*=q", "n:*=q")}, "lock:a lock:own:a n:a"},
-		"no counters":         {locks, []File{fileOf("lock:*=q", "n:*=q")}, "n:a"},
-		"other quorum":        {fileOf("lock:*=r"), []File{locks}, "lock:a lock:own:a"},
-		"replaced server":     {replaced, []File{locks}, ""},
-		"embedded here":       {fileOf("lock:*=toy"), []File{locks}, "lock:a lock:own:a"},
-		"embedded there":      {File{}, []File{fileOf("lock:*=toy")}, ""},
-		"owner here":          {withOwner, []File{locks}, "lock:own:a"},
-		"owner there":         {File{}, []File{withOwner}, "lock:a"},
-		"owner too late":      {File{}, []File{fileOf("lock:*=q", "lock:own:*=owner")}, "lock:a lock:own:a"},
-		"narrower":            {fileOf("lock:own:*=q"), []File{locks}, "lock:a"},
-		"has the older":       {locks, []File{locks, fileOf("lock:*=r")}, ""},
-		"has the newer":       {fileOf("lock:*=r"), []File{locks, fileOf("lock:*=r")}, "lock:a lock:own:a"},
-		"older has some keys": {fileOf("lock:own:*=q"), []File{fileOf("lock:own:*=q"), fileOf("lock:*=r")}, "lock:a"},
+		"same":                 {locks, []File{locks}, ""},
+		"none":                 {File{}, []File{fileOf("lock:*=q", "n:*=q")}, "lock:a lock:own:a n:a"},
+		"ahead of the members": {fileOf("lock:*=q", "n:*=q"), []File{locks}, "n:a"},
+		"wider":                {locks, []File{fileOf("lock:own:*=q")}, "lock:a"},
+		"a quorum of its own":  {fileOf("lock:*=q", "n:*=r"), []File{locks}, ""},
+		"no counters":          {locks, []File{fileOf("lock:*=q", "n:*=q")}, "n:a"},
+		"other quorum":         {fileOf("lock:*=r"), []File{locks}, "lock:a lock:own:a"},
+		"replaced server":      {replaced, []File{locks}, ""},
+		"embedded here":        {fileOf("lock:*=toy"), []File{locks}, "lock:a lock:own:a"},
+		"embedded there":       {File{}, []File{fileOf("lock:*=toy")}, ""},
+		"owner here":           {withOwner, []File{locks}, "lock:own:a"},
+		"owner there":          {File{}, []File{withOwner}, "lock:a"},
+		"owner too late":       {File{}, []File{fileOf("lock:*=q", "lock:own:*=owner")}, "lock:a lock:own:a"},
+		"narrower":             {fileOf("lock:own:*=q"), []File{locks}, "lock:a"},
+		"has the older":        {locks, []File{locks, fileOf("lock:*=r")}, ""},
+		"has the newer":        {fileOf("lock:*=r"), []File{locks, fileOf("lock:*=r")}, "lock:a lock:own:a"},
+		"older has some keys":  {fileOf("lock:own:*=q"), []File{fileOf("lock:own:*=q"), fileOf("lock:*=r")}, "lock:a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			table := NewTable(c.own)
@@ -78,6 +81,8 @@ func TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing(t *testing.T) {
 	if !table.AwaitsSettling() || table.IsSettled("main", []byte("lock:a")) {
 		t.Error("the lock is still settled")
 	}
+	table.BeginReload(fileOf("lock:*=q", "page=q"))
+	expectRefused(t, table, "n:a") // such a coordinator would never add the new pattern
 	table.Follow("main", &state.Patterns{})
 	expectRefused(t, table, "")
 }
