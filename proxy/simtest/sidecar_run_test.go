@@ -21,6 +21,7 @@ import (
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/proxy"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -45,8 +46,8 @@ counters: [{keys: 'counter:*', quorum: safe}]
 
 const (
 	sidecarDatabases = 2
-	// sidecarPatience limits each wait for the fleet. It counts from the latest start of a sidecar, if that is later.
-	sidecarPatience = 30 * time.Second
+	// sidecarPatience limits each wait for the fleet. It begins anew with each start of a sidecar, and does not run while there is none.
+	sidecarPatience = 25 * time.Second
 )
 
 var errNeedsOperator = errors.New("the sidecars do not recover by themselves")
@@ -62,7 +63,8 @@ type sidecarRun struct {
 	director      *simPace
 	audit         *sidecarcheck.Audit
 	story         []string // see note
-	stuck         error    // see fail
+	failure       error    // see abort
+	settled       bool     // see awaitSettled
 }
 
 // runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
@@ -77,6 +79,7 @@ func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script
 		if trace == nil {
 			host.OnExecute = nil
 		}
+		host.TellsIdle = true
 		host.SyncsAlways = slices.Contains(r.quorum, host)
 		host.Interpret = func(body string) simredis.Effect {
 			return lua.Effect(cmp.Or(mistake, strings.NewReplacer()).Replace(body))
@@ -92,10 +95,10 @@ func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script
 		r.awaitRecovery()
 		ended = true
 	})
-	for !ended && r.stuck == nil {
+	for !ended && r.failure == nil {
 		r.run(10 * time.Millisecond)
 	}
-	if err := errors.Join(r.audit.Check(), r.stuck); err != nil {
+	if err := errors.Join(r.audit.Check(), r.failure); err != nil {
 		return r, fmt.Errorf("%w\n%s", err, strings.Join(r.story, "\n"))
 	}
 	return r, nil
@@ -134,10 +137,15 @@ func (r *sidecarRun) note(format string, args ...any) {
 
 // fail ends the run with errNeedsOperator.
 func (r *sidecarRun) fail(format string, args ...any) {
-	if r.stuck != nil {
+	r.abort(fmt.Errorf("%w: %s", errNeedsOperator, fmt.Sprintf(format, args...)))
+}
+
+// abort ends the run with an error, unless it has one.
+func (r *sidecarRun) abort(err error) {
+	if r.failure != nil {
 		return
 	}
-	r.stuck = fmt.Errorf("%w: %s", errNeedsOperator, fmt.Sprintf(format, args...))
+	r.failure = err
 	for _, p := range r.serving() {
 		r.note("%s", p.describe())
 	}
@@ -198,9 +206,17 @@ func (r *sidecarRun) upTo(longest time.Duration) func() time.Duration {
 // connect runs a client on a random loop of a sidecar.
 func (r *sidecarRun) connect(p *sidecar, logic sidecarcheck.Client, think func() time.Duration) *client {
 	c := &client{s: &r.scene, address: p.address(r.w.Rand().IntN(len(p.loops))), think: think}
-	c.next = func() []string { return logic.Next(r.w.Now()) }
+	mustSucceed := false
+	c.next = func() []string {
+		args := logic.Next(r.w.Now())
+		mustSucceed = r.mustSucceed(args)
+		return args
+	}
 	c.done = func(args []string, reply []byte) {
 		r.w.Logf(p.host, "answers %q with %q", args, reply)
+		if mustSucceed && reply != nil && resp.IsError(reply) {
+			r.abort(fmt.Errorf("%w: %s answers %q with %q", errNeedlessRefusal, p.host, args, reply))
+		}
 		if reply == nil {
 			logic.Done(r.w.Now(), sidecarcheck.ErrLost)
 		} else {
@@ -216,7 +232,7 @@ func (r *sidecarRun) connect(p *sidecar, logic sidecarcheck.Client, think func()
 func (r *sidecarRun) await(obstacle func() string) {
 	began, starts := r.w.Now(), len(r.started)
 	for text := obstacle(); text != ""; text = obstacle() {
-		if len(r.started) > starts {
+		if len(r.started) > starts || len(r.present()) == 0 {
 			began, starts = r.w.Now(), len(r.started)
 		}
 		if r.w.Now()-began > sidecarPatience {
@@ -226,7 +242,7 @@ func (r *sidecarRun) await(obstacle func() string) {
 	}
 }
 
-// awaitAll waits until there is a sidecar, and all serve and meet a condition. otherwise describes one that does not.
+// awaitAll waits until a sidecar serves, and all that do meet a condition. otherwise describes one that does not.
 func (r *sidecarRun) awaitAll(condition func(*sidecar) bool, otherwise string) {
 	r.await(func() string {
 		list := r.serving()
@@ -292,6 +308,8 @@ func (r *sidecarRun) awaitRecovery() {
 	r.awaitCache()
 	r.director.sleep(time.Second) // the applications read what has returned
 	r.awaitQuorum()
+	r.awaitSettled()
+	r.awaitMembers()
 	for _, p := range r.present() {
 		r.awaitProbe(p)
 	}

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"time"
 
 	"ringmain/internal/pools/pace"
@@ -77,14 +78,19 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 }
 
 // storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways. Meanwhile, one server of each
-// kind has a fault. In a quarter of the runs, all this begins before the fleet has formed.
+// kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns.
 func (r *sidecarRun) storm() {
 	rng := r.w.Rand()
 	for range []int{1, 1, 2, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 5, 5, 10}[rng.IntN(16)] {
 		r.addSidecar()
 	}
-	if rng.IntN(4) > 0 {
+	settling := r.director.Go(r.awaitSettled)
+	switch rng.IntN(4) {
+	case 0:
+	case 1:
 		r.awaitService()
+	default:
+		r.director.Wait(context.Background(), pace.Never, settling)
 	}
 	replaced := false
 	faults := pace.Group{World: r.director}

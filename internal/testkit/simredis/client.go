@@ -19,7 +19,8 @@ type client struct {
 	authed bool
 	user   string
 	since  time.Time
-	gone   bool // set if no more commands of the client are executed
+	active time.Time // of its latest input
+	gone   bool      // set if no more commands of the client are executed
 
 	replica *downstream // nil unless the client has sent PSYNC
 	refusal string      // of a write in the present script, or ""
@@ -50,6 +51,7 @@ func (c *client) Opened(conn ioloop.Conn, err error) {
 	}
 	c.s.nextID++
 	c.id, c.conn, c.since = c.s.nextID, conn, c.s.loop.Now()
+	c.active = c.since
 	c.authed = c.s.options.Password == ""
 	c.s.clients = append(c.s.clients, c)
 	c.s.spend(c.s.HandshakeTime)
@@ -57,6 +59,7 @@ func (c *client) Opened(conn ioloop.Conn, err error) {
 
 // Data implements ioloop.Handler.
 func (c *client) Data(b []byte) (used int) {
+	c.active = c.s.loop.Now()
 	for used < len(b) && !c.gone && c.waits == nil {
 		if c.s.isBusy() {
 			c.conn.Resume() // the rest is delivered again

@@ -64,8 +64,12 @@ func (c *client) describe() string {
 	if c.multi != nil {
 		multi = len(c.multi.queue)
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=0 flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d user=%s resp=%d",
-		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.name, int64(c.s.loop.Now().Sub(c.since).Seconds()), c.flags(), c.db,
+	idle := 0
+	if c.s.TellsIdle {
+		idle = int(c.s.loop.Now().Sub(c.active).Seconds())
+	}
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d user=%s resp=%d",
+		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.name, int64(c.s.loop.Now().Sub(c.since).Seconds()), idle, c.flags(), c.db,
 		len(c.channels), len(c.patterns), len(c.shards), multi, c.user, c.proto)
 }
 

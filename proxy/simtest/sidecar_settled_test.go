@@ -1,0 +1,49 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	realfleet "ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/state"
+)
+
+// This file checks what a fleet of sidecars promises once it has come to rest.
+
+var errNeedlessRefusal = errors.New("a lock or a counter fails although the patterns are settled")
+
+func (p *sidecar) fleet() *realfleet.Fleet { return p.pools.Rerouter("main").(*realfleet.Fleet) }
+
+func (p *sidecar) isSettled() bool {
+	plan := p.fleet().Plan()
+	return plan != nil && slices.ContainsFunc(plan.Patterns.All(), func(one state.Pattern) bool { return one.Stage == state.StageSettled })
+}
+
+// awaitSettled waits until locks no longer depend on the cache. That must hold for all later sidecars, too.
+func (r *sidecarRun) awaitSettled() {
+	r.awaitAll((*sidecar).isSettled, "has unsettled patterns")
+	r.settled = true
+}
+
+// mustSucceed reports whether no single fault may fail a command that is sent now. That leaves out extensions and releases, because a lock
+// may be on only two servers.
+func (r *sidecarRun) mustSucceed(args []string) bool {
+	if !r.settled || args == nil {
+		return false
+	}
+	return args[0] == "INCR" || args[0] == "RINGMAIN.LOCK" || args[0] == "SET" && strings.HasPrefix(args[1], "lock:")
+}
+
+// awaitMembers waits until as many sidecars act as members as max_members allows.
+func (r *sidecarRun) awaitMembers() {
+	standsBy := func(p *sidecar) bool { return !p.fleet().IsMember() }
+	r.await(func() string {
+		all, members := len(r.serving()), len(slices.DeleteFunc(r.serving(), standsBy))
+		if members == min(all, r.file.Topology.MaxMembers) {
+			return ""
+		}
+		return fmt.Sprintf("%d of %d sidecars are members", members, all)
+	})
+}
