@@ -68,7 +68,11 @@ func TestReleasedFleetWithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) 
 	members = coordinatorLast(t, members)
 	f.restartWith(current, members...)
 	f.outlasts("with a follower of 0.6.0", f.crash(f.cache[0]), f.wipe(f.quorum[0]))
+	if members[0].isSettled() {
+		t.Error("the patterns are settled, although a proxy of 0.6.0 may ignore them")
+	}
 	f.restartWith(current, follower)
+	eventually(t, "the upgraded fleet settles its patterns", follower.isSettled)
 
 	members = coordinatorLast(t, members)
 	f.restartWith(released, members[:2]...)

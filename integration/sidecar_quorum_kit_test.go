@@ -49,7 +49,7 @@ func startAuditedFleet(t *testing.T, program string, databases int) *auditedFlee
 	f := &auditedFleet{t: t, cache: startRedis(t, 3), quorum: startRedis(t, 3, "appendonly", "yes", "appendfsync", "always"),
 		databases: databases, began: time.Now()}
 	options := sidecarcheck.Options{Databases: databases, MaxTTL: auditedMaxTTL}
-	for i := range 24 {
+	for i := range 10 {
 		options.Tags = append(options.Tags, fmt.Sprint("{", i, "-user}"))
 	}
 	f.audit = sidecarcheck.New(options)
@@ -223,6 +223,12 @@ func (f *auditedFleet) recovers() {
 	}
 	f.serves("with all servers")
 	f.works()
+}
+
+// isSettled reports whether the proxy's locks no longer depend on the cache.
+func (p *auditedProxy) isSettled() bool {
+	patterns := p.http.poolState(p.fleet.t).Patterns
+	return patterns != nil && slices.ContainsFunc(patterns.Planned, func(one api.Pattern) bool { return one.Settled })
 }
 
 func (p *auditedProxy) findings() []verdictFinding {

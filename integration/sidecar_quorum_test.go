@@ -45,6 +45,7 @@ func TestTenSidecarsAreReplacedWhileServersOfBothKindsFail(t *testing.T) {
 	f := startAuditedFleet(t, currentProgram(t), databases)
 	f.addSidecars(sidecars)
 	f.recovers()
+	eventually(t, "the patterns are settled", f.proxies[0].isSettled)
 	for _, s := range f.cache {
 		for database := range databases {
 			if keys, err := keysIn(s, database); err != nil || keys < sidecars {
