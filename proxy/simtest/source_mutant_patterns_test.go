@@ -19,6 +19,7 @@ func patternMutants() []unitMutant {
 		unknown    = "TestHolderOfUnknownDurationCountsForTheLifeOfALock"
 		ignores    = "TestProxyThatIgnoresThePatternsUnsettlesThemUntilItsHoldersEnd"
 		stragglers = "TestStragglersNeverRemoveAPattern"
+		outlives   = "TestMemberThatOutlivesTheOthersRemovesNoPattern"
 		removes    = "TestDeliberateRemovalEndsAPatternAfterItsLocks"
 		stays      = "TestPatternStaysWhileAnyProxyMayHaveIt"
 		pools      = "TestEachPoolSettlesByItsPlanOrElseByItsRecord"
@@ -79,6 +80,8 @@ func patternMutants() []unitMutant {
 		{"patterns: a few of many remove", steward, "«s.Fleet.IsMostOfFleet(s.census.proxies)»", "true", stragglers, isGone},
 		{"patterns: restarted stragglers remove", delegate, "case «earlier[p.ID] == straggles»,", "false", stragglers, isGone},
 		{"patterns: first members count as arrivals", delegate, "«v.Started.After(time.Unix(p.Added, 0).Add(startedTogether))»", "true", stragglers, isGone},
+		{"patterns: a survivor removes", delegate, "&& «isKept(id)» {", "false", outlives, isGone},
+		{"patterns: the first to return removes", delegate, "«before[id] != has»", "false", outlives, "returns_alone"},
 		{"patterns: one edit removes", steward, `&& «n[has]+n[""] == 0»`, "true", stays, notSettled},
 		{"patterns: followers cannot object", census, "&& «f.has(p)» {", "false", stays, isGone},
 		{"patterns: they end beside 0.6.0", steward, "&& «len(s.census.ignorers)»+", "0", stays, isGone},

@@ -29,7 +29,7 @@ type Delegate struct {
 	Incarnation, Name string
 	Started           time.Time
 
-	// own has what this process has seen by itself, and cast what it has stored at the time castAt.
+	// own has what this process knows, and cast what it has stored at the time castAt.
 	own, cast map[string]stance
 	castAt    time.Duration
 	// proposed has the text of the latest proposals, which are not repeated before proposeAt.
@@ -52,15 +52,19 @@ func (v *Delegate) Step(ctx context.Context, file File, planned []state.Pattern,
 	}
 	var stances map[string]stance
 	if update(ctx, v.Register, decodeTally, func(b *tally) {
-		stances = v.withHistory(file, planned, b)
+		stances = v.withHistory(file, planned, b, func(id string) bool {
+			// A reload is an operator's act. A restart may have brought an old file while the others are down.
+			return b.isKeptBesides(v.Name, id, func(other vote) bool { return before[id] != has || slices.Contains(live, other.Incarnation) })
+		})
 		b.cast(vote{v.Incarnation, v.Name, stances}, live)
 	}) {
-		v.cast, v.castAt = stances, v.World.Clock()
+		v.own, v.cast, v.castAt = stances, stances, v.World.Clock()
 	}
 }
 
-// withHistory returns v.own, corrected by the latest vote under this member's name.
-func (v *Delegate) withHistory(file File, planned []state.Pattern, b *tally) map[string]stance {
+// withHistory returns v.own, corrected by the latest vote under this member's name. A new removal only counts as an arrival if another
+// member keeps the pattern, so that it does not prevail by outliving that member.
+func (v *Delegate) withHistory(file File, planned []state.Pattern, b *tally, isKept func(id string) bool) map[string]stance {
 	earlier := v.cast
 	if earlier == nil {
 		earlier = b.latestOf(v.Name)
@@ -70,8 +74,11 @@ func (v *Delegate) withHistory(file File, planned []state.Pattern, b *tally) map
 		if s == removed {
 			stances[id] = removed
 		}
+		if stances[id] == removed && earlier[id] != removed && isKept(id) {
+			stances[id] = arrived
+		}
 	}
-	return stances
+	return v.stances(file, planned, stances) // an arrival may find the pattern obsolete
 }
 
 // stances returns those of a file. earlier has the previous ones, if any.

@@ -144,6 +144,33 @@ func TestStragglersNeverRemoveAPattern(t *testing.T) {
 	})
 }
 
+func TestMemberThatOutlivesTheOthersRemovesNoPattern(t *testing.T) {
+	reload := func(s *scene) { s.members["first"].file = File{} }
+	restart := func(s *scene) { s.start("first") }
+	loseOther := func(s *scene) { delete(s.members, "second") }
+	loseTally := func(s *scene) { s.tally.text = "" }
+	for name, events := range map[string][]func(*scene){
+		"reload":        {reload, loseOther, loseTally},
+		"restart":       {restart, loseOther, restart},
+		"returns alone": {loseOther, restart},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(s *scene) {
+				s.start("second", "lock:*=q")
+				s.after(soon, settled)
+				for _, event := range events {
+					event(s)
+					s.after(long, settled)
+				}
+				s.members["first"].file = fileOf("lock:*=q")
+				s.pass(time.Second)
+				reload(s)
+				s.after(long, "")
+			})
+		})
+	}
+}
+
 func TestDeliberateRemovalEndsAPatternAfterItsLocks(t *testing.T) {
 	for name, remove := range map[string]func(*scene){
 		"reload":  func(s *scene) { s.members["first"].file = File{} },

@@ -33,9 +33,10 @@ const (
 	has stance = "has"
 	// straggles proves nothing: the file may be older than the pattern.
 	straggles stance = "straggles"
-	// arrived is for a member that first started well after the pattern was added. Several of them are a deployment.
+	// arrived is for a member that first started well after the pattern was added, or has dropped it while another kept it. Several of
+	// them are a deployment.
 	arrived stance = "arrived"
-	// removed is for a member that has had the pattern before.
+	// removed is for the last member that has had the pattern.
 	removed stance = "removed"
 	// obsolete says that no proxy can serve the pattern: an older one overrules it, or its quorum has got other settings.
 	obsolete stance = "obsolete"
@@ -107,6 +108,11 @@ func (b *tally) latestOf(name string) map[string]stance {
 		}
 	}
 	return nil
+}
+
+// isKeptBesides reports whether a member with another name has a pattern by its latest vote. It only asks those for which counts returns true.
+func (b *tally) isKeptBesides(name, id string, counts func(vote) bool) bool {
+	return slices.ContainsFunc(b.Votes, func(v vote) bool { return v.Name != name && counts(v) && b.latestOf(v.Name)[id] == has })
 }
 
 // count returns how many live members have each stance on a pattern. That of a member which has not voted is "".
