@@ -24,7 +24,7 @@ func statusMutants() []unitMutant {
 		{"the status comes before the first probe", unusable, "; «isOpen(prober)» {", "false", first, `lacks "wrong user`},
 		{"a failed first probe does not count", unusable, "|| «isTakenOver» ||", "true", first, `lacks "refuses connections`},
 		{"one empty server asks for quorum init", quorums, "case causes[voting.NoIdentity] >= «q.Majority»", "1", told, "one empty server: "},
-		{"other settings count as dead servers", quorums, "«causes[voting.OtherConfig] > spare»", "false", told, "other settings: "},
+		{"other settings count as dead servers", quorums, "case «causes[voting.OtherConfig] > spare»:", "false", told, "other settings: "},
 		{"an empty quorum may replace the store", "admin/findings/fleet.go", `«f.Store == "quorum"» { //`, "false", told, "store on a quorum: "},
 	}
 }
