@@ -260,6 +260,13 @@ func TestEverySetUpOfTheFeaturesServesALoad(t *testing.T) {
 	}
 }
 
+func TestSidecarsAreMeasuredBesideImitatedOnes(t *testing.T) {
+	tier.Variant(t, "further benchmarks")
+	if err := run(t.Context(), []string{"-sidecars", "-quick", "-rounds", "1"}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
 	tier.Variant(t, "further benchmarks")
 	o, err := parse(strings.Fields("-slice 100ms -only replica"))

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -46,7 +47,7 @@ func runFollowers(ctx context.Context, _ options) error {
 	var ready, failed atomic.Int32
 	for range followers {
 		all.Go(func() {
-			if err := follow(ctx, server, refuge, &ready); err != nil && ctx.Err() == nil {
+			if err := follow(ctx, server, refuge, remote.PlansName, &ready); err != nil && ctx.Err() == nil {
 				failed.Add(1)
 			}
 		})
@@ -91,18 +92,19 @@ func loadOf(ctx context.Context, server *redistest.Server) (commands, cpu float6
 }
 
 // follow imitates a proxy with topology.store: follow. Until ctx ends, it sends the same requests to a server as such a
-// proxy. When it begins, it increments the counter ready.
-func follow(ctx context.Context, server *redistest.Server, refuge int, ready *atomic.Int32) error {
+// proxy, on a connection with this name. When it begins, it increments the counter ready.
+func follow(ctx context.Context, server *redistest.Server, refuge int, name string, ready *atomic.Int32) error {
 	conn, err := redistest.Dial(server.Addr(), 0)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := conn.Do("SELECT", refuge); err != nil {
+	if err := sendTogether(conn, [][]any{{"SELECT", refuge}, {"CLIENT", "SETNAME", name}}); err != nil {
 		return err
 	}
 	checks := config.DefaultPool().Health
-	prober := health.NewProber(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Duration(checks.Timeout)})
+	prober := health.NewProber(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Duration(checks.Timeout),
+		ClientName: remote.NamePrefix + remote.FollowerName, Writable: true, UsageInterval: 5 * time.Second})
 	defer func() { _ = prober.Close() }()
 	ready.Add(1)
 	nextCheck := time.Now()
@@ -126,8 +128,8 @@ func pauseFor(ctx context.Context, d time.Duration) {
 	}
 }
 
-// usage has the number of commands that a server has executed since its start, and the CPU time that it has used.
-type usage struct{ commands, cpuSeconds float64 }
+// usage has the number of commands that a server has executed since its start, the bytes in both directions, and the CPU time that it has used.
+type usage struct{ commands, bytes, cpuSeconds float64 }
 
 func usageOf(server *redistest.Server) (u usage, err error) {
 	text, err := server.Do("INFO", "everything")
@@ -140,6 +142,8 @@ func usageOf(server *redistest.Server) (u usage, err error) {
 		switch name {
 		case "total_commands_processed":
 			u.commands = n
+		case "total_net_input_bytes", "total_net_output_bytes":
+			u.bytes += n
 		case "used_cpu_sys", "used_cpu_user":
 			u.cpuSeconds += n
 		}

@@ -18,6 +18,7 @@
 //	go run -C lab ./bench -restore           # a restore beside redis-cli --pipe, about five minutes
 //	go run -C lab ./bench -failover          # primaries and machines fail behind Ringmain, Sentinel and Redis Cluster, about ten minutes
 //	go run -C lab ./bench -idle-fleet        # the CPU time of these systems without clients, under two minutes
+//	go run -C lab ./bench -sidecars          # 5 and 30 identical sidecars, and 1,000 imitated ones, about five minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
 //	go run -C lab ./bench -features          # the cost of a managed pool, a fleet, replicas, TLS and guards, about eight minutes
 //	go run -C lab ./bench -quorum            # locks and counters, under ten minutes
@@ -48,6 +49,7 @@ type options struct {
 	large     bool
 	followers bool
 	idleFleet bool
+	sidecars  bool
 	near      bool
 	cluster   bool
 	moves     bool
@@ -67,6 +69,7 @@ type options struct {
 	out       string        // folder for the results
 	data      string        // folder for the servers' data of -quorum; "" for the system's temporary folder
 	binary    string        // path of Ringmain; "" builds it from this tree
+	follower  string        // path of Ringmain for the follower of -sidecars; "" for the same
 	predixy   string        // path of predixy; "" if it is not compared
 	busy      bool          // other programs keep all CPUs busy during the comparison
 	targets   []string
@@ -122,6 +125,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runFollowers
 	case o.idleFleet:
 		mode = runIdleFleet
+	case o.sidecars:
+		mode = runSidecars
 	case o.near:
 		mode = runNear
 	case o.cluster:
@@ -157,6 +162,8 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.large, "large", false, "measure the effect on other clients while one client reads values of 100 MB")
 	f.BoolVar(&o.followers, "followers", false, "measure the load that a thousand proxies of a fleet put on each server")
 	f.BoolVar(&o.idleFleet, "idle-fleet", false, "measure the CPU time of Ringmain, Sentinel and Redis Cluster with six servers and no clients")
+	f.BoolVar(&o.sidecars, "sidecars", false, "measure the idle load and the time to reroute of 5 and 30 sidecars, and of 1,000 imitated ones")
+	f.StringVar(&o.follower, "follower", "", "binary of Ringmain whose follower -sidecars compares a standby with (default: the same)")
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
