@@ -42,6 +42,7 @@ type linkedServer struct {
 	link   *link
 	index  int
 	server *backend.Server
+	facts  *backend.Facts
 	conns  [connsPerServer]*backend.Conn
 	usable bool // at the last call of Writable, at least one connection was usable
 }
@@ -52,7 +53,7 @@ func newLink(loop ioloop.Loop, options []*backend.Options, stalled time.Duration
 	for i, opt := range options {
 		own := *opt
 		own.Changed = func() { l.set.Changed(i) }
-		l.nodes = append(l.nodes, &linkedServer{link: l, index: i, server: backend.NewServer(loop, &own)})
+		l.nodes = append(l.nodes, &linkedServer{link: l, index: i, server: backend.NewServer(loop, &own), facts: own.Facts})
 	}
 	return l
 }
@@ -134,6 +135,9 @@ func (l *link) Send(server int, request []byte, to voting.Receiver) {
 
 // Expect implements voting.Link.
 func (l *link) Expect(server int, runID string) { l.nodes[server].server.Expect(runID) }
+
+// learnIdleTimeout is voting.Settings.LearnIdleTimeout. Until it is called, each idle connection sends three PINGs a second.
+func (l *link) learnIdleTimeout(server int, d time.Duration) { l.nodes[server].facts.SetIdleTimeout(d) }
 
 // Down implements voting.Link.
 func (l *link) Down(server int) string {

@@ -57,7 +57,7 @@ func (all *Quorums) connOptions(q *runner) *backend.Options {
 	timeout := time.Duration(q.cfg.NodeTimeout)
 	login := all.Passwords.Of("quorums."+q.name+".auth", q.cfg.Auth.Password)
 	learned := &backend.Facts{}
-	learned.SetIdleTimeout(backend.MinIdleTimeout) // assume the shortest idle timeout that servers can have, because their own setting is not known
+	learned.SetIdleTimeout(backend.MinIdleTimeout) // assume the shortest idle timeout that servers can have, until their own setting is known
 	return &backend.Options{
 		Pool:    q.name,
 		Connect: time.Duration(q.cfg.Timeouts.Connect), Request: timeout, Slow: timeout,

@@ -73,7 +73,7 @@ func watchQuorumServer(ctx context.Context, server *redistest.Server, pollPause 
 		commands := [][]any{{"EVAL", probeScript, 3, voting.IdentityKey, voting.SettingsKey, voting.QuarantineKey}}
 		if probes%probesPerExamination == 0 {
 			commands = append(commands, []any{"INFO"}, []any{"MGET", voting.IdentityKey, voting.SettingsKey}, []any{"PTTL", voting.QuarantineKey})
-			for _, name := range []string{"appendonly", "appendfsync", "no-appendfsync-on-rewrite"} {
+			for _, name := range []string{"appendonly", "appendfsync", "no-appendfsync-on-rewrite", "timeout"} {
 				commands = append(commands, []any{"CONFIG", "GET", name})
 			}
 		}

@@ -102,9 +102,26 @@ func (e *examination) askRest() {
 		for _, w := range wanted {
 			e.ask(e.facts.readConfig, "CONFIG", "GET", w.name)
 		}
+		s.askIdleTimeout()
 	}
 	e.ask(e.facts.readState, "MGET", IdentityKey, SettingsKey)
 	e.ask(e.facts.readQuarantine, "PTTL", QuarantineKey)
+}
+
+// askIdleTimeout calls Settings.LearnIdleTimeout if the server tells. The examination does not depend on it.
+func (s *server) askIdleTimeout() {
+	if s.q.LearnIdleTimeout == nil {
+		return
+	}
+	s.q.send(s.index, func(reply []byte, failed string) {
+		f := facts{config: map[string]string{}}
+		if failed != "" || f.readConfig(reply) != nil {
+			return
+		}
+		if seconds, err := strconv.ParseUint(f.config["timeout"], 10, 31); err == nil {
+			s.q.LearnIdleTimeout(s.index, time.Duration(seconds)*time.Second)
+		}
+	}, "CONFIG", "GET", "timeout")
 }
 
 // end ends the examination. It is called when there is an answer or an error for each request.

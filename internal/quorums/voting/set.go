@@ -45,6 +45,8 @@ type Settings struct {
 	// Random returns a new random number of 64 bits in hexadecimal.
 	Random func() string
 	Log    *slog.Logger
+	// LearnIdleTimeout, if not nil, gets a server's setting `timeout` after each examination of a persistent quorum. 0 means none.
+	LearnIdleTimeout func(server int, d time.Duration)
 	// Refill copies the data of the other servers to a server under repair, and then calls done once. It uses scripts of
 	// the kind Refill. mark is the random value that identifies the repair on the server. If the field Refill is nil, this
 	// proxy repairs no servers.
