@@ -308,6 +308,9 @@ func (c *Conn) Data(b []byte) int {
 	if c.silence != (silence{}) {
 		c.endSilence()
 	}
+	if c.deadlines.isPoll {
+		c.deadlines.endPoll()
+	}
 	return len(b)
 }
 
