@@ -53,14 +53,27 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 		Name: "ringmain", Path: d.program, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			if !strings.Contains(d.head, fmt.Sprintf(":%d']", port)) { // not a restart
-				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\ntopology: {store: %s, sole_proxy: %v, %s}\npools:\n  main:\n",
-					port, d.http.admin[0], filepath.Join(dir, "token"), cmp.Or(cfg.Topology.Store, "local"), cfg.Topology.SoleProxy, yamlOfStore(&cfg.Topology))
+				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\n%spools:\n  main:\n",
+					port, d.http.admin[0], filepath.Join(dir, "token"), yamlOfTopology(cfg))
 				d.edit(nodes)
 			}
 			return []string{"--config", d.file}, nil
 		},
 	})
 	return d
+}
+
+// yamlOfTopology returns the section topology, and the quorum that it names.
+func yamlOfTopology(c *config.Config) string {
+	t, limit := &c.Topology, ""
+	if t.MaxMembers > 0 { // earlier releases refuse it
+		limit = fmt.Sprintf("max_members: %d, ", t.MaxMembers)
+	}
+	text := fmt.Sprintf("topology: {store: %s, sole_proxy: %v, %s%s}\n", cmp.Or(t.Store, "local"), t.SoleProxy, limit, yamlOfStore(t))
+	if q := c.Quorums[t.Quorum]; q != nil {
+		text += fmt.Sprintf("quorums: {%s: {nodes: %s, node_timeout: %v}}\n", t.Quorum, yamlList(q.Nodes), q.NodeTimeout)
+	}
+	return text
 }
 
 // edit writes other nodes into the file.

@@ -287,6 +287,19 @@ func standbyMutants() []sourceMutant {
 	}
 }
 
+func standbyUnitMutants() []unitMutant {
+	const standby, census = "pools/fleet/standby.go", "pools/coordination/census.go"
+	return []unitMutant{
+		{"all standbys claim a free seat at once", standby, "Clock()+«p.claimDelay()»", "0", "TestThousandStandbysSpareTheStore", "claims have filled"},
+		{"a crowd polls as often as a few", standby, "«standbys*pollPausePerStandby»", "0", "TestThousandStandbysSpareTheStore", "times a second"},
+		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
+		{"any census will do", "pools/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
+		{"former members pile up", census, "«former > maxFormer»", "false", "TestRecordStaysSmallWhileCoordinatorsKeepChanging", "the record has"},
+		{"an idle quorum is examined half as often", "quorums/voting/set.go", "if «hasRested» {", "false",
+			"TestIdleQuorumIsWatchedAsCloselyInHalfAsManyBeats", "beats send"},
+	}
+}
+
 func TestRollingDeploymentOfSidecarsAddsAServerAndItsRollbackRemovesIt(t *testing.T) {
 	for _, sidecars := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(sidecars), func(t *testing.T) { explore(t, tier.Seeds(2, 500), rollbackScene(sidecars).run) })

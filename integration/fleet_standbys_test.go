@@ -1,0 +1,125 @@
+package integration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// withSeats adds topology.max_members: 3 to an option such as inFleet.
+func withSeats(store option) option {
+	return func(c *config.Config) {
+		store(c)
+		c.Topology.MaxMembers = 3
+	}
+}
+
+func deploySidecars(t *testing.T, n int, store option, nodes []string) (all []*deployed) {
+	for range n {
+		all = append(all, deploy(t, currentProgram(t), withSeats(store), nodes))
+	}
+	return all
+}
+
+// awaitStandbys waits until a number of the proxies stand by, and returns these.
+func awaitStandbys(t *testing.T, all []*deployed, n int) (standbys []*deployed) {
+	t.Helper()
+	all[0].await(fmt.Sprint(n, " proxies stand by"), func() bool {
+		standbys = slices.DeleteFunc(slices.Clone(all), func(d *deployed) bool { return !d.http.poolState(t).Fleet.Standby })
+		return len(standbys) == n
+	})
+	return standbys
+}
+
+func TestStandbysReplaceMembersAndCountInDeployments(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet, tier.Race)
+	t.Parallel()
+	q := startFleetQuorum(t)
+	q.initialise(t)
+	operateStandbys(t, inFleetOn(q))
+}
+
+func TestStandbysWorkWithOtherStores(t *testing.T) {
+	tier.Variant(t, "another store")
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	t.Run("etcd", func(t *testing.T) { operateStandbys(t, inFleet(redistest.StartEtcd(t))) })
+	t.Run("ZooKeeper", func(t *testing.T) { operateStandbys(t, withZooKeeper(redistest.StartZooKeeper(t))) })
+}
+
+// operateStandbys takes five sidecars through a drain, a deployment, its rollback, and the death of all together with a server.
+func operateStandbys(t *testing.T, store option) {
+	list := startRedis(t, 4)
+	three, four := nodesAt(list[:3]...), nodesAt(list...)
+	all := deploySidecars(t, 5, store, three)
+	standby := awaitStandbys(t, all, 2)[0]
+	standby.statusIs(0, "All is well", "live, coordinator", "Standbys: 2, including this proxy.")
+	standby.must("drain", "main/a")
+	standby.must("undrain", "main/a")
+
+	for _, nodes := range [][]string{four, three} {
+		for i, former := range all {
+			all[i] = deploySidecars(t, 1, store, nodes)[0]
+			if i == len(all)-1 {
+				all[i].expects("have the same nodes")
+			}
+			succeed(t, former.Terminate(testTimeout))
+		}
+		for _, d := range all {
+			d.uses(nodes)
+		}
+	}
+	for _, d := range all {
+		d.statusIs(0, "All is well", "Standbys: 2")
+		if status := d.statusText(); strings.Contains(status, `"silent"`) || strings.Contains(status, `"gone"`) {
+			t.Errorf("replaced sidecars are still shown: %s", status)
+		}
+	}
+
+	for _, d := range all {
+		d.Kill()
+	}
+	list[0].Kill()
+	all = deploySidecars(t, 4, store, three)
+	awaitStandbys(t, all, 1)[0].serves()
+}
+
+func TestMembersOf060HoldSeatsBesideStandbys(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	list, q, earlier := startRedis(t, 3), startFleetQuorum(t), buildRelease(t, release060)
+	q.initialise(t)
+	nodes, store := nodesAt(list...), inFleetOn(q)
+	old := []*deployed{deploy(t, earlier, store, nodes), deploy(t, earlier, store, nodes)}
+	old[1].statusIs(0, "live, this proxy")
+	all := deploySidecars(t, 3, store, nodes)
+	standby := awaitStandbys(t, all, 2)[0]
+	standby.must("drain", "main/a")
+	for _, d := range old {
+		succeed(t, d.Terminate(testTimeout))
+	}
+	awaitStandbys(t, all, 0)
+	standby.must("undrain", "main/a")
+
+	back := deploy(t, earlier, store, nodes)
+	awaitStandbys(t, all, 1)
+	eventually(t, "the two releases stop rewriting the record of their files", func() bool {
+		const register = "__ringmain:r:text:files/main"
+		before, _ := q.servers[0].Do("GET", register)
+		time.Sleep(2 * time.Second) // each member compares it four times
+		after, _ := q.servers[0].Do("GET", register)
+		return before != nil && fmt.Sprint(before) == fmt.Sprint(after)
+	})
+	list[0].Kill()
+	for _, d := range append(all, back) {
+		d.serves()
+	}
+}
