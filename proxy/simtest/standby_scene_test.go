@@ -264,7 +264,7 @@ func standbyMutants() []sourceMutant {
 		{"a surplus member stays", members, "&& «f.seat.isSurplus(m, now)» {", "false", membersWithoutStoreScene.run, errSeats},
 		{"an outage of the store frees the seats", standby, "clear(«p.seats»)", "nil", storeOutageScene.run, errSeats},
 		{"a member that misses a server keeps its seat", seats, "«r.Missed > missed»", "false", blindMembersScene(1).run, errSeats},
-		{"a coordinator without servers keeps its seat", seats, "(«better > 0» ||", "false", blindMembersScene(3).run, errSeats},
+		{"a member without servers counts as an equal", seats, "case «missed == own»:", "true", blindMembersScene(3).run, errSeats},
 		{"a late report costs a seat", seats, "«s.equal >= since»", "!s.isBehind", failedServerScene.run, errSeats},
 		{"the coordinator leaves its seat to an equal", seats, "«!s.leads.Load()»", "true", settingOffAndOnScene.run, errSeats},
 		{"former members stay in the record", census, "former++; «f.Members[i].Gone» ||", "false", churnScene.run, errFormerMember},
@@ -292,6 +292,8 @@ func standbyUnitMutants() []unitMutant {
 	return []unitMutant{
 		{"all standbys claim a free seat at once", standby, "Clock()+«p.claimDelay()»", "0", "TestThousandStandbysSpareTheStore", "claims have filled"},
 		{"a crowd polls as often as a few", standby, "«standbys*pollPausePerStandby»", "0", "TestThousandStandbysSpareTheStore", "times a second"},
+		{"a coordinator without servers keeps its seat", "pools/fleet/seats.go", "(«better > 0» ||", "false",
+			"TestCoordinatorLeavesItsSeatOnlyToABetterMember", "misses 3"},
 		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
 		{"any census will do", "pools/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
 		{"former members pile up", census, "«former > maxFormer»", "false", "TestRecordStaysSmallWhileCoordinatorsKeepChanging", "the record has"},

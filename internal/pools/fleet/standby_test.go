@@ -80,3 +80,15 @@ func TestThousandStandbysSpareTheStore(t *testing.T) {
 		}
 	})
 }
+
+// It may not resign, because the silence of most servers counts as excused.
+func TestCoordinatorLeavesItsSeatOnlyToABetterMember(t *testing.T) {
+	m, s := newMembers("own"), seat{limit: 3}
+	m.read(`{"a": {"count": 1}, "b": {"count": 1}, "c": {"count": 1}}`, time.Second)
+	s.leads.Store(true)
+	for missed, want := range map[int64]bool{0: false, 3: true} {
+		if s.missed.Store(missed); s.isSurplus(m, time.Second) != want {
+			t.Errorf("a coordinator that misses %d servers leaves: %t", missed, !want)
+		}
+	}
+}
