@@ -58,7 +58,11 @@ func (r *refusals) update(p *state.Plan, general state.Condition, unreachable ma
 // publishRefusals updates the results of Unusable. A server's reason in own, from the health checks, tells more than a general one.
 func (f *Fleet) publishRefusals(own map[int]state.Condition) {
 	for i := range f.refused {
-		switch was, reason := f.refused[i].Load(), cmp.Or(own[i], f.refusals.reasons[i]); {
+		was := f.refused[i].Load()
+		if was == nil && f.refusals.reasons[i].IsZero() { // nearly all slots, four times a second
+			continue
+		}
+		switch reason := cmp.Or(own[i], f.refusals.reasons[i]); {
 		case f.refusals.reasons[i].IsZero():
 			f.refused[i].Store(nil)
 		case was == nil || was.Condition != reason:
