@@ -43,7 +43,7 @@ var areas = map[string]area{
 		paths:  "lab/deploy/ lab/cluster/ internal/chartfiles/ internal/kube/ internal/cli/production/ internal/cli/installer/ internal/demo/",
 	},
 	"fleets": {
-		topics: "fleet member sidecar abandoned dissenters outsiders services permits process slowness",
+		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
 		paths:  "internal/pools/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/pools/store/",
 	},
 	"logins": {
