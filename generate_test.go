@@ -62,6 +62,8 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"production --update production --continue", cli.ExitOK, "step 2 of 2"},
 		{"production --update production --quorum", cli.ExitError, "name the quorum's keys"},
 		{"production --update production --locks=", cli.ExitUsage, "--locks needs a value"},
+		{"production --update production --locks a:*;b:*", cli.ExitUsage, "separate patterns with commas"},
+		{"production --update production --counters [a:*,b:*]", cli.ExitUsage, "write the list without brackets"},
 		{"production --update production --locks a:* --tls", cli.ExitUsage, "one of these changes at a time"},
 		{"production --update more --locks a:*", cli.ExitError, "another change is under way (tls)"},
 		{"production --update production --counters serial:*", cli.ExitOK, "7201.\nCounters: serial:*.\nThey begin at 0"},

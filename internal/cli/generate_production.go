@@ -84,19 +84,25 @@ func (p productionFlags) patterns() *production.Patterns {
 	if !*p.quorum && len(p.given("locks", "counters")) == 0 {
 		return nil
 	}
-	split := func(list, usual string) (patterns []string) {
+	split := func(list, usual string) []string {
 		if list == "" && *p.quorum && p.isNew() {
 			list = usual
 		}
-		if list == "" || list == "none" {
-			return nil
-		}
-		for keys := range strings.SplitSeq(list, ",") {
-			patterns = append(patterns, strings.TrimSpace(keys))
-		}
-		return patterns
+		return slices.DeleteFunc(config.TypedPatterns(list), func(keys string) bool { return keys == "none" })
 	}
 	return &production.Patterns{Locks: split(*p.locks, "lock:*"), Counters: split(*p.counters, "counter:*")}
+}
+
+// checkPatterns returns an error if the list of the flag with this name is empty, or pasted wrongly.
+func (p productionFlags) checkPatterns(name, list string) error {
+	patterns := config.TypedPatterns(list)
+	if p.Given(name) && len(patterns) == 0 {
+		return fmt.Errorf("--%s needs a value", name)
+	}
+	if err := config.CheckTypedPatterns(patterns); err != nil {
+		return fmt.Errorf("--%s %w", name, err)
+	}
+	return nil
 }
 
 // given returns those of some flags that the command line has.
@@ -112,11 +118,13 @@ func (p productionFlags) check(hosts []string) error {
 			return usageError("--out, --update, --grow and --certificates need a folder")
 		}
 	}
-	for name, value := range map[string]string{"move-in": *p.moveIn, "cache": *p.cache, "locks": *p.locks, "counters": *p.counters,
-		"rotate": strings.Trim(*p.rotate, ", ")} {
+	for name, value := range map[string]string{"move-in": *p.moveIn, "cache": *p.cache, "rotate": strings.Trim(*p.rotate, ", ")} {
 		if p.Given(name) && value == "" {
 			return fmt.Errorf("--%s needs a value", name)
 		}
+	}
+	if err := cmp.Or(p.checkPatterns("locks", *p.locks), p.checkPatterns("counters", *p.counters)); err != nil {
+		return err
 	}
 	steps := p.given("rotate", "continue", "back")
 	switch onlyNew := p.given("move-in", "server"); {

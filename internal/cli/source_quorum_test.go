@@ -109,6 +109,8 @@ func TestMistakesInASidecarsFlagsNameTheFlag(t *testing.T) {
 		threeNodes + " --quorum a:1,127.0.0.1:7003,b:1": "server 2 of the quorum: is the same server as node 3",
 		threeNodes + " --quorum s3cret@a:1":             "server 1 of the quorum: must be one host:port",
 		both + " --locks a:*;b:*":                       "separate patterns with commas",
+		both + " --locks [a:*,b:*]":                     `--locks or RINGMAIN_LOCKS: "[a:*" only matches keys of one character`,
+		both + " RINGMAIN_COUNTERS=[a:*]":               "write the list without brackets",
 		both + " --locks none,a:*":                      "has both none and patterns",
 		both + " --counters lock:*":                     `--counters or RINGMAIN_COUNTERS: "lock:*" is the pattern of --locks too`,
 		both + " --max-ttl 120":                         "--max-ttl must be a positive duration with a unit",

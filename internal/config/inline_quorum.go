@@ -57,21 +57,37 @@ func (in Inline) checkQuorum(v *validator) {
 	checkTypedPatterns(v, "counters", in.Counters)
 }
 
-// checkTypedPatterns refuses patterns that are pasted wrongly. They would match nothing, and so leave the keys in the pool without a sign.
+// checkTypedPatterns reports the result of CheckTypedPatterns for the list at a path.
 func checkTypedPatterns(v *validator, path string, patterns []string) {
-	for i, pattern := range patterns {
-		at := fmt.Sprintf("%s[%d].keys", path, i)
+	if err := CheckTypedPatterns(patterns); err != nil {
+		v.problem(path+"[0].keys", "%v", err)
+	}
+}
+
+// CheckTypedPatterns refuses results of TypedPatterns that are pasted wrongly. They would match nothing, and so leave the keys in the pool
+// without a sign. The error continues a sentence about the setting.
+func CheckTypedPatterns(patterns []string) error {
+	for _, pattern := range patterns {
 		switch {
 		case pattern == noPatterns && len(patterns) > 1:
-			v.problem(at, "has both %s and patterns: remove one of them", noPatterns)
+			return fmt.Errorf("has both %s and patterns: remove one of them", noPatterns)
 		case !utf8.ValidString(pattern):
-			v.problem(at, "%+q is not UTF-8: type it again", clip(pattern))
+			return fmt.Errorf("%+q is not UTF-8: type it again", clip(pattern))
+		case isInBrackets(pattern):
+			return fmt.Errorf("%+q only matches keys of one character: write the list without brackets", clip(pattern))
 		case strings.ContainsAny(pattern, quotes+";，；、") || strings.ContainsFunc(pattern, isPadding) || strings.Contains(pattern, "${") ||
 			strings.Contains(pattern, "$("):
-			v.problem(at, "%+q has a space, a semicolon, a quotation mark or a variable: separate patterns with commas, and write ? for such a character in a key",
-				clip(pattern))
+			return fmt.Errorf("%+q has a space, a semicolon, a quotation mark or a variable: separate patterns with commas, "+
+				"and write ? for such a character in a key", clip(pattern))
 		}
 	}
+	return nil
+}
+
+// isInBrackets reports whether a pattern is a single class of characters, as is the first entry of "[a:*, b:*]".
+func isInBrackets(pattern string) bool {
+	_, rest, _ := strings.Cut(pattern, "]")
+	return strings.HasPrefix(pattern, "[") && rest == ""
 }
 
 // addQuorum puts the quorum, its patterns and the rerouting into c.
