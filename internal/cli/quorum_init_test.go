@@ -155,15 +155,34 @@ func TestInitWaitsForServersThatStart(t *testing.T) {
 	u := newUnattendedInit(t)
 	u.servers[1].Kill()
 	u.expect(ExitError, "cannot be checked", "--wait", "1ms")
-	do(t, u.servers[0], "CONFIG", "RESETSTAT")
+	u.expectToOutwait("is initialised: ", func() {
+		if err := u.servers[1].Restart(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestRecordedInitWaitsForAnotherThatHasJustBegun(t *testing.T) {
+	u := newUnattendedInit(t)
+	if err := os.WriteFile(u.record, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	u.expectToOutwait("initialised already", func() {
+		if code, _, stderr := callHere(t, u.args...); code != ExitOK {
+			t.Errorf("the other command: exit code %d, %s", code, stderr)
+		}
+	})
+}
+
+// expectToOutwait runs the command with --wait, calls remedy when it has made a second attempt, and expects a success.
+func (u *unattendedInit) expectToOutwait(want string, remedy func()) {
+	do(u.t, u.servers[0], "CONFIG", "RESETSTAT")
 	var command sync.WaitGroup
 	defer command.Wait()
-	command.Go(func() { u.expect(ExitOK, "is initialised: ", "--wait", "1m") })
+	command.Go(func() { u.expect(ExitOK, want, "--wait", "1m") })
 	secondAttempt := regexp.MustCompile(`cmdstat_pttl:calls=([2-9]|\d\d)`)
-	for !t.Failed() && !secondAttempt.MatchString(u.servers[0].Client().Info(t.Context(), "commandstats").Val()) {
+	for !u.t.Failed() && !secondAttempt.MatchString(u.servers[0].Client().Info(u.t.Context(), "commandstats").Val()) {
 		time.Sleep(10 * time.Millisecond)
 	}
-	if err := u.servers[1].Restart(); err != nil {
-		t.Error(err)
-	}
+	remedy()
 }

@@ -20,6 +20,8 @@ const (
 	initCommandTimeout = 5 * time.Second
 	// initRetryPause is the time between two attempts.
 	initRetryPause = 200 * time.Millisecond
+	// initRivalPatience is how long another process with the same record may take to complete its initialisation.
+	initRivalPatience = 3 * time.Second
 )
 
 // ErrInitialisedBefore means that an InitRecord exists, but most servers of its quorum are empty. Only an operator may start over.
@@ -32,7 +34,7 @@ type InitRecord = voting.InitRecord
 type InitOptions struct {
 	// AtOnce grants locks without a quarantine. It is only safe if no client can hold an earlier lock of these servers.
 	AtOnce bool
-	// Wait is how long to keep trying while servers do not answer, or are still starting.
+	// Wait is how long to keep trying while servers do not answer, are still starting, or may be in another process's initialisation.
 	Wait time.Duration
 	// Record, if set, makes Initialise safe to run unattended with each deployment. It then initialises at most once, and succeeds as soon
 	// as a majority of the servers is initialised.
@@ -64,7 +66,7 @@ func Initialise(ctx context.Context, cfg *config.Config, name string, o InitOpti
 	}
 	for deadline := time.Now().Add(o.Wait); ; {
 		result, err := in.attempt(ctx)
-		if !errors.Is(err, errUnchecked) && !errors.Is(err, voting.ErrTryLater) || !time.Now().Before(deadline) {
+		if !in.mayPass(err) || !time.Now().Before(deadline) {
 			return result, err
 		}
 		select {
@@ -84,6 +86,23 @@ type initialiser struct {
 	name   string
 	record InitRecord // can be nil
 	setup  voting.Initialisation
+
+	hasRecorded  bool      // it has created the record, in order to initialise
+	firstRefusal time.Time // zero until there is one
+}
+
+// mayPass reports whether an attempt's error can go away by itself. While another process with the same record initialises the servers,
+// they look wiped or damaged, so each refusal is doubted for a moment.
+func (in *initialiser) mayPass(err error) bool {
+	switch {
+	case errors.Is(err, errUnchecked), errors.Is(err, voting.ErrTryLater):
+		return true
+	case err == nil, in.record == nil, in.hasRecorded:
+		return false
+	case in.firstRefusal.IsZero():
+		in.firstRefusal = time.Now()
+	}
+	return time.Since(in.firstRefusal) < initRivalPatience
 }
 
 // attempt inspects the servers once, and initialises them if they and the record allow it.
@@ -108,7 +127,11 @@ func (in *initialiser) attempt(ctx context.Context) (InitResult, error) {
 			return InitResult{}, fmt.Errorf("%w in quorum %q: %w", voting.ErrNothingChanged, in.name, ErrInitialisedBefore)
 		}
 		// The record comes first. A crash in between then needs an operator, but never leaves a quorum in use without its record.
-		setup.BeforeWrite = func() error { return in.record.Create(ctx) }
+		setup.BeforeWrite = func() error {
+			err := in.record.Create(ctx)
+			in.hasRecorded = err == nil
+			return err
+		}
 	}
 	if unchecked != nil {
 		return InitResult{}, unchecked
