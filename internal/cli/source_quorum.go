@@ -10,14 +10,15 @@ import (
 	"ringmain/internal/config"
 )
 
-// This file reads the flags and variables for rerouting, locks and counters.
+// This file reads the flags and variables for rerouting, transactions, locks and counters.
 
 var (
 	// quorumFlags decide what the servers of a quorum store.
 	quorumFlags = []string{"quorum", "locks", "counters", "max-ttl", "databases"}
 	// sidecarFlags are all flags of this file, and sidecarVariables their variables.
-	sidecarFlags     = append([]string{"reroute"}, quorumFlags...)
-	sidecarVariables = []string{"RINGMAIN_REROUTE", "RINGMAIN_QUORUM", "RINGMAIN_LOCKS", "RINGMAIN_COUNTERS", "RINGMAIN_MAX_TTL", "RINGMAIN_DATABASES"}
+	sidecarFlags     = append([]string{"reroute", "split-transactions"}, quorumFlags...)
+	sidecarVariables = []string{"RINGMAIN_REROUTE", "RINGMAIN_QUORUM", "RINGMAIN_LOCKS", "RINGMAIN_COUNTERS", "RINGMAIN_MAX_TTL", "RINGMAIN_DATABASES",
+		"RINGMAIN_SPLIT_TRANSACTIONS"}
 )
 
 // sidecarSetting is a flag with a value, and the variable that it overrides.
@@ -66,6 +67,8 @@ func addAll(list *[]string, values []string, complaint string) error {
 func (s *Source) defineSidecarFlags(f *Flags) {
 	f.BoolVar(&s.inline.Reroute, "reroute", false,
 		"with --quorum: use the nodes as a cache, which reroutes around a dead one and may delete any of their keys (RINGMAIN_REROUTE)")
+	f.BoolVar(&s.inline.SplitTransactions, "split-transactions", false,
+		"instead of a file: accept a MULTI with keys on several servers, atomic only for each (RINGMAIN_SPLIT_TRANSACTIONS)")
 	s.sidecarValues = map[string][]string{}
 	for _, setting := range sidecarSettings {
 		f.Func(setting.flag, fmt.Sprintf("%s (%s)", setting.usage, setting.variable), func(text string) error {
@@ -75,12 +78,23 @@ func (s *Source) defineSidecarFlags(f *Flags) {
 	}
 }
 
-// readSidecarSettings is the part of readVariables about sidecarFlags.
-func (s *Source) readSidecarSettings(f *Flags) (err error) {
-	if text := strings.TrimSpace(os.Getenv("RINGMAIN_REROUTE")); text != "" && !f.Given("reroute") {
-		if s.inline.Reroute, err = config.TypedBool(text); err != nil {
-			return fmt.Errorf("RINGMAIN_REROUTE %w", err)
+// readSwitch sets value from a variable, unless that is empty or its flag is given.
+func readSwitch(f *Flags, flag, variable string, value *bool) (err error) {
+	if text := strings.TrimSpace(os.Getenv(variable)); text != "" && !f.Given(flag) {
+		if *value, err = config.TypedBool(text); err != nil {
+			return fmt.Errorf("%s %w", variable, err)
 		}
+	}
+	return nil
+}
+
+// readSidecarSettings is the part of readVariables about sidecarFlags.
+func (s *Source) readSidecarSettings(f *Flags) error {
+	if err := readSwitch(f, "reroute", "RINGMAIN_REROUTE", &s.inline.Reroute); err != nil {
+		return err
+	}
+	if err := readSwitch(f, "split-transactions", "RINGMAIN_SPLIT_TRANSACTIONS", &s.inline.SplitTransactions); err != nil {
+		return err
 	}
 	for _, setting := range sidecarSettings {
 		for _, text := range s.sidecarValues[setting.flag] {

@@ -69,6 +69,25 @@ func TestQuorumAloneNeverTurnsReroutingOn(t *testing.T) {
 	}
 }
 
+func TestTransactionsAreOnlySplitOnRequest(t *testing.T) {
+	for more, want := range map[string]bool{"": false, " --split-transactions": true, " RINGMAIN_SPLIT_TRANSACTIONS=yes": true,
+		" RINGMAIN_SPLIT_TRANSACTIONS=yes --split-transactions=false": false} {
+		t.Run(more, func(t *testing.T) {
+			cfg, complaint := loadOffline(t, threeNodes+threeVoters+" --reroute"+more)
+			if cfg == nil {
+				t.Fatal(complaint)
+			}
+			file, err := config.Parse("printed", []byte(config.InlineText(cfg)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, printed := cfg.Pools["main"].SplitTransactions, file.Pools["main"].SplitTransactions; got != want || printed != want {
+				t.Errorf("got %v, and %v in the printed file", got, printed)
+			}
+		})
+	}
+}
+
 func TestPrintedFileKeepsTheQuorumButNotItsPassword(t *testing.T) {
 	t.Setenv("QUORUM_PASSWORD", "s3cret")
 	const quorum = " --quorum rediss://u:s3cret@a:1 --quorum rediss://u:s3cret@b:1 --quorum rediss://u:s3cret@c:1"

@@ -39,6 +39,8 @@ type Inline struct {
 	Members      []string
 	// Reroute makes the pool a cache. Its proxies agree on the quorum, unless Data is set.
 	Reroute bool
+	// SplitTransactions is as in Pool.
+	SplitTransactions bool
 	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
 	Quorum []string
 	// Locks and Counters are patterns of keys on the quorum, or the one word "none".
@@ -79,6 +81,7 @@ func (in Inline) Load() (*Config, error) {
 	if in.Cluster {
 		p.Discovery = byCluster
 	}
+	p.SplitTransactions = in.SplitTransactions
 	in.addQuorum(c)
 	c, err := d.finish(c, "", os.DirFS("/"))
 	if problems, is := err.(Problems); is {
@@ -306,6 +309,9 @@ func InlineText(c *Config) string {
 	}
 	if p.Spread != nil {
 		fmt.Fprintf(&b, "    spread: %s\n", listText(p.Spread))
+	}
+	if p.SplitTransactions {
+		b.WriteString("    split_transactions: true\n")
 	}
 	if p.Managed {
 		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n    moves: {max_pause: %v}\n", p.OnNodeDown, p.Moves.MaxPause)
