@@ -225,6 +225,18 @@ func TestCacheServesWithoutItsWitnessAndForgetsOnceThatAnswers(t *testing.T) {
 	})
 }
 
+func TestMemberFindsASilentWitnessInTheStore(t *testing.T) {
+	s := newRoutedSite(t, true, asDurable)
+	s.overwriteElsewhere(s.with, s.without)
+	s.stop()
+	for _, server := range s.main {
+		s.must(server.Stop())
+		defer func() { s.must(server.Continue()) }()
+	}
+	s.restart(s.with)
+	s.expect("k", "old", 0)
+}
+
 func TestFollowerWaitsUntilAMemberHasDeletedOldValues(t *testing.T) {
 	s := newRoutedSite(t, true, asDurable)
 	s.overwriteElsewhere(s.with, s.without)

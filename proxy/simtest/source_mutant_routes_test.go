@@ -35,6 +35,9 @@ func routeMutants() []unitMutant {
 		{"unrecorded routes are served", gate, "|| «isUnrecorded»)", "false", waits, "keys leave the cache: "},
 		{"a plan is served during the deletion", gate, "«p.DeletesOutdated»", "false", waits, "a long deletion: "},
 		{"a plan is served before the witnesses", gate, "«now-g.began < witnessPatience»", "false", waits, "a silent witness: "},
+		{"the store is no witness", gate, "«stored != nil»", "false", "app/TestMemberFindsASilentWitnessInTheStore", old},
+		{"a follower trusts a plan without routes", gate, "«len(p.Routes) > 0»", "true",
+			"TestFollowerHeedsAWitnessAgainstThePlanOfAnEarlierRelease", "it waits: false"},
 		{"new routes block a rolling deployment", gate, "«g.attended != 0»", "false", waits, "a rolling deployment: "},
 	}
 }

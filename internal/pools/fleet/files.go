@@ -220,6 +220,7 @@ func (f *Fleet) findList(ctx context.Context) {
 	default:
 		l := state.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
+		f.routes.noteStored(text)
 	}
 }
 

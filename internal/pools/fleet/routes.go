@@ -18,6 +18,8 @@ type routeGate struct {
 	routing func() *state.Routing
 	// history is that of the latest plan, or nil before the first plan of a pool that has started.
 	history atomic.Pointer[state.RouteHistory]
+	// stored is that of the plan in the store, or nil. It is proof while no server answers, but the servers may know more.
+	stored atomic.Pointer[state.RouteHistory]
 	// isJudged is set if the gate has opened with all witnesses. The pool has been in use ever since.
 	isJudged atomic.Bool
 	// Only Fleet.Run uses the rest. began is when the first plan came, attended since when a coordinator has run, and asked when the
@@ -41,7 +43,8 @@ func (g *routeGate) holds(p *state.Plan, hasStore bool, now time.Duration, hasCo
 	}
 	g.began = cmp.Or(g.began, now)
 	r := g.routing()
-	r.HasDirectKeys = r.HasDirectKeys || !hasStore // a follower may list only some of the members' pools
+	// A follower may list only some of the members' pools, so it goes by what the cache has served. A plan of 0.6.0 does not say that.
+	r.HasDirectKeys = r.HasDirectKeys || !hasStore && len(p.Routes) > 0
 	isOutdated := slices.ContainsFunc(r.Detours(p.Routes, true), func(d state.Detour) bool { return !d.IsChecked })
 	isUnrecorded := hasStore && r.Routes.TakeFromCache(p.Routes.Latest().Routes) && now-g.began < recordPatience
 	switch {
@@ -52,6 +55,13 @@ func (g *routeGate) holds(p *state.Plan, hasStore bool, now time.Duration, hasCo
 	}
 	g.isJudged.Store(!r.LacksWitness)
 	return false
+}
+
+// noteStored takes the text of the plan in the store.
+func (g *routeGate) noteStored(text string) {
+	if p, err := state.DecodePlan(text); err == nil {
+		g.stored.Store(&p.Routes)
+	}
 }
 
 // isAttended reports whether a coordinator has run for coordinatorPatience. It asks at most once in a permit.
@@ -95,7 +105,12 @@ func (f *Fleet) RouteHistory() (state.RouteHistory, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.controller != nil {
-		return f.controller.RouteHistory()
+		if h, isKnown := f.controller.RouteHistory(); isKnown {
+			return h, true
+		}
+	}
+	if stored := f.routes.stored.Load(); stored != nil {
+		return *stored, false
 	}
 	return nil, false
 }

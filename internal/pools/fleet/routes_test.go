@@ -42,3 +42,18 @@ func TestFirstPlanWaitsOnlyForWhatACoordinatorWillDo(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerHeedsAWitnessAgainstThePlanOfAnEarlierRelease(t *testing.T) {
+	fast := state.Route{Prefix: "k", Pool: "fast", Cache: true}
+	without := state.Routes{{Pool: "main", Own: true}}
+	with := state.Routes{without[0], fast}
+	fast.Own = true
+	for want, witnessed := range map[bool]state.Routes{true: without, false: with} {
+		g := routeGate{routing: func() *state.Routing {
+			return &state.Routing{Pool: fast, Routes: state.Routes{{Pool: "main"}, fast}, Witnesses: []state.RouteHistory{{{Since: 1, Routes: witnessed}}}}
+		}}
+		if got := g.holds(planOfProcesses(), false, time.Hour, func() bool { return false }); got != want {
+			t.Errorf("after the routes %v, it waits: %t", witnessed, got)
+		}
+	}
+}

@@ -31,7 +31,7 @@ type Rerouter interface {
 	RecordBackup(ctx context.Context, event state.BackupEvent) error
 	// Backups returns Declaration.Backups of the latest plan, or nil.
 	Backups() *state.BackupRecord
-	// RouteHistory and RecordRoutes are as in topology.Controller.
+	// RouteHistory and RecordRoutes are as in topology.Controller. With false, a fleet returns the history in its store, if any.
 	RouteHistory() (state.RouteHistory, bool)
 	RecordRoutes(ctx context.Context)
 	// Slot returns the server slot of a node, or -1.
