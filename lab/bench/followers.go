@@ -11,7 +11,6 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -22,6 +21,8 @@ const (
 	followerAsks = 250 * time.Millisecond
 	// noticeKey is the key of the plan in the refuge database of a server, see package topology.
 	noticeKey = "__ringmain:plan"
+	// plansName is the name of the connections that ask for it.
+	plansName = "ringmain-follower:format-3+5"
 	// followersRun is the duration of the measurement.
 	followersRun = 10 * time.Second
 )
@@ -47,7 +48,7 @@ func runFollowers(ctx context.Context, _ options) error {
 	var ready, failed atomic.Int32
 	for range followers {
 		all.Go(func() {
-			if err := follow(ctx, server, refuge, remote.PlansName, &ready); err != nil && ctx.Err() == nil {
+			if err := follow(ctx, server, refuge, plansName, &ready); err != nil && ctx.Err() == nil {
 				failed.Add(1)
 			}
 		})
@@ -104,7 +105,7 @@ func follow(ctx context.Context, server *redistest.Server, refuge int, name stri
 	}
 	checks := config.DefaultPool().Health
 	prober := health.NewProber(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Duration(checks.Timeout),
-		ClientName: remote.NamePrefix + remote.FollowerName, Writable: true, UsageInterval: 5 * time.Second})
+		ClientName: "ringmain-follower", Writable: true, UsageInterval: 5 * time.Second})
 	defer func() { _ = prober.Close() }()
 	ready.Add(1)
 	nextCheck := time.Now()

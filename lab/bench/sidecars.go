@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -148,6 +147,9 @@ func measureSidecars(ctx context.Context, o options, binary string, size sidecar
 	}
 	crowd := imitateStandbys(ctx, s, size.imitated)
 	defer crowd.stop()
+	if err := s.awaitStandbys(ctx, size.real+size.imitated-3); err != nil {
+		return err
+	}
 	pauseFor(ctx, 10*o.slice)
 	members, standbys, err := s.roles(ctx)
 	if err != nil {
@@ -207,8 +209,19 @@ func watchIdle(ctx context.Context, d time.Duration, servers, proxies [][]*redis
 	return loads, cpu, errors.Join(err, context.Cause(ctx))
 }
 
+// sidecarPool is a part of a pool in /api/pools.
+type sidecarPool struct {
+	Servers []sidecarServer
+	Fleet   *struct {
+		Standby  bool
+		Standbys int
+	}
+}
+
+type sidecarServer struct{ State string }
+
 // pool returns the state of the sidecar's pool.
-func (p sidecar) pool(ctx context.Context) (*api.PoolState, error) {
+func (p sidecar) pool(ctx context.Context) (*sidecarPool, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.admin+"/api/pools", nil)
 	if err != nil {
 		return nil, err
@@ -218,11 +231,22 @@ func (p sidecar) pool(ctx context.Context) (*api.PoolState, error) {
 		return nil, err
 	}
 	defer func() { _ = response.Body.Close() }()
-	var list api.PoolList
+	var list struct{ Pools []sidecarPool }
 	if err := json.NewDecoder(response.Body).Decode(&list); err != nil || len(list.Pools) != 1 || list.Pools[0].Fleet == nil {
 		return nil, errors.Join(fmt.Errorf("the sidecar at %s shows no fleet", p.admin), err)
 	}
 	return &list.Pools[0], nil
+}
+
+// awaitStandbys waits until the fleet has counted n standbys, because their pauses depend on that.
+func (s *sidecarSite) awaitStandbys(ctx context.Context, n int) error {
+	return s.awaitEach(ctx, time.Second, func(p sidecar) error {
+		pool, err := p.pool(ctx)
+		if err == nil && pool.Fleet.Standbys != n {
+			err = fmt.Errorf("the fleet counts %d standbys, not %d", pool.Fleet.Standbys, n)
+		}
+		return err
+	})
 }
 
 func (s *sidecarSite) roles(ctx context.Context) (members, standbys []*redistest.Server, err error) {
@@ -260,7 +284,7 @@ func (s *sidecarSite) timeReroute(ctx context.Context, victim *redistest.Server)
 	}
 	return took, s.awaitEach(ctx, time.Second, func(p sidecar) error {
 		pool, err := p.pool(ctx)
-		if err == nil && slices.ContainsFunc(pool.Servers, func(s api.ServerState) bool { return s.State != "up" }) {
+		if err == nil && slices.ContainsFunc(pool.Servers, func(s sidecarServer) bool { return s.State != "up" }) {
 			err = errors.New("a restarted server stays out")
 		}
 		return err

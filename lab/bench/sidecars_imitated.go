@@ -9,9 +9,6 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/remote"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -42,10 +39,10 @@ func imitateStandbys(ctx context.Context, s *sidecarSite, n int) *crowd {
 	}
 	pollPause := min(max(time.Second, time.Duration(n)*100*time.Millisecond), 30*time.Second) // as in package fleet
 	for i := range n {
-		tag := coordination.FileTag{Process: fmt.Sprintf("%012x", i), List: "0123456789abcdef", Origin: coordination.WasStanding}
+		name := fmt.Sprintf("%s,file.%012x.0123456789abcdef..w", plansName, i) // see coordination.FileTag
 		for _, server := range s.cache {
 			keepUp(func() error {
-				return follow(ctx, server, config.DefaultPool().RefugeDatabase, remote.PlansName+","+tag.Word(), new(atomic.Int32))
+				return follow(ctx, server, config.DefaultPool().RefugeDatabase, name, new(atomic.Int32))
 			})
 		}
 		for _, server := range s.members {
@@ -54,6 +51,9 @@ func imitateStandbys(ctx context.Context, s *sidecarSite, n int) *crowd {
 	}
 	return c
 }
+
+// The keys that the guards of package voting read.
+const identityKey, settingsKey, quarantineKey = "__ringmain:quorum", "__ringmain:settings", "__ringmain:quarantine"
 
 // These scripts make the same calls as the probe of package voting, and as a read of the members' reports.
 const (
@@ -70,15 +70,15 @@ func watchQuorumServer(ctx context.Context, server *redistest.Server, pollPause 
 	}
 	defer conn.Close()
 	for probes := 0; ctx.Err() == nil; probes++ {
-		commands := [][]any{{"EVAL", probeScript, 3, voting.IdentityKey, voting.SettingsKey, voting.QuarantineKey}}
+		commands := [][]any{{"EVAL", probeScript, 3, identityKey, settingsKey, quarantineKey}}
 		if probes%probesPerExamination == 0 {
-			commands = append(commands, []any{"INFO"}, []any{"MGET", voting.IdentityKey, voting.SettingsKey}, []any{"PTTL", voting.QuarantineKey})
+			commands = append(commands, []any{"INFO"}, []any{"MGET", identityKey, settingsKey}, []any{"PTTL", quarantineKey})
 			for _, name := range []string{"appendonly", "appendfsync", "no-appendfsync-on-rewrite", "timeout"} {
 				commands = append(commands, []any{"CONFIG", "GET", name})
 			}
 		}
 		if rand.N(pollPause) < probePause {
-			commands = append(commands, []any{"EVAL", pollScript, 3, "__ringmain:r:text:reports/main", voting.IdentityKey, voting.SettingsKey})
+			commands = append(commands, []any{"EVAL", pollScript, 3, "__ringmain:r:text:reports/main", identityKey, settingsKey})
 		}
 		if err := sendTogether(conn, commands); err != nil {
 			return err
