@@ -13,7 +13,7 @@ import (
 )
 
 // withQuorum has the values for a quorum whose quarantine is short.
-const withQuorum = "quorum.enabled=true,quorum.locks[0].keys=lock:*,quorum.locks[0].max_ttl=10s,quorum.resources.requests.cpu=10m"
+const withQuorum = "quorum.enabled=true,quorum.locks[0].keys=lock:*,quorum.locks[0].max_ttl=10s"
 
 func TestApplicationsShareALockAndACounterWhileTheQuorumLosesVolumes(t *testing.T) {
 	r := newNamespace(t).install("ringmain", false, "servers.count=3")
