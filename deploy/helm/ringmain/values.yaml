@@ -115,6 +115,7 @@ quorum:
   enabled: false
   # As in config.yaml, without the key quorum. After a change of the patterns or TTLs, no lock is granted for the former max_ttl.
   locks: [{keys: "lock:*", max_ttl: 2m}]
+  # Keys that the pool already has start again at 0.
   counters: [{keys: "counter:*"}]
   # 3 or 5. An upgrade cannot change it.
   count: 3
