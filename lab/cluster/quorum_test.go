@@ -45,12 +45,7 @@ func TestApplicationsShareALockAndACounterWhileTheQuorumLosesVolumes(t *testing.
 
 func TestQuorumIsInitialisedOnceAcrossInstallations(t *testing.T) {
 	n := newNamespace(t)
-	authority, err := certtest.NewAuthority("quorum")
-	n.check("the CA", err)
-	pair, err := authority.Issue("*.ringmain-quorum."+n.name+".svc", 24*time.Hour)
-	n.check("the certificate", err)
-	n.create(object{"apiVersion": "v1", "kind": "Secret", "metadata": object{"name": "tls"},
-		"data": object{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": authority.PEM()}})
+	n.issueQuorumCertificate()
 	const values = withQuorum + ",quorum.tlsSecret=tls,setup=durable,servers.count=1"
 	r := n.install("ringmain", false, values)
 	r.compete("one", "other")
@@ -68,6 +63,35 @@ func TestQuorumIsInitialisedOnceAcrossInstallations(t *testing.T) {
 	r.check("the advice", expect(r.kubectl(advice...), "locks can be acquired in"))
 	r.upgrade("")
 	r.compete("one", "other")
+}
+
+func TestRunningQuorumSwitchesToTLSAndStartsOver(t *testing.T) {
+	r := newNamespace(t).install("ringmain", false, withQuorum)
+	r.issueQuorumCertificate()
+	r.upgrade("quorum.tlsSecret=tls,quorum.tlsStep=prepare")
+	c := r.compete("one", "other")
+	for _, step := range []string{"switch", "require"} {
+		c.step("TLS: "+step, none, func() { r.upgrade("quorum.tlsStep=" + step) })
+	}
+
+	r.replace("one", "other") // from here on, as in the manual
+	r.kubectl("delete", "pvc,pod", "-l", r.selector("quorum"))
+	r.replace("-l", "app.kubernetes.io/instance=ringmain,app.kubernetes.io/component in (member,follower)")
+	said := r.kubectl(strings.Fields("exec deployment/ringmain-keeper -- /ringmain quorum init safe --wait 5m --config /etc/ringmain/sidecar.yaml")...)
+	r.check("quorum init", expect(said, "locks can be acquired in"))
+	r.upgrade("")
+	r.compete("one", "other")
+}
+
+// issueQuorumCertificate creates the Secret tls for the quorum of the release ringmain.
+func (n *namespace) issueQuorumCertificate() {
+	n.Helper()
+	authority, err := certtest.NewAuthority("quorum")
+	n.check("the CA", err)
+	pair, err := authority.Issue("*.ringmain-quorum."+n.name+".svc", 24*time.Hour)
+	n.check("the certificate", err)
+	n.create(object{"apiVersion": "v1", "kind": "Secret", "metadata": object{"name": "tls"},
+		"data": object{"tls.crt": pair.Cert, "tls.key": pair.Key, "ca.crt": authority.PEM()}})
 }
 
 // awaitQuorumLogin waits until each server has this reply to a PING with a password of the proxies.
