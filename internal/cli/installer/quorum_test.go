@@ -47,7 +47,7 @@ func (m *machine) expect(what string, err error, want string) {
 func (m *machine) do(s *redistest.Server, args ...any) any {
 	m.t.Helper()
 	reply, err := s.Do(args...)
-	m.expect(fmt.Sprint(args), err, "")
+	m.expect(fmt.Sprintf("%v", args), err, "")
 	return reply
 }
 
