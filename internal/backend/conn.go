@@ -308,9 +308,6 @@ func (c *Conn) Data(b []byte) int {
 	if c.silence != (silence{}) {
 		c.endSilence()
 	}
-	if c.deadlines.isPoll {
-		c.deadlines.endPoll()
-	}
 	return len(b)
 }
 

@@ -35,8 +35,6 @@ type deadlines struct {
 	// stoodStill is the Elapsed time of the latest call of standStill.
 	stoodStill time.Duration
 	deferred   bool // the latest check was put off after a stall, see fire
-	// isPoll is set if the timer is for a request after a pause, with Options.Polled.
-	isPoll bool
 }
 
 // clock returns the time on the connection's clock. The caller uses it to compute the deadline of a new request.
@@ -99,18 +97,6 @@ func (d *deadlines) added(deadline time.Duration) {
 	}
 	if at = min(at, d.c.silentAt()); d.timer == nil || at < d.at {
 		d.setTimer(at)
-		d.isPoll = d.c.server.opt.Polled && d.clockRead-d.c.lastByte >= pollPause
-	}
-}
-
-// pollPause is the shortest silence before a poll. A busier connection keeps its timer, which is cheaper than a new one for each request.
-const pollPause = 50 * time.Millisecond
-
-// endPoll is called after input while isPoll is set. Once all replies have arrived, it sets the timer for an idle connection.
-func (d *deadlines) endPoll() {
-	if d.c.state == ready && d.c.queue.len() == 0 {
-		d.isPoll = false
-		d.start()
 	}
 }
 

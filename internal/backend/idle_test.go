@@ -94,20 +94,3 @@ func TestPingIsSentBeforeServerTimeout(t *testing.T) {
 		t.Errorf("sent %q after a third of the server's timeout", peer.received)
 	}
 }
-
-func TestAnsweredPollDoesNotWakeTheLoopAgain(t *testing.T) {
-	l := newTestLoop(t)
-	l.server.opt.Polled = true
-	c := l.server.Conn(2, 0)
-	peer := l.ready(7, "r1")
-	l.advance(pollPause)
-	l.write(c, 1)
-	peer.send(":1\r\n")
-	if next := c.deadlines.at - l.Elapsed(); next != idlePing {
-		t.Errorf("the loop wakes up after %v", next)
-	}
-	c.Send(l, 2, []byte(get), false, false)
-	if l.advance(l.server.opt.Request); l.got[2] == "" {
-		t.Error("the next request has no deadline")
-	}
-}

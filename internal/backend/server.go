@@ -80,9 +80,6 @@ type Options struct {
 	OwnAccount func(address string) (Account, bool)
 	// ClientName is the name of the connections on the server (CLIENT SETNAME).
 	ClientName string
-	// Polled is set if Ringmain keeps sending requests of its own while it is idle. The timer for such a request is stopped by its reply,
-	// because waking up is most of what an idle proxy costs.
-	Polled bool
 	// Backoff limits the pauses between attempts to connect. The zero value stands for the limits minBackoff and
 	// maxBackoff.
 	Backoff Backoff

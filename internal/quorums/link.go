@@ -52,7 +52,6 @@ func newLink(loop ioloop.Loop, options []*backend.Options, stalled time.Duration
 	l := &link{stalled: stalled}
 	for i, opt := range options {
 		own := *opt
-		own.Polled = true
 		own.Changed = func() { l.set.Changed(i) }
 		l.nodes = append(l.nodes, &linkedServer{link: l, index: i, server: backend.NewServer(loop, &own), facts: own.Facts})
 	}

@@ -53,7 +53,6 @@ type knownNotice struct {
 // servers. The new connections use most of these options.
 func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *coordination.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
-	own.Polled = true
 	own.ClientName = remote.PlansName
 	own.Request += own.Request / 2                                        // nothing waits for an answer, and a new connection is work for a server that has only stalled
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work

@@ -213,7 +213,6 @@ func (c *call) evaluate(list []Value) {
 		}
 		rest = rest[2:]
 		s.beatsSinceVote = 0
-		s.q.hasVoted = s.q.hasVoted || c.script != probe
 		if word == guardOK && !c.voteCounts(jumped) {
 			c.end(Answer{Outcome: Unknown, Reason: s.quarantineReason})
 			return

@@ -18,21 +18,3 @@ func TestExaminationTellsTheIdleTimeoutsThatServersState(t *testing.T) {
 	}
 	f.expectBarred(2, Vote, "")
 }
-
-func TestIdleQuorumIsWatchedAsCloselyInHalfAsManyBeats(t *testing.T) {
-	f := newFixture(t, 3, FsyncAlways).initialised()
-	f.set.Start()
-	f.clock.pass(time.Second)
-	f.models[0].commands = nil
-	timers, sent := map[Timer]bool{}, map[string]int{}
-	for range 5 * examineEvery {
-		f.clock.pass(beat)
-		timers[f.set.timer] = true
-	}
-	for _, command := range f.models[0].commands {
-		sent[command]++
-	}
-	if len(timers) > 21 || sent["EVALSHA"] != 20 || sent["INFO"] != 5 {
-		t.Errorf("in 10 s, %d beats send %v", len(timers), sent)
-	}
-}

@@ -151,14 +151,10 @@ func (s *server) currentProblem() string {
 
 // beat is called at regular intervals. When an examination or a probe of the server is due, beat starts it.
 func (s *server) beat() {
-	s.countBeat()
+	s.beatsSinceVote++
+	s.beatsSinceExamination++
 	switch {
 	case s.examining:
-	case s.q.rests && s.isCalm(): // it also does the work of the beat that is left out
-		s.probe()
-		if s.beatsSinceExamination+1 >= examineEvery {
-			s.examine()
-		}
 	case s.runID == "" || s.problem == notExamined || s.beatsSinceExamination >= examineEvery:
 		s.examine()
 	case s.problem != "": // somebody may have solved the problem
@@ -170,14 +166,6 @@ func (s *server) beat() {
 	}
 	s.logState()
 }
-
-func (s *server) countBeat() {
-	s.beatsSinceVote++
-	s.beatsSinceExamination++
-}
-
-// isCalm reports whether the server votes, and has answered its latest request.
-func (s *server) isCalm() bool { return s.lastError == "" && s.whyBarred(Vote) == "" }
 
 // probe runs a Vote script with an empty body, to check the server's identity and clock.
 func (s *server) probe() {

@@ -2,7 +2,6 @@ package voting
 
 import (
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -77,9 +76,6 @@ type Set struct {
 	out    []byte  // buffer for requests
 	ended  bool
 	repair *repair // the repair in progress, or nil
-	// An idle, healthy quorum only has work in every second beat, so it leaves out the others (rests). hasVoted is set if a server has
-	// voted on a lock since the last beat.
-	rests, hasVoted bool
 	// Repaired is the number of repairs that this proxy has completed.
 	Repaired uint64
 }
@@ -116,17 +112,8 @@ func (q *Set) beat() {
 	if q.ended {
 		return
 	}
-	hasRested, pause := q.rests, beat
-	q.rests = !q.hasVoted && !slices.ContainsFunc(q.servers, func(s *server) bool { return !s.isCalm() })
-	q.hasVoted = false
-	if q.rests {
-		pause = 2 * beat
-	}
-	q.timer = q.Clock.After(pause, q.beat)
+	q.timer = q.Clock.After(beat, q.beat)
 	for _, s := range q.servers {
-		if hasRested {
-			s.countBeat()
-		}
 		s.beat()
 	}
 	q.startRepair()
