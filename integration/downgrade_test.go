@@ -90,9 +90,9 @@ func TestServersInALaterFormatAreNeitherUsedNorEmptied(t *testing.T) {
 		writeKeys(t, server, "k")
 		server.do("SELECT", database)
 		server.do("SET", state.MarkerKey, `{"pool":"main","epoch":7,"replicas":[]}`)
-		server.do("SET", state.FormatKey, `{"format":5,"release":"9.0.0","more":true}`)
+		server.do("SET", state.FormatKey, `{"format":99,"release":"9.0.0","more":true}`)
 		r := startReloadable(t, "topology: {sole_proxy: true}\n"+sharedBy(slices.Concat(list, startRedis(t, 2)), 3)+"    "+mode+"\n")
-		eventually(t, "the log names the release", func() bool { return r.log.contains("format 5", "9.0.0") })
+		eventually(t, "the log names the release", func() bool { return r.log.contains("format 99", "9.0.0") })
 		if reply := dial(t, r.addr).do("KEYS", "k*"); strings.Contains(reply, "k1") {
 			t.Errorf("%s: the server is used: %.60q", mode, reply)
 		}
@@ -127,11 +127,11 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	})
 	p.uses(nodes)
 	p.Kill()
-	if !changeNotices(t, list, `{"format":1,`, `{"format":5,`) {
+	if !changeNotices(t, list, `{"format":1,`, `{"format":99,`) {
 		t.Fatal("the plan states no format")
 	}
 	follower := deploy(t, currentProgram(t), inFleet(nil), nodes)
-	follower.await("the follower names the format", func() bool { return strings.Contains(follower.http.poolState(t).Trouble, "format 5") })
+	follower.await("the follower names the format", func() bool { return strings.Contains(follower.http.poolState(t).Trouble, "format 99") })
 	if _, err := follower.Do("GET", "k"); err == nil {
 		t.Error("the follower serves the pool")
 	}
