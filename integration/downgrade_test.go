@@ -123,7 +123,7 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet}, nodes, nil)
 	p.await("the member has stated its release and its format", func() bool {
 		state := p.http.poolState(t).Fleet
-		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 4 })
+		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 5 })
 	})
 	p.uses(nodes)
 	p.Kill()
