@@ -56,6 +56,8 @@ func TestStatusTellsANewQuorumFromOneWithOtherSettings(t *testing.T) {
 	r.await("If the quorum is new, run `ringmain quorum init safe`", r.status)
 
 	_, nodes = startServers(t, 3)
+	r = runApp(t, file("nodes: "+nodes, "1m"))
+	r.await("Correct the servers' redis.conf", r.status)
 	r = runApp(t, file("persistence: none, nodes: "+nodes, "1m"))
 	r.await("until a quarantine ends", r.status)
 	r = runApp(t, file("persistence: none, nodes: "+nodes, "2m"))

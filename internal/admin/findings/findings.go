@@ -69,7 +69,11 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		list = append(list, diagnosePool(before, r, p)...)
 	}
 	for _, q := range r.Quorums {
-		list = append(list, diagnoseQuorum(r, q)...)
+		at := len(list)
+		if q.lacksIdentity() {
+			at = 0 // a pool with its store there fails, too, and has no remedy of its own
+		}
+		list = slices.Insert(list, at, diagnoseQuorum(r, q)...)
 	}
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",

@@ -193,6 +193,9 @@ func (d *poolFindings) checkMove(r *Reading) {
 		if d.Differs != "" { // it can begin with a name
 			todo = join(say(d.Differs).sentence("the difference: "), todo)
 		}
+		if r.FromFlags {
+			todo = join(todo, say("Without a file, that is `RINGMAIN_NODES` and `RINGMAIN_DATABASES`, or their flags."))
+		}
 		d.add(LevelNotice, KindList, "Pool "+d.Name+" does not use the servers in this proxy's configuration.", todo)
 	}
 }

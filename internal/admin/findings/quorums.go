@@ -35,6 +35,11 @@ type QuorumServer struct {
 	Copied int `json:"copied,omitempty"`
 }
 
+// lacksIdentity reports whether all servers are new, or have lost their data.
+func (q Quorum) lacksIdentity() bool {
+	return !slices.ContainsFunc(q.Servers, func(s QuorumServer) bool { return s.Cause != voting.NoIdentity })
+}
+
 func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 	out := slices.DeleteFunc(slices.Clone(q.Servers), func(s QuorumServer) bool { return s.State == voting.StateVotes })
 	if len(out) == 0 {
@@ -92,14 +97,16 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 		if r.FromFlags {
 			settings = "flags or variables"
 		}
-		return say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s. If it has been used, its counters would repeat "+
-			"numbers: see docs/quorums.md#start-over.", r.Site.Command("quorum init "+q.Name), settings))
+		return say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s; `--at-once` skips the wait for locks. "+
+			"If it has been used, its counters would repeat numbers: see docs/quorums.md#start-over.", r.Site.Command("quorum init "+q.Name), settings))
 	case causes[voting.OtherConfig] > spare:
 		step := "Give this proxy the same `quorums`, `locks` and `counters` as the others"
 		if r.FromFlags {
 			step = "Restart this proxy with the same `--quorum`, `--locks` and `--counters` as the others, or with their file"
 		}
 		return say(step + ". The order of the servers counts. To change them for all proxies, see docs/quorums.md#change-servers-or-settings.")
+	case causes[voting.Unsuitable] > spare:
+		return say("Correct the servers' redis.conf as in docs/quorums.md#set-up-the-servers, and restart them.")
 	}
 	todo := say(fmt.Sprintf("Bring back at least %d of the %d that are out.", q.Majority-q.Voting, len(out)))
 	if q.Voting == 0 {

@@ -168,7 +168,8 @@ func (s *server) conclude(f *facts) {
 	} else {
 		s.storedQuarantineEnd = 0
 	}
-	s.problem, s.otherConfig = f.configProblem(q.Persistence), false
+	s.configProblem = f.configProblem(q.Persistence)
+	s.problem, s.otherConfig = s.configProblem, false
 	switch {
 	case s.problem != "":
 		s.hasFile = false

@@ -34,6 +34,8 @@ type server struct {
 	// if its settings differ from those of this proxy.
 	problem     string
 	otherConfig bool
+	// configProblem is what the latest examination has found wrong with the server's own configuration, or "".
+	configProblem string
 	// unknownData is set if the server has data that possibly belongs to another application.
 	unknownData bool
 	// identity is the server's identity at the last examination. expected is the encoded form of identity. Except during

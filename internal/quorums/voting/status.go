@@ -38,6 +38,8 @@ const (
 	NoIdentity Cause = "no_identity"
 	// OtherConfig means that the server was initialised with other servers or settings than this proxy has.
 	OtherConfig Cause = "other_config"
+	// Unsuitable means that the server's redis.conf does not suit a quorum.
+	Unsuitable Cause = "unsuitable"
 )
 
 // States of a server.
@@ -70,6 +72,8 @@ func (q *Set) Status() Status {
 			one.Cause = NoIdentity
 		case state == StateBarred && s.otherConfig:
 			one.Cause = OtherConfig
+		case state == StateBarred && reason == s.configProblem:
+			one.Cause = Unsuitable
 		}
 		status.Servers = append(status.Servers, one)
 	}
