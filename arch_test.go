@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
-	"quorums": {"patterns", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
+	"quorums": {"patterns", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
 	"proxy":    {"dbkey", "backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},

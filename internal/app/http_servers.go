@@ -46,6 +46,9 @@ func (a *App) planHTTP(cfg *config.Config) (all []*httpServer, err error) {
 		if s.Listener, err = a.listenHTTP(s.configured); err != nil {
 			a.abandonHTTP(all)
 			instead := `choose another one, or turn it off with ""`
+			if len(cfg.URLs) > 0 {
+				instead = "choose another one with --admin or RINGMAIN_ADMIN"
+			}
 			if slices.ContainsFunc(a.httpServers, func(old *httpServer) bool { return config.SamePort(old.configured, s.configured) }) {
 				instead = "Ringmain itself still uses this port for HTTP: choose another port, or restart Ringmain"
 			}

@@ -66,6 +66,9 @@ func (a *App) buildListeners() error {
 	})
 	for i, l := range a.cfg().Listeners {
 		opened, err := a.openListener(l, listenerPath(i))
+		if errors.Is(err, syscall.EADDRINUSE) && len(a.cfg().URLs) > 0 {
+			return fmt.Errorf("%w: stop the program that uses it, or choose another address with --listen or RINGMAIN_LISTEN", err)
+		}
 		if errors.Is(err, syscall.EADDRINUSE) {
 			return fmt.Errorf("%w: stop the program that uses it, or choose another address", err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/servererr"
 )
 
 const (
@@ -187,6 +188,9 @@ func (in *initialiser) inspect(ctx context.Context) (servers []voting.NewServer,
 	for i, err := range errs {
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = errors.New("it does not respond")
+		}
+		if servererr.IsLoginFailure(err) {
+			err = fmt.Errorf("%w (check the login in its URL, or in the quorum's auth)", err)
 		}
 		if err != nil {
 			return servers, closeAll, fmt.Errorf("%w: %s %w: %w", voting.ErrNothingChanged, addresses[i], errUnchecked, err)

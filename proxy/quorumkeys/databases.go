@@ -21,7 +21,7 @@ func (c Client) unlistedDatabase() string {
 	if c.s.Loop.Databases != 0 {
 		listed = "the databases " + c.s.Loop.Databases.String()
 	}
-	return fmt.Sprintf("such keys exist in %s only, and the client has selected another one: add %d to Ringmain's setting `databases`",
+	return fmt.Sprintf("such keys exist in %s only, and the client has selected another one: add %d to Ringmain's setting `databases`, or to --databases",
 		listed, c.s.Client().Database)
 }
 
