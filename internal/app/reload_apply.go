@@ -124,6 +124,8 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	if len(warnings)+len(a.earlier.list()) > 0 { // so that the status is right at once
 		a.findEarlierPasswords(a.reloading.checking)
 	}
+	progress.Set(ctx, "the other proxies to heed the new locks and counters")
+	a.pools.AwaitBinding(a.reloading.checking)
 	return changes, p.costs, nil
 }
 

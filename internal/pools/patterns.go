@@ -27,6 +27,8 @@ const (
 	// The start waits for at most recordPatience for the quorums, and for bindPatience until all proxies heed a new pattern. It looks
 	// after each startPoll.
 	recordPatience, bindPatience, startPoll = time.Second, 5 * time.Second, 50 * time.Millisecond
+	// holdPatience is the bindPatience of a reload. It is longer, because other keys are served meanwhile.
+	holdPatience = 10 * time.Second
 )
 
 // patternWatch is the state of the goroutine that joins the patterns of the fleets with the quorums of this proxy.
@@ -139,6 +141,33 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 			await(bindPatience, func() bool { return isUnbound() && len(all.patterns.File().Accepting) > 0 })
 		}
 	}
+}
+
+// holdNewPatterns calls patterns.Table.Hold for the fleets to which this proxy can add patterns.
+func (all *Pools) holdNewPatterns(c *Change) {
+	if all.store == nil || all.patternWatch == nil {
+		return
+	}
+	for name, p := range inOrder(c.from.pools) {
+		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && f.Plan() != nil && !hasEarlierCoordinator(f.State()) {
+			all.patterns.Hold(name)
+		}
+	}
+}
+
+// AwaitBinding waits for at most holdPatience until all proxies heed the patterns that a reload has added, and then serves their keys.
+// If ctx ends, they stay refused until the patterns are binding.
+func (all *Pools) AwaitBinding(ctx context.Context) {
+	for end := all.world.Clock() + holdPatience; all.patterns.Holds() && all.world.Clock() < end; {
+		if all.world.Wait(ctx, all.world.Clock()+startPoll, nil); ctx.Err() != nil {
+			return
+		}
+	}
+	if all.patterns.Holds() {
+		all.log.Warn("the fleet has not confirmed the new locks or counters, so other proxies may serve them as ordinary keys: see ringmain status")
+	}
+	all.patterns.Release()
+	all.refuse(all.loops.ctx) // even without a change, because the binding plan may still be on its way to the loops
 }
 
 // hasEarlierCoordinator reports whether the coordinator is known to run a release that puts no patterns into the plan.

@@ -74,6 +74,9 @@ func patternMutants() []unitMutant {
 		{"patterns: each start scans", "pools/lookup.go", "case «all.patterns.FleetSearches(name)»:", "false", free, "asked for locks"},
 		{"patterns: nobody reads the record", "pools/patterns.go", "UseRecord(p.name, «settled»)", "nil", free, "want +OK"},
 		{"patterns: lookups never resume", "pools/patterns.go", "return «all.patterns.AwaitsSettling()»", "false", resumes, "want -NOQUORUM"},
+		{"patterns: a reload serves them at once", table, "if «k.beforeHold == nil» {", "true", "app/TestCounterThatAReloadAddsNeverHasTwoValues", "the second value"},
+		{"patterns: a reload serves announced ones", table, "«p.Stage >= state.StageBinding»", "true",
+			"TestReloadHoldsOnlyNewKeysUntilTheirPatternIsBinding", "it refuses []"},
 
 		// They only end on purpose.
 		{"patterns: one new member removes", steward, "«n[arrived] >= 2»", "n[arrived] >= 1", stragglers, isGone},

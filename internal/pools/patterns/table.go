@@ -32,6 +32,18 @@ type known struct {
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
 	wasCovered bool
 	settled    matcher
+	// beforeHold is the file that was in force at Hold, or nil.
+	beforeHold *File
+}
+
+// held returns the patterns of a file that must become binding first, and those whose keys need not wait for that.
+func (k known) held(file File) (held, exempt []state.Pattern) {
+	if k.beforeHold == nil {
+		return nil, nil
+	}
+	binding := filter(k.planned, func(p state.Pattern) bool { return p.Stage >= state.StageBinding })
+	exempt = slices.Concat(binding, k.beforeHold.Patterns)
+	return file.MissingIn(exempt), exempt
 }
 
 func (k known) list() []state.Pattern {
@@ -55,8 +67,8 @@ type view struct {
 type refusal struct {
 	pattern state.Pattern
 	exempt  []state.Pattern
-	// isEarly is set for a pattern of the file, and not for one of the plan.
-	isEarly bool
+	// isEarly is set for a pattern of the file, and not for one of the plan. So is isHeld, if the plan is about to get it.
+	isEarly, isHeld bool
 }
 
 // NewTable returns the table of a proxy without a plan.
@@ -84,6 +96,30 @@ func (t *Table) EndReload(remains func(pool string) bool) {
 	t.change(func() {
 		t.files = t.files[len(t.files)-1:]
 		maps.DeleteFunc(t.pools, func(name string, _ known) bool { return !remains(name) })
+	})
+}
+
+// Hold refuses the keys that the next reload takes from a pool, until their pattern is binding there, or until Release.
+func (t *Table) Hold(pool string) {
+	t.change(func() {
+		k := t.pools[pool]
+		k.beforeHold = new(t.File())
+		t.pools[pool] = k
+	})
+}
+
+// Holds reports whether any keys are refused because of Hold.
+func (t *Table) Holds() bool {
+	return slices.ContainsFunc(t.view.Load().refused, func(r refusal) bool { return r.isHeld })
+}
+
+// Release ends Hold for all pools.
+func (t *Table) Release() {
+	t.change(func() {
+		for name, k := range t.pools {
+			k.beforeHold = nil
+			t.pools[name] = k
+		}
 	})
 }
 
@@ -133,6 +169,10 @@ func (t *Table) change(edit func()) {
 		k.wasCovered = k.wasCovered || !next.file.hasEmbeddedLocks && len(missingIn(k.list(), locks)) == 0
 		next.awaits = next.awaits || k.wasCovered && len(missingIn(settled, locks)) > 0
 		t.pools[name] = k
+		held, exempt := k.held(next.file)
+		for _, own := range held {
+			next.add(refusal{pattern: own, exempt: slices.Clone(exempt), isHeld: true})
+		}
 		for _, file := range t.files {
 			next.addRefusals(file, k.planned)
 			if !k.areDropped {
@@ -188,6 +228,9 @@ func (v *view) add(r refusal) {
 // text returns the error for clients.
 func (r refusal) text() string {
 	keys := fmt.Sprintf("the %ss %q on its quorum %q", KindOf(r.pattern), r.pattern.Keys, r.pattern.Quorum.Name)
+	if r.isHeld {
+		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds"
+	}
 	if r.isEarly {
 		return "LOCKSET the fleet does not keep " + keys + ", unlike this proxy: give its members the same patterns"
 	}

@@ -73,6 +73,22 @@ func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	expectRefused(t, table, "")
 }
 
+func TestReloadHoldsOnlyNewKeysUntilTheirPatternIsBinding(t *testing.T) {
+	table, next := NewTable(fileOf("lock:own:*=q")), fileOf("lock:*=q", "n:*=q")
+	table.Follow("main", nil)
+	table.Hold("main")
+	table.BeginReload(next)
+	table.EndReload(func(string) bool { return true })
+	expectRefused(t, table, "lock:a n:a")
+	table.Follow("main", plannedAt(state.StageAnnounced, next))
+	expectRefused(t, table, "lock:a n:a")
+	table.Follow("main", plannedAt(state.StageBinding, next))
+	expectRefused(t, table, "")
+	table.Release()
+	table.Follow("main", nil)
+	expectRefused(t, table, "")
+}
+
 func TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing(t *testing.T) {
 	table := NewTable(fileOf("lock:*=q"))
 	table.Follow("main", plannedAt(state.StageSettled, fileOf("lock:*=q", "n:*=q")))

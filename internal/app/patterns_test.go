@@ -1,0 +1,62 @@
+package app
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"ringmain/internal/quorums"
+	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
+)
+
+// cacheAndCounters starts a cache and a quorum for n:*, and returns the servers of the cache, and both parts of a file.
+func cacheAndCounters(t *testing.T) (servers []*redistest.Server, cache, counters string) {
+	tier.Long(t)
+	t.Parallel()
+	servers, nodes := startServers(t, 3)
+	cache = "pools: {main: {on_node_down: reroute, health: {fall: 20, timeout: 10s}, nodes: " + nodes + "}}\n"
+	_, nodes = startServers(t, 3, "appendonly", "yes", "appendfsync", "always")
+	counters = "quorums: {safe: {node_timeout: 400ms, nodes: " + nodes + "}}\ncounters: [{keys: 'n:*', quorum: safe, deadline: 10s}]\n"
+	if _, err := quorums.Initialise(t.Context(), configWith(t, singleMember(t)+cache+counters), "safe", quorums.InitOptions{AtOnce: true}); err != nil {
+		t.Fatal(err)
+	}
+	return servers, cache, counters
+}
+
+// reply returns the reply to a command in brackets, or its error.
+func (r *runningApp) reply(args ...any) string {
+	conn, err := redistest.Dial(r.Addresses()[0], runningTimeout)
+	if err != nil {
+		return err.Error()
+	}
+	defer conn.Close()
+	reply, err := conn.Do(args...)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintf("[%v]", reply)
+}
+
+func TestCounterThatAReloadAddsNeverHasTwoValues(t *testing.T) {
+	_, cache, counters := cacheAndCounters(t)
+	file := singleMember(t) + cache
+	member, follower := runApp(t, file), runApp(t, "topology: {store: follow}\n"+cache)
+	follower.await("[OK]", func() string { return follower.reply("SET", "n:a", 100) })
+	member.next = configWith(t, file+counters)
+	reloaded := make(chan struct{})
+	defer func() { <-reloaded }()
+	go func() {
+		defer close(reloaded)
+		if _, err := member.reload(t.Context(), true); err != nil {
+			t.Error(err)
+		}
+		if got := member.reply("INCR", "n:b"); strings.Contains(got, "LOCKSET") {
+			t.Errorf("the reload ends too early: %s", got)
+		}
+	}()
+	member.await("[1]", func() string { return member.reply("INCR", "n:a") })
+	if got := follower.reply("INCR", "n:a"); strings.HasPrefix(got, "[") {
+		t.Errorf("the counter has the second value %s", got)
+	}
+}
