@@ -73,6 +73,9 @@ func (a *Admin) statusFor(r *http.Request) status {
 	if a.opt.AwaitFirstProbes != nil {
 		a.opt.AwaitFirstProbes(r.Context())
 	}
+	if a.opt.LookForIgnorers != nil {
+		a.opt.LookForIgnorers(r.Context())
+	}
 	s := a.status()
 	if a.opt.Anchored == nil || !slices.ContainsFunc(s.Findings, func(f findings.Finding) bool { return f.PrefixesHidden }) {
 		return s

@@ -28,7 +28,8 @@ func (a *App) buildAdmin() error {
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
 		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, StaleCredentials: a.staleCredentials, Site: a.reloading.Site,
 		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0,
-		Attend: a.pools.Attend,
+		LookForIgnorers: a.pools.LookForIgnorers,
+		Attend:          a.pools.Attend,
 	})
 	a.useToken(a.cfg().Admin.Token)
 	a.admin.SetRemote(a.cfg().Admin.Remote)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pools/remote"
 	"ringmain/internal/quorums"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -58,5 +59,24 @@ func TestCounterThatAReloadAddsNeverHasTwoValues(t *testing.T) {
 	member.await("[1]", func() string { return member.reply("INCR", "n:a") })
 	if got := follower.reply("INCR", "n:a"); strings.HasPrefix(got, "[") {
 		t.Errorf("the counter has the second value %s", got)
+	}
+}
+
+func TestFollowerWithoutAMemberWarnsOfAnEarlierRelease(t *testing.T) {
+	servers, cache, counters := cacheAndCounters(t)
+	member := runApp(t, singleMember(t)+cache+counters)
+	follower := runApp(t, "topology: {store: follow}\n"+cache+counters)
+	follower.await("All is well", follower.status)
+	member.stop()
+	earlier, err := redistest.Dial(servers[0].Addr(), runningTimeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer earlier.Close()
+	for _, step := range [][2]string{{remote.CountingPlansName, "may ignore the locks"}, {remote.PlansName, "All is well"}} {
+		if _, err := earlier.Do("CLIENT", "SETNAME", step[0]); err != nil {
+			t.Fatal(err)
+		}
+		follower.await(step[1], follower.status)
 	}
 }

@@ -29,6 +29,8 @@ const (
 	recordPatience, bindPatience, startPoll = time.Second, 5 * time.Second, 50 * time.Millisecond
 	// holdPatience is the bindPatience of a reload. It is longer, because other keys are served meanwhile.
 	holdPatience = 10 * time.Second
+	// lookPatience is how long a status waits for the census of a pool.
+	lookPatience = time.Second
 )
 
 // patternWatch is the state of the goroutine that joins the patterns of the fleets with the quorums of this proxy.
@@ -201,6 +203,39 @@ func (h host) FindKeys(ctx context.Context, address, match string, wanted func(k
 	})
 }
 
+// LookForIgnorers lets the next status show proxies that ignore the patterns, if this one cannot see whether its fleets have members.
+// Any goroutine may call it.
+func (all *Pools) LookForIgnorers(ctx context.Context) {
+	for _, p := range inOrder(all.current.Load().pools) {
+		f, inFleet := p.rerouter.(*fleet.Fleet)
+		if !inFleet || f.Plan() == nil {
+			continue
+		}
+		if members := f.State(); members == nil || !members.StoreAnswers {
+			p.lookForIgnorers(ctx, f.Plan())
+		}
+	}
+}
+
+// lookForIgnorers uses the first server that is not known to be down.
+func (p *pool) lookForIgnorers(ctx context.Context, plan *state.Plan) {
+	ctx, cancel := p.all.world.WithTimeout(context.WithoutCancel(ctx), lookPatience) // later callers get the result, too
+	defer cancel()
+	for slot, s := range plan.Servers {
+		if s.Name == "" || s.Down != "" || isSilence(p.lastProbesOf(slot, s.Address)[s.Address].condition) {
+			continue
+		}
+		p.lookout.Look(plan, p.all.world.Clock(), func() (list string, err error) {
+			err = p.access.Load().Do(ctx, s.Address, func(client redisconn.Client) (err error) {
+				list, err = client.ClientList(ctx).Result()
+				return err
+			})
+			return list, err
+		})
+		return
+	}
+}
+
 // patternStates returns the value for api.PoolState.Patterns.
 func (p *pool) patternStates() *api.Patterns {
 	f, inFleet := p.rerouter.(*fleet.Fleet)
@@ -217,9 +252,10 @@ func (p *pool) patternStates() *api.Patterns {
 		states.Planned = append(states.Planned, describe(one))
 		states.Planned[i].Refused = table.File().Lacks(planned, i)
 	}
-	inPlan := f.Plan().Patterns
+	plan := f.Plan()
+	inPlan := plan.Patterns
 	if inPlan != nil {
-		states.Ignorers, states.Objectors = inPlan.Ignorers, inPlan.Objectors
+		states.Ignorers, states.Objectors = p.lookout.Ignorers(plan), inPlan.Objectors
 	}
 	if p.all.store == nil || p.all.world.Clock() > time.Duration(p.all.patternWatch.since.Load())+bindPatience {
 		for _, one := range table.File().MissingIn(inPlan.All()) {

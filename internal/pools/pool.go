@@ -18,6 +18,7 @@ import (
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/preflight"
 	"ringmain/internal/pools/remote"
@@ -63,6 +64,7 @@ type pool struct {
 	labelled      atomic.Pointer[labelled] // see label
 	routed        atomic.Pointer[routed]   // see routesLabel
 	hasDissenters atomic.Bool              // see logDissenters
+	lookout       patterns.Lookout
 }
 
 // sentinelLoginPath returns the path of the configuration section with the login to a pool's sentinels.

@@ -77,6 +77,10 @@ func patternMutants() []unitMutant {
 		{"patterns: a reload serves them at once", table, "if «k.beforeHold == nil» {", "true", "app/TestCounterThatAReloadAddsNeverHasTwoValues", "the second value"},
 		{"patterns: a reload serves announced ones", table, "«p.Stage >= state.StageBinding»", "true",
 			"TestReloadHoldsOnlyNewKeysUntilTheirPatternIsBinding", "it refuses []"},
+		{"patterns: only a coordinator sees ignorers", "pools/patterns.go", "«members == nil || !members.StoreAnswers»", "false",
+			"app/TestFollowerWithoutAMemberWarnsOfAnEarlierRelease", `"may ignore the locks" is missing`},
+		{"patterns: looks grow with the fleet", "pools/patterns/lookout.go", "«l.census.proxies»", "1",
+			"TestLookoutsShareOnePaceAndYieldToACoordinator", "100 proxies look"},
 
 		// They only end on purpose.
 		{"patterns: one new member removes", steward, "«n[arrived] >= 2»", "n[arrived] >= 1", stragglers, isGone},

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
@@ -81,6 +82,11 @@ func (c *census) confirm(earlier census) {
 
 // isClean reports whether all connected proxies heed the patterns.
 func (c *census) isClean() bool { return c.isComplete && len(c.ignorers)+len(c.suspects) == 0 }
+
+// pause returns the time until the next census.
+func (c *census) pause() time.Duration {
+	return censusInterval + time.Duration(c.size/censusBytes)*time.Second
+}
 
 func hostOf(address string) string {
 	const maxHost = 128

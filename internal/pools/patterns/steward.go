@@ -177,7 +177,7 @@ func (s *Steward) countProxies(ctx context.Context) {
 		next.ignorers = someHosts(slices.Concat(next.ignorers, s.census.ignorers))
 	}
 	s.census = next
-	s.censusDue = s.World.Clock() + censusInterval + time.Duration(next.size/censusBytes)*time.Second
+	s.censusDue = s.World.Clock() + next.pause()
 }
 
 // eachInUse calls ask for all servers that a plan uses, at the same time.
