@@ -38,6 +38,10 @@ func routeMutants() []unitMutant {
 		{"the store is no witness", gate, "«stored != nil»", "false", "app/TestMemberFindsASilentWitnessInTheStore", old},
 		{"a follower trusts a plan without routes", gate, "«len(p.Routes) > 0»", "true",
 			"TestFollowerHeedsAWitnessAgainstThePlanOfAnEarlierRelease", "it waits: false"},
+		{"a durable pool trusts a server that was out of its cache", "pools/topology/durable.go", "«g.record.Epoch < latest»", "false",
+			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the first start serves"},
+		{"a restart forgets that a server was out of its cache", "pools/topology/durable.go", "return «!isSeen» ||", "false",
+			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the second start serves"},
 		{"new routes block a rolling deployment", gate, "«g.attended != 0»", "false", waits, "a rolling deployment: "},
 	}
 }

@@ -60,6 +60,7 @@ type situation struct {
 	exposes      bool   // see standing
 	otherRecord  bool   // see contradicts
 	onlyRecorded bool   // neither the file nor an earlier Controller names the server, but a record, which may be old
+	outOfCache   bool   // see wasOutOfCache
 	markerName   string // the name that the marker has for its own server
 	otherName    bool   // that is not the server's name
 	otherAddress bool   // the marker was written at another address

@@ -65,6 +65,12 @@ var durableTable = table{
 		waits: situation.foreignData,
 	},
 	{
+		on: arrival, name: "was out of the former cache",
+		when:  func(s situation) bool { return s.outOfCache },
+		do:    awaitOperator,
+		waits: doubting(state.OutAtLastRun),
+	},
+	{
 		on: arrival, name: "unmarked",
 		when: func(s situation) bool { return !s.marked },
 		do:   useIfOwnKeys,

@@ -119,6 +119,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 			{"another record", situation{otherRecord: true, sameProcess: true}, awaitOperator, "has another record"},
 			{"empty", situation{onlyRecorded: true}, use, ""},
 			{"not restarted", situation{hasData: true, sameProcess: true, onlyRecorded: true}, use, ""},
+			{"was out of the former cache", situation{hasData: true, outOfCache: true}, awaitOperator, "Its values may be old"},
 			{"unmarked, and only in a record", situation{hasData: true, onlyRecorded: true}, awaitOperator, "not known to be this pool's"},
 			{"unmarked", situation{hasData: true, otherName: true, otherAddress: true}, useIfOwnKeys, ""},
 			{"another node's data", restarted(situation{markerName: "b", otherName: true, otherAddress: true, onlyCopies: true}),

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"slices"
 
 	"ringmain/internal/pools/state"
 )
@@ -14,6 +15,36 @@ func (c *Controller) isDurable() bool { return c.set.Refuge == 0 }
 // contradicts reports whether another process has recorded a layout that this Controller does not know to be outdated.
 func (c *Controller) contradicts(m *state.Marker) bool {
 	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != state.Switching && !m.HasOnlyCopies() && m.Epoch >= c.startup.followed
+}
+
+// hasCacheMarker reports whether the server's record is from a time in which its pool was a cache.
+func (g *findings) hasCacheMarker() bool {
+	return g != nil && g.record != nil && g.recordIn != homeDatabase && !g.retired && !g.foreign
+}
+
+// findFormerCache adds to formerCache. An earlier attempt to start may have deleted some of the markers.
+func (u *startup) findFormerCache(seen []*findings) {
+	if !u.c.isDurable() || slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.marked }) {
+		return
+	}
+	if u.formerCache == nil {
+		u.formerCache = map[string]uint64{}
+	}
+	for _, g := range seen {
+		if g.hasCacheMarker() {
+			u.formerCache[g.record.ID] = max(u.formerCache[g.record.ID], g.record.Epoch)
+		}
+	}
+}
+
+// wasOutOfCache reports whether a server may have missed writes while its pool was a cache. Only the first start sees the cache's other
+// markers. Later ones go by whether the durable pool has ever used the server.
+func (c *Controller) wasOutOfCache(i int, g *findings) bool {
+	if !g.hasCacheMarker() || c.known[c.member(i)] && len(c.startup.formerCache) == 0 {
+		return false
+	}
+	latest, isSeen := c.startup.formerCache[g.record.ID]
+	return !isSeen || g.record.Epoch < latest || len(c.startup.formerCache) > 1 // the epochs of two ids have no order
 }
 
 // inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys, or the server has

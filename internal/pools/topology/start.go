@@ -30,6 +30,8 @@ type startup struct {
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[state.Condition]
 	founding founding
+	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
+	formerCache map[string]uint64
 }
 
 // run takes over the servers from the previous Ringmain process. If it returns false, it must be
@@ -50,6 +52,7 @@ func (u *startup) run() bool {
 		c.agreement.hush(true) // only the plan of the first view says which server to leave out
 	}
 	u.findAnchor(seen)
+	u.findFormerCache(seen)
 	c.learnMoves(seen)
 	c.learnAwaited(seen)
 	c.learnBackups(seen)

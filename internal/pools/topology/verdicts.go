@@ -63,6 +63,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.exposes = c.standingOf(i, g).exposes
 	at.otherRecord = g.marked && c.contradicts(&g.marker)
 	at.onlyRecorded = c.set.Previous == nil && !state.HasAddress(c.set.Servers, s.Address) && !state.HasAddress(c.file, s.Address)
+	at.outOfCache = c.wasOutOfCache(i, g)
 	at.markerName = self.Name
 	at.otherName = self.Name != s.Name
 	at.otherAddress = !self.Has(s.Address)

@@ -1,0 +1,54 @@
+package app
+
+import (
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/state"
+)
+
+// restartAsDurable gives a fleet a new store, because its plan is that of a cache.
+func (s *routedSite) restartAsDurable() {
+	if strings.Contains(s.topology, "raft") {
+		s.topology = singleMember(s.t)
+	}
+	s.restart(strings.Replace(s.without, asCache, asDurable, 1))
+}
+
+func TestWholeCacheRestartsAsADurablePool(t *testing.T) {
+	aloneAndInAFleet(t, asCache, func(s *routedSite) {
+		s.restart(s.without)
+		s.each("SET", "k", "kept")
+		s.restartAsDurable()
+		s.expect("k", "kept", routedKeys)
+	})
+}
+
+func TestServerThatWasOutOfACacheWaitsInADurablePool(t *testing.T) {
+	aloneAndInAFleet(t, asCache, func(s *routedSite) {
+		s.without = strings.Replace(s.without, "timeout: 10s}", "timeout: 1s}", 1)
+		s.restart(s.without)
+		s.each("SET", "k", "old")
+		out := s.main[2]
+		keys, err := out.Do("DBSIZE")
+		s.must(err)
+		s.must(out.Stop())
+		s.awaitPools(func(p api.PoolState) bool { return p.Servers[2].State == "rerouted" })
+		s.stop()
+		s.must(out.Continue())
+		s.restartAsDurable()
+		for _, start := range []string{"first", "second"} { // the first deletes the cache's other markers
+			s.awaitPools(func(p api.PoolState) bool {
+				if p.Servers[2].State == "up" {
+					s.t.Fatalf("the %s start serves old values", start)
+				}
+				return p.Servers[0].State == "up" && p.Servers[2].Condition.Code == state.PossiblyStale
+			})
+			s.restart(strings.Replace(s.without, asCache, asDurable, 1))
+		}
+		if left, err := out.Do("EVAL", "return #redis.call('KEYS', 'k*')", 0); left != keys {
+			s.t.Errorf("%v of %v keys are left: %v", left, keys, err)
+		}
+	})
+}
