@@ -45,6 +45,8 @@ type Sidecar struct {
 	problem advice.Message
 	// looked is when the latest look has ended, and awaited is since when a fleet is about to serve, or 0. Both are from World.Clock.
 	looked, awaited time.Duration
+	// began is when the proxy began to serve, if the servers showed no fleet then. Otherwise, it is zero.
+	began time.Time
 }
 
 const (
@@ -164,13 +166,19 @@ func (s *Sidecar) look(ctx context.Context) (changed bool) {
 	}
 	// Clients that are being served would get errors from a plan that does not serve yet.
 	isNew := slices.ContainsFunc(answered, func(address string) bool { return !s.cleared[address] })
-	if found.Found() && found.Problem == "" && !found.Founding && (found.Serves || isNew || s.followed != nil) {
+	if found.Found() && found.Problem == "" && !found.Founding && (found.Serves || isNew || s.followed != nil || s.hasMissed(&found)) {
 		return s.follow(&found)
 	}
 	if s.followed == nil && len(answered)+len(closed) > 0 {
 		s.goOnAlone(&found, slices.Concat(answered, closed))
 	}
 	return false
+}
+
+// hasMissed reports whether a fleet already had locks or counters when this proxy began to serve. The servers had lost its plan then, and
+// errors are better than a second holder. mu must be locked.
+func (s *Sidecar) hasMissed(found *coordination.Traced) bool {
+	return slices.ContainsFunc(found.Patterns, func(p state.Pattern) bool { return p.Added < s.began.Unix() })
 }
 
 // unsuitable returns coordination.Traced.Problem if a pool from URLs cannot have a layout, and otherwise "".
@@ -206,6 +214,9 @@ func (s *Sidecar) follow(found *coordination.Traced) bool {
 
 // goOnAlone lets the proxy place keys in its own way on the servers that have answered. mu must be locked.
 func (s *Sidecar) goOnAlone(found *coordination.Traced, answered []string) {
+	if len(s.cleared) == 0 && !found.Found() {
+		s.began = s.world.Now()
+	}
 	problem, steps := found.Problem, advice.NoSteps
 	if !found.Found() || problem != "" {
 		s.awaited = 0

@@ -24,6 +24,7 @@ func patternMutants() []unitMutant {
 		stays      = "TestPatternStaysWhileAnyProxyMayHaveIt"
 		pools      = "TestEachPoolSettlesByItsPlanOrElseByItsRecord"
 		records    = "TestRecordOnTheQuorumFollowsThePlanOfItsOwnPool"
+		missed     = "TestSidecarFollowsAPlanThatDoesNotServeOnlyIfItHasMissedItsPatterns"
 
 		lacks   = "../proxy/simtest/TestFollowerWithoutPatternsNeverServesTheirKeys"
 		free    = "../proxy/simtest/TestNewSidecarsNeedNoCacheForSettledLocks"
@@ -81,6 +82,8 @@ func patternMutants() []unitMutant {
 			"app/TestFollowerWithoutAMemberWarnsOfAnEarlierRelease", `"may ignore the locks" is missing`},
 		{"patterns: looks grow with the fleet", "pools/patterns/lookout.go", "«l.census.proxies»", "1",
 			"TestLookoutsShareOnePaceAndYieldToACoordinator", "100 proxies look"},
+		{"patterns: a sidecar waits until a lost plan serves", "pools/sidecar.go", "«s.hasMissed(&found)»", "false", missed, "a lost plan: "},
+		{"patterns: a later fleet stops a sidecar", "pools/sidecar.go", "«p.Added < s.began.Unix()»", "true", missed, "a later fleet: "},
 
 		// They only end on purpose.
 		{"patterns: one new member removes", steward, "«n[arrived] >= 2»", "n[arrived] >= 1", stragglers, isGone},

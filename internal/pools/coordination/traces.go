@@ -116,6 +116,8 @@ type Traced struct {
 	Founding, Serves bool
 	// Changed is set if keys may have moved since the fleet began.
 	Changed bool
+	// Patterns has the locks and counters in the latest plan.
+	Patterns []state.Pattern
 	// Strangers has the URLs that are not in the pool, but have no keys either.
 	Strangers []string
 	// Problem says why the proxy cannot follow, and what to do. It is "" if there is nothing to follow, or nothing in the way.
@@ -257,6 +259,9 @@ func (s *search) result(own state.Hashing) Traced {
 		}
 	}
 	found.Serves = follower.Until() > 0 && follower.Plan().Change == nil && follower.Plan().UsesServers()
+	if s.latest.plan != nil {
+		found.Patterns = s.latest.plan.Patterns.All()
+	}
 	found.Founding = found.Pool == "" && s.latest.plan != nil && s.latest.plan.IsUnused()
 	return found
 }
