@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -82,8 +83,11 @@ func TestRANDOMKEYIncludesRefuges(t *testing.T) {
 	r.takesOut(0)
 	moved := r.keyAt(0, 1, "m")
 	r.sends("RANDOMKEY\r\n")
-	r.expects(r.home(1), "RANDOMKEY", "DBSIZE").replies("$-1\r\n:0\r\n")
-	r.expects(r.refuge(1), "RANDOMKEY", "DBSIZE").replies(fmt.Sprintf("$%d\r\n%s\r\n:2\r\n", len(moved), moved))
+	const draws = 32 // all but the last find the refuge's marker
+	requests := slices.Repeat([]string{"RANDOMKEY", "DBSIZE"}, draws)
+	r.expects(r.home(1), requests...).replies(strings.Repeat("$-1\r\n:0\r\n", draws))
+	markers := strings.Repeat("$17\r\n__ringmain:marker\r\n:2\r\n", draws-1)
+	r.expects(r.refuge(1), requests...).replies(fmt.Sprintf("%s$%d\r\n%s\r\n:2\r\n", markers, len(moved), moved))
 	r.gets(fmt.Sprintf("$%d\r\n%s\r\n", len(moved), moved))
 }
 

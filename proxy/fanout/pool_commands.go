@@ -27,8 +27,9 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	places := KeyPlaces(s)
 	switch cmd.Policy {
 	case command.PoolRandom:
-		each := 2 // see appendRandomRequest
-		if keeping.Strays || keeping.OwnKeys > 0 {
+		each := 2                                                               // see appendRandomRequest
+		hasRefuges := places.Count > 0 && places.Place(places.Count-1).Rerouted // they have markers and records
+		if keeping.Strays || keeping.OwnKeys > 0 || hasRefuges {
 			each *= randomDraws(s, places)
 		}
 		place := func(part int) router.Place { return places.Place(part / each) }
