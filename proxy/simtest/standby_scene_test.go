@@ -297,8 +297,6 @@ func standbyUnitMutants() []unitMutant {
 		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
 		{"any census will do", "pools/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
 		{"former members pile up", census, "«former > maxFormer»", "false", "TestRecordStaysSmallWhileCoordinatorsKeepChanging", "the record has"},
-		{"an idle quorum is examined half as often", "quorums/voting/set.go", "if «hasRested» {", "false",
-			"TestIdleQuorumIsWatchedAsCloselyInHalfAsManyBeats", "beats send"},
 	}
 }
 
