@@ -94,6 +94,13 @@ func (r *register) Swap(_ context.Context, revision uint64, text string) (uint64
 	return r.revision, true, nil
 }
 
+// damage replaces the text without a new revision.
+func (r *register) damage(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.text = text
+}
+
 func (r *register) open(string) store.Register { return r }
 
 // scene is a fleet with two servers, a real Steward and real Delegates. It implements Fleet. The test holds mu, except while time passes.

@@ -148,7 +148,7 @@ func TestMemberThatOutlivesTheOthersRemovesNoPattern(t *testing.T) {
 	reload := func(s *scene) { s.members["first"].file = File{} }
 	restart := func(s *scene) { s.start("first") }
 	loseOther := func(s *scene) { delete(s.members, "second") }
-	loseTally := func(s *scene) { s.tally.text = "" }
+	loseTally := func(s *scene) { s.tally.damage("") }
 	for name, events := range map[string][]func(*scene){
 		"reload":        {reload, loseOther, loseTally},
 		"restart":       {restart, loseOther, restart},
@@ -188,7 +188,7 @@ func TestDeliberateRemovalEndsAPatternAfterItsLocks(t *testing.T) {
 		"lost tally": func(s *scene) {
 			s.start("first")
 			s.pass(time.Second)
-			s.tally.text = "{"
+			s.tally.damage("{")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
