@@ -352,6 +352,9 @@ func TestMistakesOfAFleetAreCaught(t *testing.T) {
 	for name, m := range map[string]poolMutant{"loops ignore the permit": {ignoresPermits: true}, "writes are not recorded": {skipsRecord: true}} {
 		seed, err := firstFailure(300, func(seed uint64, trace io.Writer) error {
 			_, err := runPool(seed, trace, true, m)
+			if err != nil && strings.Contains(err.Error(), " finds something") {
+				return nil // a deleted key is back, but a later seed must also show an old value
+			}
 			return err
 		})
 		if err == nil || !strings.Contains(err.Error(), " reads ") {
