@@ -24,14 +24,14 @@ var mayImport = map[string][]string{
 	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
-	"backup":  {"api", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
+	"backup":  {"api", "disk", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
 	"kube":    {"api", "config", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
 	"preview": {"api", "config", "move", "pools", "router", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
 		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
-	"quorums": {"patterns", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
+	"quorums": {"patterns", "disk", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
 	"proxy":    {"dbkey", "backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
@@ -61,6 +61,7 @@ var mayImport = map[string][]string{
 	"config":      {"command", "router", "wording"},
 	"dashboard":   {"docs"},
 	"dbkey":       nil,
+	"disk":        nil,
 	"docs":        nil,
 	"embedded":    nil,
 	"erase":       nil,

@@ -8,9 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strings"
 	"syscall"
+
+	"ringmain/internal/disk"
 )
 
 // folder is a backup that is being written. All its files end in unfinished until complete renames them, the manifest last. The
@@ -142,30 +143,14 @@ func (f *folder) complete(m *Manifest) error {
 				return err
 			}
 		}
-		if err := syncFolder(f.path); err != nil {
+		if err := disk.SyncFolder(f.path); err != nil {
 			return err
 		}
 	}
 	if f.made {
-		_ = syncFolder(filepath.Dir(filepath.Clean(f.path))) // its parent need not be readable
+		_ = disk.SyncFolder(filepath.Dir(filepath.Clean(f.path))) // its parent need not be readable
 	}
 	return nil
-}
-
-// syncFolder writes the names in a folder to the disk, where the file system offers that.
-func syncFolder(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	err = cmp.Or(dir.Sync(), dir.Close())
-	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) {
-		return nil
-	}
-	return err
 }
 
 // explainDisk adds advice to an error of the file system.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/disk"
 	"ringmain/internal/pools/state"
 )
 
@@ -108,7 +109,7 @@ func (s Series) add(pool string, recall func() (state.Backups, error), save func
 	} else if len(known.Restores) > 0 || len(latest.Restores) > 0 {
 		added.Postponed = errors.New("an incomplete restore may need one of them")
 	}
-	if err = syncFolder(s.Dir); err == nil && added.Postponed == nil {
+	if err = disk.SyncFolder(s.Dir); err == nil && added.Postponed == nil {
 		err = added.prune(earlier, s.Keep, known.Accepted.At)
 	}
 	added.PruneError = cmp.Or(err, pruneError)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/disk"
 	"ringmain/internal/pools/state"
 )
 
@@ -96,7 +97,7 @@ func (d dated) spare(dismissed time.Time) error {
 	}
 	_, err = fmt.Fprintf(file, "%s\nThe pool has lost keys after this backup, so it stays until you run: ringmain dismiss keys_fell\n",
 		at.UTC().Format(time.RFC3339Nano))
-	return cmp.Or(err, file.Sync(), file.Close(), syncFolder(d.dir))
+	return cmp.Or(err, file.Sync(), file.Close(), disk.SyncFolder(d.dir))
 }
 
 // isSpared reports whether the backup was spared after a time. In doubt, it was.

@@ -7,7 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
+
+	"ringmain/internal/disk"
 )
 
 // InitFile is the path of an InitRecord. Its folder must exist: a missing one may be a volume that is not mounted.
@@ -36,20 +37,8 @@ func (path InitFile) Create(context.Context) error {
 		return fmt.Errorf("the record cannot be created: %w", err)
 	}
 	_, err = file.WriteString(initFileText)
-	if err = errors.Join(err, file.Sync(), file.Close(), syncFolder(filepath.Dir(string(path)))); err != nil {
+	if err = errors.Join(err, file.Sync(), file.Close(), disk.SyncFolder(filepath.Dir(string(path)))); err != nil {
 		return errors.Join(fmt.Errorf("the record cannot be written: %w", err), os.Remove(string(path)))
 	}
 	return nil
-}
-
-// syncFolder makes the names in a folder outlast a power cut. Windows has no means for that.
-func syncFolder(path string) error {
-	if runtime.GOOS == "windows" {
-		return nil
-	}
-	folder, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
 }

@@ -18,7 +18,7 @@ type area struct {
 var areas = map[string]area{
 	"backups": {
 		topics: "backup restore rehome strays save",
-		paths:  "internal/backup/",
+		paths:  "internal/backup/ internal/disk/",
 	},
 	"caches": {
 		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign leftovers near mixed process_run",
