@@ -19,10 +19,14 @@ func cacheAndCounters(t *testing.T) (servers []*redistest.Server, cache, counter
 	cache = "pools: {main: {on_node_down: reroute, health: {fall: 20, timeout: 10s}, nodes: " + nodes + "}}\n"
 	_, nodes = startServers(t, 3, "appendonly", "yes", "appendfsync", "always")
 	counters = "quorums: {safe: {node_timeout: 400ms, nodes: " + nodes + "}}\ncounters: [{keys: 'n:*', quorum: safe, deadline: 10s}]\n"
-	if _, err := quorums.Initialise(t.Context(), configWith(t, singleMember(t)+cache+counters), "safe", quorums.InitOptions{AtOnce: true}); err != nil {
+	initialise(t, singleMember(t)+cache+counters, "safe")
+	return servers, cache, counters
+}
+
+func initialise(t *testing.T, file, quorum string) {
+	if _, err := quorums.Initialise(t.Context(), configWith(t, file), quorum, quorums.InitOptions{AtOnce: true}); err != nil {
 		t.Fatal(err)
 	}
-	return servers, cache, counters
 }
 
 // reply returns the reply to a command in brackets, or its error.
@@ -58,6 +62,36 @@ func TestCounterThatAReloadAddsNeverHasTwoValues(t *testing.T) {
 	}()
 	member.await("[1]", func() string { return member.reply("INCR", "n:a") })
 	if got := follower.reply("INCR", "n:a"); strings.HasPrefix(got, "[") {
+		t.Errorf("the counter has the second value %s", got)
+	}
+}
+
+func TestNewCounterWaitsForTheFleetHoweverLongThatTakes(t *testing.T) {
+	_, cache, counters := cacheAndCounters(t)
+	store, nodes := startServers(t, 3, "appendonly", "yes", "appendfsync", "always")
+	const topology = "topology: {store: quorum, quorum: store}\n"
+	withStore := "quorums: {store: {node_timeout: 400ms, nodes: " + nodes + "}"
+	before, after := topology+cache+withStore+"}\n", topology+cache+strings.Replace(counters, "quorums: {", withStore+", ", 1)
+	initialise(t, before, "store")
+	member, follower := runApp(t, before), runApp(t, "topology: {store: follow}\n"+cache)
+	follower.await("[OK]", func() string { return follower.reply("SET", "n:a", 100) })
+	member.stop()
+	for _, server := range store {
+		server.Kill()
+	}
+	member = runApp(t, after) // returns when its start has given up waiting
+	member.await("[OK]", func() string { return member.reply("SET", "ordinary", 1) })
+	if got := member.reply("INCR", "n:a"); !strings.Contains(got, "LOCKSET") {
+		t.Fatalf("the member counts before the follower knows the pattern: %s", got)
+	}
+	member.await("refuses these keys until", member.status)
+	for _, server := range store {
+		if err := server.Restart(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	member.await("[1]", func() string { return member.reply("INCR", "n:b") })
+	if got := follower.reply("INCR", "n:b"); strings.HasPrefix(got, "[") {
 		t.Errorf("the counter has the second value %s", got)
 	}
 }

@@ -125,7 +125,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 		a.findEarlierPasswords(a.reloading.checking)
 	}
 	progress.Set(ctx, "the other proxies to heed the new locks and counters")
-	a.pools.AwaitBinding(a.reloading.checking)
+	p.pools.AwaitBinding(a.reloading.checking)
 	return changes, p.costs, nil
 }
 

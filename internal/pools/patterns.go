@@ -27,8 +27,9 @@ const (
 	// The start waits for at most recordPatience for the quorums, and for bindPatience until all proxies heed a new pattern. It looks
 	// after each startPoll.
 	recordPatience, bindPatience, startPoll = time.Second, 5 * time.Second, 50 * time.Millisecond
-	// holdPatience is the bindPatience of a reload. It is longer, because other keys are served meanwhile.
-	holdPatience = 10 * time.Second
+	// reloadPatience is the bindPatience of a reload. It is longer, because other keys are served meanwhile. After either, the keys
+	// stay refused until their pattern is binding.
+	reloadPatience = 10 * time.Second
 	// lookPatience is how long a status waits for the census of a pool.
 	lookPatience = time.Second
 )
@@ -135,8 +136,11 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 	}
 	for name, p := range inOrder(all.current.Load().pools) {
 		await(recordPatience, func() bool { return p.awaitsPlan() && !w.isInformed.Load() })
-		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && all.store != nil && areNew {
+		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && areNew {
 			isUnbound := func() bool {
+				if all.store == nil {
+					return all.patterns.AwaitsBinding()
+				}
 				return f.Plan() != nil && len(all.patterns.Unshared(name, state.StageBinding)) > 0 && !hasEarlierCoordinator(f.State())
 			}
 			await(recordPatience, isUnbound)
@@ -145,31 +149,21 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 	}
 }
 
-// holdNewPatterns calls patterns.Table.Hold for the fleets to which this proxy can add patterns.
-func (all *Pools) holdNewPatterns(c *Change) {
-	if all.store == nil || all.patternWatch == nil {
+// AwaitBinding waits for at most reloadPatience until the keys of the patterns that a reload has added are served.
+func (c *Change) AwaitBinding(ctx context.Context) {
+	all := c.all
+	if patterns.FileOf(c.from.Config, nil).Digest() == all.patterns.File().Digest() {
 		return
 	}
-	for name, p := range inOrder(c.from.pools) {
-		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && f.Plan() != nil && !hasEarlierCoordinator(f.State()) {
-			all.patterns.Hold(name)
-		}
-	}
-}
-
-// AwaitBinding waits for at most holdPatience until all proxies heed the patterns that a reload has added, and then serves their keys.
-// If ctx ends, they stay refused until the patterns are binding.
-func (all *Pools) AwaitBinding(ctx context.Context) {
-	for end := all.world.Clock() + holdPatience; all.patterns.Holds() && all.world.Clock() < end; {
+	for end := all.world.Clock() + reloadPatience; all.patterns.AwaitsBinding() && all.world.Clock() < end; {
 		if all.world.Wait(ctx, all.world.Clock()+startPoll, nil); ctx.Err() != nil {
 			return
 		}
 	}
-	if all.patterns.Holds() {
-		all.log.Warn("the fleet has not confirmed the new locks or counters, so other proxies may serve them as ordinary keys: see ringmain status")
+	if all.patterns.AwaitsBinding() {
+		all.log.Warn("the new locks or counters are refused until the fleet has confirmed them: see ringmain status")
 	}
-	all.patterns.Release()
-	all.refuse(all.loops.ctx) // even without a change, because the binding plan may still be on its way to the loops
+	all.refuse(all.loops.ctx) // the binding plan may still be on its way to the loops
 }
 
 // hasEarlierCoordinator reports whether the coordinator is known to run a release that puts no patterns into the plan.
@@ -257,8 +251,14 @@ func (p *pool) patternStates() *api.Patterns {
 	if inPlan != nil {
 		states.Ignorers, states.Objectors = p.lookout.Ignorers(plan), inPlan.Objectors
 	}
+	waiting := table.Waiting(p.name)
+	for _, one := range waiting {
+		refused := describe(one)
+		refused.Refused = true
+		states.Unshared = append(states.Unshared, refused)
+	}
 	if p.all.store == nil || p.all.world.Clock() > time.Duration(p.all.patternWatch.since.Load())+bindPatience {
-		for _, one := range table.File().MissingIn(inPlan.All()) {
+		for _, one := range table.File().MissingIn(slices.Concat(inPlan.All(), waiting)) {
 			states.Unshared = append(states.Unshared, describe(one))
 		}
 	}

@@ -227,10 +227,9 @@ func (c *Change) discard() {
 }
 
 // Use makes all event loops use another configuration. After this call, the caller must pass the result of Configure to them. When
-// the clients of all removed listeners are disconnected, the caller must also call RemoveUnused, and then AwaitBinding.
+// the clients of all removed listeners are disconnected, the caller must also call RemoveUnused, and then Change.AwaitBinding.
 func (all *Pools) Use(c *Change) {
 	defer c.ShowBadge(all.loops.ctx)()
-	all.holdNewPatterns(c)
 	all.changePatterns(all.loops.ctx, func(t *patterns.Table) { t.BeginReload(patterns.FileOf(c.Next, nil)) })
 	c.noteGains()
 	all.apply(c)

@@ -3,6 +3,7 @@ package simtest
 // patternMutants break the rules by which a fleet agrees on its locks and counters.
 func patternMutants() []unitMutant {
 	const (
+		admit    = "pools/patterns/admit.go"
 		binding  = "pools/coordination/patterns.go"
 		census   = "pools/patterns/census.go"
 		file     = "pools/patterns/file.go"
@@ -13,6 +14,9 @@ func patternMutants() []unitMutant {
 		delegate = "pools/patterns/delegate.go"
 
 		refuses    = "TestProxyRefusesExactlyTheKeysThatItWouldMisplace"
+		waits      = "TestMemberRefusesANewPatternUntilItIsBinding"
+		goesOn     = "TestPatternsInUseAreNotInterrupted"
+		alone      = "app/TestNewCounterWaitsForTheFleetHoweverLongThatTakes"
 		binds      = "TestPatternsBindOnlyAPermitAfterMostServersHaveThem"
 		settles    = "TestPatternSettlesWithOneSearchAfterEarlierPermitsAndCommands"
 		misses     = "TestSearchThatCanMissAHolderSettlesNothing"
@@ -37,7 +41,7 @@ func patternMutants() []unitMutant {
 		{"patterns: any quorum will do", file, "covers(own, p) && «own.Quorum.IsSame(p.Quorum)»", "true", refuses, "other_quorum"},
 		{"patterns: mode owner takes no keys", file, "&& «other.MayOverlap(p)» {", "false", refuses, "owner_here"},
 		{"patterns: the newer one decides", table, "slices.Concat(«planned[:i]», onQuorum)", "nil", refuses, "older_has_some_keys"},
-		{"patterns: a follower runs ahead", table, "if «!k.areDropped» {", "false", refuses, "ahead_of_the_members"},
+		{"patterns: a follower runs ahead", admit, "return «p.Quorum.IsSame(own.Quorum)» }", "false", refuses, "ahead_of_the_members"},
 		{"patterns: a reload forgets the earlier file", table, "append(«t.files», next)", "nil", "TestReloadRefusesWhatEitherFileLacks", "it refuses [n:a]"},
 		{"patterns: a plan of 0.6.0 removes them", table, "k.planned = «unconfirmed(k.planned)»", "nil",
 			"TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing", "it refuses []"},
@@ -70,14 +74,20 @@ func patternMutants() []unitMutant {
 		{"patterns: the record has unsettled ones", record, "«filter(plan.Patterns.All(), isSettled)»", "plan.Patterns.All()", records, "unsettled: "},
 
 		// Whole sidecars use these rules.
-		{"patterns: event loops refuse nothing", "pools/fleet/patterns.go", "if «p.Patterns != nil» {", "false", lacks, "counts by itself"},
+		{"patterns: event loops refuse nothing", "pools/fleet/patterns.go", "if «p.Patterns != nil» ||", "false", lacks, "counts by itself"},
 		{"patterns: the first plan has none", steward, "if «len(list) > 0» {", "false", lacks, "counts by itself"},
 		{"patterns: each start scans", "pools/lookup.go", "case «all.patterns.FleetSearches(name)»:", "false", free, "asked for locks"},
 		{"patterns: nobody reads the record", "pools/patterns.go", "UseRecord(p.name, «settled»)", "nil", free, "want +OK"},
 		{"patterns: lookups never resume", "pools/patterns.go", "return «all.patterns.AwaitsSettling()»", "false", resumes, "want -NOQUORUM"},
-		{"patterns: a reload serves them at once", table, "if «k.beforeHold == nil» {", "true", "app/TestCounterThatAReloadAddsNeverHasTwoValues", "the second value"},
-		{"patterns: a reload serves announced ones", table, "«p.Stage >= state.StageBinding»", "true",
-			"TestReloadHoldsOnlyNewKeysUntilTheirPatternIsBinding", "it refuses []"},
+		{"patterns: a member serves new ones at once", admit, "case «file.hasStore»,", "false", alone, "counts before"},
+		{"patterns: no coordinator knows them", "pools/coordination/role.go", "next.KnowsPatterns = «true»", "false", alone, "counts before"},
+		{"patterns: announced ones are served", admit, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
+		{"patterns: a follower serves announced ones", admit, "hasStore, «isCovered(own, k.planned)»", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
+		{"patterns: they wait for 0.6.0", admit, "case «!k.canBind»:", "false", goesOn, "upgrade"},
+		{"patterns: an upgrade interrupts them", admit, "|| «isCovered(own, served)»", "false", goesOn, "upgrade"},
+		{"patterns: a wider one interrupts them", admit, "if «len(waiting) > 0» {", "false", goesOn, "wider_pattern"},
+		{"patterns: a new pool interrupts them", table, "k.unbound = «t.inUse»", "nil", goesOn, "new_pool"},
+		{"patterns: a new pool admits waiting ones", table, "missingIn(«k.waiting», t.inUse)", "k.waiting[:0]", goesOn, "new_pool"},
 		{"patterns: only a coordinator sees ignorers", "pools/patterns.go", "«members == nil || !members.StoreAnswers»", "false",
 			"app/TestFollowerWithoutAMemberWarnsOfAnEarlierRelease", `"may ignore the locks" is missing`},
 		{"patterns: looks grow with the fleet", "pools/patterns/lookout.go", "«l.census.proxies»", "1",

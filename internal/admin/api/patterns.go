@@ -3,7 +3,7 @@ package api
 // Patterns says which keys a fleet keeps on quorums, and who disagrees.
 type Patterns struct {
 	Planned []Pattern `json:"planned,omitempty"`
-	// Unshared has the patterns of this proxy that the plan lacks.
+	// Unshared has the patterns of this proxy that the plan lacks, or that other proxies may not heed yet.
 	Unshared []Pattern `json:"unshared,omitempty"`
 	// Ignorers has up to three hosts of proxies that may ignore the patterns, and Objectors of those that still have one that is leaving.
 	Ignorers  []string `json:"ignorers,omitempty"`
@@ -23,6 +23,6 @@ type Pattern struct {
 	Settled bool `json:"settled,omitempty"`
 	// Leaving is set once the members have removed the pattern from their files.
 	Leaving bool `json:"leaving,omitempty"`
-	// Refused is set if this proxy lacks the pattern or its quorum, and so refuses its keys.
+	// Refused is set if this proxy refuses the keys: it lacks a planned pattern or its quorum, or waits for the fleet to heed an unshared one.
 	Refused bool `json:"refused,omitempty"`
 }

@@ -27,9 +27,15 @@ func (d *poolFindings) checkPatterns() {
 			"Proxies at "+wording.Enumerate(p.Ignorers)+" may ignore the locks and counters of pool "+d.Name+": they run 0.6.0 or earlier, or follow no plan.",
 			patternAdvice("Unless they have the same patterns, a lock can have two holders, and a counter two values. Locks also depend on the pool until all proxies run this release, and follow the plan."))
 	}
-	if len(p.Unshared) > 0 {
-		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(p.Unshared)+", but the plan of pool "+d.Name+" does not.",
-			patternAdvice("These keys are refused if the fleet uses that quorum. Otherwise, a lock can have two holders, and a counter two values. "+
+	if waiting := patternsWith(p.Unshared, func(one api.Pattern) bool { return one.Refused }); len(waiting) > 0 {
+		d.add(LevelWarning, KindPatternsUnshared,
+			"This proxy has "+describePatterns(waiting)+", but refuses these keys until all proxies of pool "+d.Name+" heed that.",
+			patternAdvice("That takes a few seconds, once a member has the same quorums, locks and counters. "+
+				"It needs a quorum that accepts them, the store, and most servers of the pool."))
+	}
+	if served := patternsWith(p.Unshared, func(one api.Pattern) bool { return !one.Refused }); len(served) > 0 {
+		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(served)+", but the plan of pool "+d.Name+" does not.",
+			patternAdvice("A lock can have two holders, and a counter two values. "+
 				"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
 	}
 	if lacked := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Refused && !one.Leaving }); len(lacked) > 0 {

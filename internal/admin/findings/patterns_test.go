@@ -13,7 +13,10 @@ func otherPatterns(objectors ...string) func(*Reading) {
 				{Kind: "counter", Keys: "counter:*", Quorum: "safe", Nodes: nodes, Refused: true},
 				{Kind: "lock", Keys: "old:*", Quorum: "safe", Nodes: nodes, Refused: true, Leaving: true},
 			},
-			Unshared: []api.Pattern{{Kind: "lock", Keys: "job:*", Quorum: "safe", Nodes: nodes}},
+			Unshared: []api.Pattern{
+				{Kind: "lock", Keys: "job:*", Quorum: "safe", Nodes: nodes},
+				{Kind: "counter", Keys: "serial:*", Quorum: "safe", Nodes: nodes, Refused: true},
+			},
 			Ignorers: []string{"10.0.0.9"}, Objectors: objectors,
 		}
 	})

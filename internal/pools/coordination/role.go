@@ -225,6 +225,7 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	next := *c.plan
 	next.Epoch++
 	edit(&next)
+	next.KnowsPatterns = true
 	text := next.Encode()
 	c.proposed = text
 	for !c.Lost() {

@@ -40,8 +40,9 @@ func (f *Fleet) SharePatterns(host PatternHost) {
 // heedPatterns must be called before event loops use a plan, or get a permit for it.
 func (f *Fleet) heedPatterns(ctx context.Context, p *state.Plan) {
 	if host := f.patterns.host; host != nil {
-		host.PatternTable().Follow(f.pool, p.Patterns)
-		if p.Patterns != nil {
+		table := host.PatternTable()
+		table.Follow(f.pool, p)
+		if p.Patterns != nil || len(table.File().Patterns) > 0 {
 			host.Refuse(ctx)
 		}
 	}

@@ -25,7 +25,8 @@ type File struct {
 	// Accepting has the quorums whose servers are known to accept the settings of this file.
 	Accepting []state.Quorum
 
-	hasEmbeddedLocks bool
+	// hasStore is set if the proxy can propose patterns.
+	hasStore, hasEmbeddedLocks bool
 }
 
 // Identity is what a proxy knows about a quorum of its file.
@@ -52,6 +53,7 @@ func FileOf(cfg *config.Config, known map[string]Identity) (f File) {
 		}
 		return q
 	}
+	f.hasStore = cfg.Topology.Shared() && !cfg.Topology.Follows()
 	for name := range cfg.Quorums {
 		if known[name].Accepts {
 			f.Accepting = append(f.Accepting, quorum(name))
@@ -130,9 +132,7 @@ func (f File) Lacks(planned []state.Pattern, i int) bool {
 
 // MissingIn returns the patterns of the file whose keys a plan may leave to the pools.
 func (f File) MissingIn(planned []state.Pattern) []state.Pattern {
-	return filter(f.Patterns, func(own state.Pattern) bool {
-		return !slices.ContainsFunc(planned, func(p state.Pattern) bool { return covers(p, own) })
-	})
+	return filter(f.Patterns, func(own state.Pattern) bool { return !isCovered(own, planned) })
 }
 
 func (f File) isAcceptedBy(q state.Quorum) bool { return slices.ContainsFunc(f.Accepting, q.IsSame) }
@@ -148,6 +148,10 @@ func index(list []state.Pattern, p state.Pattern) int {
 func covers(a, b state.Pattern) bool {
 	return (a.Keys == b.Keys || config.Pattern{Keys: a.Keys}.Covers(config.Pattern{Keys: b.Keys})) &&
 		!slices.ContainsFunc(a.Except, func(glob string) bool { return !slices.Contains(b.Except, glob) })
+}
+
+func isCovered(p state.Pattern, list []state.Pattern) bool {
+	return slices.ContainsFunc(list, func(other state.Pattern) bool { return covers(other, p) })
 }
 
 // isOverruled reports whether an older pattern puts all keys of list[i] on another quorum.

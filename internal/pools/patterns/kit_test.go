@@ -20,10 +20,10 @@ import (
 	"ringmain/internal/pools/store"
 )
 
-// fileOf makes a file of entries such as "lock:*=q". The quorum q has the servers q1 to q3, and accepts the file. "owner" stands for
-// that mode, and "toy" is embedded. Keys that begin with n are counters.
+// fileOf makes the file of a follower from entries such as "lock:*=q". The quorum q has the servers q1 to q3, and accepts the file.
+// "owner" stands for that mode, and "toy" is embedded. Keys that begin with n are counters.
 func fileOf(entries ...string) File {
-	cfg, known := &config.Config{Quorums: map[string]*config.Quorum{}}, map[string]Identity{}
+	cfg, known := &config.Config{Topology: config.Topology{Store: "follow"}, Quorums: map[string]*config.Quorum{}}, map[string]Identity{}
 	for _, entry := range entries {
 		keys, q, _ := strings.Cut(entry, "=")
 		mode := ""

@@ -19,31 +19,24 @@ type Table struct {
 	// files has the file in force last. During a reload, event loops may still use the one before it.
 	files []File
 	pools map[string]known // by name
+	// inUse has the patterns that were served when the latest reload began. A pool that it adds does not interrupt them.
+	inUse []state.Pattern
 	view  atomic.Pointer[view]
 }
 
 // known is what a proxy has heard about the patterns of one pool.
 type known struct {
 	// planned has the patterns of the plan, or those that a coordinator of 0.6.0 has dropped from it.
-	planned             []state.Pattern
-	hasPlan, areDropped bool
+	planned []state.Pattern
+	// canBind is state.Plan.KnowsPatterns.
+	hasPlan, canBind bool
 	// recorded has the patterns that the quorums call settled. They only count without a plan.
 	recorded []state.Pattern
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
 	wasCovered bool
 	settled    matcher
-	// beforeHold is the file that was in force at Hold, or nil.
-	beforeHold *File
-}
-
-// held returns the patterns of a file that must become binding first, and those whose keys need not wait for that.
-func (k known) held(file File) (held, exempt []state.Pattern) {
-	if k.beforeHold == nil {
-		return nil, nil
-	}
-	binding := filter(k.planned, func(p state.Pattern) bool { return p.Stage >= state.StageBinding })
-	exempt = slices.Concat(binding, k.beforeHold.Patterns)
-	return file.MissingIn(exempt), exempt
+	// waiting has the patterns of this proxy whose keys it refuses until they are binding. unbound has those that it serves without that.
+	waiting, unbound []state.Pattern
 }
 
 func (k known) list() []state.Pattern {
@@ -67,9 +60,17 @@ type view struct {
 type refusal struct {
 	pattern state.Pattern
 	exempt  []state.Pattern
-	// isEarly is set for a pattern of the file, and not for one of the plan. So is isHeld, if the plan is about to get it.
-	isEarly, isHeld bool
+	cause   cause
 }
+
+// cause says why a proxy refuses keys.
+type cause int
+
+const (
+	isLacked  cause = iota // the plan has the pattern, and the file does not
+	isAhead                // the file has it, and only a member can add it to the plan
+	isPending              // the file has it, and it is on its way to being binding
+)
 
 // NewTable returns the table of a proxy without a plan.
 func NewTable(file File) *Table {
@@ -87,6 +88,10 @@ func (t *Table) BeginReload(next File) {
 				t.pools[name] = k
 			}
 		}
+		t.inUse = t.File().Patterns
+		for _, k := range t.pools {
+			t.inUse = missingIn(k.waiting, t.inUse)
+		}
 		t.files = append(t.files, next)
 	})
 }
@@ -99,30 +104,6 @@ func (t *Table) EndReload(remains func(pool string) bool) {
 	})
 }
 
-// Hold refuses the keys that the next reload takes from a pool, until their pattern is binding there, or until Release.
-func (t *Table) Hold(pool string) {
-	t.change(func() {
-		k := t.pools[pool]
-		k.beforeHold = new(t.File())
-		t.pools[pool] = k
-	})
-}
-
-// Holds reports whether any keys are refused because of Hold.
-func (t *Table) Holds() bool {
-	return slices.ContainsFunc(t.view.Load().refused, func(r refusal) bool { return r.isHeld })
-}
-
-// Release ends Hold for all pools.
-func (t *Table) Release() {
-	t.change(func() {
-		for name, k := range t.pools {
-			k.beforeHold = nil
-			t.pools[name] = k
-		}
-	})
-}
-
 // Identify replaces the file in force by one that knows more about its quorums, unless a reload has changed the patterns meanwhile.
 func (t *Table) Identify(file File) {
 	t.change(func() {
@@ -132,13 +113,16 @@ func (t *Table) Identify(file File) {
 	})
 }
 
-// Follow takes the patterns in a pool's plan. They are nil if it never had any, or if its coordinator does not know them.
-func (t *Table) Follow(pool string, planned *state.Patterns) {
+// Follow takes the patterns in a pool's plan. They are nil if it never had any, or if a coordinator of 0.6.0 has dropped them.
+func (t *Table) Follow(pool string, plan *state.Plan) {
 	t.change(func() {
 		k := t.pools[pool]
-		k.hasPlan, k.areDropped = true, planned == nil
-		if planned != nil {
-			k.planned = planned.List
+		if !k.hasPlan {
+			k.unbound = t.inUse
+		}
+		k.hasPlan, k.canBind = true, plan.KnowsPatterns
+		if plan.Patterns != nil {
+			k.planned = plan.Patterns.List
 		} else {
 			k.planned = unconfirmed(k.planned)
 		}
@@ -168,17 +152,13 @@ func (t *Table) change(edit func()) {
 		k.settled = matcherOf(settled...)
 		k.wasCovered = k.wasCovered || !next.file.hasEmbeddedLocks && len(missingIn(k.list(), locks)) == 0
 		next.awaits = next.awaits || k.wasCovered && len(missingIn(settled, locks)) > 0
-		t.pools[name] = k
-		held, exempt := k.held(next.file)
-		for _, own := range held {
-			next.add(refusal{pattern: own, exempt: slices.Clone(exempt), isHeld: true})
-		}
 		for _, file := range t.files {
 			next.addRefusals(file, k.planned)
-			if !k.areDropped {
-				next.addEarly(file, k.planned)
-			}
 		}
+		for _, r := range k.admit(t.files) {
+			next.add(r)
+		}
+		t.pools[name] = k
 	}
 	next.pools, next.refusals = maps.Clone(t.pools), before.refusals
 	if !reflect.DeepEqual(next.refused, before.refused) {
@@ -203,16 +183,6 @@ func (v *view) addRefusals(file File, planned []state.Pattern) {
 	}
 }
 
-// addEarly adds the keys that a file puts on a quorum of the fleet while the other proxies still serve them from the pool. A quorum accepts
-// only one list of patterns, so this cannot be meant to last.
-func (v *view) addEarly(file File, planned []state.Pattern) {
-	for _, own := range file.MissingIn(planned) {
-		if slices.ContainsFunc(planned, func(p state.Pattern) bool { return p.Quorum.IsSame(own.Quorum) }) {
-			v.add(refusal{pattern: own, exempt: slices.Clone(planned), isEarly: true})
-		}
-	}
-}
-
 // add keeps only the fields that clients can notice, because each change of the refusals makes them drop their cached values.
 func (v *view) add(r refusal) {
 	p := r.pattern
@@ -228,10 +198,10 @@ func (v *view) add(r refusal) {
 // text returns the error for clients.
 func (r refusal) text() string {
 	keys := fmt.Sprintf("the %ss %q on its quorum %q", KindOf(r.pattern), r.pattern.Keys, r.pattern.Quorum.Name)
-	if r.isHeld {
-		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds"
-	}
-	if r.isEarly {
+	switch r.cause {
+	case isPending:
+		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds, or see ringmain status"
+	case isAhead:
 		return "LOCKSET the fleet does not keep " + keys + ", unlike this proxy: give its members the same patterns"
 	}
 	return "LOCKSET the fleet keeps " + keys + ", but this proxy does not: give it that quorum and pattern, see ringmain status"
@@ -283,6 +253,14 @@ func (t *Table) AwaitsSettling() bool { return t.view.Load().awaits }
 func (t *Table) IsSettled(pool string, key []byte) bool {
 	k, ok := t.view.Load().pools[pool]
 	return ok && k.settled(key)
+}
+
+// Waiting returns the patterns of this proxy whose keys it refuses until they are binding in a pool. They must not be changed.
+func (t *Table) Waiting(pool string) []state.Pattern { return t.view.Load().pools[pool].waiting }
+
+// AwaitsBinding reports whether some of these are on their way to being binding, in any pool.
+func (t *Table) AwaitsBinding() bool {
+	return slices.ContainsFunc(t.view.Load().refused, func(r refusal) bool { return r.cause == isPending })
 }
 
 // Unshared returns the patterns of the file that a pool's plan does not have at a stage, or a later one.

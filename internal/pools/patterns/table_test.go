@@ -11,6 +11,13 @@ import (
 	"ringmain/proxy"
 )
 
+// earlierPlan is from a coordinator of 0.6.0.
+var earlierPlan = &state.Plan{}
+
+func planAt(stage state.Stage, files ...File) *state.Plan {
+	return &state.Plan{Patterns: plannedAt(stage, files...), KnowsPatterns: true}
+}
+
 func expectRefused(t *testing.T, table *Table, want string) {
 	t.Helper()
 	var got []string
@@ -52,10 +59,10 @@ func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			table := NewTable(c.own)
-			table.Follow("main", plannedAt(state.StageAnnounced, c.planned...))
+			table.Follow("main", planAt(state.StageBinding, c.planned...))
 			expectRefused(t, table, c.want)
 			before := table.Refusals()
-			if table.Follow("main", plannedAt(state.StageSettled, c.planned...)); table.Refusals() != before || c.want == "" && before != nil {
+			if table.Follow("main", planAt(state.StageSettled, c.planned...)); table.Refusals() != before || c.want == "" && before != nil {
 				t.Error("the event loops get needless refusals")
 			}
 		})
@@ -64,7 +71,7 @@ func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
 
 func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	table := NewTable(fileOf("n:*=q"))
-	table.Follow("main", plannedAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")))
+	table.Follow("main", planAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")))
 	table.BeginReload(fileOf("lock:a=q"))
 	expectRefused(t, table, "lock:a n:a")
 	table.EndReload(func(string) bool { return true })
@@ -73,33 +80,17 @@ func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	expectRefused(t, table, "")
 }
 
-func TestReloadHoldsOnlyNewKeysUntilTheirPatternIsBinding(t *testing.T) {
-	table, next := NewTable(fileOf("lock:own:*=q")), fileOf("lock:*=q", "n:*=q")
-	table.Follow("main", nil)
-	table.Hold("main")
-	table.BeginReload(next)
-	table.EndReload(func(string) bool { return true })
-	expectRefused(t, table, "lock:a n:a")
-	table.Follow("main", plannedAt(state.StageAnnounced, next))
-	expectRefused(t, table, "lock:a n:a")
-	table.Follow("main", plannedAt(state.StageBinding, next))
-	expectRefused(t, table, "")
-	table.Release()
-	table.Follow("main", nil)
-	expectRefused(t, table, "")
-}
-
 func TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing(t *testing.T) {
 	table := NewTable(fileOf("lock:*=q"))
-	table.Follow("main", plannedAt(state.StageSettled, fileOf("lock:*=q", "n:*=q")))
-	table.Follow("main", nil)
+	table.Follow("main", planAt(state.StageSettled, fileOf("lock:*=q", "n:*=q")))
+	table.Follow("main", earlierPlan)
 	expectRefused(t, table, "n:a")
 	if !table.AwaitsSettling() || table.IsSettled("main", []byte("lock:a")) {
 		t.Error("the lock is still settled")
 	}
 	table.BeginReload(fileOf("lock:*=q", "page=q"))
 	expectRefused(t, table, "n:a") // such a coordinator would never add the new pattern
-	table.Follow("main", &state.Patterns{})
+	table.Follow("main", planAt(state.StageBinding))
 	expectRefused(t, table, "")
 }
 
@@ -110,10 +101,10 @@ func TestEachPoolSettlesByItsPlanOrElseByItsRecord(t *testing.T) {
 	if !table.IsSettled("main", key) || !table.FleetSearches("main") || table.AwaitsSettling() {
 		t.Error("the record does not count")
 	}
-	if table.Follow("other", nil); table.IsSettled("other", key) || table.FleetSearches("other") {
+	if table.Follow("other", earlierPlan); table.IsSettled("other", key) || table.FleetSearches("other") {
 		t.Error("the record counts for another pool")
 	}
-	if table.Follow("main", plannedAt(state.StageBinding, file)); table.IsSettled("main", key) || !table.AwaitsSettling() {
+	if table.Follow("main", planAt(state.StageBinding, file)); table.IsSettled("main", key) || !table.AwaitsSettling() {
 		t.Error("the record overrules the plan")
 	}
 	for _, further := range []string{"job:*=q", "job:*=toy"} {
@@ -165,7 +156,7 @@ func FuzzTextsFromOutsideGiveValidPatterns(f *testing.F) {
 		if !planned.IsValid() {
 			t.Fatalf("the plan would get %+v", planned)
 		}
-		table.Follow("main", planned)
+		table.Follow("main", &state.Plan{Patterns: planned, KnowsPatterns: true})
 		for _, r := range *decodeRecords(text) {
 			table.UseRecord("other", r.Settled)
 		}

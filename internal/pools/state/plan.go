@@ -41,6 +41,8 @@ type Plan struct {
 	Backups *BackupRecord `json:"backups,omitempty"`
 	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
 	Patterns *Patterns `json:"patterns,omitempty"`
+	// KnowsPatterns is set by each later coordinator, because it adds the patterns that members propose.
+	KnowsPatterns bool `json:"knows_patterns,omitempty"`
 	// Routes and DeletesOutdated are as in Declaration. A coordinator of 0.6.0 leaves them out.
 	Routes          RouteHistory `json:"routes,omitempty"`
 	DeletesOutdated bool         `json:"deletes_outdated,omitempty"`
