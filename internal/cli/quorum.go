@@ -104,7 +104,7 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 
 // changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in cfg.
 func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config) error {
-	old, err := config.Load(oldFile)
+	old, err := config.LoadWithoutSecrets(oldFile)
 	if err != nil {
 		return err
 	}

@@ -64,6 +64,16 @@ func TestQuorumChangeNeedsTheConfigurationThatServersHave(t *testing.T) {
 	}
 }
 
+// ringmain config prints such a file for a sidecar whose URLs have passwords.
+func TestQuorumChangeNeedsNoSecretOfTheOldFile(t *testing.T) {
+	_, old, _ := startQuorum(t)
+	longer := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 2m", 1)
+	old += "users: [{name: a, access: read, password_env: NO_SUCH_PASSWORD}, {name: b, access: read, password_file: /no/such/file}]\n"
+	if code, stdout, stderr := callChange(t, old, longer); code != ExitOK || strings.Count(stdout, ": uses the new configuration\n") != 3 {
+		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+}
+
 // Each server must get the new identity and settings, keep its locks, and grant no lock until those with the old TTL of
 // at most 1 minute have ended.
 func TestQuorumChangeKeepsLocksAndGrantsNoneUntilTheyEnd(t *testing.T) {

@@ -31,6 +31,8 @@ var mostEntries = map[string]any{
 type decoder struct {
 	// onlyPool is the argument of LoadPool, or "".
 	onlyPool string
+	// skipsSecrets is set by LoadWithoutSecrets.
+	skipsSecrets bool
 
 	problems Problems
 	// lines has the line of each value, by path.

@@ -18,6 +18,18 @@ func Load(path string) (*Config, error) {
 	return c, err
 }
 
+// LoadWithoutSecrets is Load for a file whose settings are only compared. Its passwords and certificates need not exist any more.
+// No proxy can run with the result.
+func LoadWithoutSecrets(path string) (*Config, error) {
+	data, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	c, d := decodeFile(data)
+	d.skipsSecrets = true
+	return d.finish(c, path, os.DirFS("/"))
+}
+
 // LoadAdmin reads only the section admin of a configuration file. It is for commands that connect to a running
 // Ringmain. These commands must work even if the rest of the file is invalid, because Ringmain is perhaps still running
 // with an earlier version of the file. The error is Problems, or an error of the file system.
@@ -79,6 +91,9 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	unread := slices.DeleteFunc(append(secrets.problems, c.readCertificates()...), func(f Problem) bool {
 		return slices.ContainsFunc(missing, func(m Problem) bool { return m.Path == f.Path })
 	})
+	if d.skipsSecrets {
+		missing, unread = nil, nil
+	}
 	for _, f := range slices.Concat(problems, missing, unread) {
 		if len(d.problems) < maxProblems && !d.isUnreadable(f.Path) {
 			f.Line = d.lineOfProblem(f)
