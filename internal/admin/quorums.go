@@ -25,6 +25,7 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 				}
 				state.Servers = append(state.Servers, findings.QuorumServer{
 					Node: s.Name, State: s.State, Since: now.Add(-s.InState).UTC(), Reason: s.Reason, Copied: s.Copied, Cause: s.Cause,
+					QuarantineSeconds: int((s.QuarantineLeft + time.Second - 1) / time.Second),
 				})
 			}
 			list = append(list, state)

@@ -33,6 +33,8 @@ type QuorumServer struct {
 	// Copied is the number of counters that were already copied to the server in the current
 	// repair.
 	Copied int `json:"copied,omitempty"`
+	// QuarantineSeconds is how long a server in quarantine still does not vote on locks, rounded up.
+	QuarantineSeconds int `json:"quarantine_seconds,omitempty"`
 }
 
 // lacksIdentity reports whether all servers are new, or have lost their data.
@@ -70,6 +72,8 @@ func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumLost, "Quorum "+q.Name+" is lost: its locks and counters fail."
 	}
 	switch {
+	case broken < 0 && shown.QuarantineSeconds > 0:
+		f.todo.text += fmt.Sprintf(" It may have missed locks, so it votes on them again in %d s. Counters do not wait.", shown.QuarantineSeconds)
 	case broken < 0:
 		f.todo.text += " This ends by itself if the servers stay up. If it lasts, read the log."
 		f.todo.steps |= advice.ReadLog
@@ -100,11 +104,12 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 		return say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s; `--at-once` skips the wait for locks. "+
 			"If it has been used, its counters would repeat numbers: see docs/quorums.md#start-over.", r.Site.Command("quorum init "+q.Name), settings))
 	case causes[voting.OtherConfig] > spare:
-		step := "Give this proxy the same `quorums`, `locks` and `counters` as the others"
+		step, page := "Give this proxy the same `quorums`, `locks` and `counters` as the others", "docs/quorums.md#change-servers-or-settings"
 		if r.FromFlags {
-			step = "Restart this proxy with the same `--quorum`, `--locks` and `--counters` as the others, or with their file"
+			step = "Restart this proxy with the same `--quorum`, `--locks`, `--counters` and `--max-ttl` as the others, or with their file"
+			page = "docs/sidecar.md#go-to-production"
 		}
-		return say(step + ". The order of the servers counts. To change them for all proxies, see docs/quorums.md#change-servers-or-settings.")
+		return say(step + ". The order of the servers counts. To change them for all proxies, see " + page + ".")
 	case causes[voting.Unsuitable] > spare:
 		return say("Correct the servers' redis.conf as in docs/quorums.md#set-up-the-servers, and restart them.")
 	}

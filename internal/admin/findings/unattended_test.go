@@ -46,10 +46,12 @@ func TestSidecarIsToldWhatEndsItsFailures(t *testing.T) {
 		"login in a URL":   {all(fromFlags, unusableFor(state.WrongPassword)), KindDown, "`--node`", "member"},
 		"new quorum":       {barredQuorum(voting.NoIdentity), KindQuorumLost, "`ringmain quorum init safe`", "Bring back"},
 		"other settings":   {barredQuorum(voting.OtherConfig), KindQuorumLost, "same `quorums`", "Bring back"},
-		"other flags":      {all(fromFlags, barredQuorum(voting.OtherConfig)), KindQuorumLost, "same `--quorum`", "Bring back"},
+		"other flags":      {all(fromFlags, barredQuorum(voting.OtherConfig)), KindQuorumLost, "`--max-ttl` as the others", "docs/quorums.md"},
 		"silent quorum":    {all(fromFlags, withQuorum("down")), KindQuorumLost, "`RINGMAIN_QUORUM`", "init"},
 		"one empty server": {all(barredQuorum(voting.NoIdentity), func(r *Reading) { r.Quorums[0].Servers[1].Cause = "" }),
 			KindQuorumLost, "Bring back", "init"},
+		"quarantine": {all(withQuorum("quarantine", "votes", "votes"), func(r *Reading) { r.Quorums[0].Servers[0].QuarantineSeconds = 90 }),
+			KindQuorumDegraded, "again in 90 s", "log"},
 		"store on a quorum": {inPool(func(p *api.PoolState) { p.Fleet = &api.FleetState{Store: "quorum"} }), KindStoreSilent, "quorum's", "empty"},
 	} {
 		f := Diagnose(readingAt(0), readingAt(10, following, c.trouble))[0]

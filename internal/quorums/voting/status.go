@@ -20,6 +20,8 @@ type ServerStatus struct {
 	Cause Cause
 	// InState is how long the server has been in this State.
 	InState time.Duration
+	// QuarantineLeft is only set in StateQuarantine.
+	QuarantineLeft time.Duration
 	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
 	Copied int
 	// Calls has the number of finished calls for each Outcome.
@@ -66,6 +68,8 @@ func (q *Set) Status() Status {
 		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
 			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
 		switch {
+		case state == StateQuarantine:
+			one.QuarantineLeft, _ = s.quarantineLeft(s.now())
 		case state == StateRepair:
 			one.Copied = q.repair.registers()
 		case state == StateBarred && s.problem == noIdentity:
