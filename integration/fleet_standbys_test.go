@@ -54,6 +54,32 @@ func TestStandbysWorkWithOtherStores(t *testing.T) {
 	t.Run("ZooKeeper", func(t *testing.T) { operateStandbys(t, withZooKeeper(redistest.StartZooKeeper(t))) })
 }
 
+func TestRollbackOfAMistypedServerEndsItsWarning(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	q := startFleetQuorum(t)
+	q.initialise(t)
+	list := startRedis(t, 4)
+	three, mistyped := nodesAt(list[:3]...), nodesAt(list...)
+	list[3].Kill()
+	all := deploySidecars(t, 2, inFleetOn(q), three)
+	reloadAll := func(nodes []string) {
+		for _, d := range all {
+			d.edit(nodes)
+			_, _ = d.run("reload") // it fails with the move
+		}
+	}
+	all[0].statusIs(0, "All is well")
+	reloadAll(mistyped)
+	all[0].expects("cannot be used")
+	reloadAll(three)
+	for _, d := range all {
+		d.uses(three)
+		d.statusIs(0, "All is well")
+	}
+}
+
 // operateStandbys takes five sidecars through a drain, a deployment, its rollback, and the death of all together with a server.
 func operateStandbys(t *testing.T, store option) {
 	list := startRedis(t, 4)

@@ -40,6 +40,7 @@ type files struct {
 	decoded atomic.Pointer[coordination.Files] // the same as a record, which must not be changed
 	live    atomic.Pointer[liveMembers]        // set by exchange
 	planned atomic.Pointer[state.Layout]       // see findList
+	planner atomic.Pointer[string]             // the coordinator of that list
 }
 
 // liveMembers has the incarnations of the members that were live at a time of backend.Clock.
@@ -176,7 +177,7 @@ func (f *Fleet) countOthers(ctx context.Context) (int, error) {
 // shareFile tells the other members the nodes in this member's file, and logs what becomes of them, until ctx ends.
 func (f *Fleet) shareFile(ctx context.Context) {
 	tick := pace.Every(f.world, filesInterval)
-	for logged := ""; ctx.Err() == nil; {
+	for logged, hadGoal := "", false; ctx.Err() == nil; {
 		f.findList(ctx)
 		if f.seat.isLimited() && !f.seat.leads.Load() {
 			_ = f.census.load(ctx) // changeFiles fails, too
@@ -189,10 +190,13 @@ func (f *Fleet) shareFile(ctx context.Context) {
 			if record.Goal != nil && record.Goal.Trouble != "" {
 				level = slog.LevelWarn
 			}
+			if hadGoal && record.Goal == nil { // the plan with the result may still be on its way
+				outlook = ""
+			}
 			if outlook != logged && outlook != "" {
 				f.log.Log(ctx, level, outlook, "pool", f.pool)
 			}
-			logged = outlook
+			logged, hadGoal = outlook, record.Goal != nil
 		}
 		tick.Wait(ctx, nil)
 	}
@@ -220,7 +224,10 @@ func (f *Fleet) findList(ctx context.Context) {
 	default:
 		l := state.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
-		f.routes.noteStored(text)
+		if p, err := state.DecodePlan(text); err == nil {
+			f.files.planner.Store(&p.By)
+			f.routes.stored.Store(&p.Routes)
+		}
 	}
 }
 
@@ -247,12 +254,18 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 		if !summary.isReady(ctx) {
 			live = nil
 		}
+		isWithdrawn := false
 		record, err := f.changeFiles(ctx, func(record *coordination.Files, file state.Layout) {
 			record.Census = f.Census()
 			if live != nil && len(used.Servers) > 0 {
+				hadGoal := record.Goal != nil
 				watch.Review(record, file, used, live, f.world.Clock())
+				isWithdrawn = hadGoal && record.Goal == nil
 			}
 		})
+		if err == nil && isWithdrawn { // as by the rollback of a deployment with a mistyped server
+			f.board.ForgetFailure()
+		}
 		if err == nil && live != nil && f.seat.isLimited() {
 			summary.write(ctx, record, live)
 		}

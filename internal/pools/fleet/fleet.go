@@ -448,10 +448,13 @@ func (f *Fleet) View() *api.View {
 	return v
 }
 
-// coordinatorName returns the name of the proxy that has made the plan in use.
+// coordinatorName returns the name of the proxy that has made the plan in use, or else the one in the store.
 func (f *Fleet) coordinatorName() string {
 	if p := f.applied.Load(); p != nil {
 		return p.By
+	}
+	if name := f.files.planner.Load(); name != nil {
+		return *name
 	}
 	return "unknown"
 }

@@ -57,13 +57,6 @@ func (g *routeGate) holds(p *state.Plan, hasStore bool, now time.Duration, hasCo
 	return false
 }
 
-// noteStored takes the text of the plan in the store.
-func (g *routeGate) noteStored(text string) {
-	if p, err := state.DecodePlan(text); err == nil {
-		g.stored.Store(&p.Routes)
-	}
-}
-
 // isAttended reports whether a coordinator has run for coordinatorPatience. It asks at most once in a permit.
 func (g *routeGate) isAttended(now time.Duration, hasCoordinator func() bool) bool {
 	if g.asked == 0 || now-g.asked >= fleetPermit {

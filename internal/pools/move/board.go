@@ -127,6 +127,15 @@ func (b *Board) Update(edit func(*Status)) {
 	}
 }
 
+// ForgetFailure removes the status of a move that has failed. Call it when nobody wants that change any more.
+func (b *Board) ForgetFailure() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.status != nil && b.status.Phase == Failed {
+		b.status = nil
+	}
+}
+
 // Status returns a copy of the status, or nil if there has been no move.
 func (b *Board) Status() *Status {
 	b.mu.Lock()
