@@ -82,7 +82,7 @@ func patternMutants() []unitMutant {
 		{"patterns: a member serves new ones at once", admit, "case «file.hasStore»,", "false", alone, "counts before"},
 		{"patterns: no coordinator knows them", "pools/coordination/role.go", "next.KnowsPatterns = «true»", "false", alone, "counts before"},
 		{"patterns: announced ones are served", admit, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
-		{"patterns: a follower serves announced ones", admit, "hasStore, «isCovered(own, k.planned)»", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
+		{"patterns: a follower serves announced ones", admit, "«isCovered(own, k.planned)»:", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
 		{"patterns: they wait for 0.6.0", admit, "case «!k.canBind»:", "false", goesOn, "upgrade"},
 		{"patterns: an upgrade interrupts them", admit, "|| «isCovered(own, served)»", "false", goesOn, "upgrade"},
 		{"patterns: a wider one interrupts them", admit, "if «len(waiting) > 0» {", "false", goesOn, "wider_pattern"},

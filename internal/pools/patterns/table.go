@@ -68,6 +68,7 @@ type cause int
 
 const (
 	isLacked  cause = iota // the plan has the pattern, and the file does not
+	isLeaving              // the members have removed it, but clients may still use it
 	isAhead                // the file has it, and only a member can add it to the plan
 	isPending              // the file has it, and it is on its way to being binding
 )
@@ -179,7 +180,11 @@ func (v *view) addRefusals(file File, planned []state.Pattern) {
 			continue
 		}
 		onQuorum := filter(file.Patterns, func(own state.Pattern) bool { return own.Quorum.IsSame(p.Quorum) })
-		v.add(refusal{pattern: p, exempt: slices.Concat(planned[:i], onQuorum)})
+		r := refusal{pattern: p, exempt: slices.Concat(planned[:i], onQuorum)}
+		if p.Leaving {
+			r.cause = isLeaving
+		}
+		v.add(r)
 	}
 }
 
@@ -201,6 +206,8 @@ func (r refusal) text() string {
 	switch r.cause {
 	case isPending:
 		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds, or see ringmain status"
+	case isLeaving:
+		return "LOCKSET the fleet keeps " + keys + " until their removal is complete: try again later, or see ringmain status"
 	case isAhead:
 		return "LOCKSET the fleet does not keep " + keys + ", unlike this proxy: give its members the same patterns"
 	}

@@ -69,6 +69,15 @@ func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
 	}
 }
 
+func TestRefusalOfALeavingPatternDoesNotAskForItBack(t *testing.T) {
+	table, plan := NewTable(File{}), planAt(state.StageSettled, fileOf("lock:*=q"))
+	plan.Patterns.List[0].Leaving = true
+	table.Follow("main", plan)
+	if text := (*table.Refusals())[0].Refusal; !strings.Contains(text, "until their removal is complete") {
+		t.Error(text)
+	}
+}
+
 func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	table := NewTable(fileOf("n:*=q"))
 	table.Follow("main", planAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")))
