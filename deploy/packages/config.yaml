@@ -1,6 +1,7 @@
 # Ringmain with three embedded servers, to try it out. They lose their data when it stops.
 # For your own servers, replace this file with the output of one of these:
 #
+#   ringmain generate config sidecar        a cache that reroutes, with Redlock and safe counters
 #   ringmain generate config cache          forgets rather than fails
 #   ringmain generate config durable        replicas, failover and moves, for sessions and queues
 #   ringmain generate config pass-through   a hosted server, Sentinel or a Redis Cluster

@@ -219,6 +219,7 @@ var inlineNames = strings.NewReplacer(
 	"locks[].max_ttl", "--max-ttl or RINGMAIN_MAX_TTL", "locks[].min_ttl", "the shortest TTL, which --max-ttl must not be below",
 	"locks[].keys", "--locks or RINGMAIN_LOCKS", "locks[]", "--locks",
 	"counters[].keys", "--counters or RINGMAIN_COUNTERS", "counters[]", "--counters", "databases[]", "--databases or RINGMAIN_DATABASES",
+	"pools.main.refuge_database", "the highest refuge", "or set it to", "or use a file, set refuge_database to",
 	"; only admin.probe_address may be open", "", `, or "" to turn it off`, "", ": set tls", ": use a file with tls")
 
 // inlineProblems rewrites problems for a user who has no file.

@@ -174,7 +174,11 @@ func (v *validator) lock(path string, l *Lock, quorums map[string]*Quorum) {
 	}
 	v.quorumName(path+".quorum", l.Quorum, quorums)
 	inRange(v, path+".max_ttl", l.MaxTTL, minTTL, Hour)
-	inRange(v, path+".min_ttl", l.MinTTL, minTTL, min(max(l.MaxTTL, minTTL), Hour))
+	longestMin := min(l.MaxTTL, Hour)
+	if l.MaxTTL < minTTL { // that is the mistake
+		longestMin = Hour
+	}
+	inRange(v, path+".min_ttl", l.MinTTL, minTTL, longestMin)
 	if l.DefaultTTL != 0 && (l.DefaultTTL < l.MinTTL || l.DefaultTTL > l.MaxTTL) {
 		v.problem(path+".default_ttl", "must be 0s, or min_ttl (%v) to max_ttl (%v), is %v", l.MinTTL, l.MaxTTL, l.DefaultTTL)
 	}

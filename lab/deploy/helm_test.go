@@ -316,7 +316,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{quorum: {enabled: true, locks: [{max_ttl: 1m}]}}`:      "keys",
 		`{quorum: {enabled: true, locks: [{keys: a, tll: 1m}]}}`: "tll",
 		`{quorum: {enabled: true, maxmemory: 1gb}}`:              "raise quorum.resources.limits.memory",
-		`{databases: [1]}`: "databases",
+		`{databases: [1]}`:     "databases",
+		`{databases: [0, 14]}`: "set pool.refuge_database to 16",
 
 		`{auth: {allowCommands: [keys, flushal]}}`:           `"flushal" is no command`,
 		`{backup: {enabled: true}}`:                          "a cache has no backups",

@@ -44,8 +44,15 @@
 {{- fail (printf "tls.authClients: Secret %s has no ca.crt: add the certificate of the CA that signs those of your clients" .existingSecret) -}}
 {{- end -}}
 {{- end -}}
-{{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
+{{- if and (include "ringmain.reroutes" .) (gt (len (.Values.databases | default list)) 1) -}}
+{{- $least := 0 -}}
+{{- range .Values.databases }}{{ $least = max $least (add (int .) (len $.Values.databases)) }}{{ end -}}
+{{- if lt (int ($pool.refuge_database | default 15)) (int $least) -}}
+{{- fail (printf "databases: each needs a refuge above them all: list fewer or lower databases, or set pool.refuge_database to %d and give the servers %d databases" $least (add1 $least)) -}}
+{{- end -}}
+{{- end -}}
+{{- /* What an upgrade cannot change: Helm would delete servers with keys, or proxies would disagree about where the plan is. */ -}}
 {{- $fixed := printf "existingServers.urls %s, pool.on_node_down %s, pool.refuge_database %v" (ternary "empty" "set" (empty $existing.urls)) (replace "wait" "fail" $pool.on_node_down) ($pool.refuge_database | default 15) -}}
 {{- $annotations := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "metadata" "annotations" dict -}}
 {{- $setup := ternary "cache" "durable" (empty $durable) -}}
