@@ -1,6 +1,7 @@
 package app
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,6 +23,36 @@ func TestWholeCacheRestartsAsADurablePool(t *testing.T) {
 		s.each("SET", "k", "kept")
 		s.restartAsDurable()
 		s.expect("k", "kept", routedKeys)
+	})
+}
+
+func TestCacheThatIsListedAgainAsADurablePoolWaitsWithItsKeys(t *testing.T) {
+	aloneAndInAFleet(t, asDurable, func(s *routedSite) {
+		s.overwriteElsewhere(s.with, s.without)
+		if strings.Contains(s.topology, "raft") {
+			s.topology = singleMember(s.t)
+		}
+		for range 2 {
+			s.restart(strings.Replace(s.with, asCache, asDurable, 1))
+			s.awaitPools(func(p api.PoolState) bool {
+				if p.Name != "fast" {
+					return true
+				}
+				if slices.ContainsFunc(p.Servers, func(one api.ServerState) bool { return one.State == "up" }) && strings.Contains(s.each("GET", "k"), "old") {
+					s.t.Fatal("it serves old values")
+				}
+				return !slices.ContainsFunc(p.Servers, func(one api.ServerState) bool { return one.Condition.Code != state.PossiblyStale })
+			})
+		}
+		kept := 0
+		for _, server := range s.fast {
+			keys, err := server.Do("KEYS", "[fk]*")
+			s.must(err)
+			kept += len(keys.([]any))
+		}
+		if kept != 2*routedKeys {
+			s.t.Errorf("%d keys are left", kept)
+		}
 	})
 }
 

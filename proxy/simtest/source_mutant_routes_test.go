@@ -42,6 +42,8 @@ func routeMutants() []unitMutant {
 			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the first start serves"},
 		{"a restart forgets that a server was out of its cache", "pools/topology/durable.go", "return «!isSeen» ||", "false",
 			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the second start serves"},
+		{"a durable pool forgets the detour of its cache", "pools/topology/durable.go", "«c.startup.hadDetour»", "false",
+			"app/TestCacheThatIsListedAgainAsADurablePoolWaitsWithItsKeys", "it serves old values"},
 		{"new routes block a rolling deployment", gate, "«g.attended != 0»", "false", waits, "a rolling deployment: "},
 	}
 }

@@ -87,18 +87,37 @@ func (k *routeKeeper) start(seen []*findings) bool {
 		return true
 	}
 	k.isJudged = c.isDurable() || !slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.data })
-	if k.patience == 0 {
-		k.patience = c.set.Pace.Clock() + routesPatience
-	}
-	awaitsWitness := func() bool {
-		r := c.set.Routing()
-		return !k.isJudged && c.set.Previous == nil && r.LacksWitness && r.Checked == 0
-	}
-	for awaitsWitness() && c.set.Pace.Clock() < k.patience && !c.isStopping() {
-		c.mon.Sleep(c.ctx, c.set.Pace.Clock()+poll)
+	if !k.isJudged {
+		k.awaitWitnesses()
 	}
 	k.update()
 	return !c.isStopping()
+}
+
+// awaitWitnesses waits for at most routesPatience in all attempts to start.
+func (k *routeKeeper) awaitWitnesses() {
+	c := k.c
+	if k.patience == 0 {
+		k.patience = c.set.Pace.Clock() + routesPatience
+	}
+	lacksWitness := func() bool {
+		r := c.set.Routing()
+		return c.set.Previous == nil && r.LacksWitness && r.Checked == 0
+	}
+	for lacksWitness() && c.set.Pace.Clock() < k.patience && !c.isStopping() {
+		c.mon.Sleep(c.ctx, c.set.Pace.Clock()+poll)
+	}
+}
+
+// wouldDeleteAsCache is for a durable pool that begins on the servers of a cache. Call it after learn.
+func (k *routeKeeper) wouldDeleteAsCache() bool {
+	if k.c.set.Routing == nil {
+		return false
+	}
+	k.awaitWitnesses()
+	r := *k.c.set.Routing()
+	r.Pool.Cache = true
+	return slices.ContainsFunc(r.Detours(k.history, true), func(d state.Detour) bool { return !d.IsChecked })
 }
 
 // resume is called before a coordinator continues a plan. It leaves deletions to review, because they can take servers out.

@@ -44,7 +44,7 @@ func (c *Controller) wasOutOfCache(i int, g *findings) bool {
 		return false
 	}
 	latest, isSeen := c.startup.formerCache[g.record.ID]
-	return !isSeen || g.record.Epoch < latest || len(c.startup.formerCache) > 1 // the epochs of two ids have no order
+	return !isSeen || c.startup.hadDetour || g.record.Epoch < latest || len(c.startup.formerCache) > 1 // the epochs of two ids have no order
 }
 
 // inspectDurable writes the marker of a server again if it has changed, unless another sole proxy has moved keys, or the server has

@@ -32,6 +32,8 @@ type startup struct {
 	founding founding
 	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
 	formerCache map[string]uint64
+	// hadDetour is set if another pool has served keys of that cache since.
+	hadDetour bool
 }
 
 // run takes over the servers from the previous Ringmain process. If it returns false, it must be
@@ -57,6 +59,7 @@ func (u *startup) run() bool {
 	c.learnAwaited(seen)
 	c.learnBackups(seen)
 	c.routes.learn(seen)
+	u.hadDetour = len(u.formerCache) > 0 && c.routes.wouldDeleteAsCache()
 	if !u.findFormat(seen) || !u.deferDatabases(seen) {
 		return false
 	}
