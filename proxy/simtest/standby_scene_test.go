@@ -174,6 +174,18 @@ func rollbackScene(sidecars int) standbyScene {
 	}}
 }
 
+// The fleet is briefly twice as large in a restart, shortly before a rollback.
+var rollbackAfterAnOverlapScene = standbyScene{2, func(r *standbyRun) {
+	r.grow(r.processes)
+	r.pass(12 * time.Second)
+	former := r.processes
+	r.add(len(former), r.four)
+	r.pass(20 * time.Second)
+	r.stop(former...)
+	r.roll(r.processes, r.three)
+	r.expect(25*time.Second, errEditIgnored, r.lists(3))
+}}
+
 // lastStandbyScene leaves the old file to one standby, until that reloads. limit is the setting of the members.
 func lastStandbyScene(limit int) standbyScene {
 	return standbyScene{3, func(r *standbyRun) {
@@ -282,6 +294,7 @@ func standbyMutants() []sourceMutant {
 		{"stragglers become the whole fleet", census, "case «standing > 0» &&", "true", lateStragglersScene.run, errNeedlessChange},
 		{"a rollback does not wait for missing proxies", files, "«len(live)+len(standbys) >= f.Census.Size»", "true",
 			smallerRollbackScene.run, errNeedlessChange},
+		{"a restart's overlap enlarges the fleet", census, "if «len(f.Earlier) > 1» {", "false", rollbackAfterAnOverlapScene.run, errEditIgnored},
 		{"a fleet never shrinks", census, "«all < c.Size»", "false", rollbackAfterScalingDownScene.run, errEditIgnored},
 		{"a standby's keep_data does not count", census, `return «standby.KeepData != ""» &&`, "false", standbyKeepsDataScene.run, errNotKept},
 	}

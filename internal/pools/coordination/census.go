@@ -160,8 +160,12 @@ func (f *Files) reviewSize(live []string, lasts func(condition string, d time.Du
 	}
 	all := len(lists)
 	standing := len(slices.DeleteFunc(lists, func(list string) bool { return !slices.Contains(f.Standing, list) }))
+	grownFor := growAfter
+	if len(f.Earlier) > 1 { // old and new proxies overlap in a restart, and their sum would outvote a rollback
+		grownFor = GoneAfter
+	}
 	switch c := &f.Census; {
-	case standing > c.Size && (c.Size == 0 || lasts("grown", growAfter)):
+	case standing > c.Size && (c.Size == 0 || lasts("grown", grownFor)):
 		c.Size = standing
 	case standing > 0 && all < c.Size && lasts("shrunk", max(GoneAfter, c.Age)):
 		c.Size = all
