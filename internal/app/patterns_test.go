@@ -96,6 +96,27 @@ func TestNewCounterWaitsForTheFleetHoweverLongThatTakes(t *testing.T) {
 	}
 }
 
+func TestStatusKnowsThatAFullQuorumFailsCounters(t *testing.T) {
+	t.Parallel()
+	servers, nodes := startServers(t, 3, "appendonly", "yes", "appendfsync", "always")
+	file := "pools: {main: {embedded: 1}}\nquorums: {safe: {node_timeout: 400ms, nodes: " + nodes + "}}\ncounters: [{keys: 'n:*', quorum: safe}]\n"
+	initialise(t, file, "safe")
+	proxy := runApp(t, file)
+	limit := func(bytes int) {
+		for _, server := range servers[:2] {
+			if _, err := server.Do("CONFIG", "SET", "maxmemory", bytes); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	statusAfterINCR := func() string { return proxy.reply("INCR", "n:a") + proxy.status() }
+	proxy.await("All is well", statusAfterINCR)
+	limit(1)
+	proxy.await("its locks and counters fail", statusAfterINCR)
+	limit(0)
+	proxy.await("All is well", statusAfterINCR)
+}
+
 func TestFollowerWithoutAMemberWarnsOfAnEarlierRelease(t *testing.T) {
 	servers, cache, counters := cacheAndCounters(t)
 	member := runApp(t, singleMember(t)+cache+counters)

@@ -77,6 +77,8 @@ func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 	case broken < 0:
 		f.todo.text += " This ends by itself if the servers stay up. If it lasts, read the log."
 		f.todo.steps |= advice.ReadLog
+	case shown.Cause == voting.RefusesWrites:
+		f.todo.text += " If it is full, raise its `maxmemory`, or make room on its disk. Do not empty it: its counters must stay."
 	case f.Kind == KindQuorumLost:
 		f.todo = join(f.todo, regainQuorum(r, q, out))
 	default:

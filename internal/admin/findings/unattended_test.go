@@ -47,6 +47,7 @@ func TestSidecarIsToldWhatEndsItsFailures(t *testing.T) {
 		"new quorum":       {barredQuorum(voting.NoIdentity), KindQuorumLost, "`ringmain quorum init safe`", "Bring back"},
 		"other settings":   {barredQuorum(voting.OtherConfig), KindQuorumLost, "same `quorums`", "Bring back"},
 		"other flags":      {all(fromFlags, barredQuorum(voting.OtherConfig)), KindQuorumLost, "`--max-ttl` as the others", "docs/quorums.md"},
+		"full quorum":      {barredQuorum(voting.RefusesWrites), KindQuorumLost, "`maxmemory`", "Bring back"},
 		"silent quorum":    {all(fromFlags, withQuorum("down")), KindQuorumLost, "`RINGMAIN_QUORUM`", "init"},
 		"one empty server": {all(barredQuorum(voting.NoIdentity), func(r *Reading) { r.Quorums[0].Servers[1].Cause = "" }),
 			KindQuorumLost, "Bring back", "init"},

@@ -152,6 +152,9 @@ func (c *call) Replied(reply []byte) {
 	}
 	s.known[c.script] = true
 	s.lastError = ""
+	if s.refusal.script == c.script {
+		s.refusal = refusal{}
+	}
 	list, ok := values(reply)
 	if !ok || len(list) == 0 {
 		c.end(Answer{Outcome: Unknown, Reason: unexpectedAnswer})
@@ -187,6 +190,9 @@ func (c *call) handleError(text []byte) {
 		s.q.Log.Debug("server of a quorum", "quorum", s.q.Name, "server", s.name, "what", reason)
 	}
 	s.lastError = reason
+	if kind.Is(servererr.OutOfMemory, servererr.CannotSave, servererr.NoReplicas) {
+		s.refusal = refusal{script: c.script, reason: reason, until: s.now() + refusalSpan}
+	}
 	if kind.Is(notExecuted...) {
 		c.end(Answer{Outcome: NotDone, Reason: reason})
 		return

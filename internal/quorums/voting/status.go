@@ -20,6 +20,8 @@ type ServerStatus struct {
 	Cause Cause
 	// InState is how long the server has been in this State.
 	InState time.Duration
+	// Refusal says why a server in StateVotes has lately refused to write, or is "".
+	Refusal string
 	// QuarantineLeft is only set in StateQuarantine.
 	QuarantineLeft time.Duration
 	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
@@ -32,6 +34,17 @@ type ServerStatus struct {
 	Jumps uint64
 }
 
+// refusal is the latest write that a server has refused, for example because it is full. Probes still succeed there, so only a success
+// of the same script ends it, or the time until.
+type refusal struct {
+	script *Script
+	reason string
+	until  time.Duration
+}
+
+// refusalSpan is how long a refusal is reported if its script is not sent again.
+const refusalSpan = 30 * time.Second
+
 // Cause tells those reasons for StateBarred apart that an operator resolves in a way of their own. It is "" for any other.
 type Cause string
 
@@ -42,6 +55,8 @@ const (
 	OtherConfig Cause = "other_config"
 	// Unsuitable means that the server's redis.conf does not suit a quorum.
 	Unsuitable Cause = "unsuitable"
+	// RefusesWrites stands for ServerStatus.Refusal in the API for operators.
+	RefusesWrites Cause = "refuses_writes"
 )
 
 // States of a server.
@@ -68,6 +83,8 @@ func (q *Set) Status() Status {
 		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
 			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
 		switch {
+		case state == StateVotes && s.now() < s.refusal.until:
+			one.Refusal = s.refusal.reason
 		case state == StateQuarantine:
 			one.QuarantineLeft, _ = s.quarantineLeft(s.now())
 		case state == StateRepair:
