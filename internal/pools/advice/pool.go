@@ -68,7 +68,7 @@ func Obstacle(about Subject, c state.Condition) string {
 		return "a proxy on its servers has not shown its own list yet, which takes a few seconds"
 	case state.ProxyDissents:
 		return fmt.Sprintf("the proxy at %s uses node %q with another list of servers. %s. "+
-			"If only that proxy is wrong, correct or stop it", c.Address, c.Node, sameURLs)
+			"It also needs their --quorum, --locks and --counters, if they have any. If only that proxy is wrong, correct or stop it", c.Address, c.Node, sameURLs)
 	case state.PlanLost:
 		return fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all servers that "+
 			"ringmain servers shows on a sidecar, and restart it. If there are no others, begin a new pool with: %s", c.Node, adoptCommand(about))

@@ -43,15 +43,18 @@ func Dissenter(cfg *config.Config, own string) func(clientList string) (host str
 }
 
 // unmanagedPlacements returns the results of PlacementOf for the configuration without a managed pool. They include the order of the nodes,
-// which does not matter in a ring.
+// which does not matter in a ring. A sidecar may also have no patterns, because the plan then makes it refuse their keys.
 func unmanagedPlacements(cfg *config.Config) map[string]bool {
 	plain, pool := *cfg, *cfg.Pools[config.InlinePool]
 	plain.Pools = map[string]*config.Pool{config.InlinePool: &pool}
 	pool.Managed = false
 	pool.Nodes = slices.Clone(pool.Nodes)
-	placements := map[string]bool{PlacementOf(&plain): true}
-	if pool.Distribution == "ring" && len(pool.Nodes) <= maxReordered {
-		eachOrder(pool.Nodes, func() { placements[PlacementOf(&plain)] = true })
+	patternless := plain
+	patternless.Locks, patternless.Counters = nil, nil
+	placements := map[string]bool{}
+	add := func() { placements[PlacementOf(&plain)], placements[PlacementOf(&patternless)] = true, true }
+	if add(); pool.Distribution == "ring" && len(pool.Nodes) <= maxReordered {
+		eachOrder(pool.Nodes, add)
 	}
 	return placements
 }
