@@ -132,7 +132,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	case now >= s.due:
 		list, err := clientList()
 		c := takeCensus(list, h.pool.connName, label)
-		c.addOtherPatterns(list, h.pool.connName, label, follow.PlacementOf(h.pool.all.cfg()))
+		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database, follow.PlacementOf(h.pool.all.cfg()))
 		s.isBlind = s.due == 0 && label.Servers == remote.UnknownServers
 		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
 		if s.hasPeer = s.hasPeer || c.hasOwn && c.hasPeer; s.hasPeer && err == nil && !c.showsLabel {
@@ -145,7 +145,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 		}
 		list, err := p.ClientsByID(ctx, ids...)
 		c := takeCensus(list, h.pool.connName, label)
-		c.addOtherPatterns(list, h.pool.connName, label, "")
+		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database, "")
 		s.rechecked(c, err, now, rand.New(h.pool.all.world).Float64())
 	default:
 		return

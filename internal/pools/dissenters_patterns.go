@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/config"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/remote"
@@ -11,10 +12,15 @@ import (
 
 // addOtherPatterns adds the proxies that place keys as this one does, but keep others on quorums. The first parameters are those of
 // takeCensus. Releases up to 0.6.0 show no patterns in their labels, so a proxy without any only counts if its badge differs from
-// placement. If that is "", the list has only proxies that have counted before.
-func (c *census) addOtherPatterns(list, own string, label remote.Label, placement string) {
+// placement. If that is "", the list has only proxies that have counted before. database is the pool's.
+func (c *census) addOtherPatterns(list, own string, label remote.Label, database int, placement string) {
 	conns, badges := remote.ConnsIn(list), follow.BadgesIn(list, "")
-	conns = slices.DeleteFunc(conns, func(conn remote.Conn) bool { return conn.Label().Group != label.Group || conn.Subscribes })
+	// A sidecar from URLs cannot choose the name of its pool, so the group may differ.
+	hasSameKeys := func(conn remote.Conn) bool {
+		shown := conn.Label()
+		return shown.Group == label.Group || shown.Digest == label.Digest && shown.Group == groupOf(config.InlinePool, database)
+	}
+	conns = slices.DeleteFunc(conns, func(conn remote.Conn) bool { return !hasSameKeys(conn) || conn.Subscribes })
 	isDone := map[string]bool{own: true}
 	for _, conn := range c.dissenters {
 		isDone[conn.Name] = true

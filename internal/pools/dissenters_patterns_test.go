@@ -23,7 +23,27 @@ func TestLabelsAndBadgesShowOtherPatterns(t *testing.T) {
 	} {
 		list := fmt.Sprintf("id=1 name=ringmain-2%s\nid=2 name=ringmain-2%s\n", label(c.other), c.badge)
 		found := takeCensus(list, "ringmain-1", label(c.own))
-		if found.addOtherPatterns(list, "ringmain-1", label(c.own), "same"); len(found.byPatterns) != c.want || len(found.dissenters) != c.want {
+		if found.addOtherPatterns(list, "ringmain-1", label(c.own), 0, "same"); len(found.byPatterns) != c.want || len(found.dissenters) != c.want {
+			t.Errorf("%s: it finds %+v", name, found)
+		}
+	}
+}
+
+func TestSidecarFromURLsIsComparedWithAPoolOfAnyName(t *testing.T) {
+	const a, b = "aaaaaaaa", "bbbbbbbb"
+	own := remote.Label{Group: groupOf("cache", 0), Digest: a, Patterns: a}
+	for name, c := range map[string]struct {
+		other remote.Label
+		want  int
+	}{
+		"same keys":      {remote.Label{Group: groupOf("main", 0), Digest: a}, 1},
+		"same patterns":  {remote.Label{Group: groupOf("main", 0), Digest: a, Patterns: a}, 0},
+		"other keys":     {remote.Label{Group: groupOf("main", 0), Digest: b}, 0},
+		"other database": {remote.Label{Group: groupOf("main", 1), Digest: a}, 0},
+	} {
+		var found census
+		list := fmt.Sprintf("id=1 name=ringmain-2%s\nid=2 name=ringmain-2:else:1\n", c.other)
+		if found.addOtherPatterns(list, "ringmain-1", own, 0, "same"); len(found.byPatterns) != c.want {
 			t.Errorf("%s: it finds %+v", name, found)
 		}
 	}

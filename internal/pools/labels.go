@@ -39,7 +39,7 @@ func labelsOf(l *layout.Layout, cfg *config.Pool) []remote.Label {
 		slot := owner(key)
 		owned[slot] = append(owned[slot], byte(i>>8), byte(i))
 	}
-	group := shortHash(fmt.Appendf(nil, "%q %d", l.Pool, cfg.Database))
+	group := groupOf(l.Pool, cfg.Database)
 	for slot, keys := range owned {
 		if l.Slots[slot].Name == "" {
 			continue
@@ -50,6 +50,11 @@ func labelsOf(l *layout.Layout, cfg *config.Pool) []remote.Label {
 		labels[slot] = remote.Label{Group: group, Digest: shortHash(keys)}
 	}
 	return labels
+}
+
+// groupOf returns remote.Label.Group.
+func groupOf(pool string, database int) string {
+	return shortHash(fmt.Appendf(nil, "%q %d", pool, database))
 }
 
 func shortHash(b []byte) string {
