@@ -291,3 +291,23 @@ func TestSidecarWithoutAFleetAsksLittleAndLogsNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestSidecarThatCannotFollowRefusesTheFleetsLocksAndCounters(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	list := startRedis(t, 2)
+	execute(t, list[1], "SET", "key", "value")
+	plan := state.FirstPlan([]state.Listed{{Name: "a", Address: list[0].Addr(), Weight: 1}})
+	plan.Fleet, plan.Epoch, plan.Patterns = "f", 1, &state.Patterns{List: []state.Pattern{{ID: "1", Keys: "counter:*"}}}
+	execute(t, list[0], "SET", state.NoticeKey, "run f 1 "+plan.Encode())
+	for want, urls := range map[string][]string{
+		"but this proxy does not": {list[0].Addr(), list[1].Addr()},
+		"URLs name a database":    {"redis://" + list[0].Addr() + "/1"},
+	} {
+		sidecar := startURLProxy(t, currentProgram(t), urls...)
+		if reply, err := sidecar.Do("INCR", "counter:a"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: INCR returns %v, %v", urls, reply, err)
+		}
+		eventually(t, "it serves other keys", func() bool { _, err := sidecar.Do("EXISTS", "page"); return err == nil })
+	}
+}

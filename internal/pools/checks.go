@@ -201,6 +201,7 @@ func (h *checks) tell(ctx context.Context, slot int) {
 		if barred := s.bars(h.pool.Layout().Slots[slot].Address); barred != "" {
 			reason = cmp.Or(h.uses[slot].down, barred)
 		}
+		h.pool.heedUnfollowed(ctx) // before the server gets commands
 	}
 	h.pool.all.loops.post(ctx, func(c *proxy.Core) { c.Servers.SetDown(number, reason) })
 }

@@ -182,6 +182,15 @@ func (all *Pools) changePatterns(ctx context.Context, edit func(*patterns.Table)
 	}
 }
 
+// heedUnfollowed makes the event loops refuse the patterns of a fleet that the pool's Sidecar has found. It does not wait for them.
+func (p *pool) heedUnfollowed(ctx context.Context) {
+	table := p.all.patterns
+	if found := p.sidecar.unfollowed(); len(found.Patterns) > 0 {
+		table.Heed(p.name, found)
+		p.all.loops.post(ctx, func(core *proxy.Core) { core.Refuse(table.Refusals()) })
+	}
+}
+
 // refuse lets each loop read the table itself, so that the latest refusals win if several goroutines call it.
 func (all *Pools) refuse(ctx context.Context) {
 	all.loops.each(ctx, func(core *proxy.Core) { core.Refuse(all.patterns.Refusals()) })

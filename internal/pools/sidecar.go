@@ -15,6 +15,7 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
@@ -45,6 +46,8 @@ type Sidecar struct {
 	problem advice.Message
 	// looked is when the latest look has ended, and awaited is since when a fleet is about to serve, or 0. Both are from World.Clock.
 	looked, awaited time.Duration
+	// patterns has those of the latest plan that had any. They apply even if the proxy does not follow.
+	patterns []state.Pattern
 	// began is when the proxy began to serve, if the servers showed no fleet then. Otherwise, it is zero.
 	began time.Time
 }
@@ -164,6 +167,9 @@ func (s *Sidecar) look(ctx context.Context) (changed bool) {
 	for _, address := range closed {
 		s.closed[address] = true
 	}
+	if len(found.Patterns) > 0 {
+		s.patterns = found.Patterns
+	}
 	// Clients that are being served would get errors from a plan that does not serve yet.
 	isNew := slices.ContainsFunc(answered, func(address string) bool { return !s.cleared[address] })
 	if found.Found() && found.Problem == "" && !found.Founding && (found.Serves || isNew || s.followed != nil || s.hasMissed(&found)) {
@@ -265,6 +271,13 @@ func (s *Sidecar) bars(address string) string {
 		return "cannot be used: this proxy cannot follow the plan of its fleet, see ringmain status"
 	}
 	return "has not answered since Ringmain started"
+}
+
+// unfollowed returns the argument for patterns.Table.Heed. After a call of bars, it has what the cleared servers have shown.
+func (s *Sidecar) unfollowed() patterns.Unfollowed {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return patterns.Unfollowed{Patterns: s.patterns, InOtherDatabase: s.access.Config.Database != 0}
 }
 
 // barsAll reports whether no server has got commands yet.

@@ -30,6 +30,8 @@ type known struct {
 	planned []state.Pattern
 	// canBind is state.Plan.KnowsPatterns.
 	hasPlan, canBind bool
+	// unfollowed has those of a plan that this proxy has found, but does not follow. They only count without a plan.
+	unfollowed Unfollowed
 	// recorded has the patterns that the quorums call settled. They only count without a plan.
 	recorded []state.Pattern
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
@@ -44,6 +46,13 @@ func (k known) list() []state.Pattern {
 		return k.planned
 	}
 	return k.recorded
+}
+
+// Unfollowed has the patterns in a plan that a sidecar from URLs has found, but does not follow.
+type Unfollowed struct {
+	Patterns []state.Pattern
+	// InOtherDatabase is set if the URLs name a database other than 0. Its keys have other names on the quorum than for the fleet.
+	InOtherDatabase bool
 }
 
 // view is an immutable result of a Table.
@@ -67,10 +76,11 @@ type refusal struct {
 type cause int
 
 const (
-	isLacked  cause = iota // the plan has the pattern, and the file does not
-	isLeaving              // the members have removed it, but clients may still use it
-	isAhead                // the file has it, and only a member can add it to the plan
-	isPending              // the file has it, and it is on its way to being binding
+	isLacked    cause = iota // the plan has the pattern, and the file does not
+	isLeaving                // the members have removed it, but clients may still use it
+	isDisplaced              // the plan has it, and Unfollowed.InOtherDatabase is set
+	isAhead                  // the file has it, and only a member can add it to the plan
+	isPending                // the file has it, and it is on its way to being binding
 )
 
 // NewTable returns the table of a proxy without a plan.
@@ -131,6 +141,15 @@ func (t *Table) Follow(pool string, plan *state.Plan) {
 	})
 }
 
+// Heed makes a proxy without a plan refuse the keys that it would misplace, as if it followed.
+func (t *Table) Heed(pool string, found Unfollowed) {
+	t.change(func() {
+		k := t.pools[pool]
+		k.unfollowed = found
+		t.pools[pool] = k
+	})
+}
+
 // UseRecord takes the patterns that the quorums call settled for a pool.
 func (t *Table) UseRecord(pool string, settled []state.Pattern) {
 	t.change(func() {
@@ -154,7 +173,11 @@ func (t *Table) change(edit func()) {
 		k.wasCovered = k.wasCovered || !next.file.hasEmbeddedLocks && len(missingIn(k.list(), locks)) == 0
 		next.awaits = next.awaits || k.wasCovered && len(missingIn(settled, locks)) > 0
 		for _, file := range t.files {
-			next.addRefusals(file, k.planned)
+			if k.hasPlan {
+				next.addRefusals(file, k.planned)
+			} else {
+				next.addUnfollowed(file, k.unfollowed)
+			}
 		}
 		for _, r := range k.admit(t.files) {
 			next.add(r)
@@ -188,6 +211,16 @@ func (v *view) addRefusals(file File, planned []state.Pattern) {
 	}
 }
 
+func (v *view) addUnfollowed(file File, found Unfollowed) {
+	if !found.InOtherDatabase {
+		v.addRefusals(file, found.Patterns)
+		return
+	}
+	for _, p := range found.Patterns {
+		v.add(refusal{pattern: p, cause: isDisplaced})
+	}
+}
+
 // add keeps only the fields that clients can notice, because each change of the refusals makes them drop their cached values.
 func (v *view) add(r refusal) {
 	p := r.pattern
@@ -208,6 +241,8 @@ func (r refusal) text() string {
 		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds, or see ringmain status"
 	case isLeaving:
 		return "LOCKSET the fleet keeps " + keys + " until their removal is complete: try again later, or see ringmain status"
+	case isDisplaced:
+		return "LOCKSET the fleet keeps " + keys + ", but this proxy's URLs name a database: remove it there, and let the client select it"
 	case isAhead:
 		return "LOCKSET the fleet does not keep " + keys + ", unlike this proxy: give its members the same patterns"
 	}

@@ -78,6 +78,17 @@ func TestRefusalOfALeavingPatternDoesNotAskForItBack(t *testing.T) {
 	}
 }
 
+func TestPlanThatIsNotFollowedStillBinds(t *testing.T) {
+	table, found := NewTable(fileOf("n:*=q")), Unfollowed{Patterns: plannedAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")).List}
+	table.Heed("main", found)
+	expectRefused(t, table, "lock:a")
+	found.InOtherDatabase = true
+	table.Heed("main", found)
+	expectRefused(t, table, "lock:a n:a")
+	table.Follow("main", planAt(state.StageSettled, fileOf("n:*=q")))
+	expectRefused(t, table, "")
+}
+
 func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	table := NewTable(fileOf("n:*=q"))
 	table.Follow("main", planAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")))
