@@ -308,6 +308,9 @@ func TestSidecarThatCannotFollowRefusesTheFleetsLocksAndCounters(t *testing.T) {
 		if reply, err := sidecar.Do("INCR", "counter:a"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: INCR returns %v, %v", urls, reply, err)
 		}
+		if _, status := sidecar.http.get(t, "/api/status"); !strings.Contains(status, "If that fleet no longer exists") {
+			t.Errorf("%v: the status does not explain it: %s", urls, status)
+		}
 		eventually(t, "it serves other keys", func() bool { _, err := sidecar.Do("EXISTS", "page"); return err == nil })
 	}
 }

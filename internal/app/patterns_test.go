@@ -96,6 +96,18 @@ func TestNewCounterWaitsForTheFleetHoweverLongThatTakes(t *testing.T) {
 	}
 }
 
+func TestMemberThatCannotUseItsPoolRefusesANewCounter(t *testing.T) {
+	_, cache, counters := cacheAndCounters(t)
+	store := "topology: {store: etcd, etcd: {endpoints: ['" + redistest.StartEtcd(t).Addr() + "']}}\n"
+	first := runApp(t, store+cache)
+	first.await("[OK]", func() string { return first.reply("SET", "n:a", 100) })
+	second := runApp(t, store+strings.Replace(cache, "on_node_down:", "auth: {username: nobody, password: wrong}, on_node_down:", 1)+counters)
+	second.await("refuses these keys until", second.status)
+	if got := second.reply("INCR", "n:a"); !strings.Contains(got, "LOCKSET") {
+		t.Errorf("the counter has the second value %s", got)
+	}
+}
+
 func TestStatusKnowsThatAFullQuorumFailsCounters(t *testing.T) {
 	t.Parallel()
 	servers, nodes := startServers(t, 3, "appendonly", "yes", "appendfsync", "always")

@@ -43,14 +43,18 @@ func (p Pattern) Covers(other Pattern) bool { return covers(p.Keys, other.Keys) 
 
 // MayRouteLocksTo reports whether a pool could get the key of a lock on a quorum, if that were an ordinary key.
 func (c *Config) MayRouteLocksTo(pool string) bool {
-	if slices.ContainsFunc(c.KeyListeners(), func(l Listener) bool { return l.Pool == pool }) {
-		return true
-	}
-	return slices.ContainsFunc(c.Locks, func(l Lock) bool {
-		prefix, _ := literal(l.Keys)
-		takesSome := func(r Route) bool { return r.Pool == pool && strings.HasPrefix(r.Prefix, prefix) }
-		return l.Mode != ownerMode && (c.PoolFor(prefix) == pool || slices.ContainsFunc(c.Routes, takesSome))
-	})
+	return c.hasListenerFor(pool) || slices.ContainsFunc(c.Locks, func(l Lock) bool { return l.Mode != ownerMode && c.MayRouteTo(pool, l.Keys) })
+}
+
+// MayRouteTo reports whether a pool could get an ordinary key that matches a glob.
+func (c *Config) MayRouteTo(pool, glob string) bool {
+	prefix, _ := literal(glob)
+	takesSome := func(r Route) bool { return r.Pool == pool && strings.HasPrefix(r.Prefix, prefix) }
+	return c.hasListenerFor(pool) || c.PoolFor(prefix) == pool || slices.ContainsFunc(c.Routes, takesSome)
+}
+
+func (c *Config) hasListenerFor(pool string) bool {
+	return slices.ContainsFunc(c.KeyListeners(), func(l Listener) bool { return l.Pool == pool })
 }
 
 // Patterns returns the patterns of locks, followed by those of counters. If a key matches several

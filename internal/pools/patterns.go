@@ -137,11 +137,15 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 	for name, p := range inOrder(all.current.Load().pools) {
 		await(recordPatience, func() bool { return p.awaitsPlan() && !w.isInformed.Load() })
 		if f, inFleet := p.rerouter.(*fleet.Fleet); inFleet && areNew {
+			await(recordPatience, func() bool { // for the plan in the store
+				_, isKnown := all.patterns.Unfollowed(name)
+				return all.store != nil && !isKnown && len(all.patterns.File().Patterns) > 0
+			})
 			isUnbound := func() bool {
 				if all.store == nil {
 					return all.patterns.AwaitsBinding()
 				}
-				return f.Plan() != nil && len(all.patterns.Unshared(name, state.StageBinding)) > 0 && !hasEarlierCoordinator(f.State())
+				return f.Plan() != nil && len(all.patterns.Unbound(name)) > 0 && !hasEarlierCoordinator(f.State())
 			}
 			await(recordPatience, isUnbound)
 			await(bindPatience, func() bool { return isUnbound() && len(all.patterns.File().Accepting) > 0 })
@@ -237,42 +241,4 @@ func (p *pool) lookForIgnorers(ctx context.Context, plan *state.Plan) {
 		})
 		return
 	}
-}
-
-// patternStates returns the value for api.PoolState.Patterns.
-func (p *pool) patternStates() *api.Patterns {
-	f, inFleet := p.rerouter.(*fleet.Fleet)
-	if !inFleet || f.Plan() == nil || p.all.patternWatch == nil {
-		return nil
-	}
-	describe := func(one state.Pattern) api.Pattern {
-		return api.Pattern{Kind: patterns.KindOf(one), Keys: one.Keys, Except: one.Except, Quorum: one.Quorum.Name, Nodes: one.Quorum.Nodes,
-			Settled: one.Stage == state.StageSettled, Leaving: one.Leaving}
-	}
-	table, states := p.all.patterns, &api.Patterns{}
-	planned, _ := table.Planned(p.name)
-	for i, one := range planned {
-		states.Planned = append(states.Planned, describe(one))
-		states.Planned[i].Refused = table.File().Lacks(planned, i)
-	}
-	plan := f.Plan()
-	inPlan := plan.Patterns
-	if inPlan != nil {
-		states.Ignorers, states.Objectors = p.lookout.Ignorers(plan), inPlan.Objectors
-	}
-	waiting := table.Waiting(p.name)
-	for _, one := range waiting {
-		refused := describe(one)
-		refused.Refused = true
-		states.Unshared = append(states.Unshared, refused)
-	}
-	if p.all.store == nil || p.all.world.Clock() > time.Duration(p.all.patternWatch.since.Load())+bindPatience {
-		for _, one := range table.File().MissingIn(slices.Concat(inPlan.All(), waiting)) {
-			states.Unshared = append(states.Unshared, describe(one))
-		}
-	}
-	if len(states.Planned)+len(states.Unshared) == 0 {
-		return nil
-	}
-	return states
 }

@@ -17,6 +17,7 @@ func patternMutants() []unitMutant {
 		waits      = "TestMemberRefusesANewPatternUntilItIsBinding"
 		goesOn     = "TestPatternsInUseAreNotInterrupted"
 		alone      = "app/TestNewCounterWaitsForTheFleetHoweverLongThatTakes"
+		upgrades   = "TestPlanOfAnEarlierReleaseKnowsPatternsOnceThoseInUseAreBinding"
 		binds      = "TestPatternsBindOnlyAPermitAfterMostServersHaveThem"
 		settles    = "TestPatternSettlesWithOneSearchAfterEarlierPermitsAndCommands"
 		misses     = "TestSearchThatCanMissAHolderSettlesNothing"
@@ -81,14 +82,18 @@ func patternMutants() []unitMutant {
 		{"patterns: each start scans", "pools/lookup.go", "case «all.patterns.FleetSearches(name)»:", "false", free, "asked for locks"},
 		{"patterns: nobody reads the record", "pools/patterns.go", "UseRecord(p.name, «settled»)", "nil", free, "want +OK"},
 		{"patterns: lookups never resume", "pools/patterns.go", "return «all.patterns.AwaitsSettling()»", "false", resumes, "want -NOQUORUM"},
-		{"patterns: a member serves new ones at once", admit, "case «file.hasStore»,", "false", alone, "counts before"},
-		{"patterns: no coordinator knows them", "pools/coordination/role.go", "next.KnowsPatterns = «true»", "false", alone, "counts before"},
-		{"patterns: announced ones are served", admit, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
-		{"patterns: a follower serves announced ones", admit, "«isCovered(own, k.planned)»:", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
-		{"patterns: they wait for 0.6.0", admit, "case «!k.canBind»:", "false", goesOn, "upgrade"},
+		{"patterns: a member serves new ones at once", admit, "if «file.hasStore» ||", "false", alone, "counts before"},
+		{"patterns: no coordinator knows them", "pools/fleet/patterns.go", "«f.patterns.host.PatternTable().File().IsBoundBy(planned)»", "false", alone, "counts before"},
+		{"patterns: an upgraded plan knows them at once", binding, "«set.HasBound(p.Patterns)»", "true", upgrades, "would refuse"},
+		{"patterns: a new store forgets that it knows them", "pools/coordination/role.go", "= «latest.KnowsPatterns»", "false", upgrades, "served at once"},
+		{"patterns: announced ones are served", file, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
+		{"patterns: a follower serves announced ones", admit, "«isCovered(own, planned)»", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
+		{"patterns: the plan in the store does not count", admit, "«k.unfollowed.CanBind»", "false", "TestMemberWithoutAPlanGoesByThatInTheStore", "it refuses []"},
+		{"patterns: they wait for any pool", file, "«f.mayRouteTo(pool, p.Keys)»", "true", "TestPatternWaitsForNoPoolThatCannotGetItsKeys", "it refuses [n:a]"},
+		{"patterns: they wait for 0.6.0", admit, "if «!canBind» ||", "false", goesOn, "upgrade"},
 		{"patterns: an upgrade interrupts them", admit, "|| «isCovered(own, served)»", "false", goesOn, "upgrade"},
 		{"patterns: a wider one interrupts them", admit, "if «len(waiting) > 0» {", "false", goesOn, "wider_pattern"},
-		{"patterns: a new pool interrupts them", table, "k.unbound = «t.inUse»", "nil", goesOn, "new_pool"},
+		{"patterns: a new pool interrupts them", table, "= true, «t.inUse»", "nil", goesOn, "new_pool"},
 		{"patterns: a new pool admits waiting ones", table, "missingIn(«k.waiting», t.inUse)", "k.waiting[:0]", goesOn, "new_pool"},
 		{"patterns: only a coordinator sees ignorers", "pools/patterns.go", "«members == nil || !members.StoreAnswers»", "false",
 			"app/TestFollowerWithoutAMemberWarnsOfAnEarlierRelease", `"may ignore the locks" is missing`},

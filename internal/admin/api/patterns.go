@@ -3,6 +3,8 @@ package api
 // Patterns says which keys a fleet keeps on quorums, and who disagrees.
 type Patterns struct {
 	Planned []Pattern `json:"planned,omitempty"`
+	// Unfollowed is set if a sidecar from URLs has found these in a plan that it does not follow.
+	Unfollowed bool `json:"unfollowed,omitempty"`
 	// Unshared has the patterns of this proxy that the plan lacks, or that other proxies may not heed yet.
 	Unshared []Pattern `json:"unshared,omitempty"`
 	// Ignorers has up to three hosts of proxies that may ignore the patterns, and Objectors of those that still have one that is leaving.

@@ -42,6 +42,8 @@ func (d *poolFindings) checkPatterns() {
 		step := "Give it the same quorums, locks and counters, as with --quorum, --locks and --counters."
 		if d.site.InChart() {
 			step = getChartPatterns(d.reading)
+		} else if p.Unfollowed {
+			step += " Its URLs must name no database. If that fleet no longer exists, restart this proxy."
 		}
 		d.add(LevelWarning, KindPatternsLacked, "The fleet of pool "+d.Name+" keeps "+describePatterns(lacked)+". This proxy does not, so it refuses these keys.",
 			patternAdvice(step+" A pattern only ends when it is removed from all proxies that have it."))

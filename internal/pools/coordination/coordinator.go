@@ -63,6 +63,8 @@ type CoordinatorSettings struct {
 	Rival func(server string)
 	// Prepare, if not nil, is called with the first plan of the term, while the previous coordinator may still act.
 	Prepare func(*state.Plan)
+	// HasBound, if not nil, reports whether a plan binds all patterns in this proxy's file. It must not block.
+	HasBound func(*state.Patterns) bool
 }
 
 // A Coordinator uses a FleetWorld to send commands to the servers and to the store, from several goroutines. Call works like that of

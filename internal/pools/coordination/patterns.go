@@ -9,6 +9,12 @@ import (
 // IsFounding reports whether no plan of the fleet has been in use yet. Its first view will outlast all earlier permits.
 func (c *Coordinator) IsFounding() bool { return !hasBeenUsed(c.Plan()) }
 
+// markPatterns sets KnowsPatterns in a plan that is about to be stored. After an upgrade, that waits until the patterns in use are binding,
+// or a proxy that starts would refuse them.
+func (set *CoordinatorSettings) markPatterns(p *state.Plan) {
+	p.KnowsPatterns = p.KnowsPatterns || set.HasBound == nil || set.HasBound(p.Patterns)
+}
+
 // StorePatterns replaces the patterns in the plan, and reports whether it has. It does not delay a change that is being prepared.
 func (c *Coordinator) StorePatterns(patterns *state.Patterns) bool {
 	c.mon.Lock()

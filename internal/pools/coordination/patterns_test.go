@@ -41,3 +41,18 @@ func TestPatternsOutlastTheStore(t *testing.T) {
 		t.Errorf("the patterns are lost: %v", err)
 	}
 }
+
+func TestPlanOfAnEarlierReleaseKnowsPatternsOnceThoseInUseAreBinding(t *testing.T) {
+	plan, isBound := durablePlan("abc"), false
+	set := &CoordinatorSettings{Last: &plan, HasBound: func(*state.Patterns) bool { return isBound }}
+	if set.markPatterns(&plan); plan.KnowsPatterns {
+		t.Error("a proxy that starts would refuse the patterns in use")
+	}
+	isBound = true
+	set.markPatterns(&plan)
+	isBound = false // a later coordinator brings a new pattern
+	next := set.newFleet(&state.Plan{}, "next")
+	if set.markPatterns(&next); !next.KnowsPatterns {
+		t.Error("a new pattern would be served at once")
+	}
+}

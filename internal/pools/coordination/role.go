@@ -56,6 +56,7 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	next.By, next.Host = set.Name, set.Host
 	next.Term++
 	next.Epoch++
+	set.markPatterns(&next)
 	value = next.Encode()
 	revision, swapped, err := set.storeFirstPlan(ctx, world, revision, value)
 	if err != nil || !swapped {
@@ -122,6 +123,7 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	next := state.Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: state.UnusedServers(l)}
 	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed, Backups: latest.Backups, Routes: latest.Routes}, set.Refuge)
 	next.Patterns = latest.Patterns
+	next.KnowsPatterns = latest.KnowsPatterns
 	if latest.Suits(set.Hashing, set.Refuge) { // a proxy that is cut off may still get permits from these
 		next.Voters, next.NextVoters = latest.Voters, latest.NextVoters
 	}
@@ -225,7 +227,7 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	next := *c.plan
 	next.Epoch++
 	edit(&next)
-	next.KnowsPatterns = true
+	c.set.markPatterns(&next)
 	text := next.Encode()
 	c.proposed = text
 	for !c.Lost() {

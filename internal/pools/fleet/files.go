@@ -224,10 +224,12 @@ func (f *Fleet) findList(ctx context.Context) {
 	default:
 		l := state.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
-		if p, err := state.DecodePlan(text); err == nil {
+		p, err := state.DecodePlan(text)
+		if err == nil {
 			f.files.planner.Store(&p.By)
 			f.routes.stored.Store(&p.Routes)
 		}
+		f.heedStoredPatterns(ctx, p)
 	}
 }
 

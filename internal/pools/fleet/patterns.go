@@ -48,6 +48,28 @@ func (f *Fleet) heedPatterns(ctx context.Context, p *state.Plan) {
 	}
 }
 
+// heedStoredPatterns takes the plan in the store, or nil, while this proxy follows none. Its quorums may work although the pool does not.
+func (f *Fleet) heedStoredPatterns(ctx context.Context, p *state.Plan) {
+	host := f.patterns.host
+	if host == nil {
+		return
+	}
+	var found patterns.Unfollowed
+	if p != nil && !p.IsUnused() { // otherwise, no proxy serves keys from the pool yet
+		found = patterns.Unfollowed{Patterns: p.Patterns.All(), CanBind: p.KnowsPatterns}
+	}
+	table := host.PatternTable()
+	before := table.Refusals()
+	if table.Heed(f.pool, found); table.Refusals() != before {
+		host.Refuse(ctx)
+	}
+}
+
+// hasBound is coordination.CoordinatorSettings.HasBound.
+func (f *Fleet) hasBound(planned *state.Patterns) bool {
+	return f.patterns.host == nil || f.patterns.host.PatternTable().File().IsBoundBy(planned)
+}
+
 // objections returns patterns.File.Objections for the plan in use.
 func (f *Fleet) objections() string {
 	if p := f.Plan(); p != nil && f.patterns.host != nil {

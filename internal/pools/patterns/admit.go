@@ -8,17 +8,20 @@ import (
 
 // admit decides which patterns of its own files a proxy may serve, and returns the refusals for the others. Until a pattern is binding,
 // other proxies may serve its keys from the pool. So no time limit ends the wait, but a pattern that is in use already is not interrupted.
-func (k *known) admit(files []File) (refusals []refusal) {
+func (k *known) admit(pool string, files []File) (refusals []refusal) {
+	planned, canBind := k.planned, k.canBind
 	if !k.hasPlan {
-		return nil
+		if planned, canBind = k.unfollowed.Patterns, k.unfollowed.CanBind; !canBind {
+			k.waiting = nil
+			return nil
+		}
 	}
-	binding := filter(k.planned, func(p state.Pattern) bool { return p.Stage >= state.StageBinding })
-	served := slices.Concat(binding, k.unbound)
+	served := slices.Concat(filter(planned, isBinding), k.unbound)
 	var waiting, unbound []state.Pattern
 	for _, file := range files {
-		for _, own := range file.MissingIn(binding) {
-			cause, mustWait := k.causeToWait(file, own)
-			if !mustWait || isCovered(own, served) {
+		for _, own := range file.unboundIn(pool, planned) {
+			cause, mustWait := causeToWait(file, own, planned)
+			if !canBind || !mustWait || isCovered(own, served) {
 				unbound = append(unbound, own)
 				continue
 			}
@@ -33,14 +36,11 @@ func (k *known) admit(files []File) (refusals []refusal) {
 	return refusals
 }
 
-// causeToWait returns false if a pattern that is not binding may never be, and has worked like this in 0.6.0.
-func (k *known) causeToWait(file File, own state.Pattern) (cause, bool) {
-	switch {
-	case !k.canBind:
-		return 0, false
-	case file.hasStore, isCovered(own, k.planned):
+// causeToWait returns false for a pattern that only followers have, and that has worked like this in 0.6.0.
+func causeToWait(file File, own state.Pattern, planned []state.Pattern) (cause, bool) {
+	if file.hasStore || isCovered(own, planned) {
 		return isPending, true
 	}
 	// A quorum accepts only one list of patterns, so a follower can only differ for good on a quorum that the members do not use.
-	return isAhead, slices.ContainsFunc(k.planned, func(p state.Pattern) bool { return p.Quorum.IsSame(own.Quorum) })
+	return isAhead, slices.ContainsFunc(planned, func(p state.Pattern) bool { return p.Quorum.IsSame(own.Quorum) })
 }

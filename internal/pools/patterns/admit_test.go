@@ -53,7 +53,9 @@ func TestPatternsInUseAreNotInterrupted(t *testing.T) {
 		for _, plan := range []*state.Plan{earlierPlan, {KnowsPatterns: true}, planAt(state.StageAnnounced, file), planAt(state.StageBinding, file),
 			earlierPlan, planAt(state.StageAnnounced, file)} {
 			table.Follow("main", plan)
-			expectRefused(t, table, "")
+			if expectRefused(t, table, ""); table.AwaitsBinding() {
+				t.Error("its status reports a wait")
+			}
 		}
 	})
 	t.Run("wider pattern", func(t *testing.T) {
@@ -84,4 +86,24 @@ func TestPatternThatReturnsWaitsAgain(t *testing.T) {
 	table.Follow("main", planAt(state.StageBinding))
 	reload(table, file)
 	expectRefused(t, table, "n:a")
+}
+
+func TestMemberWithoutAPlanGoesByThatInTheStore(t *testing.T) {
+	file := memberFile("lock:a=q", "n:*=q")
+	table := NewTable(file)
+	table.Heed("main", Unfollowed{})
+	expectRefused(t, table, "")
+	table.Heed("main", Unfollowed{Patterns: plannedAt(state.StageBinding, fileOf("lock:a=q")).List, CanBind: true})
+	expectRefused(t, table, "n:a")
+	reload(table, file)
+	table.Follow("main", planAt(state.StageBinding, fileOf("lock:a=q")))
+	expectRefused(t, table, "n:a")
+}
+
+func TestPatternWaitsForNoPoolThatCannotGetItsKeys(t *testing.T) {
+	file := memberFile("n:*=q")
+	table := NewTable(file)
+	table.Follow("main", planAt(state.StageBinding, file))
+	table.Follow("unrouted", planAt(state.StageAnnounced, file))
+	expectRefused(t, table, "")
 }

@@ -27,6 +27,8 @@ type File struct {
 
 	// hasStore is set if the proxy can propose patterns.
 	hasStore, hasEmbeddedLocks bool
+	// mayRouteTo is that of config.Config.
+	mayRouteTo func(pool, glob string) bool
 }
 
 // Identity is what a proxy knows about a quorum of its file.
@@ -53,7 +55,7 @@ func FileOf(cfg *config.Config, known map[string]Identity) (f File) {
 		}
 		return q
 	}
-	f.hasStore = cfg.Topology.Shared() && !cfg.Topology.Follows()
+	f.hasStore, f.mayRouteTo = cfg.Topology.Shared() && !cfg.Topology.Follows(), cfg.MayRouteTo
 	for name := range cfg.Quorums {
 		if known[name].Accepts {
 			f.Accepting = append(f.Accepting, quorum(name))
@@ -135,6 +137,16 @@ func (f File) MissingIn(planned []state.Pattern) []state.Pattern {
 	return filter(f.Patterns, func(own state.Pattern) bool { return !isCovered(own, planned) })
 }
 
+// IsBoundBy reports whether all patterns of the file are binding in a plan. planned may be nil.
+func (f File) IsBoundBy(planned *state.Patterns) bool {
+	return len(f.MissingIn(filter(planned.All(), isBinding))) == 0
+}
+
+// unboundIn returns the patterns of the file whose keys other proxies may still serve from a pool. planned has those of its plan.
+func (f File) unboundIn(pool string, planned []state.Pattern) []state.Pattern {
+	return filter(f.MissingIn(filter(planned, isBinding)), func(p state.Pattern) bool { return f.mayRouteTo(pool, p.Keys) })
+}
+
 func (f File) isAcceptedBy(q state.Quorum) bool { return slices.ContainsFunc(f.Accepting, q.IsSame) }
 
 // index returns the position of the pattern that puts the same keys on the same quorum as p, or -1.
@@ -193,6 +205,8 @@ func filter(list []state.Pattern, keep func(state.Pattern) bool) (kept []state.P
 	}
 	return kept
 }
+
+func isBinding(p state.Pattern) bool { return p.Stage >= state.StageBinding }
 
 func isSettled(p state.Pattern) bool { return p.Stage == state.StageSettled }
 

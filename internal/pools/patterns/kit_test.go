@@ -41,7 +41,9 @@ func fileOf(entries ...string) File {
 			cfg.Locks = append(cfg.Locks, config.Lock{Keys: keys, Mode: mode, Quorum: q, MaxTTL: config.Duration(time.Minute)})
 		}
 	}
-	return FileOf(cfg, known)
+	file := FileOf(cfg, known)
+	file.mayRouteTo = func(pool, _ string) bool { return pool != "unrouted" }
+	return file
 }
 
 func plannedAt(stage state.Stage, files ...File) *state.Patterns {

@@ -209,7 +209,9 @@ func TestPatternStaysWhileAnyProxyMayHaveIt(t *testing.T) {
 		s.follower = fileOf("lock:*=q")
 		s.after(soon, settled)
 		s.start("first")
+		s.start("third")
 		s.after(long, settled)
+		delete(s.members, "third")
 		s.start("second")
 		if s.after(long, leaving); !slices.Equal(s.plan.Patterns.Objectors, []string{"10.0.0.1"}) {
 			s.Errorf("the objectors are %q", s.plan.Patterns.Objectors)

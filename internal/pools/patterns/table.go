@@ -32,6 +32,8 @@ type known struct {
 	hasPlan, canBind bool
 	// unfollowed has those of a plan that this proxy has found, but does not follow. They only count without a plan.
 	unfollowed Unfollowed
+	// isKnown is set by the first Follow or Heed.
+	isKnown bool
 	// recorded has the patterns that the quorums call settled. They only count without a plan.
 	recorded []state.Pattern
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
@@ -48,9 +50,12 @@ func (k known) list() []state.Pattern {
 	return k.recorded
 }
 
-// Unfollowed has the patterns in a plan that a sidecar from URLs has found, but does not follow.
+// Unfollowed has the patterns in a plan that a proxy does not follow. A sidecar from URLs may have found it on a server, and a member in
+// the store.
 type Unfollowed struct {
 	Patterns []state.Pattern
+	// CanBind is state.Plan.KnowsPatterns, for a member.
+	CanBind bool
 	// InOtherDatabase is set if the URLs name a database other than 0. Its keys have other names on the quorum than for the fleet.
 	InOtherDatabase bool
 }
@@ -127,10 +132,7 @@ func (t *Table) Identify(file File) {
 // Follow takes the patterns in a pool's plan. They are nil if it never had any, or if a coordinator of 0.6.0 has dropped them.
 func (t *Table) Follow(pool string, plan *state.Plan) {
 	t.change(func() {
-		k := t.pools[pool]
-		if !k.hasPlan {
-			k.unbound = t.inUse
-		}
+		k := t.meet(pool)
 		k.hasPlan, k.canBind = true, plan.KnowsPatterns
 		if plan.Patterns != nil {
 			k.planned = plan.Patterns.List
@@ -144,10 +146,19 @@ func (t *Table) Follow(pool string, plan *state.Plan) {
 // Heed makes a proxy without a plan refuse the keys that it would misplace, as if it followed.
 func (t *Table) Heed(pool string, found Unfollowed) {
 	t.change(func() {
-		k := t.pools[pool]
+		k := t.meet(pool)
 		k.unfollowed = found
 		t.pools[pool] = k
 	})
+}
+
+// meet returns what is known about a pool, for Follow and Heed. mu must be locked.
+func (t *Table) meet(pool string) known {
+	k := t.pools[pool]
+	if !k.isKnown {
+		k.isKnown, k.unbound = true, t.inUse
+	}
+	return k
 }
 
 // UseRecord takes the patterns that the quorums call settled for a pool.
@@ -179,7 +190,7 @@ func (t *Table) change(edit func()) {
 				next.addUnfollowed(file, k.unfollowed)
 			}
 		}
-		for _, r := range k.admit(t.files) {
+		for _, r := range k.admit(name, t.files) {
 			next.add(r)
 		}
 		t.pools[name] = k
@@ -305,8 +316,14 @@ func (t *Table) AwaitsBinding() bool {
 	return slices.ContainsFunc(t.view.Load().refused, func(r refusal) bool { return r.cause == isPending })
 }
 
-// Unshared returns the patterns of the file that a pool's plan does not have at a stage, or a later one.
-func (t *Table) Unshared(pool string, stage state.Stage) []state.Pattern {
+// Unbound returns the patterns of the file whose keys other proxies may still serve from a pool with a plan.
+func (t *Table) Unbound(pool string) []state.Pattern {
 	v := t.view.Load()
-	return missingIn(filter(v.pools[pool].planned, func(p state.Pattern) bool { return p.Stage >= stage }), v.file.Patterns)
+	return v.file.unboundIn(pool, v.pools[pool].planned)
+}
+
+// Unfollowed returns the latest argument of Heed. isKnown is false until Heed or Follow has been called.
+func (t *Table) Unfollowed(pool string) (found Unfollowed, isKnown bool) {
+	k := t.view.Load().pools[pool]
+	return k.unfollowed, k.isKnown
 }

@@ -41,7 +41,7 @@ type Plan struct {
 	Backups *BackupRecord `json:"backups,omitempty"`
 	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
 	Patterns *Patterns `json:"patterns,omitempty"`
-	// KnowsPatterns is set by each later coordinator, because it adds the patterns that members propose.
+	// KnowsPatterns is set once a later coordinator has bound its own patterns, if any. From then on, a pattern that is not binding is new.
 	KnowsPatterns bool `json:"knows_patterns,omitempty"`
 	// Routes and DeletesOutdated are as in Declaration. A coordinator of 0.6.0 leaves them out.
 	Routes          RouteHistory `json:"routes,omitempty"`
