@@ -15,9 +15,10 @@ import (
 
 const (
 	// A standby polls the reports after random pauses. Their mean is pollPausePerStandby for each standby, within these limits. So the store
-	// gets about the same load from any number, and one of them soon finds a free seat.
+	// gets about the same load from any number, and one of them soon finds a free seat. More frequent polls would be a large part of an
+	// idle standby's CPU time.
 	pollPausePerStandby        = 100 * time.Millisecond
-	minPollPause, maxPollPause = time.Second, 30 * time.Second
+	minPollPause, maxPollPause = 2 * time.Second, 30 * time.Second
 	// retryPause follows the first poll that fails, as is usual while a quorum starts, and then doubles.
 	retryPause = 50 * time.Millisecond
 	// detailPolls is after how many polls a standby reads the other registers, even if nothing suggests a change.
