@@ -114,7 +114,7 @@ func follow(ctx context.Context, server *redistest.Server, refuge int, name stri
 			prober.Probe(ctx)
 			nextCheck = now.Add(time.Duration(checks.Interval))
 		}
-		if _, err := conn.Do("GETRANGE", noticeKey, 0, 127); err != nil {
+		if err := sendTogether(conn, withTokens([]any{"GETRANGE", noticeKey, 0, 127})); err != nil {
 			return err
 		}
 		pauseFor(ctx, followerAsks)

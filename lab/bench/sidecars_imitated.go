@@ -37,7 +37,7 @@ func imitateStandbys(ctx context.Context, s *sidecarSite, n int) *crowd {
 			}
 		})
 	}
-	pollPause := min(max(time.Second, time.Duration(n)*100*time.Millisecond), 30*time.Second) // as in package fleet
+	pollPause := min(max(2*time.Second, time.Duration(n)*100*time.Millisecond), 30*time.Second) // as in package fleet
 	for i := range n {
 		name := fmt.Sprintf("%s,file.%012x.0123456789abcdef..w", plansName, i) // see coordination.FileTag
 		for _, server := range s.cache {
@@ -80,12 +80,20 @@ func watchQuorumServer(ctx context.Context, server *redistest.Server, pollPause 
 		if rand.N(pollPause) < probePause {
 			commands = append(commands, []any{"EVAL", pollScript, 3, "__ringmain:r:text:reports/main", identityKey, settingsKey})
 		}
-		if err := sendTogether(conn, commands); err != nil {
+		if err := sendTogether(conn, withTokens(commands...)); err != nil {
 			return err
 		}
 		pauseFor(ctx, probePause)
 	}
 	return nil
+}
+
+// withTokens adds a PING after each command, with which package backend checks that replies belong to their requests.
+func withTokens(commands ...[]any) (all [][]any) {
+	for _, command := range commands {
+		all = append(all, command, []any{"PING", "RINGMAIN-0123456789ABCDEFGHIJK"})
+	}
+	return all
 }
 
 // sendTogether executes a pipeline, and drops the replies.
