@@ -16,8 +16,8 @@ type Quorum struct {
 	// appendfsync always. `none`: perhaps nothing. This is enough for locks without fencing numbers. With `none`, a
 	// server that was restarted does not vote until all locks that it has lost have expired.
 	Persistence string `yaml:"persistence" reload:"quorum_servers"`
-	// NodeTimeout is the maximum time that Ringmain waits for the reply of a server: 5ms to 400ms. For locks with a
-	// short TTL, this time is shorter.
+	// NodeTimeout is the maximum time that Ringmain waits for the reply of a server: 5ms to 400ms. A vote on a lock
+	// also takes at most node_timeout_factor of its TTL. Commands go on as soon as a majority has decided them.
 	NodeTimeout Duration       `yaml:"node_timeout" reload:"replace"`
 	Timeouts    QuorumTimeouts `yaml:"timeouts" reload:"replace"`
 	// Auth is the account with which Ringmain logs in to the servers.
@@ -112,7 +112,7 @@ type Counter struct {
 
 // DefaultQuorum is a quorum with all defaults. It has no servers yet.
 func DefaultQuorum() *Quorum {
-	return &Quorum{Persistence: fsyncAlways, NodeTimeout: 50 * Millisecond, Timeouts: QuorumTimeouts{Connect: 500 * Millisecond}}
+	return &Quorum{Persistence: fsyncAlways, NodeTimeout: maxNodeTimeout, Timeouts: QuorumTimeouts{Connect: 500 * Millisecond}}
 }
 
 // DefaultLock has the defaults for locks. It has no pattern yet.

@@ -11,8 +11,10 @@ import (
 	"ringmain/proxy"
 )
 
-// fenceDeadline is the maximum time to get a fencing number.
-const fenceDeadline = 500 * time.Millisecond
+// fenceDeadline returns the maximum time to get a fencing number, which takes a few rounds if proxies compete.
+func fenceDeadline(nodeTimeout time.Duration) time.Duration {
+	return max(500*time.Millisecond, 5*nodeTimeout)
+}
 
 // enginePatterns has the patterns of a quorum's keys with their settings: one list for the lock engine, and one for the counter
 // engine.

@@ -177,7 +177,7 @@ func (all *Quorums) start(q *runner, s *setup) {
 	q.link.set = q.set
 	var fences lock.Fences
 	if q.set.Persistent() {
-		q.counters = counter.New(counter.Settings{Patterns: p.counters, FenceDeadline: fenceDeadline, TextDeadline: all.textDeadline(q.name), NodeTimeout: settings.Timeout, AtEnd: loop.AtEnd},
+		q.counters = counter.New(counter.Settings{Patterns: p.counters, FenceDeadline: fenceDeadline(settings.Timeout), TextDeadline: all.textDeadline(q.name), NodeTimeout: settings.Timeout, AtEnd: loop.AtEnd},
 			q.set, settings.Clock, all.newRand(), all.incarnation())
 		fences = q.counters
 		q.setRepair(cfg.Repairs(q.name))

@@ -448,7 +448,7 @@ pools:
 #     # none: they may lose data in a restart. This is enough for locks without fencing numbers.
 #     persistence: fsync_always
 #     # How long Ringmain waits for a server's reply (5ms to 400ms).
-#     node_timeout: 50ms
+#     node_timeout: 400ms
 #     # Ringmain's account on the servers, as in a pool.
 #     auth:
 #       username:

@@ -178,6 +178,10 @@ func (c *reliableServers) Barred(server int, _ voting.Kind) string { return c.ba
 func (c *reliableServers) Missing(voting.Kind) string {
 	return `1/3 servers of quorum "safe" can vote: a is down`
 }
+func (c *reliableServers) StragglerWait(took time.Duration) time.Duration {
+	return 3*took + time.Millisecond
+}
+
 func (c *reliableServers) Persistent() bool { return true }
 
 // manualClock is a clock that only the test advances.

@@ -24,12 +24,13 @@ type tally struct {
 
 // round is a request to several servers, with their answers so far.
 type round struct {
-	p        *proposer
-	question question
-	decided  bool // the outcome is certain, so further answers are ignored
-	sending  bool // the method round.ask is running
-	script   *voting.Script
-	args     []string
+	p         *proposer
+	question  question
+	decided   bool // the outcome is certain, so further answers are ignored
+	sending   bool // the method round.ask is running
+	isLimited bool // limitWait has begun to count
+	script    *voting.Script
+	args      []string
 
 	asked, answered  int // numbers of servers
 	yes, no, unknown int // numbers of answers; unknown: the server may have executed the script, or may still execute it
@@ -231,6 +232,31 @@ func (r *round) decide() {
 		r.decided = true
 		r.fail()
 	}
+	if !r.decided && r.yes+r.no >= majority {
+		r.limitWait()
+	}
+}
+
+// limitWait is called if a majority has answered without deciding the round. It ends the round if the other servers take much longer.
+// The next round then does without them.
+func (r *round) limitWait() {
+	if r.isLimited {
+		return
+	}
+	r.isLimited = true
+	e := r.p.e
+	e.clock.After(e.servers.StragglerWait(e.iterationTime().Since(r.began)), func() {
+		if r.decided {
+			return
+		}
+		r.decided = true
+		if r.question == reading {
+			r.p.disagreements, r.p.phase = maxDisagreements, ready
+		} else {
+			r.fail()
+		}
+		r.continueProposer()
+	})
 }
 
 // needsOthers reports whether the servers that were asked can no longer form a majority. In a read, a majority must

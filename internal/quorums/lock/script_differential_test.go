@@ -33,7 +33,11 @@ func (s *realServers) Len() int                       { return len(s.conns) }
 func (s *realServers) Barred(int, voting.Kind) string { return "" }
 func (s *realServers) Missing(voting.Kind) string     { return "all are there" }
 func (s *realServers) Refusal(voting.Kind) string     { return "all are there" }
-func (s *realServers) Persistent() bool               { return true }
+func (s *realServers) StragglerWait(took time.Duration) time.Duration {
+	return 3*took + time.Millisecond
+}
+
+func (s *realServers) Persistent() bool { return true }
 
 // Call adds the guards' keys and values, as a voting.Set does.
 func (s *realServers) Call(c voting.Call, done func(voting.Answer)) {

@@ -14,11 +14,13 @@ import (
 // unreachable is a quorum that fails the test if a server is called.
 type unreachable struct{ t testing.TB }
 
-func (unreachable) Len() int                       { return 3 }
-func (unreachable) Barred(int, voting.Kind) string { return "" }
-func (unreachable) Missing(voting.Kind) string     { return "" }
-func (unreachable) Refusal(voting.Kind) string     { return "" }
-func (unreachable) Persistent() bool               { return true }
+func (unreachable) Len() int                                       { return 3 }
+func (unreachable) Barred(int, voting.Kind) string                 { return "" }
+func (unreachable) Missing(voting.Kind) string                     { return "" }
+func (unreachable) Refusal(voting.Kind) string                     { return "" }
+func (unreachable) StragglerWait(took time.Duration) time.Duration { return 3*took + time.Millisecond }
+
+func (unreachable) Persistent() bool { return true }
 func (u unreachable) Call(c voting.Call, _ func(voting.Answer)) {
 	u.t.Errorf("%s ran on %v with %v", c.Script.Name, c.Keys, c.Args)
 }

@@ -150,7 +150,7 @@ func (c *call) Replied(reply []byte) {
 		c.handleError(text)
 		return
 	}
-	s.known[c.script] = true
+	s.known[c.script], s.replyTime = true, s.now()-c.sent
 	s.lastError = ""
 	if s.refusal.script == c.script {
 		s.refusal = refusal{}

@@ -139,6 +139,9 @@ type Servers interface {
 	Barred(server int, kind Kind) string
 	// Missing describes why there is no majority: `1/3 servers of quorum "safe" can vote: 127.0.0.1:7202 is down; …`.
 	Missing(kind Kind) string
+	// StragglerWait returns how much longer to wait for the other servers if a majority has answered after the time took, without
+	// deciding anything. A new attempt is then faster than waiting for a server that may hang.
+	StragglerWait(took time.Duration) time.Duration
 	// Persistent reports whether acknowledged writes survive a restart of all servers. If they do not, the quorum
 	// cannot store counters and fencing numbers.
 	Persistent() bool

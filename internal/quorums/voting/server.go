@@ -29,6 +29,8 @@ type server struct {
 	// known has the scripts that the current process has loaded.
 	known map[*Script]bool
 	calls int // number of calls in progress
+	// replyTime is how long the latest script took that the server has answered.
+	replyTime time.Duration
 
 	// problem is why the server must not take part, or "". otherConfig is set if the server belongs to another quorum, or
 	// if its settings differ from those of this proxy.

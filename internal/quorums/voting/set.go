@@ -60,6 +60,8 @@ const (
 	examineEvery = 8
 	// margin is extra time at the end of each quarantine, to be sure that all lost locks have expired.
 	margin = time.Second
+	// minStragglerWait is the least time for which a request waits for a server, unless its timeout is shorter.
+	minStragglerWait = 50 * time.Millisecond
 	// maxCalls limits the calls in progress on one server.
 	maxCalls = 10_000
 )
@@ -142,6 +144,15 @@ func (q *Set) majority() int { return len(q.servers)/2 + 1 }
 
 // Persistent implements Servers.
 func (q *Set) Persistent() bool { return q.Persistence != None }
+
+// StragglerWait implements Servers. It allows for a server that is known to be slow.
+func (q *Set) StragglerWait(took time.Duration) time.Duration {
+	limit := max(minStragglerWait, 4*took)
+	for _, s := range q.servers {
+		limit = max(limit, 2*s.replyTime)
+	}
+	return limit - took
+}
 
 // initialisesItself reports whether Ringmain gives the servers their identities by itself, without `ringmain quorum init`.
 func (q *Set) initialisesItself() bool { return q.Persistence != FsyncAlways }
