@@ -71,9 +71,12 @@ type attempt struct {
 	// are extended.
 	before  [][]string
 	votes   []vote
-	rounds  []int // how many answers with an unexpected op each server has sent
+	rounds  []int   // how many answers with an unexpected op each server has sent
+	regain  *regain // nil unless the attempt may extend locks
 	decided bool
 	won     bool
+	// isLimited is set once limitWait has begun to count.
+	isLimited bool
 }
 
 // Acquire takes all locks of a request if they are free. If the result is No, Result.Left is the remaining time of the
@@ -114,6 +117,9 @@ func (a *acquisition) try() {
 	t := &attempt{
 		acquisition: a, grant: e.newGrant(), op: e.newOp(), began: e.clock.Now(),
 		before: e.cachedOps(a.r.Keys, a.r.Token), votes: make([]vote, n), rounds: make([]int, n),
+	}
+	if a.extend {
+		t.regain = e.newRegain(a.r, a.terms, t.op)
 	}
 	e.callAll(t.script(), a.r.Keys, a.terms.timeout, t.args, t.answered)
 }
@@ -156,6 +162,13 @@ func (t *attempt) answered(server int, a voting.Answer) {
 			return
 		}
 	}
+	switch {
+	case t.regain == nil:
+	case v.state == voteGranted && len(a.Values) > 1:
+		t.regain.has(server, a.Values[2:])
+	case v.state == voteStale:
+		defer t.regain.misses(server) // after settleVote, which would drop the op of the copy
+	}
 	if v.state == voteStale {
 		v.state = voteMissing // other proxies have changed the lock before each request, so give up on this server
 	}
@@ -192,7 +205,10 @@ func (t *attempt) decide() {
 	}
 	majority := t.e.majority
 	if count[voteGranted] >= majority {
-		t.win()
+		// A server that has just returned gives a new vote. Whether the token had the lock before then depends on the others.
+		if before := t.heldBefore(); before == 0 || before >= majority || before+count[votePending] < majority {
+			t.win()
+		}
 		return
 	}
 	heldOn, left := t.holder()
@@ -203,17 +219,32 @@ func (t *attempt) decide() {
 	}
 	canWin := count[voteGranted]+count[votePending] >= majority
 	canBeHeld := heldOn > 0 && heldOn+count[votePending] >= majority // one token may still turn out to hold a lock on a majority
-	if canWin || canBeHeld {
-		return // more votes are needed for a decision
-	}
 	majorityAnswered := count[voteGranted]+count[voteRefused] >= majority
 	switch {
+	case canWin || canBeHeld: // more votes are needed for a decision
+		if majorityAnswered {
+			t.limitWait()
+		}
 	case majorityAnswered: // the votes are split: no token can get a majority
 		t.endSplit(left)
 	case count[votePending] == 0:
 		t.lose()
 		t.done(failed(t.e.servers.Refusal(voting.Vote)), t)
 	}
+}
+
+// limitWait treats the votes as split if the remaining servers take much longer than the majority. The last attempt waits for them.
+func (t *attempt) limitWait() {
+	if t.isLimited || t.retries == 0 {
+		return
+	}
+	t.isLimited = true
+	t.e.clock.After(t.e.servers.StragglerWait(t.e.clock.Now().Since(t.began)), func() {
+		if !t.decided && t.heldBefore() == 0 {
+			_, left := t.holder()
+			t.endSplit(left)
+		}
+	})
 }
 
 // endSplit ends an attempt if the votes are split among several tokens. If t.retries allows another attempt, endSplit
@@ -278,24 +309,25 @@ func (t *attempt) win() {
 	}
 	t.decided, t.won = true, true
 	t.remember()
-	result.Extended = t.heldBefore()
+	result.Extended = t.heldBefore() >= t.e.majority
 	// If takenOp is set, the engine releases the locks when the client disconnects. But if t.extend is true, the token may
 	// have held the locks before, so they must stay.
 	if !t.extend {
 		result.takenOp = t.op
+	} else {
+		t.regain.begin()
 	}
 	t.done(result, t)
 }
 
-// heldBefore reports whether the token already held all locks on a majority of the servers before the attempt.
-func (t *attempt) heldBefore() bool {
-	n := 0
+// heldBefore returns on how many servers the token is known to have held all locks before the attempt.
+func (t *attempt) heldBefore() (servers int) {
 	for _, v := range t.votes {
 		if v.heldBefore {
-			n++
+			servers++
 		}
 	}
-	return n >= t.e.majority
+	return servers
 }
 
 // remember stores in the cache which ops each server may have after the attempt.

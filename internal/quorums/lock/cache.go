@@ -54,11 +54,28 @@ func (e *Engine) mayHold(keys []string, token string) bool {
 	return false
 }
 
+// isReleased reports whether this proxy has released the token's locks since it last took or extended them. It may also have had to
+// forget them.
+func (e *Engine) isReleased(keys []string, token string) bool {
+	return !e.mayHold(keys, token) && slices.ContainsFunc(keys, func(k string) bool { return isCached(k, token) })
+}
+
+func isCached(key, token string) bool { return len(key)+len(token) <= maxCachedSize }
+
+// addOp adds an op to those that the token's locks may have on a server.
+func (e *Engine) addOp(keys []string, token string, server int, op string) {
+	for _, k := range keys {
+		if lock := e.cache[k]; lock != nil && lock.token == token {
+			lock.ops[server] = addOps(lock.ops[server], op)
+		}
+	}
+}
+
 // remember stores in the cache, for each server, the ops that the token's locks may have there from now on.
 func (e *Engine) remember(keys []string, token string, ops [][]string, lease time.Duration) {
 	until := e.clock.Now().Monotonic + 2*lease + time.Second // more than enough, even if a request arrives late
 	for _, k := range keys {
-		if len(k)+len(token) > maxCachedSize {
+		if !isCached(k, token) {
 			continue
 		}
 		if lock := e.cache[k]; lock != nil && lock.token == token {

@@ -95,7 +95,6 @@ var mutants = map[string]uint64{
 	"release by plain DEL":                             1,
 	"rollback of votes that were not created":          1,
 	"late deletes that do not look at the op":          11,
-	"late acquisitions that extend what is newer":      9348,
 	"votes that come late count":                       10,
 	"time while a machine is suspended does not count": 26,
 	"numbers drawn in advance":                         2,

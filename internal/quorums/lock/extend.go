@@ -23,6 +23,7 @@ type extension struct {
 	states  []extendState
 	rounds  []int         // requests sent to each server
 	left    time.Duration // how long other tokens will still hold the locks, according to the answers so far
+	regain  *regain
 	decided bool
 	done    func(Result)
 }
@@ -89,6 +90,7 @@ func (e *Engine) extend(r Request, done func(Result)) {
 		e: e, r: r, terms: e.terms(r), op: e.newOp(), began: e.clock.Now(), ops: e.cachedOps(r.Keys, r.Token),
 		states: make([]extendState, n), rounds: make([]int, n), done: done,
 	}
+	x.regain = e.newRegain(r, x.terms, x.op)
 	e.callAll(extendScript, r.Keys, x.terms.timeout, func(server int) []string { return x.nextArgs(server, x.ops[server]) }, x.answered)
 }
 
@@ -109,6 +111,12 @@ func (x *extension) answered(server int, a voting.Answer) {
 	state := x.read(server, a)
 	if state == extendPending && !x.decided && x.askAgain(server, a.Values[1:]) {
 		return
+	}
+	switch state {
+	case extendDone:
+		x.regain.has(server, a.Values[1:])
+	case extendNotHeld, extendPending:
+		defer x.regain.misses(server) // after settleOp, which would drop the op of the copy
 	}
 	if state == extendPending {
 		state = extendNotDone // other proxies have changed the lock before each attempt, so give up on this server
@@ -203,6 +211,9 @@ func (x *extension) end(result Result) {
 		x.e.forget(x.r.Keys, x.r.Token, "") // "" removes the locks with all their ops
 	} else {
 		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
+	}
+	if result.Verdict == Yes {
+		x.regain.begin()
 	}
 	x.done(result)
 }

@@ -93,7 +93,7 @@ func (e *Engine) fenceFrom(v *answers, r Request, rounds int, done func(Result))
 		done(Result{Verdict: No})
 		return true
 	}
-	found := v.fenceState(r.Token)
+	found := v.fenceState(0, r.Token)
 	if found.number == 0 && found.anyNumber && v.more { // further answers may show that a majority has the number
 		return false
 	}
@@ -127,17 +127,32 @@ type fenceState struct {
 	anyNumber bool
 }
 
-// fenceState summarises the answers to a request with one key. It ignores servers on which the token does not hold the
+// isOpen reports whether the companions of further servers could show a majority for a grant or a number.
+func (n fenceState) isOpen() bool { return n.grant == "" || n.anyNumber && n.number == 0 }
+
+// isMissingIn reports whether a companion lacks the grant or the number of the majority.
+func (n fenceState) isMissingIn(c companion) bool {
+	return n.grant != "" && c.grant != "" && (c.grant != n.grant || c.fence < n.number)
+}
+
+// fenceState summarises the answers about the key with this index. It ignores servers on which the token does not hold the
 // lock.
-func (v *answers) fenceState(token string) (n fenceState) {
-	grants, numbers := map[string]int{}, map[companion]int{}
+func (v *answers) fenceState(key int, token string) fenceState {
+	var all []companion
 	for _, readings := range v.all {
-		if readings == nil || readings[0].token != token {
-			continue
+		if readings != nil && readings[key].token == token {
+			all = append(all, readings[key].companion)
 		}
-		c := readings[0].companion
+	}
+	return summarise(all, v.e.majority)
+}
+
+// summarise summarises the companions that several servers have for one lock.
+func summarise(all []companion, majority int) (n fenceState) {
+	grants, numbers := map[string]int{}, map[companion]int{}
+	for _, c := range all {
 		n.ops = addOps(n.ops, c.op)
-		if grants[c.grant]++; grants[c.grant] >= v.e.majority {
+		if grants[c.grant]++; grants[c.grant] >= majority {
 			n.grant = c.grant
 		}
 		if c.fence == 0 {
@@ -145,7 +160,7 @@ func (v *answers) fenceState(token string) (n fenceState) {
 		}
 		n.anyNumber = true
 		id := companion{grant: c.grant, fence: c.fence}
-		if numbers[id]++; numbers[id] >= v.e.majority {
+		if numbers[id]++; numbers[id] >= majority {
 			n.number = c.fence
 		}
 	}

@@ -20,6 +20,9 @@ import (
 // that it expects: if the lock has a different op, the request changes nothing.
 const companionPrefix = "__ringmain:f:"
 
+// grantTimeDigits is the length of the time at the beginning of a grant.
+const grantTimeDigits = 8
+
 // CompanionOf returns the name of the key that a server stores together with a lock. It has the same TTL.
 func CompanionOf(key string) string { return companionPrefix + key }
 
@@ -123,7 +126,7 @@ return {1}
 	// grant and fencing number, and their remaining time is never shortened. If one of them has an unexpected op, the
 	// script changes nothing, because the token may have taken a new lock after this request was sent.
 	// ARGV: token, lease in ms, companion, how many bytes of the token to compare, expected ops …
-	// Returns {1, 1} if the token already held all locks; {1, 0} if it has taken some of them only now;
+	// Returns {1, 1, companion, …} if the token already held all locks; {1, 0, companion, …} if it has taken some only now;
 	// {0, token, remaining ms, companion, …} if another token holds a lock; {2, op, …} if a lock has an unexpected op.
 	acquireOrExtendScript = voting.NewScript("lock.acquireOrExtend", voting.Vote, luaSeen+luaAmong+`
 local taken, stale, held, n = false, false, 1, tonumber(ARGV[4])
@@ -140,6 +143,7 @@ for i = 2, #reply, 3 do
 end
 if taken then return reply end
 if stale then return ops end
+local done = {1, held}
 for i = 1, #KEYS, 2 do
   local lease, new = tonumber(ARGV[2]), ARGV[3]
   local at = (i-1) / 2 * 3 + 2
@@ -155,13 +159,14 @@ for i = 1, #KEYS, 2 do
   end
   redis.call('SET', KEYS[i], ARGV[1], 'PX', lease)
   redis.call('SET', KEYS[i+1], new, 'PX', lease)
+  done[#done+1] = new
 end
-return {1, held}
+return done
 `)
 
 	// extend gives all locks a new lease if the token holds all of them. Otherwise, it changes nothing.
 	// ARGV: token, lease in ms, new op, pad, earliest time of acquisition (see oldestGrant), expected ops …
-	// Returns {1}; {0, token, remaining ms, companion, …} if the token does not hold all locks; {2, op, …} if a
+	// Returns {1, companion, …}; {0, token, remaining ms, companion, …} if the token does not hold all locks; {2, op, …} if a
 	// lock has an unexpected op; {3} if a lock was taken before the earliest time.
 	extendScript = voting.NewScript("lock.extend", voting.Vote, luaSeen+luaAmong+`
 local stale, old = false, false
@@ -176,12 +181,47 @@ for i = 1, #KEYS, 2 do
 end
 if old then return {3} end
 if stale then return ops end
+local done = {1}
 for i = 1, #KEYS, 2 do
   local was = companions[i]
   if #was < 42 then was = string.rep('0', 16) .. ' ' end
+  done[#done+1] = string.sub(was, 1, 17) .. ARGV[3] .. ' ' .. ARGV[4] .. string.sub(was, 43)
   redis.call('PEXPIRE', KEYS[i], ARGV[2])
-  redis.call('SET', KEYS[i+1], string.sub(was, 1, 17) .. ARGV[3] .. ' ' .. ARGV[4] .. string.sub(was, 43), 'PX', ARGV[2])
+  redis.call('SET', KEYS[i+1], done[#done], 'PX', ARGV[2])
 end
+return done
+`)
+
+	// regain takes the locks that are free, unless another token holds one. Those that the token holds get the lease and
+	// the pad if they would end earlier, and keep their op.
+	// ARGV: token, lease in ms, companion.
+	// Returns {1, companion, …}, or {0} if another token holds a lock.
+	regainScript = voting.NewScript("lock.regain", voting.Vote, luaSeen+`
+local found, done = seen({}), {1}
+for at = 1, #found, 3 do
+  if found[at] and (found[at] ~= ARGV[1] or #found[at+2] < 42) then return {0} end
+end
+for i = 1, #KEYS, 2 do
+  local at = (i-1) / 2 * 3 + 1
+  local companion = found[at] and found[at+2] or ARGV[3]
+  if found[at+1] < tonumber(ARGV[2]) then
+    companion = string.sub(companion, 1, 34) .. string.sub(ARGV[3], 35, 42) .. string.sub(companion, 43)
+    redis.call('SET', KEYS[i], ARGV[1], 'PX', ARGV[2])
+    redis.call('SET', KEYS[i+1], companion, 'PX', ARGV[2])
+  end
+  done[#done+1] = companion
+end
+return done
+`)
+
+	// label gives one lock another grant, or a larger fencing number, if it still has the expected grant.
+	// ARGV: token, expected grant, grant, number or '0'.
+	// Returns {1} or {0}.
+	labelScript = voting.NewScript("lock.label", voting.Vote, luaLook+`
+local token, companion = look(1)
+if token ~= ARGV[1] or #companion < 42 or string.sub(companion, 1, 16) ~= ARGV[2] then return {0} end
+if ARGV[2] == ARGV[3] and (tonumber(string.sub(companion, 44)) or 0) >= tonumber(ARGV[4]) then return {0} end
+redis.call('SET', KEYS[2], ARGV[3] .. string.sub(companion, 17, 42) .. (ARGV[4] ~= '0' and ' ' .. ARGV[4] or ''), 'KEEPTTL')
 return {1}
 `)
 
@@ -244,7 +284,9 @@ return reply
 )
 
 // Scripts has all scripts that an Engine runs.
-var Scripts = []*voting.Script{acquireScript, acquireOrExtendScript, extendScript, releaseScript, queryScript, fenceScript, scanScript}
+var Scripts = []*voting.Script{
+	acquireScript, acquireOrExtendScript, extendScript, regainScript, labelScript, releaseScript, queryScript, fenceScript, scanScript,
+}
 
 // scriptKeys returns the keys of a call: each lock, followed by its companion.
 func scriptKeys(keys []string) []string {

@@ -105,8 +105,10 @@ func (w *scriptWalk) randomCall() (script *voting.Script, keys, args []string) {
 	keys = [][]string{{"k1"}, {"k2"}, {"k1", "k2"}, {"k2", "k1"}}[w.random.IntN(4)]
 	token := w.pick("t", "u")
 	switch script {
-	case acquireScript:
+	case acquireScript, regainScript:
 		return script, keys, []string{token, w.lease(), w.companion()}
+	case labelScript:
+		return script, keys[:1], []string{token, w.grant(), w.grant(), w.pick("0", strconv.Itoa(1+w.random.IntN(50)))}
 	case acquireOrExtendScript:
 		token += w.pick("", "", "+", "-")
 		args = []string{token, w.lease(), w.companion(), w.pick("1", strconv.Itoa(len(token)+1))}

@@ -21,6 +21,8 @@ type model struct {
 	scripts map[string]bool // by digest
 	runs    int
 	busy    time.Duration // simulated time when all earlier requests are done
+	// slowness is how much later than usual requests reach the server.
+	slowness time.Duration
 
 	// Faults for mutants.
 	plainDelete bool // release deletes any lock
@@ -202,6 +204,10 @@ func (s *model) body(script *voting.Script, keys, args []string) []string {
 		return s.acquire(keys, args, true)
 	case extendScript:
 		return s.extend(keys, args)
+	case regainScript:
+		return s.regain(keys, args)
+	case labelScript:
+		return s.label(keys, args)
 	case releaseScript:
 		return s.release(keys, args)
 	case queryScript:
@@ -290,9 +296,59 @@ func (s *model) acquire(keys, args []string, extend bool) []string {
 	case !extend:
 		return []string{":1\r\n"}
 	case allHeld:
-		return []string{":1\r\n", ":1\r\n"}
+		return s.withCompanions(keys, ":1\r\n", ":1\r\n")
 	}
-	return []string{":1\r\n", ":0\r\n"}
+	return s.withCompanions(keys, ":1\r\n", ":0\r\n")
+}
+
+// withCompanions appends the companion of each lock to a reply.
+func (s *model) withCompanions(keys []string, reply ...string) []string {
+	for i := 1; i < len(keys); i += 2 {
+		reply = append(reply, s.bulk(keys[i]))
+	}
+	return reply
+}
+
+// regain does what regainScript does.
+func (s *model) regain(keys, args []string) []string {
+	token, lease, made := args[0], milliseconds(args[1]), args[2]
+	for i := 0; i < len(keys); i += 2 {
+		holder, held := s.get(keys[i])
+		if companion, _ := s.get(keys[i+1]); held && (holder != token || len(companion) < companionLen) {
+			return []string{":0\r\n"}
+		}
+	}
+	for i := 0; i < len(keys); i += 2 {
+		companion, _ := s.get(keys[i+1])
+		if _, held := s.get(keys[i]); !held {
+			companion = made
+		}
+		if s.pttl(keys[i]) < lease.Milliseconds() {
+			s.set(keys[i], token, lease)
+			s.set(keys[i+1], grantIn(companion)+" "+opIn(companion)+" "+padIn(made)+companion[companionLen:], lease)
+		}
+	}
+	return s.withCompanions(keys, ":1\r\n")
+}
+
+// label does what labelScript does.
+func (s *model) label(keys, args []string) []string {
+	token, expected, grant, number := args[0], args[1], args[2], args[3]
+	holder, _ := s.get(keys[0])
+	companion, _ := s.get(keys[1])
+	if holder != token || len(companion) < companionLen || grantIn(companion) != expected {
+		return []string{":0\r\n"}
+	}
+	present, _ := strconv.ParseInt(fenceIn(companion), 10, 64)
+	if requested, _ := strconv.ParseInt(number, 10, 64); grant == expected && present >= requested {
+		return []string{":0\r\n"}
+	}
+	companion = grant + " " + opIn(companion) + " " + padIn(companion)
+	if number != "0" {
+		companion += " " + number
+	}
+	s.keys[keys[1]] = entry{value: companion, expires: s.keys[keys[1]].expires}
+	return []string{":1\r\n"}
 }
 
 // takeOrExtend stores a lock and its companion. If the lock is already held, it keeps its grant and its fencing number,
@@ -345,7 +401,7 @@ func (s *model) extend(keys, args []string) []string {
 		s.set(keys[i], token, lease)
 		s.set(keys[i+1], grant+" "+op+" "+pad+fence, lease)
 	}
-	return []string{":1\r\n"}
+	return s.withCompanions(keys, ":1\r\n")
 }
 
 // release does what releaseScript does. An empty token or grant stands for any.

@@ -40,6 +40,8 @@ type network struct {
 	// hangs decides whether the connection hangs after a message: later ones in the same direction are lost, until
 	// the connection is closed.
 	hangs func() bool
+	// holdsBack, if set, returns a further delay for a request. It needs unordered.
+	holdsBack func(args []string) time.Duration
 	// service is how long a server needs for each request. It executes them one by one.
 	service time.Duration
 	// window is the initial size of the proxies' windows. If it is zero, the default applies.
@@ -203,7 +205,16 @@ func (w *wire) send(args []string, to voting.Receiver) {
 			w.carry(c, toProxy, func() { w.p.do(func() { receive(reply) }) })
 		}
 	}
-	w.carry(c, toServer, func() { w.server.process(w.p.n.service, execute) })
+	late := w.server.slowness
+	if w.p.n.holdsBack != nil {
+		late += w.p.n.holdsBack(args)
+	}
+	arrive := func() { w.server.process(w.p.n.service, execute) }
+	if late == 0 {
+		w.carry(c, toServer, arrive)
+		return
+	}
+	w.carry(c, toServer, func() { w.p.n.after(late, arrive) })
 }
 
 // isVote reports whether the answer to a request contains the server's time.
