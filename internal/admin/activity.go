@@ -43,13 +43,17 @@ func (a *Admin) activity(w http.ResponseWriter, r *http.Request, kind string) {
 // all requests that a web browser sends for a page of another website: such a page could make Ringmain search for locks
 // all the time.
 func (a *Admin) mayWatch(w http.ResponseWriter, r *http.Request) bool {
+	return isOwnOrigin(w, r) && (a.activityIsPublic() || a.authorized(w, r))
+}
+
+// isOwnOrigin sends an error and returns false if a browser has sent r for a page of another website.
+func isOwnOrigin(w http.ResponseWriter, r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "none", "same-origin":
-	default:
-		refuse(w, http.StatusForbidden, errors.New("a web page of another origin cannot read this"))
-		return false
+		return true
 	}
-	return a.activityIsPublic() || a.authorized(w, r)
+	refuse(w, http.StatusForbidden, errors.New("a web page of another origin cannot read this"))
+	return false
 }
 
 // activityIsPublic reports whether the activity can be read without the token. A token can be required, because the

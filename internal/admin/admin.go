@@ -11,7 +11,9 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -70,6 +72,8 @@ type Options struct {
 	Configuration api.Configuration
 	// Activity reports what clients do. It may be nil.
 	Activity api.Activity
+	// LackingLocks compares the locks on a quorum's servers, which have all voted for some time. It may take seconds, and may be nil.
+	LackingLocks func(ctx context.Context, quorum string, votingFor time.Duration) api.LackingLocks
 	// Locate returns the places of a key, see KeyPlace. It may be nil.
 	Locate func(ctx context.Context, key []byte) ([]api.KeyPlace, error)
 	// Anchored estimates the keys that a pool does not spread, or returns false. Any goroutine may call it. It may be nil.
@@ -118,6 +122,7 @@ func (o *Options) storeCalls() *metric.Histogram {
 // Admin responds to HTTP requests. Any goroutine may call its methods.
 type Admin struct {
 	opt         Options
+	comparing   sync.Mutex // held while opt.LackingLocks runs
 	loops       []*loopState
 	reader      *reader[loopCounters]
 	keyReader   *reader[hotkeys.Counts]

@@ -83,6 +83,8 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		if allow(w, r, http.MethodGet, http.MethodHead) {
 			reply(w, http.StatusOK, map[string]any{"quorums": a.quorums(time.Now())})
 		}
+	case "lacking-locks":
+		a.lackingLocks(w, r)
 	case "status":
 		if allow(w, r, http.MethodGet, http.MethodHead) {
 			a.awaitService(r.Context())

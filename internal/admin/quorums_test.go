@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"testing"
@@ -48,5 +49,24 @@ func TestQuorumsOfAllLoopsAreListed(t *testing.T) {
 	}
 	if since := time.Since(z.Servers[0].Since); since < time.Hour || since > time.Hour+time.Minute {
 		t.Errorf("the first has been as it is for %v", since)
+	}
+}
+
+func TestLackingLocksCountFromTheLatestReturn(t *testing.T) {
+	loop := newFakeLoop(t)
+	quorum := func(name, state string) api.QuorumStats {
+		return api.QuorumStats{Status: voting.Status{Name: name, Servers: []voting.ServerStatus{
+			{State: voting.StateVotes, InState: time.Hour}, {State: state, InState: time.Minute}, {State: voting.StateVotes, InState: time.Hour},
+		}}}
+	}
+	loop.stats.Quorums = []api.QuorumStats{quorum("a", voting.StateVotes), quorum("b", voting.StateDown)}
+	opt := newAdmin(loop).opt
+	opt.Operator = &fakeOperator{}
+	opt.LackingLocks = func(_ context.Context, name string, votingFor time.Duration) api.LackingLocks {
+		return api.LackingLocks{Quorum: name, Seconds: int(votingFor.Seconds())}
+	}
+	const want = `{"quorums":[{"quorum":"a","locks":0,"seconds_left":60},{"quorum":"b","locks":0,"seconds_left":0}]}` + "\n"
+	if got := get(New(opt), "/api/lacking-locks").Body.String(); got != want {
+		t.Errorf("told %s", got)
 	}
 }

@@ -103,6 +103,7 @@ const indexText = `Ringmain (browsers get a dashboard here: they ask for text/ht
 /api/topology  pools that reroute: who decides, and which servers are out, as JSON
 /api/config  configuration in force, without secrets, as JSON
 /api/quorums  quorums and their servers, as JSON
+/api/lacking-locks  how many held locks a quorum's server lacks after it has been away, as JSON
 /api/stats  clients, throughput and latency, as JSON
 /api/keys  keys with the most traffic, as JSON
 /api/clients, /api/slowlog, /api/locks, /api/events  what clients do and what has happened, as JSON

@@ -30,6 +30,7 @@ func (a *App) buildAdmin() error {
 		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0,
 		LookForIgnorers: a.pools.LookForIgnorers,
 		Attend:          a.pools.Attend,
+		LackingLocks:    a.quorums.Lacking,
 	})
 	a.useToken(a.cfg().Admin.Token)
 	a.admin.SetRemote(a.cfg().Admin.Remote)

@@ -28,7 +28,8 @@ servers and the members of their fleet, and then the quorums. The exit status is
 
 With --wait, it first waits until all servers are up, all replicas are in sync, each full copy
 is on disk, and no commands fail. On a member of a fleet, it also waits for the other members and
-a coordinator. It then exits with 0, even if there are other warnings, or with 1 if the time is up.
+a coordinator. A quorum's servers must all vote, and have the locks that clients hold. It then exits
+with 0, even if there are other warnings, or with 1 if the time is up.
 Use this after a start, and before you stop the next machine.
 
 The command finds the running Ringmain at admin.address in the configuration, or at the default

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/wording"
 )
 
 // statusInterval is the pause between the requests of ringmain status --wait.
@@ -31,9 +33,16 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 	missing := response
 	o.flags.waitFor(limited, missing, func(ctx context.Context) {
 		for ctx.Err() == nil {
+			var what string
 			var err error
 			if v, err = quiet.verdict(ctx); err == nil {
-				missing = v.missing()
+				what = v.missing()
+			}
+			if err == nil && what == "" && len(v.Quorums) > 0 {
+				what, err = quiet.missingLocks(ctx)
+			}
+			if err == nil {
+				missing = what
 			} else if ctx.Err() == nil {
 				missing = response
 			}
@@ -57,7 +66,29 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 	case ctx.Err() != nil:
 		return v, errors.New("interrupted")
 	}
-	return v, fmt.Errorf("after %v, still waiting for %s: run ringmain status without --wait for the cause", patience, printable(missing))
+	advice := "run ringmain status without --wait for the cause"
+	if strings.HasPrefix(missing, heldLocks) { // of which the status says nothing
+		advice = "wait again before you stop a server, or their holders could lose them"
+	}
+	return v, fmt.Errorf("after %v, still waiting for %s: %s", patience, printable(missing), advice)
+}
+
+// heldLocks begins the results of missingLocks.
+const heldLocks = "the held locks to be on all servers of quorum "
+
+// missingLocks is missing for the locks that a server lacks after it has been away.
+func (o *operator) missingLocks(ctx context.Context) (string, error) {
+	var list api.LackingList
+	if err := o.ask(ctx, http.MethodGet, "/api/lacking-locks", &list); err != nil && statusOf(err) != http.StatusNotFound { // as from 0.6.0
+		return "", err
+	}
+	for _, q := range list.Quorums {
+		if q.Seconds > 0 {
+			cause := cmp.Or(q.Error, wording.Count(q.Locks, "lock")+" must be extended or end")
+			return fmt.Sprintf("%s%s (%s; at most %d s more)", heldLocks, q.Quorum, cause, q.Seconds), nil
+		}
+	}
+	return "", nil
 }
 
 // cannotFailOver has the kinds of findings with which a pool cannot react to the stop of a further machine. Without a coordinator,

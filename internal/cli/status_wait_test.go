@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ringmain/internal/admin/api"
 )
 
 // completeStatus has a warning, but all servers and members.
@@ -38,7 +40,7 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 		}
 		replies = append(replies, reply)
 	}
-	replies = append(replies, completeStatus)
+	replies = append(replies, completeStatus, `{"quorums": [{"quorum": "safe", "locks": 1, "seconds_left": 9}]}`, completeStatus, `{"quorums": [{"quorum": "safe"}]}`)
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(replies[min(int(asked.Add(1)), len(replies))-1]))
@@ -58,6 +60,31 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 	}
 	if code, _, stderr := callHere(t, "status", "--wait", "-1s"); code != ExitUsage {
 		t.Errorf("a negative duration: exit code %d, %q", code, stderr)
+	}
+}
+
+func TestStatusWaitsForHeldLocksIfTheProxyKnowsThem(t *testing.T) {
+	for reply, want := range map[string]string{
+		`{"quorums": [{"quorum": "safe", "locks": 2, "seconds_left": 9}]}`:      "quorum safe (2 locks must be extended or end; at most 9 s more): wait again",
+		`{"quorums": [{"quorum": "safe", "error": "slow", "seconds_left": 9}]}`: "quorum safe (slow; at most 9 s more): wait again",
+		"": "", // an earlier release
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/api/status":
+				_, _ = w.Write([]byte(completeStatus))
+			case reply == "":
+				w.WriteHeader(http.StatusNotFound)
+				_ = json.NewEncoder(w).Encode(api.Failure{Error: api.UnknownRequest})
+			default:
+				_, _ = w.Write([]byte(reply))
+			}
+		}))
+		t.Cleanup(server.Close)
+		configure(t, server.Listener.Addr().String(), "")
+		if code, _, stderr := callHere(t, "status", "--wait", "500ms"); (code == ExitOK) != (want == "") || !strings.Contains(stderr, want) {
+			t.Errorf("with the locks %s: exit code %d, %q", reply, code, stderr)
+		}
 	}
 }
 
