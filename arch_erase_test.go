@@ -31,6 +31,8 @@ var notClientsKeys = map[string]string{
 	"internal/quorums/": "has servers of its own, with locks and counters",
 
 	"internal/admin/waiting.go reportProgress":       "deletes an HTTP header",
+	"internal/kube/keeper_locks.go markSeen":         "deletes a key of the readiness probe",
+	"internal/kube/keeper_locks.go endJoining":       "deletes a key of the readiness probe",
 	"internal/pools/replset/review.go ShieldSetting": "names the value swapdb of a setting",
 	"proxy/local/redact.go secret":                   "describes clients' commands",
 	"proxy/scripts/search.go searchPatterns":         "describes clients' commands",

@@ -16,7 +16,8 @@ var keepCommand = Command{
 NAME-quorum. If all are empty and there is no ConfigMap NAME-quorum-record, it creates that and
 initialises them. With this record, it never initialises them again.
 
-When the patterns in the file change, it does what quorum change does.
+When the patterns in the file change, it does what quorum change does. When a server has restarted,
+it lets its Pod become ready as soon as it has the locks that clients hold.
 
 It gives the servers each new quorum-password (of the file's user) and quorum-admin-password (of the
 user default) from the Secret. They accept the former one for five more minutes, which it keeps in

@@ -29,6 +29,7 @@ type Quorum interface {
 	Initialise(ctx context.Context, cfg *config.Config, record voting.InitRecord) (already bool, _ error)
 	Client(cfg *config.Config, server int) (redisconn.Client, error)
 	AdminClient(cfg *config.Config, server int, password string) (redisconn.Client, error)
+	Lacking(ctx context.Context, cfg *config.Config) (int, error)
 }
 
 // Keeper initialises a quorum once, and gives its servers the patterns in a file and the passwords in a Secret. Proxies do not need it
@@ -51,7 +52,7 @@ type Keeper struct {
 }
 
 // Run works until ctx ends. It only returns an error if the file is unusable at the start; it logs others, and tries again. Meanwhile,
-// Ready returns nil if all servers have the file's settings, and vote on locks.
+// Ready returns nil if all servers have the file's settings and the held locks, and vote.
 func (k *Keeper) Run(ctx context.Context) error {
 	cfg, err := k.load()
 	if err != nil {
@@ -62,6 +63,9 @@ func (k *Keeper) Run(ctx context.Context) error {
 	passwords.Go(func() { rotate(ctx, k.rotations(cfg, time.Now())...) })
 	for {
 		err := k.round(ctx)
+		if err == nil {
+			err = k.admitReturned(ctx)
+		}
 		if k.set(err) && ctx.Err() == nil {
 			k.log(k.Log, "all servers of the quorum vote")
 		}
@@ -161,6 +165,7 @@ func (k *Keeper) initialiseOnce(ctx context.Context, cfg *config.Config, record 
 	}
 	if !already {
 		k.Log.Info("the quorum is initialised", "record", record.name)
+		k.admitNew(ctx, cfg)
 	}
 	k.history = record.initial
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/testkit/redistest"
@@ -213,6 +214,32 @@ func TestKeeperChangesPatternsAndWaitsForEarlierLocks(t *testing.T) {
 	}
 	w.do(1, "SET", voting.SettingsKey, "unknown")
 	w.round("with unknown settings", "patterns that are not recorded")
+}
+
+func TestKeeperAdmitsAReturnedServerOnceItHasTheHeldLocks(t *testing.T) {
+	w := newQuorumWorld(t, locksFor("1h"))
+	w.round("with new servers", "<nil>")
+	if info := w.do(2, "INFO", "server").(string); !strings.Contains(info, fmt.Sprint("run_id:", w.do(2, "MGET", seenKey).([]any)[0])) {
+		t.Error("the probe would let a new quorum wait")
+	}
+	hold := func(server int) {
+		w.do(server, "SET", "lock:a", "token", "PXAT", 1<<42)
+		w.do(server, "SET", lock.CompanionOf("lock:a"), "0123456789abcdef")
+	}
+	hold(0)
+	hold(1)
+	k := w.newKeeper()
+	expectReason(t, "while no Pod waits", k.admitReturned(t.Context()), "<nil>")
+	w.do(2, "SET", joiningKey, "process")
+	expectReason(t, "without the lock", k.admitReturned(t.Context()), "lacks held locks")
+	if got := w.onAll("EXISTS", joiningKey); got != "[0 0 1]" {
+		t.Errorf("without the lock, these wait: %s", got)
+	}
+	hold(2)
+	expectReason(t, "with the lock", k.admitReturned(t.Context()), "<nil>")
+	if got := w.onAll("EXISTS", joiningKey); got != "[0 0 0]" {
+		t.Errorf("with the lock, these wait: %s", got)
+	}
 }
 
 func TestKeeperRotatesBothLoginsAtOnce(t *testing.T) {

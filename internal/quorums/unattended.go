@@ -32,3 +32,8 @@ func (u Unattended) AdminClient(cfg *config.Config, server int, password string)
 	asAdmin := &config.Config{Quorums: map[string]*config.Quorum{u.Name(): &q}}
 	return clientWith(realWorld{}, asAdmin, u.Name(), server, func() string { return password }, nil)
 }
+
+// Lacking returns the number of held locks that some server lacks. It fails unless all servers answer.
+func (u Unattended) Lacking(ctx context.Context, cfg *config.Config) (int, error) {
+	return countLacking(ctx, cfg.Quorums[u.Name()].Nodes, func(server int) (redisconn.Client, error) { return u.Client(cfg, server) })
+}

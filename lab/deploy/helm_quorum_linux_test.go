@@ -199,16 +199,21 @@ func TestChartQuorumServerSuitsAQuorumAndRenewsItsCertificate(t *testing.T) {
 	until(t, "the server has the renewed certificate", func() error { _, err := s.ask("PING"); return err })
 }
 
-func TestChartQuorumServerIsOnlyReadyWhileItVotes(t *testing.T) {
+func TestChartQuorumServerIsOnlyReadyWhileItVotesAndHasTheLocks(t *testing.T) {
+	const seen, joining = "__ringmain:seen", "__ringmain:joining"
 	s := startQuorumServer(t)
-	write(t, filepath.Join(s.dir, "settings"), "the record")
+	record := func(text string) { write(t, filepath.Join(s.dir, "settings"), text) }
+	record(`{"former":1,"present":3600000000000}`)
 	for _, step := range []struct {
 		command []any
 		ready   bool
 	}{
 		{[]any{"DBSIZE"}, false},
 		{[]any{"MSET", voting.IdentityKey, "repaired", voting.QuarantineKey, "1"}, false},
-		{[]any{"DEL", voting.QuarantineKey}, true},
+		{[]any{"DEL", voting.QuarantineKey}, false},
+		{[]any{"DBSIZE"}, false},
+		{[]any{"DEL", joining}, true}, // as the keeper does
+		{[]any{"SET", seen, "an earlier process"}, false},
 	} {
 		if _, err := s.ask(step.command...); err != nil {
 			t.Fatal(err)
@@ -216,5 +221,12 @@ func TestChartQuorumServerIsOnlyReadyWhileItVotes(t *testing.T) {
 		if err := s.probe(); (err == nil) != step.ready {
 			t.Errorf("after %v, the probe returns %v", step.command, err)
 		}
+	}
+	for _, text := range []string{`{"short locks":200000000}`, `{"no locks":0}`} {
+		record(text)
+		if _, err := s.ask("DEL", seen); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "without a keeper, the server is ready with "+text, s.probe)
 	}
 }

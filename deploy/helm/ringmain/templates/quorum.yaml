@@ -110,8 +110,9 @@ spec:
             {{- include "ringmain.extra" (list $values.extraEnv 12) }}
           ports:
             - {name: redis, containerPort: 6379}
-          # Updates and drains wait until this server is in DNS and votes. Before the initialisation, it only has to answer, or an
-          # update that repairs the other Pods would never reach them.
+          # Updates and drains wait until this server is in DNS, votes, and has the held locks. The keeper ends the last wait, or else the
+          # longest TTL in its record does. Before the initialisation, the server only has to answer, or an update that repairs the other
+          # Pods would never reach them.
           readinessProbe:
             exec:
               command:
@@ -121,6 +122,18 @@ spec:
                   {{- include "ringmain.askQuorumServer" . | nindent 18 }}
                   [ "$(ask EXISTS __ringmain:quorum)" = 1 ] || [ ! -e /etc/record/settings ] || { echo "waits for its repair"; exit 1; }
                   [ "$(ask EXISTS __ringmain:quarantine)" = 0 ] || { echo "does not vote on locks yet"; exit 1; }
+                  [ -e /etc/record/settings ] || exit 0
+                  [ "$(ask EVAL '
+                    local process = string.match(redis.call("INFO", "server"), "run_id:(%x+)")
+                    if redis.call("EXISTS", KEYS[1]) == 1 and redis.call("GET", KEYS[2]) ~= process then
+                      local longest = 0
+                      for _, nanoseconds in pairs(cjson.decode(ARGV[1])) do longest = math.max(longest, math.ceil(nanoseconds / 1e6)) end
+                      if longest > 0 then redis.call("SET", KEYS[3], process, "PX", longest) end
+                      redis.call("SET", KEYS[2], process)
+                    end
+                    return redis.call("EXISTS", KEYS[3])
+                  ' 3 __ringmain:quorum __ringmain:seen __ringmain:joining "$(cat /etc/record/settings)")" != 1 ] ||
+                    { echo "may lack held locks"; exit 1; }
             initialDelaySeconds: {{ dig "startDelaySeconds" 35 .Values.servers | int | add 5 }}
             periodSeconds: 5
             timeoutSeconds: 5
