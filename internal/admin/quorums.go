@@ -20,9 +20,6 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 		for _, q := range r.Quorums {
 			state := findings.Quorum{Name: q.Name, Majority: len(q.Servers)/2 + 1, Repaired: q.Repaired}
 			for _, s := range q.Servers {
-				if s.Refusal != "" { // it is still asked, but clients get as little from it
-					s.State, s.Reason, s.Cause = voting.StateBarred, s.Refusal, voting.RefusesWrites
-				}
 				if s.State == voting.StateVotes {
 					state.Voting++
 				}

@@ -117,7 +117,7 @@ func (s *model) execute(args []string) string {
 		value := map[string]string{"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}[args[2]]
 		return "*2\r\n" + encodeBulk(args[2]) + encodeBulk(value)
 	case "MGET":
-		return "*2\r\n" + s.bulk(args[1]) + s.bulk(args[2])
+		return "*3\r\n" + s.bulk(args[1]) + s.bulk(args[2]) + s.bulk(args[3])
 	case "PTTL":
 		return fmt.Sprintf(":%d\r\n", s.pttl(args[1]))
 	case "EVALSHA":

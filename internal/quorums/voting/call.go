@@ -119,6 +119,8 @@ func (c *call) answer(a Answer) {
 func (c *call) end(a Answer) {
 	s := c.s
 	s.calls--
+	now := s.now()
+	s.lag.add(now, now-c.sent, s.q.Timeout, c.script == probe, a.Outcome == Done)
 	if c.timer != nil {
 		c.timer.Stop()
 		c.timer = nil
@@ -152,9 +154,7 @@ func (c *call) Replied(reply []byte) {
 	}
 	s.known[c.script], s.replyTime = true, s.now()-c.sent
 	s.lastError = ""
-	if s.refusal.script == c.script {
-		s.refusal = refusal{}
-	}
+	s.noteSuccess(c.script)
 	list, ok := values(reply)
 	if !ok || len(list) == 0 {
 		c.end(Answer{Outcome: Unknown, Reason: unexpectedAnswer})
@@ -190,9 +190,7 @@ func (c *call) handleError(text []byte) {
 		s.q.Log.Debug("server of a quorum", "quorum", s.q.Name, "server", s.name, "what", reason)
 	}
 	s.lastError = reason
-	if kind.Is(servererr.OutOfMemory, servererr.CannotSave, servererr.NoReplicas) {
-		s.refusal = refusal{script: c.script, reason: reason, until: s.now() + refusalSpan}
-	}
+	s.noteRefusal(c.script, text)
 	if kind.Is(notExecuted...) {
 		c.end(Answer{Outcome: NotDone, Reason: reason})
 		return

@@ -29,6 +29,8 @@ type facts struct {
 	// is the remaining TTL of QuarantineKey, or negative if this key does not exist.
 	identity, settings *string
 	quarantine         time.Duration
+	firstQuarantine    bool
+	usage              Usage
 }
 
 // wanted is the configuration that makes a server persist every acknowledged write.
@@ -104,7 +106,7 @@ func (e *examination) askRest() {
 		}
 		s.askIdleTimeout()
 	}
-	e.ask(e.facts.readState, "MGET", IdentityKey, SettingsKey)
+	e.ask(e.facts.readState, "MGET", IdentityKey, SettingsKey, QuarantineKey)
 	e.ask(e.facts.readQuarantine, "PTTL", QuarantineKey)
 }
 
@@ -139,6 +141,8 @@ func (e *examination) end() {
 			s.beatsSinceExamination = examineEvery // the next call of beat tries again
 		}
 	default:
+		s.past.note(&e.facts)
+		s.noteUsage(e.facts.usage)
 		s.conclude(&e.facts)
 	}
 	if s.examineAgain {
@@ -304,7 +308,7 @@ func (f *facts) readText(text []byte) error {
 	f.rewriting = false
 	f.role, f.promotion, f.memory.limit, f.memory.policy = "", "-1", "0", "noeviction"
 	info := serverinfo.Info(text)
-	f.runID = cmp.Or(info.RunID(), f.runID)
+	f.runID, f.usage = cmp.Or(info.RunID(), f.runID), readUsage(info)
 	for name, value := range info.Fields() {
 		switch name {
 		case "uptime_in_seconds":
@@ -345,11 +349,12 @@ func (f *facts) readConfig(reply []byte) error {
 }
 
 func (f *facts) readState(reply []byte) error {
-	pair, ok := texts(reply)
-	if !ok || len(pair) != 2 {
+	list, ok := texts(reply)
+	if !ok || len(list) != 3 {
 		return errShape
 	}
-	f.identity, f.settings = pair[0], pair[1]
+	f.identity, f.settings = list[0], list[1]
+	f.firstQuarantine = list[2] != nil && *list[2] == firstQuarantine
 	return nil
 }
 

@@ -68,6 +68,8 @@ type model struct {
 	heldReplies []func()
 	refuses     map[string]string // error replies, by command
 	commands    []string          // names of the commands received
+
+	quarantineValue string
 }
 
 // fixture is a Set with models as its servers. It implements Link.
@@ -187,7 +189,13 @@ func (m *model) execute(f *fixture, args []string) string {
 	case "CONFIG":
 		return "*2\r\n" + bulk(args[2]) + bulk(m.config[args[2]])
 	case "MGET":
-		return "*2\r\n" + m.get(args[1]) + m.get(args[2])
+		quarantine := "$-1\r\n"
+		if m.quarantineLeft(f) > 0 {
+			quarantine = bulk(m.quarantineValue)
+		}
+		return "*3\r\n" + m.get(args[1]) + m.get(args[2]) + quarantine
+	case "SET":
+		return "$-1\r\n"
 	case "PTTL":
 		return fmt.Sprintf(":%d\r\n", m.quarantineLeft(f)/time.Millisecond)
 	case "EVAL":
@@ -217,7 +225,7 @@ func (m *model) initialise(f *fixture, args []string) string {
 	if _, ok := m.keys[IdentityKey]; ok {
 		return ":0\r\n"
 	}
-	m.keys[IdentityKey], m.keys[SettingsKey] = args[0], args[1]
+	m.keys[IdentityKey], m.keys[SettingsKey], m.quarantineValue = args[0], args[1], args[3]
 	if ms, _ := strconv.Atoi(args[2]); ms > 0 {
 		m.quarantine = f.clock.now + time.Duration(ms)*time.Millisecond
 	}

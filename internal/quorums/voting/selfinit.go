@@ -15,6 +15,10 @@ func (s *server) initialise() {
 	id := Identity{Set: q.Nodes, Index: s.index, Nodes: q.Nodes, Generation: q.Random()}
 	epoch := s.epoch
 	s.problem = noIdentity
+	quarantine := firstQuarantine
+	if s.past.identified {
+		quarantine = "1"
+	}
 	q.send(s.index, func(reply []byte, failed string) {
 		made, ok := resp.Integer(reply)
 		switch {
@@ -32,13 +36,13 @@ func (s *server) initialise() {
 			s.lastError = failed
 		}
 	}, "EVAL", initialiseScript, "3", IdentityKey, SettingsKey, QuarantineKey,
-		id.String(), q.Hash, strconv.FormatInt(int64(q.quarantineTime()/time.Millisecond), 10))
+		id.String(), q.Hash, strconv.FormatInt(int64(q.quarantineTime()/time.Millisecond), 10), quarantine)
 }
 
 // initialiseScript writes the identity, the settings and the quarantine, unless the server already has an
 // identity.
 const initialiseScript = `if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
 redis.call('MSET', KEYS[1], ARGV[1], KEYS[2], ARGV[2])
-if tonumber(ARGV[3]) > 0 then redis.call('SET', KEYS[3], '1', 'PX', ARGV[3]) end
+if tonumber(ARGV[3]) > 0 then redis.call('SET', KEYS[3], ARGV[4], 'PX', ARGV[3]) end
 return 1
 `

@@ -78,8 +78,11 @@ type server struct {
 
 	// lastError is the reason why the last call or examination has failed, or "" if it was successful.
 	lastError string
-	// refusal is only for the Status.
+	// These four are only for the Status.
 	refusal refusal
+	usage   Usage
+	lag     lagWatch
+	past    past
 	// beatsSinceVote is the number of calls of beat since the last answer to a Vote script. beatsSinceExamination is
 	// the number of such calls since the last examination began.
 	beatsSinceVote, beatsSinceExamination int

@@ -8,6 +8,10 @@ type Status struct {
 	Servers []ServerStatus
 	// Repaired is the number of servers that this proxy has repaired.
 	Repaired uint64
+	// Initialised is set if this proxy has ever seen an identity on one of the servers. Empty servers are then not new.
+	Initialised bool
+	// FirstQuarantine is set while the servers only wait for the end of the quarantine of their initialisation.
+	FirstQuarantine bool
 }
 
 // ServerStatus is the state of one server.
@@ -20,8 +24,12 @@ type ServerStatus struct {
 	Cause Cause
 	// InState is how long the server has been in this State.
 	InState time.Duration
-	// Refusal says why a server in StateVotes has lately refused to write, or is "".
-	Refusal string
+	// Obstacle is only set with the Cause RefusesWrites.
+	Obstacle Obstacle
+	// Usage is zero in StateDown.
+	Usage Usage
+	// Lag is how long the late replies of a slow server take. It is 0 for any other server.
+	Lag time.Duration
 	// QuarantineLeft is only set in StateQuarantine.
 	QuarantineLeft time.Duration
 	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
@@ -34,17 +42,6 @@ type ServerStatus struct {
 	Jumps uint64
 }
 
-// refusal is the latest write that a server has refused, for example because it is full. Probes still succeed there, so only a success
-// of the same script ends it, or the time until.
-type refusal struct {
-	script *Script
-	reason string
-	until  time.Duration
-}
-
-// refusalSpan is how long a refusal is reported if its script is not sent again.
-const refusalSpan = 30 * time.Second
-
 // Cause tells those reasons for StateBarred apart that an operator resolves in a way of their own. It is "" for any other.
 type Cause string
 
@@ -55,7 +52,7 @@ const (
 	OtherConfig Cause = "other_config"
 	// Unsuitable means that the server's redis.conf does not suit a quorum.
 	Unsuitable Cause = "unsuitable"
-	// RefusesWrites stands for ServerStatus.Refusal in the API for operators.
+	// RefusesWrites means that the server has an Obstacle. It is still asked, but clients get nothing from it.
 	RefusesWrites Cause = "refuses_writes"
 )
 
@@ -67,8 +64,8 @@ const (
 	StateQuarantine = "quarantine"
 	// StateRepair means that this proxy is repairing the server.
 	StateRepair = "repair"
-	// StateBarred means that the server must not take part in the quorum, for example because it has the wrong
-	// settings or has lost its data.
+	// StateBarred means that the server must not or cannot take part in the quorum, for example because it has the wrong
+	// settings, has lost its data or is full.
 	StateBarred = "barred"
 	// StateDown means that the server is unreachable.
 	StateDown = "down"
@@ -77,14 +74,16 @@ const (
 // Status returns the current state of the Set.
 func (q *Set) Status() Status {
 	status := Status{Name: q.Name, Repaired: q.Repaired}
+	allFirst, waiting := true, false
 	for _, s := range q.servers {
 		s.logState() // so that the log agrees with the result
 		state, reason := s.state()
 		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
 			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
+		if state != StateDown {
+			one.Usage, one.Lag = s.usage, s.lag.lag(s.now())
+		}
 		switch {
-		case state == StateVotes && s.now() < s.refusal.until:
-			one.Refusal = s.refusal.reason
 		case state == StateQuarantine:
 			one.QuarantineLeft, _ = s.quarantineLeft(s.now())
 		case state == StateRepair:
@@ -95,9 +94,15 @@ func (q *Set) Status() Status {
 			one.Cause = OtherConfig
 		case state == StateBarred && reason == s.configProblem:
 			one.Cause = Unsuitable
+		case state == StateBarred && reason == obstacleReasons[s.obstacle()]:
+			one.Cause, one.Obstacle = RefusesWrites, s.obstacle()
 		}
 		status.Servers = append(status.Servers, one)
+		status.Initialised = status.Initialised || s.past.identified
+		allFirst = allFirst && s.past.inFirstQuarantine && (state == StateQuarantine || state == StateVotes)
+		waiting = waiting || state == StateQuarantine
 	}
+	status.FirstQuarantine = allFirst && waiting
 	return status
 }
 
@@ -111,6 +116,9 @@ func (s *server) state() (state, reason string) {
 		return StateRepair, why
 	} else if why != "" {
 		return StateBarred, why
+	}
+	if obstacle := s.obstacle(); obstacle != "" {
+		return StateBarred, obstacleReasons[obstacle]
 	}
 	if left, why := s.quarantineLeft(s.now()); left > 0 {
 		return StateQuarantine, why
