@@ -42,6 +42,8 @@ type Pattern struct {
 	// leaves the value as it is. This takes longer, because the servers must write. If ReadsLikeChanges is not set, a
 	// read only asks the servers for their states, and is complete if a majority has the same state.
 	ReadsLikeChanges bool
+	// Ordinary is nil if no pool can have these keys.
+	Ordinary Ordinary
 }
 
 const (
@@ -250,7 +252,7 @@ func (e *Engine) idleProposer(p *proposer) {
 	e.recycle(p.queue)
 	e.recycle(p.batch)
 	p.queue, p.batch, p.round = nil, nil, nil
-	isUseful := (p.hasPromise || p.hasText) && !p.repairOnly
+	isUseful := (p.hasPromise || p.hasText || p.wasRefused) && !p.repairOnly
 	if !isUseful {
 		delete(e.proposers, p.register[0])
 		return

@@ -16,15 +16,17 @@ const (
 	opAdd op = iota // INCR, DECR, INCRBY and DECRBY; arg is the number to add
 	opSet           // SET and similar commands; arg is the new value
 	opDelete
-	opCopy // for repairs: changes nothing, but makes the servers accept the current state again
-	opSwap // replaces the text of the register (see texts.go), if arg is the current revision of this text
+	opCopy  // for repairs: changes nothing, but makes the servers accept the current state again
+	opSwap  // replaces the text of the register (see texts.go), if arg is the current revision of this text
+	opAdopt // gives the value arg to a counter that was never changed, see ordinary.go
 	// The following operations only read.
 	opGet
 	opExists
 	opType
 	opLen
-	opTTL  // TTL and PTTL
-	opLoad // returns the text and its revision
+	opTTL     // TTL and PTTL
+	opLoad    // returns the text and its revision
+	opInspect // like opGet, but the result for a deleted counter is a status
 )
 
 // reads reports whether an operation of this kind changes nothing.
@@ -90,19 +92,29 @@ func (o *operation) apply(v value) (after value, r result) {
 		if (o.arg > 0) != (sum > v.n) && o.arg != 0 {
 			return v, failure("ERR increment or decrement would overflow")
 		}
-		return value{sum, true}, result{n: sum}
+		return value{n: sum, exists: true}, result{n: sum}
 	case opSet:
 		if o.when == ifMissing && v.exists || o.when == ifExists && !v.exists {
 			return v, o.outcome(v, false)
 		}
-		return value{o.arg, true}, o.outcome(v, true)
+		return value{n: o.arg, exists: true}, o.outcome(v, true)
 	case opSwap:
 		if v.n != o.arg {
 			return v, result{}
 		}
-		return value{v.n + 1, true}, result{n: v.n + 1}
+		return value{n: v.n + 1, exists: true}, result{n: v.n + 1}
 	case opDelete:
-		return value{}, o.outcome(v, v.exists)
+		return value{deleted: v.exists || v.deleted}, o.outcome(v, v.exists)
+	case opAdopt:
+		if v != (value{}) {
+			return v, result{}
+		}
+		return value{n: o.arg, exists: true}, result{n: 1}
+	case opInspect:
+		if v.deleted {
+			return v, result{kind: isStatus}
+		}
+		return v, oldValue(v)
 	case opExists:
 		return v, result{n: oneIf(v.exists)}
 	case opType:

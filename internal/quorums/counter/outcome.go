@@ -30,7 +30,7 @@ func (p *proposer) deliver(base value, latest state) {
 		}
 	}
 	p.forget()
-	p.disagreements, p.failedRounds, p.phase = 0, 0, ready
+	p.disagreements, p.failedRounds, p.wasRefused, p.phase = 0, 0, false, ready
 }
 
 // expire replies with an error to all operations whose deadline has passed.
@@ -86,6 +86,9 @@ func (p *proposer) abandon(reason string) {
 // refuseNew is called if the counter does not exist, and the servers have too many keys for a new counter. It replies
 // to all operations of the batch. If an operation would create the counter, the reply is an error.
 func (p *proposer) refuseNew() {
+	if p.looksUp(value{}) {
+		return
+	}
 	for i := range p.batch {
 		o := &p.batch[i]
 		if o.answered {

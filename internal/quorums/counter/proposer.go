@@ -14,6 +14,7 @@ const (
 	asking                        // a round is in progress
 	pausing                       // there is a pause before the next round
 	awaitingMajority              // the proposer waits until a majority can vote
+	lookingUp                     // the proposer waits for Ordinary.LookUp
 )
 
 const (
@@ -64,6 +65,8 @@ type proposer struct {
 	outcomeUnknown bool
 	seq            uint64 // number of the batch
 	lowestBase     uint64 // version of the state before the batch; if there were several attempts, the lowest of these versions
+	lookedUp       bool   // the counter's ordinary key had no number after the batch began, see ordinary.go
+	wasRefused     bool   // the latest lookup has refused commands
 
 	// If hasPromise is true, a majority has promised the ballot, and state is the latest accepted state. Then the next
 	// change takes only one round trip.
@@ -118,6 +121,7 @@ func (p *proposer) hasWork() bool {
 func (p *proposer) forget() {
 	clear(p.batch)
 	p.batch, p.unanswered, p.sent, p.outcomeUnknown = p.batch[:0], 0, false, false
+	p.lookedUp = false
 }
 
 // beginRound begins a round. If too few servers can vote, it waits for a majority.
@@ -140,13 +144,16 @@ func (p *proposer) beginRound() {
 		p.prepare()
 		return
 	}
+	if p.hasPromise && p.needsLookup(p.state.value) {
+		p.hasPromise = false // only a new round shows whether the counter is still unused
+	}
 	changes := p.compose()
 	// A promise would create the register if it does not exist. So if the batch itself does not create it, the proposer
 	// reads first.
 	onlyReads := changes == 0 || !p.hasPromise && !p.creates()
 	mayRead := !p.pattern.ReadsLikeChanges && p.disagreements < maxDisagreements
 	switch {
-	case onlyReads && mayRead:
+	case onlyReads && mayRead, p.expectsRefusal():
 		p.read()
 	case p.hasPromise:
 		p.accept()
@@ -162,6 +169,9 @@ func (p *proposer) compose() (changes int) {
 	p.dropAnswered()
 	kept := p.batch
 	take := min(len(p.queue), max(p.pattern.MaxBatch, 1)-len(kept))
+	if p.wasRefused && len(kept) > 0 {
+		take = 0 // further refusals must not keep an adoption or a repair from its round
+	}
 	if len(kept) == 0 && take == len(p.queue) {
 		p.batch, p.queue = p.queue, kept // take the whole queue without copying it
 	} else {
@@ -237,13 +247,18 @@ func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
 		return
 	}
 	p.dropAnswered()
+	if p.looksUp(s.value) {
+		return
+	}
 	if after, _ := p.applyBatch(s.value); after == s.value && chosen { // there is nothing to change
 		// All operations of the batch arrived before the servers were asked. Operations that arrive later need another
 		// round, because the servers may have accepted a newer state after their promise.
 		p.deliver(s.value, s)
 		return
 	}
-	p.compose()
+	if !p.needsLookup(s.value) {
+		p.compose()
+	}
 	p.accept()
 }
 

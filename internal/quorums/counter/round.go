@@ -298,6 +298,9 @@ func (r *round) decideRead(awaited, majority int) {
 			r.fail()
 			return
 		}
+		if p.looksUp(s.value) {
+			return
+		}
 		if _, touched := p.applyBatch(s.value); touched {
 			p.disagreements, p.phase = maxDisagreements, ready // do not read again: the batch changes the value, so the next round must be a change
 			return

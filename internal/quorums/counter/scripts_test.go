@@ -53,7 +53,7 @@ func randomCall(rng *rand.Rand, model *acceptor, step int, last *state) (script 
 	case 0, 1:
 		return prepareScript, []string{key}, []string{b.String(), []string{"0", "40"}[rng.IntN(2)]}
 	case 2:
-		*last = last.withBatch(maxBatches, batch{by: rng.Uint64() >> 58, seq: rng.Uint64()}, value{int64(rng.Uint64()), rng.IntN(5) > 0})
+		*last = last.withBatch(maxBatches, batch{by: rng.Uint64() >> 58, seq: rng.Uint64()}, value{n: int64(rng.Uint64()), exists: rng.IntN(5) > 0})
 		last.text = []string{"", "a text", "two\nlines"}[rng.IntN(3)]
 		return acceptScript, []string{key}, []string{b.String(), ballot{b.n + 1, b.by}.String() + b.String() + string(last.append(nil))}
 	case 3:

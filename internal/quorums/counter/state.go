@@ -9,6 +9,15 @@ import (
 type value struct {
 	n      int64 // 0 if the counter does not exist
 	exists bool
+	// deleted is set if the counter has existed. So only a counter that was never changed has the zero value. The servers do not store
+	// this field, because it follows from the version.
+	deleted bool
+}
+
+// inVersion completes a value that was parsed from a state with this version.
+func (v value) inVersion(version uint64) value {
+	v.deleted = !v.exists && version > 0
+	return v
 }
 
 // append appends the encoded value: a decimal number, or - if the counter does not exist.
@@ -25,7 +34,7 @@ func parseValue(s string) (v value, ok bool) {
 		return v, true
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
-	return value{n, true}, err == nil
+	return value{n: n, exists: true}, err == nil
 }
 
 // valueOf parses the value at the beginning of an encoded state. It works even if the rest of the state is missing, as
@@ -34,8 +43,10 @@ func valueOf(s string) (v value, ok bool) {
 	if s == "" {
 		return v, true
 	}
-	word, _, _ := strings.Cut(s, " ")
-	return parseValue(word)
+	word, rest, _ := strings.Cut(s, " ")
+	v, ok = parseValue(word)
+	v.deleted = !v.exists && !strings.HasPrefix(rest, "0") // the version may be cut off
+	return v, ok
 }
 
 // maxBatches is the maximum number of batches in a state. A state has only the last batch of each proposer.
@@ -124,6 +135,7 @@ func parseState(s string) (st state, ok bool) {
 	if st.version, ok = parseCount(word); !ok {
 		return st, false
 	}
+	st.value = st.value.inVersion(st.version)
 	if more {
 		st.batches = make([]batch, 0, strings.Count(s, " ")/4+1)
 	}
@@ -154,5 +166,6 @@ func parseBatch(by, seq, base, version string) (b batch, ok bool) {
 		return b, false
 	}
 	b.version, ok = parseCount(version)
+	b.base = b.base.inVersion(b.version - 1)
 	return b, ok
 }

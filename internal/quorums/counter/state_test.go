@@ -9,9 +9,9 @@ import (
 func TestStateRoundTrip(t *testing.T) {
 	s := state{}
 	for i := range 3 * maxBatches {
-		s = s.withBatch(maxBatches, batch{by: uint64(i%100) << 40, seq: uint64(i)}, value{int64(i) * math.MinInt64 / 200, true})
+		s = s.withBatch(maxBatches, batch{by: uint64(i%100) << 40, seq: uint64(i)}, value{n: int64(i) * math.MinInt64 / 200, exists: true})
 		if i%7 == 0 {
-			s = s.withBatch(maxBatches, batch{by: 5, seq: uint64(i)}, value{})
+			s = s.withBatch(maxBatches, batch{by: 5, seq: uint64(i)}, value{deleted: true})
 		}
 		s.text = []string{"", "a b", "1 2\n3"}[i%3]
 		got, ok := parseState(string(s.append(nil)))
@@ -59,14 +59,14 @@ func TestEncodedBallotsKeepTheirOrder(t *testing.T) {
 }
 
 func TestStateReportsForgottenBatches(t *testing.T) {
-	s := state{}.withBatch(2, batch{by: 1, seq: 1}, value{1, true}) // version 1
+	s := state{}.withBatch(2, batch{by: 1, seq: 1}, value{n: 1, exists: true}) // version 1
 	built := s.version
-	s = s.withBatch(2, batch{by: 2, seq: 1}, value{2, true}) // version 2 may be the batch's own
+	s = s.withBatch(2, batch{by: 2, seq: 1}, value{n: 2, exists: true}) // version 2 may be the batch's own
 	if s.forgotten(2, built) {
 		t.Error("forgotten, although version 1 is still there")
 	}
-	s = s.withBatch(2, batch{by: 3, seq: 1}, value{3, true})
-	s = s.withBatch(2, batch{by: 4, seq: 1}, value{4, true})
+	s = s.withBatch(2, batch{by: 3, seq: 1}, value{n: 3, exists: true})
+	s = s.withBatch(2, batch{by: 4, seq: 1}, value{n: 4, exists: true})
 	if !s.forgotten(2, built) {
 		t.Error("not forgotten, although version 2 is missing")
 	}
