@@ -24,7 +24,10 @@ func (s *Session) runAllLoops(cmd *command.Command, args [][]byte) (done bool) {
 		s.Monitor()
 		return true
 	case locksID:
-		quorumkeys.List(&s.Session, s.core.Locks, args)
+		quorumkeys.ListLocks(&s.Session, s.core.Locks, args)
+		return true
+	case countersID:
+		quorumkeys.ListCounters(&s.Session, s.core.Counters, args)
 		return true
 	case hotKeysID:
 		return s.ListHotKeys(args)
@@ -40,6 +43,7 @@ var (
 	monitorID   = command.ByName([]byte("monitor")).ID()
 	hotKeysID   = command.ByName([]byte("ringmain|hotkeys")).ID()
 	locksID     = command.ByName([]byte("ringmain|locks")).ID()
+	countersID  = command.ByName([]byte("ringmain|counters")).ID()
 )
 
 // AppendDescription implements local.Describer.

@@ -8,11 +8,12 @@ import (
 
 // The types of Config.QuorumKeys and Config.Locks. See package quorumkeys.
 type (
-	QuorumKeys = session.QuorumKeys
-	QuorumCall = session.QuorumCall
-	CallBuffer = session.CallBuffer
-	Executor   = session.Executor
-	LockLister = session.LockLister
+	QuorumKeys    = session.QuorumKeys
+	QuorumCall    = session.QuorumCall
+	CallBuffer    = session.CallBuffer
+	Executor      = session.Executor
+	LockLister    = session.LockLister
+	CounterLister = session.CounterLister
 )
 
 // The kinds of quorum keys.

@@ -453,3 +453,13 @@ func TestRingmainLocksListsLocks(t *testing.T) {
 	sc.sends("RINGMAIN X\r\n")
 	sc.gets("-ERR unknown subcommand 'X'. Try RINGMAIN HELP.\r\n")
 }
+
+func TestRingmainCountersListsCounters(t *testing.T) {
+	sc := newQuorumScene(t, 1)
+	sc.sends("RINGMAIN COUNTERS\r\n")
+	sc.gets("-ERR no counters are configured (`counters`)\r\n")
+	sc.core.Counters = sc.counters
+	sc.sends("RINGMAIN COUNTERS counter:*\r\n")
+	sc.counters.expects(t, "counters: counter:*, keys at [], RESP2")[0].done([]byte("*0\r\n"))
+	sc.gets("*0\r\n")
+}

@@ -37,6 +37,11 @@ func (k *fakeExecutor) Locks(_ ioloop.Loop, pattern []byte, protocol int, done f
 	k.calls = append(k.calls, &fakeCall{QuorumCall: QuorumCall{Name: "locks", Args: [][]byte{pattern}, Protocol: protocol}, done: done})
 }
 
+// Counters implements CounterLister.
+func (k *fakeExecutor) Counters(_ ioloop.Loop, pattern []byte, protocol int, done func([]byte)) {
+	k.calls = append(k.calls, &fakeCall{QuorumCall: QuorumCall{Name: "counters", Args: [][]byte{pattern}, Protocol: protocol}, done: done})
+}
+
 func (c *fakeCall) String() string {
 	return fmt.Sprintf("%s: %s, keys at %v, RESP%d", c.Name, bytes.Join(c.Args, []byte(" ")), c.Keys, c.Protocol)
 }

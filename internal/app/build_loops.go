@@ -26,7 +26,7 @@ func (a *App) buildLoops() error {
 	a.tracer.exporter = exporter
 	cfg := &proxy.Config{
 		Limits:     clientLimits(a.cfg()),
-		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(), Databases: a.cfg().DatabaseSet(),
+		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(), Counters: a.quorums.Counters(), Databases: a.cfg().DatabaseSet(),
 		Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log,
 	}
 	a.pools.Configure(cfg)

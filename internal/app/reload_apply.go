@@ -159,6 +159,7 @@ func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	cfg.Limits, cfg.Local, cfg.Traces = clientLimits(next), &answers, queue
 	a.pools.Configure(&cfg)
 	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
+	cfg.Counters = a.quorums.Counters()
 	cfg.Databases = next.DatabaseSet()
 	a.proxy = &cfg
 	a.onAllLoops(func(w *worker) {

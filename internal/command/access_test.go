@@ -18,7 +18,7 @@ func TestWriteCommandsNeedWriteAccess(t *testing.T) {
 func TestCommandsThatAffectOtherClientsNeedAdminAccess(t *testing.T) {
 	for _, name := range []string{"flushall", "flushdb", "keys", "config|set", "config|get", "script|flush", "script|kill", "function|load",
 		"function|delete", "function|flush", "function|restore", "function|kill", "monitor", "client|kill", "client|list", "client|pause",
-		"swapdb", "debug", "shutdown", "replicaof", "module|load", "migrate", "slowlog|get", "acl|setuser", "ringmain|locks"} {
+		"swapdb", "debug", "shutdown", "replicaof", "module|load", "migrate", "slowlog|get", "acl|setuser", "ringmain|locks", "ringmain|counters"} {
 		if c := row(name); c.Access != AccessAdmin {
 			t.Errorf("%s only needs access level %v", name, c.Access)
 		}

@@ -16,6 +16,8 @@ var lockRows = []Command{
 	{Name: "ringmain.unlock", Arity: 3, Flags: Write | Fast, Categories: CatString,
 		Access: AccessWrite, Keys: oneKey(KeyRW | KeyAccess | KeyDelete), Policy: QuorumKeys, Since: "0.1.0", Product: Own, Untested: true,
 		Summary: "Releases a lock that has the given token", Args: `key@0 token`},
+	{Name: "ringmain|counters", Arity: -2, Flags: Admin, Access: AccessAdmin, Policy: AllLoops, Since: "0.7.0", Product: Own, Untested: true,
+		Summary: "Lists the counters on quorums, all or those that match a pattern", Args: `[pattern:pattern]`},
 	{Name: "ringmain|explain", Arity: -3, Access: AccessRead, Policy: Local, Since: "0.2.0", Product: Own, Untested: true,
 		Summary: "Explains which servers would execute a command now", Args: `command [arg*]`},
 	{Name: "ringmain|help", Arity: 2, Flags: Loading | Stale, Access: AccessRead, Policy: Local, Since: "0.1.0", Product: Own, Untested: true,

@@ -58,7 +58,9 @@ type Config struct {
 	QuorumKeysEpoch uint64
 	// Locks answers RINGMAIN LOCKS; nil if there are no locks.
 	Locks LockLister
-	Local *local.Answers
+	// Counters answers RINGMAIN COUNTERS; nil if there are no counters.
+	Counters CounterLister
+	Local    *local.Answers
 	// Users has the accounts for clients without a listener (see Session.SetListener), which only exist in tests. If Users
 	// is nil, these clients need no login.
 	Users  *users.Set

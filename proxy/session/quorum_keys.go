@@ -102,6 +102,12 @@ type LockLister interface {
 	Locks(loop ioloop.Loop, pattern []byte, protocol int, done func(reply []byte))
 }
 
+// CounterLister lists counters for operators. Any event loop may call it.
+type CounterLister interface {
+	// Counters is like LockLister.Locks, for RINGMAIN COUNTERS.
+	Counters(loop ioloop.Loop, pattern []byte, protocol int, done func(reply []byte))
+}
+
 // AllowedCommands returns text for the end of an error. It lists the commands that the keys support, or is "" if there
 // is no such list.
 func (c *QuorumKeys) AllowedCommands() string {

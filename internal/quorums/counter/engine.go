@@ -100,6 +100,8 @@ type Engine struct {
 	name           []byte         // buffer for the name of a register
 	freeQueues     [][]operation  // queues for reuse
 
+	listing bool // List is in progress
+
 	stats Stats
 }
 

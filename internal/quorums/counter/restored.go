@@ -1,0 +1,18 @@
+package counter
+
+// Restored returns the key and the content of the register with which a counter begins in a new quorum. name is that of package dbkey.
+func Restored(name string, n int64) (key, content string) {
+	return clientRegister + name, firstContent(n)
+}
+
+// RestoredFences returns the keys of so many registers for fencing numbers, and the content with which they allocate numbers above n.
+func RestoredFences(registers int, n int64) (keys []string, content string) {
+	return fenceRegisters(registers), firstContent(n)
+}
+
+// firstContent has a ballot of the first epoch that no proposer has, because incarnations are not zero. The ballots and batches of the
+// earlier quorum mean nothing here: its proxies refuse servers with another random name.
+func firstContent(n int64) string {
+	first := ballot{n: 1}
+	return string(state{value: value{n: n, exists: true}, version: 1}.append(first.append(first.append(nil))))
+}
