@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 )
 
@@ -52,18 +53,15 @@ type InitResult struct {
 
 // Initialise gives the empty servers of a persistent quorum in cfg their identities. A serving proxy must never call it.
 func Initialise(ctx context.Context, cfg *config.Config, name string, o InitOptions) (InitResult, error) {
-	switch q := cfg.Quorums[name]; {
-	case q == nil:
+	if cfg.Quorums[name] == nil {
 		return InitResult{}, fmt.Errorf("the configuration has no quorum %q", name)
-	case q.Embedded > 0:
-		return InitResult{}, fmt.Errorf("quorum %q is embedded: it needs no initialisation", name)
-	case !q.Persistent():
-		return InitResult{}, fmt.Errorf("quorum %q has persistence: none: it needs no initialisation", name)
 	}
-	in := &initialiser{cfg: cfg, name: name, record: o.Record}
-	in.setup = voting.Initialisation{Nodes: cfg.Quorums[name].SetHash(), Hash: cfg.SettingsHash(name), Random: randomIdentity}
-	if ttl, drift := cfg.MaxTTL(name); !o.AtOnce {
-		in.setup.Quarantine = voting.Quarantine(time.Duration(ttl), drift)
+	if err := needsInitialisation(cfg, name); err != nil {
+		return InitResult{}, fmt.Errorf("%w: it needs no initialisation", err)
+	}
+	in := &initialiser{cfg: cfg, name: name, record: o.Record, setup: newInitialisation(cfg, name)}
+	if !o.AtOnce {
+		in.setup.Quarantine = LockLife(cfg, name)
 	}
 	for deadline := time.Now().Add(o.Wait); ; {
 		result, err := in.attempt(ctx)
@@ -76,6 +74,29 @@ func Initialise(ctx context.Context, cfg *config.Config, name string, o InitOpti
 		case <-time.After(initRetryPause):
 		}
 	}
+}
+
+// needsInitialisation returns an error if a quorum in cfg keeps nothing on disks, and so initialises itself.
+func needsInitialisation(cfg *config.Config, name string) error {
+	switch q := cfg.Quorums[name]; {
+	case q.Embedded > 0:
+		return fmt.Errorf("quorum %q is embedded", name)
+	case !q.Persistent():
+		return fmt.Errorf("quorum %q has persistence: none", name)
+	}
+	return nil
+}
+
+// newInitialisation returns one without a quarantine.
+func newInitialisation(cfg *config.Config, name string) voting.Initialisation {
+	return voting.Initialisation{Nodes: cfg.Quorums[name].SetHash(), Hash: cfg.SettingsHash(name), Random: randomIdentity}
+}
+
+// patientClient is Client with at least initCommandTimeout for each command.
+func patientClient(cfg *config.Config, name string, server int) (redisconn.Client, error) {
+	q := *cfg.Quorums[name]
+	q.Timeouts.Connect = max(q.Timeouts.Connect, config.Duration(initCommandTimeout))
+	return Client(&config.Config{Quorums: map[string]*config.Quorum{name: &q}}, name, server)
 }
 
 // errUnchecked follows the address of a server that could not be inspected.
@@ -164,13 +185,10 @@ func (in *initialiser) inspect(ctx context.Context) (servers []voting.NewServer,
 	addresses := in.cfg.Quorums[in.name].Nodes
 	servers = make([]voting.NewServer, len(addresses))
 	errs := make([]error, len(addresses))
-	q := *in.cfg.Quorums[in.name]
-	q.Timeouts.Connect = max(q.Timeouts.Connect, config.Duration(initCommandTimeout))
-	patient := &config.Config{Quorums: map[string]*config.Quorum{in.name: &q}}
 	var closers []func() error
 	var all sync.WaitGroup
 	for i, address := range addresses {
-		client, err := Client(patient, in.name, i)
+		client, err := patientClient(in.cfg, in.name, i)
 		if err != nil {
 			errs[i] = err
 			continue

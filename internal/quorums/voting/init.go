@@ -110,6 +110,8 @@ func (f *Initialisation) setOf(s NewServer, index int) (set string, err error) {
 	first, others := s.Inspection.Keys()
 	id, why, _ := facts.identityProblem(index, f.Nodes, f.Hash, false)
 	switch {
+	case facts.identity == nil && facts.settings != nil && isBeingRestored(s):
+		return "", refused("%s has an unfinished restore: wait for its end, or run ringmain restore again", s.Name)
 	case facts.identity == nil && facts.settings != nil:
 		return "", refused("%s has an incomplete identity: an earlier `ringmain quorum init` was interrupted, or the server has lost a part of "+
 			"its data. The running Ringmain repairs the server, if repair is auto. If no Ringmain has used this quorum yet, "+
@@ -146,18 +148,19 @@ func (f *Initialisation) write(servers []NewServer) error {
 		return refused("%s: %v", s.Name, err)
 	}
 	for i, s := range servers {
-		id := Identity{Set: set, Index: i, Nodes: f.Nodes, Generation: f.Random()}
-		made, err := s.Ask("EVAL", initSecondStep, 3, initKey, IdentityKey, QuarantineKey, set, id.String(),
-			strconv.FormatInt(f.Quarantine.Milliseconds(), 10))
-		if err == nil && made != int64(1) {
-			err = errors.New("another program has changed it at the same time")
-		}
-		if err != nil {
+		if err := f.identify(s, i, set); err != nil {
 			return fmt.Errorf("%s has an incomplete identity (servers initialised so far: %d of %d): %w. "+
 				"If no Ringmain has used this quorum yet, empty the servers (FLUSHALL) and run this again", s.Name, i, len(servers), err)
 		}
 	}
 	return nil
+}
+
+// identify is the second step, for the server with this index.
+func (f *Initialisation) identify(s NewServer, index int, set string) error {
+	id := Identity{Set: set, Index: index, Nodes: f.Nodes, Generation: f.Random()}
+	return expectOne(s.Ask("EVAL", initSecondStep, 3, initKey, IdentityKey, QuarantineKey, set, id.String(),
+		strconv.FormatInt(f.Quarantine.Milliseconds(), 10)))
 }
 
 const (
