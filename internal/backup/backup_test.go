@@ -53,12 +53,13 @@ func TestManifestOfFormat1IsRead(t *testing.T) {
 func FuzzManifestNamesOnlyFilesInItsFolder(f *testing.F) {
 	f.Add([]byte(firstManifest))
 	f.Add([]byte(strings.Replace(firstManifest, "a.rdb", "../a.rdb", 1)))
+	f.Add([]byte(`{"format": 2, "quorums": [{"file": "../a.counters", "servers": ["a:1"], "bytes": 1, "sha256": "` + strings.Repeat("0", 64) + `"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := parseManifest(text)
 		if err != nil {
 			return
 		}
-		for _, file := range m.Files {
+		for _, file := range m.allFiles() {
 			if !filepath.IsLocal(file.Name) || filepath.Base(file.Name) != file.Name {
 				t.Errorf("%q is accepted", file.Name)
 			}

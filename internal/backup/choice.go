@@ -22,15 +22,16 @@ func (s severalBackups) Error() string { return string(s) }
 // refuseSeveral returns a list to choose from if more than one of a folder's entries is a backup.
 func (f *Finder) refuseSeveral(dir string, entries []fs.DirEntry) error {
 	type row struct {
-		path  string
-		began time.Time
-		keys  int64
+		path    string
+		began   time.Time
+		keys    int64
+		quorums string
 	}
 	var rows []row
 	for _, entry := range slices.Backward(entries) { // within a second, the names of a Series give the order
 		path := filepath.Join(dir, entry.Name())
 		if m, err := readManifest(path); err == nil {
-			rows = append(rows, row{path, m.Began, m.Keys()})
+			rows = append(rows, row{path, m.Began, m.Keys(), m.aboutQuorums()})
 		}
 	}
 	if len(rows) < 2 {
@@ -48,7 +49,7 @@ func (f *Finder) refuseSeveral(dir string, entries []fs.DirEntry) error {
 			limit, remark = 2*maxListed, " (spared: keys were lost after it)"
 		}
 		if listed < limit {
-			fmt.Fprintf(table, "\n%s\t%s\t%d%s", f.show(r.path), r.began.UTC().Format(time.DateTime), r.keys, remark)
+			fmt.Fprintf(table, "\n%s\t%s\t%d%s%s", f.show(r.path), r.began.UTC().Format(time.DateTime), r.keys, f.show(r.quorums), remark)
 			listed++
 		}
 	}
@@ -73,8 +74,8 @@ func wholeBackups(paths []string) []string {
 		}
 		result[slices.Index(result, manifest)] = dir + string(filepath.Separator)
 		result = slices.DeleteFunc(result, func(path string) bool {
-			name := pieceEnding.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".gz"), ".rdb")
-			isOwn := name == sparedName || name == noteName || slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == name })
+			name := pieceEnding.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".gz"), "$1")
+			isOwn := name == sparedName || name == noteName || slices.ContainsFunc(m.allFiles(), func(f File) bool { return f.Name == name })
 			return isOwn && filepath.Dir(path) == dir && !isFolder(path)
 		})
 	}

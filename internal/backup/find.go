@@ -132,6 +132,9 @@ func (f *Finder) inputsAt(ctx context.Context, path string) (Inputs, error) {
 	if err := refuseUnfinished(dir); err != nil {
 		return nil, err
 	}
+	if strings.HasSuffix(path, countersEnding) {
+		return nil, fmt.Errorf("%s has the counters of a quorum: to restore them, name its folder, and add --only-counters", path)
+	}
 	if m, entry := f.entryOf(path); entry != nil {
 		in, err := f.listedInput(ctx, dir, m, entry)
 		return Inputs{in}, err
@@ -209,15 +212,7 @@ func (f *Finder) inputOf(ctx context.Context, file sniffed) (_ Input, err error)
 // listedInput returns the input for a file of the backup in dir.
 func (f *Finder) listedInput(ctx context.Context, dir string, m *Manifest, entry *File) (Input, error) {
 	in := Input{Path: filepath.Join(dir, entry.Name), Saved: m.Began, backup: m, entry: entry, notes: &notes{}}
-	path := in.Path
-	var err error
-	switch {
-	case exists(path):
-	case exists(path + ".gz"):
-		path += ".gz"
-	case entry.Pieces > 0:
-		path, err = f.join(ctx, path, entry.Pieces)
-	}
+	path, err := f.locate(ctx, in.Path, entry.Pieces)
 	if err == nil {
 		in.sniffed, err = sniffFile(path)
 	}
@@ -228,6 +223,18 @@ func (f *Finder) listedInput(ctx context.Context, dir string, m *Manifest, entry
 		in.sniffed, err = f.uncompressed(ctx, in.sniffed)
 	}
 	return in, err
+}
+
+// locate returns where the contents of a backup's file are, which may be compressed, or in so many pieces.
+func (f *Finder) locate(ctx context.Context, path string, pieces int) (string, error) {
+	switch {
+	case exists(path):
+	case exists(path + ".gz"):
+		return path + ".gz", nil
+	case pieces > 0:
+		return f.join(ctx, path, pieces)
+	}
+	return path, nil
 }
 
 // join returns the path of a new file with the contents of a file's pieces.

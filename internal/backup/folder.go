@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -76,16 +77,23 @@ func (f *folder) unfinished(name string) string { return filepath.Join(f.path, n
 var oddCharacters = regexp.MustCompile(`^[.-]|[^A-Za-z0-9_.-]|^(?i:con|prn|aux|nul|com\d|lpt\d)$`)
 
 // reserve returns a name for a node's snapshot that differs from all others, also where case does not count.
-func (f *snapshotNames) reserve(node string) string {
+func (f *snapshotNames) reserve(node string) string { return f.reserveAs(node, ".rdb") }
+
+// reserveAs is reserve with another ending.
+func (f *snapshotNames) reserveAs(owner, ending string) string {
 	const longest = 80
-	base := cmp.Or(oddCharacters.ReplaceAllString(node, "_"), "_")
+	base := cmp.Or(oddCharacters.ReplaceAllString(owner, "_"), "_")
 	base = base[:min(len(base), longest)]
-	name := base + ".rdb"
+	name := base + ending
 	for n := 2; f.has(name); n++ {
-		name = fmt.Sprintf("%s-%d.rdb", base, n)
+		name = fmt.Sprintf("%s-%d%s", base, n, ending)
 	}
 	f.files = append(f.files, name)
 	return name
+}
+
+func (f *snapshotNames) release(name string) {
+	f.files = slices.DeleteFunc(f.files, func(other string) bool { return other == name })
 }
 
 func (f *snapshotNames) has(name string) bool {
@@ -103,6 +111,11 @@ func (f *folder) create(name string) (*os.File, error) {
 }
 
 func (f *folder) open(file *File, _ int) (snapshotFile, error) { return f.create(file.Name) }
+
+func (f *folder) drop(file *File) {
+	_ = os.Remove(f.unfinished(file.Name)) // it need not exist
+	f.release(file.Name)
+}
 
 // clear removes the snapshots.
 func (f *folder) clear() {

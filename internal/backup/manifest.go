@@ -1,5 +1,5 @@
 // Package backup saves the nodes of a durable pool as RDB files, and offers such files to a running Ringmain, which copies their keys
-// into a pool. It decodes no keys itself: local servers do that. DESIGN.md has the reasons.
+// into a pool. It decodes no keys itself: local servers do that. The counters of quorums have files of their own. DESIGN.md has the reasons.
 package backup
 
 import (
@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 )
 
@@ -19,6 +20,8 @@ const (
 	unfinished = ".unfinished"
 	// manifestFormat only grows if an earlier release would misread a backup. Releases ignore the fields that they do not know.
 	manifestFormat = 1
+	// countersFormat is that of a backup without a pool, which 0.6.0 would take for a damaged one.
+	countersFormat = 2
 	// maxManifest limits a manifest, in bytes.
 	maxManifest = 4 << 20
 )
@@ -28,14 +31,18 @@ type Manifest struct {
 	Format int `json:"format"`
 	// Ringmain is the version that has made it.
 	Ringmain string `json:"ringmain"`
-	Pool     string `json:"pool"`
+	// Pool is "" if the backup only has counters.
+	Pool string `json:"pool"`
 	// PoolID is the id in the pool's markers. Series is nil unless a Series has made the backup. 0.5.0 writes neither.
 	PoolID string       `json:"pool_id,omitempty"`
 	Series *SeriesEntry `json:"series,omitempty"`
 	// Began is a time before all snapshots. The backup has each write that was acknowledged by then.
 	Began time.Time `json:"began"`
 	Files []File    `json:"files"`
-	// QuorumsLeftOut has the names of the quorums in the configuration.
+	// Quorums has those whose counters are saved, and QuorumsMissed those that could not be read. 0.6.0 writes neither.
+	Quorums       []SavedQuorum  `json:"quorums,omitempty"`
+	QuorumsMissed []MissedQuorum `json:"quorums_missed,omitempty"`
+	// QuorumsLeftOut has the names of the other quorums in the configuration.
 	QuorumsLeftOut []string `json:"quorums_left_out,omitempty"`
 }
 
@@ -45,6 +52,15 @@ func (m *Manifest) Keys() (keys int64) {
 		keys += f.Keys
 	}
 	return keys
+}
+
+// allFiles returns those of the nodes and of the quorums.
+func (m *Manifest) allFiles() []File {
+	files := slices.Clone(m.Files)
+	for _, q := range m.Quorums {
+		files = append(files, q.file())
+	}
+	return files
 }
 
 // File describes the snapshot of a node.
@@ -105,11 +121,11 @@ func parseManifest(text []byte) (*Manifest, error) {
 	var m Manifest
 	err := json.Unmarshal(text, &m)
 	switch {
-	case m.Format > manifestFormat:
+	case m.Format > countersFormat:
 		return nil, fmt.Errorf("is too new, with format %d from Ringmain %.40q: restore it with that version or a later one", m.Format, m.Ringmain)
 	case err != nil:
 		return nil, fmt.Errorf("is damaged (%w): %s", err, advice)
-	case m.Format < 1 || len(m.Files) == 0:
+	case m.Format < 1 || len(m.Files)+len(m.Quorums) == 0:
 		return nil, fmt.Errorf("is not the manifest of a backup: %s", advice)
 	}
 	seen := map[string]bool{}
@@ -118,6 +134,9 @@ func parseManifest(text []byte) (*Manifest, error) {
 			return nil, fmt.Errorf("is damaged in entry %d of its files: %s", i+1, advice)
 		}
 		seen[f.Name] = true
+	}
+	if i := slices.IndexFunc(m.Quorums, func(q SavedQuorum) bool { return !q.isValid() }); i >= 0 {
+		return nil, fmt.Errorf("is damaged in entry %d of its quorums: %s", i+1, advice)
 	}
 	return &m, nil
 }

@@ -23,15 +23,15 @@ type freeLimit struct {
 	bytes int64
 }
 
-// leavingRoom returns a destination for the snapshots of a view that keeps to MinFree.
-func (j *Job) leavingRoom(to destination, v *view) destination {
+// leavingRoom returns a destination that keeps to MinFree, beside the servers of some nodes.
+func (j *Job) leavingRoom(to destination, nodes []*node) destination {
 	limit := freeLimit{j.Dir, j.MinFree}
 	switch j.MinFree {
 	case 0:
 		return to
 	case RoomForServers:
 		var used []int64
-		for _, n := range v.nodes {
+		for _, n := range nodes {
 			used = append(used, n.info.Number("used_memory"))
 		}
 		_, size, _ := diskSpace(j.Dir) // check reports the error

@@ -20,7 +20,7 @@ const (
 
 	// noteName is the first file in an archive. Without a manifest beside it, the archive was cut off, whoever has unpacked it.
 	noteName = "ringmain-backup.txt"
-	noteText = `This is a backup of a Ringmain pool. Give the archive, or this folder, to ringmain restore.
+	noteText = `This is a backup of Ringmain. Give the archive, or this folder, to ringmain restore.
 It is only complete with manifest.json, which lists the files that count, with their checksums.
 A large file is in numbered pieces. To get an ordinary RDB file: cat a.rdb.* > a.rdb
 `
@@ -79,14 +79,18 @@ func (p *packer) open(f *File, nodes int) (snapshotFile, error) {
 	return s, nil
 }
 
-// clear cannot take pieces back. Their names stay taken, so the manifest never lists them.
-func (p *packer) clear() {
-	for _, s := range p.snapshots {
-		if s.file.Pieces == 0 {
-			p.files = slices.DeleteFunc(p.files, func(name string) bool { return name == s.file.Name })
-		}
+// drop cannot take pieces back. Their names stay taken, so the manifest never lists them.
+func (p *packer) drop(f *File) {
+	if f.Pieces == 0 {
+		p.release(f.Name)
 	}
-	p.snapshots = nil
+	p.snapshots = slices.DeleteFunc(p.snapshots, func(s *packedSnapshot) bool { return s.file == f })
+}
+
+func (p *packer) clear() {
+	for len(p.snapshots) > 0 {
+		p.drop(p.snapshots[0].file)
+	}
 }
 
 // discard leaves the archive without its manifest and its end.

@@ -31,7 +31,9 @@ type Job struct {
 	MinFree int64
 	// Manifest has the fields Ringmain, Pool, Series and QuorumsLeftOut of the result.
 	Manifest Manifest
-	// State returns the pool's present state in the running Ringmain.
+	// Quorums are those whose counters are saved.
+	Quorums []Quorum
+	// State returns the pool's present state in the running Ringmain. It is nil for a backup without a pool.
 	State func(context.Context) (api.PoolState, error)
 	// Target returns how to connect to a server of the pool.
 	Target func(address string) health.Target
@@ -52,9 +54,11 @@ const (
 type destination interface {
 	// reserve returns the name for a node's snapshot.
 	reserve(node string) string
+	reserveAs(owner, ending string) string
 	// open begins the snapshot of one of so many nodes. Several goroutines may call it at once.
 	open(f *File, nodes int) (snapshotFile, error)
-	// clear gives up the snapshots of an attempt, and discard the whole backup.
+	// drop gives up one file, clear the snapshots of an attempt, and discard the whole backup.
+	drop(*File)
 	clear()
 	discard()
 	// complete adds the manifest, whose Files are those that open has got.
@@ -75,7 +79,7 @@ func (j *Job) claim(ctx context.Context) (destination, error) {
 }
 
 // Save writes a backup that has every key that the pool had during the whole call. After an error, nothing of it is left in Dir,
-// and Archive lacks its end.
+// and Archive lacks its end. A quorum that cannot be read is only an error if nothing else is saved: see Manifest.QuorumsMissed.
 func Save(ctx context.Context, job Job) (*Manifest, error) {
 	dir, err := job.claim(ctx)
 	if err != nil {
@@ -92,7 +96,18 @@ func Save(ctx context.Context, job Job) (*Manifest, error) {
 	return m, nil
 }
 
-func (j *Job) save(ctx context.Context, dir destination) (*Manifest, error) {
+// save reads the counters last, so that they are not behind any number in the pool's keys.
+func (j *Job) save(ctx context.Context, dir destination) (m *Manifest, err error) {
+	if j.State == nil {
+		m = new(j.Manifest)
+		m.Format, m.Began, m.Files = countersFormat, time.Now().UTC().Truncate(time.Second), []File{}
+	} else if m, err = j.savePool(ctx, dir); err != nil {
+		return nil, err
+	}
+	return m, j.saveQuorums(ctx, dir, m)
+}
+
+func (j *Job) savePool(ctx context.Context, dir destination) (*Manifest, error) {
 	for attempt := 1; ; attempt++ {
 		before, err := j.awaitRest(ctx)
 		if err != nil {
@@ -102,7 +117,7 @@ func (j *Job) save(ctx context.Context, dir destination) (*Manifest, error) {
 		m.Format = manifestFormat
 		m.PoolID = before.nodes[0].marker.ID
 		m.Began = time.Now().UTC().Truncate(time.Second)
-		m.Files, err = j.fetchAll(ctx, j.leavingRoom(dir, before), before, attempt)
+		m.Files, err = j.fetchAll(ctx, j.leavingRoom(dir, before.nodes), before, attempt)
 		before.close()
 		if err == nil {
 			err = j.confirm(ctx, before)

@@ -122,6 +122,12 @@ func (f *Finder) backupIn(ctx context.Context, dir string) (inputs Inputs, _ err
 	if err != nil {
 		return nil, err
 	}
+	if len(m.Files) == 0 {
+		return nil, fmt.Errorf("the backup in %s has no pool: to restore its counters, add --only-counters", dir)
+	}
+	for _, q := range m.Quorums {
+		f.skipped.add(false, "Quorum %s is not touched. The backup has its counters, which only --only-counters restores.", q.Name)
+	}
 	for i := range m.Files {
 		in, err := f.listedInput(ctx, dir, m, &m.Files[i])
 		if err != nil {

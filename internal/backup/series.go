@@ -47,6 +47,8 @@ type Added struct {
 	FellFrom int64
 	// Deleted has the folders that are gone, and Spared those that stay because keys were lost after them.
 	Deleted, Spared []string
+	// LastOfQuorum has the folders that only stay because no later one has the counters of one of their quorums.
+	LastOfQuorum []string
 	// Postponed is nil, or the reason for which no backup was to be deleted this time.
 	Postponed error
 	// PruneError says why old backups are left. The new one is complete nevertheless.
@@ -56,6 +58,9 @@ type Added struct {
 // Add makes a backup like Save, in a new subfolder instead of job.Dir. Only then does it delete old ones.
 func (s Series) Add(ctx context.Context, job Job) (*Added, error) {
 	recall := func() (state.Backups, error) {
+		if job.State == nil {
+			return state.Backups{}, nil
+		}
 		pool, err := job.State(ctx)
 		return pool.Backups, err
 	}
@@ -118,6 +123,9 @@ func (s Series) add(pool string, recall func() (state.Backups, error), save func
 
 // seriesPrefix returns the beginning of the names of a pool's backups.
 func seriesPrefix(pool string) string {
+	if pool == "" {
+		return "counters"
+	}
 	if len(pool) > 80 || oddCharacters.MatchString(pool) {
 		return "pool-" + state.ShortHash(pool)
 	}

@@ -55,18 +55,24 @@ func spareIfKeysAreLost(earlier []dated, m *Manifest, known state.Backups) (fell
 // accepted is when an operator has last dismissed the falls.
 func (a *Added) prune(earlier []dated, keep int, accepted time.Time) (failed error) {
 	kept := 1
+	saved := quorumSet{}
+	saved.add(a.Manifest)
 	for _, d := range earlier {
 		isSpared := d.isSpared(accepted)
 		if isSpared {
 			a.Spared = append(a.Spared, d.dir)
 		}
+		isLastOfQuorum := d.PoolID == a.Manifest.PoolID && d.hasAllCounters() && saved.add(d.Manifest)
 		switch {
 		case d.PoolID != a.Manifest.PoolID:
-		case kept < keep:
+		case kept < keep && !d.isRepeatedBy(a.Manifest):
 			if d.hasAllFiles() {
 				kept++
 			}
-		case !isSpared:
+		case isSpared:
+		case isLastOfQuorum:
+			a.LastOfQuorum = append(a.LastOfQuorum, d.dir)
+		default:
 			err := d.remove()
 			if err == nil {
 				a.Deleted = append(a.Deleted, d.dir)
@@ -77,12 +83,37 @@ func (a *Added) prune(earlier []dated, keep int, accepted time.Time) (failed err
 	return failed
 }
 
-// hasAllFiles compares the sizes with the manifest. It reads no file.
+// quorumSet has the random names of quorums. One that has started over has a new one, so it never pushes out the counters from before.
+type quorumSet map[string]bool
+
+// add reports whether a backup has a quorum that the set lacked.
+func (s quorumSet) add(m *Manifest) (isNew bool) {
+	for _, q := range m.Quorums {
+		isNew = isNew || !s[q.ID]
+		s[q.ID] = true
+	}
+	return isNew
+}
+
+// isRepeatedBy reports whether the backup has missed a quorum, and m follows so soon that it is a scheduler's next attempt. If each
+// attempt counted, a few nights would push out all earlier backups of the pool.
+func (d dated) isRepeatedBy(m *Manifest) bool {
+	const retryTime = 30 * time.Minute
+	return len(d.QuorumsMissed) > 0 && m.Began.Sub(d.Began).Abs() < retryTime
+}
+
+// hasAllFiles compares the sizes of the pool's files with the manifest, or without a pool those of the counters. It reads no file.
 func (d dated) hasAllFiles() bool {
-	return !slices.ContainsFunc(d.Files, func(f File) bool {
-		info, err := os.Stat(filepath.Join(d.dir, f.Name))
-		return err != nil || info.Size() != f.Bytes
-	})
+	return !slices.ContainsFunc(d.Files, d.lacks) && (len(d.Files) > 0 || d.hasAllCounters())
+}
+
+func (d dated) hasAllCounters() bool {
+	return !slices.ContainsFunc(d.Quorums, func(q SavedQuorum) bool { return d.lacks(q.file()) })
+}
+
+func (d dated) lacks(f File) bool {
+	info, err := os.Stat(filepath.Join(d.dir, f.Name))
+	return err != nil || info.Size() != f.Bytes
 }
 
 // spare keeps the backup until a dismissal after the latest one, whose time is from another clock, and so may be in the future.
@@ -116,7 +147,7 @@ func (d dated) isSpared(after time.Time) bool {
 // remove deletes the manifest last, so that the next run completes an interrupted removal. Files that others have added stay.
 func (d dated) remove() error {
 	var names []string
-	for _, f := range d.Files {
+	for _, f := range d.allFiles() {
 		names = append(names, f.Name)
 	}
 	for _, name := range append(names, sparedName, ManifestName) {

@@ -20,9 +20,13 @@ type dailySeries struct {
 	id        string
 	known     state.Backups
 	emptiedAt time.Time
+	// quorum is the id of the quorum, missedQuorum, or "" if there is none.
+	quorum string
 	// meanwhile runs during each backup, unless it is nil.
 	meanwhile func()
 }
+
+const missedQuorum = "missed"
 
 func withSeries(t *testing.T, keep int, test func(s *dailySeries)) {
 	synctest.Test(t, func(t *testing.T) { test(&dailySeries{Series: Series{t.TempDir(), keep}, t: t, id: "first"}) })
@@ -40,6 +44,12 @@ func (s *dailySeries) recall() (state.Backups, error) { return s.known, nil }
 func (s *dailySeries) day(keys int64) *Added {
 	s.t.Helper()
 	time.Sleep(12 * time.Hour)
+	defer time.Sleep(12 * time.Hour)
+	return s.now(keys)
+}
+
+func (s *dailySeries) now(keys int64) *Added {
+	s.t.Helper()
 	added, err := s.add("main", s.recall, func(dir string, entry *SeriesEntry) (*Manifest, error) {
 		if s.meanwhile != nil {
 			s.meanwhile()
@@ -49,11 +59,17 @@ func (s *dailySeries) day(keys int64) *Added {
 		file := File{Name: f.reserve("a"), Keys: keys, Bytes: 1, SHA256: strings.Repeat("0", 64), EmptiedAt: s.emptiedAt}
 		s.must(os.WriteFile(f.unfinished(file.Name), []byte("x"), 0o600))
 		m := &Manifest{Format: manifestFormat, Pool: "main", PoolID: s.id, Began: time.Now(), Series: entry, Files: []File{file}}
+		if s.quorum == missedQuorum {
+			m.QuorumsMissed = []MissedQuorum{{Name: "safe"}}
+		} else if s.quorum != "" {
+			saved, err := saveQuorum(s.t.Context(), f, madeUpQuorum(s.quorum, 1, 0))
+			s.must(err)
+			m.Quorums = []SavedQuorum{saved}
+		}
 		return m, f.complete(m)
 	})
 	s.must(err)
 	s.must(added.PruneError)
-	time.Sleep(12 * time.Hour)
 	return added
 }
 

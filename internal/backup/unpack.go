@@ -145,10 +145,11 @@ func (w *workspace) unpackEntry(ctx context.Context, dir string, entry *tar.Head
 }
 
 // pieceEnding matches the results of pieceName.
-var pieceEnding = regexp.MustCompile(`\.rdb\.\d{6,}$`)
+var pieceEnding = regexp.MustCompile(`(\.rdb|\.counters)\.\d{6,}$`)
 
 // mayBeNeeded is false for a file that a restore passes over or refuses after a look at its beginning, such as a core dump.
 func mayBeNeeded(name string, beginning []byte) bool {
 	mayBeCommands := bytes.IndexAny(beginning, "*#") == 0
-	return sniff(beginning).kind != otherFile || isGzip(beginning) || mayBeCommands || pieceEnding.MatchString(name) || filepath.Base(name) == ManifestName
+	return sniff(beginning).kind != otherFile || isGzip(beginning) || mayBeCommands || pieceEnding.MatchString(name) ||
+		filepath.Base(name) == ManifestName || strings.HasSuffix(name, countersEnding)
 }

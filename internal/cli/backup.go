@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"os/signal"
@@ -19,7 +18,6 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
-	"ringmain/internal/app"
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
@@ -27,8 +25,8 @@ import (
 )
 
 var backupCommand = Command{
-	Name: "backup", Arguments: "DIR|- [--keep N] [--pool POOL] [--wait DURATION] [--config FILE]",
-	Summary: "Save the keys of a durable pool in a new folder, or as an archive",
+	Name: "backup", Arguments: "DIR|- [--keep N] [--pool POOL | --only-counters] [--wait DURATION] [--config FILE]",
+	Summary: "Save a durable pool and the counters of quorums in a new folder, or as an archive",
 	Details: `DIR gets an ordinary RDB file of each node, and manifest.json with their checksums. The files come
 over the network while clients go on. ringmain restore brings their keys back.
 
@@ -41,7 +39,10 @@ ringmain status shows the last backup, and warns when the next is overdue.
 
 The backup has every write that was acknowledged before it began. It waits while keys move or a node
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
-Locks and counters on quorums are left out.
+
+Each quorum's counters and fencing numbers are saved, too, but no locks. That takes a majority of its
+servers. Without one, all else is saved, and the exit status is 1. With --only-counters, or if no pool
+is durable, only these are saved, and Ringmain need not run.
 
 The command logs in on the servers like the running Ringmain, so it needs its configuration.
 In a fleet, run it on a member. --pool is only needed if there are several durable pools.`,
@@ -51,7 +52,8 @@ In a fleet, run it on a member. --pool is only needed if there are several durab
 func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := NewFlags(backupCommand, stdout, stderr)
 	source := flags.Config()
-	flags.show("node")
+	flags.show("node", "quorum")
+	onlyCounters := flags.Bool("only-counters", false, "save the counters and fencing numbers of the quorums, and no pool")
 	pool := flags.String("pool", "", "the `POOL` to save")
 	wait := flags.Duration("wait", 10*time.Minute, "the longest `DURATION` to wait for a move to end, or a node to return")
 	regular := addRegularFlags(flags)
@@ -63,6 +65,8 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.UsageError("missing argument DIR")
 	case len(rest) > 1:
 		return flags.UsageError("unexpected argument %q: write --pool before the name of a pool", rest[1])
+	case *onlyCounters && *pool != "":
+		return flags.UsageError("--only-counters saves no pool: leave out --pool")
 	case *wait < 0:
 		return flags.UsageError("--wait must not be negative")
 	case rest[0] == "-" && columnsOf(stdout) > 0:
@@ -73,7 +77,7 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	}
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
-	job, err := backupJob(ctx, flags, source, *pool)
+	job, err := chooseBackupJob(ctx, flags, source, *pool, *onlyCounters)
 	if err != nil {
 		return flags.Fail(err)
 	}
@@ -99,11 +103,15 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if slices.Contains([]string{".tar", ".tgz", ".gz", ".zst", ".zip"}, filepath.Ext(job.Dir)) {
 		fmt.Fprintf(stderr, "note: %s is a folder. For an archive, run ringmain backup - > FILE.tar, or add | gzip before the >\n", printable(job.Dir))
 	}
-	regular.recordSuccess(ctx, source, added)
+	if job.State != nil {
+		regular.recordSuccess(ctx, source, added)
+	} else if flags.Given("warn-after") {
+		fmt.Fprintln(stderr, "note: --warn-after has no effect without a pool: watch this command's exit status")
+	}
 	if added.PruneError != nil {
 		err = fmt.Errorf("the backup is complete, but an old one is left (%s): delete it yourself", printable(added.PruneError.Error()))
 	}
-	if err != nil {
+	if err = cmp.Or(missedQuorums(added.Manifest), err); err != nil {
 		return flags.Fail(err)
 	}
 	return ExitOK
@@ -133,8 +141,8 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 		return job, err
 	}
 	if pool.Setup != api.SetupDurable && pool.Setup != "" { // earlier releases do not state it
-		return job, fmt.Errorf("pool %q is a %s pool, and only a durable one can be saved and restored: "+
-			"to save a server nevertheless, use redis-cli --rdb (on a generated machine: sudo ringmain-server-cli -h HOST -p PORT --rdb FILE)", pool.Name, pool.Setup)
+		return job, fmt.Errorf("pool %q is a %s pool, and %w: "+
+			"to save a server nevertheless, use redis-cli --rdb (on a generated machine: sudo ringmain-server-cli -h HOST -p PORT --rdb FILE)", pool.Name, pool.Setup, errNotDurable)
 	}
 	cfg, err := source.read(ctx, true)
 	if _, isInvalid := errors.AsType[config.Problems](err); isInvalid && !source.hasInline {
@@ -150,7 +158,9 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	if err != nil {
 		return job, err
 	}
-	job.Manifest = backup.Manifest{Ringmain: app.Version, Pool: pool.Name, QuorumsLeftOut: slices.Sorted(maps.Keys(cfg.Quorums))}
+	o.warnOfOtherQuorums(ctx, cfg)
+	job = jobForQuorums(cfg)
+	job.Manifest.Pool = pool.Name
 	job.Target = access.Target
 	o.flags = nil // the backup itself says what it waits for
 	job.State = func(ctx context.Context) (api.PoolState, error) { return o.poolByFlag(ctx, pool.Name) }
@@ -190,6 +200,9 @@ func choosePool(pools []api.PoolState, name string) (api.PoolState, error) {
 
 // describeBackup returns the output of ringmain backup.
 func describeBackup(dir string, m *backup.Manifest) string {
+	if m.Pool == "" {
+		return describeQuorums(dir, m) + "No pool is saved.\n"
+	}
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NODE\tFILE\tKEYS\tSIZE")
@@ -210,8 +223,5 @@ func describeBackup(dir string, m *backup.Manifest) string {
 	for _, node := range withStrays {
 		fmt.Fprintf(&b, "Node %s may have strays. They are saved, too, and a restore shows them to clients unless their keys exist.\n", node)
 	}
-	for _, quorum := range m.QuorumsLeftOut {
-		fmt.Fprintf(&b, "Quorum %s is left out: restored locks and counters would break their promises.\n", printable(quorum))
-	}
-	return b.String()
+	return b.String() + describeQuorums(dir, m)
 }

@@ -71,7 +71,8 @@ func (r *regularFlags) save(ctx context.Context, job backup.Job) (*backup.Added,
 }
 
 // recordSuccess tells the running Ringmain of a complete backup, and prints the warnings. The backup counts even if that fails, as it
-// does with an earlier release, or for a user who may not operate Ringmain.
+// does with an earlier release, or for a user who may not operate Ringmain. One that has missed a quorum must not keep backup_overdue
+// away, so it is only recorded to report a fall.
 func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, added *backup.Added) {
 	name := added.Manifest.Pool
 	event := state.BackupEvent{Action: state.BackupSaved, Keys: added.Manifest.Keys(), FellFrom: added.FellFrom}
@@ -80,7 +81,7 @@ func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, added 
 	}
 	fall := state.KeyFall{From: added.FellFrom, To: event.Keys}
 	o, err := newOperator(r.flags, source)
-	if err == nil {
+	if err == nil && (len(added.Manifest.QuorumsMissed) == 0 || added.FellFrom > 0) {
 		err = o.recordBackup(ctx, name, event)
 	}
 	if err != nil {
@@ -110,6 +111,9 @@ func describePruning(added *backup.Added) string {
 	}
 	for _, dir := range added.Spared {
 		fmt.Fprintf(&b, "Keys were lost after %s, so it stays until you run ringmain dismiss keys_fell.\n", printable(dir))
+	}
+	for _, dir := range added.LastOfQuorum {
+		fmt.Fprintf(&b, "%s stays, because no later backup has the same quorum. If a new one has replaced that, delete it yourself.\n", printable(dir))
 	}
 	return b.String()
 }

@@ -23,7 +23,7 @@ import (
 )
 
 var restoreCommand = Command{
-	Name: "restore", Arguments: "DIR|FILE...|- [--pool POOL] [--yes] [--config FILE]",
+	Name: "restore", Arguments: "DIR|FILE...|- [--pool POOL | --only-counters --skip N] [--yes] [--config FILE]",
 	Summary: "Copy the keys of a backup, or of a server's files, into a running durable pool",
 	Details: `DIR is a folder from ringmain backup, or that of any Redis or Valkey server. FILE is a dump, an
 append-only file, or a tar archive of any of these, also with gzip. - reads such a file from standard
@@ -41,7 +41,12 @@ the largest node. Several files that are not from one backup need their memory a
 In a fleet, the coordinator connects to this command, with TLS and a one-time password. If a firewall
 is in the way, open a port and name it with --offer, or run the command on the coordinator's machine.
 
---pool is only needed if there are several durable pools.` + operatorDetails,
+--pool is only needed if there are several durable pools.
+
+A quorum is only restored with --only-counters, which needs no running Ringmain. Stop the old quorum,
+and give the configuration of a new one with empty servers, instead of running quorum init. A backup
+lacks the latest numbers, so --skip must say how far to move them ahead. The new quorum serves
+nothing until all counters are there and the old locks have ended, for which the command waits.` + operatorDetails,
 }
 
 // One of these follows each error.
@@ -75,7 +80,7 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	source := flags.Config()
 	flags.StringVar(&r.poolName, "pool", "", "the `POOL` to fill")
 	flags.BoolVar(&r.yes, "yes", false, "copy the keys")
-	flags.BoolVar(&r.force, "force", false, "go on although a node seems too small; no key is evicted")
+	flags.BoolVar(&r.force, "force", false, "go on although a node seems too small; no key is evicted. For counters: although old servers run")
 	r.memory = defaultReaderMemory()
 	flags.Func("memory", "load as many files at a time as fit into `SIZE`; by default, a quarter of the free memory", func(text string) error {
 		return r.memory.UnmarshalText([]byte(text))
@@ -87,6 +92,7 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		r.modules = append(r.modules, path)
 		return nil
 	})
+	counters := addCounterFlags(flags)
 	paths, code, done := flags.Parse(args)
 	switch {
 	case done:
@@ -100,11 +106,17 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	case r.rate < 0 || r.rate > config.MaxRate:
 		return flags.UsageError("--rate takes 1 to %d keys per second, or 0 for no limit", config.MaxRate)
 	}
+	err := counters.checkFlags(paths)
+	if err != nil {
+		return flags.Fail(err)
+	}
 	r.paths = paths
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
-	var err error
-	if r.operator, err = newOperator(flags, source); err == nil {
+	if counters.isWanted {
+		counters.yes, counters.force = r.yes, r.force
+		err = counters.run(ctx, paths[0])
+	} else if r.operator, err = newOperator(flags, source); err == nil {
 		err = r.run(ctx)
 	}
 	if err != nil {
