@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// A file of counters is text. A key is quoted as in Go, so that any bytes fit. The last line has the highest fencing number:
+// A file of counters is text. A key is quoted as in Go, so that any bytes fit. A deleted counter has a dash. The last line has the highest fencing number:
 //
 //	ringmain counters 1
 //	counter 0 "counter:invoices" 4711
+//	counter 1 "counter:drafts" -
 //	fence 93
 const (
 	countersEnding = ".counters"
@@ -21,20 +22,23 @@ const (
 	maxCounterLine = 8 << 10
 )
 
-// CounterFunc gets a counter. Its error ends the work of its caller.
-type CounterFunc = func(database int, key string, value int64) error
+// CounterFunc gets a counter, whose value is nil if it has been deleted. Its error ends the work of its caller.
+type CounterFunc = func(database int, key string, value *int64) error
 
-func appendCounter(dst []byte, database int, key string, value int64) []byte {
+func appendCounter(dst []byte, database int, key string, value *int64) []byte {
 	dst = strconv.AppendInt(append(dst, "counter "...), int64(database), 10)
 	dst = strconv.AppendQuoteToASCII(append(dst, ' '), key)
-	return append(strconv.AppendInt(append(dst, ' '), value, 10), '\n')
+	if value == nil {
+		return append(dst, " -\n"...)
+	}
+	return append(strconv.AppendInt(append(dst, ' '), *value, 10), '\n')
 }
 
 // writeCounters writes a file with the counters that read passes to its argument.
 func writeCounters(to io.Writer, read func(CounterFunc) (fence int64, _ error)) error {
 	w := bufio.NewWriterSize(to, bufferSize)
 	fmt.Fprintln(w, countersHeader) // w keeps its first error
-	fence, err := read(func(database int, key string, value int64) error {
+	fence, err := read(func(database int, key string, value *int64) error {
 		_, err := w.Write(appendCounter(w.AvailableBuffer(), database, key, value))
 		return err
 	})
@@ -84,15 +88,16 @@ func readCounters(from io.Reader, found CounterFunc) (fence int64, _ error) {
 }
 
 // parseCounter parses what follows the first word of a line.
-func parseCounter(text string) (database int, key string, value int64, ok bool) {
+func parseCounter(text string) (database int, key string, value *int64, ok bool) {
 	word, text, _ := strings.Cut(text, " ")
 	last := strings.LastIndexByte(text, ' ')
 	number, err := strconv.ParseUint(word, 10, 31)
 	if err != nil || last < 0 || text[0] != '"' {
-		return 0, "", 0, false
+		return 0, "", nil, false
 	}
-	if key, err = strconv.Unquote(text[:last]); err == nil {
-		value, err = strconv.ParseInt(text[last+1:], 10, 64)
+	if key, err = strconv.Unquote(text[:last]); err == nil && text[last+1:] != "-" {
+		value = new(int64)
+		*value, err = strconv.ParseInt(text[last+1:], 10, 64)
 	}
 	return int(number), key, value, err == nil
 }

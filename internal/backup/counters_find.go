@@ -132,7 +132,7 @@ func (c *Counters) Read(ctx context.Context, found CounterFunc) (fence int64, _ 
 		return 0, fmt.Errorf("%s cannot be read (%w): %s", c.Path, err, useAnother)
 	}
 	sum := sha256.New()
-	fence, err = readCounters(io.TeeReader(io.LimitReader(contents, c.Bytes+1), sum), func(database int, key string, value int64) error {
+	fence, err = readCounters(io.TeeReader(io.LimitReader(contents, c.Bytes+1), sum), func(database int, key string, value *int64) error {
 		return cmp.Or(ctx.Err(), found(database, key, value))
 	})
 	switch {

@@ -41,8 +41,9 @@ type SavedQuorum struct {
 	// LockLife is Quorum.LockLife in milliseconds.
 	LockLife int64 `json:"lock_life_ms"`
 	// Began is a time before the first counter was read. The file has each change that was acknowledged by then.
-	Began    time.Time `json:"began"`
-	Counters int64     `json:"counters"`
+	Began time.Time `json:"began"`
+	// Counters leaves out the deleted ones.
+	Counters int64 `json:"counters"`
 	// File and the other fields are like those of type File.
 	File   string `json:"file"`
 	Bytes  int64  `json:"bytes"`
@@ -127,8 +128,10 @@ func saveQuorum(ctx context.Context, dir destination, q Quorum) (saved SavedQuor
 	saved = SavedQuorum{Name: q.Name, Servers: q.Servers, LockLife: q.LockLife.Milliseconds(), Began: time.Now().UTC().Truncate(time.Second)}
 	sum, size := sha256.New(), new(byteCount)
 	err = writeCounters(io.MultiWriter(file, sum, size), func(write CounterFunc) (fence int64, err error) {
-		saved.ID, fence, err = q.Read(ctx, func(database int, key string, value int64) error {
-			saved.Counters++
+		saved.ID, fence, err = q.Read(ctx, func(database int, key string, value *int64) error {
+			if value != nil {
+				saved.Counters++
+			}
 			return write(database, key, value)
 		})
 		return fence, err

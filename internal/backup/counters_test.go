@@ -14,20 +14,22 @@ import (
 )
 
 // firstCounters is in format 1, which all later releases must read.
-const firstCounters = "ringmain counters 1\ncounter 0 \"counter:a b\" 4711\ncounter 3 \"\\xff\\n\\\"\" -9223372036854775808\nfence 93\n"
+const firstCounters = "ringmain counters 1\ncounter 0 \"counter:a b\" 4711\ncounter 3 \"\\xff\\n\\\"\" -9223372036854775808\ncounter 0 \"gone\" -\nfence 93\n"
 
 func TestCountersOfFormat1AreRead(t *testing.T) {
 	var got []any
-	fence, err := readCounters(strings.NewReader(firstCounters), func(database int, key string, value int64) error {
-		got = append(got, database, key, value)
+	fence, err := readCounters(strings.NewReader(firstCounters), func(database int, key string, value *int64) error {
+		if got = append(got, database, key); value != nil {
+			got = append(got, *value)
+		}
 		return nil
 	})
-	if want := []any{0, "counter:a b", int64(4711), 3, "\xff\n\"", int64(-1 << 63)}; err != nil || fence != 93 || !slices.Equal(got, want) {
+	if want := []any{0, "counter:a b", int64(4711), 3, "\xff\n\"", int64(-1 << 63), 0, "gone"}; err != nil || fence != 93 || !slices.Equal(got, want) {
 		t.Errorf("got %q, %d, %v", got, fence, err)
 	}
 }
 
-func ignoreCounter(int, string, int64) error { return nil }
+func ignoreCounter(int, string, *int64) error { return nil }
 
 func TestCutOffCountersAreRefused(t *testing.T) {
 	for n := range len(firstCounters) {
@@ -60,10 +62,10 @@ func FuzzAnyKeyOfACounterIsReadBack(f *testing.F) {
 	f.Add(uint16(1), "a \"\n\x00\xff\u00e4", int64(-1))
 	f.Fuzz(func(t *testing.T, database uint16, key string, value int64) {
 		key = key[:min(len(key), 1024)]
-		text := fmt.Sprintf("%s\n%sfence 0\n", countersHeader, appendCounter(nil, int(database), key, value))
+		text := fmt.Sprintf("%s\n%sfence 0\n", countersHeader, appendCounter(nil, int(database), key, &value))
 		var got []any
-		_, err := readCounters(strings.NewReader(text), func(database int, key string, value int64) error {
-			got = append(got, database, key, value)
+		_, err := readCounters(strings.NewReader(text), func(database int, key string, value *int64) error {
+			got = append(got, database, key, *value)
 			return nil
 		})
 		if err != nil || !slices.Equal(got, []any{int(database), key, value}) {
@@ -76,7 +78,7 @@ func FuzzAnyKeyOfACounterIsReadBack(f *testing.F) {
 func madeUpQuorum(name string, n, failures int) Quorum {
 	return Quorum{Name: name, Servers: []string{"127.0.0.1:1"}, Read: func(_ context.Context, found CounterFunc) (string, int64, error) {
 		for i := range n {
-			if err := found(0, fmt.Sprintf("%01000d", i), int64(i)); err != nil {
+			if err := found(0, fmt.Sprintf("%01000d", i), new(int64(i))); err != nil {
 				return "", 0, err
 			}
 		}
@@ -93,7 +95,7 @@ func countersAt(t *testing.T, path, quorum string, stdin []byte) (n int, _ error
 	defer finder.Close()
 	c, err := finder.FindCounters(t.Context(), path, quorum)
 	if err == nil {
-		_, err = c.Read(t.Context(), func(int, string, int64) error { n++; return nil })
+		_, err = c.Read(t.Context(), func(int, string, *int64) error { n++; return nil })
 	}
 	return n, err
 }

@@ -129,19 +129,22 @@ func (c *counterRestore) count(ctx context.Context) (err error) {
 	isCounter := countersOf(c.cfg, c.into)
 	c.byRule = make([]int, len(c.skips.rules))
 	var overflow error
-	c.fence, err = c.saved.Read(ctx, func(database int, key string, saved int64) error {
-		value, rule, err := c.skips.counter(key, saved)
+	c.fence, err = c.saved.Read(ctx, func(database int, key string, saved *int64) error {
+		if saved == nil {
+			return nil
+		}
+		value, rule, err := c.skips.counter(key, *saved)
 		overflow = cmp.Or(overflow, err) // damage would explain it
 		if rule >= 0 {
 			c.byRule[rule]++
-		} else if value < saved {
+		} else if value < *saved {
 			c.negative++
 		}
 		if !isCounter([]byte(key)) {
 			c.unmatched, c.firstUnmatched = c.unmatched+1, cmp.Or(c.firstUnmatched, key)
 		}
 		if len(c.examples) < mostExamples {
-			c.examples = append(c.examples, fmt.Sprintf("%q\t%d\t%d\t%d\n", key, database, saved, value))
+			c.examples = append(c.examples, fmt.Sprintf("%q\t%d\t%d\t%d\n", key, database, *saved, value))
 		}
 		return nil
 	})
@@ -178,12 +181,15 @@ func (c *counterRestore) job(ctx context.Context) *quorums.Restore {
 		job.OldServers = c.saved.Servers
 	}
 	job.Counters = func(write quorums.CounterFunc) error {
-		_, err := c.saved.Read(ctx, func(database int, key string, saved int64) error {
-			value, _, err := c.skips.counter(key, saved)
+		_, err := c.saved.Read(ctx, func(database int, key string, saved *int64) error {
+			if saved == nil {
+				return write(database, key, nil)
+			}
+			value, _, err := c.skips.counter(key, *saved)
 			if err != nil {
 				return err
 			}
-			return write(database, key, value)
+			return write(database, key, &value)
 		})
 		return err
 	}

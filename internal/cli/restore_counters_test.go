@@ -56,9 +56,10 @@ func TestCountersAreRestoredOnlyOnRequestAndAfterTheOldQuorum(t *testing.T) {
 	}
 	expect(ExitError, "has no identity", "backup b --wait 0s", old)
 	expect(ExitOK, "", "quorum init", old)
-	key, content := counter.Restored("__ringmain:db1:counter:\xff \n", 41)
+	key, content := counter.Restored("__ringmain:db1:counter:\xff \n", new(int64(41)))
+	deletedKey, deleted := counter.Restored("counter:deleted", nil)
 	for _, s := range servers[1:3] {
-		do(t, s, "MSET", key, content, "__ringmain:r:fence:3", content, "__ringmain:r:text:plan/main", content)
+		do(t, s, "MSET", key, content, deletedKey, deleted, "__ringmain:r:fence:3", content, "__ringmain:r:text:plan/main", content)
 	}
 	servers[2].Kill()
 	expect(ExitOK, "with 1 counter", "backup b --reroute --node 127.0.0.1:1 --node 127.0.0.1:2 --node 127.0.0.1:3", old)
@@ -85,8 +86,8 @@ func TestCountersAreRestoredOnlyOnRequestAndAfterTheOldQuorum(t *testing.T) {
 	if took := time.Since(began); took < 1500*time.Millisecond {
 		t.Errorf("after %v, an old lock may be held", took)
 	}
-	_, want := counter.Restored("", 141)
-	for key, want := range map[string]any{key: want, "__ringmain:r:fence:15": want, "__ringmain:r:text:plan/main": nil} {
+	_, want := counter.Restored("", new(int64(141)))
+	for key, want := range map[string]any{key: want, deletedKey: deleted, "__ringmain:r:fence:15": want, "__ringmain:r:text:plan/main": nil} {
 		if got, _ := servers[3].Do("GET", key); got != want {
 			t.Errorf("%q is %q, want %q", key, got, want)
 		}

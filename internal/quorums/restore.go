@@ -111,7 +111,7 @@ func (r *Restore) fill(work *voting.Restoration, servers []voting.NewServer) err
 		keys, contents = keys[:0], contents[:0]
 		return cmp.Or(errs...)
 	}
-	err := r.Counters(func(database int, key string, value int64) error {
+	err := r.Counters(func(database int, key string, value *int64) error {
 		register, content := counter.Restored(dbkey.Name(database, key), value)
 		if keys, contents = append(keys, register), append(contents, content); len(keys) < restorePage {
 			return nil

@@ -14,8 +14,8 @@ import (
 	"ringmain/internal/quorums/voting"
 )
 
-// CounterFunc gets a counter. Its error ends the work of its caller.
-type CounterFunc = func(database int, key string, value int64) error
+// CounterFunc gets a counter, whose value is nil if it has been deleted. Its error ends the work of its caller.
+type CounterFunc = func(database int, key string, value *int64) error
 
 // ReadCounters passes each counter of a persistent quorum in cfg to found, as a counter.Survey does. It needs a majority of the servers,
 // and no running proxy. id is the quorum's random name, and fence its highest fencing number.
@@ -86,7 +86,11 @@ func (s *surveyed) run(found CounterFunc) (fence int64, err error) {
 	survey := &counter.Survey{Servers: len(s.readers), Ask: s.ask, Fences: lock.FenceRegisters}
 	survey.Found = func(name string, n int64) error {
 		database, key := dbkey.Split(name)
-		return found(database, key, n)
+		return found(database, key, &n)
+	}
+	survey.Deleted = func(name string) error {
+		database, key := dbkey.Split(name)
+		return found(database, key, nil)
 	}
 	ended := false
 	survey.Run(func(n int64, failure error) { fence, err, ended = n, failure, true })

@@ -53,6 +53,8 @@ type Survey struct {
 	Match func(name string) bool
 	// Found gets each counter that exists, once, in no order. Its error ends the survey.
 	Found func(name string, n int64) error
+	// Deleted is like Found, for the counters that have been deleted. It can be nil.
+	Deleted func(name string) error
 	// Fences is the number of registers with fencing numbers to read.
 	Fences int
 
@@ -132,19 +134,24 @@ func (s *Survey) wanted(page []voting.Value) (registers []string) {
 	return registers
 }
 
-func (s *Survey) report(register string, n int64) error {
+func (s *Survey) report(register string, v value) error {
 	digest := digestOf(register)
-	if _, isReported := s.reported[digest]; isReported { // a page can have a name twice
+	_, isReported := s.reported[digest] // a page can have a name twice
+	if isReported || !v.exists && (!v.deleted || s.Deleted == nil) {
 		return nil
 	}
 	s.reported[digest] = struct{}{}
-	return s.Found(strings.TrimPrefix(register, clientRegister), n)
+	name := strings.TrimPrefix(register, clientRegister)
+	if v.deleted {
+		return s.Deleted(name)
+	}
+	return s.Found(name, v.n)
 }
 
 func (s *Survey) readFences() {
 	var highest int64
-	s.read(fenceRegisters(s.Fences), func(_ string, n int64) error {
-		highest = max(highest, n)
+	s.read(fenceRegisters(s.Fences), func(_ string, v value) error {
+		highest = max(highest, v.n)
 		return nil
 	}, func() { s.done(highest, nil) })
 }
@@ -156,8 +163,8 @@ func fenceRegisters(n int) (names []string) {
 	return names
 }
 
-// read passes each of the registers that has a value to found, and then calls next, unless it ends the survey.
-func (s *Survey) read(registers []string, found func(register string, n int64) error, next func()) {
+// read passes the value of each register to found, and then calls next, unless it ends the survey.
+func (s *Survey) read(registers []string, found func(register string, v value) error, next func()) {
 	if len(registers) == 0 {
 		next()
 		return
@@ -190,7 +197,7 @@ func (s *Survey) read(registers []string, found func(register string, n int64) e
 	}
 }
 
-func (s *Survey) evaluate(registers []string, answers [][]voting.Value, found func(register string, n int64) error) error {
+func (s *Survey) evaluate(registers []string, answers [][]voting.Value, found func(register string, v value) error) error {
 	if len(answers) < s.majority() {
 		return ErrNoMajority
 	}
@@ -199,10 +206,7 @@ func (s *Survey) evaluate(registers []string, answers [][]voting.Value, found fu
 		if !ok {
 			return fmt.Errorf("a server has an invalid state in its key %q", register)
 		}
-		if !v.exists {
-			continue
-		}
-		if err := found(register, v.n); err != nil {
+		if err := found(register, v); err != nil {
 			return err
 		}
 	}

@@ -67,6 +67,10 @@ func (s *surveyedServers) survey() (result string, err error) {
 		found = append(found, fmt.Sprint(name, "=", n))
 		return nil
 	}}
+	survey.Deleted = func(name string) error {
+		found = append(found, name)
+		return nil
+	}
 	survey.Run(func(fence int64, failure error) {
 		slices.Sort(found)
 		result, err = fmt.Sprint(found, fence), failure
@@ -89,7 +93,7 @@ func scattered() (_ *surveyedServers, want string) {
 	s.accept(fenceRegister+"0", 1, "40 1", 0, 1, 2)
 	s.accept(fenceRegister+"1", 1, "3 1", 0)
 	s.accept(fenceRegister+"1", 2, "50 2", 1, 2)
-	return s, "[lowered0=-5 lowered1=-5 lowered2=-5 new0=1 new1=1 new2=1] 50"
+	return s, "[deleted0 deleted1 deleted2 lowered0=-5 lowered1=-5 lowered2=-5 new0=1 new1=1 new2=1] 50"
 }
 
 func TestSurveyFindsEachAcknowledgedChangeWheneverAServerFails(t *testing.T) {
@@ -146,7 +150,7 @@ func TestSurveyRefusesAnInvalidRegister(t *testing.T) {
 
 func TestRestoredRegistersGoOnCounting(t *testing.T) {
 	f := newFixture(3)
-	key, content := Restored("a", 41)
+	key, content := Restored("a", new(int64(41)))
 	fences, fence := RestoredFences(16, 900)
 	for _, a := range f.acceptors {
 		a.keys[key], a.keys[fences[15]] = content, fence
@@ -154,9 +158,17 @@ func TestRestoredRegistersGoOnCounting(t *testing.T) {
 	if got := f.do("GET a") + f.do("INCR a"); got != "$2 41 :42 " {
 		t.Errorf("got %q", got)
 	}
+	if _, content := Restored("b", nil); !isDeleted(content[2*ballotLen:]) {
+		t.Errorf("a deleted counter becomes %q", content)
+	}
 	var next int64
 	f.engine.Next(15, func(n int64, _ error) { next = n })
 	if next != 901 {
 		t.Errorf("the next fencing number is %d", next)
 	}
+}
+
+func isDeleted(state string) bool {
+	v, ok := valueOf(state)
+	return ok && v.deleted
 }
