@@ -21,12 +21,12 @@ const module = "ringmain"
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
 	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "terms", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
 	"backup":  {"api", "disk", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
-	"kube":    {"api", "config", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
-	"preview": {"api", "config", "move", "pools", "router", "wording"},
+	"kube":    {"api", "config", "terms", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
+	"preview": {"api", "config", "move", "pools", "router", "voting", "wording"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
@@ -58,7 +58,7 @@ var mayImport = map[string][]string{
 	"discovery":   {"health", "hostname", "serverinfo", "servererr", "redisconn"},
 
 	"command":     {"resp"},
-	"config":      {"command", "router", "wording"},
+	"config":      {"command", "router", "terms", "wording"},
 	"dashboard":   {"docs"},
 	"dbkey":       nil,
 	"disk":        nil,
@@ -71,7 +71,8 @@ var mayImport = map[string][]string{
 	"ioloop":      {"hostname", "metric"},
 	"localserver": nil,
 	"metric":      nil,
-	"voting":      {"resp", "serverinfo", "servererr"},
+	"terms":       {"command"},
+	"voting":      {"resp", "serverinfo", "servererr", "terms"},
 	"record":      nil,
 	"redisconn":   {"health"},
 	"resp":        {"servererr"},

@@ -3,18 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"ringmain/internal/config"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/voting"
-	"ringmain/internal/wording"
 )
 
 var quorumCommand = Command{
@@ -33,13 +28,11 @@ deployment, add --record with a file outside the servers' volumes.
 
 All proxies of a quorum must have the same list of its servers, and the same patterns, TTLs and
 drift_factor of locks and counters. If you change these settings, run change with the new
-configuration (--config) and the old one (--from). The servers keep their data. Afterwards, they
-grant no locks for slightly longer than max_ttl of the old configuration, because clients may still
-hold earlier locks. Proxies with the old configuration get errors (LOCKSET) after the change.`,
+configuration (--config) and the old one (--from), and then deploy the new one. The servers keep
+their data. Proxies with the old configuration go on with all keys and servers that the change does
+not concern, and return LOCKSET for the other keys. Locks only pause if the longest max_ttl gets
+shorter.`,
 }
-
-// changeTimeout is the maximum time that `quorum change` takes for all servers together.
-const changeTimeout = 10 * time.Second
 
 // runQuorum runs `ringmain quorum`.
 func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -100,117 +93,4 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return flags.Fail(err)
 	}
 	return ExitOK
-}
-
-// changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in cfg.
-func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config) error {
-	old, err := config.LoadWithoutSecrets(oldFile)
-	if err != nil {
-		return err
-	}
-	if err := changeable(name, old, cfg); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	return changeServers(ctx, flags, name, old, cfg)
-}
-
-// changeable returns an error if the configurations differ in a setting that `quorum change` cannot change.
-func changeable(name string, old, cfg *config.Config) error {
-	before, after := old.Quorums[name], cfg.Quorums[name]
-	switch {
-	case before == nil || after == nil:
-		return fmt.Errorf("quorum %q must be in both configurations", name)
-	case before.Embedded > 0 || after.Embedded > 0:
-		return fmt.Errorf("quorum %q: embedded servers use the configuration that they are started with", name)
-	case len(before.Nodes) != len(after.Nodes):
-		return fmt.Errorf("quorum %q has %s instead of %d: the addresses of servers can change, but not their number",
-			name, wording.Count(len(after.Nodes), "server"), len(before.Nodes))
-	case before.Persistence != after.Persistence:
-		return fmt.Errorf("quorum %q: persistence cannot be changed: empty the servers, and initialise the quorum again", name)
-	}
-	return nil
-}
-
-// quorumChange changes the settings that must be equal in all proxies of a quorum. Each server stores hashes of them.
-type quorumChange struct {
-	name     string
-	cfg      *config.Config // the new configuration
-	old, new voting.SharedSettings
-	// quarantine is the time after the change during which the servers grant no locks.
-	quarantine time.Duration
-	changed    bool // set if at least one server was changed
-	agree      int  // the number of servers that use the new configuration
-	empty      int  // the number of servers without an identity; Ringmain will initialise these servers
-}
-
-// changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
-// user must do something else afterwards, changeServers returns an error. It is not an error if a minority of the
-// servers is empty and Ringmain will initialise them itself.
-func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config) error {
-	settings := func(c *config.Config) voting.SharedSettings {
-		return voting.SharedSettings{Nodes: c.Quorums[name].SetHash(), Hash: c.SettingsHash(name)}
-	}
-	c := &quorumChange{name: name, cfg: cfg, old: settings(old), new: settings(cfg)}
-	if c.old == c.new {
-		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers", name)
-	}
-	maxTTL, drift := old.MaxTTL(name)
-	c.quarantine = voting.Quarantine(time.Duration(maxTTL), drift)
-	nodes := cfg.Quorums[name].Nodes
-	for i, address := range nodes {
-		var result string
-		flags.waitFor(ctx, "the server at "+address, func(ctx context.Context) { result = c.changeServer(ctx, i) })
-		fmt.Fprintf(flags.stdout, "%s: %s\n", address, result)
-	}
-	if err := changeError(name, len(nodes), c.agree, c.empty); err != nil {
-		return err
-	}
-	if c.quarantine > 0 && c.changed {
-		fmt.Fprintf(flags.stdout, "locks are granted again in %v; start or reload all proxies with the new configuration\n", c.quarantine.Round(time.Millisecond))
-	} else {
-		fmt.Fprintln(flags.stdout, "start or reload all proxies with the new configuration")
-	}
-	return nil
-}
-
-// changeServer applies the new configuration to one server, and returns a text about the result.
-func (c *quorumChange) changeServer(ctx context.Context, server int) string {
-	changed := false
-	client, err := quorums.Client(c.cfg, c.name, server)
-	if err == nil {
-		changed, err = voting.Change(quorums.AskThrough(ctx, client), server, c.old, c.new, c.quarantine)
-		_ = client.Close()
-	}
-	c.changed = c.changed || changed
-	willBeSetUp := c.cfg.Repairs(c.name) || !c.cfg.Quorums[c.name].Persistent()
-	if errors.Is(err, voting.ErrNoIdentity) && willBeSetUp {
-		c.empty++
-		return "has no identity: if it is empty, Ringmain sets it up when it runs with the new configuration"
-	}
-	if err != nil {
-		return err.Error()
-	}
-	c.agree++
-	if changed {
-		return "uses the new configuration"
-	}
-	return "uses the new configuration already"
-}
-
-// changeError returns an error that tells the user what to do next, or nil if everything is done. agree is the number
-// of servers that use the new configuration, and empty is the number of servers without an identity.
-func changeError(name string, servers, agree, empty int) error {
-	majority := servers/2 + 1
-	switch {
-	case empty >= majority:
-		return fmt.Errorf("quorum %q: %d of %s have no identity, which is a majority: if it was never initialised or has lost its data, run: ringmain quorum init %s",
-			name, empty, wording.Count(servers, "server"), name)
-	case agree < majority:
-		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, wording.Count(servers, "server"))
-	case agree+empty < servers:
-		return fmt.Errorf("quorum %q: %d of %s use the new configuration: run this again for the others", name, agree, wording.Count(servers, "server"))
-	}
-	return nil
 }

@@ -76,15 +76,15 @@ func TestQuorumChangeNeedsNoSecretOfTheOldFile(t *testing.T) {
 
 // Each server must get the new identity and settings, keep its locks, and grant no lock until those with the old TTL of
 // at most 1 minute have ended.
-func TestQuorumChangeKeepsLocksAndGrantsNoneUntilTheyEnd(t *testing.T) {
+func TestQuorumChangeToAShorterTTLKeepsLocksAndGrantsNoneUntilTheyEnd(t *testing.T) {
 	servers, old, _ := startQuorum(t)
-	longer := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 2m", 1)
-	code, stdout, stderr := callChange(t, old, longer)
+	shorter := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 2s", 1)
+	code, stdout, stderr := callChange(t, old, shorter)
 	if code != ExitOK || strings.Count(stdout, ": uses the new configuration\n") != 3 ||
 		!strings.HasSuffix(stdout, "locks are granted again in 1m1.6s; start or reload all proxies with the new configuration\n") || stderr != "" {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
 	}
-	nodes, settings := settingsOf(t, longer)
+	nodes, settings := settingsOf(t, shorter)
 	for i, s := range servers {
 		id, _ := s.Do("GET", "__ringmain:quorum")
 		has, _ := s.Do("GET", "__ringmain:settings")
@@ -97,7 +97,7 @@ func TestQuorumChangeKeepsLocksAndGrantsNoneUntilTheyEnd(t *testing.T) {
 			t.Errorf("the quarantine of server %d lasts %v ms", i, left)
 		}
 	}
-	if code, stdout, _ := callChange(t, old, longer); code != ExitOK || strings.Count(stdout, "already\n") != 3 || strings.Contains(stdout, "again in") {
+	if code, stdout, _ := callChange(t, old, shorter); code != ExitOK || strings.Count(stdout, "already\n") != 3 || strings.Contains(stdout, "again in") {
 		t.Errorf("again: exit code %d, %s", code, stdout)
 	}
 }
@@ -148,11 +148,49 @@ func TestQuorumChangeAllowsOtherAddresses(t *testing.T) {
 		t.Fatalf("exit code %d, %s%s", code, stdout, stderr)
 	}
 	nodes, _ := settingsOf(t, elsewhere)
-	if id, _ := servers[2].Do("GET", "__ringmain:quorum"); id != "set 2 "+nodes+" g" {
+	if id, _ := servers[2].Do("GET", "__ringmain:quorum"); id != "set 2 "+nodes+" g.1" {
 		t.Errorf("the identity is %v", id)
 	}
-	if lines, _ := checkOutput(t, elsewhere); len(lines) != 3 || !strings.Contains(lines[0], "does not vote for another") {
+	if lines, _ := checkOutput(t, elsewhere); len(lines) != 0 {
 		t.Errorf("check prints %q", lines)
+	}
+}
+
+func TestQuorumChangeOnlyPausesLocksThatCanOutlastTheNewQuarantine(t *testing.T) {
+	_, first, _ := startQuorum(t)
+	with := func(pattern string) string { return strings.Replace(first, "locks:\n", "locks:\n  - "+pattern+"\n", 1) }
+	current := first
+	for _, step := range []struct{ what, text, pause string }{
+		{"a longer pattern is added", with(`{keys: "job:*", quorum: safe, max_ttl: 1h}`), ""},
+		{"it is removed", first, ""},
+		{"counters are added", first + "counters: [{keys: 'n:*', quorum: safe}]\n", ""},
+		{"it returns with a shorter TTL", with(`{keys: "job:*", quorum: safe, max_ttl: 2m}`), "again in 1h0m"},
+	} {
+		code, stdout, stderr := callChange(t, current, step.text)
+		if code != ExitOK || !strings.Contains(stdout, step.pause) || strings.Contains(stdout, "again in") != (step.pause != "") {
+			t.Errorf("%s: exit code %d, %s%s", step.what, code, stdout, stderr)
+		}
+		current = step.text
+	}
+}
+
+// The servers that are changed would never again count the others.
+func TestQuorumChangeKeepsAMajorityWithTheData(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	replace := func(text string, server int) string {
+		return strings.Replace(text, servers[server].Addr(), redistest.Start(t, durable...).Addr(), 1)
+	}
+	one := replace(old, 2)
+	for _, step := range []struct{ what, from, to, want string }{
+		{"two servers at once", old, replace(one, 1), "nothing was changed, because only 1 of the 3"},
+		{"one server", old, one, "start or reload"},
+		{"the same again", old, one, "start or reload"},
+		{"the way back", one, old, "start or reload"},
+		{"another one, beside the outdated server", old, replace(old, 1), "nothing was changed, because only 1 of the 3"},
+	} {
+		if _, stdout, stderr := callChange(t, step.from, step.to); !strings.Contains(stdout+stderr, step.want) {
+			t.Errorf("%s: %s%s", step.what, stdout, stderr)
+		}
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ringmain/internal/quorums/terms"
 )
 
 // NearCache says which keys Ringmain caches in its own memory. Servers report changes of these keys with CLIENT
@@ -66,11 +68,11 @@ func (v *validator) nearPattern(path, keys string, c *Config) {
 		v.problem(path, "must be a pattern of keys of 1 to %d bytes, such as config:*, is of %d", maxPrefix, len(keys))
 		return
 	}
-	if prefix, _ := literal(keys); strings.HasPrefix(prefix, Reserved) {
+	if prefix, _ := terms.Literal(keys); strings.HasPrefix(prefix, Reserved) {
 		v.problem(path, "keys that begin with %s are reserved for the proxy", Reserved)
 	}
 	for _, p := range c.Patterns() {
-		if mayOverlap(keys, p.Keys) {
+		if terms.MayOverlap(keys, p.Keys) {
 			v.problem(path, "%q may match keys of %s: a %s must not be cached, because clients need its current value; choose patterns with different prefixes", clip(keys), p.Name(), p.Kind)
 			return
 		}

@@ -1,19 +1,17 @@
 package config
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"ringmain/internal/quorums/terms"
 )
 
 const (
 	ownerMode   = "owner"
 	fsyncAlways = "fsync_always"
-	// hashDigits is the number of digits in the hashes that SetHash and SettingsHash return. A short hash is enough,
-	// because it only has to detect accidental differences.
-	hashDigits = 16
 )
 
 // Pattern is a pattern of locks or counters.
@@ -36,7 +34,7 @@ func (p Pattern) Name() string { return fmt.Sprintf("%s %q", p.Path, p.Keys) }
 func (p Pattern) Owner() bool { return p.Mode == ownerMode }
 
 // MayOverlap reports whether some keys may match both patterns.
-func (p Pattern) MayOverlap(other Pattern) bool { return mayOverlap(p.Keys, other.Keys) }
+func (p Pattern) MayOverlap(other Pattern) bool { return terms.MayOverlap(p.Keys, other.Keys) }
 
 // Covers reports whether all keys of another pattern certainly match p.
 func (p Pattern) Covers(other Pattern) bool { return covers(p.Keys, other.Keys) }
@@ -48,7 +46,7 @@ func (c *Config) MayRouteLocksTo(pool string) bool {
 
 // MayRouteTo reports whether a pool could get an ordinary key that matches a glob.
 func (c *Config) MayRouteTo(pool, glob string) bool {
-	prefix, _ := literal(glob)
+	prefix, _ := terms.Literal(glob)
 	takesSome := func(r Route) bool { return r.Pool == pool && strings.HasPrefix(r.Prefix, prefix) }
 	return c.hasListenerFor(pool) || c.PoolFor(prefix) == pool || slices.ContainsFunc(c.Routes, takesSome)
 }
@@ -99,93 +97,66 @@ func (c *Config) MaxTTL(quorum string) (longest Duration, drift float64) {
 func (q *Quorum) SetHash() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "set 1\nembedded %d\n", q.Embedded)
+	for _, address := range q.Addresses() {
+		fmt.Fprintf(&b, "node %q\n", address)
+	}
+	return terms.Hash(b.String())
+}
+
+// Addresses returns Nodes in a form that does not depend on how they are written.
+func (q *Quorum) Addresses() (list []string) {
 	for _, text := range q.Nodes {
 		if a, err := splitAddress(text); err == nil {
 			text = a.String()
 		}
-		fmt.Fprintf(&b, "node %q\n", text)
+		list = append(list, text)
 	}
-	return shortHash(b.String())
+	return list
 }
 
 // SettingsHash returns a hash of the settings that must be the same in all proxies that use a quorum:
 // which keys are locks and counters, the order of the patterns, how long locks last, and whether the
 // servers keep acknowledged writes. It does not include settings that may differ between the proxies,
 // such as timeouts.
-func (c *Config) SettingsHash(quorum string) string {
+func (c *Config) SettingsHash(quorum string) string { return c.Shared(quorum).Hash }
+
+// Shared returns what the servers of a quorum must store for this configuration, or the zero value if there is no such quorum.
+func (c *Config) Shared(quorum string) terms.Shared {
 	q := c.Quorums[quorum]
 	if q == nil {
-		return ""
+		return terms.Shared{}
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "settings 1\npersistent %v\n", q.Persistent())
+	t := terms.Terms{Persistent: q.Persistent()}
 	patterns := c.Patterns()
 	for i, p := range patterns {
+		rule := terms.Rule{Kind: terms.Counter}
 		switch {
 		case p.Quorum != quorum || p.Owner():
 			// The pattern p belongs to a pool or to another quorum. But if some keys match both p and a later pattern
 			// of this quorum, p applies to them. So p must be in the hash in this case.
-			takes := func(later Pattern) bool {
-				return later.Quorum == quorum && !later.Owner() && mayOverlap(p.Keys, later.Keys)
+			takes := func(later Pattern) bool { return later.Quorum == quorum && !later.Owner() && p.MayOverlap(later) }
+			if !slices.ContainsFunc(patterns[i+1:], takes) {
+				continue
 			}
-			if slices.ContainsFunc(patterns[i+1:], takes) {
-				fmt.Fprintf(&b, "not %q\n", p.Keys)
-			}
+			rule.Kind = terms.Elsewhere
 		case p.Kind == "lock":
 			l := c.Locks[p.Index]
-			fmt.Fprintf(&b, "lock %q ttl %d %d drift %v pad %v\n", l.Keys, l.MinTTL, l.MaxTTL, l.DriftFactor, l.PadTTL)
-		default:
-			fmt.Fprintf(&b, "counter %q\n", p.Keys)
+			rule = terms.Rule{Kind: terms.Lock, MinTTL: time.Duration(l.MinTTL), MaxTTL: time.Duration(l.MaxTTL), Drift: l.DriftFactor, Pad: l.PadTTL}
 		}
+		t.Patterns = append(t.Patterns, terms.Pattern{Keys: p.Keys, Rule: rule})
 	}
-	return shortHash(b.String())
-}
-
-// shortHash returns the first hashDigits digits of the SHA-256 hash of text.
-func shortHash(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:])[:hashDigits]
-}
-
-// literal splits a pattern before its first special character. All keys that match the pattern begin with prefix, and
-// rest is the second part of the pattern.
-func literal(pattern string) (prefix, rest string) {
-	var b strings.Builder
-	for i := 0; i < len(pattern); i++ {
-		switch pattern[i] {
-		case '*', '?', '[':
-			return b.String(), pattern[i:]
-		case '\\':
-			if i+1 < len(pattern) {
-				i++
-			}
-		}
-		b.WriteByte(pattern[i])
+	text := t.String()
+	maxTTL, drift := c.MaxTTL(quorum)
+	return terms.Shared{
+		Nodes: q.SetHash(), Addresses: q.Addresses(), Hash: terms.Hash(text), Text: text, LockLife: terms.LockLife(time.Duration(maxTTL), drift),
 	}
-	return b.String(), ""
-}
-
-// mayOverlap reports whether some keys may match both patterns. It only compares the parts of the patterns before
-// their first special characters.
-func mayOverlap(a, b string) bool {
-	prefixA, restA := literal(a)
-	prefixB, restB := literal(b)
-	switch {
-	case restA == "" && restB == "":
-		return prefixA == prefixB
-	case restA == "":
-		return strings.HasPrefix(prefixA, prefixB)
-	case restB == "":
-		return strings.HasPrefix(prefixB, prefixA)
-	}
-	return strings.HasPrefix(prefixA, prefixB) || strings.HasPrefix(prefixB, prefixA)
 }
 
 // covers reports whether all keys that match the pattern b also match the pattern a. If the patterns are too complex for an
 // answer, it returns false.
 func covers(a, b string) bool {
-	prefixA, restA := literal(a)
-	prefixB, restB := literal(b)
+	prefixA, restA := terms.Literal(a)
+	prefixB, restB := terms.Literal(b)
 	if restA == "" {
 		return restB == "" && prefixA == prefixB
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/quorums/terms"
 )
 
 const agreed = `pools: {main: {nodes: [{name: a, address: "10.0.0.1:7001"}]}}
@@ -37,7 +39,7 @@ func TestPatternsOfLocksComeBeforeThoseOfCounters(t *testing.T) {
 
 func TestSetHashDependsOnTheServersAndTheirOrder(t *testing.T) {
 	hash := mustParse(t, agreed).Quorums["safe"].SetHash()
-	if len(hash) != hashDigits {
+	if len(hash) != terms.HashDigits {
 		t.Errorf("the hash is %q", hash)
 	}
 	for change, changes := range map[string]bool{
@@ -63,7 +65,7 @@ func TestSetHashDependsOnTheServersAndTheirOrder(t *testing.T) {
 
 func TestSettingsHashDependsOnSharedSettingsOnly(t *testing.T) {
 	hash := mustParse(t, agreed).SettingsHash("safe")
-	if len(hash) != hashDigits || mustParse(t, agreed).SettingsHash("none") != "" {
+	if len(hash) != terms.HashDigits || mustParse(t, agreed).SettingsHash("none") != "" {
 		t.Errorf("the hash is %q", hash)
 	}
 	option := func(text string) string { return `safe, max_ttl: 30s => safe, max_ttl: 30s, ` + text }
@@ -146,7 +148,7 @@ func TestCoversRecognisesLiteralBeginnings(t *testing.T) {
 		if got := covers(test.a, test.b); got != test.covers {
 			t.Errorf("%q covers %q: %v", test.a, test.b, got)
 		}
-		if got := mayOverlap(test.a, test.b); got != test.mayOverlap || mayOverlap(test.b, test.a) != got {
+		if got := terms.MayOverlap(test.a, test.b); got != test.mayOverlap || terms.MayOverlap(test.b, test.a) != got {
 			t.Errorf("%q may overlap with %q: %v", test.a, test.b, got)
 		}
 	}
@@ -172,7 +174,7 @@ func TestPatternsThatShareAKeyMayOverlap(t *testing.T) {
 		}
 		if slices.ContainsFunc(keys, func(k string) bool { return plainMatch(a, k) && plainMatch(b, k) }) {
 			shared++
-			if !mayOverlap(a, b) {
+			if !terms.MayOverlap(a, b) {
 				t.Fatalf("%q and %q share one of %q", a, b, keys)
 			}
 		}

@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"ringmain/internal/quorums/terms"
 )
 
 // SameQuorum reports whether the quorum with the given name can continue to run when Ringmain replaces the
@@ -44,7 +46,7 @@ func (c *Config) FreesQuorumKeys(next *Config) bool {
 		// The first pattern that matches a key applies. So p takes keys from all quorum patterns that it has overtaken.
 		if slices.ContainsFunc(after[i+1:], func(later Pattern) bool {
 			k := index(before, later)
-			return !later.Owner() && k >= 0 && k < was && mayOverlap(p.Keys, later.Keys)
+			return !later.Owner() && k >= 0 && k < was && terms.MayOverlap(p.Keys, later.Keys)
 		}) {
 			return true
 		}

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"ringmain/internal/quorums/terms"
 )
 
 const (
@@ -135,7 +137,7 @@ func (v *validator) patternLists(c *Config) {
 	seen := map[string]string{}
 	for _, p := range c.Patterns() {
 		path := p.Path + ".keys"
-		prefix, _ := literal(p.Keys)
+		prefix, _ := terms.Literal(p.Keys)
 		if p.Keys == "" || len(p.Keys) > maxPrefix {
 			v.problem(path, "must be a pattern of keys of 1 to %d bytes, such as %s:*, is of %d", maxPrefix, p.Kind, len(p.Keys))
 			continue

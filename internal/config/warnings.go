@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/wording"
 )
 
@@ -152,7 +153,7 @@ func (v *validator) patternWarnings(c *Config) {
 // patternWarning adds a warning if a pattern is probably a mistake. kind is a typical prefix of the keys, for the example in
 // the warning.
 func (v *validator) patternWarning(path, keys, kind string) {
-	text, rest := literal(keys)
+	text, rest := terms.Literal(keys)
 	last, _ := utf8.DecodeLastRuneInString(text)
 	switch {
 	case alternatives.MatchString(keys):

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
@@ -225,10 +226,10 @@ func (k *Keeper) visit(ctx context.Context, cfg *config.Config, server int) erro
 
 // change does what `ringmain quorum change` does, from any recorded settings. It never changes the list of servers.
 func (k *Keeper) change(ask voting.Ask, cfg *config.Config, server int) error {
-	to := voting.SharedSettings{Nodes: cfg.Quorums[k.Quorum.Name()].SetHash(), Hash: cfg.SettingsHash(k.Quorum.Name())}
+	to := cfg.Shared(k.Quorum.Name())
 	for hash := range k.history {
-		from := voting.SharedSettings{Nodes: to.Nodes, Hash: hash}
-		changed, err := voting.Change(ask, server, from, to, k.history.quarantineBefore(to.Hash))
+		from := terms.Shared{Nodes: to.Nodes, Hash: hash, LockLife: k.history.quarantineBefore(to.Hash)}
+		changed, _, err := voting.Change{From: from, To: to}.Apply(ask, server)
 		switch {
 		case errors.Is(err, voting.ErrOtherSettings):
 			continue

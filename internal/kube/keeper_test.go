@@ -207,8 +207,7 @@ func TestKeeperChangesPatternsAndWaitsForEarlierLocks(t *testing.T) {
 	w.round("after the quarantine", "<nil>")
 
 	w.configure(locksFor("1h"))
-	w.round("after a rollback", "once the earlier ones have ended")
-	w.endQuarantine(20 * time.Minute)
+	w.round("after a rollback to a longer TTL", "<nil>")
 	if got := w.onAll("GET", voting.IdentityKey); got != identities || w.onAll("GET", voting.SettingsKey) != settings {
 		t.Errorf("the servers have other settings than before, or other identities: %s", got)
 	}

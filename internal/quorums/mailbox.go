@@ -25,11 +25,11 @@ func (x *executor) Execute(from ioloop.Loop, call proxy.QuorumCall, done func(re
 		if !x.synchronous {
 			call = call.Copy(nil)
 		}
-		return x.engine().Do(x.command(call), done)
+		return x.do(x.command(call), done)
 	}
 	m := x.quorum.mailboxFor(from)
 	c := m.newCommand()
-	c.engine, c.cmd, c.done, c.synchronous = x.engine, x.command(call.Copy(&c.memory)), done, x.synchronous
+	c.executor, c.cmd, c.done, c.synchronous = x, x.command(call.Copy(&c.memory)), done, x.synchronous
 	if !x.synchronous {
 		c.cmd.Promise = &c.promise
 	}
@@ -38,6 +38,15 @@ func (x *executor) Execute(from ioloop.Loop, call proxy.QuorumCall, done func(re
 		return nil
 	}
 	return func() { m.cancel(c) }
+}
+
+// do executes a command on the quorum's event loop.
+func (x *executor) do(c voting.Command, done func(reply []byte)) (cancel func()) {
+	if text := x.quorum.set.Dispute(&c); text != "" {
+		done(redcon.AppendError(nil, text))
+		return nil
+	}
+	return x.engine().Do(c, done)
 }
 
 func (x *executor) command(call proxy.QuorumCall) voting.Command {
@@ -75,7 +84,7 @@ const (
 
 // remoteCommand is a command from a client that is not on the quorum's event loop.
 type remoteCommand struct {
-	engine      func() voting.Engine
+	executor    *executor
 	cmd         voting.Command
 	memory      proxy.CallBuffer   // for the arguments of cmd
 	synchronous bool               // see executor; if set, the method finish keeps the remoteCommand for reuse
@@ -161,7 +170,7 @@ func (m *mailbox) deliver() {
 
 // begin executes a command.
 func (m *mailbox) begin(c *remoteCommand) {
-	c.cancel = c.engine().Do(c.cmd, c.onReply)
+	c.cancel = c.executor.do(c.cmd, c.onReply)
 	if c.cancelled && c.cancel != nil { // the call from mailbox.cancel can arrive before the command
 		c.cancel()
 	}

@@ -50,6 +50,10 @@ func (g *grantingEngine) Do(c voting.Command, done func(reply []byte)) (cancel f
 	return func() { g.cancelled++ }
 }
 
+func unstartedSet() *voting.Set {
+	return voting.New(voting.Settings{Servers: []string{"s"}, Clock: &manualClock{}})
+}
+
 func TestLateReplyIsReplacedByError(t *testing.T) {
 	for _, test := range []struct {
 		promises, takes time.Duration // how long the reply may be sent, and how long it is under way
@@ -63,7 +67,7 @@ func TestLateReplyIsReplacedByError(t *testing.T) {
 		clock := &manualClock{}
 		engine := &grantingEngine{clock: clock, promises: test.promises}
 		from, to := &manualLoop{}, &manualLoop{}
-		q := &runner{mailboxes: []*mailbox{{from: from, to: to, clock: clock}}}
+		q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: clock}}}
 		x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
 		got := ""
 		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte) { got = string(reply) })
@@ -81,7 +85,7 @@ func TestLateReplyIsReplacedByError(t *testing.T) {
 func TestGrantIsCancelledIfClientDisconnects(t *testing.T) {
 	engine := &grantingEngine{clock: &manualClock{}}
 	from, to := &manualLoop{}, &manualLoop{}
-	q := &runner{mailboxes: []*mailbox{{from: from, to: to, clock: engine.clock}}}
+	q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: engine.clock}}}
 	x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
 	cancel := x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func([]byte) {})
 	from.run()

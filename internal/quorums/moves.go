@@ -1,6 +1,7 @@
 package quorums
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -42,7 +43,7 @@ type rule struct {
 
 // storage identifies the servers that store a key. The zero value stands for the servers of all pools.
 type storage struct {
-	quorum string // the name of the quorum and the hash of its servers
+	quorum string // the name of the quorum and the hash of its servers, before any of them were replaced
 	// embedded identifies the embedded servers of the quorum: newly started ones would not have the locks. A weak pointer is
 	// enough for this, and does not keep the memory of these servers in use.
 	embedded weak.Pointer[embedded.Servers]
@@ -87,7 +88,13 @@ func serversOf(q *runner) storage {
 	if q.embedded != nil {
 		return storage{embedded: weak.Make(q.embedded)}
 	}
-	return storage{quorum: q.name + " " + q.cfg.SetHash()}
+	return storage{quorum: cmp.Or(q.place, q.name+" "+q.cfg.SetHash())}
+}
+
+// keepsData reports whether a quorum with the addresses after has the locks of one with the addresses before. A majority must have stayed.
+// These servers only accept the new list after `ringmain quorum change`, or after an initialisation, which begins with a quarantine.
+func keepsData(before, after []string) bool {
+	return len(before) > 0 && len(before) == len(after) && len(voting.Replaced(before, after)) <= len(before)/2
 }
 
 // ruleFor returns the rule for a key, or for its dbkey.Name.

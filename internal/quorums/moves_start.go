@@ -22,10 +22,11 @@ import (
 
 // savedRule is a rule in the form in which an upgrade passes it on. Later versions must understand it.
 type savedRule struct {
-	Pattern  string        `json:"pattern"`
-	Servers  string        `json:"servers,omitempty"`  // storage.quorum
-	Embedded string        `json:"embedded,omitempty"` // the name of the quorum if its servers are embedded
-	LockLife time.Duration `json:"lock_life,omitempty"`
+	Pattern   string        `json:"pattern"`
+	Servers   string        `json:"servers,omitempty"`   // storage.quorum
+	Addresses []string      `json:"addresses,omitempty"` // of these servers
+	Embedded  string        `json:"embedded,omitempty"`  // the name of the quorum if its servers are embedded
+	LockLife  time.Duration `json:"lock_life,omitempty"`
 	// Settled is set if locks no longer need lookups in the pools, see ordinaryHolders.
 	Settled bool `json:"settled,omitempty"`
 }
@@ -37,8 +38,12 @@ func (all *Quorums) Rules() string {
 	for i, p := range s.cfg.Patterns() {
 		one := s.moves.current.list[i]
 		saved = append(saved, savedRule{Pattern: one.pattern, Servers: one.servers.quorum, LockLife: one.lockLife, Settled: !all.needsLookups(s.ordinary)})
-		if !p.Owner() && s.cfg.Quorums[p.Quorum].Embedded > 0 {
+		switch q := s.cfg.Quorums[p.Quorum]; {
+		case p.Owner():
+		case q.Embedded > 0:
 			saved[i].Embedded = p.Quorum
+		default: // the next process does not know the place, which may be from before a reload
+			saved[i].Servers, saved[i].Addresses = p.Quorum+" "+q.SetHash(), q.Addresses()
 		}
 	}
 	text, _ := json.Marshal(saved) // cannot fail, because the list has only texts and numbers
@@ -57,6 +62,10 @@ func inheritedRules(text string, s *setup) (r *rules, settled bool) {
 			matches: command.NewGlob(one.Pattern).Matches}
 		if q := s.findRunner(one.Embedded); q != nil && q.embedded != nil {
 			made.servers = serversOf(q) // every upgrade loses these locks, so waiting would stop them after each one
+		}
+		name, _, _ := strings.Cut(one.Servers, " ")
+		if q := s.findRunner(name); q != nil && keepsData(one.Addresses, q.cfg.Addresses()) {
+			made.servers = serversOf(q)
 		}
 		r.list = append(r.list, made)
 	}

@@ -1,10 +1,12 @@
 package quorums
 
 import (
+	"strings"
 	"time"
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"
@@ -92,4 +94,10 @@ func (all *enginePatterns) add(cfg *config.Config, q *runner, p config.Pattern) 
 		x.engine, x.synchronous, allows = func() voting.Engine { return q.counters }, true, counter.Allows
 	}
 	return x, allows
+}
+
+// clientKey is voting.Settings.ClientKey.
+func clientKey(name string) (key string, ok bool) {
+	key = dbkey.Key(strings.TrimPrefix(name, counter.KeyPrefix))
+	return key, !strings.HasPrefix(key, config.Reserved)
 }

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -94,6 +96,8 @@ type runner struct {
 	// of locks.
 	counters *counter.Engine
 	locks    *lock.Engine
+	// place is storage.quorum if a reload has replaced some of the servers, and otherwise "".
+	place string
 }
 
 // New prepares the configured quorums, and starts their embedded servers. The caller must call Close, even if New returns
@@ -173,6 +177,9 @@ func (all *Quorums) start(q *runner, s *setup) {
 		MaxTTL: time.Duration(maxTTL), Drift: cmp.Or(drift, defaultDrift), Timeout: time.Duration(q.cfg.NodeTimeout),
 		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, LearnIdleTimeout: q.link.learnIdleTimeout, Random: all.random64, Log: all.Log,
 	}
+	if q.embedded == nil {
+		settings.Terms, settings.ClientKey, settings.Proxy = cfg.Shared(q.name).Text, clientKey, all.proxyName()
+	}
 	q.set = voting.New(settings)
 	q.link.set = q.set
 	var fences lock.Fences
@@ -190,6 +197,12 @@ func (all *Quorums) start(q *runner, s *setup) {
 	}
 	q.link.open()
 	q.set.Start()
+}
+
+// proxyName returns the name under which other proxies report this one.
+func (all *Quorums) proxyName() string {
+	host, _ := os.Hostname() // the name of its connections is enough to find it
+	return strings.TrimSpace(host + " " + all.ClientName)
 }
 
 // sharedSettings returns the hash of the settings that all proxies of a quorum must share. If the servers are embedded,

@@ -39,7 +39,7 @@ func (all *Quorums) Prepare(ctx context.Context, next *config.Config, force bool
 	for _, name := range slices.Sorted(maps.Keys(next.Quorums)) {
 		q := current.findRunner(name)
 		if q == nil || !current.cfg.SameQuorum(next, name) {
-			q = &runner{world: all.World, name: name, cfg: next.Quorums[name], embedded: q.embeddedFor(next.Quorums[name])}
+			q = &runner{world: all.World, name: name, cfg: next.Quorums[name], embedded: q.embeddedFor(next.Quorums[name]), place: q.placeFor(next.Quorums[name])}
 			c.started = append(c.started, q)
 		}
 		c.next.runners = append(c.next.runners, q)
@@ -50,7 +50,11 @@ func (all *Quorums) Prepare(ctx context.Context, next *config.Config, force bool
 		}
 	}
 	err := c.start()
-	if err == nil && !force {
+	switch {
+	case err != nil:
+	case force:
+		c.awaitConnections(ctx)
+	default:
 		err = c.awaitUsable(ctx)
 	}
 	if err != nil {
@@ -67,6 +71,14 @@ func (q *runner) embeddedFor(next *config.Quorum) *embedded.Servers {
 		return nil
 	}
 	return q.embedded
+}
+
+// placeFor returns the place of q if next has the same data, and otherwise "". q is nil if the quorum is new.
+func (q *runner) placeFor(next *config.Quorum) string {
+	if q == nil || !keepsData(q.cfg.Addresses(), next.Addresses()) {
+		return ""
+	}
+	return serversOf(q).quorum
 }
 
 // start starts the new runners. If it returns an error, none of them runs, and c.started is empty.
@@ -125,12 +137,29 @@ func (c *Change) awaitUsable(ctx context.Context) error {
 	for _, q := range c.started {
 		why := ""
 		if !q.await(ctx, func() bool { return q.set.Usable() }) {
-			q.onLoop(func() { why = q.set.Refusal(voting.Register) })
-			_, why, _ = strings.Cut(why, " ") // the first word is the error code
+			q.onLoop(func() { why = q.whyUnusable() })
 			errs = append(errs, &UnusableError{quorum: q.name, cause: why})
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// whyUnusable must be called on the quorum's event loop.
+func (q *runner) whyUnusable() string {
+	if q.set.Works() {
+		return "most of its servers have other settings or another list of servers: first run ringmain quorum change " + q.name
+	}
+	_, why, _ := strings.Cut(q.set.Refusal(voting.Register), " ") // the first word is the error code
+	return why
+}
+
+// awaitConnections gives the new quorums a moment to examine their servers, so that the first extension of a lock does not fail.
+func (c *Change) awaitConnections(ctx context.Context) {
+	ctx, cancel := c.all.World.WithTimeout(ctx, usableLimit/5)
+	defer cancel()
+	for _, q := range c.started {
+		q.await(ctx, func() bool { return q.set.Works() })
+	}
 }
 
 // await waits until condition returns true. It calls condition on the quorum's event loop. If ctx ends first, await returns

@@ -4,8 +4,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/quorums/voting"
 )
 
 // atRestart is an effect of all changes that need a restart.
@@ -114,8 +116,11 @@ func (s *sentences) quorums(current, next *config.Config) {
 		}
 		if after != nil && before.Embedded == 0 && after.Embedded == 0 &&
 			(before.SetHash() != after.SetHash() || current.SettingsHash(name) != next.SettingsHash(name)) {
-			s.add("Before the reload, run `ringmain quorum change` for %s. From then on, clients get LOCKSET errors for its locks and counters until the reload. "+
-				"They get no new locks until the earlier ones have ended.", "quorum "+name)
+			s.add("Before the reload, run `ringmain quorum change` for %s. From then on, clients get LOCKSET errors for the keys that the change "+
+				"concerns, until the reload.", "quorum "+name)
+			if pause := (voting.Change{From: current.Shared(name), To: next.Shared(name)}).Pause(); pause > 0 {
+				s.add("The longest max_ttl of %s gets shorter, so it grants and extends no lock for "+pause.Round(time.Second).String()+".", "quorum "+name)
+			}
 		}
 		s.add("During the reload, clients that wait for a lock of %s with RINGMAIN.LOCK get NOQUORUM.", "quorum "+name)
 	}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
@@ -146,7 +145,7 @@ func (c *change) install(ctx context.Context) error {
 		c.finish(ctx, u)
 	}
 	if c.quorumUpdate != nil {
-		c.printf("the quorum's server has the new settings, and votes on locks again in %v", c.before.quarantine().Round(time.Second))
+		c.printf("%s", c.quorumUpdate.result())
 	}
 	return nil
 }

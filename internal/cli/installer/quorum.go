@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
 	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
@@ -54,17 +55,11 @@ func (s *fileSet) isInQuorum(one *server) bool {
 }
 
 // sharedSettings returns what the servers of the generated quorum must store for these files, or the zero value if there is none.
-func (s *fileSet) sharedSettings() voting.SharedSettings {
+func (s *fileSet) sharedSettings() terms.Shared {
 	if s.quorum() == nil {
-		return voting.SharedSettings{}
+		return terms.Shared{}
 	}
-	return voting.SharedSettings{Nodes: s.quorum().SetHash(), Hash: s.config.SettingsHash(s.quorumName())}
-}
-
-// quarantine returns the time after which all locks that were granted with these files have ended.
-func (s *fileSet) quarantine() time.Duration {
-	ttl, drift := s.config.MaxTTL(s.quorumName())
-	return voting.Quarantine(time.Duration(ttl), drift)
+	return s.config.Shared(s.quorumName())
 }
 
 func (s *fileSet) checkQuorumIsStarted() error {
@@ -97,6 +92,7 @@ type quorumUpdate struct {
 	index         int
 	before, after *fileSet
 	isApplied     bool
+	pause         time.Duration // for which the server casts no vote on locks
 }
 
 // planQuorumUpdate sets c.quorumUpdate if the running server needs one. Its error is a harm, which Force accepts.
@@ -104,7 +100,7 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 	was, _ := c.before.quorumServer()
 	index, port := c.after.quorumServer()
 	from, to := c.before.sharedSettings(), c.after.sharedSettings()
-	if was < 0 || index < 0 || from == to {
+	if was < 0 || index < 0 || from.Equal(to) {
 		return nil
 	}
 	if is, wanted := c.before.quorum(), c.after.quorum(); index != was || len(wanted.Nodes) != len(is.Nodes) || wanted.Persistence != is.Persistence {
@@ -124,9 +120,15 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 		return fmt.Errorf("the quorum's server on port %s has neither the installed settings nor the folder's: use ringmain quorum change first", port)
 	}
 	c.quorumUpdate = &quorumUpdate{client: running.client, index: index, before: c.before, after: c.after}
-	if !c.PauseQuorum && !c.Force {
-		return fmt.Errorf("the quorum's patterns, TTLs or servers change. Its counters fail until the proxies have reloaded, and no lock "+
-			"can be taken or extended for %v: add --pause-quorum when that suits you", c.before.quarantine().Round(time.Second))
+	if c.PauseQuorum || c.Force {
+		return nil
+	}
+	if pause := (voting.Change{From: from, To: to}).Pause(); pause > 0 {
+		return fmt.Errorf("the quorum's longest max_ttl gets shorter, so no lock can be taken or extended for %v: add --pause-quorum when that suits you",
+			pause.Round(time.Second))
+	}
+	if len(voting.Replaced(from.Addresses, to.Addresses)) > len(to.Addresses)/2 {
+		return errors.New("most of the quorum's servers get other addresses, so its locks and counters pause: add --pause-quorum when that suits you")
 	}
 	return nil
 }
@@ -154,9 +156,18 @@ func (u *quorumUpdate) takeBack(ctx context.Context) error {
 	return u.set(ctx, u.after, u.before)
 }
 
-func (u *quorumUpdate) set(ctx context.Context, from, to *fileSet) error {
-	if _, err := voting.Change(quorums.AskThrough(ctx, u.client), u.index, from.sharedSettings(), to.sharedSettings(), from.quarantine()); err != nil {
+func (u *quorumUpdate) set(ctx context.Context, from, to *fileSet) (err error) {
+	change := voting.Change{From: from.sharedSettings(), To: to.sharedSettings()}
+	if _, u.pause, err = change.Apply(quorums.AskThrough(ctx, u.client), u.index); err != nil {
 		return fmt.Errorf("the quorum's server: %w", err)
 	}
 	return nil
+}
+
+// result says what apply has done.
+func (u *quorumUpdate) result() string {
+	if u.pause == 0 {
+		return "the quorum's server has the new settings"
+	}
+	return fmt.Sprintf("the quorum's server has the new settings, and votes on locks again in %v", u.pause.Round(time.Second))
 }

@@ -182,6 +182,8 @@ func (c *reliableServers) StragglerWait(took time.Duration) time.Duration {
 	return 3*took + time.Millisecond
 }
 
+func (c *reliableServers) Era() uint64 { return 1 }
+
 func (c *reliableServers) Persistent() bool { return true }
 
 // manualClock is a clock that only the test advances.

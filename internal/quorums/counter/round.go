@@ -31,6 +31,7 @@ type round struct {
 	isLimited bool // limitWait has begun to count
 	script    *voting.Script
 	args      []string
+	era       uint64 // see voting.Call
 
 	asked, answered  int // numbers of servers
 	yes, no, unknown int // numbers of answers; unknown: the server may have executed the script, or may still execute it
@@ -47,7 +48,7 @@ type round struct {
 }
 
 func newRound(p *proposer, q question) *round {
-	return &round{p: p, question: q, began: p.e.iterationTime()}
+	return &round{p: p, question: q, began: p.e.iterationTime(), era: p.e.servers.Era()}
 }
 
 // ask begins a round that runs a script on the servers.
@@ -76,7 +77,7 @@ func (r *round) ask(servers int) {
 	done := r.answer
 	r.sending = true
 	for ; r.asked < servers; r.asked++ {
-		all.Call(voting.Call{Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args}, done)
+		all.Call(voting.Call{Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args, Era: r.era}, done)
 	}
 	r.sending = false
 }

@@ -67,6 +67,7 @@ type attempt struct {
 	*acquisition
 	grant, op string
 	began     voting.Instant
+	era       uint64 // see voting.Call
 	// before[i] has the ops that the locks may have had on server i before the attempt. Only locks with one of these ops
 	// are extended.
 	before  [][]string
@@ -115,7 +116,7 @@ func (a *acquisition) try() {
 	}
 	n := e.servers.Len()
 	t := &attempt{
-		acquisition: a, grant: e.newGrant(), op: e.newOp(), began: e.clock.Now(),
+		acquisition: a, grant: e.newGrant(), op: e.newOp(), began: e.clock.Now(), era: e.servers.Era(),
 		before: e.cachedOps(a.r.Keys, a.r.Token), votes: make([]vote, n), rounds: make([]int, n),
 	}
 	if a.extend {
@@ -157,7 +158,7 @@ func (t *attempt) answered(server int, a voting.Answer) {
 			t.before[server] = addOps(t.before[server], op.Text)
 		}
 		if t.rounds[server]++; t.rounds[server] < maxRounds && len(t.before[server]) > 0 {
-			call := voting.Call{Server: server, Script: t.script(), Keys: scriptKeys(t.r.Keys), Args: t.args(server), Within: t.terms.timeout}
+			call := voting.Call{Server: server, Script: t.script(), Keys: scriptKeys(t.r.Keys), Args: t.args(server), Within: t.terms.timeout, Era: t.era}
 			t.e.servers.Call(call, func(a voting.Answer) { t.answered(server, a) })
 			return
 		}
@@ -225,6 +226,9 @@ func (t *attempt) decide() {
 		if majorityAnswered {
 			t.limitWait()
 		}
+	case t.era != t.e.servers.Era(): // the servers that know of the change have refused
+		t.lose()
+		t.try()
 	case majorityAnswered: // the votes are split: no token can get a majority
 		t.endSplit(left)
 	case count[votePending] == 0:

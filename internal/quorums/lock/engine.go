@@ -129,6 +129,18 @@ func (e *Engine) spare() int { return e.servers.Len() - e.majority }
 // operation starts.
 type operation func(done func(Result))
 
+// acrossEras runs an operation, and repeats it if it has failed while a server was replaced.
+func (e *Engine) acrossEras(operate operation, done func(Result)) {
+	era := e.servers.Era()
+	operate(func(result Result) {
+		if result.Verdict == Failed && era != e.servers.Era() {
+			e.acrossEras(operate, done)
+			return
+		}
+		done(result)
+	})
+}
+
 // schedule puts an operation into the queues of its keys. The operation starts when no other operation of this proxy
 // works on these keys, and the servers have capacity. done gets the result. cancel removes the operation from the
 // queues if it has not started yet. If the operation has already ended when schedule returns, cancel is nil.

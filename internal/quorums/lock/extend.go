@@ -18,6 +18,7 @@ type extension struct {
 	terms terms
 	op    string // the new op, which this extension stores
 	began voting.Instant
+	era   uint64 // see voting.Call
 	// ops[s] has all ops that the locks may have on server s.
 	ops     [][]string
 	states  []extendState
@@ -80,14 +81,17 @@ func (e *Engine) addToRemaining(r Request, done func(Result)) {
 // extend asks the servers to extend the locks. The caller ensures that no other operation of this proxy works on the
 // same keys (see gate.go).
 func (e *Engine) extend(r Request, done func(Result)) {
-	done = countYes(&e.stats.Extended, done)
+	e.acrossEras(func(done func(Result)) { e.tryToExtend(r, done) }, countYes(&e.stats.Extended, done))
+}
+
+func (e *Engine) tryToExtend(r Request, done func(Result)) {
 	if text := e.majorityError(voting.Vote); text != "" {
 		done(failed(text))
 		return
 	}
 	n := e.servers.Len()
 	x := &extension{
-		e: e, r: r, terms: e.terms(r), op: e.newOp(), began: e.clock.Now(), ops: e.cachedOps(r.Keys, r.Token),
+		e: e, r: r, terms: e.terms(r), op: e.newOp(), began: e.clock.Now(), era: e.servers.Era(), ops: e.cachedOps(r.Keys, r.Token),
 		states: make([]extendState, n), rounds: make([]int, n), done: done,
 	}
 	x.regain = e.newRegain(r, x.terms, x.op)
@@ -140,7 +144,7 @@ func (x *extension) askAgain(server int, ops []voting.Value) bool {
 	if x.rounds[server] >= maxRounds || len(seen) == 0 {
 		return false
 	}
-	call := voting.Call{Server: server, Script: extendScript, Keys: scriptKeys(x.r.Keys), Args: x.nextArgs(server, seen), Within: x.terms.timeout}
+	call := voting.Call{Server: server, Script: extendScript, Keys: scriptKeys(x.r.Keys), Args: x.nextArgs(server, seen), Within: x.terms.timeout, Era: x.era}
 	x.e.servers.Call(call, func(a voting.Answer) { x.answered(server, a) })
 	return true
 }
@@ -195,7 +199,9 @@ func (x *extension) decide() {
 		x.end(failed(fmt.Sprintf("ERR the lock has been held for longer than max_hold, %v", x.e.pattern(x.r).MaxHold)))
 	case count[extendNotHeld] > x.e.spare():
 		x.end(Result{Verdict: No, Left: x.left})
-	case count[extendPending] > 0: // more answers are needed for a decision
+	case count[extendPending] > 0 && x.era == x.e.servers.Era(): // more answers are needed for a decision
+	case count[extendPending] > 0: // acrossEras begins again, and need not wait for a replaced server that hangs
+		x.end(failed("UNCERTAIN a server has been replaced meanwhile"))
 	case count[extendDone]+count[extendUnknown] == 0:
 		x.end(failed(x.e.servers.Refusal(voting.Vote)))
 	default:

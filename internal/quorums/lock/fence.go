@@ -177,7 +177,7 @@ func (e *Engine) assignNumber(r Request, grant string, ops []string, done func(R
 			done(failed(err.Error()))
 			return
 		}
-		e.storeNumber(r, grant, ops, n, done)
+		e.acrossEras(func(done func(Result)) { e.storeNumber(r, grant, ops, n, done) }, done)
 	})
 }
 

@@ -117,7 +117,11 @@ func (s *model) execute(args []string) string {
 		value := map[string]string{"appendonly": "yes", "appendfsync": "always", "no-appendfsync-on-rewrite": "no"}[args[2]]
 		return "*2\r\n" + encodeBulk(args[2]) + encodeBulk(value)
 	case "MGET":
-		return "*3\r\n" + s.bulk(args[1]) + s.bulk(args[2]) + s.bulk(args[3])
+		reply := "*" + strconv.Itoa(len(args)-1) + "\r\n"
+		for _, key := range args[1:] {
+			reply += s.bulk(key)
+		}
+		return reply
 	case "PTTL":
 		return fmt.Sprintf(":%d\r\n", s.pttl(args[1]))
 	case "EVALSHA":
@@ -182,15 +186,24 @@ func (s *model) script(script *voting.Script, args []string) string {
 	_, inQuarantine := s.get(voting.QuarantineKey)
 	switch {
 	case storedIdentity != identity:
-		reply = append([]string{encodeBulk("identity"), encodeBulk(storedIdentity)}, reply...)
+		reply = slices.Concat([]string{encodeBulk("identity"), encodeBulk(storedIdentity)}, reply, s.stored())
 	case storedSettings != settings:
-		reply = append([]string{encodeBulk("settings"), encodeBulk(storedSettings)}, reply...)
+		reply = slices.Concat([]string{encodeBulk("settings"), encodeBulk(storedSettings)}, reply, s.stored())
 	case inQuarantine && script.Kind == voting.Vote:
 		reply = append([]string{encodeBulk("quarantine"), fmt.Sprintf(":%d\r\n", s.pttl(voting.QuarantineKey))}, reply...)
 	default:
 		reply = append(append([]string{encodeBulk("ok")}, reply...), s.body(script, keys, args)...)
 	}
 	return "*" + strconv.Itoa(len(reply)) + "\r\n" + strings.Join(reply, "")
+}
+
+// stored returns what a guard adds to its reply after a wrong identity or wrong settings.
+func (s *model) stored() (reply []string) {
+	for _, key := range []string{voting.IdentityKey, voting.SettingsKey, voting.TermsKey, voting.SeatsKey} {
+		value, _ := s.get(key)
+		reply = append(reply, encodeBulk(value))
+	}
+	return reply
 }
 
 // body runs a script of this package.

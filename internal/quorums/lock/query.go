@@ -80,14 +80,19 @@ func (e *Engine) read(keys []string, evaluate func(v *answers) (enough bool), fa
 	}
 	n := e.servers.Len()
 	v := &answers{e: e, began: e.clock.Now(), all: make([][]reading, n)}
-	awaited, enough := n, false
+	awaited, enough, era := n, false, e.servers.Era()
 	e.callAll(queryScript, keys, e.settings.NodeTimeout, func(int) []string { return nil }, func(server int, a voting.Answer) {
 		awaited--
 		v.more = awaited > 0
 		if a.Outcome == voting.Done && len(a.Values) == 3*len(keys) {
 			v.all[server] = readings(a.Values, len(keys))
 		}
-		if !enough {
+		switch {
+		case enough:
+		case era != e.servers.Era(): // the servers that know of the change have refused
+			enough = true
+			e.read(keys, evaluate, fail)
+		default:
 			enough = evaluate(v)
 		}
 	})

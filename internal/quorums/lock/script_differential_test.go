@@ -37,6 +37,8 @@ func (s *realServers) StragglerWait(took time.Duration) time.Duration {
 	return 3*took + time.Millisecond
 }
 
+func (s *realServers) Era() uint64 { return 1 }
+
 func (s *realServers) Persistent() bool { return true }
 
 // Call adds the guards' keys and values, as a voting.Set does.

@@ -20,6 +20,8 @@ func (unreachable) Missing(voting.Kind) string                     { return "" }
 func (unreachable) Refusal(voting.Kind) string                     { return "" }
 func (unreachable) StragglerWait(took time.Duration) time.Duration { return 3*took + time.Millisecond }
 
+func (unreachable) Era() uint64 { return 1 }
+
 func (unreachable) Persistent() bool { return true }
 func (u unreachable) Call(c voting.Call, _ func(voting.Answer)) {
 	u.t.Errorf("%s ran on %v with %v", c.Script.Name, c.Keys, c.Args)

@@ -1,6 +1,7 @@
 package voting
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -22,12 +23,15 @@ type call struct {
 	sent    time.Duration // monotonic time at which the request was sent
 	// sentText is set if Ringmain has sent the text of the script, and not only its digest.
 	sentText bool
+	// era is Set.era when the caller's operation began. repeats counts the requests that a changed server has refused.
+	era     uint64
+	repeats int
 }
 
 // Call implements Servers.
 func (q *Set) Call(c Call, done func(Answer)) {
 	s := q.servers[c.Server]
-	if why := s.whyBarred(c.Script.Kind); why != "" {
+	if why := s.whyRefused(c.Script.Kind, c.Keys, c.Era); why != "" {
 		done(Answer{Outcome: NotDone, Reason: why})
 		return
 	}
@@ -36,6 +40,20 @@ func (q *Set) Call(c Call, done func(Answer)) {
 		return
 	}
 	q.call(s, c, done)
+}
+
+// whyRefused is whyBarred for one call. Releases may always be sent, because they grant nothing.
+func (s *server) whyRefused(kind Kind, keys []string, era uint64) string {
+	why := s.whyBarred(kind)
+	switch {
+	case why != "" || kind == Release || kind == Refill:
+		return why
+	case era != 0 && era != s.q.era:
+		return serverReplaced
+	case s.disputes(keys):
+		return disputed
+	}
+	return ""
 }
 
 // call sends a script without checking whether the server may execute it.
@@ -47,7 +65,8 @@ func (q *Set) call(s *server, request Call, done func(Answer)) {
 	} else {
 		c = &call{}
 	}
-	*c = call{s: s, epoch: s.epoch, script: request.Script, keys: request.Keys, args: request.Args, done: done, timeout: q.Timeout}
+	*c = call{s: s, epoch: s.epoch, script: request.Script, keys: request.Keys, args: request.Args, done: done, timeout: q.Timeout,
+		era: cmp.Or(request.Era, q.era)}
 	s.calls++
 	if request.Within > 0 && request.Within < q.Timeout { // otherwise, the Link ends the call after q.Timeout
 		c.timeout = request.Within
@@ -83,7 +102,7 @@ func (c *call) send() {
 		b = appendBulk(b, a)
 	}
 	if guardArgs > 0 {
-		b = appendBulk(appendBulk(b, s.expected), q.Hash)
+		b = appendBulk(appendBulk(b, s.expected), s.settings)
 	}
 	q.out = b
 	c.sent = s.now()
@@ -179,8 +198,7 @@ func (c *call) handleError(text []byte) {
 	}
 	if kind == servererr.NoScript {
 		delete(s.known, c.script)
-		mayPass := s.expected != "" || c.script.Kind == Refill // all guards need an identity, except the guard of Refill
-		if !c.sentText && c.done != nil && mayPass {
+		if !c.sentText && c.mayRepeat() {
 			c.send() // this time with the text
 			return
 		}
@@ -196,6 +214,29 @@ func (c *call) handleError(text []byte) {
 		return
 	}
 	c.end(Answer{Outcome: Unknown, Reason: reason})
+}
+
+// mayRepeat reports whether a request that the server has not executed may be sent again, with what this proxy knows by now.
+func (c *call) mayRepeat() bool {
+	return c.done != nil && (c.script == probe && c.s.expected != "" || c.s.whyRefused(c.script.Kind, c.keys, c.era) == "")
+}
+
+// maxRepeats limits call.repeats.
+const maxRepeats = 2
+
+// followChange is called with what a guard has found instead of the expected identity and settings. It returns false unless the server has
+// only been changed. The call is then repeated if that is allowed, so that clients do not notice the change.
+func (c *call) followChange(values []Value) bool {
+	s := c.s
+	if len(values) != 4 || !s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text}) {
+		return false
+	}
+	if c.repeats++; c.repeats <= maxRepeats && c.mayRepeat() {
+		c.send()
+		return true
+	}
+	c.end(Answer{Outcome: NotDone, Reason: cmp.Or(s.whyRefused(c.script.Kind, c.keys, c.era), "has been changed meanwhile")})
+	return true
 }
 
 // evaluate ends the call with the result of a script. The first values of the result come from the script's guard.
@@ -226,7 +267,9 @@ func (c *call) evaluate(list []Value) {
 		c.end(Answer{Outcome: Done, Values: rest})
 		return
 	}
-	c.refusedByGuard(word, seen)
+	if !c.followChange(rest) {
+		c.refusedByGuard(word, seen)
+	}
 }
 
 // voteCounts reports whether the server's answer to a Vote script counts as a vote. It is only called if the guard has

@@ -3,13 +3,15 @@ package voting
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
+
+	"ringmain/internal/quorums/terms"
 )
 
-// SharedSettings has hashes of everything that must be equal in all proxies of a quorum: the list of servers, and some
-// settings.
-type SharedSettings struct{ Nodes, Hash string }
+// earlierKey exists while locks of removed or changed patterns can outlast the quarantine of the present settings.
+const earlierKey = "__ringmain:earlier"
 
 // ErrOtherSettings means that Change cannot change a server, because the server has neither the old nor the new
 // configuration.
@@ -18,63 +20,120 @@ var ErrOtherSettings = errors.New("uses neither the old nor the new configuratio
 // ErrNoIdentity means that a server is new, or has lost its data.
 var ErrNoIdentity = errors.New(noIdentity)
 
-// Change makes a server accept proxies with a new configuration: it replaces the hashes that the server stores. The
-// server must have the same index in both configurations. After the change, the server still has its data, but refuses
-// proxies that have the old configuration. Clients can still hold locks that they got from these proxies. So Change
-// also puts the server into quarantine for the given time.
-//
-// If the server already uses the new configuration, the result changed is false.
-func Change(ask Ask, server int, from, to SharedSettings, quarantine time.Duration) (changed bool, err error) {
-	own, err := askTexts(ask, 2, "MGET", IdentityKey, SettingsKey)
-	switch {
-	case err != nil:
-		return false, err
-	case own[0] == nil:
-		return false, ErrNoIdentity
-	case own[1] == nil:
-		return false, ErrOtherSettings
+// Change changes what the servers of a quorum store about its configuration. They keep their data. Proxies with the old configuration go on
+// with the keys and the servers that the change does not concern, unless they run 0.6.0 or earlier.
+type Change struct {
+	// From needs no Text, because servers usually have it.
+	From, To terms.Shared
+	// AtLeast is the shortest pause.
+	AtLeast time.Duration
+}
+
+// Apply changes one server, which must have the same index in both configurations. changed is false if it has the new one already.
+// Otherwise, it casts no vote on locks for the time pause.
+func (c Change) Apply(ask Ask, server int) (changed bool, pause time.Duration, err error) {
+	var f facts
+	if err := f.askStored(ask); err != nil {
+		return false, 0, err
 	}
-	id, ok := ParseIdentity(*own[0])
-	has := SharedSettings{id.Nodes, *own[1]}
+	found := f.stored()
+	id, ok := ParseIdentity(found.identity)
+	has := terms.Shared{Nodes: id.Nodes, Hash: found.settings}
 	switch {
+	case f.identity == nil:
+		return false, 0, ErrNoIdentity
 	case !ok || id.Index != server:
-		return false, ErrOtherSettings
-	case has == to:
-		return false, nil
-	case has != from:
-		return false, ErrOtherSettings
+		return false, 0, ErrOtherSettings
+	case has.Equal(c.To):
+		return false, 0, nil
+	case !has.Equal(c.From):
+		return false, 0, ErrOtherSettings
 	}
-	if id.Set == id.Nodes { // the quorum initialises itself, so its name is the hash of its servers
-		id.Set = to.Nodes
+	if c.From.Text == "" {
+		c.From.Text = found.terms
 	}
-	id.Nodes = to.Nodes
-	done, err := ask("EVAL", change, 3, IdentityKey, SettingsKey, QuarantineKey,
-		*own[0], *own[1], id.String(), to.Hash, strconv.FormatInt(quarantine.Milliseconds(), 10))
+	earlier, err := askTTL(ask, earlierKey)
+	if err != nil {
+		return false, 0, err
+	}
+	pause = c.pause(earlier)
+	if c.From.LockLife > c.To.LockLife {
+		earlier = max(earlier, c.From.LockLife)
+	}
+	places := parseSeats(found.seats, id.Nodes)
+	if c.From.Nodes != c.To.Nodes {
+		places = places.after(c.From.Nodes, c.To.Nodes, len(c.To.Addresses), Replaced(c.From.Addresses, c.To.Addresses))
+		id = id.withList(c.To.Nodes)
+	}
+	done, err := ask("EVAL", change, 6, IdentityKey, SettingsKey, QuarantineKey, TermsKey, SeatsKey, earlierKey,
+		found.identity, found.settings, strconv.FormatInt(pause.Milliseconds(), 10), id.String(), c.To.Hash, c.To.Text, places.String(),
+		strconv.FormatInt(earlier.Milliseconds(), 10))
 	if err == nil && done != int64(1) {
 		err = errors.New("was changed by another program at the same time")
 	}
 	if err != nil {
-		return false, fmt.Errorf("EVAL: %w", err)
+		return false, 0, fmt.Errorf("EVAL: %w", err)
 	}
-	return true, nil
+	return true, pause, nil
 }
 
-// change is the script for Change. It replaces the identity and the settings if they are still the expected ones. It also
-// begins a quarantine, unless the server already has a quarantine that ends later.
+// Pause returns for how long the change stops all locks, unless a recent change adds to that.
+func (c Change) Pause() time.Duration { return c.pause(0) }
+
+// pause is only needed if a key stays or becomes a lock while a client can hold it for longer than the new quarantine. A server that
+// lost this lock would vote too early. earlier is the remaining time of earlierKey.
+func (c Change) pause(earlier time.Duration) time.Duration {
+	before, isKnown := terms.Parse(c.From.Text, c.From.Hash)
+	after, _ := terms.Parse(c.To.Text, c.To.Hash)
+	pause := c.AtLeast
+	for _, next := range after.Locks() {
+		outlastsAndOverlaps := func(p terms.Pattern) bool {
+			return terms.LockLife(p.MaxTTL, p.Drift) > c.To.LockLife && terms.MayOverlap(p.Keys, next.Keys)
+		}
+		if c.From.LockLife > c.To.LockLife && (!isKnown || slices.ContainsFunc(before.Locks(), outlastsAndOverlaps)) {
+			pause = max(pause, c.From.LockLife)
+		}
+		if earlier > c.To.LockLife && !slices.Contains(before.Patterns, next) {
+			pause = max(pause, earlier)
+		}
+	}
+	return pause
+}
+
+// Members returns how many of the inspected servers will count after the change. A server that could not be inspected is nil.
+func (c Change) Members(servers []*Inspection) (members int) {
+	var latest turns
+	for _, s := range servers {
+		if s != nil {
+			latest = latest.latest(s.seats().turns)
+		}
+	}
+	replaced := Replaced(c.From.Addresses, c.To.Addresses)
+	for seat, s := range servers {
+		switch {
+		case s == nil, s.seats().exist() && s.seats().turns.at(seat) < latest.at(seat) && !slices.Contains(replaced, seat):
+		case s.Has(seat, c.From):
+			if s.seats().exist() || latest.at(seat) == 0 || slices.Contains(replaced, seat) {
+				members++
+			}
+		case s.Has(seat, c.To) && s.seats().exist() && s.seats().turns.at(seat) == latest.at(seat):
+			members++
+		}
+	}
+	return members
+}
+
+// change is the script for Change. ARGV: the expected identity and hash of the settings; the quarantine in milliseconds; the new
+// identity, hash, terms and seats; the TTL of earlierKey in milliseconds.
 const change = `local known = redis.call('MGET', KEYS[1], KEYS[2])
 if known[1] ~= ARGV[1] or known[2] ~= ARGV[2] then return 0 end
-redis.call('MSET', KEYS[1], ARGV[3], KEYS[2], ARGV[4])
-local ms = tonumber(ARGV[5])
-if ms > 0 and ms > redis.call('PTTL', KEYS[3]) then redis.call('SET', KEYS[3], '1', 'PX', ms) end
+redis.call('MSET', KEYS[1], ARGV[4], KEYS[2], ARGV[5], KEYS[4], ARGV[6])
+` + lengthenQuarantine + `if ARGV[7] ~= '' then redis.call('SET', KEYS[5], ARGV[7]) else redis.call('DEL', KEYS[5]) end
+if tonumber(ARGV[8]) > 0 then redis.call('SET', KEYS[6], '1', 'PX', ARGV[8]) end
 return 1
 `
 
-// If a server may have lost locks, it must not vote on locks for some time. Quarantine returns this time. At its end, all
-// lost locks have expired. maxTTL is the longest TTL of a lock. If maxTTL is 0, there are no locks, and the result is 0.
-// drift is the maximum difference in speed between clocks: 0.01 is 1 %.
+// Quarantine returns for how long a server that may have lost locks must not vote on locks. The arguments are those of terms.LockLife.
 func Quarantine(maxTTL time.Duration, drift float64) time.Duration {
-	if maxTTL == 0 {
-		return 0
-	}
-	return maxTTL + time.Duration(float64(maxTTL)*drift) + margin
+	return terms.LockLife(maxTTL, drift)
 }

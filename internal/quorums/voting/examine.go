@@ -29,8 +29,35 @@ type facts struct {
 	// is the remaining TTL of QuarantineKey, or negative if this key does not exist.
 	identity, settings *string
 	quarantine         time.Duration
-	firstQuarantine    bool
-	usage              Usage
+	// terms, seats and dissenter are the values of TermsKey, SeatsKey and DissentKey, or "".
+	terms, seats, dissenter string
+	firstQuarantine         bool
+	usage                   Usage
+}
+
+// stateRequest reads the keys of which facts has the values.
+var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey}
+
+// setState takes the reply to stateRequest.
+func (f *facts) setState(values []*string) error {
+	if len(values) != len(stateRequest)-1 {
+		return errShape
+	}
+	f.identity, f.settings = values[0], values[1]
+	f.terms, f.seats, f.dissenter = orEmpty(values[2]), orEmpty(values[3]), orEmpty(values[4])
+	f.firstQuarantine = orEmpty(values[5]) == firstQuarantine
+	return nil
+}
+
+func (f *facts) stored() stored {
+	return stored{orEmpty(f.identity), orEmpty(f.settings), f.terms, f.seats}
+}
+
+func orEmpty(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
 }
 
 // wanted is the configuration that makes a server persist every acknowledged write.
@@ -106,7 +133,7 @@ func (e *examination) askRest() {
 		}
 		s.askIdleTimeout()
 	}
-	e.ask(e.facts.readState, "MGET", IdentityKey, SettingsKey, QuarantineKey)
+	e.ask(e.facts.readState, stateRequest...)
 	e.ask(e.facts.readQuarantine, "PTTL", QuarantineKey)
 }
 
@@ -185,31 +212,40 @@ func (s *server) conclude(f *facts) {
 	s.hasFile = true
 	s.concludeIdentity(f)
 	q.findSetName()
+	q.reviewSeats()
+	s.publish(f)
 }
 
 // concludeIdentity checks the identity of the server. It is only called if the server's configuration is suitable. If
 // the server has no identity and the quorum initialises itself, the server gets one.
 func (s *server) concludeIdentity(f *facts) {
 	q := s.q
-	var id Identity
-	id, s.problem, s.otherConfig = f.identityProblem(s.index, q.Nodes, q.Hash, q.initialisesItself())
+	found := f.stored()
+	// The server's own list and settings are good enough here, because reviewSeats and use compare them with those of this proxy.
+	id, _ := ParseIdentity(found.identity)
+	id, s.problem, s.otherConfig = f.identityProblem(s.index, id.Nodes, cmp.Or(found.settings, q.Hash), q.initialisesItself())
+	if s.problem == noIdentity && q.initialisesItself() && f.settings != nil && found.settings != q.Hash {
+		s.problem, s.otherConfig = otherSettings, true
+	}
 	if s.problem == "" && q.Persistence == FsyncAlways {
 		s.problem = s.revoked.check(id)
 	}
+	if s.problem == "" && !s.use(id, found) {
+		s.problem, s.otherConfig = otherSettings, true
+	}
 	switch {
-	case s.problem == noIdentity && q.initialisesItself():
+	case s.problem == noIdentity && q.initialisesItself() && !q.isOutvoted():
 		s.initialise()
-		return
 	case s.problem != "":
-		s.identity, s.expected = Identity{}, ""
+		s.identity, s.expected, s.seats = Identity{}, "", seats{}
 		if s.problem == noIdentity && s.unknownData {
 			s.problem = hasData
 		}
 	default:
-		if s.lastIdentity != "" && s.lastIdentity != *f.identity {
+		if s.lastIdentity != (Identity{}) && !id.continues(s.lastIdentity) {
 			s.quarantine(q.quarantineTime(), "has a new identity")
 		}
-		s.identity, s.expected, s.lastIdentity = id, *f.identity, *f.identity
+		s.lastIdentity = id
 	}
 }
 
@@ -249,7 +285,7 @@ func (f *facts) identityProblem(server int, nodes, hash string, initialisesItsel
 	case !ok:
 		return id, "has an invalid identity", true
 	case id.Nodes != nodes:
-		return id, "belongs to a quorum with other servers than this proxy's configuration", true
+		return id, otherServers, true
 	case id.Index != server:
 		return id, fmt.Sprintf("is server %d of its quorum, but server %d in this proxy's configuration", id.Index+1, server+1), true
 	case initialisesItself && id.Set != nodes:
@@ -349,13 +385,11 @@ func (f *facts) readConfig(reply []byte) error {
 }
 
 func (f *facts) readState(reply []byte) error {
-	list, ok := texts(reply)
-	if !ok || len(list) != 3 {
+	values, ok := texts(reply)
+	if !ok {
 		return errShape
 	}
-	f.identity, f.settings = list[0], list[1]
-	f.firstQuarantine = list[2] != nil && *list[2] == firstQuarantine
-	return nil
+	return f.setState(values)
 }
 
 func (f *facts) readQuarantine(reply []byte) error {

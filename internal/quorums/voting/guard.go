@@ -14,7 +14,8 @@ const (
 // guard needs to those of the call. The guard removes them again, so that the body does not see them.
 //
 // The reply of a script is a flat array. If a check fails, the body does not run, and the first element names this check
-// (guardIdentity and so on). Otherwise, the array has these elements:
+// (guardIdentity and so on). After a wrong identity or wrong settings, the last four elements are the fields of stored. Otherwise,
+// the array has these elements:
 //   - "ok"
 //   - for Vote, the server's time, as seconds and microseconds
 //   - the values that the body returns
@@ -40,8 +41,9 @@ const registerGuard = `local settings, identity = table.remove(ARGV), table.remo
 local keys = #KEYS
 local known = redis.call('MGET', KEYS[keys-1], KEYS[keys])
 KEYS[keys], KEYS[keys-1] = nil, nil
-if known[1] ~= identity then return {'identity', known[1] or ''} end
-if known[2] ~= settings then return {'settings', known[2] or ''} end
+if known[1] ~= identity or known[2] ~= settings then
+` + findMismatch + `  return {word, seen, ` + storedValues + `}
+end
 `
 
 const voteGuard = `local settings, identity = table.remove(ARGV), table.remove(ARGV)
@@ -49,10 +51,20 @@ local keys = #KEYS
 local known = redis.call('MGET', KEYS[keys-2], KEYS[keys-1], KEYS[keys])
 KEYS[keys], KEYS[keys-1], KEYS[keys-2] = nil, nil, nil
 local time = redis.call('TIME')
-if known[1] ~= identity then return {'identity', known[1] or '', time[1], time[2]} end
-if known[2] ~= settings then return {'settings', known[2] or '', time[1], time[2]} end
+if known[1] ~= identity or known[2] ~= settings then
+` + findMismatch + `  return {word, seen, time[1], time[2], ` + storedValues + `}
+end
 if known[3] then return {'quarantine', redis.call('PTTL', '__ringmain:quarantine'), time[1], time[2]} end
 `
+
+// findMismatch and storedValues are the parts of the guards that report a wrong identity or wrong settings.
+const (
+	findMismatch = `  local word, seen = 'settings', known[2] or ''
+  if known[1] ~= identity then word, seen = 'identity', known[1] or '' end
+  local more = redis.call('MGET', '` + TermsKey + `', '` + SeatsKey + `')
+`
+	storedValues = `known[1] or '', known[2] or '', more[1] or '', more[2] or ''`
+)
 
 // refillGuard checks the mark of a repair. The expected mark is the last argument of the call. 10000 is RepairHold in
 // milliseconds.

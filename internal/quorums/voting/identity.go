@@ -36,3 +36,27 @@ func ParseIdentity(text string) (i Identity, ok bool) {
 	}
 	return Identity{Set: parts[0], Index: index, Nodes: parts[2], Generation: parts[3]}, true
 }
+
+// origin returns Generation without the number that each change of the list of servers appends. It only changes when the server has lost
+// its data.
+func (i Identity) origin() string {
+	random, _, _ := strings.Cut(i.Generation, ".")
+	return random
+}
+
+// continues reports whether i is the identity earlier, or what changes of the list of servers have made of it.
+func (i Identity) continues(earlier Identity) bool {
+	return i.Index == earlier.Index && i.origin() == earlier.origin()
+}
+
+// withList returns the identity for the list of servers with the hash nodes. It differs from all earlier ones even if the list is changed
+// back, so that the guards show each change to each proxy.
+func (i Identity) withList(nodes string) Identity {
+	if i.Set == i.Nodes { // the quorum initialises itself, so its name is the hash of its servers
+		i.Set = nodes
+	}
+	_, number, _ := strings.Cut(i.Generation, ".")
+	changes, _ := strconv.Atoi(number) // 0 before the first change
+	i.Nodes, i.Generation = nodes, i.origin()+"."+strconv.Itoa(changes+1)
+	return i
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/serverinfo"
 )
 
@@ -43,21 +44,39 @@ func Inspect(p Persistence, ask Ask) (*Inspection, error) {
 			}
 		}
 	}
-	own, err := askTexts(ask, 2, "MGET", IdentityKey, SettingsKey)
-	if err != nil {
+	if err := i.facts.askStored(ask); err != nil {
 		return nil, err
 	}
-	i.facts.identity, i.facts.settings = own[0], own[1]
-	left, err := ask("PTTL", QuarantineKey)
+	if i.facts.quarantine, err = askTTL(ask, QuarantineKey); err != nil {
+		return nil, err
+	}
+	return i, nil
+}
+
+// askStored sends stateRequest.
+func (f *facts) askStored(ask Ask) error {
+	var request []any
+	for _, word := range stateRequest {
+		request = append(request, word)
+	}
+	values, err := askTexts(ask, len(request)-1, request...)
+	if err != nil {
+		return err
+	}
+	return f.setState(values)
+}
+
+// askTTL returns the remaining time of a key, which is negative if the key does not exist.
+func askTTL(ask Ask, key string) (time.Duration, error) {
+	left, err := ask("PTTL", key)
 	ms, ok := left.(int64)
 	if err == nil && !ok {
 		err = errShape
 	}
 	if err != nil {
-		return nil, fmt.Errorf("PTTL: %w", err)
+		return 0, fmt.Errorf("PTTL: %w", err)
 	}
-	i.facts.quarantine = time.Duration(ms) * time.Millisecond
-	return i, nil
+	return time.Duration(ms) * time.Millisecond, nil
 }
 
 // askTexts executes a command, and decodes the reply. The reply must be an array of n strings. Null elements are
@@ -103,6 +122,18 @@ func (i *Inspection) Initialised() bool { return i.facts.identity != nil }
 func (i *Inspection) Mismatch(server int, nodes, hash string, p Persistence) string {
 	_, problem, _ := i.facts.identityProblem(server, nodes, hash, p != FsyncAlways)
 	return problem
+}
+
+// Has reports whether the server stores a configuration, in which it has this index.
+func (i *Inspection) Has(server int, shared terms.Shared) bool {
+	found := i.facts.stored()
+	id, ok := ParseIdentity(found.identity)
+	return ok && id.Index == server && shared.Equal(terms.Shared{Nodes: id.Nodes, Hash: found.settings})
+}
+
+func (i *Inspection) seats() seats {
+	id, _ := ParseIdentity(i.facts.stored().identity)
+	return parseSeats(i.facts.seats, id.Nodes)
 }
 
 // Quarantine returns the remaining time of the quarantine that the server stores under QuarantineKey, or 0.

@@ -189,11 +189,15 @@ func (m *model) execute(f *fixture, args []string) string {
 	case "CONFIG":
 		return "*2\r\n" + bulk(args[2]) + bulk(m.config[args[2]])
 	case "MGET":
-		quarantine := "$-1\r\n"
-		if m.quarantineLeft(f) > 0 {
-			quarantine = bulk(m.quarantineValue)
+		reply := string(appendHeader(nil, '*', len(args)-1))
+		for _, key := range args[1:] {
+			if key == QuarantineKey && m.quarantineLeft(f) > 0 {
+				reply += bulk(m.quarantineValue)
+			} else {
+				reply += m.get(key)
+			}
 		}
-		return "*3\r\n" + m.get(args[1]) + m.get(args[2]) + quarantine
+		return reply
 	case "SET":
 		return "$-1\r\n"
 	case "PTTL":
@@ -206,7 +210,7 @@ func (m *model) execute(f *fixture, args []string) string {
 		case takeMark:
 			return m.takeMark(args[8:])
 		case finish:
-			return m.finish(f, args[8:])
+			return m.finish(f, args[10:])
 		}
 		m.scripts[digest(args[1])] = args[1]
 		return m.run(f, args[1], args[2:])

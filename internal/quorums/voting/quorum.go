@@ -64,6 +64,8 @@ type Call struct {
 	// Within is the maximum time to wait for the answer. If it is zero or longer than node_timeout, node_timeout
 	// applies.
 	Within time.Duration
+	// Era is the result of Servers.Era when the operation sent its first call. It may be 0 for calls that are all sent at once.
+	Era uint64
 }
 
 // Outcome is what is known about the execution of a script.
@@ -139,6 +141,9 @@ type Servers interface {
 	Barred(server int, kind Kind) string
 	// Missing describes why there is no majority: `1/3 servers of quorum "safe" can vote: 127.0.0.1:7202 is down; …`.
 	Missing(kind Kind) string
+	// Era changes when this proxy learns that a server has been replaced. Answers from two eras must not be counted together, so calls
+	// with an earlier Call.Era are refused. An operation that has failed while the era changed may succeed at once.
+	Era() uint64
 	// StragglerWait returns how much longer to wait for the other servers if a majority has answered after the time took, without
 	// deciding anything. A new attempt is then faster than waiting for a server that may hang.
 	StragglerWait(took time.Duration) time.Duration

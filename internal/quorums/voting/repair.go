@@ -34,6 +34,7 @@ const (
 type repair struct {
 	s     *server
 	epoch uint64        // server.epoch when the repair began; if server.epoch is different now, the server was restarted
+	era   uint64        // Set.era when the repair began
 	mark  string        // random; stored on the server under RepairKey
 	began time.Duration // monotonic time
 	copy  RefillTask
@@ -47,24 +48,22 @@ func (q *Set) startRepair() {
 	if q.Refill == nil || q.Persistence != FsyncAlways || q.repair != nil {
 		return
 	}
-	intact := 0
 	var lost *server
 	for _, s := range q.servers {
 		switch {
 		case q.Link.Down(s.index) != "":
-		case s.currentProblem() == "":
-			intact++
 		case s.problem != noIdentity && s.problem != hasData:
 			// Repair only servers with the problem noIdentity or hasData. A server with hasData is not empty, so its
 			// repair fails. But somebody may have emptied it since the last examination, so Ringmain tries again.
+		case !q.isVacated(s.index):
 		case s.nextRepair <= s.now() && (lost == nil || s.nextRepair < lost.nextRepair):
 			lost = s
 		}
 	}
-	if lost == nil || intact < q.majority() {
+	if lost == nil {
 		return
 	}
-	r := &repair{s: lost, epoch: lost.epoch, mark: q.Random(), began: lost.now()}
+	r := &repair{s: lost, epoch: lost.epoch, era: q.era, mark: q.Random(), began: lost.now()}
 	q.repair = r
 	q.send(lost.index, r.handleMark, "EVAL", takeMark, "5", RepairKey, IdentityKey, SettingsKey, initKey, unfinishedRepairKey,
 		r.mark, strconv.FormatInt(RepairHold.Milliseconds(), 10), q.Hash, q.set)
@@ -163,16 +162,20 @@ func (r *repair) endCopy(err error) {
 	case s.epoch != r.epoch:
 		r.fail(restarted)
 		return
+	case q.era != r.era || !q.isVacated(s.index):
+		r.fail("the other servers have been changed or lost meanwhile")
+		return
 	}
 	id := Identity{Set: q.set, Index: s.index, Nodes: q.Nodes, Generation: q.Random()}
-	q.send(s.index, r.finished, "EVAL", finish, "5", RepairKey, IdentityKey, SettingsKey, QuarantineKey, unfinishedRepairKey,
-		r.mark, id.String(), q.Hash, strconv.FormatInt(q.quarantineTime().Milliseconds(), 10))
+	q.send(s.index, r.finished, "EVAL", finish, "7", RepairKey, IdentityKey, SettingsKey, QuarantineKey, unfinishedRepairKey, TermsKey, SeatsKey,
+		r.mark, id.String(), q.Hash, strconv.FormatInt(q.quarantineTime().Milliseconds(), 10), q.Terms, q.seats.String())
 }
 
 // The script finish gives a server its new identity if the mark of the repair is still there. ARGV: the mark; the
-// identity; the hash of the settings; the quarantine in milliseconds.
+// identity; the hash of the settings; the quarantine in milliseconds; the terms; the seats, or "".
 const finish = `if redis.call('GET', KEYS[1]) ~= ARGV[1] or redis.call('EXISTS', KEYS[2]) == 1 then return 0 end
-redis.call('MSET', KEYS[2], ARGV[2], KEYS[3], ARGV[3])
+redis.call('MSET', KEYS[2], ARGV[2], KEYS[3], ARGV[3], KEYS[6], ARGV[5])
+if ARGV[6] ~= '' then redis.call('SET', KEYS[7], ARGV[6]) end
 if tonumber(ARGV[4]) > 0 then redis.call('SET', KEYS[4], '1', 'PX', ARGV[4]) end
 redis.call('DEL', KEYS[1], KEYS[5])
 return 1

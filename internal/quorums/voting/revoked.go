@@ -33,26 +33,26 @@ type revokedIdentity struct{ generation, why string }
 func (r *revokedIdentities) processStarted(id Identity, appendOnly bool) {
 	r.unpersisted = ""
 	if !appendOnly {
-		r.unpersisted = id.Generation
+		r.unpersisted = id.origin()
 	}
 }
 
 // check returns why the identity id of the server is no longer valid, or "" if it is valid. It must only be called
 // while the server's configuration is suitable for the quorum. This means that appendonly is on.
 func (r *revokedIdentities) check(id Identity) string {
-	if id.Generation == r.unpersisted {
+	if id.origin() == r.unpersisted {
 		r.unpersisted = ""
-		r.add(id.Generation, startedWithoutFile)
+		r.add(id.origin(), startedWithoutFile)
 	}
 	for _, known := range r.list {
-		if known.generation == id.Generation {
+		if known.generation == id.origin() {
 			return known.why
 		}
 	}
-	if r.current != "" && r.current != id.Generation { // the server has got a new identity, because it was repaired
+	if r.current != "" && r.current != id.origin() { // the server has got a new identity, because it was repaired
 		r.add(r.current, rolledBack)
 	}
-	r.current = id.Generation
+	r.current = id.origin()
 	return ""
 }
 

@@ -46,3 +46,9 @@ redis.call('MSET', KEYS[1], ARGV[1], KEYS[2], ARGV[2])
 if tonumber(ARGV[3]) > 0 then redis.call('SET', KEYS[3], ARGV[4], 'PX', ARGV[3]) end
 return 1
 `
+
+// isOutvoted reports whether more servers differ from this proxy than agree with it. It then leaves empty servers to the other proxies,
+// which would otherwise lose their votes.
+func (q *Set) isOutvoted() bool {
+	return q.count(func(s *server) bool { return s.currentProblem() == "" && s.isDifferent() }) > q.count((*server).agrees)
+}

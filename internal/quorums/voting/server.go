@@ -44,9 +44,18 @@ type server struct {
 	// a repair, scripts only have an effect if the server still has exactly this identity (see guard.go).
 	identity Identity
 	expected string
-	// lastIdentity is the last valid identity that this proxy has seen on the server, encoded. When the server loses its
+	// settings is the hash that scripts expect. differs is nil if it is this proxy's, and otherwise finds the keys that it concerns.
+	settings string
+	differs  func(key []byte) bool
+	// seats belongs to identity. seatProblem is why the server must not take part according to the seats of all servers, or "".
+	seats       seats
+	seatProblem string
+	// dissenter is the latest value of DissentKey, which counts until the monotonic time dissentUntil.
+	dissenter    string
+	dissentUntil time.Duration
+	// lastIdentity is the last valid identity that this proxy has seen on the server. When the server loses its
 	// identity, lastIdentity stays the same, but expected becomes "".
-	lastIdentity string
+	lastIdentity Identity
 	// revoked has earlier identities of the server that are no longer valid.
 	revoked revokedIdentities
 	// hasFile is set if the process has a complete append-only file, or needs none.
@@ -150,12 +159,14 @@ func (s *server) currentProblem() string {
 		return s.lastError
 	case s.problem != "":
 		return s.problem
+	case s.seatProblem == otherServers:
+		return otherServers
 	case s.q.set == "":
 		return unconfirmed
-	case s.q.set != s.identity.Set:
+	case !s.isInQuorum():
 		return OtherQuorum
 	}
-	return ""
+	return s.seatProblem
 }
 
 // beat is called at regular intervals. When an examination or a probe of the server is due, beat starts it.
@@ -166,7 +177,7 @@ func (s *server) beat() {
 	case s.examining:
 	case s.runID == "" || s.problem == notExamined || s.beatsSinceExamination >= examineEvery:
 		s.examine()
-	case s.problem != "": // somebody may have solved the problem
+	case s.problem != "" || s.seatProblem == awaitsSeat: // somebody may have solved the problem
 		if s.beatsSinceExamination >= examineEvery/2 {
 			s.examine()
 		}
@@ -250,7 +261,7 @@ func (s *server) logState() {
 	s.logged.state, s.logged.reason = state, reason
 	log := s.q.Log.With("quorum", s.q.Name, "server", s.name)
 	switch {
-	case reason == notExamined && before.state == "", reason == unconfirmed, reason == noIdentity && s.lastIdentity == "" && s.q.initialisesItself():
+	case reason == notExamined && before.state == "", reason == unconfirmed, reason == noIdentity && s.lastIdentity == Identity{} && s.q.initialisesItself():
 		// Log nothing: a more useful message follows as soon as the server has been examined or has got its identity.
 	case state == StateVotes:
 		log.Info("server of a quorum may vote")

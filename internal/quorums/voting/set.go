@@ -34,6 +34,12 @@ type Settings struct {
 	// Nodes is the hash of the ordered list of servers. Hash is the hash of all settings that the proxies of this quorum
 	// must share. Both hashes are stored on the servers, and contain no spaces.
 	Nodes, Hash string
+	// Terms is the text of which Hash is the hash. If it is "", this proxy only uses servers with its own settings.
+	Terms string
+	// ClientKey returns the client's key that a key of a call stands for, if any. Proxy names this process to others. Both are only needed
+	// with Terms.
+	ClientKey func(name string) (key string, ok bool)
+	Proxy     string
 	// MaxTTL is the longest TTL that a lock on this quorum can have, or 0 if the quorum has no locks.
 	MaxTTL time.Duration
 	// Drift is the maximum difference in speed between clocks: 0.01 is 1 %.
@@ -58,8 +64,6 @@ const (
 	beat = 250 * time.Millisecond
 	// Each server is examined again after examineEvery beats, because the configuration of a running server can change.
 	examineEvery = 8
-	// margin is extra time at the end of each quarantine, to be sure that all lost locks have expired.
-	margin = time.Second
 	// minStragglerWait is the least time for which a request waits for a server, unless its timeout is shorter.
 	minStragglerWait = 50 * time.Millisecond
 	// maxCalls limits the calls in progress on one server.
@@ -72,11 +76,14 @@ type Set struct {
 	servers []*server
 	// set is the random name that the quorum got when it was initialised (Identity.Set). It is "" until this proxy has
 	// seen the same name on a majority of the servers. If the quorum initialises itself, set is always Nodes.
-	set    string
-	timer  Timer
-	free   []*call // finished calls for reuse
-	out    []byte  // buffer for requests
-	ended  bool
+	set   string
+	timer Timer
+	free  []*call // finished calls for reuse
+	out   []byte  // buffer for requests
+	ended bool
+	// seats has the latest turns on any server, and the former lists of those that have this proxy's list. era grows when the turns change.
+	seats  seats
+	era    uint64
 	repair *repair // the repair in progress, or nil
 	// Repaired is the number of repairs that this proxy has completed.
 	Repaired uint64
@@ -84,12 +91,12 @@ type Set struct {
 
 // New returns a Set. It sends nothing before Start.
 func New(settings Settings) *Set {
-	q := &Set{Settings: settings}
+	q := &Set{Settings: settings, era: 1}
 	if q.initialisesItself() {
 		q.set = q.Nodes
 	}
 	for i, name := range settings.Servers {
-		s := &server{q: q, index: i, name: name, known: map[*Script]bool{}, problem: notExamined, stateSince: settings.Clock.Now().Monotonic}
+		s := &server{q: q, index: i, name: name, known: map[*Script]bool{}, problem: notExamined, settings: q.Hash, stateSince: settings.Clock.Now().Monotonic}
 		s.clockWatch.drift, s.clockWatch.maxAnchorAge = settings.Drift, max(settings.MaxTTL, 10*time.Second)
 		q.servers = append(q.servers, s)
 	}
@@ -168,16 +175,22 @@ func (q *Set) quarantineTime() time.Duration {
 // RandomName returns Identity.Set of a majority of the servers, or "" until that is known.
 func (q *Set) RandomName() string { return q.set }
 
-// Usable reports whether a majority of the servers may execute scripts. Servers in quarantine count, too, although they
-// do not vote on locks yet.
-func (q *Set) Usable() bool {
-	usable := 0
+// Usable reports whether a majority of the servers may execute scripts, and has exactly this proxy's list of servers and settings. Servers
+// in quarantine count, too, although they do not vote on locks yet.
+func (q *Set) Usable() bool { return q.count((*server).agrees) >= q.majority() }
+
+// Works is Usable, but also counts servers with whose other list or settings this proxy can go on.
+func (q *Set) Works() bool {
+	return q.count(func(s *server) bool { return s.whyBarred(Register) == "" }) >= q.majority()
+}
+
+func (q *Set) count(matches func(*server) bool) (n int) {
 	for _, s := range q.servers {
-		if s.whyBarred(Register) == "" {
-			usable++
+		if matches(s) {
+			n++
 		}
 	}
-	return usable >= q.majority()
+	return n
 }
 
 // Barred implements Servers.
@@ -232,14 +245,14 @@ func (q *Set) Refusal(kind Kind) string {
 		switch {
 		case s.otherConfig:
 			otherConfig++
-		case q.set != "" && s.identity.Set != "" && s.identity.Set != q.set:
+		case q.set != "" && s.identity.Set != "" && !s.isInQuorum():
 			otherSet++
 		}
 	}
 	spare := q.Len() - q.majority() // how many servers can fail while the others are still a majority
 	switch {
 	case otherConfig > spare:
-		return "LOCKSET " + q.Missing(kind) + "; give all proxies the same configuration (to change that of the servers: ringmain quorum change)"
+		return "LOCKSET " + q.Missing(kind) + giveSameConfiguration
 	case otherConfig+otherSet > spare:
 		return "LOCKSET " + q.Missing(kind)
 	}

@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/voting"
+	"ringmain/internal/wording"
+)
+
+// changeTimeout is the maximum time that `quorum change` takes for all servers together.
+const changeTimeout = 20 * time.Second
+
+// changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in cfg.
+func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config) error {
+	old, err := config.LoadWithoutSecrets(oldFile)
+	if err != nil {
+		return err
+	}
+	if err := changeable(name, old, cfg); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	return changeServers(ctx, flags, name, old, cfg)
+}
+
+// changeable returns an error if the configurations differ in a setting that `quorum change` cannot change.
+func changeable(name string, old, cfg *config.Config) error {
+	before, after := old.Quorums[name], cfg.Quorums[name]
+	switch {
+	case before == nil || after == nil:
+		return fmt.Errorf("quorum %q must be in both configurations", name)
+	case before.Embedded > 0 || after.Embedded > 0:
+		return fmt.Errorf("quorum %q: embedded servers use the configuration that they are started with", name)
+	case len(before.Nodes) != len(after.Nodes):
+		return fmt.Errorf("quorum %q has %s instead of %d: the addresses of servers can change, but not their number",
+			name, wording.Count(len(after.Nodes), "server"), len(before.Nodes))
+	case before.Persistence != after.Persistence:
+		return fmt.Errorf("quorum %q: persistence cannot be changed: empty the servers, and initialise the quorum again", name)
+	}
+	return nil
+}
+
+// quorumChange changes the settings that must be equal in all proxies of a quorum. Each server stores them.
+type quorumChange struct {
+	voting.Change
+	name string
+	cfg  *config.Config // the new configuration
+	// pauses has the times for which the changed servers cast no vote on locks, unless they are 0.
+	pauses []time.Duration
+	agree  int // the number of servers that use the new configuration
+	empty  int // the number of servers without an identity; Ringmain will initialise these servers
+}
+
+// changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
+// user must do something else afterwards, changeServers returns an error. It is not an error if a minority of the
+// servers is empty and Ringmain will initialise them itself.
+func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config) error {
+	c := &quorumChange{Change: voting.Change{From: old.Shared(name), To: cfg.Shared(name)}, name: name, cfg: cfg}
+	if c.From.Equal(c.To) {
+		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers", name)
+	}
+	var err error
+	if flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) { err = c.prepare(ctx) }); err != nil {
+		return err
+	}
+	nodes := cfg.Quorums[name].Nodes
+	for i, address := range nodes {
+		var result string
+		flags.waitFor(ctx, "the server at "+address, func(ctx context.Context) { result = c.changeServer(ctx, i) })
+		fmt.Fprintf(flags.stdout, "%s: %s\n", address, result)
+	}
+	if err := changeError(name, len(nodes), c.agree, c.empty); err != nil {
+		return err
+	}
+	if len(c.pauses) > len(nodes)/2 {
+		fmt.Fprintf(flags.stdout, "locks are granted again in %v; ", slices.Max(c.pauses).Round(time.Millisecond))
+	}
+	fmt.Fprintln(flags.stdout, "start or reload all proxies with the new configuration")
+	return nil
+}
+
+// prepare looks at the servers before any is changed.
+func (c *quorumChange) prepare(ctx context.Context) error {
+	q := c.cfg.Quorums[c.name]
+	servers := make([]*voting.Inspection, len(q.Nodes))
+	var all sync.WaitGroup
+	for i := range servers {
+		all.Go(func() {
+			if client, err := quorums.Client(c.cfg, c.name, i); err == nil {
+				servers[i], _ = voting.Inspect(quorums.PersistenceOf(q), quorums.AskThrough(ctx, client)) // changeServer reports the error
+				_ = client.Close()
+			}
+		})
+	}
+	all.Wait()
+	for i, s := range servers {
+		// A server may have lost locks of the new settings, and have got the old ones with their short quarantine from another proxy.
+		if !q.Persistent() && s != nil && s.Has(i, c.To) && c.To.LockLife > c.From.LockLife {
+			c.AtLeast = c.To.LockLife
+		}
+	}
+	if members := c.Members(servers); c.From.Nodes != c.To.Nodes && members <= len(servers)/2 {
+		return fmt.Errorf("quorum %q: nothing was changed, because only %d of the %d servers in the new list answer with the quorum's data and "+
+			"the configuration in --from. Check both files with ringmain check --servers, and replace one server at a time", c.name, members, len(servers))
+	}
+	return nil
+}
+
+// changeServer applies the new configuration to one server, and returns a text about the result.
+func (c *quorumChange) changeServer(ctx context.Context, server int) string {
+	changed, pause := false, time.Duration(0)
+	client, err := quorums.Client(c.cfg, c.name, server)
+	if err == nil {
+		changed, pause, err = c.Apply(quorums.AskThrough(ctx, client), server)
+		_ = client.Close()
+	}
+	if pause > 0 {
+		c.pauses = append(c.pauses, pause)
+	}
+	willBeSetUp := c.cfg.Repairs(c.name) || !c.cfg.Quorums[c.name].Persistent()
+	if errors.Is(err, voting.ErrNoIdentity) && willBeSetUp {
+		c.empty++
+		return "has no identity: if it is empty, Ringmain sets it up when it runs with the new configuration"
+	}
+	if err != nil {
+		return err.Error()
+	}
+	c.agree++
+	if changed {
+		return "uses the new configuration"
+	}
+	return "uses the new configuration already"
+}
+
+// changeError returns an error that tells the user what to do next, or nil if everything is done. agree is the number
+// of servers that use the new configuration, and empty is the number of servers without an identity.
+func changeError(name string, servers, agree, empty int) error {
+	majority := servers/2 + 1
+	switch {
+	case empty >= majority:
+		return fmt.Errorf("quorum %q: %d of %s have no identity, which is a majority: if it was never initialised or has lost its data, run: ringmain quorum init %s",
+			name, empty, wording.Count(servers, "server"), name)
+	case agree < majority:
+		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, wording.Count(servers, "server"))
+	case agree+empty < servers:
+		return fmt.Errorf("quorum %q: %d of %s use the new configuration: run this again for the others", name, agree, wording.Count(servers, "server"))
+	}
+	return nil
+}

@@ -1,0 +1,200 @@
+package voting
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/internal/quorums/terms"
+)
+
+// This file lets a proxy go on while servers store other settings than its own, as during a rolling deployment.
+
+const (
+	// TermsKey has the text whose hash is under SettingsKey.
+	TermsKey = "__ringmain:terms"
+	// DissentKey names a proxy that has lately had other settings or servers.
+	DissentKey = "__ringmain:dissent"
+	// dissentLife is the TTL of DissentKey. A proxy that still differs writes it again with its next examination after that.
+	dissentLife = 10 * time.Second
+	// maxDissenter limits the length of that name, in bytes.
+	maxDissenter = 128
+)
+
+// stored is what a server has under IdentityKey, SettingsKey, TermsKey and SeatsKey. A missing key is "".
+type stored struct{ identity, settings, terms, seats string }
+
+// differencesFrom returns nil and true if a server has this proxy's settings, and false if nothing is known about the difference.
+func (q *Set) differencesFrom(found stored) (differs func(key []byte) bool, isKnown bool) {
+	if found.settings == q.Hash {
+		return nil, true
+	}
+	own, hasOwn := terms.Parse(q.Terms, q.Hash)
+	theirs, hasTheirs := terms.Parse(found.terms, found.settings)
+	if !hasOwn || !hasTheirs || own.Persistent != theirs.Persistent {
+		return nil, false
+	}
+	return own.Differences(theirs), true
+}
+
+// use makes scripts expect what was found on the server, whose identity is id. It returns false, and changes nothing, if the server's
+// settings cannot be compared with those of this proxy. The caller must then call reviewSeats.
+func (s *server) use(id Identity, found stored) bool {
+	if found.settings != s.settings {
+		differs, isKnown := s.q.differencesFrom(found)
+		if !isKnown {
+			return false
+		}
+		s.settings, s.differs = found.settings, differs
+	}
+	s.identity, s.expected, s.seats = id, found.identity, parseSeats(found.seats, id.Nodes)
+	return true
+}
+
+// follow takes what a guard has found on the server. It reports whether that is the result of `ringmain quorum change`, and the server can
+// still be used without an examination.
+func (s *server) follow(found stored) bool {
+	id, ok := ParseIdentity(found.identity)
+	if !ok || s.problem != "" || !id.continues(s.identity) || !s.use(id, found) {
+		return false
+	}
+	s.q.reviewSeats()
+	return true
+}
+
+// agrees reports whether the server takes part, and has exactly this proxy's list of servers and settings.
+func (s *server) agrees() bool { return s.whyBarred(Register) == "" && !s.isDifferent() }
+
+func (s *server) isDifferent() bool { return s.differs != nil || s.identity.Nodes != s.q.Nodes }
+
+// disputes reports whether one of a script's keys has other settings on the server than in this proxy.
+func (s *server) disputes(keys []string) bool {
+	if s.differs == nil {
+		return false
+	}
+	for _, name := range keys {
+		if key, ok := s.q.ClientKey(name); ok && s.differs([]byte(key)) {
+			return true
+		}
+	}
+	return false
+}
+
+// disputed is the Reason for a call with such a key.
+const disputed = "has other settings for this key"
+
+// Dispute returns the error reply for a command if most servers have other settings for one of its keys, and otherwise "".
+func (q *Set) Dispute(c *Command) string {
+	disputing := 0
+	for _, s := range q.servers {
+		for i := 0; s.differs != nil && i < len(c.Keys); i++ {
+			if s.disputes([]string{string(c.Args[c.Keys[i]])}) {
+				disputing++
+				break
+			}
+		}
+	}
+	if disputing <= q.Len()-q.majority() {
+		return ""
+	}
+	return "LOCKSET the servers of quorum " + strconv.Quote(q.Name) + " have other settings for this key than this proxy" + giveSameConfiguration
+}
+
+const giveSameConfiguration = "; give all proxies the same configuration (to change that of the servers: ringmain quorum change)"
+
+// Difference says in what most servers of a quorum differ from a proxy that can still use them.
+type Difference string
+
+const (
+	// OtherPatterns means that the proxy refuses the keys whose settings differ.
+	OtherPatterns Difference = "patterns"
+	// OtherList means that the proxy does without the servers that only one of the lists has.
+	OtherList Difference = "servers"
+)
+
+// Difference returns "" if the servers agree with this proxy, or if it cannot use them at all.
+func (q *Set) Difference() Difference {
+	patterns, list := 0, 0
+	for _, s := range q.servers {
+		switch {
+		case s.currentProblem() != "":
+		case s.identity.Nodes != q.Nodes:
+			list++
+		case s.differs != nil:
+			patterns++
+		}
+	}
+	switch {
+	case list >= q.majority():
+		return OtherList
+	case list+patterns >= q.majority():
+		return OtherPatterns
+	}
+	return ""
+}
+
+// Lagging returns the names of the servers that vote, but have missed a change that a majority and this proxy have.
+func (q *Set) Lagging() (names []string) {
+	for _, s := range q.servers {
+		if s.currentProblem() == "" && s.isDifferent() && q.Usable() {
+			names = append(names, s.name)
+		}
+	}
+	return names
+}
+
+// Dissenter returns the name of another proxy that has lately had other settings than this one and most servers, or "".
+func (q *Set) Dissenter() string {
+	for _, s := range q.servers {
+		if s.now() < s.dissentUntil && s.agrees() && q.Usable() {
+			return s.dissenter
+		}
+	}
+	return ""
+}
+
+// publish adds to a server what other proxies need to know. It is called after each examination, and rarely finds anything missing.
+func (s *server) publish(f *facts) {
+	q, found := s.q, f.stored()
+	if q.Terms == "" || found.identity == "" || s.configProblem != "" {
+		return
+	}
+	ignore := func([]byte, string) {} // the next examination tries again
+	if s.otherConfig || s.problem == "" && s.isDifferent() {
+		if f.dissenter == "" {
+			q.send(s.index, ignore, "SET", DissentKey, q.Proxy, "PX", strconv.FormatInt(dissentLife.Milliseconds(), 10))
+		}
+		return
+	}
+	if f.dissenter != "" && f.dissenter != q.Proxy {
+		s.dissenter = strings.ToValidUTF8(f.dissenter[:min(len(f.dissenter), maxDissenter)], "?")
+		s.dissentUntil = s.now() + 2*examineEvery*beat
+	}
+	if s.problem != "" || !s.isInQuorum() {
+		return
+	}
+	seatsText, quarantine := "", time.Duration(0)
+	if !s.seats.exist() && q.seats.exist() && (s.seatProblem == "" || q.isVacated(s.index)) {
+		seatsText = q.seats.String()
+		if s.seatProblem != "" && q.initialisesItself() { // the server that it replaces may have granted locks until now
+			quarantine = q.quarantineTime()
+		}
+	}
+	if found.terms != q.Terms || seatsText != "" {
+		q.send(s.index, ignore, "EVAL", publishScript, "5", IdentityKey, SettingsKey, QuarantineKey, TermsKey, SeatsKey,
+			found.identity, q.Hash, strconv.FormatInt(quarantine.Milliseconds(), 10), q.Terms, seatsText)
+	}
+}
+
+// publishScript stores the terms and the seats, unless the server has been changed meanwhile. ARGV: the identity; the hash of the settings;
+// a quarantine in milliseconds; the terms; the seats, or "".
+const publishScript = `local known = redis.call('MGET', KEYS[1], KEYS[2])
+if known[1] ~= ARGV[1] or known[2] ~= ARGV[2] then return 0 end
+redis.call('SET', KEYS[4], ARGV[4])
+` + lengthenQuarantine + `if ARGV[5] ~= '' then redis.call('SET', KEYS[5], ARGV[5]) end
+return 1
+`
+
+// lengthenQuarantine is Lua code that makes the quarantine in KEYS[3] last for at least ARGV[3] milliseconds.
+const lengthenQuarantine = `if tonumber(ARGV[3]) > math.max(0, redis.call('PTTL', KEYS[3])) then redis.call('SET', KEYS[3], '1', 'PX', ARGV[3]) end
+`
