@@ -279,7 +279,10 @@ func (e emitter) quorum(q *api.QuorumStats) {
 		}
 		e.gauge(descs.quorumInFlight, float64(s.InFlight), q.Name, node)
 		e.counter(descs.quorumJumps, s.Jumps, q.Name, node)
+		e.quorumLimits(q, s, node)
 	}
+	e.gauge(descs.quorumEpochs, float64(q.Counters.Epochs)/voting.MaxEpochs, q.Name)
+	e.gauge(descs.quorumFirstQuarantine, oneIf(q.FirstQuarantine), q.Name)
 	e.counter(descs.quorumRepairs, q.Repaired, q.Name)
 	e.counter(descs.lockAcquisitions, q.Locks.Granted, q.Name, "granted")
 	e.counter(descs.lockAcquisitions, q.Locks.Held, q.Name, "held")
@@ -294,6 +297,22 @@ func (e emitter) quorum(q *api.QuorumStats) {
 	e.counter(descs.counterFailures, q.Counters.NoQuorum, q.Name, "noquorum")
 	e.counter(descs.counterFailures, q.Counters.Uncertain, q.Name, "uncertain")
 	e.gauge(descs.counterWaiting, float64(q.Counters.Waiting), q.Name)
+}
+
+func (e emitter) quorumLimits(q *api.QuorumStats, s *voting.ServerStatus, node string) {
+	fill := func(name string, used, limit int64) {
+		if limit > 0 && s.State != voting.StateDown {
+			e.gauge(descs.quorumFill, float64(used)/float64(limit), q.Name, node, name)
+		}
+	}
+	fill("maxmemory", s.Usage.Memory, s.Usage.MaxMemory)
+	fill("maxclients", s.Usage.Clients, s.Usage.MaxClients)
+	fill("max_keys", s.Usage.Keys, int64(q.Counters.MaxKeys))
+	if s.Obstacle != "" {
+		e.gauge(descs.quorumRefuses, 1, q.Name, node, string(s.Obstacle))
+	}
+	e.gauge(descs.quorumUnsaved, oneIf(s.Usage.Unsaved), q.Name, node)
+	e.gauge(descs.quorumSlow, oneIf(s.Lag > 0), q.Name, node)
 }
 
 var (

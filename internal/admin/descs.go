@@ -44,6 +44,8 @@ type descriptions struct {
 	buffers, bufferLimit *prometheus.Desc
 
 	quorumState, quorumCalls, quorumInFlight, quorumJumps, quorumRepairs *prometheus.Desc
+	quorumFill, quorumRefuses, quorumUnsaved, quorumSlow                 *prometheus.Desc
+	quorumEpochs, quorumFirstQuarantine                                  *prometheus.Desc
 
 	lockAcquisitions, lockSplits, lockExtended, lockReleased, lockWaiting *prometheus.Desc
 
@@ -165,12 +167,20 @@ func describe() *descriptions {
 	d.bufferLimit = d.add("buffer_limit_bytes", "Limit for buffer_bytes (limits.memory).")
 
 	d.quorumState = d.add("quorum_server_state", "1 for the current state of the server, 0 for the others: votes, quarantine (does not vote on locks), "+
-		"repair, barred (must not vote), down.", "quorum", "node", "state")
+		"repair, barred (must not vote, or refuses writes), down.", "quorum", "node", "state")
 	d.quorumCalls = d.add("quorum_calls_total", "Scripts sent to the server, by outcome: done, not_done (not executed), unknown (may have been executed).",
 		"quorum", "node", "outcome")
 	d.quorumInFlight = d.add("quorum_calls_in_flight", "Scripts without a reply yet.", "quorum", "node")
 	d.quorumJumps = d.add("quorum_clock_jumps_total", "Jumps of the server's clock.", "quorum", "node")
 	d.quorumRepairs = d.add("quorum_repairs_total", "Servers of the quorum that have got their data back.", "quorum")
+	d.quorumFill = d.add("quorum_server_fill_ratio", "Used share of a limit of the server: maxmemory, maxclients, max_keys. Absent without the limit.",
+		"quorum", "node", "limit")
+	d.quorumRefuses = d.add("quorum_server_refuses", "1 while the server refuses writes, and otherwise absent, by obstacle: maxmemory, disk, "+
+		"min_replicas, busy, acl, maxclients.", "quorum", "node", "obstacle")
+	d.quorumUnsaved = d.add("quorum_server_unsaved", "1 if the server's latest attempt to write or rewrite its append-only file has failed.", "quorum", "node")
+	d.quorumSlow = d.add("quorum_server_slow", "1 while the server or its disk keeps delaying replies.", "quorum", "node")
+	d.quorumEpochs = d.add("quorum_epochs_used_ratio", "Used share of the 65,535 repairs that a quorum allows, as far as this proxy has seen.", "quorum")
+	d.quorumFirstQuarantine = d.add("quorum_first_quarantine", "1 while a new quorum only waits for the end of its first quarantine.", "quorum")
 
 	d.lockAcquisitions = d.add("lock_acquisitions_total", "Attempts to acquire a lock, by result: granted, held (by another client), failed (no majority, or too late).", "quorum", "result")
 	d.lockSplits = d.add("lock_split_votes_total", "Votes in which no client got a majority.", "quorum")

@@ -29,14 +29,16 @@ func newMark(at time.Time, l findings.Level, format string, args ...any) mark {
 
 // endings has the kinds of findings that are marked, with a sentence for their end. %s stands for the name of the pool or quorum.
 var endings = map[findings.Kind]string{
-	findings.KindFull:        "No node of pool %s is full any more.",
-	findings.KindSlow:        "No node of pool %s is slow any more.",
-	findings.KindSlowReplica: "No replica of pool %s is slow any more.",
-	findings.KindSlowProxy:   "This proxy is not slow any more.",
-	findings.KindSlowStore:   "The store is not slow any more.",
-	findings.KindStrays:      "Pool %s has no strays any more.",
-	findings.KindQuorumLost:  "Quorum %s is back.",
-	findings.KindStoreSilent: "The fleet of pool %s has its store back.",
+	findings.KindFull:          "No node of pool %s is full any more.",
+	findings.KindSlow:          "No node of pool %s is slow any more.",
+	findings.KindSlowReplica:   "No replica of pool %s is slow any more.",
+	findings.KindSlowProxy:     "This proxy is not slow any more.",
+	findings.KindSlowStore:     "The store is not slow any more.",
+	findings.KindStrays:        "Pool %s has no strays any more.",
+	findings.KindQuorumLost:    "Quorum %s is back.",
+	findings.KindQuorumRefuses: "Quorum %s accepts writes again.",
+	findings.KindQuorumSlow:    "No server of quorum %s is slow any more.",
+	findings.KindStoreSilent:   "The fleet of pool %s has its store back.",
 }
 
 // marksBetween returns what has happened between two readings, sorted by time. stood and stands are their marked findings. If before

@@ -31,7 +31,8 @@ var update = flag.Bool("update", false, "write testdata/metrics.txt")
 // different, a test notices if two are mixed up.
 func numberedStats(families, servers, first int) LoopStats {
 	s := LoopStats{Commands: make([]metric.Commands, families), Servers: make([]ServerStats, servers), Quorums: []api.QuorumStats{{Status: voting.Status{
-		Name: fmt.Sprintf("safe-%d", first), Servers: []voting.ServerStatus{{Name: "127.0.0.1:7201", State: voting.StateVotes}, {Name: "127.0.0.1:7202", State: voting.StateDown}},
+		Name: fmt.Sprintf("safe-%d", first), Servers: []voting.ServerStatus{{Name: "127.0.0.1:7201", State: voting.StateVotes}, {Name: "127.0.0.1:7202", State: voting.StateDown},
+			{Name: "127.0.0.1:7203", State: voting.StateBarred, Obstacle: voting.OutOfMemory}},
 	}}}}
 	next := first
 	setNumbers(reflect.ValueOf(&s).Elem(), &next)

@@ -18,14 +18,17 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 			continue
 		}
 		for _, q := range r.Quorums {
-			state := findings.Quorum{Name: q.Name, Majority: len(q.Servers)/2 + 1, Repaired: q.Repaired}
+			state := findings.Quorum{Name: q.Name, Majority: len(q.Servers)/2 + 1, Repaired: q.Repaired,
+				Initialised: q.Initialised, FirstQuarantine: q.FirstQuarantine, Epochs: q.Counters.Epochs, MaxKeys: int64(q.Counters.MaxKeys)}
 			for _, s := range q.Servers {
 				if s.State == voting.StateVotes {
 					state.Voting++
 				}
 				state.Servers = append(state.Servers, findings.QuorumServer{
 					Node: s.Name, State: s.State, Since: now.Add(-s.InState).UTC(), Reason: s.Reason, Copied: s.Copied, Cause: s.Cause,
-					QuarantineSeconds: int((s.QuarantineLeft + time.Second - 1) / time.Second),
+					QuarantineSeconds: int((s.QuarantineLeft + time.Second - 1) / time.Second), Obstacle: s.Obstacle, LagSeconds: s.Lag.Seconds(),
+					Memory: s.Usage.Memory, MaxMemory: s.Usage.MaxMemory, Clients: s.Usage.Clients, MaxClients: s.Usage.MaxClients,
+					Keys: s.Usage.Keys, Unsaved: s.Usage.Unsaved, TimesOut: s.TimesOut,
 				})
 			}
 			list = append(list, state)

@@ -47,6 +47,6 @@ func (p *pool) patternStates() *api.Patterns {
 }
 
 func describePattern(p state.Pattern, isRefused bool) api.Pattern {
-	return api.Pattern{Kind: patterns.KindOf(p), Keys: p.Keys, Except: p.Except, Quorum: p.Quorum.Name, Nodes: p.Quorum.Nodes,
+	return api.Pattern{Kind: patterns.KindOf(p), Keys: p.Keys, Except: p.Except, Quorum: p.Quorum.Name, Nodes: p.Quorum.Nodes, Initialised: p.Quorum.ID != "",
 		Settled: p.Stage == state.StageSettled, Leaving: p.Leaving, Refused: isRefused}
 }

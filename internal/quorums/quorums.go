@@ -234,6 +234,7 @@ func (q *runner) stats() api.QuorumStats {
 		c := q.counters.Stats()
 		stats.Counters = api.CounterStats{
 			Commands: c.Commands, Rounds: c.Rounds, Conflicts: c.Conflicts, NoQuorum: c.NoQuorum, Uncertain: c.Uncertain, Waiting: c.Waiting,
+			Epochs: c.Epochs, MaxKeys: q.counters.MaxKeys(),
 		}
 	}
 	return stats

@@ -72,7 +72,7 @@ func watchQuorumServer(ctx context.Context, server *redistest.Server, pollPause 
 	for probes := 0; ctx.Err() == nil; probes++ {
 		commands := [][]any{{"EVAL", probeScript, 3, identityKey, settingsKey, quarantineKey}}
 		if probes%probesPerExamination == 0 {
-			commands = append(commands, []any{"INFO"}, []any{"MGET", identityKey, settingsKey}, []any{"PTTL", quarantineKey})
+			commands = append(commands, []any{"INFO"}, []any{"MGET", identityKey, settingsKey, quarantineKey}, []any{"PTTL", quarantineKey})
 			for _, name := range []string{"appendonly", "appendfsync", "no-appendfsync-on-rewrite", "timeout"} {
 				commands = append(commands, []any{"CONFIG", "GET", name})
 			}

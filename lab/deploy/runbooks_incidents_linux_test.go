@@ -54,6 +54,20 @@ start db3`)
 		d.follow(text)
 		d.expect("ssh db1 ringmain status", "…\nb db2:7002 primary up\nb db3:7002 replica in sync\n…")
 	},
+	"A server of a quorum is down": func(d *drill, text string) {
+		d.addQuorum()
+		d.do("ssh db2 systemctl stop ringmain-quorum@7201")
+		d.follow(text)
+		d.expect("redis-cli -h db2 -p 6380 INCR serial:n", "(integer) 2")
+	},
+	"A quorum is at a limit": func(d *drill, text string) {
+		d.addQuorum()
+		d.do("for host in db1 db2 db3; do server $host 7201 CONFIG SET maxmemory 500kb; done")
+		d.expect("ssh db1 ringmain status", "CRITICAL: Quorum safe refuses writes…\n…")
+		d.follow(text)
+		d.do("ssh db1 ringmain status --wait 1m")
+		d.expect("redis-cli -h db1 -p 6380 INCR serial:n", "(integer) 2")
+	},
 	"Undo a flush": (*drill).undoFlush,
 	"Restore a backup": func(d *drill, text string) {
 		d.do("ssh db1 systemctl start ringmain-backup\n" + flushAsAdmin)
@@ -83,6 +97,12 @@ func (d *drill) expectHealth() {
 func (d *drill) dropReplica() {
 	d.do("crash db3")
 	d.expect("ssh db1 ringmain status", "WARNING: …\n…\nb db3:7002 replica out\n…")
+}
+
+// addQuorum gives the site a quorum with short locks, on which serial:n is 1.
+func (d *drill) addQuorum() {
+	d.do(strings.Replace(d.recipe("changes.md", addQuorum), "production/apply.sh", shortenLocks+"production/apply.sh", 1))
+	d.do("until [ \"$(redis-cli -h db1 -p 6380 INCR serial:n)\" = '(integer) 1' ]; do sleep 0.2; done")
 }
 
 // killNode kills both servers of node b at once: a frozen primary cannot confirm that its replica is dropped.

@@ -10,6 +10,7 @@ func statusMutants() []unitMutant {
 		stuck      = "TestPlanIsStuckOnlyIfItWithholdsKeysForLong"
 		first      = "app/TestFirstStatusVouchesForNoServerThatFails"
 		told       = "TestSidecarIsToldWhatEndsItsFailures"
+		wiped      = "TestEmptyQuorumIsOnlyNewIfNobodyKnowsBetter"
 	)
 	return []unitMutant{
 		{"an application waits for a plan", "admin/routes.go", `«r.URL.Query().Get("plan") != "optional"»`, "true",
@@ -23,7 +24,12 @@ func statusMutants() []unitMutant {
 			"TestServersWithoutAPlanAreToldFromSilentOnes", "[a2], the plan is lost: true"},
 		{"the status comes before the first probe", unusable, "; «isOpen(prober)» {", "false", first, `lacks "wrong user`},
 		{"a failed first probe does not count", unusable, "|| «isTakenOver» ||", "true", first, `lacks "refuses connections`},
-		{"one empty server asks for quorum init", quorums, "case causes[voting.NoIdentity] >= «q.Majority»", "1", told, "one empty server: "},
+		{"one empty server is a lost majority", quorums, "case causes[voting.NoIdentity] >= «q.Majority»", "1", told, "one empty server: "},
+		{"one empty server makes a quorum new", quorums, "return len(empty) >= «q.Majority» &&", "1", told, "one empty server: "},
+		{"a proxy forgets that its quorum was used", quorums, "return «q.Initialised» ||", "false", wiped, "seen by the proxy: "},
+		{"a fleet forgets that its quorum was used", quorums, "return «p.Initialised» &&", "false", wiped, "seen by the fleet: "},
+		{"a refusal needs a client", "quorums/voting/limits.go", "; «u.mayRefuse» ||", "false", "TestRefusalIsKnownWithoutAClient", "while it refuses"},
+		{"distance is slowness", "quorums/voting/lag.go", "took-«w.distance()»", "0", "TestOnlyALastingDelayIsSlow", "far away: "},
 		{"other settings count as dead servers", quorums, "case «causes[voting.OtherConfig] > spare»:", "false", told, "other settings: "},
 		{"an empty quorum may replace the store", "admin/findings/fleet.go", `«f.Store == "quorum"» { //`, "false", told, "store on a quorum: "},
 	}

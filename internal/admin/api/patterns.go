@@ -21,6 +21,8 @@ type Pattern struct {
 	Except []string `json:"except,omitempty"`
 	Quorum string   `json:"quorum"`
 	Nodes  []string `json:"nodes"`
+	// Initialised is set if the fleet has seen an identity on these servers.
+	Initialised bool `json:"-"`
 	// Settled is set for locks that no longer depend on the pool. Counters never do.
 	Settled bool `json:"settled,omitempty"`
 	// Leaving is set once the members have removed the pattern from their files.

@@ -28,4 +28,6 @@ type CounterStats struct {
 	Commands, Rounds, Conflicts uint64
 	NoQuorum, Uncertain         uint64
 	Waiting                     int // commands
+	Epochs                      int
+	MaxKeys                     int // the lowest max_keys, or 0 without patterns of counters
 }

@@ -48,6 +48,8 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, aboutReplica, revival(about, life), d.runbook(busyRunbook))
 	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
 		return join(cause, aboutReplica, revival(about, life), d.reading.inURLs("--node", "RINGMAIN_NODES"))
+	case d.awaitsNewQuorum():
+		return join(cause, say("The fleet begins once its quorum is initialised."))
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
 		return join(cause, say("The fleet cannot react without its store, even if the server is back: restore the store first."))
 	case s.Replication != nil && s.Replication.Heir != "":

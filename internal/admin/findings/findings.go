@@ -73,7 +73,8 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		if q.lacksIdentity() {
 			at = 0 // a pool with its store there fails, too, and has no remedy of its own
 		}
-		list = slices.Insert(list, at, diagnoseQuorum(r, q)...)
+		list = slices.Insert(list, at, diagnoseVotes(r, q)...)
+		list = append(list, diagnoseQuorumLimits(r, q)...)
 	}
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",

@@ -35,6 +35,9 @@ func (d *poolFindings) checkMembers() {
 		first := fmt.Sprintf("A new fleet begins only when all %d members have started: the log names those that are missing. ", f.Expected)
 		d.add(LevelWarning, KindStoreSilent, "This member has not reached the store of pool "+d.Name+" yet.",
 			runbook.between(first+"If the fleet has run before, see ", ".").with(advice.ReadLog))
+	case d.awaitsNewQuorum():
+		d.add(LevelWarning, KindStoreSilent, "The fleet of pool "+d.Name+" has no store yet.",
+			page("docs/quorums.md#set-up-the-servers").between("It begins once its quorum is initialised: see ", "."))
 	case !f.StoreAnswers:
 		text := "The fleet of pool " + d.Name + " has lost its store: it cannot react if a server fails."
 		step := d.proxies.restoreStore(f)

@@ -85,6 +85,14 @@ const (
 	KindQuorumDegraded   Kind = "quorum_degraded"
 	KindQuorumQuarantine Kind = "quorum_quarantine"
 	KindQuorumLost       Kind = "quorum_lost"
+	KindQuorumNew        Kind = "quorum_new"
+	KindQuorumRefuses    Kind = "quorum_refuses"
+	KindQuorumNearlyFull Kind = "quorum_nearly_full"
+	KindQuorumMaxKeys    Kind = "quorum_max_keys"
+	KindQuorumMaxClients Kind = "quorum_max_clients"
+	KindQuorumUnsaved    Kind = "quorum_unsaved"
+	KindQuorumEpochs     Kind = "quorum_epochs"
+	KindQuorumSlow       Kind = "quorum_slow"
 )
 
 // Patterns of locks and counters.

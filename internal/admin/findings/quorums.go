@@ -3,8 +3,10 @@ package findings
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
@@ -20,6 +22,11 @@ type Quorum struct {
 	// Repaired is how many servers this process has repaired.
 	Repaired uint64         `json:"repaired"`
 	Servers  []QuorumServer `json:"servers"`
+	// Initialised and FirstQuarantine are as in voting.Status. Epochs and MaxKeys are as in api.CounterStats.
+	Initialised     bool  `json:"initialised,omitempty"`
+	FirstQuarantine bool  `json:"first_quarantine,omitempty"`
+	Epochs          int   `json:"epochs,omitempty"`
+	MaxKeys         int64 `json:"max_keys,omitempty"`
 }
 
 // QuorumServer is the state of a server of a quorum. State is one of the states in package voting,
@@ -35,6 +42,16 @@ type QuorumServer struct {
 	Copied int `json:"copied,omitempty"`
 	// QuarantineSeconds is how long a server in quarantine still does not vote on locks, rounded up.
 	QuarantineSeconds int `json:"quarantine_seconds,omitempty"`
+	// These are as in voting.ServerStatus and voting.Usage.
+	Obstacle   voting.Obstacle `json:"obstacle,omitempty"`
+	LagSeconds float64         `json:"lag_seconds,omitempty"`
+	TimesOut   bool            `json:"times_out,omitempty"`
+	Memory     int64           `json:"memory_bytes,omitempty"`
+	MaxMemory  int64           `json:"memory_limit_bytes,omitempty"`
+	Clients    int64           `json:"clients,omitempty"`
+	MaxClients int64           `json:"max_clients,omitempty"`
+	Keys       int64           `json:"keys,omitempty"`
+	Unsaved    bool            `json:"unsaved,omitempty"`
 }
 
 // lacksIdentity reports whether all servers are new, or have lost their data.
@@ -42,11 +59,35 @@ func (q Quorum) lacksIdentity() bool {
 	return !slices.ContainsFunc(q.Servers, func(s QuorumServer) bool { return s.Cause != voting.NoIdentity })
 }
 
-func diagnoseQuorum(r *Reading, q Quorum) []Finding {
-	out := slices.DeleteFunc(slices.Clone(q.Servers), func(s QuorumServer) bool { return s.State == voting.StateVotes })
+// isNew reports whether most servers are empty, and nothing says that they have been in use.
+func (q Quorum) isNew(r *Reading) bool {
+	empty := q.serversThat(func(s QuorumServer) bool { return s.Cause == voting.NoIdentity })
+	return len(empty) >= q.Majority && !wasInitialised(r, q)
+}
+
+// awaitsNewQuorum reports whether the fleet's store is on a quorum that is not initialised yet.
+func (d *poolFindings) awaitsNewQuorum() bool {
+	return d.Fleet != nil && d.Fleet.Store == "quorum" && !d.Fleet.StoreAnswers &&
+		slices.ContainsFunc(d.reading.Quorums, func(q Quorum) bool { return q.isNew(d.reading) })
+}
+
+// wasInitialised reports whether this proxy or its fleet has ever seen an identity on one of the servers.
+func wasInitialised(r *Reading, q Quorum) bool {
+	isOnIt := func(p api.Pattern) bool {
+		return p.Initialised && slices.EqualFunc(p.Nodes, q.Servers, func(node string, s QuorumServer) bool { return strings.EqualFold(node, s.Node) })
+	}
+	return q.Initialised || slices.ContainsFunc(r.Pools, func(p api.PoolState) bool {
+		return p.Patterns != nil && slices.ContainsFunc(p.Patterns.Planned, isOnIt)
+	})
+}
+
+// diagnoseVotes returns the finding about the servers that do not vote, if there are any.
+func diagnoseVotes(r *Reading, q Quorum) []Finding {
+	out := q.serversThat(func(s QuorumServer) bool { return s.State != voting.StateVotes })
 	if len(out) == 0 {
 		return nil
 	}
+	refusing := q.serversThat(func(s QuorumServer) bool { return s.Cause == voting.RefusesWrites })
 	f := Finding{Quorum: q.Name}
 	broken, waiting := -1, 0 // broken is the first server that needs an operator
 	for i, s := range out {
@@ -58,16 +99,29 @@ func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 		}
 	}
 	shown := out[max(0, broken)]
+	if len(refusing) > 0 && q.Voting+waiting+len(refusing) >= q.Majority { // that is the quickest to mend
+		shown = refusing[0]
+	}
 	f.todo = say(fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority,
 		wording.Sentence("server "+shown.Node+" "+shown.Reason)))
 	if shown.Reason == voting.OtherQuorum {
 		f.todo.steps |= advice.RestartProxies
 	}
 	switch {
+	case q.FirstQuarantine:
+		f.Level, f.Kind, f.Text = LevelNotice, KindQuorumQuarantine, "Quorum "+q.Name+" is new, and grants no locks until a quarantine ends."
+		f.todo = say(fmt.Sprintf("That takes another %d s. Counters do not wait.", shown.QuarantineSeconds))
+		return []Finding{f}
+	case q.isNew(r):
+		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumNew, "Quorum "+q.Name+" is not initialised yet, so it has no locks or counters."
+		f.todo = initialiseQuorum(r, q)
+		return []Finding{f}
 	case q.Voting >= q.Majority:
 		f.Level, f.Kind, f.Text = LevelWarning, KindQuorumDegraded, "Quorum "+q.Name+" works, but not with all its servers."
 	case q.Voting+waiting >= q.Majority:
 		f.Level, f.Kind, f.Text = LevelWarning, KindQuorumQuarantine, "Quorum "+q.Name+" grants no locks until a quarantine ends."
+	case q.Voting+waiting+len(refusing) >= q.Majority:
+		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumRefuses, "Quorum "+q.Name+" refuses writes: its locks and counters fail."
 	default:
 		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumLost, "Quorum "+q.Name+" is lost: its locks and counters fail."
 	}
@@ -77,14 +131,34 @@ func diagnoseQuorum(r *Reading, q Quorum) []Finding {
 	case broken < 0:
 		f.todo.text += " This ends by itself if the servers stay up. If it lasts, read the log."
 		f.todo.steps |= advice.ReadLog
-	case shown.Cause == voting.RefusesWrites:
-		f.todo.text += " If it is full, raise its `maxmemory`, or make room on its disk. Do not empty it: its counters must stay."
 	case f.Kind == KindQuorumLost:
 		f.todo = join(f.todo, regainQuorum(r, q, out))
+	case shown.Cause == voting.RefusesWrites:
+		f.todo = join(f.todo, removeObstacle(r, shown))
+	case shown.Cause == voting.NoIdentity:
+		f.todo.text += " A proxy repairs it within seconds, unless `repair` is `off`. If that lasts, read the log."
+		f.todo.steps |= advice.ReadLog
 	default:
 		f.todo.text += " Bring it back before another one fails."
 	}
 	return []Finding{f}
+}
+
+// initialiseQuorum returns what to do about a quorum whose servers are empty, and which may be new.
+func initialiseQuorum(r *Reading, q Quorum) (todo action) {
+	if unfit := q.serversThat(func(s QuorumServer) bool { return s.Cause != voting.NoIdentity }); len(unfit) > 0 {
+		todo = say(wording.Sentence("the initialisation needs all servers, but " + unfit[0].Node + " " + unfit[0].Reason))
+	}
+	if r.Site.InChart() {
+		return join(todo, say(askKeeper(r.Site)))
+	}
+	settings := "file"
+	if r.FromFlags {
+		settings = "flags or variables"
+	}
+	return join(todo, say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s; `--at-once` skips the wait for locks. "+
+		"If it has been used, that would repeat numbers: see", r.Site.Command("quorum init "+q.Name), settings)),
+		page("docs/quorums.md#when-servers-fail").between("", "."))
 }
 
 // regainQuorum returns what to do about a quorum that is lost. out has its servers that do not vote.
@@ -96,15 +170,9 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 	switch spare := len(q.Servers) - q.Majority; {
 	case r.Site.InChart() && causes[voting.OtherConfig] > spare:
 		return say(awaitChartPatterns + " " + askKeeper(r.Site))
-	case r.Site.InChart() && causes[voting.NoIdentity] >= q.Majority:
-		return say(askKeeper(r.Site))
 	case causes[voting.NoIdentity] >= q.Majority:
-		settings := "file"
-		if r.FromFlags {
-			settings = "flags or variables"
-		}
-		return say(fmt.Sprintf("If the quorum is new, run %s with this proxy's %s; `--at-once` skips the wait for locks. "+
-			"If it has been used, its counters would repeat numbers: see docs/quorums.md#start-over.", r.Site.Command("quorum init "+q.Name), settings))
+		return say("It has been in use, and most of its servers are empty now. Check their volumes and addresses first: " +
+			"a new initialisation would repeat numbers.")
 	case causes[voting.OtherConfig] > spare:
 		step, page := "Give this proxy the same `quorums`, `locks` and `counters` as the others", "docs/quorums.md#change-servers-or-settings"
 		if r.FromFlags {

@@ -13,7 +13,7 @@ func TestQuorumThatNeedsItsInitialisationComesBeforeThePools(t *testing.T) {
 			Pools:   []api.PoolState{{Name: "main", Servers: []api.ServerState{{Node: "a", State: "down"}}}},
 			Quorums: []Quorum{{Name: "safe", Majority: 1, Servers: []QuorumServer{{Node: "x", State: voting.StateBarred, Cause: cause}}}},
 		}
-		if list := Diagnose(r, r); (list[0].Kind == KindQuorumLost) != isFirst {
+		if list := Diagnose(r, r); (list[0].Quorum != "") != isFirst {
 			t.Errorf("with the cause %q: %+v", cause, list)
 		}
 	}

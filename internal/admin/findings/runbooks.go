@@ -31,6 +31,13 @@ func (d *poolFindings) replicaRunbook(c state.Condition) action {
 // changeRunbook is also the section for a finding about a durable pool whose kind has none.
 const changeRunbook = "A change does not finish"
 
+// The sections of the runbooks for quorums.
+const (
+	quorumServerRunbook   = "A server of a quorum is down"
+	quorumMajorityRunbook = "A quorum has no majority"
+	quorumLimitRunbook    = "A quorum is at a limit"
+)
+
 // The sections of the runbooks for the chart.
 const (
 	podsRunbook      = "In the Pods of the chart"
@@ -41,7 +48,7 @@ const (
 // shellRunbooks has the sections with commands for machines. podsRunbook translates these.
 var shellRunbooks = []string{
 	"A server is down", "A server stays dead", "A server is slow", "A replica is slow", "This proxy is slow", "A server is full",
-	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon",
+	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon", quorumServerRunbook,
 }
 
 // chartReferences has what replaces a section of the runbooks in the chart.

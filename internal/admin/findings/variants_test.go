@@ -56,6 +56,10 @@ func variantsOfKinds() []func(*Reading) {
 			r.Outdated = []api.OutdatedClients{{Kind: api.PreviousPassword, Connected: 1, Accounts: []string{"app"}, Addresses: []string{"c:1"}}}
 		},
 	}
+	for _, obstacle := range []voting.Obstacle{voting.CannotSave, voting.NoReplicas, voting.Busy, voting.NoRights, voting.TooManyClients} {
+		list = append(list, refusingQuorum(obstacle))
+	}
+	list = append(list, firstQuarantine, withVoters(3, func(s *QuorumServer) { s.Keys = 100 }))
 	for _, discovery := range []string{"sentinel", "cluster", "dns"} {
 		list = append(list, all(dead, inPool(func(p *api.PoolState) { p.Discovery = discovery })))
 	}

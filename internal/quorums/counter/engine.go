@@ -114,6 +114,7 @@ type Stats struct {
 	Uncertain uint64 // commands that may have been executed
 	Waiting   int    // commands without a reply
 	Proposers int    // registers that are in use, or whose state the Engine remembers
+	Epochs    int    // epochs that repairs have used, as far as the Engine has seen them in ballots
 }
 
 // New returns an Engine. The Engine takes over rng, so nobody else may use it afterwards. incarnation is a random
@@ -135,10 +136,21 @@ func New(s Settings, servers voting.Servers, clock voting.Clock, rng *rand.Rand,
 // arrives.
 func (e *Engine) Use(patterns []Pattern) { e.patterns = patterns }
 
+// MaxKeys returns the lowest limit of the patterns, or 0 if there is none.
+func (e *Engine) MaxKeys() (lowest int) {
+	for _, p := range e.patterns {
+		if p.MaxKeys > 0 && (lowest == 0 || p.MaxKeys < lowest) {
+			lowest = p.MaxKeys
+		}
+	}
+	return lowest
+}
+
 // Stats returns the current values.
 func (e *Engine) Stats() Stats {
 	s := e.stats
 	s.Waiting, s.Proposers = e.waiting, len(e.proposers)
+	s.Epochs = max(s.Epochs, int(e.highestBallot>>epochBits))
 	return s
 }
 

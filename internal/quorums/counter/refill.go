@@ -130,10 +130,11 @@ func (r *Refill) allocateEpoch(tries int) {
 		case r.ended:
 		case n.kind == isError:
 			r.retry(tries, n.text, func() { r.allocateEpoch(tries + 1) })
-		case n.n <= 0 || n.n >= 1<<(64-epochBits):
+		case n.n <= 0 || n.n > voting.MaxEpochs:
+			r.e.stats.Epochs = voting.MaxEpochs
 			r.end(errors.New("there are no more epochs"))
 		default:
-			r.floor = ballot{uint64(n.n) << epochBits, 0}.String()
+			r.floor, r.e.stats.Epochs = ballot{uint64(n.n) << epochBits, 0}.String(), int(n.n)
 			r.call(r.server, floorScript, nil, []string{r.floor, r.mark}, func([]voting.Value) { r.chooseSources(1) })
 		}
 	}})

@@ -171,6 +171,9 @@ func TestAttemptsOfRepairShareEpoch(t *testing.T) {
 	}
 	expectEpoch := func(want int64) {
 		t.Helper()
+		if got := f.engine.Stats().Epochs; int64(got) != want {
+			t.Errorf("the statistics have %d epochs, want %d", got, want)
+		}
 		s, _ := parseState(f.acceptors[0].keys[epochRegister][2*ballotLen:])
 		floor := ballot{uint64(want) << epochBits, 0}.String()
 		if s.value.n != want || f.acceptors[2].keys[floorKey] != floor {

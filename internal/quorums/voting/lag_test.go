@@ -68,7 +68,7 @@ func TestStatusNamesTheSlowServer(t *testing.T) {
 		f.models[1].answer()
 		f.clock.pass(800 * time.Millisecond)
 	}
-	if s := f.set.Status().Servers; s[0].Lag != 0 || s[1].Lag != 200*time.Millisecond || s[1].State != StateVotes {
+	if s := f.set.Status().Servers; s[0].Lag != 0 || s[1].Lag != 200*time.Millisecond || s[1].TimesOut || s[1].State != StateVotes {
 		t.Errorf("the servers are %+v", s)
 	}
 }

@@ -36,20 +36,21 @@ func readUsage(info serverinfo.Info) Usage {
 	return u
 }
 
-// Obstacle is why a server refuses scripts, although it may vote.
+// MaxEpochs is the number of epochs that the ballots of counters have room for. Each repair uses one.
+const MaxEpochs = 1<<16 - 1
+
+// Obstacle is why a server that runs refuses scripts or connections.
 type Obstacle string
 
 // The obstacles. They are part of the API and of the metrics.
 const (
-	OutOfMemory Obstacle = "maxmemory"
-	CannotSave  Obstacle = "disk"
-	NoReplicas  Obstacle = "min_replicas"
-	Busy        Obstacle = "busy"
-	NoRights    Obstacle = "acl"
+	OutOfMemory    Obstacle = "maxmemory"
+	CannotSave     Obstacle = "disk"
+	NoReplicas     Obstacle = "min_replicas"
+	Busy           Obstacle = "busy"
+	NoRights       Obstacle = "acl"
+	TooManyClients Obstacle = "maxclients"
 )
-
-// Obstacles has all obstacles.
-var Obstacles = []Obstacle{OutOfMemory, CannotSave, NoReplicas, Busy, NoRights}
 
 // obstacleReasons do not quote the server, because logState would log each new text.
 var obstacleReasons = map[Obstacle]string{
@@ -58,6 +59,8 @@ var obstacleReasons = map[Obstacle]string{
 	NoReplicas:  "refuses writes, because min-replicas-to-write is set (NOREPLICAS)",
 	Busy:        "refuses commands, because a script keeps running (BUSY)",
 	NoRights:    "refuses commands that the ACL of this proxy's account lacks (NOPERM)",
+
+	TooManyClients: "refuses connections, because it has reached its maxclients",
 }
 
 // obstacleIn returns the obstacle that the text of an error reply shows, or "".
@@ -71,6 +74,8 @@ func obstacleIn(text []byte) Obstacle {
 		return NoReplicas
 	case kind == servererr.Busy:
 		return Busy
+	case kind == servererr.TooManyClients:
+		return TooManyClients
 	case kind == servererr.NoPermission, kind == servererr.Generic && deniesInScript(string(text)):
 		return NoRights
 	}

@@ -98,6 +98,16 @@ func TestMissingRightCountsUntilTheSameScriptSucceeds(t *testing.T) {
 	}
 }
 
+func TestRefusedConnectionHasItsObstacle(t *testing.T) {
+	f := startedFixture(t)
+	for reason, want := range map[string]Obstacle{"ERR max number of clients reached": TooManyClients, "BUSY Redis is busy": Busy, "is unreachable": ""} {
+		f.models[0].down = reason
+		if s := f.set.Status().Servers[0]; s.State != StateDown || s.Obstacle != want {
+			t.Errorf("%s: %+v", reason, s)
+		}
+	}
+}
+
 func FuzzUsage(f *testing.F) {
 	f.Add("used_memory:-1\r\nmaxmemory:9223372036854775807\r\nmaxclients:x\r\ndb0:keys=-3\r\n")
 	f.Fuzz(func(t *testing.T, info string) {

@@ -20,7 +20,7 @@ type ServerStatus struct {
 	Name string
 	// State is one of the constants below. Reason explains the state. It is "" if State is StateVotes.
 	State, Reason string
-	// Cause is only set in StateBarred.
+	// Cause is only set in StateBarred, and in StateDown if there is an Obstacle.
 	Cause Cause
 	// InState is how long the server has been in this State.
 	InState time.Duration
@@ -28,8 +28,9 @@ type ServerStatus struct {
 	Obstacle Obstacle
 	// Usage is zero in StateDown.
 	Usage Usage
-	// Lag is how long the late replies of a slow server take. It is 0 for any other server.
-	Lag time.Duration
+	// Lag is how long the late replies of a slow server take. It is 0 for any other server. TimesOut is set if they rarely arrive at all.
+	Lag      time.Duration
+	TimesOut bool
 	// QuarantineLeft is only set in StateQuarantine.
 	QuarantineLeft time.Duration
 	// In StateRepair, Copied is the number of registers that this proxy has already copied to the server.
@@ -83,7 +84,12 @@ func (q *Set) Status() Status {
 		if state != StateDown {
 			one.Usage, one.Lag = s.usage, s.lag.lag(s.now())
 		}
+		one.TimesOut = one.Lag >= q.Timeout-q.Timeout/20
 		switch {
+		case state == StateDown:
+			if obstacle := obstacleIn([]byte(reason)); obstacle == TooManyClients || obstacle == Busy { // the reason is its reply to a handshake
+				one.Cause, one.Obstacle, one.Reason = RefusesWrites, obstacle, obstacleReasons[obstacle]
+			}
 		case state == StateQuarantine:
 			one.QuarantineLeft, _ = s.quarantineLeft(s.now())
 		case state == StateRepair:
