@@ -134,23 +134,79 @@ groups:
           action: Check the connection to the store that topology.store selects, and that a majority of the store's members runs.
           runbook: docs/runbooks.md#the-store-is-lost
 
+      # A new quorum is meant to wait for its first quarantine.
       - alert: RingmainQuorumWithoutMajority
         expr: |
           sum without (node, state) (ringmain_quorum_server_state{state="votes"})
             <= count without (node, state) (ringmain_quorum_server_state{state="votes"}) / 2
+          unless ringmain_quorum_first_quarantine == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: Locks and counters of quorum {{ $labels.quorum }} do not work on {{ $labels.instance }}
-          action: Run `ringmain check` there, which shows the state of each server. Start the servers that are down.
+          action: Run `ringmain status` there, which says whether the servers are down, full or not initialised yet.
+          runbook: docs/runbooks.md#a-quorum-has-no-majority
 
       - alert: RingmainQuorumServerDoesNotVote
-        expr: ringmain_quorum_server_state{state="votes"} == 0
+        expr: ringmain_quorum_server_state{state="votes"} == 0 unless ignoring (node, state) ringmain_quorum_first_quarantine == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} does not vote
-          action: Repair the server soon, because until then, the quorum survives fewer failures. `ringmain check` shows its state.
+          action: Repair the server soon, because until then, the quorum survives fewer failures. `ringmain status` says how.
+          runbook: docs/runbooks.md#a-server-of-a-quorum-is-down
+
+      # All proxies report the same figures of a server, hence max. At maxmemory, refusals come and go as locks end.
+      - alert: RingmainQuorumServerRefuses
+        expr: max by (namespace, release, job, quorum, node, obstacle) (max_over_time(ringmain_quorum_server_refuses[1m])) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} refuses writes ({{ $labels.obstacle }})
+          action: Follow the advice of `ringmain status`. Do not empty the server, because the others may be about to refuse, too.
+          runbook: docs/runbooks.md#a-quorum-is-at-a-limit
+
+      - alert: RingmainQuorumNearLimit
+        expr: max by (namespace, release, job, quorum, node, limit) (ringmain_quorum_server_fill_ratio) >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} is at {{ $value | humanizePercentage }} of {{ $labels.limit }}
+          action: >-
+            {{ if eq $labels.limit "max_keys" -}}
+            Raise max_keys under counters in the configuration of all proxies.
+            {{- else -}}
+            Raise {{ $labels.limit }} on all servers of the quorum.
+            {{- end }} `ringmain status` says how.
+          runbook: docs/runbooks.md#a-quorum-is-at-a-limit
+
+      - alert: RingmainQuorumServerCannotSave
+        expr: max by (namespace, release, job, quorum, node) (ringmain_quorum_server_unsaved) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} cannot write or rewrite its append-only file
+          action: Free its disk, or mend what its log names. Check the other servers, too, because their disks fill together.
+          runbook: docs/runbooks.md#a-quorum-is-at-a-limit
+
+      - alert: RingmainQuorumRepairsRunOut
+        expr: max by (namespace, release, job, quorum) (ringmain_quorum_epochs_used_ratio) >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Quorum {{ $labels.quorum }} has used {{ $value | humanizePercentage }} of the repairs that it allows
+          action: Find the server that keeps losing its data. Then restore a backup of the counters into a new quorum.
+          runbook: docs/runbooks.md#a-quorum-is-at-a-limit
+
+      # A proxy's own stalls delay all replies.
+      - alert: RingmainQuorumServerSlow
+        expr: avg_over_time(ringmain_quorum_server_slow[5m]) > 0.5 unless ignoring (quorum, node) avg_over_time(ringmain_proxy_slow[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of quorum {{ $labels.quorum }} is slow, as seen from {{ $labels.instance }}
+          action: Each write waits for its disk, so look there first, and then at its CPU and network.
+          runbook: docs/runbooks.md#a-quorum-is-slow
 
       - alert: RingmainOutcomeUnknown
         expr: sum without (family, result) (increase(ringmain_commands_total{result="uncertain"}[5m])) > 0

@@ -38,6 +38,7 @@ const (
 	zero, one, two = "0+0x120", "1+0x120", "2+0x120"
 	growing        = "0+60x120"
 	ofNode         = `pool="main",node="a"`
+	ofVoter        = `quorum="safe",node="a"`
 )
 
 // inPool adds the series that tells the pool's set-up, and that of another pool.
@@ -103,6 +104,27 @@ var alertCases = []alertCase{
 		{`ringmain_quorum_server_state{quorum="safe",node="a",state="votes"}`, zero, one},
 		{`ringmain_quorum_server_state{quorum="safe",node="b",state="votes"}`, one, one},
 		{`ringmain_quorum_server_state{quorum="safe",node="c",state="votes"}`, one, one},
+	}},
+	{alert: "RingmainQuorumWithoutMajority", labels: `quorum="safe"`, minute: 2, samples: []sample{
+		{`ringmain_quorum_server_state{` + ofVoter + `,state="votes"}`, zero, zero},
+		{`ringmain_quorum_first_quarantine{quorum="safe"}`, zero, one},
+	}},
+	{alert: "RingmainQuorumServerRefuses", labels: ofVoter + `,obstacle="disk"`, shared: true, samples: []sample{
+		{`ringmain_quorum_server_refuses{` + ofVoter + `,obstacle="disk"}`, one, "_x14 1 stale"},
+	}},
+	{alert: "RingmainQuorumNearLimit", labels: ofVoter + `,limit="maxmemory"`, shared: true, value: "95%", advice: "maxmemory on all servers",
+		samples: []sample{{`ringmain_quorum_server_fill_ratio{` + ofVoter + `,limit="maxmemory"}`, "0.95+0x120", "0.8+0x120"}}},
+	{alert: "RingmainQuorumNearLimit", labels: ofVoter + `,limit="max_keys"`, shared: true, value: "95%", advice: "of all proxies",
+		samples: []sample{{`ringmain_quorum_server_fill_ratio{` + ofVoter + `,limit="max_keys"}`, "0.95+0x120", "0.8+0x120"}}},
+	{alert: "RingmainQuorumServerCannotSave", labels: ofVoter, shared: true, samples: []sample{
+		{`ringmain_quorum_server_unsaved{` + ofVoter + `}`, one, zero},
+	}},
+	{alert: "RingmainQuorumRepairsRunOut", labels: `quorum="safe"`, shared: true, value: "95%", samples: []sample{
+		{`ringmain_quorum_epochs_used_ratio{quorum="safe"}`, "0.95+0x120", "0.1+0x120"},
+	}},
+	{alert: "RingmainQuorumServerSlow", labels: ofVoter, samples: []sample{
+		{`ringmain_quorum_server_slow{` + ofVoter + `}`, one, "0+0x13 1 0+0x120"},
+		{`ringmain_proxy_slow{}`, zero, zero},
 	}},
 	{alert: "RingmainOutcomeUnknown", samples: []sample{
 		{`ringmain_commands_total{family="hash",result="uncertain"}`, growing, one},
