@@ -33,7 +33,7 @@ func TestApplicationsShareALockAndACounterWhileTheQuorumLosesVolumes(t *testing.
 	}
 	c.step("the former password ends", none, func() { r.awaitQuorumLogin(former, "NOAUTH") })
 	c.step("delete the last server with its volume", none, func() { r.wipeQuorumServer(2) })
-	c.step("add a pattern", failures, func() { r.upgrade("quorum.counters[0].keys=counter:*,quorum.counters[1].keys=serial:*") })
+	c.step("add a pattern", none, func() { r.upgrade("quorum.counters[0].keys=counter:*,quorum.counters[1].keys=serial:*") })
 	c.step("start an application while the cache is dead", none, func() {
 		r.kubectl("scale", "deployment/"+r.name+"-scaler", "--replicas=0")
 		r.kubectl("wait", "--for=delete", "pod", "-l", r.selector("scaler"), "--timeout", patience.String())
@@ -42,6 +42,54 @@ func TestApplicationsShareALockAndACounterWhileTheQuorumLosesVolumes(t *testing.
 		r.startPod("late", spec, reach)
 	})
 }
+
+func TestLeaderKeepsItsLockThroughAnUpdateOfTheQuorum(t *testing.T) {
+	// Helm would give up before this max_ttl has passed, so the keeper must let each Pod be ready.
+	r := newNamespace(t).install("ringmain", false, "servers.count=3,quorum.enabled=true,quorum.locks[0].keys=lock:*,quorum.locks[0].max_ttl=1h")
+	// awaitLines returns an application's output once a word is in it several times more.
+	awaitLines := func(name, word string) (log string) {
+		enough := strings.Count(r.kubectl("logs", name, "-c", "writer"), word) + 2
+		r.until(name+" "+word, func() error {
+			if log = r.kubectl("logs", name, "-c", "writer"); strings.Count(log, word) < enough && !strings.Contains(log, otherRole[word]) {
+				return fmt.Errorf("its output ends with %q", log[max(0, len(log)-200):])
+			}
+			return nil
+		})
+		return log
+	}
+	roles := [][2]string{{"leader", "leads"}, {"rival", "follows"}}
+	for _, role := range roles {
+		spec, reach := r.sidecar(false)
+		r.startPod(role[0], spec, append(reach, "-stands"))
+		awaitLines(role[0], role[1])
+	}
+	before, began := r.pods("quorum"), time.Now()
+	r.upgrade("quorum.maxmemory=100mb")
+	for i, pod := range r.pods("quorum") {
+		if pod.UID == before[i].UID || !isReady(&pod) {
+			t.Errorf("%s has not been replaced, or is not ready", pod.Name)
+		}
+	}
+
+	drawn, states := map[string]bool{}, map[string]int{}
+	for _, role := range roles {
+		for line := range strings.Lines(awaitLines(role[0], role[1])) {
+			if !strings.HasPrefix(line, "drew ") {
+				states[role[0]+" "+strings.TrimSpace(line)]++
+			} else if drawn[line] {
+				t.Errorf("%s %s again", role[0], strings.TrimSpace(line))
+			}
+			drawn[line] = true
+		}
+	}
+	if len(states) != 2 || states["leader leads 1"] == 0 || states["rival follows"] == 0 {
+		t.Errorf("the leader has not kept its lock and its fencing number, or commands have failed: %v", states)
+	}
+	t.Logf("the update: %v, %v", time.Since(began).Round(time.Second), states)
+}
+
+// otherRole has the word in a writer's output that contradicts another.
+var otherRole = map[string]string{"leads": "follows", "follows": "leads"}
 
 func TestQuorumIsInitialisedOnceAcrossInstallations(t *testing.T) {
 	n := newNamespace(t)

@@ -3,6 +3,7 @@
 // lastWords, as an application that finishes its requests.
 //
 // With -check N, it only reads the first N keys, and prints one such line. With -turns, it competes for a lock instead: see takeTurns.
+// With -stands, it keeps one: see stand.
 package main
 
 import (
@@ -60,6 +61,7 @@ func main() {
 	authority := flag.String("ca", "", "use TLS, and trust this certificate, given as PEM")
 	check := flag.Int("check", 0, "only read this many keys")
 	turns := flag.Bool("turns", false, "take a lock and count, instead of writing keys")
+	stands := flag.Bool("stands", false, "try to become the leader and count, instead of writing keys")
 	flag.Parse()
 	logging.Disable()
 	if *authority != "" {
@@ -70,6 +72,8 @@ func main() {
 	switch {
 	case *turns:
 		takeTurns(w.client)
+	case *stands:
+		stand(w.client)
 	case *check > 0:
 		w.check(*check)
 	default:
