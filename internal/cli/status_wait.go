@@ -85,7 +85,7 @@ func (o *operator) missingLocks(ctx context.Context) (string, error) {
 	for _, q := range list.Quorums {
 		if q.Seconds > 0 {
 			cause := cmp.Or(q.Error, wording.Count(q.Locks, "lock")+" must be extended or end")
-			return fmt.Sprintf("%s%s (%s; at most %d s more)", heldLocks, q.Quorum, cause, q.Seconds), nil
+			return fmt.Sprintf("%s%s, for up to max_ttl (%s)", heldLocks, q.Quorum, cause), nil
 		}
 	}
 	return "", nil

@@ -65,8 +65,8 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 
 func TestStatusWaitsForHeldLocksIfTheProxyKnowsThem(t *testing.T) {
 	for reply, want := range map[string]string{
-		`{"quorums": [{"quorum": "safe", "locks": 2, "seconds_left": 9}]}`:      "quorum safe (2 locks must be extended or end; at most 9 s more): wait again",
-		`{"quorums": [{"quorum": "safe", "error": "slow", "seconds_left": 9}]}`: "quorum safe (slow; at most 9 s more): wait again",
+		`{"quorums": [{"quorum": "safe", "locks": 2, "seconds_left": 9}]}`:      "quorum safe, for up to max_ttl (2 locks must be extended or end): wait again",
+		`{"quorums": [{"quorum": "safe", "error": "slow", "seconds_left": 9}]}`: "quorum safe, for up to max_ttl (slow): wait again",
 		"": "", // an earlier release
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
