@@ -24,7 +24,7 @@ const (
 func TestLeaderKeepsItsLockThroughRoutineWork(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	hosts := []string{"db1", "db2", "db3"}
-	onSite(t, hosts, func(s *site) {
+	onSite(t, append(hosts, "db4"), func(s *site) {
 		q := newQuorumSite(s, `REDISCLI_AUTH=$(cat production/db1/password) redis-cli `)
 		production := scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
 		q.run(`ringmain generate production db1 db2 db3 --quorum --counters 'serial:*'
@@ -50,7 +50,11 @@ sed -i 's/max_ttl: 2m/max_ttl: 15s/' production/*/config.yaml; production/apply.
 			q.run("for host in db1 db2 db3; do ssh $host ringmain-server-cli -e -p 7201 CLIENT KILL TYPE normal; done")
 			q.awaitVotes(hosts...)
 		})
-		// The lock and the counter now depend on the replaced server.
+		e.step("a server at another address", func() {
+			q.follow("Add machines")
+			q.follow("Move a server of the quorum")
+		})
+		// The lock and the counter now depend on the moved server.
 		e.step("the loss of another machine", func() { q.destroy("db1") })
 	})
 }

@@ -72,10 +72,10 @@ func (q *quorumSite) verify(one, other string) {
 	for _, host := range []string{one, other} {
 		q.count++
 		q.expect(q.on(host)+"INCR serial:n", fmt.Sprintf(`^%d\n$`, q.count))
-		q.run("while " + q.on(host) + "GET lock:free | grep NOQUORUM; do sleep 0.2; done") // after a change of the patterns
+		q.run("while " + q.on(host) + "GET lock:free | grep NOQUORUM; do sleep 0.2; done") // while locks pause
 	}
 	q.locks++
-	take := fmt.Sprintf("RINGMAIN.LOCK lock:%d $RANDOM-$RANDOM PX 5000\n", q.locks)
+	take := fmt.Sprintf("RINGMAIN.LOCK lock:%d $RANDOM-$RANDOM PX 4000\n", q.locks)
 	q.expect(q.on(one)+take+q.on(other)+take, `^1\n\d+\n\d+\n0\n0\n\d+\n$`)
 }
 
@@ -121,11 +121,13 @@ func TestQuorumJoinsRunningMachinesAndFollowsTheirChanges(t *testing.T) {
 		q.follow("Add machines")
 		q.verify("db4", "db1")
 		q.follow("Add an application")
-		q.refuses(strings.Replace(q.blocks[addPatterns][0], "--pause-quorum", "", 1), "add --pause-quorum.*Nothing has changed")
 		q.follow(addPatterns)
 		q.verify("db4", "db2")
 		q.expect(`shop() { REDISCLI_AUTH=$(cat production/db1/shop-password) `+withTLS+`--user shop -h db4 -p 6380 "$@"; }
 while shop GET lock:a | grep -q NOQUORUM; do sleep 0.2; done; shop RINGMAIN.LOCK lock:a token PX 5000`, `^1\n`)
+		q.refuses("sed -i 's/max_ttl: 5s/max_ttl: 4s/' production/*/config.yaml; production/apply.sh", "add --pause-quorum.*Nothing has changed")
+		q.run("production/apply.sh --pause-quorum")
+		q.verify("db1", "db4")
 		q.expect(listServers, "^"+servers+"$")
 	})
 }
