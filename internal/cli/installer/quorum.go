@@ -120,8 +120,8 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 		return fmt.Errorf("the quorum's server on port %s has neither the installed settings nor the folder's: use ringmain quorum change first", port)
 	}
 	c.quorumUpdate = &quorumUpdate{client: running.client, index: index, before: c.before, after: c.after}
-	if c.PauseQuorum || c.Force {
-		return nil
+	if err := c.checkMajorityStays(ctx); err != nil || c.PauseQuorum || c.Force {
+		return err
 	}
 	if pause := (voting.Change{From: from, To: to}).Pause(); pause > 0 {
 		return fmt.Errorf("the quorum's longest max_ttl gets shorter, so no lock can be taken or extended for %v: add --pause-quorum when that suits you",
@@ -129,6 +129,27 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 	}
 	if len(voting.Replaced(from.Addresses, to.Addresses)) > len(to.Addresses)/2 {
 		return errors.New("most of the quorum's servers get other addresses, so its locks and counters pause: add --pause-quorum when that suits you")
+	}
+	return nil
+}
+
+// checkMajorityStays returns an error if the list of servers changes, and too few of the new one have the quorum's data. A replaced
+// server never counts again, so the others alone must be able to repair its successor.
+func (c *change) checkMajorityStays(ctx context.Context) error {
+	change := voting.Change{From: c.before.sharedSettings(), To: c.after.sharedSettings()}
+	if change.From.Nodes == change.To.Nodes {
+		return nil
+	}
+	servers := make([]*voting.Inspection, len(change.To.Addresses))
+	for i := range servers {
+		if client, err := quorums.Client(c.after.config, c.after.quorumName(), i); err == nil {
+			servers[i], _ = voting.Inspect(voting.FsyncAlways, quorums.AskThrough(ctx, client)) // nil if it does not answer
+			_ = client.Close()
+		}
+	}
+	if members := change.Members(servers); members <= len(servers)/2 {
+		return fmt.Errorf("only %d of the %d servers in the quorum's new list answer with its data, so it would lose its majority: "+
+			"start the others, and replace one server at a time", members, len(servers))
 	}
 	return nil
 }

@@ -132,6 +132,27 @@ func TestChangedPatternsNeedConsentAndCanBeTakenBack(t *testing.T) {
 	expectSettings(c.before)
 }
 
+func TestAddedPatternAndReplacedServerNeedNoConsentButAMajority(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	m.expect("a new quorum", m.await(m.newRecord(), true), "")
+	added := m.change(someLocks, someLocks+someCounters)
+	m.expect("a new pattern", added.planQuorumUpdate(ctx), "")
+
+	before := m.files(someLocks)
+	m.quorum[2] = redistest.Start(t, "appendonly", "yes", "appendfsync", "always")
+	c := m.change(someLocks, someLocks)
+	c.before, c.PauseQuorum = before, true
+	m.do(m.quorum[1], "ACL", "SETUSER", "default", "-info")
+	m.expect("while another server fails", c.planQuorumUpdate(ctx), "only 1 of the 3 servers")
+	m.do(m.quorum[1], "ACL", "SETUSER", "default", "+info")
+	c.PauseQuorum = false
+	m.expect("a replaced server", c.planQuorumUpdate(ctx), "")
+	m.expect("the update", c.quorumUpdate.apply(ctx), "")
+	if m.do(m.quorum[0], "EXISTS", voting.QuarantineKey) != int64(0) {
+		t.Error("locks pause")
+	}
+}
+
 func TestNoCounterStartsOverUnnoticed(t *testing.T) {
 	m := newMachine(t)
 	check := func(before, after string) error { return m.change(before, after).checkCounters(t.Context()) }
