@@ -67,7 +67,7 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"production --update production --locks a:* --tls", cli.ExitUsage, "one of these changes at a time"},
 		{"production --update more --locks a:*", cli.ExitError, "another change is under way (tls)"},
 		{"production --update production --counters serial:*", cli.ExitOK, "7201.\nCounters: serial:*.\nThey begin at 0"},
-		{"production --update production --locks a:*,b:*", cli.ExitOK, "--pause-quorum.\nLocks: a:*, b:*, with"},
+		{"production --update production --locks a:*,b:*", cli.ExitOK, "go on during the change.\nLocks: a:*, b:*, with"},
 		{"production db1 db2 db3 --out both --quorum", cli.ExitOK, "vote again.\nCounters: counter:*.\n"},
 		{"production db1 db2 db3 --out counts --quorum --locks none", cli.ExitOK, "7201.\nCounters: counter:*.\n"},
 		{"production db1 db2 db3 --out x --quorum --move-in redis://old", cli.ExitUsage, "add it after the move"},

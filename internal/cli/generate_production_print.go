@@ -50,12 +50,12 @@ func (p productionFlags) describeQuorum(s *production.Setup, added []string) (te
 		return text
 	}
 	if !s.AddsQuorum() {
-		text += "\nThe earlier patterns stay. New ones pause a running quorum's locks for their max_ttl, so apply.sh asks for --pause-quorum.\n"
+		text += "\nThe earlier patterns stay, and their keys go on during the change.\n"
 	}
 	if len(patterns.Locks) > 0 {
 		text += fmt.Sprintf("Locks: %s, with a TTL of up to 2m. A replaced server needs as long to vote again.\n", printable(strings.Join(patterns.Locks, ", ")))
 	}
-	if len(patterns.Locks) > 0 && s.AddsQuorum() && !p.isNew() {
+	if len(patterns.Locks) > 0 && !p.isNew() {
 		text += "Running proxies first refuse these keys for 2m, because the pool may have granted such locks.\n"
 	}
 	if len(patterns.Counters) > 0 {

@@ -41,7 +41,7 @@ func runInstall(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags.BoolVar(&o.CheckOnly, "check", false, "only check the folder")
 	flags.BoolVar(&o.Force, "force", false, "accept the harm that a run without this flag names")
 	flags.StringVar(&o.Save, "save", "", "first copy the installed files to the new folder `DIR`, for the way back")
-	flags.BoolVar(&o.PauseQuorum, "pause-quorum", false, "accept that locks and counters pause, for a change of their patterns")
+	flags.BoolVar(&o.PauseQuorum, "pause-quorum", false, "accept that all locks pause, as for a shorter max_ttl")
 	initQuorum := flags.Bool("init-quorum", false, "only initialise the installed quorum, which has never been used")
 	awaitQuorum := flags.Bool("await-quorum", false, "only wait for the installed quorum, and record that it is initialised")
 	rest, code, done := flags.Parse(args)

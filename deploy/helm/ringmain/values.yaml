@@ -113,7 +113,7 @@ existingServers:
 quorum:
   # You can add it to a running release. Members and followers restart, and sidecars need the new snippet from the notes.
   enabled: false
-  # As in config.yaml, without the key quorum. After a change of the patterns or TTLs, no lock is granted for the former max_ttl.
+  # As in config.yaml, without the key quorum. If the longest max_ttl gets shorter, no lock is granted for the former one.
   locks: [{keys: "lock:*", max_ttl: 2m}]
   # Keys that the pool already has start again at 0.
   counters: [{keys: "counter:*"}]

@@ -9,7 +9,7 @@ usage="usage: $0 [--check] [--force] [--restart] [--pause-quorum] [HOST...]
   --check         only check the folders on their machines
   --force         accept what ringmain install and ringmain reload would refuse
   --restart       restart the proxies in turn, for settings that a reload cannot change
-  --pause-quorum  accept that locks and counters pause, for a change of their patterns
+  --pause-quorum  accept that all locks pause, as for a shorter max_ttl
   HOST            only these machines, of: $members $followers"
 cd "$(dirname "$0")"
 
@@ -157,7 +157,7 @@ for host in $with_quorum; do
   echo "== $host: quorum"
   on "$host" "sudo ringmain install --await-quorum" && continue
   [ -z "$force" ] || break
-  # Servers with new patterns refuse the running proxies. Otherwise the files stay, because ringmain quorum init needs them.
+  # After a change that pauses, the servers refuse the running proxies. Otherwise the files stay, because ringmain quorum init needs them.
   [ -z "$pause" ] || take_back "$host cannot use the quorum"
   fail "the files are installed, but no proxy was reloaded, because $host cannot use the quorum. Correct the cause, and run this again. To go on without locks and counters, add --force."
 done
