@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},
 
-	"patterns":     {"command", "config", "coordination", "pace", "proxy", "remote", "state", "store"},
+	"patterns":     {"dbkey", "command", "config", "coordination", "pace", "proxy", "remote", "state", "store"},
 	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
 	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits", "servererr"},
 	"replset":      {"advice", "state", "traits"},

@@ -225,10 +225,10 @@ func (f *auditedFleet) recovers() {
 	f.works()
 }
 
-// isSettled reports whether the proxy's locks no longer depend on the cache.
+// isSettled reports whether the proxy's locks and new counters no longer depend on the cache.
 func (p *auditedProxy) isSettled() bool {
 	patterns := p.http.poolState(p.fleet.t).Patterns
-	return patterns != nil && slices.ContainsFunc(patterns.Planned, func(one api.Pattern) bool { return one.Settled })
+	return patterns != nil && len(patterns.Planned) > 0 && !slices.ContainsFunc(patterns.Planned, func(one api.Pattern) bool { return !one.Settled })
 }
 
 func (p *auditedProxy) findings() []verdictFinding {

@@ -70,6 +70,8 @@ type Options struct {
 	Attend func(ctx context.Context) (done func())
 	// Configuration lets operators see and reload the configuration. It may be nil.
 	Configuration api.Configuration
+	// Counters may be nil.
+	Counters api.Counters
 	// Activity reports what clients do. It may be nil.
 	Activity api.Activity
 	// LackingLocks compares the locks on a quorum's servers, which have all voted for some time. It may take seconds, and may be nil.

@@ -102,6 +102,8 @@ func (a *Admin) processAPI(w http.ResponseWriter, r *http.Request, what string) 
 		}
 	case "socket":
 		a.socket(w, r)
+	case "adopt-counters":
+		a.adoptCounters(w, r)
 	case "config":
 		a.config(w, r)
 	case "reload":

@@ -55,6 +55,9 @@ func (a *Admin) status() status {
 		if a.opt.StaleCredentials != nil {
 			r.StaleCredentials = a.opt.StaleCredentials()
 		}
+		if a.opt.Counters != nil {
+			r.HiddenCounters = a.opt.Counters.HiddenCounters()
+		}
 		r.HasServerCLI, r.FromFlags = hasServerCLI(), a.opt.FromFlags
 		before := a.history.before(r)
 		carryOver(before, r)

@@ -60,10 +60,12 @@ func TestCounterThatAReloadAddsNeverHasTwoValues(t *testing.T) {
 			t.Errorf("the reload ends too early: %s", got)
 		}
 	}()
-	member.await("[1]", func() string { return member.reply("INCR", "n:a") })
+	member.await(awaitsAdoption, func() string { return member.reply("GET", "n:a") })
 	if got := follower.reply("INCR", "n:a"); strings.HasPrefix(got, "[") {
 		t.Errorf("the counter has the second value %s", got)
 	}
+	member.adopt(false)
+	member.expect("INCR", "n:a", "[101]")
 }
 
 func TestNewCounterWaitsForTheFleetHoweverLongThatTakes(t *testing.T) {

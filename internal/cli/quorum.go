@@ -13,7 +13,7 @@ import (
 )
 
 var quorumCommand = Command{
-	Name: "quorum", Arguments: "init [NAME] [--at-once] [--config FILE] | change NAME --from FILE [--config FILE]",
+	Name: "quorum", Arguments: "init [NAME] [--at-once] [--config FILE] | change NAME --from FILE [--config FILE] | adopt [--force]",
 	Summary: "Set up the servers of a quorum, or move them to a changed configuration",
 	Details: `init sets up the servers of the quorum NAME. Run it once, before you use the quorum. Only a
 quorum with persistence: fsync_always needs it. Ringmain itself sets up other quorums. All servers
@@ -26,6 +26,8 @@ flags or variables.
 Wiped servers look new, and a second init would repeat numbers. So in a script that runs with each
 deployment, add --record with a file outside the servers' volumes.
 
+adopt lets counters take over the numbers in their ordinary keys: see ringmain quorum adopt --help.
+
 All proxies of a quorum must have the same list of its servers, and the same patterns, TTLs and
 drift_factor of locks and counters. If you change these settings, run change with the new
 configuration (--config) and the old one (--from), and then deploy the new one. The servers keep
@@ -36,6 +38,9 @@ shorter.`,
 
 // runQuorum runs `ringmain quorum`.
 func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	if len(args) > 0 && args[0] == "adopt" {
+		return adoptCounters(ctx, args[1:], stdout, stderr)
+	}
 	flags := NewFlags(quorumCommand, stdout, stderr)
 	source := flags.Config()
 	flags.show(quorumFlags...)
@@ -51,9 +56,11 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	case done:
 		return code
 	case len(rest) == 0:
-		return flags.UsageError("missing argument init or change")
+		return flags.UsageError("missing argument init, change or adopt")
+	case rest[0] == "adopt":
+		return flags.UsageError("put the flags after adopt")
 	case rest[0] != "init" && rest[0] != "change":
-		return flags.UsageError("unknown action %q: use init or change", rest[0])
+		return flags.UsageError("unknown action %q: use init, change or adopt", rest[0])
 	case len(rest) == 1 && rest[0] == "change":
 		return flags.UsageError("missing argument NAME")
 	case len(rest) > 2:

@@ -27,7 +27,7 @@ func TestQuorumInitSetsUpEmptyServersOnce(t *testing.T) {
 		code    int
 		want    string // in the output
 	}{
-		{args: []string{"start", "safe"}, code: ExitUsage, want: "use init or change"},
+		{args: []string{"start", "safe"}, code: ExitUsage, want: "use init, change or adopt"},
 		{args: []string{"init", "other"}, code: ExitError, want: `has no quorum "other": it has safe`},
 		{func() { do(t, servers[1], "SET", "k", "v") }, []string{"init", "safe"}, ExitError,
 			"ringmain quorum: nothing was changed: " + addresses[1] + " is not empty (keys: 1): use another server. If nobody needs these keys, delete them (FLUSHALL)\n"},

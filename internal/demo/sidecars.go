@@ -218,8 +218,8 @@ func checkComplete(ctx context.Context, p *proxy) error {
 			return trouble(s)
 		}
 	}
-	if pool.Patterns == nil || !slices.ContainsFunc(pool.Patterns.Planned, func(p api.Pattern) bool { return p.Settled }) {
-		return errors.New("the locks still depend on the cache")
+	if pool.Patterns == nil || len(pool.Patterns.Planned) == 0 || slices.ContainsFunc(pool.Patterns.Planned, func(p api.Pattern) bool { return !p.Settled }) {
+		return errors.New("locks and counters still depend on the cache")
 	}
 	var status struct {
 		Quorums []struct {

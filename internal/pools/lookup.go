@@ -12,7 +12,6 @@ import (
 	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/copies"
-	"ringmain/internal/servererr"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -22,7 +21,7 @@ import (
 // PTTL implements quorums.Pools. name is a result of dbkey.Name.
 func (all *Pools) PTTL(loop ioloop.Loop, name []byte, done func(ms int64, err error)) {
 	database, key := dbkey.Split(name)
-	set := all.loops.list[slices.IndexFunc(all.loops.list, func(l Loop) bool { return l.Loop == loop })].Core.Servers
+	set := all.coreOf(loop).Servers
 	var places []router.Place
 	for _, scope := range copies.Scopes(set.Snapshot(), all.cfg()) {
 		if all.patterns.IsSettled(set.Snapshot().PoolOf(scope, key).Name, key) {
@@ -63,8 +62,8 @@ func (l *lookup) Reply(seq uint64, b []byte, last bool) {
 		return
 	}
 	ms, ok := resp.Integer(reply)
-	if servererr.OfReply(reply) == servererr.NoPermission && strings.Contains(string(reply), "permissions to access") {
-		ms, ok = -2, true // clients cannot have used a key that Ringmain's account must not access
+	if isForbiddenKey(reply) {
+		ms, ok = -2, true
 	}
 	if !ok {
 		l.end(fmt.Errorf("its server answers PTTL with %q", strings.TrimSpace(string(reply))))

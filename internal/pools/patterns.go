@@ -101,7 +101,7 @@ func (w *patternWatch) exchangeRecord(ctx context.Context, p *pool, r *patterns.
 	file := table.File()
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	switch {
-	case !slices.ContainsFunc(file.Patterns, state.Pattern.IsLock):
+	case len(file.Patterns) == 0:
 	case p.awaitsPlan():
 		settled, ok := r.Read(ctx, file, rerouting.ListOf(p.Config()))
 		if ok {
@@ -204,9 +204,9 @@ func (h host) PatternTable() *patterns.Table { return h.all.patterns }
 
 func (h host) Refuse(ctx context.Context) { h.all.refuse(ctx) }
 
-func (h host) FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(key string, ms int64)) error {
+func (h host) FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(name string, ms int64)) error {
 	return h.access.Load().Do(ctx, address, func(client redisconn.Client) error {
-		return copies.FindInAllDatabases(ctx, client, match, wanted, found)
+		return copies.FindInAllDatabases(ctx, client, h.Config().Refuges(), match, wanted, found)
 	})
 }
 

@@ -9,11 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/counter"
+	"ringmain/internal/redisconn"
 	"ringmain/internal/wording"
 	"ringmain/proxy"
 )
@@ -100,12 +103,34 @@ func countersOn(ctx context.Context, cfg *config.Config, quorum string, server i
 		return nil, false
 	}
 	defer func() { _ = client.Close() }()
+	return scanCounters(ctx, client, wanted)
+}
+
+// scanCounters is countersOn for a client. It leaves out the registers without a value.
+func scanCounters(ctx context.Context, client redisconn.Client, wanted func([]byte) bool) (map[string]bool, bool) {
 	keys := map[string]bool{}
-	scan := client.Scan(ctx, 0, counter.KeyPrefix+"*", countPage).Iterator()
-	for len(keys) < maxCounted && scan.Next(ctx) {
-		if key := strings.TrimPrefix(scan.Val(), counter.KeyPrefix); wanted([]byte(dbkey.Key(key))) {
-			keys[key] = true
+	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
+		registers, next, err := client.Scan(ctx, cursor, counter.KeyPrefix+"*", countPage).Result()
+		if err != nil || len(keys) >= maxCounted {
+			return keys, false
+		}
+		cursor = next
+		values := map[string]*redis.StringCmd{}
+		if _, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
+			for _, register := range registers {
+				if key := strings.TrimPrefix(register, counter.KeyPrefix); wanted([]byte(dbkey.Key(key))) {
+					values[key] = p.GetRange(ctx, register, counter.ValueOffset, counter.ValueOffset+1)
+				}
+			}
+			return nil
+		}); err != nil {
+			return keys, false
+		}
+		for key, value := range values {
+			if counter.IsValue(value.Val()) {
+				keys[key] = true
+			}
 		}
 	}
-	return keys, scan.Err() == nil && len(keys) < maxCounted
+	return keys, true
 }

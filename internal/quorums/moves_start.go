@@ -117,7 +117,7 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 		own := serversOf(q)
 		isStray := func(key string) bool { return m.current.ruleFor([]byte(key)).servers != own }
 		work.Go(func() {
-			if !askMajority(s, q, func(ctx context.Context, client redisconn.Client) bool {
+			if !askMajority(context.Background(), straysLimit, s, q, func(ctx context.Context, client redisconn.Client) bool {
 				return all.scanStrays(ctx, client, isStray, add)
 			}) {
 				all.Log.Warn("cannot read the locks of a quorum: if this start has moved locks away from it, they can have a second holder", "quorum", q.name)
@@ -128,9 +128,9 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 }
 
 // askMajority calls ask for all servers of a quorum at the same time, and reports whether it has returned true for a majority
-// within straysLimit. All calls have ended when askMajority returns.
-func askMajority(s *setup, q *runner, ask func(context.Context, redisconn.Client) bool) bool {
-	ctx, cancel := q.world.WithTimeout(context.Background(), straysLimit)
+// within limit. All calls have ended when askMajority returns.
+func askMajority(ctx context.Context, limit time.Duration, s *setup, q *runner, ask func(context.Context, redisconn.Client) bool) bool {
+	ctx, cancel := q.world.WithTimeout(ctx, limit)
 	defer cancel()
 	var succeeded atomic.Int64
 	majority := int64(len(q.cfg.Nodes)/2 + 1)

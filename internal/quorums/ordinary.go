@@ -43,6 +43,8 @@ type Pools interface {
 	// AwaitPatterns waits a few seconds at most, until this proxy knows which patterns are settled, and its fleets heed the others.
 	// areNew is false if the process that this one replaces had the same patterns.
 	AwaitPatterns(areNew bool)
+
+	CounterPools
 }
 
 const (
@@ -62,6 +64,8 @@ type ordinaryHolders struct {
 	// moves waits for such locks.
 	assumedUntil time.Time
 	over         atomic.Bool // lookUntil has passed
+	// countersSettled is set once the pools without a fleet have no number that a counter has yet to adopt.
+	countersSettled atomic.Bool
 
 	mu        sync.Mutex
 	lookUntil time.Time            // the end of the lookups
@@ -180,18 +184,25 @@ func (all *Quorums) needsLookups(o *ordinaryHolders) bool {
 	return o.looks(all.World) || all.pools != nil && all.pools.AwaitsSettling()
 }
 
-// AwaitSearch waits until the first search has ended, but at most for a second, and then for Pools.AwaitPatterns.
+// AwaitSearch waits until the first searches have ended, but at most for a second, and then for Pools.AwaitPatterns.
 // Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
-	all.World.Wait(context.Background(), all.World.Clock()+time.Second, all.searched)
+	end := all.World.Clock() + time.Second
+	all.World.Wait(context.Background(), end, all.searched)
+	all.World.Wait(context.Background(), end, all.hidden.searched)
 	s := all.current.Load()
 	before, _ := inheritedRules(all.Inherited, s)
 	all.pools.AwaitPatterns(before == nil || !before.equal(s.moves.current))
 }
 
 // SearchPools searches the pools for holders of ordinary keys, at once and after each reload that changes the rules. If a result is
-// not final, it repeats the search with growing pauses. It returns nil when ctx ends.
+// not final, it repeats the search with growing pauses. Meanwhile, it looks after the counters that a change of
+// the patterns hides. It returns nil when ctx ends.
 func (all *Quorums) SearchPools(ctx context.Context) error {
+	work := pace.Group{World: all.World}
+	defer work.Wait()
+	work.Go(func() { all.settleCounters(ctx) })
+	work.Go(func() { all.watchRemovals(ctx) })
 	searched := sync.OnceFunc(func() { close(all.searched) })
 	for o, pause := all.current.Load().ordinary, time.Second; ; {
 		again := pace.Never
@@ -205,6 +216,8 @@ func (all *Quorums) SearchPools(ctx context.Context) error {
 			return nil
 		case changed:
 			o, pause = all.toSearch.Load(), time.Second
+			signal(all.hidden.news)
+			signal(all.hidden.rulesChanged)
 		default:
 			pause = min(4*pause, longestLockLife)
 		}

@@ -37,13 +37,20 @@ func (s *setup) assignPatterns(all *Quorums) {
 	}
 	for _, p := range s.cfg.Patterns() {
 		quorumKeys := proxy.QuorumKeys{Name: p.Name(), Kind: p.Kind, Matches: command.NewGlob(p.Keys).Matches}
+		var counters *counterKeys
 		if !p.Owner() { // with mode: owner, a pool stores these keys
 			q := s.findRunner(p.Quorum)
 			quorumKeys.Executor, quorumKeys.Allows = s.patterns[q].add(s.cfg, q, p)
 			if p.Kind == proxy.KindLock {
 				quorumKeys.Executor = &lockExecutor{all, s.ordinary, quorumKeys.Executor}
+			} else {
+				last := &s.patterns[q].counters[len(s.patterns[q].counters)-1]
+				counters = &counterKeys{all: all, setup: s, quorum: q, pattern: p}
+				last.Ordinary = counters
+				counters.settings = *last
 			}
 		}
+		s.counters = append(s.counters, counters)
 		s.quorumKeys = append(s.quorumKeys, quorumKeys)
 	}
 }

@@ -57,6 +57,7 @@ type Quorums struct {
 	rulesChanged chan struct{}
 	toSearch     atomic.Pointer[ordinaryHolders]
 	searched     chan struct{} // closed after the first search of the pools
+	hidden       *hiddenCounters
 }
 
 // setup is a configuration with its quorums. A reload does not change the current setup, but replaces it with a new one.
@@ -67,7 +68,8 @@ type setup struct {
 	patterns   map[*runner]*enginePatterns
 	moves      *moves
 	ordinary   *ordinaryHolders
-	epoch      uint64 // grows with each reload that changes moves.current, the rules for quorum keys
+	counters   []*counterKeys // for each of cfg.Patterns; nil unless it puts counters on a quorum
+	epoch      uint64         // grows with each reload that changes moves.current, the rules for quorum keys
 }
 
 // findRunner returns the runner of the quorum with this name, or nil.
@@ -107,6 +109,7 @@ func New(s Settings) (*Quorums, error) {
 		s.World = realWorld{}
 	}
 	all := &Quorums{Settings: s, textDeadlines: map[string]time.Duration{}, rulesChanged: make(chan struct{}, 1), searched: make(chan struct{})}
+	all.hidden = newHiddenCounters()
 	current := &setup{cfg: s.Config}
 	all.current.Store(current)
 	for _, name := range slices.Sorted(maps.Keys(s.Config.Quorums)) {

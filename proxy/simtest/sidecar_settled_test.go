@@ -18,10 +18,11 @@ func (p *sidecar) fleet() *realfleet.Fleet { return p.pools.Rerouter("main").(*r
 
 func (p *sidecar) isSettled() bool {
 	plan := p.fleet().Plan()
-	return plan != nil && slices.ContainsFunc(plan.Patterns.All(), func(one state.Pattern) bool { return one.Stage == state.StageSettled })
+	isOpen := func(one state.Pattern) bool { return one.Stage != state.StageSettled }
+	return plan != nil && len(plan.Patterns.All()) > 0 && !slices.ContainsFunc(plan.Patterns.All(), isOpen)
 }
 
-// awaitSettled waits until locks no longer depend on the cache. That must hold for all later sidecars, too.
+// awaitSettled waits until locks and new counters no longer depend on the cache. That must hold for all later sidecars, too.
 func (r *sidecarRun) awaitSettled() {
 	r.awaitAll((*sidecar).isSettled, "has unsettled patterns")
 	r.settled = true

@@ -115,7 +115,7 @@ quorum:
   enabled: false
   # As in config.yaml, without the key quorum. If the longest max_ttl gets shorter, no lock is granted for the former one.
   locks: [{keys: "lock:*", max_ttl: 2m}]
-  # Keys that the pool already has start again at 0.
+  # Numbers that the pool already has are refused until you run ringmain quorum adopt.
   counters: [{keys: "counter:*"}]
   # 3 or 5. An upgrade cannot change it.
   count: 3

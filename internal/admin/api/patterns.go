@@ -23,7 +23,7 @@ type Pattern struct {
 	Nodes  []string `json:"nodes"`
 	// Initialised is set if the fleet has seen an identity on these servers.
 	Initialised bool `json:"-"`
-	// Settled is set for locks that no longer depend on the pool. Counters never do.
+	// Settled is set once locks and new counters no longer depend on the pool.
 	Settled bool `json:"settled,omitempty"`
 	// Leaving is set once the members have removed the pattern from their files.
 	Leaving bool `json:"leaving,omitempty"`

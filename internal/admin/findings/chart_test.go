@@ -117,6 +117,9 @@ func troublesOfKinds() []func(*Reading) {
 		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
 		otherPatterns(), otherPatterns("10.0.0.8"),
 		func(r *Reading) {
+			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"}}
+		},
+		func(r *Reading) {
 			reporting("a", ServerReading{OOM: 1})(r)
 			p := &r.Pools[0]
 			p.Spread, p.Servers[0].RestartedAt, p.Servers[1].EmptiedAt, p.Servers[2].Strays = &api.Spread{Anchor: "a"}, noon, noon, 2

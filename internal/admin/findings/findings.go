@@ -76,6 +76,7 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		list = slices.Insert(list, at, diagnoseVotes(r, q)...)
 		list = append(list, diagnoseQuorumLimits(r, q)...)
 	}
+	list = append(list, diagnoseHiddenCounters(r)...)
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",
 			todo: say("Look for clients that do not read their replies, or " + steps.raiseBuffers() + ".")})

@@ -97,9 +97,11 @@ const (
 
 // Patterns of locks and counters.
 const (
-	KindPatternsLacked   Kind = "patterns_lacked"
-	KindPatternsUnshared Kind = "patterns_unshared"
-	KindPatternsIgnored  Kind = "patterns_ignored"
-	KindPatternsLeaving  Kind = "patterns_leaving"
-	KindPatternsDiffer   Kind = "patterns_differ"
+	KindPatternsLacked    Kind = "patterns_lacked"
+	KindPatternsUnshared  Kind = "patterns_unshared"
+	KindPatternsIgnored   Kind = "patterns_ignored"
+	KindPatternsLeaving   Kind = "patterns_leaving"
+	KindPatternsDiffer    Kind = "patterns_differ"
+	KindCountersUnadopted Kind = "counters_unadopted"
+	KindCountersRemoved   Kind = "counters_removed"
 )

@@ -36,6 +36,7 @@ type Reading struct {
 	Outdated         []api.OutdatedClients // not in the history
 	Certificates     []Certificate         // not in the history
 	StaleCredentials []StaleCredential
+	HiddenCounters   []api.HiddenCounters // not in the history
 
 	Buffers, BufferLimit int // bytes
 	Blocked, Stopping    bool

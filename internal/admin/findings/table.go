@@ -146,6 +146,8 @@ var table = []struct {
 		{kind: KindPatternsIgnored, meaning: "Other proxies may ignore the fleet's locks and counters."},
 		{kind: KindPatternsLeaving, meaning: "A pattern of locks or counters is being removed."},
 		{kind: KindPatternsDiffer, meaning: "Without a fleet, another proxy on the same servers has other locks or counters."},
+		{kind: KindCountersUnadopted, meaning: "Counters are refused until they have adopted the numbers in their ordinary keys."},
+		{kind: KindCountersRemoved, meaning: "A pattern of counters was removed, so its keys have lost their values."},
 	}},
 	{"Changes", []row{
 		{kind: KindMove, meaning: "Keys are moving, or a restore or a search for strays is running.",

@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/redisconn"
 )
 
-// checkCounters returns an error if a counter would start over, because it joins or leaves the generated quorum. It searches only this
-// machine's servers of the pools: apply.sh checks all machines before it changes one.
+// checkCounters returns an error if a counter would be refused because it joins the generated quorum, or start over because it leaves. It
+// searches only this machine's servers of the pools: apply.sh checks all machines before it changes one.
 func (c *change) checkCounters(ctx context.Context) error {
 	is, wanted := c.before.config, c.after.config
 	if is == nil || c.before.sharedSettings().Hash == c.after.sharedSettings().Hash {
@@ -36,7 +36,7 @@ func (c *change) checkCounters(ctx context.Context) error {
 func (c *change) checkCountersOn(ctx context.Context, port string) error {
 	running := c.updateOn(port)
 	if running == nil {
-		return fmt.Errorf("the server on port %s may have counters that would start over on the quorum: start it, so that it can be searched", port)
+		return fmt.Errorf("the server on port %s may have keys that become counters: start it, so that it can be searched", port)
 	}
 	before, after := quorums.CounterQuorums(c.before.config), quorums.CounterQuorums(c.after.config)
 	key, database, err := findKey(ctx, running.client, func(key string) bool {
@@ -48,8 +48,8 @@ func (c *change) checkCountersOn(ctx context.Context, port string) error {
 	case database < 0:
 		return nil
 	}
-	return fmt.Errorf("keys such as %.200q in database %d would start over at 0, because the quorum takes over no values. Give counters in "+
-		"config.yaml a pattern that no key has yet. Or stop their clients, read each with GETDEL, apply, and SET them again", key, database)
+	return fmt.Errorf("keys such as %.200q in database %d become counters, which are refused until they have adopted their numbers. "+
+		"Apply with --force, and then run ringmain quorum adopt on one machine", key, database)
 }
 
 // findKey returns any wanted key of a server and its database, which is -1 if there is none. The client stays in the last database.

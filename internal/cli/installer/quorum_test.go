@@ -167,7 +167,9 @@ func TestNoCounterStartsOverUnnoticed(t *testing.T) {
 	m.expect("a new pattern", check(someLocks, someLocks+someCounters), `"serial:invoice" in database 1`)
 	m.expect("a key that was hidden before", check(someCounters, someLocks+someCounters), "")
 
-	m.do(m.quorum[0], "SET", counter.KeyPrefix+"serial:order", "any")
+	m.do(m.quorum[0], "SET", counter.KeyPrefix+"serial:order", strings.Repeat("0", counter.ValueOffset)+"-5 1")
+	m.do(m.quorum[0], "SET", counter.KeyPrefix+"serial:deleted", strings.Repeat("0", counter.ValueOffset)+"- 2")
+	m.do(m.quorum[0], "SET", counter.KeyPrefix+"serial:promised", strings.Repeat("0", counter.ValueOffset))
 	m.expect("a folder from before the quorum", check(someCounters, ""), "1 counter will be missing")
 }
 

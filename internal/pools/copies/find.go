@@ -38,7 +38,7 @@ func (g *Guard) FindKeys(ctx context.Context, pools []string, match string, want
 					shared.Store(true)
 				}
 			}
-			return findKeys(ctx, client, p, now.Config.DatabaseSet(), match, wanted, found)
+			return findKeys(ctx, client, p, now.Config.DatabaseSet(), maxSearched, match, wanted, found)
 		}) != nil {
 			incomplete.Store(true)
 		}
@@ -46,31 +46,33 @@ func (g *Guard) FindKeys(ctx context.Context, pools []string, match string, want
 	return !incomplete.Load(), !shared.Load()
 }
 
-// findKeys does the work of FindKeys on one server of the pool p. listed are the databases that have locks.
-func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, listed router.Databases, match string,
+// findKeys does the work of FindKeys on one server of the pool p. listed are the databases that have locks. limit is the
+// most keys that each may have.
+func findKeys(ctx context.Context, client redisconn.Client, p *config.Pool, listed router.Databases, limit int, match string,
 	wanted func([]byte) bool, found func(string, int64)) error {
 	info := client.Info(ctx, "keyspace").Val() // without it, the number of pages is the limit
-	for _, database := range databasesToSearch(p, listed, serverinfo.Info(info)) {
+	for _, database := range databasesToSearch(p, listed, serverinfo.Info(info), limit) {
 		seenAs := p.Refuges().SeenAs(database) - p.Database
-		if serverinfo.Info(info).Keys(database) > maxSearched {
+		if serverinfo.Info(info).Keys(database) > int64(limit) {
 			return errTooManyKeys
 		}
 		s := keySearch{client, match, wanted, func(key string, ms int64) { found(dbkey.Name(seenAs, key), ms) }}
-		if err := s.scan(ctx, database, maxSearched/direct.Page+1); err != nil {
+		if err := s.scan(ctx, database, limit/direct.Page+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// FindInAllDatabases searches one server, whatever its size. The other parameters are those of FindKeys, but found gets plain keys.
-func FindInAllDatabases(ctx context.Context, client redisconn.Client, match string, wanted func([]byte) bool, found func(string, int64)) error {
+// FindInAllDatabases searches one server, whatever its size. The other parameters are those of FindKeys.
+func FindInAllDatabases(ctx context.Context, client redisconn.Client, refuges router.Refuges, match string, wanted func([]byte) bool, found func(string, int64)) error {
 	databases, err := direct.Databases(ctx, client)
 	if err != nil {
 		return err
 	}
 	for _, database := range databases {
-		if err := (keySearch{client, match, wanted, found}).scan(ctx, database, math.MaxInt); err != nil {
+		s := keySearch{client, match, wanted, func(key string, ms int64) { found(dbkey.Name(refuges.SeenAs(database), key), ms) }}
+		if err := s.scan(ctx, database, math.MaxInt); err != nil {
 			return err
 		}
 	}
@@ -122,7 +124,7 @@ func (s keySearch) scan(ctx context.Context, database, maxPages int) error {
 
 // databasesToSearch returns the databases of a server in which clients may hold ordinary keys as locks. keyspace is from its INFO, or "".
 // In a managed pool, those that are not listed count if they can be searched, because they may be listed before their holders have ended.
-func databasesToSearch(p *config.Pool, listed router.Databases, keyspace serverinfo.Info) []int {
+func databasesToSearch(p *config.Pool, listed router.Databases, keyspace serverinfo.Info, limit int) []int {
 	if p.Database != 0 {
 		return []int{p.Database}
 	}
@@ -130,7 +132,7 @@ func databasesToSearch(p *config.Pool, listed router.Databases, keyspace serveri
 	for n := 1; n <= router.MaxDatabase; n++ {
 		keys := keyspace.Keys(n)
 		isNeeded := (listed.Has(n) || p.Databases.Has(n)) && (keys > 0 || keyspace == "")
-		if !p.Refuges().Has(n) && (isNeeded || p.IsManaged() && keys > 0 && keys < maxSearched/2) {
+		if !p.Refuges().Has(n) && (isNeeded || p.IsManaged() && keys > 0 && keys < int64(limit)/2) {
 			databases = append(databases, n)
 		}
 	}

@@ -21,23 +21,34 @@ type otherProxies struct {
 
 // otherProxiesOn asks a server for the other proxies. client must come from a, and cfg is the configuration in force.
 func (g *Guard) otherProxiesOn(ctx context.Context, client redisconn.Commands, a *direct.Access, cfg *config.Config) (otherProxies, error) {
-	list, err := client.ClientList(ctx).Result()
-	const refused = "the server refuses %[1]s, so it is not known whether clients of another proxy use its keys: allow %[1]s for Ringmain's account"
-	switch {
-	case isReply(err):
-		return otherProxies{}, fmt.Errorf(refused+" (%[2]w)", "CLIENT LIST", err)
-	case err != nil:
+	list, err := clientList(ctx, client, a)
+	if err != nil {
 		return otherProxies{}, err
-	case !serverinfo.HasClient(list, a.ClientName):
-		return otherProxies{}, fmt.Errorf(refused, "CLIENT SETNAME")
 	}
 	others := otherProxies{badges: follow.BadgesIn(list, g.Incarnation)}
 	for _, proxy := range follow.ProxiesIn(list) {
 		_, known := others.badges[proxy]
-		own := proxy == g.Incarnation || proxy == remote.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
-		others.unknown = others.unknown || !known && !own
+		others.unknown = others.unknown || !known && !g.isOwn(proxy, a, cfg)
 	}
 	return others, nil
+}
+
+// clientList returns the reply to CLIENT LIST, unless that would not show other proxies. client must come from a.
+func clientList(ctx context.Context, client redisconn.Commands, a *direct.Access) (string, error) {
+	list, err := client.ClientList(ctx).Result()
+	const refused = "the server refuses %[1]s, so it is not known whether clients of another proxy use its keys: allow %[1]s for Ringmain's account"
+	switch {
+	case isReply(err):
+		return "", fmt.Errorf(refused+" (%[2]w)", "CLIENT LIST", err)
+	case err == nil && !serverinfo.HasClient(list, a.ClientName):
+		return "", fmt.Errorf(refused, "CLIENT SETNAME")
+	}
+	return list, err
+}
+
+// isOwn reports whether a result of follow.ProxiesIn is this proxy.
+func (g *Guard) isOwn(proxy string, a *direct.Access, cfg *config.Config) bool {
+	return proxy == g.Incarnation || proxy == remote.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
 }
 
 // differFrom reports whether one of the proxies shows another placement.

@@ -116,7 +116,7 @@ func (w *weighing) missing() {
 func (w *weighing) hidden() {
 	if !w.Hidden.isNone() {
 		w.add(api.Cost{Kind: api.CostMissing, Text: w.Hidden.missing() + ", because a pattern of locks or counters gives them to a quorum, " +
-			"and they are not copied. A counter then starts at 0: set it to its old value, which stays hidden on the pool's server."})
+			"and they are not copied. A counter with a number is then refused: when all proxies have the pattern, run ringmain quorum adopt."})
 	}
 }
 

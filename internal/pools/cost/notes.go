@@ -51,6 +51,11 @@ func SwitchedToCluster(pool string) Note {
 	return Note(fmt.Sprintf("pool %q: keys have moved to a Redis Cluster", pool))
 }
 
+// HasCounters says that a proxy keeps some keys of a pool as counters on a quorum.
+func HasCounters(pool string, database int) Note {
+	return Note(fmt.Sprintf("pool %q, database %d: counters are on a quorum", pool, database))
+}
+
 const (
 	day = 24 * time.Hour
 	// RecentDays is the number of days on which a Recent note can have been written.

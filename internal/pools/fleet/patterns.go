@@ -20,8 +20,7 @@ type PatternHost interface {
 	PatternTable() *patterns.Table
 	// Refuse makes all event loops use the refusals of the table, and waits for them.
 	Refuse(ctx context.Context)
-	// FindKeys is that of patterns.Fleet.
-	FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(key string, ms int64)) error
+	patterns.Finder
 }
 
 // sharedPatterns is a Fleet's part in the agreement on patterns.

@@ -83,6 +83,13 @@ func (c *census) confirm(earlier census) {
 // isClean reports whether all connected proxies heed the patterns.
 func (c *census) isClean() bool { return c.isComplete && len(c.ignorers)+len(c.suspects) == 0 }
 
+// IgnorersIn returns some hosts in a reply to CLIENT LIST whose proxies may ignore the patterns, or are just starting.
+func IgnorersIn(clientList string) []string {
+	c := takeCensus([]string{clientList})
+	c.confirm(c)
+	return someHosts(c.ignorers)
+}
+
 // pause returns the time until the next census.
 func (c *census) pause() time.Duration {
 	return censusInterval + time.Duration(c.size/censusBytes)*time.Second

@@ -44,6 +44,10 @@ type Quorums interface {
 	Identity(ctx context.Context, cfg *config.Config, quorum string) Identity
 	// Text returns a register on a quorum, or nil if that persists nothing.
 	Text(quorum, name string) store.Register
+	// FindUnadopted reports whether one of these keys is an unused counter whose ordinary key has a number. Unadopted returns some such
+	// keys until that is over, and does not block. The keys are results of dbkey.Name.
+	FindUnadopted(ctx context.Context, names []string) (bool, error)
+	Unadopted() []string
 }
 
 // FileOf returns the patterns of a configuration. known has the identities of its quorums by name, and may be nil.
@@ -122,14 +126,14 @@ func (f File) Digest() string {
 // has reports whether the file has exactly this pattern.
 func (f File) has(p state.Pattern) bool { return index(f.Patterns, p) >= 0 }
 
-// serves reports whether the file puts all keys of a pattern on its quorum.
-func (f File) serves(p state.Pattern) bool {
+// Serves reports whether the file puts all keys of a pattern on its quorum.
+func (f File) Serves(p state.Pattern) bool {
 	return slices.ContainsFunc(f.Patterns, func(own state.Pattern) bool { return covers(own, p) && own.Quorum.IsSame(p.Quorum) })
 }
 
 // Lacks reports whether the file misplaces keys of the pattern planned[i].
 func (f File) Lacks(planned []state.Pattern, i int) bool {
-	return !f.serves(planned[i]) && !isOverruled(planned, i)
+	return !f.Serves(planned[i]) && !isOverruled(planned, i)
 }
 
 // MissingIn returns the patterns of the file whose keys a plan may leave to the pools.
@@ -205,6 +209,8 @@ func filter(list []state.Pattern, keep func(state.Pattern) bool) (kept []state.P
 	}
 	return kept
 }
+
+func isCounter(p state.Pattern) bool { return !p.IsLock() }
 
 func isBinding(p state.Pattern) bool { return p.Stage >= state.StageBinding }
 

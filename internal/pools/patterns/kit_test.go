@@ -116,10 +116,12 @@ type scene struct {
 	other    string               // the name of a further connection
 	keys     map[string]time.Time // the ordinary keys of the second server, with their expiry, if any
 	searches int
+	// unadopted has the keys with a number that no counter has, and noticed those of them that FindUnadopted has met.
+	unadopted, noticed []string
 	// afterSearch is called once, when the second server has been searched.
 	afterSearch func()
 
-	keepsPermits, refusesPlans, failsSearch, failsList, isFew bool
+	keepsPermits, refusesPlans, failsSearch, failsList, failsQuorum, isFew bool
 }
 
 type member struct {
@@ -235,15 +237,8 @@ func (s *scene) ClientList(_ context.Context, slot int) (string, error) {
 }
 
 func (s *scene) FindKeys(_ context.Context, address, _ string, wanted func([]byte) bool, found func(string, int64)) error {
-	defer s.lock()()
-	if address == "a:1" {
-		s.searches++
-		return nil
-	}
-	if s.failsSearch {
-		return errors.New("no answer")
-	}
-	for key, expiry := range s.keys {
+	keys, err := s.search(address)
+	for key, expiry := range keys {
 		switch {
 		case !wanted([]byte(key)):
 		case expiry.IsZero():
@@ -252,9 +247,40 @@ func (s *scene) FindKeys(_ context.Context, address, _ string, wanted func([]byt
 			found(key, time.Until(expiry).Milliseconds())
 		}
 	}
+	return err
+}
+
+func (s *scene) search(address string) (map[string]time.Time, error) {
+	defer s.lock()()
+	if address == "a:1" {
+		s.searches++
+		return nil, nil
+	}
+	if s.failsSearch {
+		return nil, errors.New("no answer")
+	}
+	keys := maps.Clone(s.keys)
 	if f := s.afterSearch; f != nil {
 		s.afterSearch = nil
 		f()
 	}
-	return nil
+	return keys, nil
+}
+
+func (s *scene) FindUnadopted(_ context.Context, _ state.Pattern, names []string) (found bool, _ error) {
+	defer s.lock()()
+	if s.failsQuorum {
+		return false, errors.New("no majority")
+	}
+	for _, name := range names {
+		if slices.Contains(s.unadopted, name) {
+			s.noticed, found = append(s.noticed, name), true
+		}
+	}
+	return found, nil
+}
+
+func (s *scene) Unadopted() []string {
+	defer s.lock()()
+	return slices.DeleteFunc(slices.Clone(s.noticed), func(name string) bool { return !slices.Contains(s.unadopted, name) })
 }

@@ -77,10 +77,10 @@ type Recorder struct {
 	due    time.Duration // of the next check
 }
 
-// registers returns those of the quorums with locks.
+// registers returns those of the quorums with patterns.
 func (r *Recorder) registers(file File) (list []store.Register) {
 	seen := map[string]bool{}
-	for _, p := range filter(file.Patterns, state.Pattern.IsLock) {
+	for _, p := range file.Patterns {
 		if register := r.Open(p.Quorum.Name); register != nil && !seen[p.Quorum.Name] {
 			list, seen[p.Quorum.Name] = append(list, register), true
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 )
@@ -24,7 +25,7 @@ const (
 	noTTL = -1 // a reply to PTTL
 )
 
-// settler searches a pool for the ordinary holders of locks. It is a part of a Steward.
+// settler searches a pool for the ordinary holders of locks, and for the numbers that counters have yet to adopt. It is a part of a Steward.
 type settler struct {
 	world pace.World
 	fleet Fleet
@@ -34,9 +35,9 @@ type settler struct {
 	search  *search               // nil unless one is running, or has a result
 }
 
-// candidate is a pattern of locks that is binding, but not settled.
+// candidate is a pattern that is binding, but not settled.
 type candidate struct {
-	// calm is the time from which no client can take an ordinary lock any more.
+	// calm is the time from which no client can write an ordinary key any more.
 	calm time.Duration
 	// due is the time of the next search, and pause the latest pause.
 	due, pause time.Duration
@@ -55,6 +56,7 @@ type search struct {
 	// The longest TTL among the keys of each pattern, and whether one has none.
 	heldFor    []time.Duration
 	hasEndless []bool
+	counters   []counterSearch // for each pattern; unused for locks
 	err        error
 }
 
@@ -82,6 +84,7 @@ func (s *settler) isDue(list []state.Pattern) bool {
 }
 
 // duePatterns returns those for which a search may begin. A server that is out may return with a holder, so only time makes up for it.
+// Nothing makes up for its counters.
 func (s *settler) duePatterns(list []state.Pattern, plan *state.Plan) []state.Pattern {
 	if s.search != nil || plan.Change != nil {
 		return nil
@@ -90,7 +93,13 @@ func (s *settler) duePatterns(list []state.Pattern, plan *state.Plan) []state.Pa
 	isWhole := !slices.ContainsFunc(plan.Servers, func(server state.Planned) bool { return server.Name != "" && server.Down != "" })
 	return filter(list, func(p state.Pattern) bool {
 		c := s.waiting[p.ID]
-		return c != nil && p.Stage == state.StageBinding && now >= c.due && (isWhole || now >= c.calm+lockLife(p))
+		if c == nil || p.Stage != state.StageBinding || now < c.due {
+			return false
+		}
+		if p.IsLock() {
+			return isWhole || now >= c.calm+lockLife(p)
+		}
+		return isWhole && !s.awaitsAdoption(p)
 	})
 }
 
@@ -103,7 +112,7 @@ func (s *settler) review(ctx context.Context, list []state.Pattern, c *census, h
 	s.waiting = map[string]*candidate{}
 	for i := range list {
 		switch p := &list[i]; {
-		case !p.IsLock() || p.Stage == state.StageAnnounced:
+		case p.Stage == state.StageAnnounced:
 		case len(c.ignorers) > 0:
 			p.Stage = state.StageBinding
 		case p.Stage == state.StageBinding:
@@ -125,6 +134,7 @@ func (s *settler) begin(ctx context.Context, list []state.Pattern, plan *state.P
 	ctx, cancel := context.WithCancel(ctx)
 	x := &search{plan: plan, patterns: list, began: s.world.Clock(), cancel: cancel}
 	x.heldFor, x.hasEndless = make([]time.Duration, len(list)), make([]bool, len(list))
+	x.counters = make([]counterSearch, len(list))
 	x.ended = s.world.Go(func() {
 		x.run(ctx, s.world, s.fleet)
 		x.isDone.Store(true)
@@ -133,7 +143,7 @@ func (s *settler) begin(ctx context.Context, list []state.Pattern, plan *state.P
 }
 
 func (x *search) run(ctx context.Context, world pace.World, fleet Fleet) {
-	glob, isLock := "", matcherOf(x.patterns...)
+	glob, matchesAny := "", matcherOf(x.patterns...)
 	if len(x.patterns) == 1 {
 		glob = x.patterns[0].Keys
 	}
@@ -141,25 +151,37 @@ func (x *search) run(ctx context.Context, world pace.World, fleet Fleet) {
 	for _, p := range x.patterns {
 		matchers = append(matchers, matcherOf(p))
 	}
-	wanted := func(key []byte) bool { return isLock(key) && !strings.HasPrefix(string(key), config.Reserved) }
-	found := func(key string, ms int64) {
-		x.mu.Lock()
-		defer x.mu.Unlock()
+	wanted := func(key []byte) bool { return matchesAny(key) && !strings.HasPrefix(string(key), config.Reserved) }
+	found := func(name string, ms int64) {
 		for i, matches := range matchers {
-			if matches([]byte(key)) {
-				x.hasEndless[i] = x.hasEndless[i] || ms == noTTL
-				x.heldFor[i] = max(x.heldFor[i], time.Duration(min(ms, maxSearchPause.Milliseconds())+1)*time.Millisecond)
+			switch {
+			case !matches([]byte(dbkey.Key(name))):
+			case x.patterns[i].IsLock():
+				x.addHolder(i, ms)
+			default:
+				x.counters[i].add(ctx, fleet, x.patterns[i], name)
 			}
 		}
 	}
 	x.err = eachInUse(world, x.plan, func(slot int) error { return fleet.FindKeys(ctx, x.plan.Servers[slot].Address, glob, wanted, found) })
+	for i := range x.counters {
+		x.counters[i].check(ctx, fleet, x.patterns[i], 1)
+	}
 }
 
-// conclude settles the patterns for which the search has found no holder, and plans the next search for the others.
+// addHolder takes the reply to PTTL for a key of x.patterns[i].
+func (x *search) addHolder(i int, ms int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.hasEndless[i] = x.hasEndless[i] || ms == noTTL
+	x.heldFor[i] = max(x.heldFor[i], time.Duration(min(ms, maxSearchPause.Milliseconds())+1)*time.Millisecond)
+}
+
+// conclude settles the patterns for which the search has found no holder or number, and plans the next search for the others.
 func (s *settler) conclude(list []state.Pattern) {
 	x, now := s.search, s.world.Clock()
 	if x.err != nil {
-		s.log.Warn("cannot search the pool for ordinary keys that are held as locks, so locks still depend on it", "cause", x.err)
+		s.log.Warn("cannot search the pool for ordinary keys, so locks and new counters still depend on it", "cause", x.err)
 	}
 	isComplete := x.err == nil && samePlaces(x.plan, s.fleet.Plan())
 	for k, searched := range x.patterns {
@@ -175,6 +197,12 @@ func (s *settler) conclude(list []state.Pattern) {
 		pause := c.pause
 		switch {
 		case !isComplete:
+		case x.counters[k].err != nil:
+			s.log.Warn("cannot compare ordinary keys with their counters, so new counters still depend on the pool", "keys", searched.Keys, "cause", x.counters[k].err)
+		case x.counters[k].hasUnadopted:
+			if s.awaitsAdoption(searched) { // which holds the next search back
+				pause = 0
+			}
 		case held > 0:
 			pause = min(pause, held)
 		default:

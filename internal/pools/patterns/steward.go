@@ -27,8 +27,16 @@ type Fleet interface {
 	// RequestTimeout is how long a client can wait for a server to grant an ordinary lock.
 	RequestTimeout() time.Duration
 	ClientList(ctx context.Context, slot int) (string, error)
+	Finder
+}
+
+// Finder searches for the ordinary keys of patterns. Any goroutine may call its methods. Names are results of dbkey.Name.
+type Finder interface {
 	// FindKeys calls found for the wanted keys in all databases of a server, with their replies to PTTL. match is a glob for all of them, or "".
-	FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(key string, ms int64)) error
+	FindKeys(ctx context.Context, address, match string, wanted func(key []byte) bool, found func(name string, ms int64)) error
+	// FindUnadopted and Unadopted are those of Quorums. The first fails unless this proxy has the pattern.
+	FindUnadopted(ctx context.Context, p state.Pattern, names []string) (bool, error)
+	Unadopted() []string
 }
 
 const (
@@ -233,7 +241,10 @@ func (s *Steward) logChanges(before, next *state.Patterns) {
 	}
 	logEach("the fleet keeps a pattern on a quorum", missingIn(before.List, next.List))
 	logEach("the fleet has removed a pattern", missingIn(next.List, before.List))
-	logEach("a pattern of locks is settled, and no longer depends on the pool", missingIn(filter(before.List, isSettled), filter(next.List, isSettled)))
+	for _, p := range filter(missingIn(next.List, before.List), isCounter) {
+		s.Log.Warn("the keys of a removed pattern of counters do not get their values from the quorum", "keys", p.Keys, "quorum", p.Quorum.Name)
+	}
+	logEach("a pattern is settled, and no longer depends on the pool", missingIn(filter(before.List, isSettled), filter(next.List, isSettled)))
 	if len(before.Ignorers) == 0 && len(next.Ignorers) > 0 {
 		s.Log.Warn("proxies may ignore the fleet's locks and counters: upgrade them, and let them follow the plan", "hosts", next.Ignorers)
 	}

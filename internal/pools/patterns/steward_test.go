@@ -37,8 +37,8 @@ func TestOrdinaryHolderDelaysOnlyItsOwnPattern(t *testing.T) {
 		s.start("first", "lock:own:*=owner", "lock:*=q", "job:*=q", "n:*=q")
 		expiry := time.Now().Add(long)
 		s.keys = map[string]time.Time{"job:1": expiry, "lock:own:1": expiry, "page": expiry}
-		s.after(long-time.Second, settled+", job:*=q binding, n:*=q binding")
-		if s.after(soon, settled+", job:*=q settled, n:*=q binding"); s.searches > 12 {
+		s.after(long-time.Second, settled+", job:*=q binding, n:*=q settled")
+		if s.after(soon, settled+", job:*=q settled, n:*=q settled"); s.searches > 12 {
 			s.Errorf("%d searches", s.searches)
 		}
 	})

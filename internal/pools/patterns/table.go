@@ -38,7 +38,8 @@ type known struct {
 	recorded []state.Pattern
 	// wasCovered is set once the fleet has had all locks of the file, so that this proxy may have left the search to it.
 	wasCovered bool
-	settled    matcher
+	// settled has the keys of the settled locks, and settledCounters those of the settled counters.
+	settled, settledCounters matcher
 	// waiting has the patterns of this proxy whose keys it refuses until they are binding. unbound has those that it serves without that.
 	waiting, unbound []state.Pattern
 }
@@ -180,7 +181,7 @@ func (t *Table) change(edit func()) {
 	for _, name := range slices.Sorted(maps.Keys(t.pools)) {
 		k := t.pools[name]
 		settled := filter(k.list(), isSettled)
-		k.settled = matcherOf(settled...)
+		k.settled, k.settledCounters = matcherOf(filter(settled, state.Pattern.IsLock)...), matcherOf(filter(settled, isCounter)...)
 		k.wasCovered = k.wasCovered || !next.file.hasEmbeddedLocks && len(missingIn(k.list(), locks)) == 0
 		next.awaits = next.awaits || k.wasCovered && len(missingIn(settled, locks)) > 0
 		for _, file := range t.files {
@@ -306,6 +307,12 @@ func (t *Table) AwaitsSettling() bool { return t.view.Load().awaits }
 func (t *Table) IsSettled(pool string, key []byte) bool {
 	k, ok := t.view.Load().pools[pool]
 	return ok && k.settled(key)
+}
+
+// IsCounterSettled reports whether a pool has no number that a counter has yet to adopt.
+func (t *Table) IsCounterSettled(pool string, key []byte) bool {
+	k, ok := t.view.Load().pools[pool]
+	return ok && k.settledCounters(key)
 }
 
 // Waiting returns the patterns of this proxy whose keys it refuses until they are binding in a pool. They must not be changed.

@@ -53,7 +53,7 @@ type Stage uint8
 const (
 	StageAnnounced Stage = iota // proxies may still have permits from plans without the pattern
 	StageBinding                // they have none, but clients may hold its keys as ordinary keys
-	StageSettled                // no client does, so its locks need no pool
+	StageSettled                // no client does, and no number awaits its adoption by a counter, so its keys need no pool
 )
 
 // Quorum identifies the servers of a Pattern.

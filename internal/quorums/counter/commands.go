@@ -27,7 +27,7 @@ func (e *Engine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
 		return nil
 	}
 	for _, k := range c.Keys {
-		if len(dbkey.Key(c.Args[k])) > maxKeyLen {
+		if !IsName(c.Args[k]) {
 			refuse("ERR the name of a counter is longer than 1024 bytes")
 			return nil
 		}
@@ -45,6 +45,9 @@ func (e *Engine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
 	}
 	return nil
 }
+
+// IsName reports whether a result of dbkey.Name is short enough for a counter.
+func IsName[T dbkey.Text](name T) bool { return len(dbkey.Key(name)) <= maxKeyLen }
 
 // register returns the name of the register that stores a client's key. The result is valid until the next call.
 func (e *Engine) register(key []byte) []byte {

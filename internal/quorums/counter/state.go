@@ -49,6 +49,12 @@ func valueOf(s string) (v value, ok bool) {
 	return v, ok
 }
 
+// ValueOffset is where the value begins in a register.
+const ValueOffset = 2 * ballotLen
+
+// IsValue reports whether the counter exists whose register has these two bytes at ValueOffset.
+func IsValue(beginning string) bool { return beginning != "" && beginning != "- " }
+
 // maxBatches is the maximum number of batches in a state. A state has only the last batch of each proposer.
 const maxBatches = 64
 

@@ -1,0 +1,39 @@
+package quorums
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestRecordOnlySettlesItsOwnPoolsAndPattern(t *testing.T) {
+	r := &counterRecord{}
+	r.settle(settlement{Placement: "here", Pattern: "a"})
+	r.settle(settlement{Placement: "there", Pattern: "b", InFleets: true})
+	r.unsettle("here", func(pattern string) bool { return pattern == "b" })
+	r = decodeCounterRecord(r.encode())
+	for s, want := range map[settlement]bool{
+		{"here", "a", false}: true, {"here", "a", true}: false, {"here", "b", false}: false, {"there", "a", false}: false,
+		{"there", "b", false}: true, {"there", "b", true}: true,
+	} {
+		if r.settles(s.Placement, s.Pattern, s.InFleets) != want {
+			t.Errorf("%v is settled: %v", s, !want)
+		}
+	}
+}
+
+func FuzzRecordOfCountersStaysBounded(f *testing.F) {
+	full := &counterRecord{Left: "x", LeftSince: 1}
+	for i := range maxSettlements {
+		full.Settled = append(full.Settled, settlement{Pattern: fmt.Sprint(i)})
+	}
+	f.Add(full.encode())
+	f.Add(`{"settled":[1]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		r := decodeCounterRecord(text)
+		before := len(r.Settled)
+		r.settle(settlement{"here", "a", true})
+		if r = decodeCounterRecord(r.encode()); !r.settles("here", "a", true) || len(r.Settled) > max(before, maxSettlements) {
+			t.Errorf("the record is %+v", r)
+		}
+	})
+}
