@@ -197,6 +197,9 @@ func (p *sidecar) voters() []voting.ServerStatus {
 // describe returns how a sidecar that serves sees the servers.
 func (p *sidecar) describe() string {
 	to := p.pools.Rerouter("main")
+	if to == nil {
+		return p.host + " has no fleet"
+	}
 	text := fmt.Sprintf("%s: %+v %q, cache", p.host, to.View(), to.Trouble().Text)
 	for slot := range p.r.cache {
 		text += fmt.Sprintf(" %q", p.pools.Status("main", slot).Reason)

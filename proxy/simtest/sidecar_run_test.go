@@ -69,18 +69,23 @@ type sidecarRun struct {
 
 // runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
 func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script func(*sidecarRun)) (*sidecarRun, error) {
+	return runSidecarsOn(6, seed, trace, mistake, script)
+}
+
+// runSidecarsOn is runSidecars with a number of servers. Those after the sixth suit a further quorum.
+func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.Replacer, script func(*sidecarRun)) (*sidecarRun, error) {
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile()}
-	r.model = r.config(seed, trace, options{servers: 6, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
-	r.cache, r.quorum = r.servers[:3], r.servers[3:]
+	r.model = r.config(seed, trace, options{servers: servers, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
+	r.cache, r.quorum = r.servers[:3], r.servers[3:6]
 	lua := simredis.NewLua()
 	for _, host := range r.servers {
 		if trace == nil {
 			host.OnExecute = nil
 		}
 		host.TellsIdle = true
-		host.SyncsAlways = slices.Contains(r.quorum, host)
+		host.SyncsAlways = !slices.Contains(r.cache, host)
 		host.Interpret = func(body string) simredis.Effect {
 			return lua.Effect(cmp.Or(mistake, strings.NewReplacer()).Replace(body))
 		}
@@ -91,8 +96,9 @@ func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script
 	ended := false
 	r.director.Go(func() {
 		r.initialiseQuorum()
-		script(r)
-		r.awaitRecovery()
+		if script(r); r.file.Topology.Shared() {
+			r.awaitRecovery()
+		}
 		ended = true
 	})
 	for !ended && r.failure == nil {

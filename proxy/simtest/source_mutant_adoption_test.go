@@ -1,0 +1,55 @@
+package simtest
+
+// adoptionMutants break the rules that keep a counter from starting over when it gets a pattern.
+func adoptionMutants() []unitMutant {
+	const (
+		engine   = "quorums/counter/ordinary.go"
+		proposer = "quorums/counter/proposer.go"
+		adopt    = "quorums/counters_adopt.go"
+		lookup   = "quorums/counters_lookup.go"
+		search   = "quorums/counters_search.go"
+		pools    = "pools/lookup_counters.go"
+		settler  = "pools/patterns/settler.go"
+
+		refuses = "TestCounterThatWouldHideANumberIsRefusedUntilItIsAdopted"
+		used    = "TestUsedCountersNeedNoLookupAndAreNotAdopted"
+		unseen  = "TestCountersDoNotSettleWhileANumberMayBeUnseen"
+		waits   = "app/TestAdoptionWaitsForProxiesWithoutThePattern"
+		needs   = "app/TestNewCountersNeedTheirPoolUntilThePatternIsSettled"
+		record  = "app/TestRecordOfASettledPatternOnlyCountsWithoutThePool"
+		fleet   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenAFleetGetsTheirPattern"
+		plain   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenPlainSidecarsGetTheirPattern"
+
+		startsOver, isSettled = "a counter starts over", "n:*=q settled], want"
+	)
+	return []unitMutant{
+		// Only an unused counter is looked up, and no command gets past that.
+		{"adoption: a change needs no lookup", proposer, "if «p.looksUp(s.value)» {", "false", refuses, "incr old: got"},
+		{"adoption: a read needs no lookup", "quorums/counter/round.go", "if «p.looksUp(s.value)» {", "false", refuses, "get old: got"},
+		{"adoption: a full quorum needs no lookup", "quorums/counter/outcome.go", "if «p.looksUp(value{})» {", "false", "TestFullQuorumDoesNotHideANumber", "get old: got"},
+		{"adoption: a promise spares the lookup", proposer, "&& «p.needsLookup(p.state.value)» {", "false", "TestEachBatchOfAnUnusedCounterHasItsOwnLookup", "incr a: got"},
+		{"adoption: a repair takes commands along", proposer, "if «!p.needsLookup(s.value)» {", "true", "TestRepairTakesNoCommandPastItsLookup", "got ["},
+		{"adoption: a deleted counter is looked up", engine, "return «v == (value{})» &&", "!v.exists", used, "mget a b: got"},
+		{"adoption: a deleted counter is revived", "quorums/counter/operation.go", "if «v != (value{})» {", "v.exists", used, "a used counter is adopted"},
+		{"adoption: refusals write", engine, "return «p.wasRefused» &&", "false", "TestRefusedCommandsWriteOnlyOnce", "competes"},
+		{"adoption: refusals starve it", proposer, "if «p.wasRefused» &&", "false", "TestBusyClientsDoNotHoldUpAnAdoption", "adopted: false"},
+
+		// A pattern only settles when no number is left.
+		{"adoption: a fleet settles before it", settler, "case «x.counters[k].hasUnadopted»:", "false",
+			"TestCountersSettleSoonAfterTheirAdoptionAndCostNoSearchUntilThen", isSettled},
+		{"adoption: a server that is out has no number", settler, "return «isWhole» && !s", "true", unseen, "server_is_out"},
+		{"adoption: a failed comparison counts", settler, "case «x.counters[k].err != nil»:", "false", unseen, "quorum_fails"},
+		{"adoption: a search ends the lookups before it", search, "|| «isOpen.Load()» ||", "false", plain, startsOver},
+		{"adoption: a search ignores other proxies", search, "|| «mayGrow» ||", "false", waits, "INCR n:a: got [1]"},
+		{"adoption: a failed search counts", search, "if «err != nil» || mayGrow", "false", needs, "INCR n:old: got [1]"},
+		{"adoption: a failed lookup counts", lookup, "case «n.Err != nil»:", "false", needs, "INCR n:old: got [1]"},
+		{"adoption: a refuge speaks for its home", pools, "if «at.Rerouted» {", "false", "app/TestReroutedCounterDoesNotStartOver", "got [1]"},
+		{"adoption: the record outlasts a number", search, "if «c.isUnadopted()» && !slices", "false", record, `"{}" is missing`},
+		{"adoption: a fleet's counters are never looked up", pools, "&& «all.patterns.IsCounterSettled(pool, key)»", "true", fleet, startsOver},
+		{"adoption: nobody reads the record", lookup, "case «err == nil» &&", "false", plain, "fails needlessly"},
+
+		// It waits until nobody writes the ordinary keys.
+		{"adoption: other proxies do not count", adopt, "return a.overrule(«err», ", "nil", waits, "not refused"},
+		{"adoption: a number may still change", adopt, "a.overrule(«changed», ", "nil", waits, "not refused"},
+	}
+}
