@@ -126,7 +126,7 @@ func TestStatusKnowsThatAFullQuorumFailsCounters(t *testing.T) {
 	statusAfterINCR := func() string { return proxy.reply("INCR", "n:a") + proxy.status() }
 	proxy.await("All is well", statusAfterINCR)
 	limit(1)
-	proxy.await("its locks and counters fail", statusAfterINCR)
+	proxy.await("its locks and counters fail", proxy.status) // before a client has tried
 	limit(0)
 	proxy.await("All is well", statusAfterINCR)
 }
