@@ -49,7 +49,8 @@ func diagnoseQuorumLimits(r *Reading, q Quorum) (list []Finding) {
 	warn(KindQuorumMaxKeys, "is close to max_keys, at which it refuses new counters.",
 		func(s QuorumServer) bool { return reaches(s.Keys, q.MaxKeys, nearlyFull) },
 		func(s QuorumServer) action {
-			return join(say(fmt.Sprintf("Server %s has %d keys, and the limit is %d. Deleted counters still count.", s.Node, s.Keys, q.MaxKeys)), raiseMaxKeys(r))
+			usage := fmt.Sprintf("Server %s has %d keys, and the limit is %d. Deleted counters still count.", s.Node, s.Keys, q.MaxKeys)
+			return join(say(usage), raiseMaxKeys(r))
 		})
 	escalate(KindQuorumMaxKeys, "has reached max_keys: it refuses new counters.", func(s QuorumServer) bool { return reaches(s.Keys, q.MaxKeys, 1) })
 	warn(KindQuorumMaxClients, "is close to maxclients, at which its servers refuse further proxies.",
