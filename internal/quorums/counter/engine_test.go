@@ -262,7 +262,7 @@ func TestMaxKeysPreventsNewCounters(t *testing.T) {
 			t.Errorf("changing an existing counter: %q", reply)
 		}
 	})
-	if n := len(f.acceptors[0].keys); n != 2 {
+	if n := len(f.acceptors[0].Keys); n != 2 {
 		t.Errorf("%d keys on the first server", n)
 	}
 }

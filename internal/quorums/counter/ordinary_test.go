@@ -147,8 +147,8 @@ func TestFullQuorumDoesNotHideANumber(t *testing.T) {
 func TestRefusedCommandsWriteOnlyOnce(t *testing.T) {
 	f, _ := besidePool()
 	f.expect(t, "incr old", refused)
-	before := maps.Clone(f.acceptors[0].keys)
-	if f.expect(t, "incr old", refused); !maps.Equal(before, f.acceptors[0].keys) {
+	before := maps.Clone(f.acceptors[0].Keys)
+	if f.expect(t, "incr old", refused); !maps.Equal(before, f.acceptors[0].Keys) {
 		t.Error("a refused command competes with the adoption")
 	}
 }

@@ -60,8 +60,8 @@ func TestCommandWithoutEffectCreatesNoRegister(t *testing.T) {
 		}
 	}
 	for i, a := range f.acceptors {
-		if len(a.keys) > 0 {
-			t.Errorf("server %d has %v", i, a.keys)
+		if len(a.Keys) > 0 {
+			t.Errorf("server %d has %v", i, a.Keys)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/registers"
 )
 
 // repairedServers are servers of which one has lost its data and is under repair.
@@ -27,7 +28,7 @@ func (servers *repairedServers) Call(c voting.Call, done func(voting.Answer)) {
 			done(voting.Answer{Outcome: voting.NotDone, Reason: voting.RepairLost})
 			return
 		}
-		done(voting.Answer{Values: servers.acceptors[c.Server].run(c.Script, c.Keys, c.Args[:len(c.Args)-1])})
+		done(voting.Answer{Values: servers.acceptors[c.Server].Run(c.Script, c.Keys, c.Args[:len(c.Args)-1])})
 		return
 	}
 	servers.reliableServers.Call(c, done)
@@ -44,7 +45,7 @@ func newRepairFixture(counters int) (*fixture, *repairedServers) {
 		f.barred[i%2] = ""
 	}
 	f.engine.Next(3, func(int64, error) {})
-	f.acceptors[2] = newAcceptor()
+	f.acceptors[2] = registers.New()
 	f.barred[2] = "has no identity"
 	return f, servers
 }
@@ -115,11 +116,11 @@ func TestRepairedServerRefusesOlderEpochs(t *testing.T) {
 	f.clock.pass(maxRetry)
 	before := ballot{1<<epochBits - 1, 1}
 	for _, name := range []string{clientRegister + "k0", clientRegister + "new"} {
-		v := f.acceptors[2].run(prepareScript, []string{name}, []string{before.String(), "0"})
+		v := f.acceptors[2].Run(prepareScript, []string{name}, []string{before.String(), "0"})
 		if v[0].Int != rejected {
 			t.Errorf("%s: a promise for a ballot of the epoch before: %v", name, v)
 		}
-		v = f.acceptors[2].run(acceptScript, []string{name}, []string{before.String(), before.String() + before.String() + "1 1"})
+		v = f.acceptors[2].Run(acceptScript, []string{name}, []string{before.String(), before.String() + before.String() + "1 1"})
 		if v[0].Int != rejected {
 			t.Errorf("%s: a ballot of the epoch before was accepted: %v", name, v)
 		}
@@ -129,7 +130,7 @@ func TestRepairedServerRefusesOlderEpochs(t *testing.T) {
 	f.do("incr k0")
 	f.do("incr k0")
 	f.clock.pass(maxRetry)
-	if b, _ := parseBallot(f.acceptors[2].keys[clientRegister+"k0"][ballotLen : 2*ballotLen]); b.n>>epochBits != 1 {
+	if b, _ := parseBallot(f.acceptors[2].Keys[clientRegister+"k0"][ballotLen : 2*ballotLen]); b.n>>epochBits != 1 {
 		t.Errorf("the server has accepted %v", b)
 	}
 }
@@ -143,7 +144,7 @@ func TestRepairEndsWithoutItsMark(t *testing.T) {
 	if got == nil || got.Error() != voting.RepairLost {
 		t.Errorf("got %v", got)
 	}
-	if n := len(f.acceptors[2].keys); n != 0 {
+	if n := len(f.acceptors[2].Keys); n != 0 {
 		t.Errorf("%d keys were written", n)
 	}
 }
@@ -174,22 +175,22 @@ func TestAttemptsOfRepairShareEpoch(t *testing.T) {
 		if got := f.engine.Stats().Epochs; int64(got) != want {
 			t.Errorf("the statistics have %d epochs, want %d", got, want)
 		}
-		s, _ := parseState(f.acceptors[0].keys[epochRegister][2*ballotLen:])
+		s, _ := parseState(f.acceptors[0].Keys[epochRegister][2*ballotLen:])
 		floor := ballot{uint64(want) << epochBits, 0}.String()
-		if s.value.n != want || f.acceptors[2].keys[floorKey] != floor {
-			t.Errorf("the epoch is %d, the floor %s", s.value.n, f.acceptors[2].keys[floorKey])
+		if s.value.n != want || f.acceptors[2].Keys[floorKey] != floor {
+			t.Errorf("the epoch is %d, the floor %s", s.value.n, f.acceptors[2].Keys[floorKey])
 		}
 	}
 	for range 5 {
 		attempt(true)
 		expectEpoch(1)
 	}
-	f.acceptors[2] = newAcceptor() // the server loses its data again
+	f.acceptors[2] = registers.New() // the server loses its data again
 	attempt(true)
 	expectEpoch(2)
 	attempt(false)
 	expectEpoch(2)
-	if n := len(f.acceptors[2].keys); n != 303 { // with the fencing number, the epoch and the floor
+	if n := len(f.acceptors[2].Keys); n != 303 { // with the fencing number, the epoch and the floor
 		t.Errorf("%d keys are there", n)
 	}
 	// After a successful repair, the next one needs a new epoch, because the server may have promised anything since.

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/registers"
 )
 
 // runOnServer runs a script on a real server, as voting.Set does. The keys that guard the script have the expected values.
@@ -45,7 +46,7 @@ func runOnServer(t *testing.T, server *redistest.Conn, s *voting.Script, keys, a
 
 // randomCall returns a script with random arguments, for registers that often exist on the model. step is the number of
 // the call: later calls use more registers.
-func randomCall(rng *rand.Rand, model *acceptor, step int, last *state) (script *voting.Script, keys, args []string) {
+func randomCall(rng *rand.Rand, model *registers.Acceptor, step int, last *state) (script *voting.Script, keys, args []string) {
 	// Numbers of very different sizes, to test the order of ballots.
 	b := ballot{uint64(2+rng.IntN(4))<<epochBits | rng.Uint64()>>(1+rng.IntN(63))>>(64-epochBits), rng.Uint64() >> rng.IntN(64)}
 	key := fmt.Sprintf("__ringmain:c:%d", rng.IntN(6+step/40))
@@ -72,7 +73,7 @@ func randomCall(rng *rand.Rand, model *acceptor, step int, last *state) (script 
 		return proposeScript, []string{key, key + "0"}, []string{b.String(), b.String() + "17 5", b.String() + "- 6"}
 	}
 	accepted := noBallot
-	if r := model.keys[key]; r != "" && rng.IntN(2) == 0 {
+	if r := model.Keys[key]; r != "" && rng.IntN(2) == 0 {
 		accepted = r[ballotLen : 2*ballotLen]
 	}
 	return textScript, []string{key}, []string{accepted}
@@ -85,9 +86,9 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	model := newAcceptor()
+	model := registers.New()
 	put := func(key, value string) {
-		model.keys[key] = value
+		model.Keys[key] = value
 		if _, err := server.Do("SET", key, value); err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +105,7 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 			put(floorKey, ballot{5 << epochBits, 0}.String())
 		}
 		script, keys, args := randomCall(rng, model, i, &last)
-		got, want := model.run(script, keys, args), runOnServer(t, server, script, keys, args)
+		got, want := model.Run(script, keys, args), runOnServer(t, server, script, keys, args)
 		if !slices.Equal(got, want) {
 			t.Fatalf("step %d: %s %q %q: the model says %v, the server %v", i, script.Name, keys, args, got, want)
 		}
@@ -121,11 +122,11 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 	}
 	compareRepairScripts(t, server, model)
 	compareScans(t, server, model)
-	delete(model.keys, voting.RepairKey) // on the server, it has a TTL since the scripts of the kind voting.Refill
+	delete(model.Keys, voting.RepairKey) // on the server, it has a TTL since the scripts of the kind voting.Refill
 	if left, err := server.Do("PTTL", voting.RepairKey); err != nil || left.(int64) <= 0 || left.(int64) > voting.RepairHold.Milliseconds() {
 		t.Errorf("the mark of the repair expires in %v ms (%v)", left, err)
 	}
-	for key, want := range model.keys {
+	for key, want := range model.Keys {
 		if got, err := server.Do("GET", key); err != nil || got != want {
 			t.Errorf("%s: the server has %v (%v), the model %q", key, got, err, want)
 		}
@@ -133,21 +134,21 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 }
 
 // compareRepairScripts sets a floor on both sides, as at the beginning of a repair, and ends the repair.
-func compareRepairScripts(t *testing.T, server *redistest.Conn, model *acceptor) {
+func compareRepairScripts(t *testing.T, server *redistest.Conn, model *registers.Acceptor) {
 	t.Helper()
 	runOnServer(t, server, floorScript, nil, []string{noBallot})
-	model.run(floorScript, nil, []string{noBallot})
+	model.Run(floorScript, nil, []string{noBallot})
 	for _, want := range []string{noBallot, ""} { // during the repair, and after it
-		if got := runOnServer(t, server, begunScript, nil, nil); len(got) != 1 || got[0].Text != want || model.run(begunScript, nil, nil)[0].Text != want {
+		if got := runOnServer(t, server, begunScript, nil, nil); len(got) != 1 || got[0].Text != want || model.Run(begunScript, nil, nil)[0].Text != want {
 			t.Errorf("a refill has begun with %v, want %q", got, want)
 		}
 		runOnServer(t, server, filledScript, nil, nil)
-		model.run(filledScript, nil, nil)
+		model.Run(filledScript, nil, nil)
 	}
 }
 
 // compareScans checks that a scan finds the same registers on both sides.
-func compareScans(t *testing.T, server *redistest.Conn, model *acceptor) {
+func compareScans(t *testing.T, server *redistest.Conn, model *registers.Acceptor) {
 	t.Helper()
 	var onServer []string
 	for cursor := "0"; ; {
@@ -165,7 +166,7 @@ func compareScans(t *testing.T, server *redistest.Conn, model *acceptor) {
 	slices.Sort(onServer)
 	onServer = slices.Compact(onServer) // a scan may return a name twice
 	var onModel []string
-	for _, v := range model.run(scanScript, nil, []string{"0", "100000"})[2:] {
+	for _, v := range model.Run(scanScript, nil, []string{"0", "100000"})[2:] {
 		onModel = append(onModel, v.Text)
 	}
 	if !slices.Equal(onServer, onModel) {

@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/countercheck"
+	"ringmain/internal/testkit/registers"
 )
 
 // sim simulates a quorum and some proxies. The network loses, repeats, delays and reorders messages; servers pause,
@@ -99,7 +100,7 @@ func (s *sim) next() event {
 
 // simServer is an acceptor that can fail.
 type simServer struct {
-	*acceptor
+	*registers.Acceptor
 	index       int
 	identity    int  // a new number after each repair, or 0 if the server has lost its data and must not vote
 	down        bool // messages to it are lost
@@ -271,14 +272,14 @@ func (v *simServer) execute(p *simProxy, identity int, c voting.Call) voting.Ans
 	}
 	var before map[string]string
 	if s.mutant == "copied without a promise" {
-		before = maps.Clone(v.keys)
+		before = maps.Clone(v.Keys)
 	}
-	a := voting.Answer{Values: v.run(c.Script, c.Keys, args)}
+	a := voting.Answer{Values: v.Run(c.Script, c.Keys, args)}
 	switch {
 	case s.mutant == "the next ballot is not promised" && c.Script == acceptScript && a.Values[0].Int == succeeded:
-		v.keys[c.Keys[0]] = args[0] + args[1][ballotLen:]
+		v.Keys[c.Keys[0]] = args[0] + args[1][ballotLen:]
 	case before != nil && p.refill != nil && (c.Script == prepareScript || c.Script == promiseScript):
-		v.keys = before
+		v.Keys = before
 	}
 	return a
 }
@@ -391,8 +392,8 @@ func newSim(seed uint64, mutant string) *sim {
 		n = 5
 	}
 	for i := range n {
-		s.servers = append(s.servers, &simServer{acceptor: newAcceptor(), index: i, identity: 1})
-		s.servers[i].noPromises = mutant == "promises are not kept"
+		s.servers = append(s.servers, &simServer{Acceptor: registers.New(), index: i, identity: 1})
+		s.servers[i].NoPromises = mutant == "promises are not kept"
 	}
 	shares := []float64{0, 0, 0.02, 0.1, 0.25}
 	s.loss, s.double, s.slow = shares[s.rng.IntN(5)], shares[s.rng.IntN(4)], shares[s.rng.IntN(5)]

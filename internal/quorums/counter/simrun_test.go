@@ -90,7 +90,7 @@ func (s *sim) wipe(v *simServer) {
 	}
 	s.trace("server %d is emptied", v.index)
 	s.wipes += int(oneIf(v.identity > 0))
-	v.keys = map[string]string{}
+	v.Keys = map[string]string{}
 	v.identity, v.mark = 0, ""
 }
 

@@ -153,7 +153,7 @@ func TestRestoredRegistersGoOnCounting(t *testing.T) {
 	key, content := Restored("a", new(int64(41)))
 	fences, fence := RestoredFences(16, 900)
 	for _, a := range f.acceptors {
-		a.keys[key], a.keys[fences[15]] = content, fence
+		a.Keys[key], a.Keys[fences[15]] = content, fence
 	}
 	if got := f.do("GET a") + f.do("INCR a"); got != "$2 41 :42 " {
 		t.Errorf("got %q", got)

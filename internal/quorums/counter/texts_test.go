@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/registers"
 )
 
 // swap replaces a text and returns its new revision.
@@ -68,7 +69,7 @@ func TestTextIsReplacedOnlyAtItsRevision(t *testing.T) {
 func TestReadingMissingTextCreatesNoKey(t *testing.T) {
 	f := newFixture(3)
 	expectText(t, f.engine, "plan", "", 0)
-	if n := len(f.acceptors[0].keys); n != 0 {
+	if n := len(f.acceptors[0].Keys); n != 0 {
 		t.Errorf("reading a text that does not exist has made %d keys", n)
 	}
 }
@@ -136,7 +137,7 @@ func TestRepairedServerGetsTexts(t *testing.T) {
 		swap(t, f.engine, name, revision, long)
 		f.barred[i%2] = ""
 	}
-	f.barred[2], f.acceptors[2] = "has no identity", newAcceptor()
+	f.barred[2], f.acceptors[2] = "has no identity", registers.New()
 	repaired := false
 	r := f.engine.Refill(2, "mark", func(err error) { repaired = err == nil })
 	if f.clock.pass(time.Second); !repaired || r.Copied() != 10+texts+2 { // with the registers of a fencing number and of the epoch

@@ -52,14 +52,14 @@ func others(not int) []int {
 func TestRoundAsksOnlyMajority(t *testing.T) {
 	f, r := newRecorder()
 	spared := (f.engine.firstServer([]byte(clientRegister+"a")) + 2) % 3 // a round asks the first server and the one after it
-	before := f.acceptors[spared].keys[clientRegister+"a"]
+	before := f.acceptors[spared].Keys[clientRegister+"a"]
 	for _, line := range []string{"incr a", "get a"} {
 		f.do(line)
 		if asked := r.askedSince(); !slices.Equal(asked, others(spared)) {
 			t.Errorf("%s: %v are asked", line, asked)
 		}
 	}
-	if after := f.acceptors[spared].keys[clientRegister+"a"]; after != before {
+	if after := f.acceptors[spared].Keys[clientRegister+"a"]; after != before {
 		t.Errorf("the server that is spared has %q", after)
 	}
 	// Another proxy asks the same two servers, which agree.
