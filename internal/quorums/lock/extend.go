@@ -84,7 +84,12 @@ func (e *Engine) extend(r Request, done func(Result)) {
 	e.acrossEras(func(done func(Result)) { e.tryToExtend(r, done) }, countYes(&e.stats.Extended, done))
 }
 
+// tryToExtend waits a moment for a majority, because a holder may give up after one error, and a new proxy needs time for slow servers.
 func (e *Engine) tryToExtend(r Request, done func(Result)) {
+	if e.gate.capacity.awaitsMajority() {
+		e.clock.After(majorityCheckEvery, func() { e.tryToExtend(r, done) })
+		return
+	}
 	if text := e.majorityError(voting.Vote); text != "" {
 		done(failed(text))
 		return
