@@ -189,6 +189,15 @@ groups:
           action: Free its disk, or mend what its log names. Check the other servers, too, because their disks fill together.
           runbook: docs/runbooks.md#a-quorum-is-at-a-limit
 
+      - alert: RingmainQuorumSettingsDiffer
+        expr: ringmain_quorum_settings_differ == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has other patterns, TTLs or servers than quorum {{ $labels.quorum }}'
+          action: Complete the deployment of the new file. `ringmain status` there says what differs.
+          runbook: docs/quorums.md#change-servers-or-settings
+
       - alert: RingmainQuorumRepairsRunOut
         expr: max by (namespace, release, job, quorum) (ringmain_quorum_epochs_used_ratio) >= 0.9
         for: 5m

@@ -282,6 +282,7 @@ func (e emitter) quorum(q *api.QuorumStats) {
 		e.quorumLimits(q, s, node)
 	}
 	e.gauge(descs.quorumEpochs, float64(q.Counters.Epochs)/voting.MaxEpochs, q.Name)
+	e.gauge(descs.quorumDiffers, oneIf(q.Difference != "" || len(q.Lagging) > 0), q.Name)
 	e.gauge(descs.quorumFirstQuarantine, oneIf(q.FirstQuarantine), q.Name)
 	e.counter(descs.quorumRepairs, q.Repaired, q.Name)
 	e.counter(descs.lockAcquisitions, q.Locks.Granted, q.Name, "granted")

@@ -45,7 +45,7 @@ type descriptions struct {
 
 	quorumState, quorumCalls, quorumInFlight, quorumJumps, quorumRepairs *prometheus.Desc
 	quorumFill, quorumRefuses, quorumUnsaved, quorumSlow                 *prometheus.Desc
-	quorumEpochs, quorumFirstQuarantine                                  *prometheus.Desc
+	quorumEpochs, quorumFirstQuarantine, quorumDiffers                   *prometheus.Desc
 
 	lockAcquisitions, lockSplits, lockExtended, lockReleased, lockWaiting *prometheus.Desc
 
@@ -180,6 +180,7 @@ func describe() *descriptions {
 	d.quorumUnsaved = d.add("quorum_server_unsaved", "1 if the server's latest attempt to write or rewrite its append-only file has failed.", "quorum", "node")
 	d.quorumSlow = d.add("quorum_server_slow", "1 while the server or its disk keeps delaying replies.", "quorum", "node")
 	d.quorumEpochs = d.add("quorum_epochs_used_ratio", "Used share of the 65,535 repairs that a quorum allows, as far as this proxy has seen.", "quorum")
+	d.quorumDiffers = d.add("quorum_settings_differ", "1 while this proxy goes on with other patterns, TTLs or servers than a server of the quorum has.", "quorum")
 	d.quorumFirstQuarantine = d.add("quorum_first_quarantine", "1 while a new quorum only waits for the end of its first quarantine.", "quorum")
 
 	d.lockAcquisitions = d.add("lock_acquisitions_total", "Attempts to acquire a lock, by result: granted, held (by another client), failed (no majority, or too late).", "quorum", "result")

@@ -119,6 +119,9 @@ var alertCases = []alertCase{
 	{alert: "RingmainQuorumServerCannotSave", labels: ofVoter, shared: true, samples: []sample{
 		{`ringmain_quorum_server_unsaved{` + ofVoter + `}`, one, zero},
 	}},
+	{alert: "RingmainQuorumSettingsDiffer", labels: `quorum="safe"`, samples: []sample{
+		{`ringmain_quorum_settings_differ{quorum="safe"}`, one, "1+0x5 0+0x120"},
+	}},
 	{alert: "RingmainQuorumRepairsRunOut", labels: `quorum="safe"`, shared: true, value: "95%", samples: []sample{
 		{`ringmain_quorum_epochs_used_ratio{quorum="safe"}`, "0.95+0x120", "0.1+0x120"},
 	}},

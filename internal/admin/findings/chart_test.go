@@ -101,6 +101,7 @@ func troublesOfKinds() []func(*Reading) {
 		stuckPlan, unusableFor(state.Restarted), barredQuorum(voting.NoIdentity), barredQuorum(voting.OtherConfig),
 		withQuorum("votes", "down", "votes"), withQuorum("votes", "quarantine", "quarantine"), withQuorum("down"),
 		newQuorum, wipedQuorum, refusingQuorum(voting.OutOfMemory), quorumNearLimits,
+		all(withVoters(0, nil), func(r *Reading) { r.Quorums[0].Difference = voting.OtherPatterns }),
 		reporting("a", filled(95, 0)), withPolicy("allkeys-lru", 0, ServerReading{OOM: 1}),
 		reporting("a", ServerReading{Slow: slow, SlowReplicas: map[string]*Slowness{chartAddress("b-0"): slow}}),
 		reporting("a", ServerReading{Usage: api.Usage{Persistence: api.Persistence{SaveFailed: true}}}),

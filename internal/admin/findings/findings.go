@@ -75,6 +75,7 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		}
 		list = slices.Insert(list, at, diagnoseVotes(r, q)...)
 		list = append(list, diagnoseQuorumLimits(r, q)...)
+		list = append(list, diagnoseQuorumSettings(r, q)...)
 	}
 	list = append(list, diagnoseHiddenCounters(r)...)
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {

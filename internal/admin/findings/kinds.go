@@ -92,6 +92,7 @@ const (
 	KindQuorumMaxClients Kind = "quorum_max_clients"
 	KindQuorumUnsaved    Kind = "quorum_unsaved"
 	KindQuorumEpochs     Kind = "quorum_epochs"
+	KindQuorumSettings   Kind = "quorum_settings"
 	KindQuorumSlow       Kind = "quorum_slow"
 )
 

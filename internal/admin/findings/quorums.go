@@ -27,6 +27,10 @@ type Quorum struct {
 	FirstQuarantine bool  `json:"first_quarantine,omitempty"`
 	Epochs          int   `json:"epochs,omitempty"`
 	MaxKeys         int64 `json:"max_keys,omitempty"`
+	// These are as in voting.Status.
+	Difference voting.Difference `json:"difference,omitempty"`
+	Lagging    []string          `json:"lagging,omitempty"`
+	Dissenter  string            `json:"dissenter,omitempty"`
 }
 
 // QuorumServer is the state of a server of a quorum. State is one of the states in package voting,
@@ -138,6 +142,10 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 	case shown.Cause == voting.NoIdentity:
 		f.todo.text += " A proxy repairs it within seconds, unless `repair` is `off`. If that lasts, read the log."
 		f.todo.steps |= advice.ReadLog
+	case q.Difference == voting.OtherList:
+		f.todo = join(f.todo, shareSettings(r))
+	case shown.Cause == voting.OtherConfig:
+		f.todo = join(f.todo, completeChange(r, q))
 	default:
 		f.todo.text += " Bring it back before another one fails."
 	}
@@ -168,18 +176,11 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 		causes[s.Cause]++
 	}
 	switch spare := len(q.Servers) - q.Majority; {
-	case r.Site.InChart() && causes[voting.OtherConfig] > spare:
-		return say(awaitChartPatterns + " " + askKeeper(r.Site))
 	case causes[voting.NoIdentity] >= q.Majority:
 		return say("It has been in use, and most of its servers are empty now. Check their volumes and addresses first: " +
 			"a new initialisation would repeat numbers.")
 	case causes[voting.OtherConfig] > spare:
-		step, page := "Give this proxy the same `quorums`, `locks` and `counters` as the others", "docs/quorums.md#change-servers-or-settings"
-		if r.FromFlags {
-			step = "Restart this proxy with the same `--quorum`, `--locks`, `--counters` and `--max-ttl` as the others, or with their file"
-			page = "docs/sidecar.md#go-to-production"
-		}
-		return say(step + ". The order of the servers counts. To change them for all proxies, see " + page + ".")
+		return shareSettings(r)
 	case causes[voting.Unsuitable] > spare:
 		return say("Correct the servers' redis.conf as in docs/quorums.md#set-up-the-servers, and restart them.")
 	}

@@ -162,6 +162,7 @@ var table = []struct {
 			runbook: changeRunbook, ifDurable: true},
 	}},
 	{"Quorums", []row{
+		{kind: KindQuorumSettings, meaning: "The proxies and servers of a quorum go on with different patterns, TTLs or lists of servers."},
 		{kind: KindQuorumNew, meaning: "A quorum is not initialised yet."},
 		{kind: KindQuorumDegraded, meaning: "A quorum works, but not with all its servers.",
 			runbook: quorumServerRunbook},

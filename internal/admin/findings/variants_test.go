@@ -59,6 +59,12 @@ func variantsOfKinds() []func(*Reading) {
 	for _, obstacle := range []voting.Obstacle{voting.CannotSave, voting.NoReplicas, voting.Busy, voting.NoRights, voting.TooManyClients} {
 		list = append(list, refusingQuorum(obstacle))
 	}
+	for _, differs := range []Quorum{{Difference: voting.OtherList}, {Difference: voting.OtherPatterns}, {Lagging: []string{"q0"}}, {Dissenter: "app-1"}} {
+		list = append(list, all(withVoters(0, nil), func(r *Reading) {
+			q := &r.Quorums[0]
+			q.Difference, q.Lagging, q.Dissenter = differs.Difference, differs.Lagging, differs.Dissenter
+		}))
+	}
 	list = append(list, firstQuarantine, withVoters(3, func(s *QuorumServer) { s.Keys = 100 }))
 	for _, discovery := range []string{"sentinel", "cluster", "dns"} {
 		list = append(list, all(dead, inPool(func(p *api.PoolState) { p.Discovery = discovery })))

@@ -12,6 +12,11 @@ type Status struct {
 	Initialised bool
 	// FirstQuarantine is set while the servers only wait for the end of the quarantine of their initialisation.
 	FirstQuarantine bool
+	// Difference is "" unless most servers differ from this proxy. Otherwise, Lagging has those that do. Dissenter names another proxy that
+	// differs from them.
+	Difference Difference
+	Lagging    []string
+	Dissenter  string
 }
 
 // ServerStatus is the state of one server.
@@ -74,7 +79,7 @@ const (
 
 // Status returns the current state of the Set.
 func (q *Set) Status() Status {
-	status := Status{Name: q.Name, Repaired: q.Repaired}
+	status := Status{Name: q.Name, Repaired: q.Repaired, Difference: q.difference(), Lagging: q.lagging(), Dissenter: q.dissenter()}
 	allFirst, waiting := true, false
 	for _, s := range q.servers {
 		s.logState() // so that the log agrees with the result

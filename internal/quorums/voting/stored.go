@@ -16,7 +16,7 @@ const (
 	// DissentKey names a proxy that has lately had other settings or servers.
 	DissentKey = "__ringmain:dissent"
 	// dissentLife is the TTL of DissentKey. A proxy that still differs writes it again with its next examination after that.
-	dissentLife = 10 * time.Second
+	dissentLife = 5 * time.Second
 	// maxDissenter limits the length of that name, in bytes.
 	maxDissenter = 128
 )
@@ -112,8 +112,8 @@ const (
 	OtherList Difference = "servers"
 )
 
-// Difference returns "" if the servers agree with this proxy, or if it cannot use them at all.
-func (q *Set) Difference() Difference {
+// difference returns "" if the servers agree with this proxy, or if it cannot use them at all.
+func (q *Set) difference() Difference {
 	patterns, list := 0, 0
 	for _, s := range q.servers {
 		switch {
@@ -133,18 +133,18 @@ func (q *Set) Difference() Difference {
 	return ""
 }
 
-// Lagging returns the names of the servers that vote, but have missed a change that a majority and this proxy have.
-func (q *Set) Lagging() (names []string) {
+// lagging returns the names of the servers that vote although they differ from this proxy, unless most do.
+func (q *Set) lagging() (names []string) {
 	for _, s := range q.servers {
-		if s.currentProblem() == "" && s.isDifferent() && q.Usable() {
+		if s.currentProblem() == "" && s.isDifferent() && q.difference() == "" {
 			names = append(names, s.name)
 		}
 	}
 	return names
 }
 
-// Dissenter returns the name of another proxy that has lately had other settings than this one and most servers, or "".
-func (q *Set) Dissenter() string {
+// dissenter returns the name of another proxy that has lately had other settings than this one and most servers, or "".
+func (q *Set) dissenter() string {
 	for _, s := range q.servers {
 		if s.now() < s.dissentUntil && s.agrees() && q.Usable() {
 			return s.dissenter
