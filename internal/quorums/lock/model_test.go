@@ -1,13 +1,16 @@
 package lock
 
 import (
+	"crypto/sha1"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/testkit/registers"
 )
 
 // model simulates the part of a Redis server that voting.Set and the scripts of this package need. The scripts
@@ -23,6 +26,10 @@ type model struct {
 	busy    time.Duration // simulated time when all earlier requests are done
 	// slowness is how much later than usual requests reach the server.
 	slowness time.Duration
+	// registers has the counters.
+	registers *registers.Acceptor
+	// isStopped is set while the server refuses connections.
+	isStopped bool
 
 	// Faults for mutants.
 	plainDelete bool // release deletes any lock
@@ -48,7 +55,7 @@ func (s *model) process(service time.Duration, f func()) {
 }
 
 func newModel(m *machine, index int) *model {
-	s := &model{machine: m, index: index}
+	s := &model{machine: m, index: index, registers: registers.New()}
 	s.start(nil)
 	return s
 }
@@ -122,6 +129,9 @@ func (s *model) execute(args []string) string {
 			reply += s.bulk(key)
 		}
 		return reply
+	case "SET": // with PX
+		s.set(args[1], args[2], milliseconds(args[4]))
+		return "+OK\r\n"
 	case "PTTL":
 		return fmt.Sprintf(":%d\r\n", s.pttl(args[1]))
 	case "EVALSHA":
@@ -130,8 +140,8 @@ func (s *model) execute(args []string) string {
 		}
 		return s.script(findScript(args[1], ""), args[2:])
 	case "EVAL":
-		if strings.Contains(args[1], "MSET") {
-			return s.initialise(args[6:])
+		if reply, ok := s.unguarded(args[1], args[2:]); ok {
+			return reply
 		}
 		script := findScript("", args[1])
 		s.scripts[script.SHA] = true
@@ -140,35 +150,35 @@ func (s *model) execute(args []string) string {
 	panic(fmt.Sprintf("the model has no command %q", args))
 }
 
-// findScript finds a script of this package by its digest or text. Any other script must be the one with which
-// voting.Set checks the servers, so findScript returns probe for it.
+// findScript finds a script by its digest or text.
 func findScript(sha, text string) *voting.Script {
-	for _, s := range Scripts {
+	for _, s := range ownScripts {
 		if s.SHA == sha || s.Text == text {
 			return s
 		}
 	}
-	return probe
+	if sha == "" {
+		sha = fmt.Sprintf("%x", sha1.Sum([]byte(text)))
+	}
+	s, _ := otherScripts.Load(sha)
+	return s.(*voting.Script)
 }
 
-var probe = voting.NewScript("probe", voting.Vote, "return {}")
-
-// initialise is the Set's script that writes an identity if there is none.
-func (s *model) initialise(args []string) string {
-	if _, ok := s.get(voting.IdentityKey); ok {
-		return ":0\r\n"
-	}
-	s.keys[voting.IdentityKey], s.keys[voting.SettingsKey] = entry{value: args[0]}, entry{value: args[1]}
-	if ms, _ := strconv.Atoi(args[2]); ms > 0 {
-		s.set(voting.QuarantineKey, "1", time.Duration(ms)*time.Millisecond)
-	}
-	return ":1\r\n"
-}
+var (
+	// probe and renew are the scripts of voting.Set that have a guard.
+	probe, renew = voting.NewScript("probe", voting.Vote, "return {}"), voting.NewScript("renew", voting.Refill, "return {}")
+	ownScripts   = slices.Concat([]*voting.Script{probe, renew}, Scripts)
+	// otherScripts has those of package counter that have been sent, by their digests.
+	otherScripts sync.Map
+)
 
 // script checks the guard keys like the real scripts, and then runs the body.
 func (s *model) script(script *voting.Script, args []string) string {
 	n, _ := strconv.Atoi(args[0])
 	keys, args := args[1:1+n], args[1+n:]
+	if script.Kind == voting.Refill {
+		return s.refill(script, keys, args)
+	}
 	guards := 2
 	if script.Kind == voting.Vote {
 		guards = 3
@@ -209,7 +219,7 @@ func (s *model) stored() (reply []string) {
 // body runs a script of this package.
 func (s *model) body(script *voting.Script, keys, args []string) []string {
 	switch script {
-	case probe:
+	case probe, renew:
 		return nil
 	case acquireScript:
 		return s.acquire(keys, args, false)
@@ -230,7 +240,7 @@ func (s *model) body(script *voting.Script, keys, args []string) []string {
 	case scanScript:
 		return s.scan(args)
 	}
-	panic("the model has no script " + script.Name)
+	return s.runOnRegisters(script, keys, args)
 }
 
 // look returns the token, the remaining milliseconds and the companion of each lock, like seen in the Lua scripts.

@@ -271,12 +271,12 @@ func (w *wire) connect() { w.next(nil) }
 // next makes a connection. First it kills the old one on the server.
 func (w *wire) next(old *connection) {
 	n := w.p.n
-	if w.cut {
+	if w.cut || w.server.isStopped {
 		n.after(100*time.Millisecond, func() { w.p.do(func() { w.next(old) }) })
 		return
 	}
 	connected := func(runs int) {
-		if runs != w.server.runs { // the server was restarted in the meantime
+		if runs != w.server.runs || w.server.isStopped { // the server was restarted in the meantime
 			w.next(old)
 			return
 		}

@@ -2,6 +2,7 @@ package lock
 
 import (
 	"container/heap"
+	"math"
 	"time"
 
 	"ringmain/internal/quorums/voting"
@@ -95,7 +96,7 @@ func (m *machine) Now() voting.Instant {
 
 func (m *machine) After(d time.Duration, f func()) voting.Timer {
 	timer := &simTimer{f: f}
-	m.w.after(time.Duration(float64(d)/m.rate), func() { m.do(timer.fire) })
+	m.w.after(time.Duration(math.Ceil(float64(d)/m.rate)), func() { m.do(timer.fire) })
 	return timer
 }
 

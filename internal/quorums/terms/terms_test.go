@@ -1,0 +1,52 @@
+package terms
+
+import (
+	"reflect"
+	"testing"
+	"time"
+)
+
+var (
+	locks    = Pattern{"lock:*", Rule{Kind: Lock, MinTTL: 100 * time.Millisecond, MaxTTL: time.Minute, Drift: 0.01, Pad: true}}
+	counters = Pattern{"n:*", Rule{Kind: Counter}}
+	rates    = Pattern{"n:rate:\"\xff\n*", Rule{Kind: Elsewhere}}
+	example  = Terms{true, []Pattern{locks, rates, counters}}
+)
+
+func TestTextKeepsTheFormThatServersHaveHashed(t *testing.T) {
+	const want = "settings 1\npersistent true\nlock \"lock:*\" ttl 100000000 60000000000 drift 0.01 pad true\nnot \"n:rate:\\\"\\xff\\n*\"\ncounter \"n:*\"\n"
+	if got := example.String(); got != want {
+		t.Errorf("got %q", got)
+	}
+	if got, ok := Parse(want, Hash(want)); !ok || !reflect.DeepEqual(got, example) {
+		t.Errorf("got %+v, %v", got, ok)
+	}
+	if _, ok := Parse(want, Hash("other settings")); ok {
+		t.Error("a text is accepted for another hash")
+	}
+}
+
+func TestOnlyKeysWithAnotherRuleDiffer(t *testing.T) {
+	shorter, narrow := locks, locks
+	shorter.Keys, shorter.MaxTTL, narrow.Keys = "lock:short:*", time.Second, "lock:same:*"
+	differs := Terms{true, []Pattern{locks, counters}}.Differences(
+		Terms{true, []Pattern{shorter, narrow, locks, {"n:rate:*", Rule{Kind: Elsewhere}}, counters, {"serial:*", Rule{Kind: Counter}}}})
+	for key, want := range map[string]bool{
+		"lock:a": false, "lock:same:a": false, "n:a": false, "other": false, "lock:short:a": true, "n:rate:a": true, "serial:a": true,
+	} {
+		if differs([]byte(key)) != want {
+			t.Errorf("%s: want %v", key, want)
+		}
+	}
+}
+
+func FuzzParseOnlyAcceptsWhatStringWrites(f *testing.F) {
+	f.Add(example.String())
+	f.Add("settings 1\npersistent false\n")
+	f.Add("settings 1\npersistent true\nlock \"a\" ttl 1 -1 drift NaN pad true\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if got, ok := Parse(text, Hash(text)); ok && (got.String() != text || got.Differences(got)([]byte(text))) {
+			t.Errorf("%q gives %+v", text, got)
+		}
+	})
+}

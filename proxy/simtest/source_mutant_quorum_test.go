@@ -1,0 +1,80 @@
+package simtest
+
+// quorumMutants break the rules by which locks and counters outlast reboots, slow servers and changes.
+func quorumMutants() []unitMutant {
+	const (
+		acquire = "quorums/lock/acquire.go"
+		extend  = "quorums/lock/extend.go"
+		regain  = "quorums/lock/regain.go"
+		call    = "quorums/voting/call.go"
+		change  = "quorums/voting/change.go"
+		seats   = "quorums/voting/seats.go"
+		stored  = "quorums/voting/stored.go"
+
+		reboot   = "TestExtendedLockOutlastsARollingReboot"
+		inLock   = "quorums/lock/"
+		onlyKeys = inLock + "TestChangeOnlyCostsTheKeysThatItConcerns"
+		replaced = inLock + "TestReplacedServerIsNeverCountedAgain"
+		twoEras  = inLock + "TestVotesOfTwoErasAreNotCounted"
+		itself   = inLock + "TestServerThatInitialisesItselfWaitsForTheLocksOfTheReplacedOne"
+		pauses   = "cli/TestQuorumChangeOnlyPausesLocksThatCanOutlastTheNewQuarantine"
+	)
+	return []unitMutant{
+		// A held lock regains its votes.
+		{"a lock is not copied", regain, "case «g.lacks[server]»:", "false", reboot, "after its reboot"},
+		{"a copy gets no label", regain, "&& «g.differs(server)»:", "false", reboot, "want the grant and the number"},
+		{"a failed extension is copied", regain, "if «!g.isExtended» {", "false", "TestOnlyAnExtensionByAMajorityIsCopied", "the servers have"},
+		{"a late copy stays", regain, "case «e.isReleased(r.Keys, r.Token)»:", "false", "TestLateCopyIsRemoved", "the servers have"},
+		{"a label needs no second read", regain, "found[key] = «v.fenceState(key, r.Token)»;",
+			"fenceState{grant: g.companions[(server+1)%3][key].grant}", "TestLateCopyGetsNeitherGrantNorNumber", "like the released lock"},
+		{"the number of a minority is copied", "quorums/lock/fence.go", "«numbers[id] >= majority» {", "true",
+			"TestNumberOfAMinorityIsNotCopied", "without a number"},
+		{"a copy is younger than its lock", regain, `if «c.grant != ""» &&`, "false", "TestCopyDoesNotEvadeMaxHold", "which is younger"},
+		{"a new vote hides an extension", acquire, "; «before == 0» ||", "true", reboot, "is not extended"},
+		{"an extension does not wait for a majority", extend, "if «e.gate.capacity.awaitsMajority()» {", "false",
+			"TestExtensionWaitsForAMajorityThatIsJustBeingExamined", "a new proxy:"},
+
+		// A slow quorum is only slow.
+		{"split votes wait for a hanging server", acquire, "if «t.isLimited» ||", "true", "TestSplitVotesDoNotWaitForAHangingServer", "takes"},
+		{"a slow server counts as hanging", "quorums/voting/set.go", "«2*s.replyTime»", "0", inLock + "TestSplitVotesWaitForASlowServer", "want"},
+		{"a round waits for a hanging server", "quorums/counter/round.go", "if «r.isLimited» {", "true",
+			inLock + "TestCountersDoNotWaitForAHangingServer", "takes"},
+
+		// A change only costs the keys that it concerns.
+		{"a changed server is given up", call, "|| «!s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text})» {", "true",
+			onlyKeys, "at once after it:"},
+		{"a changed server gets all keys", call, "case «s.disputes(keys)»:", "false", onlyKeys, "a removed counter:"},
+		{"a disputed key gets no clear error", stored, "if «disputing <= q.Len()-q.majority()» {", "true", onlyKeys, "before the change:"},
+		{"nobody stores the terms", stored, "if «found.terms != q.Terms» ||", "false", onlyKeys, "before the change:"},
+		{"any proxy repairs", seats, "&& «s.agrees()» &&", `s.whyBarred(Register) == ""`,
+			inLock + "TestOnlyAProxyWithTheSettingsOfTheMajorityRepairs", "has repaired the server"},
+		{"a repair outlasts a change", "quorums/voting/repair.go", "r.era || «!q.isVacated(s.index)»:", "false",
+			inLock + "TestRepairEndsIfTheSettingsChangeMeanwhile", "has got the old settings"},
+		{"any proxy initialises", "quorums/voting/examine.go", "«!q.isOutvoted()»", "true",
+			inLock + "TestOutvotedProxyInitialisesNoServer", "has got the old settings"},
+		{"a shorter max_ttl needs no pause", change, "if «c.From.LockLife > c.To.LockLife» &&", "false",
+			inLock + "TestShorterMaxTTLWaitsForTheLongerLocks", "the rival:"},
+		{"a removed pattern pauses the others", change, "&& «terms.MayOverlap(p.Keys, next.Keys)»", "true", pauses, "it is removed:"},
+		{"a removed pattern is forgotten", change, "if «earlier > c.To.LockLife» &&", "false", pauses, "with a shorter TTL:"},
+
+		// A replaced server never counts again.
+		{"a replaced server counts", seats, "case «s.seats.turns.at(s.index) >= q.seats.turns.at(s.index)»:", "true", replaced, "A and C:"},
+		{"a server counts if it is listed again", seats, "case «isBehind && !q.initialisesItself()»:", "false", replaced, "listed again:"},
+		{"votes of two eras count", call, "case «era != 0 && era != s.q.era»:", "false", twoEras, "A and C:"},
+		{"a round of a counter has no era", "quorums/counter/round.go", "Era: «r.era»}", "0", twoEras, "A and C: INCR"},
+		{"a list that is changed back restores the identity", "quorums/voting/identity.go", `nodes, «i.origin()+"."+strconv.Itoa(changes+1)»`,
+			"i.origin()", twoEras, "A and C:"},
+		{"an acquisition fails in a new era", acquire, "case «t.era != t.e.servers.Era()»:", "false", replaced, "the old file, at once:"},
+		{"an extension fails in a new era", "quorums/lock/engine.go", "&& «era != e.servers.Era()» {", "false",
+			"TestHeldLockOutlastsTheNewsOfAReplacedServer", "RINGMAIN.EXTEND"},
+		{"a read fails in a new era", "quorums/lock/query.go", "case «era != e.servers.Era()»:", "false",
+			"TestHeldLockOutlastsTheNewsOfAReplacedServer", "GET"},
+		{"a minority vacates a seat", seats, "return «knowing >= q.majority()»", "knowing > 0",
+			inLock + "TestNewServerWaitsUntilAMajorityKnowsItsTurn", "too early"},
+		{"a new server takes its seat at once", stored, "|| «q.isVacated(s.index)»)", "true", itself, "B and D:"},
+		{"a new server takes its seat without a quarantine", stored, "&& «q.initialisesItself()» {", "false", itself, "without a quarantine"},
+		{"a change may lose the majority", "cli/quorum_change.go", "&& «members <= len(servers)/2» {", "false",
+			"TestQuorumChangeKeepsAMajorityWithTheData", "two servers at once:"},
+		{"new addresses bar a majority", seats, "if «len(replaced) > servers/2» {", "false", "TestTurnsOnlyGrowIfAMajorityKeepsItsAddresses", "xyz"},
+	}
+}
