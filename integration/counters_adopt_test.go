@@ -36,7 +36,7 @@ func TestCountersOfAFleetKeepTheirNumbersThroughADeployedPattern(t *testing.T) {
 	f.awaitReply(w, "SET counter:invoices 7 EX 1000", "+OK")
 	member.stop()
 
-	member, follower := startFrom(t, before+f.patterns), startFrom(t, f.pool+planFollower+f.patterns)
+	member, follower := startReloadable(t, before+f.patterns).ringmain, startReloadable(t, f.pool+planFollower+f.patterns).ringmain
 	w = dial(t, follower.addr)
 	f.awaitReply(w, "INCR counter:invoices", refused)
 	f.awaitReply(w, "INCR counter:new", ":1")
@@ -45,10 +45,7 @@ func TestCountersOfAFleetKeepTheirNumbersThroughADeployedPattern(t *testing.T) {
 	quorumAdopt(t, follower, 0, `adopted 2 counters: "counter:invoices" in database 1 (7), "counter:invoices" (4711)`)
 	quorumAdopt(t, member, 0, "left alone 2 counters")
 	expectReplies(t, w, [2]string{"INCR counter:invoices", ":4712"}, [2]string{"SELECT 1", "+OK"}, [2]string{"INCR counter:invoices", ":8"})
-	eventually(t, "the counters are settled", func() bool {
-		planned := follower.poolState(t).Patterns.Planned
-		return planned[len(planned)-1].Settled
-	})
+	f.awaitSettled(follower, true)
 
 	for _, s := range f.cache {
 		succeed(t, s.Stop())

@@ -48,9 +48,9 @@ func (f *lockFleet) raftMember() string {
 
 func (f *lockFleet) awaitSettled(r *ringmain, want bool) {
 	f.Helper()
-	eventually(f.T, fmt.Sprint("the locks are settled: ", want), func() bool {
+	eventually(f.T, fmt.Sprint("the patterns are settled: ", want), func() bool {
 		p := r.poolState(f.T).Patterns
-		return p != nil && len(p.Planned) > 0 && slices.ContainsFunc(p.Planned, func(one api.Pattern) bool { return one.Settled }) == want
+		return p != nil && len(p.Planned) > 0 && !slices.ContainsFunc(p.Planned, func(one api.Pattern) bool { return one.Settled != want })
 	})
 }
 

@@ -35,6 +35,10 @@ func TestReloadAddsAndRemovesTheFirstQuorum(t *testing.T) {
 		r.reload(with)
 		expectReplies(t, w, [2]string{"SET lock:a t NX PX 1000", "-NOQUORUM the configuration was reloaded"})
 		if round == 0 {
+			expectReplies(t, w, [2]string{"INCR counter:a", "-NOQUORUM this counter has not adopted"})
+			_, err := r.app.AdoptCounters(t.Context(), false)
+			succeed(t, err)
+			expectReplies(t, w, [2]string{"GETDEL counter:a", "$2\r\n42"})
 			counted = startCounting(t, r.addr, "counter:a")
 		}
 		eventually(t, "a lock is granted", func() bool { return w.do("SET", "lock:a", "t", "NX", "PX", "1000") == "+OK\r\n" })
