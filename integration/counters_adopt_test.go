@@ -36,8 +36,8 @@ func TestCountersOfAFleetKeepTheirNumbersThroughADeployedPattern(t *testing.T) {
 	f.awaitReply(w, "SET counter:invoices 7 EX 1000", "+OK")
 	member.stop()
 
-	member, follower := startReloadable(t, before+f.patterns).ringmain, startReloadable(t, f.pool+planFollower+f.patterns).ringmain
-	w = dial(t, follower.addr)
+	deployed, follower := startReloadable(t, before+f.patterns), startReloadable(t, f.pool+planFollower+f.patterns).ringmain
+	member, w = deployed.ringmain, dial(t, follower.addr)
 	f.awaitReply(w, "INCR counter:invoices", refused)
 	f.awaitReply(w, "INCR counter:new", ":1")
 	expectReplies(t, w, [2]string{"MGET counter:new counter:invoices", refused}, [2]string{"EXISTS counter:invoices", refused})
@@ -56,8 +56,8 @@ func TestCountersOfAFleetKeepTheirNumbersThroughADeployedPattern(t *testing.T) {
 		succeed(t, s.Continue())
 	}
 
-	for _, r := range []*ringmain{sidecar, follower, member} {
-		r.stop()
-	}
-	f.awaitFinding(startFrom(t, before), "counters_removed")
+	sidecar.stop()
+	follower.stop()
+	deployed.force(before)
+	f.awaitFinding(member, "counters_removed")
 }
