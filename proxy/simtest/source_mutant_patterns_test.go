@@ -63,7 +63,7 @@ func patternMutants() []unitMutant {
 		{"patterns: the search overtakes commands", settler, "«s.fleet.RequestTimeout()»", "0", settles, isSettled},
 		{"patterns: a holder does not count", settler, "case «held > 0»:", "false", "TestOrdinaryHolderDelaysOnlyItsOwnPattern", "the plan has [lock:*=q settled, job:*=q settled"},
 		{"patterns: a key without a TTL is free", settler, "if «x.hasEndless[k]» {", "false", unknown, "no_TTL"},
-		{"patterns: a server that is out is empty", settler, "(«isWhole» ||", "true", unknown, "server_is_out"},
+		{"patterns: a server that is out is empty", settler, "return «isWhole» || now", "true", unknown, "server_is_out"},
 		{"patterns: a failed search counts", settler, ":= «x.err == nil»", "true", misses, "search_fails"},
 		{"patterns: keys move during the search", settler, "«samePlaces(x.plan, s.fleet.Plan())»", "true", misses, "keys_move"},
 		{"patterns: a failed census counts", census, "return «c.isComplete» &&", "true", misses, "census_fails"},
