@@ -2,6 +2,7 @@ package integration
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,7 +32,7 @@ func quorumChange(t *testing.T, from, to string) (code int, said string) {
 	return 0, ""
 }
 
-func TestAChangedConfigurationRefusesProxiesOfTheOldOneAndLosesNothing(t *testing.T) {
+func TestAChangedConfigurationOnlyRefusesTheKeysThatItConcernsAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	old := quorumConfig(servers, "") + quorumCounters
@@ -43,33 +44,24 @@ func TestAChangedConfigurationRefusesProxiesOfTheOldOneAndLosesNothing(t *testin
 	increment(t, before, "counter:a")
 	eventually(t, "a lock is granted", func() bool { return before.do("SET", "lock:held", "t", "NX", "PX", "1000") == "+OK\r\n" })
 
-	// A proxy that has the new configuration too early is refused, and does not disturb others.
+	// A proxy that has the new configuration too early takes no locks, and does not disturb others.
 	after := dial(t, startFrom(t, now).Addr())
-	for _, command := range [][]string{{"INCR", "counter:a"}, {"SET", "lock:b", "t", "NX", "PX", "500"}} {
-		eventually(t, "it is refused: "+command[0], func() bool { return strings.HasPrefix(after.do(command...), "-LOCKSET ") })
-	}
-	count := increment(t, before, "counter:a")
+	awaitPrefix(t, after, "-LOCKSET the servers", "SET", "lock:b", "t", "NX", "PX", "500")
+	count := increment(t, after, "counter:a")
 
-	if code, said := quorumChange(t, old, now); code != 0 || strings.Count(said, "uses the new configuration") != 3 {
+	changeQuorum(t, old, now)
+	expectReplies(t, before, [2]string{"SET lock:c t NX PX 500", "-"}, [2]string{"INCR counter:a", fmt.Sprint(":", count+1)},
+		[2]string{"SET lock:c t NX PX 500", "-LOCKSET "})
+	awaitPrefix(t, after, "+OK", "SET", "lock:held", "u", "NX", "PX", "4000")
+	expectEqual(t, "the counter", increment(t, after, "counter:a"), count+2)
+
+	// The way back is to a shorter max_ttl, which needs a pause.
+	if code, said := quorumChange(t, now, old); code != 0 || !strings.Contains(said, "locks are granted again in 6.05s") {
 		t.Fatalf("%d: %s", code, said)
 	}
-	for _, command := range [][]string{{"INCR", "counter:a"}, {"SET", "lock:c", "t", "NX", "PX", "500"}} {
-		eventually(t, "the old one is refused: "+command[0], func() bool {
-			reply := before.do(command...)
-			if strings.HasPrefix(reply, ":") || strings.HasPrefix(reply, "+") {
-				t.Fatalf("a proxy of the old configuration is served: %s: %q", command[0], reply)
-			}
-			return strings.HasPrefix(reply, "-LOCKSET ")
-		})
-	}
-	eventually(t, "the new one is served", func() bool { return !strings.HasPrefix(after.do("GET", "counter:a"), "-") })
-	if next := increment(t, after, "counter:a"); next <= count {
-		t.Errorf("the counter went from %d to %d", count, next)
-	}
 	eventually(t, "locks of before have ended, and new ones are granted", func() bool {
-		left := onServer(t, servers[0], "PTTL", "__ringmain:quarantine").(int64)
-		granted := after.do("SET", "lock:held", "u", "NX", "PX", "4000") == "+OK\r\n"
-		if granted && left > 1000 { // of 2010 ms
+		granted := before.do("SET", "lock:d", "u", "NX", "PX", "1000") == "+OK\r\n"
+		if left := onServer(t, servers[0], "PTTL", "__ringmain:quarantine").(int64); granted && left > 0 {
 			t.Fatalf("a lock is granted although some of before may be held for %d ms", left)
 		}
 		return granted

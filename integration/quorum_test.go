@@ -248,7 +248,7 @@ func TestQuorumWithoutPersistenceNeedsNoInitAndWaitsUntilLostLocksExpire(t *test
 	}
 }
 
-// The servers remember the settings of the first proxy. They refuse a proxy with another max_ttl, and one that lists the
+// No proxy has told the servers what their hash stands for. So they refuse all keys of a proxy with another max_ttl, and one that lists the
 // servers in another order.
 func TestProxiesWithOtherSettingsAreRefused(t *testing.T) {
 	t.Parallel()
