@@ -60,7 +60,7 @@
 {{- if and $annotations (ne $setup $installedSetup) -}}
 {{- fail (printf "an upgrade cannot change setup from %s to %s, because the servers and their keys would be deleted. Keep setup: %s, or install a second release" $installedSetup $setup $installedSetup) -}}
 {{- end -}}
-{{- if and (include "ringmain.hasBackup" .) (not $durable) (or (not $existing.urls) (eq (toString .Values.pool.on_node_down) "reroute")) -}}
+{{- if and (include "ringmain.hasBackup" .) (not (include "ringmain.hasQuorum" .)) (not $durable) (or (not $existing.urls) (eq (toString .Values.pool.on_node_down) "reroute")) -}}
 {{- fail "a cache has no backups, because it never serves values that may be old: remove backup.enabled, or install a release with setup: durable" -}}
 {{- end -}}
 {{- if and (not $durable) (lt (int .Values.servers.count) 3) -}}
