@@ -20,7 +20,8 @@ func initQuorum(ctx context.Context, flags *Flags, cfg *config.Config, name stri
 	})
 	switch {
 	case errors.Is(err, quorums.ErrInitialisedBefore):
-		return fmt.Errorf("%w. Check their volumes and addresses. If the data is lost, stop all proxies, and start over with all counters at zero: "+
+		return fmt.Errorf("%w. Check their volumes and addresses. If the data is lost, stop all proxies, and restore a backup (ringmain restore --only-counters), "+
+			"or start over with all counters at zero: "+
 			"ringmain quorum init %s", err, name)
 	case err != nil:
 		return err

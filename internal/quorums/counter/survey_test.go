@@ -172,3 +172,41 @@ func isDeleted(state string) bool {
 	v, ok := valueOf(state)
 	return ok && v.deleted
 }
+
+// listedServers runs the scripts of Engine.List.
+type listedServers struct {
+	*reliableServers
+	surveyed *surveyedServers
+}
+
+func (s listedServers) Call(c voting.Call, done func(voting.Answer)) {
+	if c.Script == valuesScript.guarded {
+		s.surveyed.ask(c.Server, valuesScript, c.Keys, c.Args, done)
+		return
+	}
+	a := voting.Answer{Values: []voting.Value{{}, {Text: "0"}}}
+	for name := range s.surveyed.registers[c.Server] {
+		a.Values = append(a.Values, voting.Value{Text: name})
+	}
+	done(a)
+}
+
+func TestListIsLimitedByTheCountersThatExistAndMatch(t *testing.T) {
+	f, s := newFixture(1), newSurveyedServers(1)
+	f.engine.servers = listedServers{f.reliableServers, s}
+	for i := range maxListed {
+		s.accept(fmt.Sprint(clientRegister, i), 1, "1 1", 0)
+	}
+	s.accept(clientRegister+"deleted", 1, "- 1", 0)
+	s.accept(clientRegister+"extra", 1, "1 1", 0)
+	f.engine.List(nil, func(all []Listed, text string) {
+		if all != nil || !strings.HasPrefix(text, "ERR there are more than 10000 counters") {
+			t.Errorf("got %d counters, %q", len(all), text)
+		}
+	})
+	listed := 0
+	f.engine.List(func(name string) bool { return name != "extra" }, func(all []Listed, _ string) { listed = len(all) })
+	if listed != maxListed {
+		t.Errorf("got %d counters", listed)
+	}
+}
