@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/quorums/counter"
+	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -95,4 +96,33 @@ func TestCountersAreRestoredOnlyOnRequestAndAfterTheOldQuorum(t *testing.T) {
 	expect(ExitOK, "already restored", "restore b --only-counters --skip 100 --yes", next)
 	expect(ExitError, "never overwrites", "restore b --only-counters --skip 200 --yes", next)
 	expect(ExitOK, "initialised already", "quorum init --record record", next)
+}
+
+func TestBackupCountsNoServerThatMayLackWrites(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var servers []*redistest.Server
+	var flags []string
+	for range 3 {
+		s := redistest.Start(t, durable...)
+		servers, flags = append(servers, s), append(flags, "--quorum", s.Addr())
+	}
+	if code, _, stderr := callHere(t, append([]string{"quorum", "init"}, flags...)...); code != ExitOK {
+		t.Fatal(stderr)
+	}
+	servers[1].Kill()
+	stored, _ := servers[0].Do("GET", voting.IdentityKey)
+	id, _ := voting.ParseIdentity(stored.(string))
+	other := id
+	other.Set = "other"
+	for want, keys := range map[string][]any{
+		"has been replaced": {voting.SeatsKey, id.Nodes + " 0,0,2", voting.IdentityKey, id.String()},
+		"another quorum":    {voting.IdentityKey, other.String()},
+	} {
+		if _, err := servers[0].Do(append([]any{"MSET"}, keys...)...); err != nil {
+			t.Fatal(err)
+		}
+		if code, _, stderr := callHere(t, append([]string{"backup", "b", "--wait", "0s"}, flags...)...); code != ExitError || !strings.Contains(stderr, want) {
+			t.Errorf("exit code %d, %s, want %q", code, stderr, want)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -61,7 +62,7 @@ type surveyed struct {
 	work    sync.WaitGroup
 }
 
-// keepMajority returns the random name that most servers have, and drops the readers with another one.
+// keepMajority returns the random name that most servers have, and drops the readers that must not be counted with these.
 func (s *surveyed) keepMajority() (id string) {
 	servers := map[string]int{}
 	for _, r := range s.readers {
@@ -72,9 +73,14 @@ func (s *surveyed) keepMajority() (id string) {
 			id = r.Set
 		}
 	}
-	for i, r := range s.readers {
-		if r != nil && r.Set != id {
+	all := slices.Clone(s.readers)
+	for i, r := range all {
+		switch {
+		case r == nil:
+		case r.Set != id:
 			s.readers[i], s.reasons[i] = nil, "belongs to another quorum than the others"
+		case slices.ContainsFunc(all, r.IsReplaced):
+			s.readers[i], s.reasons[i] = nil, "has been replaced, and lacks the writes since"
 		}
 	}
 	return id

@@ -12,6 +12,8 @@ type Reader struct {
 	// Set is the random name of the server's quorum.
 	Set             string
 	identity, runID string
+	server          int
+	turns           turns
 	ask             Ask
 }
 
@@ -30,7 +32,13 @@ func NewReader(ask Ask, server int, nodes string) (*Reader, error) {
 		return nil, errors.New(problem)
 	}
 	id, _ := ParseIdentity(*i.facts.identity) // Mismatch has checked it
-	return &Reader{Set: id.Set, identity: *i.facts.identity, runID: i.RunID(), ask: ask}, nil
+	return &Reader{Set: id.Set, identity: *i.facts.identity, runID: i.RunID(), server: server, turns: i.seats().turns, ask: ask}, nil
+}
+
+// IsReplaced reports whether another server of the quorum knows of a later turn for this one's seat. It has then missed writes, although
+// the list may have been changed back.
+func (r *Reader) IsReplaced(witness *Reader) bool {
+	return witness != nil && witness.Set == r.Set && witness.turns.at(r.server) > r.turns.at(r.server)
 }
 
 // readerGuard lets only the examined process answer, and only while it has its data.
