@@ -178,7 +178,7 @@ func (c *counterRestore) job(ctx context.Context) *quorums.Restore {
 		Report: func(text string) { progress.Set(ctx, text) },
 	}
 	if !c.force {
-		job.OldServers = c.saved.Servers
+		job.OldID, job.OldServers = c.saved.ID, c.saved.Servers
 	}
 	job.Counters = func(write quorums.CounterFunc) error {
 		_, err := c.saved.Read(ctx, func(database int, key string, saved *int64) error {

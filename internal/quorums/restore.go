@@ -29,6 +29,8 @@ type Restore struct {
 	Counters func(CounterFunc) error
 	// Fence is below all fencing numbers of the new quorum.
 	Fence int64
+	// OldID is the random name of the earlier quorum, or "" for a copy that does not replace it.
+	OldID string
 	// OldServers are the addresses of the earlier quorum, which must be stopped. OldLocks is how long its locks can outlast it.
 	OldServers []string
 	OldLocks   time.Duration
@@ -61,7 +63,7 @@ func (r *Restore) run(ctx context.Context, forGood bool) (result RestoreResult, 
 	if err != nil {
 		return result, err
 	}
-	work := &voting.Restoration{Initialisation: newInitialisation(r.Config, r.Name), Source: r.Source, Prefix: counter.KeyPrefix}
+	work := &voting.Restoration{Initialisation: newInitialisation(r.Config, r.Name), Source: r.Source, Replaces: r.OldID, Prefix: counter.KeyPrefix}
 	stage, err := work.Check(servers)
 	if err != nil || stage == voting.Restored {
 		return RestoreResult{Already: err == nil}, err

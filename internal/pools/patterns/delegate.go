@@ -90,7 +90,7 @@ func (v *Delegate) stances(file File, planned []state.Pattern, earlier map[strin
 			all[p.ID] = has
 		case earlier[p.ID] == has, earlier[p.ID] == removed:
 			all[p.ID] = removed
-		case file.isAcceptedBy(p.Quorum), isOverruled(planned, i):
+		case file.isAcceptedBy(p.Quorum), slices.ContainsFunc(file.Accepting, p.Quorum.HasOriginOf), isOverruled(planned, i):
 			all[p.ID] = obsolete
 		case earlier[p.ID] == straggles, earlier[p.ID] == arrived:
 			all[p.ID] = earlier[p.ID]

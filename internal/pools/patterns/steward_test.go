@@ -185,6 +185,11 @@ func TestDeliberateRemovalEndsAPatternAfterItsLocks(t *testing.T) {
 			s.start("new")
 			s.members["new"].file.Accepting = fileOf("x=q").Accepting
 		},
+		"restore": func(s *scene) {
+			clear(s.members)
+			s.start("new")
+			s.members["new"].file.Accepting = fileOf("x=q.restored").Accepting
+		},
 		"lost tally": func(s *scene) {
 			s.start("first")
 			s.pass(time.Second)

@@ -38,7 +38,7 @@ const (
 	arrived stance = "arrived"
 	// removed is for the last member that has had the pattern.
 	removed stance = "removed"
-	// obsolete says that no proxy can serve the pattern: an older one overrules it, or its quorum has got other settings.
+	// obsolete says that no proxy can serve the pattern: an older one overrules it, or its quorum has got other settings, or was restored elsewhere.
 	obsolete stance = "obsolete"
 )
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -75,6 +76,13 @@ func (q Quorum) IsSame(other Quorum) bool {
 		}
 	}
 	return 2*shared > max(len(q.Nodes), len(other.Nodes)) || q.ID != "" && q.ID == other.ID
+}
+
+// HasOriginOf reports whether two quorums are the same, or follow each other through restores. A restore keeps the ID up to its first dot.
+func (q Quorum) HasOriginOf(other Quorum) bool {
+	own, _, _ := strings.Cut(q.ID, ".")
+	theirs, _, _ := strings.Cut(other.ID, ".")
+	return own != "" && own == theirs
 }
 
 // IsValid checks patterns from outside. p may be nil.

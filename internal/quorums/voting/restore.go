@@ -3,10 +3,14 @@ package voting
 import (
 	"errors"
 	"fmt"
+	"regexp"
 )
 
 // restoreKey has the Source of the Restoration that has begun on a server. It stays when that is complete.
 const restoreKey = "__ringmain:restore"
+
+// originOfName matches the part of a random name that a restored quorum inherits. It tells a fleet that the earlier quorum is gone for good.
+var originOfName = regexp.MustCompile(`^[0-9a-f]{1,32}`)
 
 // Restoration is an Initialisation that fills the servers between its two steps. No proxy of any release uses a server without an
 // identity, and no server gets one before all have all the data. So a quorum never serves a part of it.
@@ -17,6 +21,8 @@ type Restoration struct {
 	Initialisation
 	// Source identifies the data. An attempt only completes the work of another one with the same Source.
 	Source string
+	// Replaces is the random name of the quorum whose place this one takes, or "".
+	Replaces string
 	// Prefix begins the keys that one Source may have, and another one may lack.
 	Prefix string
 
@@ -91,6 +97,9 @@ func (r *Restoration) Check(servers []NewServer) (RestoreStage, error) {
 // Begin takes the servers, also from another attempt, and deletes what that has written.
 func (r *Restoration) Begin(servers []NewServer) error {
 	r.set, r.pending = r.Random(), nil
+	if origin := originOfName.FindString(r.Replaces); origin != "" {
+		r.set = origin + "." + r.set
+	}
 	for i, s := range servers {
 		if err := expectOne(s.Ask("EVAL", restoreBegin, 4, initKey, SettingsKey, restoreKey, IdentityKey, r.set, r.Hash, r.Source)); err != nil {
 			return fmt.Errorf("%s: %w", s.Name, err)
@@ -114,7 +123,7 @@ func (r *Restoration) Begin(servers []NewServer) error {
 	return nil
 }
 
-// Write stores strings on one server. contents[i] is that of keys[i]. Several goroutines may call it at once.
+// Write stores up to 3,000 strings on one server. contents[i] is that of keys[i]. Several goroutines may call it at once.
 func (r *Restoration) Write(s NewServer, keys, contents []string) error {
 	args := append(make([]any, 0, 5+2*len(keys)), "EVAL", restoreWrite, 1+len(keys), initKey)
 	for _, key := range keys {
@@ -171,6 +180,8 @@ local page = redis.call('SCAN', ARGV[2], 'MATCH', ARGV[3], 'COUNT', 1000)
 for _, key in ipairs(page[2]) do redis.call('DEL', key) end
 return page[1]`
 	restoreWrite = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-for i = 2, #KEYS do redis.call('SET', KEYS[i], ARGV[i]) end
+local all = {}
+for i = 2, #KEYS do all[2*i-3], all[2*i-2] = KEYS[i], ARGV[i] end
+if #all > 0 then redis.call('MSET', unpack(all)) end
 return 1`
 )
