@@ -33,6 +33,8 @@ func quorumMutants() []unitMutant {
 		{"a new vote hides an extension", acquire, "; «before == 0» ||", "true", reboot, "is not extended"},
 		{"an extension does not wait for a majority", extend, "if «e.gate.capacity.awaitsMajority()» {", "false",
 			"TestExtensionWaitsForAMajorityThatIsJustBeingExamined", "a new proxy:"},
+		{"an extension does without a server that has returned", extend, "«slices.ContainsFunc(x.unasked, x.e.mayVote)»", "false",
+			"TestExtensionTurnsToAServerThatHasJustReturned", "while C returns"},
 
 		// A slow quorum is only slow.
 		{"split votes wait for a hanging server", acquire, "if «t.isLimited» ||", "true", "TestSplitVotesDoNotWaitForAHangingServer", "takes"},

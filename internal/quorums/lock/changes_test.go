@@ -267,3 +267,15 @@ func TestCountersDoNotWaitForAHangingServer(t *testing.T) {
 		}
 	}
 }
+
+func TestExtensionTurnsToAServerThatHasJustReturned(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	p := s.proxyWith(s.file)
+	s.expect("all servers", p, "SET lock:a t NX PX 1000", "+OK")
+	s.pass(time.Millisecond)
+	s.stopServer(s.c)
+	s.pass(time.Millisecond)
+	s.b.pause()
+	s.startServer(s.c)
+	s.expect("while C returns and B hangs", p, "RINGMAIN.EXTEND lock:a t PX 1000", ":1")
+}

@@ -364,3 +364,5 @@ func (e *Engine) hasMajority(kind voting.Kind) bool {
 	}
 	return able >= e.majority
 }
+
+func (e *Engine) mayVote(server int) bool { return e.servers.Barred(server, voting.Vote) == "" }

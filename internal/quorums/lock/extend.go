@@ -2,6 +2,7 @@ package lock
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/quorums/voting"
@@ -25,6 +26,7 @@ type extension struct {
 	rounds  []int         // requests sent to each server
 	left    time.Duration // how long other tokens will still hold the locks, according to the answers so far
 	regain  *regain
+	unasked []int // the servers that were barred when the extension began
 	decided bool
 	done    func(Result)
 }
@@ -100,6 +102,11 @@ func (e *Engine) tryToExtend(r Request, done func(Result)) {
 		states: make([]extendState, n), rounds: make([]int, n), done: done,
 	}
 	x.regain = e.newRegain(r, x.terms, x.op)
+	for server := range n {
+		if !e.mayVote(server) {
+			x.unasked = append(x.unasked, server)
+		}
+	}
 	e.callAll(extendScript, r.Keys, x.terms.timeout, func(server int) []string { return x.nextArgs(server, x.ops[server]) }, x.answered)
 }
 
@@ -207,6 +214,10 @@ func (x *extension) decide() {
 	case count[extendPending] > 0 && x.era == x.e.servers.Era(): // more answers are needed for a decision
 	case count[extendPending] > 0: // acrossEras begins again, and need not wait for a replaced server that hangs
 		x.end(failed("UNCERTAIN a server has been replaced meanwhile"))
+	case count[extendDone] > 0 && slices.ContainsFunc(x.unasked, x.e.mayVote): // one server has returned, and another has just failed
+		x.decided = true
+		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
+		x.e.tryToExtend(x.r, x.done)
 	case count[extendDone]+count[extendUnknown] == 0:
 		x.end(failed(x.e.servers.Refusal(voting.Vote)))
 	default:
