@@ -11,7 +11,7 @@ func keeperMutants() []unitMutant {
 	return []unitMutant{
 		{"the keeper writes no record", "quorums/unattended.go", "Record: «record»}", "nil", "kube/" + once, "with wiped servers"},
 		{"the keeper lets a new quorum wait", "quorums/unattended.go", "AtOnce: «true»,", "false", "kube/" + once, "with new servers"},
-		{"an initialisation has no time for a slow disk", "quorums/initialise.go", "Client(«patient», in.name, i)", "in.cfg",
+		{"an initialisation has no time for a slow disk", "quorums/initialise.go", "«patientClient»(in.cfg, in.name, i)", "Client",
 			"TestInitialisationOutlastsASlowDisk", "the only attempt"},
 		{"an unreadable record counts as none", record, "if «isNotFound(err)» {", "err != nil",
 			"TestKeeperInitialisesNothingInDoubt", "the servers were initialised"},
