@@ -141,6 +141,15 @@ func TestNewCountersNeedTheirPoolUntilThePatternIsSettled(t *testing.T) {
 	proxy.expect("INCR", "n:new", "[1]")
 }
 
+func TestSearchThatFailsSettlesNoCounters(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	do(t, server.Addr(), "SET n:old 4711", "ACL SETUSER default -scan")
+	proxy := runApp(t, pool+counters)
+	proxy.await("[1]", func() string { return proxy.reply("INCR", "n:new") })
+	proxy.expect("INCR", "n:old", awaitsAdoption)
+	proxy.expectNoAdoption("NOPERM")
+}
+
 func TestRecordOfASettledPatternOnlyCountsWithoutThePool(t *testing.T) {
 	server, pool, counters := poolAndCounters(t)
 	proxy := runApp(t, pool+counters)

@@ -20,13 +20,15 @@ func adoptionMutants() []unitMutant {
 		fleet   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenAFleetGetsTheirPattern"
 		plain   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenPlainSidecarsGetTheirPattern"
 
+		isUsed = "value{exists: true}"
+
 		startsOver, isSettled = "a counter starts over", "n:*=q settled], want"
 	)
 	return []unitMutant{
 		// Only an unused counter is looked up, and no command gets past that.
-		{"adoption: a change needs no lookup", proposer, "if «p.looksUp(s.value)» {", "false", refuses, "incr old: got"},
-		{"adoption: a read needs no lookup", "quorums/counter/round.go", "if «p.looksUp(s.value)» {", "false", refuses, "get old: got"},
-		{"adoption: a full quorum needs no lookup", "quorums/counter/outcome.go", "if «p.looksUp(value{})» {", "false", "TestFullQuorumDoesNotHideANumber", "get old: got"},
+		{"adoption: a change needs no lookup", proposer, "if p.looksUp(«s.value») {", isUsed, refuses, "incr old: got"},
+		{"adoption: a read needs no lookup", "quorums/counter/round.go", "if p.looksUp(«s.value») {", isUsed, refuses, "get old: got"},
+		{"adoption: a full quorum needs no lookup", "quorums/counter/outcome.go", "if p.looksUp(«value{}») {", isUsed, "TestFullQuorumDoesNotHideANumber", "get old: got"},
 		{"adoption: a promise spares the lookup", proposer, "&& «p.needsLookup(p.state.value)» {", "false", "TestEachBatchOfAnUnusedCounterHasItsOwnLookup", "incr a: got"},
 		{"adoption: a repair takes commands along", proposer, "if «!p.needsLookup(s.value)» {", "true", "TestRepairTakesNoCommandPastItsLookup", "got ["},
 		{"adoption: a deleted counter is looked up", engine, "return «v == (value{})» &&", "!v.exists", used, "mget a b: got"},
@@ -39,7 +41,7 @@ func adoptionMutants() []unitMutant {
 			"TestCountersSettleSoonAfterTheirAdoptionAndCostNoSearchUntilThen", isSettled},
 		{"adoption: a server that is out has no number", settler, "return «isWhole» && !s", "true", unseen, "server_is_out"},
 		{"adoption: a failed comparison counts", settler, "case «x.counters[k].err != nil»:", "false", unseen, "quorum_fails"},
-		{"adoption: a failed search counts", search, "if «err != nil» || mayGrow", "false", needs, "INCR n:old: got [1]"},
+		{"adoption: a failed search counts", search, "if «err != nil» || mayGrow", "false", "app/TestSearchThatFailsSettlesNoCounters", "INCR n:old: got [1]"},
 		{"adoption: a search ends the lookups before it", search, "|| «isOpen.Load()» ||", "false", plain, startsOver},
 		{"adoption: a search ignores other proxies", search, "|| «mayGrow» ||", "false", waits, "INCR n:a: got [1]"},
 		{"adoption: a failed lookup counts", lookup, "case «n.Err != nil»:", "false", needs, "INCR n:old: got [1]"},

@@ -173,6 +173,9 @@ func TestRepairTakesNoCommandPastItsLookup(t *testing.T) {
 	f, _ := besidePool()
 	servers := &delayedServers{reliableServers: f.reliableServers}
 	f.engine.servers = servers
+	for i, a := range f.acceptors { // they differ, so the repair must propose a state
+		a.Keys[clientRegister+"old"] = strings.Repeat(ballot{0, uint64(i) + 1}.String(), 2) + "- 0"
+	}
 	var replies []string
 	f.engine.submit([]byte(clientRegister+"old"), &f.engine.refills, operation{op: opCopy, onResult: func(result) {}})
 	f.send(&replies, "incr old")
