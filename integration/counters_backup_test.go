@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,17 @@ func (s *countersSite) run(program, line string, code int, want string) {
 	if out, _ := c.CombinedOutput(); c.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
 		s.t.Fatalf("%s ends with %d, want %d and %q:\n%s", line, c.ProcessState.ExitCode(), code, want, out)
 	}
+}
+
+// lastBackup returns the time of the last backup in the status of the running proxy.
+func (s *countersSite) lastBackup() string {
+	s.t.Helper()
+	out, _ := s.command(currentProgram(s.t), "ringmain status --json").Output() // a finding is no failure here
+	found := regexp.MustCompile(`"last_success": ?"[^"]+"`).Find(out)
+	if found == nil {
+		s.t.Fatalf("the status has no backup: %s", out)
+	}
+	return string(found)
 }
 
 // documented returns the command in the manual that has a text.
@@ -148,7 +160,9 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 	lastFence := fenceOf(t, proxy, "lock:a")
 
 	old[1].Kill()
+	recorded := s.lastBackup()
 	s.run(current, "ringmain backup backups/tuesday", 1, `the counters of quorum "safe" are not saved`)
+	expect(t, "the last recorded backup", s.lastBackup(), recorded)
 	if _, err := proxy.Do("RINGMAIN", "COUNTERS"); err == nil || !strings.HasPrefix(err.Error(), "NOQUORUM") {
 		t.Errorf("without a majority, the list gives %v", err)
 	}

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"math"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -81,6 +83,24 @@ func TestCountersAreRestoredOnlyOnRequestAndAfterTheOldQuorum(t *testing.T) {
 	if keys, _ := servers[3].Do("DBSIZE"); keys != int64(0) {
 		t.Fatalf("the new server already has %v keys", keys)
 	}
+
+	// An old server returns while the restore waits.
+	var meanwhile sync.WaitGroup
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer meanwhile.Wait()
+	defer giveUp()
+	meanwhile.Go(func() {
+		for ctx.Err() == nil {
+			if keys, _ := servers[3].Do("DBSIZE"); keys != int64(0) {
+				_ = servers[0].Restart() // the restore succeeds otherwise
+				return
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+	expect(ExitError, "The restore is incomplete", "restore b --only-counters --yes --skip 7", append(next[2:4:4], "--max-ttl", "1m"))
+	meanwhile.Wait()
+	servers[0].Kill()
 
 	began := time.Now()
 	expect(ExitOK, "is restored", "restore b --only-counters --skip 100 --yes", next)

@@ -124,6 +124,15 @@ func TestSurveyFailsWithoutAMajority(t *testing.T) {
 	}
 }
 
+func TestSurveyFailsIfItLosesItsMajorityAfterTheNames(t *testing.T) {
+	s := newSurveyedServers(3)
+	s.accept(fenceRegister+"0", 1, "50 1", 1, 2)
+	s.before = func(server int, script *SurveyScript, _ []string) bool { return server == 0 || script == namesScript }
+	if got, err := s.survey(); !errors.Is(err, ErrNoMajority) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
 func TestSurveyScansARestartedServerAgain(t *testing.T) {
 	s := newSurveyedServers(1)
 	for _, name := range []string{"a", "b", "c", "d"} {
