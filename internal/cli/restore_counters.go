@@ -23,6 +23,8 @@ import (
 	"ringmain/internal/wording"
 )
 
+const quorumIsUnchanged = "The quorum is unchanged."
+
 // counterRestore is a run of ringmain restore --only-counters.
 type counterRestore struct {
 	flags *Flags
@@ -81,7 +83,7 @@ func (c *counterRestore) run(ctx context.Context, path string) error {
 	if _, isUsage := errors.AsType[usageError](err); isUsage {
 		return err
 	} else if err != nil {
-		return fmt.Errorf("%w\nThe quorum is unchanged.", orInterrupted(ctx, err))
+		return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), quorumIsUnchanged)
 	}
 	var result quorums.RestoreResult
 	c.flags.waitFor(ctx, "the servers of quorum "+c.into, func(ctx context.Context) {
