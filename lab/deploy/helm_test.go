@@ -50,7 +50,7 @@ var variants = map[string]string{
   servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
 
 	"quorum": `{quorum: {enabled: true, counters: []}, followers: {replicas: 1}, databases: [0, 1, 2]}`,
-	"quorum-backup": `{quorum: {enabled: true}, backup: {enabled: true}}`,
+	"quorum-backup": `{quorum: {enabled: true}, backup: {enabled: true}, auth: {tokenSecret: own}}`,
 	"quorum-durable": `{setup: durable, openShift: true, backup: {enabled: true}, auth: {tokenSecret: own}, tls: {existingSecret: tls},
   quorum: {enabled: true, count: 5, tlsSecret: tls, volume: {storageClass: fast},
     counters: [{keys: "{rate}:*", mode: owner}, {keys: "*:serial", max_keys: 2000000}]}}`,
