@@ -49,7 +49,7 @@ var variants = map[string]string{
 	"durable-openshift": `{setup: durable, openShift: true, followers: {perNode: true}, pool: {reads: primary, on_node_down: fail},
   servers: {image: "docker.io/valkey/valkey:8.1-alpine", program: valkey-server, volume: {size: ""}, zones: [eu-1a, eu-1b]}}`,
 
-	"quorum": `{quorum: {enabled: true, counters: []}, followers: {replicas: 1}, databases: [0, 1, 2]}`,
+	"quorum":        `{quorum: {enabled: true, counters: []}, followers: {replicas: 1}, databases: [0, 1, 2]}`,
 	"quorum-backup": `{quorum: {enabled: true}, backup: {enabled: true}, auth: {tokenSecret: own}}`,
 	"quorum-durable": `{setup: durable, openShift: true, backup: {enabled: true}, auth: {tokenSecret: own}, tls: {existingSecret: tls},
   quorum: {enabled: true, count: 5, tlsSecret: tls, volume: {storageClass: fast},
