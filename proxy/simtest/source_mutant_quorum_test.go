@@ -35,6 +35,8 @@ func quorumMutants() []unitMutant {
 			"TestExtensionWaitsForAMajorityThatIsJustBeingExamined", "a new proxy:"},
 		{"an extension does without a server that has returned", extend, "«slices.ContainsFunc(x.unasked, x.e.mayVote)»", "false",
 			"TestExtensionTurnsToAServerThatHasJustReturned", "while C returns"},
+		{"a server votes although it has dropped writes", "quorums/voting/examine.go", "if «f.hasDroppedWrites» {", "false",
+			"TestServerThatHasDroppedWritesFromItsFileWaitsForTheirLocks", "is barred because"},
 
 		// A slow quorum is only slow.
 		{"split votes wait for a hanging server", acquire, "if «t.isLimited» ||", "true", "TestSplitVotesDoNotWaitForAHangingServer", "takes"},

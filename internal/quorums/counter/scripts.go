@@ -119,7 +119,7 @@ return answer
 // begunScript returns the floor that an earlier, failed repair of this server has set. If there was no such repair, it
 // returns "".
 var begunScript = voting.NewScript("counter begun", voting.Refill,
-	`return {redis.call('GET', '__ringmain:refill') or ''}`)
+	`return {redis.call('GET', '`+refillKey+`') or ''}`)
 
 // floorScript sets the floor of a server under repair. This is the ballot that the server promises for all registers.
 // ARGV: the floor.

@@ -23,6 +23,8 @@ type facts struct {
 	cluster   bool
 	// rewriting is set while the append-only file is being rewritten.
 	rewriting bool
+	// hasDroppedWrites is set if the process has refused writes from its own append-only file.
+	hasDroppedWrites bool
 	// config has the server's values for some configuration parameters. The variable `wanted` lists these parameters.
 	config map[string]string
 	// identity and settings are the values of IdentityKey and SettingsKey, or nil if these keys do not exist. quarantine
@@ -188,6 +190,9 @@ func (s *server) conclude(f *facts) {
 			s.revoked.processStarted(id, f.config["appendonly"] == "yes")
 		}
 		s.firstExamination(f.configProblem(q.Persistence) == "")
+		if f.hasDroppedWrites {
+			s.quarantine(q.quarantineTime()-s.uptime, droppedWrites)
+		}
 		s.promotion = "-1"
 	}
 	if f.promotion != s.promotion {
@@ -252,6 +257,9 @@ func (s *server) concludeIdentity(f *facts) {
 // When somebody turns on appendonly, the server persists nothing until it has written its first append-only file.
 // firstFile is the problem of a server that is writing an append-only file, and has possibly never had a complete one.
 const firstFile = "is writing its append-only file, perhaps for the first time, so it may not persist acknowledged writes yet"
+
+// droppedWrites is a reason for a quarantine. Redis 7.0 replays each script with several writes, and so each lock, as the user default.
+const droppedWrites = "has refused writes from its append-only file: in its ACL, give the user default `~* +@all`, even if that is off"
 
 // firstExamination is called when a new process of the server has been examined for the first time. If the server does
 // not persist every write, it may have lost locks when it was restarted. In this case, firstExamination puts it into
@@ -363,6 +371,8 @@ func (f *facts) readText(text []byte) error {
 			f.memory.policy = value
 		case "second_repl_offset":
 			f.promotion = value
+		case "unexpected_error_replies": // also counts errors on a link to a primary, which a server of a quorum never had
+			f.hasDroppedWrites = value != "0"
 		case "cluster_enabled":
 			f.cluster = value == "1"
 		case "aof_rewrite_in_progress", "aof_rewrite_scheduled":

@@ -466,3 +466,14 @@ func TestEnablingAppendOnlyAtRuntimeIsDetected(t *testing.T) {
 	f.copies[0].done(nil)
 	f.expectBarred(1, Register, "")
 }
+
+func TestServerThatHasDroppedWritesFromItsFileWaitsForTheirLocks(t *testing.T) {
+	f := newFixture(t, 3, FsyncAlways).initialised()
+	f.set.Start()
+	f.models[0].info = "unexpected_error_replies:2\r\n"
+	f.restart(0, f.models[0].keys)
+	f.expectBarred(0, Vote, "does not vote on locks for another 12 s: it "+droppedWrites)
+	f.expectBarred(0, Register, "")
+	f.clock.pass(12 * time.Second)
+	f.expectBarred(0, Vote, "")
+}
