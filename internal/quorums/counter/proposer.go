@@ -78,10 +78,11 @@ type proposer struct {
 	highestMet  ballot // highest ballot that a server has promised to another proposer
 	exists      bool   // at least one server has the register
 
-	ballotStep    uint64 // difference between the next ballot and the highest known ballot; 0 means 1
-	disagreements int    // number of consecutive reads in which no majority had the same state
-	failedRounds  int    // number of consecutive rounds with too few answers
-	reason        string // why the last round failed
+	ballotStep    uint64        // difference between the next ballot and the highest known ballot; 0 means 1
+	disagreements int           // number of consecutive reads in which no majority had the same state
+	failedRounds  int           // number of consecutive rounds with too few answers
+	reason        string        // why the last round failed
+	lastRound     time.Duration // how long the latest majority took to answer
 }
 
 // advance begins a round if there are operations and no round is in progress. If the round ends at once, or if a

@@ -279,6 +279,7 @@ func (r *round) needsOthers() bool {
 func (r *round) observe() {
 	e := r.p.e
 	d := e.iterationTime().Since(r.began)
+	r.p.lastRound = d
 	e.observe(d)
 	updateAverage(&e.thrifty.average, d)
 }
@@ -357,7 +358,8 @@ func (r *round) fail() {
 		p.e.stats.Conflicts++
 		p.reason = "another proxy was changing the " + p.content()
 		if r.question == accepting {
-			d := max(minBackOff, 2*p.e.thrifty.first[accepting])
+			// The other proposer needs time for a whole round, even if one fast server has refused at once.
+			d := max(minBackOff, 2*p.e.thrifty.first[accepting], p.lastRound)
 			p.pause(d + time.Duration(rng.Int64N(int64(d))))
 			return
 		}

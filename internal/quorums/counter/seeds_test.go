@@ -70,23 +70,23 @@ func runSeeds(mutant string, first uint64, seeds int, look func(seed uint64, s *
 
 // mutants are faulty versions of the protocol, each with a seed that shows the fault.
 var mutants = map[string]uint64{
-	"UNCERTAIN said NOQUORUM":             3,
-	"a batch in doubt grows":              0,
+	"UNCERTAIN said NOQUORUM":             4,
+	"a batch in doubt grows":              1,
 	"a read asks one server":              10,
 	"an empty server votes":               0,
 	"applied again without looking":       0,
-	"ballot kept after no answer":         77,
-	"less than a majority":                1,
+	"ballot kept after no answer":         212,
+	"less than a majority":                0,
 	"one incarnation for all":             0,
-	"promises are not kept":               1,
+	"promises are not kept":               0,
 	"copied without a promise":            29,
 	"registers of one server":             162,
 	"the next ballot is not promised":     0,
 	"the state of whoever answers":        1,
 	"what was forgotten is applied again": 39,
-	"a known text is never read again":    textSeeds + 1,
-	"a repair skips texts":                textSeeds + 26,
-	"a text in doubt is replaced again":   textSeeds + 1,
+	"a known text is never read again":    textSeeds + 2,
+	"a repair skips texts":                textSeeds + 22,
+	"a text in doubt is replaced again":   textSeeds + 0,
 }
 
 // huntMutant looks for a seed that shows the fault of a mutant, and logs it as a row for the table mutants.

@@ -279,3 +279,19 @@ func TestExtensionTurnsToAServerThatHasJustReturned(t *testing.T) {
 	s.startServer(s.c)
 	s.expect("while C returns and B hangs", p, "RINGMAIN.EXTEND lock:a t PX 1000", ":1")
 }
+
+func TestProxiesShareACounterOnUnequalServers(t *testing.T) {
+	for lead := range 16 {
+		s := newStage(t, voting.FsyncAlways)
+		first, second := s.proxyWith(s.file), s.proxyWith(s.file)
+		s.stopServer(s.c)
+		s.b.slowness = 160 * time.Millisecond
+		other := ""
+		first.send("INCR n:a", func(reply string) { other = reply })
+		s.pass(time.Duration(lead) * 20 * time.Millisecond)
+		s.expect("two at once", second, "INCR n:a", ":")
+		if s.until(func() bool { return other != "" }); other[0] != ':' {
+			t.Errorf("two at once: the first gets %q", other)
+		}
+	}
+}
