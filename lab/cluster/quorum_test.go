@@ -33,7 +33,14 @@ func TestApplicationsShareALockAndACounterWhileTheQuorumLosesVolumes(t *testing.
 	}
 	c.step("the former password ends", none, func() { r.awaitQuorumLogin(former, "NOAUTH") })
 	c.step("delete the last server with its volume", none, func() { r.wipeQuorumServer(2) })
-	c.step("add a pattern", none, func() { r.upgrade("quorum.counters[0].keys=counter:*,quorum.counters[1].keys=serial:*") })
+	c.step("add a pattern", none, func() {
+		r.upgrade("quorum.counters[0].keys=counter:*,quorum.counters[1].keys=serial:*")
+		for _, name := range c.applications {
+			r.until("the sidecar of "+name+" has the new file", func() error {
+				return expect(r.kubectl("logs", name, "-c", "ringmain"), "configuration reloaded")
+			})
+		}
+	})
 	c.step("start an application while the cache is dead", none, func() {
 		r.kubectl("scale", "deployment/"+r.name+"-scaler", "--replicas=0")
 		r.kubectl("wait", "--for=delete", "pod", "-l", r.selector("scaler"), "--timeout", patience.String())
