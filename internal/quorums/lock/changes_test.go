@@ -164,6 +164,7 @@ func TestReplacedServerIsNeverCountedAgain(t *testing.T) {
 	s.changeAll(next, s.file, s.a, s.b)
 	s.stopServer(d)
 	back := s.proxyWith(s.file)
+	s.settle()
 	s.cut(back, s.b)
 	s.expect("A and C, listed again", back, "INCR n:a", "-")
 	back.wires[1].cut = false
@@ -194,6 +195,25 @@ func TestVotesOfTwoErasAreNotCounted(t *testing.T) {
 			s.a.slowness, old.paused, old.deferred = time.Millisecond, false, nil // so it has no time for an examination
 			s.expect("A and C", old, line, "-")
 		}
+	}
+}
+
+// A read asks two servers first, which depend on the key. If these are C and the hanging B, it asks A after another command has told the proxy.
+func TestReadOfACounterStaysInItsEra(t *testing.T) {
+	for _, key := range []string{"n:a", "n:b", "n:c", "n:d", "n:e", "n:f"} {
+		s := newStage(t, voting.FsyncAlways)
+		old := s.proxyWith(s.file)
+		old.pause()
+		next, _ := s.replaceC()
+		s.changeAll(s.file, next, s.a, s.b)
+		current := s.proxyWith(next)
+		s.settle()
+		s.cut(current, s.a)
+		s.expect("B and D", current, "INCR "+key, ":1")
+		s.b.pause()
+		old.paused, old.deferred = false, nil
+		old.send("GET lock:a", func(string) {})
+		s.expect("A and C", old, "GET "+key, "-")
 	}
 }
 

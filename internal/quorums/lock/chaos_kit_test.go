@@ -96,7 +96,6 @@ func (c *chaos) addServers(count int) {
 		s.plainDelete = c.mutant == "release by plain DEL"
 		s.noGrant = c.mutant == "rollback of votes that were not created"
 		s.noOps = c.mutant == "late deletes that do not look at the op"
-		s.extendAny = c.mutant == "late acquisitions that extend what is newer"
 		c.servers = append(c.servers, s)
 	}
 	c.lossy = make([]time.Duration, count)
