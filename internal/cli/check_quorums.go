@@ -139,7 +139,7 @@ func describe(cfg *config.Config, name string, found []serverCheck) (warnings, n
 func dataLost(name string, uninitialised []string, servers int) string {
 	advice := "the running Ringmain repairs this if repair is auto"
 	if len(uninitialised) > servers/2 {
-		advice = "this is a majority: docs/quorums.md explains how to start over"
+		advice = "this is a majority: see docs/runbooks.md#a-quorum-has-no-majority"
 	}
 	return fmt.Sprintf("quorums.%s: data lost, or never initialised, on %s; %s", name, strings.Join(uninitialised, ", "), advice)
 }

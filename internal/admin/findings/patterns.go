@@ -44,6 +44,8 @@ func (d *poolFindings) checkPatterns() {
 			step = getChartPatterns(d.reading)
 		} else if p.Unfollowed {
 			step += " Its URLs must name no database. If that fleet no longer exists, restart this proxy."
+		} else if len(d.reading.Quorums) > 0 {
+			step += " But if that quorum has been restored to other servers, just wait."
 		}
 		d.add(LevelWarning, KindPatternsLacked, "The fleet of pool "+d.Name+" keeps "+describePatterns(lacked)+". This proxy does not, so it refuses these keys.",
 			patternAdvice(step+" A pattern only ends when it is removed from all proxies that have it."))

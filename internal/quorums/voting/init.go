@@ -89,8 +89,9 @@ func (f *Initialisation) Run(servers []NewServer) (already bool, err error) {
 	case len(empty) == 0:
 		return true, nil
 	case len(initialised) > 0 && len(initialised) <= len(servers)/2:
-		return false, refused("a majority has lost its data, or was never initialised: %s. To start over without any locks and counters, stop all Ringmain processes, "+
-			"empty all servers (FLUSHALL), including %s, and run this again", strings.Join(empty, ", "), strings.Join(initialised, ", "))
+		return false, refused("a majority has lost its data, or was never initialised: %s. Keep %s, which still has data, and see "+
+			"docs/runbooks.md#a-quorum-has-no-majority. To start over without any locks and counters, stop all Ringmain processes, "+
+			"empty all servers (FLUSHALL), and run this again", strings.Join(empty, ", "), strings.Join(initialised, ", "))
 	case len(initialised) > 0:
 		return false, refused("the quorum is already initialised (%s), and only %s is empty: the running Ringmain repairs it, if repair is auto. "+
 			"To start over without any locks and counters, empty all servers (FLUSHALL)", strings.Join(initialised, ", "), strings.Join(empty, ", "))

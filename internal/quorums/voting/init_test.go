@@ -225,7 +225,7 @@ func TestInitialisationRefusesQuorumWithoutMajority(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := s.initialisation.Run(s.inspect()); !errors.Is(err, voting.ErrNothingChanged) || !strings.Contains(err.Error(), "never initialised: s1, s2. To start over") {
+	if _, err := s.initialisation.Run(s.inspect()); !errors.Is(err, voting.ErrNothingChanged) || !strings.Contains(err.Error(), "never initialised: s1, s2. Keep s0, which still has data") {
 		t.Errorf("a majority that was emptied: %v", err)
 	}
 }

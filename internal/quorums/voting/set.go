@@ -2,6 +2,7 @@ package voting
 
 import (
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -229,7 +230,11 @@ func (q *Set) Missing(kind Kind) string {
 	if len(reasons) > 0 {
 		text += ": " + strings.Join(reasons, "; ")
 	}
-	if withoutIdentity >= q.majority() {
+	switch {
+	case withoutIdentity < q.majority():
+	case slices.ContainsFunc(q.servers, func(s *server) bool { return s.past.identified }): // an initialisation would repeat numbers
+		text += "; the quorum has been in use, so see ringmain status"
+	default:
 		text += "; run: ringmain quorum init " + q.Name
 	}
 	return text

@@ -477,3 +477,14 @@ func TestServerThatHasDroppedWritesFromItsFileWaitsForTheirLocks(t *testing.T) {
 	f.clock.pass(12 * time.Second)
 	f.expectBarred(0, Vote, "")
 }
+
+func TestWipedQuorumIsNotAdvisedToInitialise(t *testing.T) {
+	f := newFixture(t, 3, FsyncAlways).initialised()
+	f.set.Start()
+	for i := range f.models {
+		f.restart(i, map[string]string{})
+	}
+	if got := f.set.Missing(Register); !strings.HasSuffix(got, "has been in use, so see ringmain status") {
+		t.Errorf("clients are told %q", got)
+	}
+}
