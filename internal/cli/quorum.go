@@ -45,8 +45,9 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	source := flags.Config()
 	flags.show(quorumFlags...)
 	flags.hide("admin")
-	flags.forms = map[string]form{"init": {hidden: []string{"from"}}, "change": {hidden: []string{"at-once", "wait", "record"}}}
+	flags.forms = map[string]form{"init": {hidden: []string{"from", "force"}}, "change": {hidden: []string{"at-once", "wait", "record"}}}
 	from := flags.String("from", "", "for change: the configuration `FILE` that the servers use now")
+	force := flags.Bool("force", false, "for change: replace a server although locks still depend on it")
 	var options quorums.InitOptions
 	flags.BoolVar(&options.AtOnce, "at-once", false, "for init: grant locks at once, because no earlier lock of these servers can still be held")
 	flags.DurationVar(&options.Wait, "wait", 0, "for init: the `DURATION` to wait for servers that do not answer yet")
@@ -90,7 +91,7 @@ func runQuorum(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	case len(names) > 1:
 		return flags.UsageError("missing argument NAME: %s has the quorums %s", origin, known)
 	case rest[0] == "change":
-		err = changeQuorum(ctx, flags, names[0], *from, cfg)
+		err = changeQuorum(ctx, flags, names[0], *from, cfg, *force)
 	case cfg.Quorums[names[0]] == nil:
 		err = fmt.Errorf("%s has no quorum %q: it has %s", origin, names[0], known)
 	default:

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"ringmain/internal/config"
@@ -18,7 +17,7 @@ import (
 const changeTimeout = 20 * time.Second
 
 // changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in cfg.
-func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config) error {
+func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config, force bool) error {
 	old, err := config.LoadWithoutSecrets(oldFile)
 	if err != nil {
 		return err
@@ -28,7 +27,7 @@ func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return changeServers(ctx, flags, name, old, cfg)
+	return changeServers(ctx, flags, name, old, cfg, force)
 }
 
 // changeable returns an error if the configurations differ in a setting that `quorum change` cannot change.
@@ -53,6 +52,8 @@ type quorumChange struct {
 	voting.Change
 	name string
 	cfg  *config.Config // the new configuration
+	// servers has those of cfg before the change, or nil for one that has not answered.
+	servers []*voting.Inspection
 	// pauses has the times for which the changed servers cast no vote on locks, unless they are 0.
 	pauses []time.Duration
 	agree  int // the number of servers that use the new configuration
@@ -62,14 +63,14 @@ type quorumChange struct {
 // changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
 // user must do something else afterwards, changeServers returns an error. It is not an error if a minority of the
 // servers is empty and Ringmain will initialise them itself.
-func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config) error {
+func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config, force bool) error {
 	c := &quorumChange{Change: voting.Change{From: old.Shared(name), To: cfg.Shared(name)}, name: name, cfg: cfg}
 	if c.From.Equal(c.To) {
 		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers", name)
 	}
 	var err error
-	if flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) { err = c.prepare(ctx) }); err != nil {
-		return err
+	if flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) { err = c.prepare(ctx, old, force) }); err != nil {
+		return fmt.Errorf("quorum %q: nothing was changed: %w", name, err)
 	}
 	nodes := cfg.Quorums[name].Nodes
 	for i, address := range nodes {
@@ -87,39 +88,12 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 	return nil
 }
 
-// prepare looks at the servers before any is changed.
-func (c *quorumChange) prepare(ctx context.Context) error {
-	q := c.cfg.Quorums[c.name]
-	servers := make([]*voting.Inspection, len(q.Nodes))
-	var all sync.WaitGroup
-	for i := range servers {
-		all.Go(func() {
-			if client, err := quorums.Client(c.cfg, c.name, i); err == nil {
-				servers[i], _ = voting.Inspect(quorums.PersistenceOf(q), quorums.AskThrough(ctx, client)) // changeServer reports the error
-				_ = client.Close()
-			}
-		})
-	}
-	all.Wait()
-	for i, s := range servers {
-		// A server may have lost locks of the new settings, and have got the old ones with their short quarantine from another proxy.
-		if !q.Persistent() && s != nil && s.Has(i, c.To) && c.To.LockLife > c.From.LockLife {
-			c.AtLeast = c.To.LockLife
-		}
-	}
-	if members := c.Members(servers); c.From.Nodes != c.To.Nodes && members <= len(servers)/2 {
-		return fmt.Errorf("quorum %q: nothing was changed, because only %d of the %d servers in the new list answer with the quorum's data and "+
-			"the configuration in --from. Check both files with ringmain check --servers, and replace one server at a time", c.name, members, len(servers))
-	}
-	return nil
-}
-
 // changeServer applies the new configuration to one server, and returns a text about the result.
 func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 	changed, pause := false, time.Duration(0)
 	client, err := quorums.Client(c.cfg, c.name, server)
 	if err == nil {
-		changed, pause, err = c.Apply(quorums.AskThrough(ctx, client), server)
+		changed, pause, err = c.ForLagging(c.servers, server).Apply(quorums.AskThrough(ctx, client), server)
 		_ = client.Close()
 	}
 	if pause > 0 {

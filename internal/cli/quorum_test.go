@@ -174,23 +174,85 @@ func TestQuorumChangeOnlyPausesLocksThatCanOutlastTheNewQuarantine(t *testing.T)
 	}
 }
 
+// replacing returns a configuration in which an empty server has the place of another.
+func replacing(t *testing.T, text string, s *redistest.Server) string {
+	return strings.Replace(text, s.Addr(), redistest.Start(t, durable...).Addr(), 1)
+}
+
+func expectChange(t *testing.T, what, from, to, want string, more ...string) {
+	t.Helper()
+	if _, stdout, stderr := callChange(t, from, to, more...); !strings.Contains(stdout+stderr, want) {
+		t.Errorf("%s: %s%s", what, stdout, stderr)
+	}
+}
+
+const changeIsDone = "start or reload"
+
 // The servers that are changed would never again count the others.
 func TestQuorumChangeKeepsAMajorityWithTheData(t *testing.T) {
 	servers, old, _ := startQuorum(t)
-	replace := func(text string, server int) string {
-		return strings.Replace(text, servers[server].Addr(), redistest.Start(t, durable...).Addr(), 1)
-	}
-	one := replace(old, 2)
-	for _, step := range []struct{ what, from, to, want string }{
-		{"two servers at once", old, replace(one, 1), "nothing was changed, because only 1 of the 3"},
-		{"one server", old, one, "start or reload"},
-		{"the same again", old, one, "start or reload"},
-		{"the way back", one, old, "start or reload"},
-		{"another one, beside the outdated server", old, replace(old, 1), "nothing was changed, because only 1 of the 3"},
-	} {
-		if _, stdout, stderr := callChange(t, step.from, step.to); !strings.Contains(stdout+stderr, step.want) {
-			t.Errorf("%s: %s%s", step.what, stdout, stderr)
+	one := replacing(t, old, servers[2])
+	expectChange(t, "two servers at once", old, replacing(t, one, servers[1]), "nothing was changed: only 1 of the 3")
+	expectChange(t, "a wrong address", old, strings.Replace(old, servers[2].Addr(), "127.0.0.1:2", 1), "127.0.0.1:2 cannot be checked")
+	expectChange(t, "one server", old, one, changeIsDone)
+	expectChange(t, "the same again", old, one, changeIsDone)
+	expectChange(t, "another one, before the repair", one, replacing(t, one, servers[1]), "nothing was changed: only 1 of the 3")
+}
+
+func TestQuorumChangeListsAReplacedServerOnlyIfItIsEmpty(t *testing.T) {
+	for _, renames := range []bool{false, true} {
+		servers, old, elsewhere := startQuorum(t)
+		next := replacing(t, old, servers[2])
+		if renames {
+			next = strings.Replace(elsewhere, strings.Replace(servers[2].Addr(), ".1:", ".2:", 1), redistest.Start(t, durable...).Addr(), 1)
 		}
+		expectChange(t, "the replacement", old, next, changeIsDone)
+		expectChange(t, "the way back", next, old, servers[2].Addr()+" has data from before it was replaced")
+		do(t, servers[2], "FLUSHALL")
+		expectChange(t, "after the advice", next, old, changeIsDone)
+	}
+}
+
+func TestQuorumChangeSparesAServerThatLocksStillNeed(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	next := replacing(t, old, servers[2])
+	do(t, servers[0], "SET", "__ringmain:quarantine", "1", "EX", "100")
+	expectChange(t, "during a quarantine", old, next, "no lock could be taken")
+	do(t, servers[0], "DEL", "__ringmain:quarantine")
+	for _, s := range servers[1:] {
+		do(t, s, "SET", "lock:a", "token", "EX", "100")
+		do(t, s, "SET", companionPrefix+"lock:a", "0123456789abcdef", "EX", "100")
+	}
+	expectChange(t, "with a lacking lock", old, next, "the holders of 1 lock could lose")
+	expectChange(t, "with --force", old, next, changeIsDone, "--force")
+}
+
+func TestQuorumChangeWithoutPersistenceNeedsTheReplacedServerStopped(t *testing.T) {
+	servers, persistent, _ := startQuorum(t)
+	old := strings.Replace(persistent, "fsync_always", "none", 1)
+	for i, s := range servers {
+		identify(t, old, s, i)
+	}
+	next := replacing(t, old, servers[2])
+	expectChange(t, "while it runs", old, next, "stop it for good", "--force")
+	servers[2].Kill()
+	expectChange(t, "after the advice", old, next, changeIsDone)
+}
+
+func TestQuorumChangeBringsUpAServerThatHasMissedEarlierOnes(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	with := func(ttl string) string { return strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: "+ttl, 1) }
+	expectChange(t, "all servers", old, with("2m"), changeIsDone)
+	servers[1].Kill()
+	expectChange(t, "a longer TTL", with("2m"), with("1h"), "run this again")
+	expectChange(t, "a shorter TTL", with("1h"), with("3m"), "run this again")
+	if err := servers[1].Restart(); err != nil {
+		t.Fatal(err)
+	}
+	expectChange(t, "a further change", with("3m"), with("4m"), changeIsDone)
+	reply, _ := servers[1].Do("TTL", "__ringmain:quarantine")
+	if left, _ := reply.(int64); left < 3000 {
+		t.Errorf("locks of an hour outlast the quarantine of %d s", left)
 	}
 }
 

@@ -8,6 +8,8 @@ func quorumMutants() []unitMutant {
 		regain  = "quorums/lock/regain.go"
 		call    = "quorums/voting/call.go"
 		change  = "quorums/voting/change.go"
+		check   = "quorums/voting/change_check.go"
+		prepare = "cli/quorum_change_check.go"
 		seats   = "quorums/voting/seats.go"
 		stored  = "quorums/voting/stored.go"
 
@@ -17,6 +19,7 @@ func quorumMutants() []unitMutant {
 		replaced = inLock + "TestReplacedServerIsNeverCountedAgain"
 		twoEras  = inLock + "TestVotesOfTwoErasAreNotCounted"
 		itself   = inLock + "TestServerThatInitialisesItselfWaitsForTheLocksOfTheReplacedOne"
+		spares   = "TestQuorumChangeSparesAServerThatLocksStillNeed"
 		pauses   = "cli/TestQuorumChangeOnlyPausesLocksThatCanOutlastTheNewQuarantine"
 	)
 	return []unitMutant{
@@ -67,7 +70,7 @@ func quorumMutants() []unitMutant {
 		{"a replaced server counts", seats, "case «s.seats.turns.at(s.index) >= q.seats.turns.at(s.index)»:", "true", replaced, "A and C:"},
 		{"a server counts if it is listed again", seats, "case «isBehind && !q.initialisesItself()»:", "false", replaced, "listed again:"},
 		{"votes of two eras count", call, "case «era != 0 && era != s.q.era»:", "false", twoEras, "A and C:"},
-		{"a round of a counter has no era", "quorums/counter/round.go", "Era: «r.era»}", "0", twoEras, "A and C: INCR"},
+		{"a round of a counter has no era", "quorums/counter/round.go", "Era: «r.era»}", "0", inLock + "TestReadOfACounterStaysInItsEra", "A and C:"},
 		{"a list that is changed back restores the identity", "quorums/voting/identity.go", `nodes, «i.origin()+"."+strconv.Itoa(changes+1)»`,
 			"i.origin()", twoEras, "A and C:"},
 		{"an acquisition fails in a new era", acquire, "case «t.era != t.e.servers.Era()»:", "false", replaced, "the old file, at once:"},
@@ -79,8 +82,16 @@ func quorumMutants() []unitMutant {
 			inLock + "TestNewServerWaitsUntilAMajorityKnowsItsTurn", "too early"},
 		{"a new server takes its seat at once", stored, "|| «q.isVacated(s.index)»)", "true", itself, "B and D:"},
 		{"a new server takes its seat without a quarantine", stored, "&& «q.initialisesItself()» {", "false", itself, "without a quarantine"},
-		{"a change may lose the majority", "cli/quorum_change.go", "&& «members <= len(servers)/2» {", "false",
-			"TestQuorumChangeKeepsAMajorityWithTheData", "two servers at once:"},
+		{"a change may lose the majority", check, "; «members <= len(servers)/2» {", "false",
+			"cli/TestQuorumChangeKeepsAMajorityWithTheData", "two servers at once:"},
+		{"a wrong address replaces a server", prepare, "if «c.servers[seat] == nil» {", "false", "TestQuorumChangeKeepsAMajorityWithTheData", "a wrong address:"},
+		{"a replaced server is listed with its data", check, "if «c.isOutdated(servers, seat)» {", "false",
+			"cli/TestQuorumChangeListsAReplacedServerOnlyIfItIsEmpty", "the way back:"},
+		{"a server is replaced during a quarantine", prepare, "case «voters <= len(nodes)/2»:", "false", spares, "during a quarantine:"},
+		{"a server is replaced while another lacks locks", prepare, "&& «n > 0» {", "false", spares, "with a lacking lock:"},
+		{"a replaced server without persistence runs on", prepare, "if «!q.Persistent()» {", "false",
+			"TestQuorumChangeWithoutPersistenceNeedsTheReplacedServerStopped", "while it runs:"},
+		{"a lagging server misses a pause", check, "«s.Quarantine()»", "0", "cli/TestQuorumChangeBringsUpAServerThatHasMissedEarlierOnes", "outlast the quarantine"},
 		{"new addresses bar a majority", seats, "if «len(replaced) > servers/2» {", "false", "TestTurnsOnlyGrowIfAMajorityKeepsItsAddresses", "xyz"},
 	}
 }

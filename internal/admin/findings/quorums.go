@@ -139,6 +139,8 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 		f.todo = join(f.todo, regainQuorum(r, q, out))
 	case shown.Cause == voting.RefusesWrites:
 		f.todo = join(f.todo, removeObstacle(r, shown))
+	case shown.Cause == voting.NoIdentity && (len(q.Lagging) > 0 || q.Difference != ""):
+		f.todo.text += " A repair needs a proxy that has the same settings as most of the other servers."
 	case shown.Cause == voting.NoIdentity:
 		f.todo.text += " A proxy repairs it within seconds, unless `repair` is `off`. If that lasts, read the log."
 		f.todo.steps |= advice.ReadLog

@@ -147,9 +147,8 @@ func (c *change) checkMajorityStays(ctx context.Context) error {
 			_ = client.Close()
 		}
 	}
-	if members := change.Members(servers); members <= len(servers)/2 {
-		return fmt.Errorf("only %d of the %d servers in the quorum's new list answer with its data, so it would lose its majority: "+
-			"start the others, and replace one server at a time", members, len(servers))
+	if err := change.Check(servers, c.after.quorum().Nodes); err != nil {
+		return fmt.Errorf("the quorum's servers cannot change: %w", err)
 	}
 	return nil
 }

@@ -100,29 +100,6 @@ func (c Change) pause(earlier time.Duration) time.Duration {
 	return pause
 }
 
-// Members returns how many of the inspected servers will count after the change. A server that could not be inspected is nil.
-func (c Change) Members(servers []*Inspection) (members int) {
-	var latest turns
-	for _, s := range servers {
-		if s != nil {
-			latest = latest.latest(s.seats().turns)
-		}
-	}
-	replaced := Replaced(c.From.Addresses, c.To.Addresses)
-	for seat, s := range servers {
-		switch {
-		case s == nil, s.seats().exist() && s.seats().turns.at(seat) < latest.at(seat) && !slices.Contains(replaced, seat):
-		case s.Has(seat, c.From):
-			if s.seats().exist() || latest.at(seat) == 0 || slices.Contains(replaced, seat) {
-				members++
-			}
-		case s.Has(seat, c.To) && s.seats().exist() && s.seats().turns.at(seat) == latest.at(seat):
-			members++
-		}
-	}
-	return members
-}
-
 // change is the script for Change. ARGV: the expected identity and hash of the settings; the quarantine in milliseconds; the new
 // identity, hash, terms and seats; the TTL of earlierKey in milliseconds.
 const change = `local known = redis.call('MGET', KEYS[1], KEYS[2])

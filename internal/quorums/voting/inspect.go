@@ -131,10 +131,13 @@ func (i *Inspection) Has(server int, shared terms.Shared) bool {
 	return ok && id.Index == server && shared.Equal(terms.Shared{Nodes: id.Nodes, Hash: found.settings})
 }
 
-func (i *Inspection) seats() seats {
+// identity returns the zero value if the server has no valid one.
+func (i *Inspection) identity() Identity {
 	id, _ := ParseIdentity(i.facts.stored().identity)
-	return parseSeats(i.facts.seats, id.Nodes)
+	return id
 }
+
+func (i *Inspection) seats() seats { return parseSeats(i.facts.seats, i.identity().Nodes) }
 
 // Quarantine returns the remaining time of the quarantine that the server stores under QuarantineKey, or 0.
 func (i *Inspection) Quarantine() time.Duration { return max(0, i.facts.quarantine) }

@@ -19,7 +19,9 @@ const maxFormerLists = 64
 type seats struct {
 	// nodes is the hash of the list that this belongs to.
 	nodes string
-	turns turns
+	// changes counts those of the list.
+	changes int
+	turns   turns
 	// former has the hashes of earlier lists, the latest last. Proxies with these lists may go on with the servers that have stayed.
 	former []string
 }
@@ -48,7 +50,7 @@ func (t turns) latest(other turns) turns {
 
 func (s seats) exist() bool { return s.nodes != "" }
 
-// String returns the stored form: the hash, the turns with commas between them, and the former hashes.
+// String returns the stored form: the hash, the number of changes, the turns with commas between them, and the former hashes.
 func (s seats) String() string {
 	if !s.exist() {
 		return ""
@@ -57,19 +59,23 @@ func (s seats) String() string {
 	for _, turn := range s.turns {
 		numbers = append(numbers, strconv.Itoa(turn))
 	}
-	return strings.Join(append([]string{s.nodes, strings.Join(numbers, ",")}, s.former...), " ")
+	return strings.Join(append([]string{s.nodes, strconv.Itoa(s.changes), strings.Join(numbers, ",")}, s.former...), " ")
 }
 
 // parseSeats returns the zero value unless text is valid, and belongs to the list with the hash nodes. Earlier releases change a list
 // without its seats.
 func parseSeats(text, nodes string) seats {
-	const maxSeats = 5
-	words := strings.SplitN(text, " ", 2+maxFormerLists+1)
-	if len(words) < 2 || len(words) > 2+maxFormerLists || words[0] != nodes || nodes == "" {
+	const maxSeats, leadingWords = 5, 3
+	words := strings.SplitN(text, " ", leadingWords+maxFormerLists+1)
+	if len(words) < leadingWords || len(words) > leadingWords+maxFormerLists || words[0] != nodes || nodes == "" {
 		return seats{}
 	}
-	s := seats{nodes: nodes, former: words[2:]}
-	for _, number := range strings.SplitN(words[1], ",", maxSeats) {
+	changes, err := strconv.ParseUint(words[1], 10, 30)
+	if err != nil {
+		return seats{}
+	}
+	s := seats{nodes: nodes, changes: int(changes), former: words[leadingWords:]}
+	for _, number := range strings.SplitN(words[2], ",", maxSeats) {
 		turn, err := strconv.ParseUint(number, 10, 30)
 		if err != nil {
 			return seats{}
@@ -92,7 +98,7 @@ func Replaced(from, to []string) (seats []int) {
 // after returns the seats after a change from the list with the hash from to the one with the hash to. If most addresses change, these are
 // the same servers under other names, because a majority must keep its data. No turn grows then, and no earlier list can be followed.
 func (s seats) after(from, to string, servers int, replaced []int) seats {
-	next := seats{nodes: to, turns: s.turns.latest(make(turns, servers))}
+	next := seats{nodes: to, changes: s.changes + 1, turns: s.turns.latest(make(turns, servers))}
 	if len(replaced) > servers/2 {
 		return next
 	}
@@ -119,8 +125,8 @@ func (q *Set) reviewSeats() {
 			continue
 		}
 		known.turns = known.turns.latest(s.seats.turns)
-		if s.seats.nodes == q.Nodes && len(s.seats.former) >= len(known.former) {
-			known.nodes, known.former = q.Nodes, s.seats.former
+		if s.seats.nodes == q.Nodes && s.seats.changes >= known.changes {
+			known.nodes, known.changes, known.former = q.Nodes, s.seats.changes, s.seats.former
 		}
 	}
 	if !slices.Equal(known.turns, q.seats.turns) {

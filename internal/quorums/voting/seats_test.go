@@ -9,7 +9,7 @@ func TestTurnsOnlyGrowIfAMajorityKeepsItsAddresses(t *testing.T) {
 	one := seats{}.after("abc", "abd", 3, []int{2})
 	back := one.after("abd", "abc", 3, []int{2})
 	renamed := back.after("abc", "xyz", 3, []int{0, 1, 2})
-	for want, got := range map[string]seats{"abd 0,0,1 abc": one, "abc 0,0,2 abc abd": back, "xyz 0,0,2": renamed} {
+	for want, got := range map[string]seats{"abd 1 0,0,1 abc": one, "abc 2 0,0,2 abc abd": back, "xyz 3 0,0,2": renamed} {
 		if got.String() != want || parseSeats(want, got.nodes).String() != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
@@ -26,7 +26,7 @@ func TestTurnsOnlyGrowIfAMajorityKeepsItsAddresses(t *testing.T) {
 }
 
 func FuzzSeatsAreBoundedAndReadAgain(f *testing.F) {
-	for _, text := range []string{"abc 0,0,2 abc abd", "abc 1", "abc -1,x", "abc 1,1,1,1,1,1", ""} {
+	for _, text := range []string{"abc 2 0,0,2 abc abd", "abc 1 1", "abc 1 -1,x", "abc 1 1,1,1,1,1,1", ""} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
