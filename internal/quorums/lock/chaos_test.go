@@ -90,13 +90,13 @@ func (c *chaos) checkLeftovers() {
 // fault.
 var mutants = map[string]uint64{
 	"a majority of the live servers":                   1,
-	"no quarantine":                                    9,
-	"no drift allowance":                               181,
+	"no quarantine":                                    15,
+	"no drift allowance":                               293,
 	"release by plain DEL":                             1,
-	"rollback of votes that were not created":          1,
+	"rollback of votes that were not created":          2,
 	"late deletes that do not look at the op":          11,
 	"votes that come late count":                       10,
-	"time while a machine is suspended does not count": 26,
+	"time while a machine is suspended does not count": 69,
 	"numbers drawn in advance":                         2,
 }
 
