@@ -227,6 +227,7 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 	next := *c.plan
 	next.Epoch++
 	edit(&next)
+	next.UnsettleCounters(c.plan)
 	c.set.markPatterns(&next)
 	text := next.Encode()
 	c.proposed = text

@@ -47,3 +47,18 @@ func TestSettledPatternOnlyCountsForItsOwnKind(t *testing.T) {
 		}
 	}
 }
+
+func TestCountersDoNotSettleAcrossARestore(t *testing.T) {
+	play(t, func(s *scene) {
+		s.plan.Backups = &state.BackupRecord{Revision: 1, Backups: state.Backups{Restores: []state.OpenRestore{{}}}}
+		s.start("first", "lock:*=q", "n:*=q")
+		s.after(long, settled+", n:*=q binding")
+		s.plan.Backups = &state.BackupRecord{Revision: 2}
+		s.afterSearch = func() { // a whole restore
+			s.plan.Backups, s.keys["n:1"], s.unadopted = &state.BackupRecord{Revision: 4}, time.Time{}, []string{"n:1"}
+		}
+		s.after(long, settled+", n:*=q binding")
+		s.unadopted = nil
+		s.after(long, settled+", n:*=q settled")
+	})
+}

@@ -99,7 +99,7 @@ func (s *settler) duePatterns(list []state.Pattern, plan *state.Plan) []state.Pa
 		if p.IsLock() {
 			return isWhole || now >= c.calm+lockLife(p)
 		}
-		return isWhole && !s.awaitsAdoption(p)
+		return isWhole && !s.awaitsAdoption(p) && !plan.IsRestoring()
 	})
 }
 
@@ -197,6 +197,7 @@ func (s *settler) conclude(list []state.Pattern) {
 		pause := c.pause
 		switch {
 		case !isComplete:
+		case !searched.IsLock() && backupsRevision(x.plan) != backupsRevision(s.fleet.Plan()): // a restore may have overtaken the search
 		case x.counters[k].err != nil:
 			s.log.Warn("cannot compare ordinary keys with their counters, so new counters still depend on the pool", "keys", searched.Keys, "cause", x.counters[k].err)
 		case x.counters[k].hasUnadopted:
@@ -210,6 +211,13 @@ func (s *settler) conclude(list []state.Pattern) {
 		}
 		c.due = now + max(pause, restFactor*(now-x.began))
 	}
+}
+
+func backupsRevision(p *state.Plan) int64 {
+	if p.Backups == nil {
+		return 0
+	}
+	return p.Backups.Revision
 }
 
 // samePlaces reports whether no key can have evaded a search by a move between two plans.

@@ -27,6 +27,29 @@ func (p *Patterns) All() []Pattern {
 	return p.List
 }
 
+// IsRestoring reports whether a restore of the pool has begun, and is neither complete nor dismissed.
+func (p *Plan) IsRestoring() bool { return p.Backups != nil && len(p.Backups.Restores) > 0 }
+
+// UnsettleCounters takes the patterns of counters back to StageBinding in a plan that is about to replace another one, if a restore or
+// an adopted server may bring ordinary keys.
+func (p *Plan) UnsettleCounters(before *Plan) {
+	getsKeys := p.IsRestoring()
+	for i := range min(len(before.Servers), len(p.Servers)) {
+		getsKeys = getsKeys || before.Servers[i].Condition.AwaitsAdoption() && !p.Servers[i].Condition.AwaitsAdoption()
+	}
+	if !getsKeys || p.Patterns == nil {
+		return
+	}
+	next := *p.Patterns
+	next.List = slices.Clone(next.List)
+	for i, one := range next.List {
+		if !one.IsLock() {
+			next.List[i].Stage = min(one.Stage, StageBinding)
+		}
+	}
+	p.Patterns = &next
+}
+
 // Pattern puts keys on a quorum. Unlike an entry of a file, it does not depend on the entries before it.
 type Pattern struct {
 	// ID names the pattern for as long as it is in the plan. It has only hexadecimal digits.
