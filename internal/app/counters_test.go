@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -92,6 +93,8 @@ func TestAdoptionCopiesOnlyTheNumbersOfUnusedCounters(t *testing.T) {
 	if got := fmt.Sprint(do(t, proxy.Addresses()[0], "SELECT 1", "INCR n:old"), do(t, server.Addr(), "DBSIZE")); got != "-6 5" {
 		t.Errorf("the counter of database 1, and the number of ordinary keys: %s", got)
 	}
+	proxy.await("counters_behind", proxy.status)
+	do(t, proxy.Addresses()[0], "INCRBY n:used 48", "INCRBY n:deleted 49")
 	proxy.await("All is well", proxy.status)
 }
 
@@ -153,10 +156,7 @@ func TestSearchThatFailsSettlesNoCounters(t *testing.T) {
 func TestRecordOfASettledPatternOnlyCountsWithoutThePool(t *testing.T) {
 	server, pool, counters := poolAndCounters(t)
 	proxy := runApp(t, pool+counters)
-	proxy.await("pattern", func() string {
-		text, _, _ := proxy.quorums.Text("safe", "counters").Load(t.Context())
-		return text
-	})
+	proxy.await("pattern", proxy.record)
 	proxy.stop()
 	server.Kill()
 	proxy = runApp(t, pool+counters)
@@ -170,10 +170,7 @@ func TestRecordOfASettledPatternOnlyCountsWithoutThePool(t *testing.T) {
 	proxy = runApp(t, pool+counters)
 	proxy.await("counters_unadopted", proxy.status)
 	proxy.expect("INCR", "n:old", awaitsAdoption)
-	proxy.await("{}", func() string {
-		text, _, _ := proxy.quorums.Text("safe", "counters").Load(t.Context())
-		return text
-	})
+	proxy.await("{}", proxy.record)
 	server.Kill()
 	proxy.expect("INCR", "n:old", lacksPool)
 }
@@ -212,4 +209,113 @@ func TestReroutedCounterDoesNotStartOver(t *testing.T) {
 	})
 	proxy.expect("INCR", "n:old", lacksPool)
 	proxy.expectNoAdoption("--force")
+}
+
+// record returns what the quorum remembers about its patterns.
+func (r *runningApp) record() string {
+	text, _, _ := r.quorums.Text("safe", "counters").Load(r.t.Context())
+	return text
+}
+
+func TestKeysThatArriveInAPoolUnsettleItsCounters(t *testing.T) {
+	_, pool, counters := poolAndCounters(t)
+	other, _ := startServers(t, 1)
+	do(t, other[0].Addr(), "SET n:old 4711")
+	proxy := runApp(t, "topology: {sole_proxy: true}\n"+strings.Replace(pool, "{nodes", "{managed: true, nodes", 1)+counters)
+	proxy.await("pattern", proxy.record)
+	if _, err := proxy.pools.Operator().Rehome(t.Context(), "main", api.Rehome{From: []string{other[0].Addr()}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := proxy.record(); got != "{}" {
+		t.Errorf("the record stays: %s", got)
+	}
+	proxy.expect("INCR", "n:old", awaitsAdoption)
+}
+
+func TestSlowPoolOverrulesTheRecordOfASettledPattern(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	proxy := runApp(t, pool+counters)
+	proxy.await("pattern", proxy.record)
+	proxy.stop()
+	do(t, server.Addr(), "SET n:old 77", "CLIENT PAUSE 2500 ALL")
+	runApp(t, pool+counters).expect("INCR", "n:old", awaitsAdoption)
+}
+
+func TestSettledPatternNeedsNoPoolThatHangs(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	proxy := runApp(t, pool+counters)
+	proxy.await("pattern", proxy.record)
+	proxy.stop()
+	do(t, server.Addr(), "CLIENT PAUSE 600000 ALL")
+	proxy = runApp(t, pool+strings.Replace(counters, "10s", "2s", 1))
+	proxy.await("[1]", func() string { return proxy.reply("INCR", "n:new") })
+	server.Kill()
+}
+
+func TestProxyWithoutThePatternVoidsTheRecord(t *testing.T) {
+	_, pool, counters := poolAndCounters(t)
+	proxy := runApp(t, pool+counters)
+	proxy.await("pattern", proxy.record)
+	proxy.stop()
+	earlier := runApp(t, pool)
+	earlier.await("[OK]", func() string { return earlier.reply("SET", "ordinary", 1) })
+	proxy = runApp(t, pool+counters)
+	proxy.await("{}", proxy.record)
+}
+
+func TestCounterBehindItsOrdinaryKeyIsReportedUnlessItWasLowered(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	do(t, server.Addr(), "MSET n:lowered 4711 n:overtaken 4711")
+	proxy := runApp(t, pool+counters)
+	proxy.adopt(false)
+	do(t, proxy.Addresses()[0], "SET n:lowered 1")
+	proxy.stop()
+	do(t, server.Addr(), "INCRBY n:overtaken 100")
+	proxy = runApp(t, pool+counters)
+	proxy.await("counters_behind", proxy.status)
+	for _, force := range []bool{false, true} {
+		if got := proxy.adopt(force).Behind; got.Count != 1 || !strings.Contains(got.Examples[0], "n:overtaken") {
+			t.Fatalf("these are behind: %+v", got)
+		}
+	}
+	if got := proxy.HiddenCounters(); len(got) > 0 {
+		t.Errorf("the warning stays: %+v", got)
+	}
+	proxy.expect("INCR", "n:overtaken", "[4712]")
+}
+
+func TestCountersSettleAgainOnOtherNodes(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	added, _ := startServers(t, 1)
+	proxy := runApp(t, pool+counters)
+	proxy.await("pattern", proxy.record)
+	proxy.next = configWith(t, fmt.Sprintf("databases: [0, 1]\npools: {main: {nodes: ['%s', '%s']}}\n", server.Addr(), added[0].Addr())+counters)
+	if _, err := proxy.reload(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	proxy.await(proxy.pools.Placement(), proxy.record)
+}
+
+func TestAdoptionAtMaxKeysSaysToRaiseIt(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	do(t, server.Addr(), "SET n:old 4711")
+	runApp(t, pool+strings.Replace(counters, "deadline", "max_keys: 1, deadline", 1)).expectNoAdoption("raise max_keys to make room for 1 more counter,")
+}
+
+func TestAdoptionKnowsARestoredQuorum(t *testing.T) {
+	server, pool, counters := poolAndCounters(t)
+	do(t, server.Addr(), "SET n:old 900")
+	proxy := runApp(t, pool+counters)
+	if proxy.adopt(false).Restored {
+		t.Error("a new quorum counts as restored")
+	}
+	proxy.stop()
+	do(t, proxy.next.Quorums["safe"].Nodes[0], "FLUSHALL")
+	restore := quorums.Restore{Config: proxy.next, Name: "safe", Source: "empty", Counters: func(quorums.CounterFunc) error { return nil }, Report: func(string) {}}
+	if _, err := restore.Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := runApp(t, pool+counters).adopt(false); !got.Restored || got.Adopted.Count != 1 {
+		t.Errorf("the restore goes unnoticed: %+v", got)
+	}
 }

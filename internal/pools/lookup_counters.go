@@ -90,6 +90,7 @@ func (all *Pools) askForNumber(loop ioloop.Loop, name string, reach patterns.Rea
 		for k, request := range requests {
 			if isBusy(at) {
 				l.fail(at, errors.New("its server is busy"))
+				l.result.IsSlow = true
 				l.end()
 				continue
 			}
@@ -141,6 +142,7 @@ func isForbiddenKey(reply []byte) bool {
 // Failed implements backend.Receiver. Unlike a lock, a number can outlast its server's process, so no failure shows that there is none.
 func (l *numberLookup) Failed(seq uint64, f *backend.Failure) {
 	l.fail(l.places[seq/2], fmt.Errorf("node %s %s", f.Node, f.Reason))
+	l.result.IsSlow = l.result.IsSlow || !f.Rebuffed
 	l.end()
 }
 
@@ -253,6 +255,14 @@ func (all *Pools) FleetKeepsCounters(pool string) bool {
 	planned, _ := all.patterns.Planned(pool)
 	found, _ := all.patterns.Unfollowed(pool)
 	return slices.ContainsFunc(slices.Concat(planned, found.Patterns), func(p state.Pattern) bool { return !p.IsLock() && !p.Leaving })
+}
+
+// expectKeys is that of patterns.Quorums. The coordinator of a fleet goes by the plan instead, see state.Plan.UnsettleCounters.
+func (all *Pools) expectKeys(ctx context.Context) (done func()) {
+	if all.patternWatch == nil {
+		return func() {}
+	}
+	return all.patternWatch.quorums.ExpectKeys(ctx)
 }
 
 func (h host) FindUnadopted(ctx context.Context, p state.Pattern, names []string) (bool, error) {

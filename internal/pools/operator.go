@@ -115,6 +115,9 @@ func (o *operator) Adopt(ctx context.Context, name string, empty bool) error {
 		return err
 	}
 	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.adoptCosts(ctx, empty) })
+	if !empty {
+		defer o.pools.expectKeys(ctx)()
+	}
 	return c.Adopt(ctx, empty)
 }
 

@@ -49,6 +49,9 @@ func (o *operator) Rehome(ctx context.Context, pool string, request api.Rehome) 
 		o.pools.awaitNotes(ctx)
 		order.Spare = p.scriptSites(ctx)
 	}
+	if !order.Preview {
+		defer o.pools.expectKeys(ctx)()
+	}
 	return o.tendStrays(ctx, pool, order)
 }
 

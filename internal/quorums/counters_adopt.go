@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/patterns"
+	"ringmain/internal/quorums/counter"
 	"ringmain/internal/wording"
 )
 
@@ -36,6 +37,7 @@ type adoption struct {
 	mu        sync.Mutex // during the search
 	result    api.Adoption
 	unadopted map[string]*counterPair
+	behind    []*counterPair // at most maxAccounted
 	// poolErr is the first failure of a pool, and quorumErr that of a quorum.
 	poolErr, quorumErr error
 	isCutShort         bool // by maxAdopted
@@ -49,12 +51,13 @@ func (all *Quorums) AdoptCounters(ctx context.Context, force bool, awaits func(w
 		return api.Adoption{}, api.Refused("this proxy has no counters on a quorum: give all proxies the pattern first")
 	}
 	placement := all.pools.Placement()
-	for _, step := range []func(context.Context) error{a.awaitProxies, a.search, a.confirm, a.adopt} {
+	for _, step := range []func(context.Context) error{a.awaitProxies, a.search, a.confirm, a.account, a.adopt} {
 		if err := step(ctx); err != nil {
 			return a.result, err
 		}
 	}
 	all.recheckUnadopted(ctx)
+	all.recheckBehind(ctx)
 	signal(all.hidden.news)
 	if err := all.recordSettled(ctx, a.setup, placement, true); err != nil {
 		return a.result, a.stopped(err)
@@ -75,7 +78,15 @@ func (a *adoption) overrule(obstacle error, advice string) error {
 }
 
 func (a *adoption) stopped(cause error) error {
-	return api.Refused("the adoption has stopped after %s (%v): run the command again", wording.Count(a.result.Adopted.Count, "counter"), cause)
+	advice := "run the command again"
+	if counter.IsAtMaxKeys(cause) {
+		advice = fmt.Sprintf("raise max_keys to make room for %s, reload, and then run the command again",
+			wording.Count(len(a.unadopted)-a.result.Adopted.Count, "more counter"))
+	}
+	if a.result.Restored && a.result.Adopted.Count > 0 {
+		advice += ". The quorum was restored from a backup, so raise the adopted counters above all numbers that they may have given since"
+	}
+	return api.Refused("the adoption has stopped after %s (%v): %s", wording.Count(a.result.Adopted.Count, "counter"), cause, advice)
 }
 
 // awaitProxies returns an error if another proxy may still count in the ordinary keys.
@@ -120,8 +131,8 @@ func (a *adoption) sort(c *counterPair) {
 		a.quorumErr = cmp.Or(a.quorumErr, c.err)
 	case c.register.IsUsed:
 		addKey(&a.result.Used, describeKey(c.name))
-		if c.register.Exists && c.number.Found && c.register.N < c.number.N {
-			addKey(&a.result.Behind, fmt.Sprintf("%s (%d, not %d)", describeKey(c.name), c.register.N, c.number.N))
+		if c.isBehind() && len(a.behind) < maxAccounted {
+			a.behind = append(a.behind, c)
 		}
 	case c.number.Found && len(a.unadopted) == maxAdopted:
 		a.isCutShort = true
@@ -172,9 +183,37 @@ func (a *adoption) confirm(ctx context.Context) error {
 	return cmp.Or(a.obstacle(ctx), a.overrule(changed, "Stop it, or let it use a proxy with the patterns, and run the command again"))
 }
 
+// account reports the counters that are behind, and records the numbers that are no reason for a warning: those that are about to be
+// adopted, and with force all others.
+func (a *adoption) account(ctx context.Context) error {
+	behind, err := a.all.findBehind(ctx, a.behind)
+	if err != nil {
+		return a.stopped(err)
+	}
+	slices.SortFunc(behind, byName)
+	for _, c := range behind {
+		addKey(&a.result.Behind, fmt.Sprintf("%s (%d, not %d)", describeKey(c.name), c.register.N, c.number.N))
+	}
+	list := slices.SortedFunc(maps.Values(a.unadopted), byName)
+	if err := byQuorum(list, func(q *runner, _ []*counterPair) error {
+		return a.all.editRecord(ctx, q, func(r *counterRecord) { a.result.Restored = a.result.Restored || r.Restored })
+	}); err != nil {
+		return a.stopped(err)
+	}
+	if a.force {
+		list = append(list, behind...)
+	}
+	if err := cmp.Or(a.all.account(ctx, list), a.all.noteBehind(ctx, behind)); err != nil {
+		return a.stopped(err)
+	}
+	return nil
+}
+
+func byName(x, y *counterPair) int { return cmp.Compare(x.name, y.name) }
+
 // adopt writes the numbers to the quorums.
 func (a *adoption) adopt(ctx context.Context) error {
-	all := slices.SortedFunc(maps.Values(a.unadopted), func(x, y *counterPair) int { return cmp.Compare(x.name, y.name) })
+	all := slices.SortedFunc(maps.Values(a.unadopted), byName)
 	for list := range slices.Chunk(all, patterns.CounterBatch) {
 		if err := a.all.onQuorums(ctx, list, func(c *counterPair, done func()) {
 			c.keys.quorum.counters.Adopt(&c.keys.settings, c.name, c.number.N, func(adopted bool, err error) {

@@ -3,6 +3,7 @@ package quorums
 import (
 	"context"
 	"slices"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/dbkey"
@@ -80,22 +81,41 @@ func (k *counterKeys) MayExist(name string) bool {
 	return k.all.pools != nil && k.all.pools.MayHaveNumber(k.quorum.loop, name, k.reach())
 }
 
-// LookUp implements counter.Ordinary. It leaves half of the deadline for the quorum.
+// lookupPause is the time between two attempts to ask a slow pool.
+const lookupPause = 50 * time.Millisecond
+
+// LookUp implements counter.Ordinary. It leaves half of the deadline for the quorum. The record of a settled pattern may be outdated, so a
+// slow pool gets all of the other half, unless an earlier lookup has just waited for it in vain.
 func (k *counterKeys) LookUp(name string, done func(refusal string)) {
 	l, loop, limit := &counterLookup{counterKeys: k, name: name, done: done}, k.quorum.loop, k.settings.Deadline/2
+	l.isPatient = k.quorum.embedded == nil && !k.all.hidden.poolIsSilent.Load()
 	l.timers = [2]ioloop.Timer{
-		loop.After(min(lookupPatience, limit/2), func() { l.doWithoutPool(l.mayBeInFleet(), "") }),
-		loop.After(limit, func() { l.end(unaskedRefusal + "no answer within " + limit.String()) }),
+		loop.After(min(lookupPatience, limit/2), func() {
+			if !l.isPatient {
+				l.doWithoutPool(l.mayBeInFleet(), "")
+			}
+		}),
+		loop.After(limit, func() {
+			k.all.hidden.poolIsSilent.Store(true)
+			l.doWithoutPool(l.mayBeInFleet(), unaskedRefusal+"no answer within "+limit.String())
+		}),
 	}
-	k.all.pools.Number(loop, name, k.reach(), l.found)
+	l.ask()
+}
+
+func (l *counterLookup) ask() {
+	if l.done != nil {
+		l.all.pools.Number(l.quorum.loop, l.name, l.reach(), l.found)
+	}
 }
 
 // counterLookup decides whether an unused counter may start. Only the quorum's event loop uses it.
 type counterLookup struct {
 	*counterKeys
-	name   string
-	timers [2]ioloop.Timer
-	done   func(refusal string) // nil after its call
+	name      string
+	isPatient bool // a slow pool gets the full time
+	timers    [2]ioloop.Timer
+	done      func(refusal string) // nil after its call
 }
 
 func (l *counterLookup) mayBeInFleet() bool {
@@ -103,11 +123,16 @@ func (l *counterLookup) mayBeInFleet() bool {
 }
 
 func (l *counterLookup) found(n patterns.Number) {
+	if n.Err == nil {
+		l.all.hidden.poolIsSilent.Store(false)
+	}
 	switch {
 	case l.done == nil:
 	case n.Found:
 		l.all.addUnadopted(l.name)
 		l.end(unadoptedRefusal)
+	case n.IsSlow && l.isPatient:
+		l.quorum.loop.After(lookupPause, l.ask)
 	case n.Err != nil:
 		l.doWithoutPool(n.InFleet, unaskedRefusal+n.Err.Error())
 	default:

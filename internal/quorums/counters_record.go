@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"ringmain/internal/quorums/counter"
 )
 
 const (
@@ -23,6 +25,8 @@ type counterRecord struct {
 	// Left describes the counters that no pattern gives to the quorum, and LeftSince is when they were first found, in Unix seconds.
 	Left      string `json:"left,omitempty"`
 	LeftSince int64  `json:"left_since,omitempty"`
+	// Restored is set if the counters are from a backup.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // settlement says that some pools have had no number for the counters of a pattern to adopt.
@@ -54,7 +58,7 @@ func decodeCounterRecord(text string) *counterRecord {
 }
 
 func (r *counterRecord) encode() string {
-	text, _ := json.Marshal(r) // cannot fail: it has only strings and numbers
+	text, _ := json.Marshal(r) // cannot fail: it has only plain values
 	return string(text)
 }
 
@@ -77,8 +81,20 @@ func (r *counterRecord) unsettle(placement string, isVoid func(pattern string) b
 
 // editRecord changes the record of a quorum, unless that is embedded or persists nothing. edit may be called several times.
 func (all *Quorums) editRecord(ctx context.Context, q *runner, edit func(*counterRecord)) error {
+	return all.editText(ctx, q, counterRecordName, func(text string) string {
+		r := decodeCounterRecord(text)
+		before := r.encode()
+		if edit(r); r.encode() == before {
+			return text
+		}
+		return r.encode()
+	})
+}
+
+// editText is editRecord for any text. It writes nothing if edit returns its argument.
+func (all *Quorums) editText(ctx context.Context, q *runner, name string, edit func(text string) string) error {
 	const attempts = 5
-	register := all.Text(q.name, counterRecordName)
+	register := all.Text(q.name, name)
 	if register == nil || q.embedded != nil {
 		return nil
 	}
@@ -87,12 +103,11 @@ func (all *Quorums) editRecord(ctx context.Context, q *runner, edit func(*counte
 		if err != nil {
 			return err
 		}
-		r := decodeCounterRecord(text)
-		before := r.encode()
-		if edit(r); r.encode() == before {
+		next := edit(text)
+		if next == text {
 			return nil
 		}
-		if _, swapped, err := register.Swap(ctx, revision, r.encode()); swapped || err != nil {
+		if _, swapped, err := register.Swap(ctx, revision, next); swapped || err != nil {
 			return err
 		}
 	}
@@ -107,4 +122,18 @@ func (all *Quorums) recordSettled(ctx context.Context, s *setup, placement strin
 		}
 	}
 	return nil
+}
+
+// voidRecords undoes recordSettled. If that fails, the first number that a search finds makes up for it.
+func (all *Quorums) voidRecords(ctx context.Context, s *setup) {
+	for _, k := range s.counterPatterns() {
+		_ = all.editRecord(ctx, k.quorum, func(r *counterRecord) {
+			r.unsettle(all.pools.Placement(), func(pattern string) bool { return pattern == k.id() })
+		})
+	}
+}
+
+// restoredRecord returns the key and the content of the register with the record of a restored quorum.
+func restoredRecord() (key, content string) {
+	return counter.RestoredText(counterRecordName, (&counterRecord{Restored: true}).encode())
 }

@@ -2,6 +2,7 @@ package quorums
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -34,6 +35,17 @@ func FuzzRecordOfCountersStaysBounded(f *testing.F) {
 		r.settle(settlement{"here", "a", true})
 		if r = decodeCounterRecord(r.encode()); !r.settles("here", "a", true) || len(r.Settled) > max(before, maxSettlements) {
 			t.Errorf("the record is %+v", r)
+		}
+	})
+}
+
+func FuzzAccountedNumbersStayBounded(f *testing.F) {
+	f.Add("a  b\n")
+	f.Add(strings.Repeat("0123456789ab ", maxAccounted))
+	f.Fuzz(func(t *testing.T, text string) {
+		once := withAccounted(text, []string{"new"})
+		if len(strings.Fields(once)) > maxAccounted || !strings.Contains(withAccounted(once, []string{"new"}), "new") {
+			t.Errorf("%.100q becomes %.100q", text, once)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package quorums
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -18,7 +19,7 @@ import (
 )
 
 const (
-	// maxUnadopted is how many unadopted counters a proxy remembers. It looks at them again after each recheckPause.
+	// maxUnadopted is how many unadopted counters a proxy remembers, and how many that are behind. It looks at them again after each recheckPause.
 	maxUnadopted = 64
 	recheckPause = 2 * time.Second
 	// maxCounterSearchPause limits the growing pause between searches that settle nothing.
@@ -32,8 +33,13 @@ type hiddenCounters struct {
 	news, rulesChanged chan struct{}
 	removed            atomic.Pointer[[]api.HiddenCounters]
 
-	mu        sync.Mutex
-	unadopted []string // results of dbkey.Name
+	// poolIsSilent is set from when a lookup has waited in vain until one gets an answer.
+	poolIsSilent atomic.Bool
+
+	mu                sync.Mutex
+	unadopted, behind []string // results of dbkey.Name
+	// arrivals is how many operations are bringing keys into the pools. changes grows with each event that outdates the searches so far.
+	arrivals, changes int
 }
 
 func newHiddenCounters() *hiddenCounters {
@@ -45,6 +51,41 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default: // still set
 	}
+}
+
+// searchAgain resumes the lookups until another search has settled the patterns. arrivals is added to hiddenCounters.arrivals.
+func (all *Quorums) searchAgain(arrivals int) {
+	h := all.hidden
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.arrivals += arrivals
+	h.changes++
+	all.current.Load().ordinary.countersSettled.Store(false)
+	signal(h.news)
+}
+
+func (h *hiddenCounters) changesSoFar() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.changes
+}
+
+// settle ends the lookups, unless keys may have arrived since changesSoFar returned changes. It reports whether it has.
+func (h *hiddenCounters) settle(o *ordinaryHolders, changes int) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.arrivals > 0 || h.changes != changes {
+		return false
+	}
+	o.countersSettled.Store(true)
+	return true
+}
+
+// ExpectKeys implements patterns.Quorums.
+func (all *Quorums) ExpectKeys(ctx context.Context) (done func()) {
+	all.searchAgain(1)
+	all.voidRecords(ctx, all.current.Load())
+	return func() { all.searchAgain(-1) }
 }
 
 // addUnadopted remembers a counter that is refused.
@@ -71,19 +112,24 @@ func (all *Quorums) Unadopted() []string {
 
 // HiddenCounters is that of api.Counters.
 func (all *Quorums) HiddenCounters() (list []api.HiddenCounters) {
-	s, names := all.current.Load(), all.Unadopted()
+	s, unadopted, behind := all.current.Load(), all.Unadopted(), all.behind()
 	for _, q := range s.runners {
-		found := api.HiddenCounters{Quorum: q.name}
-		for _, k := range s.counterPatterns() {
-			if k.quorum == q && slices.ContainsFunc(names, func(name string) bool { return s.countersOf(name) == k }) {
-				found.Unadopted = append(found.Unadopted, k.pattern.Keys)
-			}
-		}
-		if found.Unadopted != nil {
+		found := api.HiddenCounters{Quorum: q.name, Unadopted: s.patternsOf(q, unadopted), Behind: s.patternsOf(q, behind)}
+		if found.Unadopted != nil || found.Behind != nil {
 			list = append(list, found)
 		}
 	}
 	return append(list, all.removals()...)
+}
+
+// patternsOf returns the globs of a quorum that have some of these counters.
+func (s *setup) patternsOf(q *runner, names []string) (globs []string) {
+	for _, k := range s.counterPatterns() {
+		if k.quorum == q && slices.ContainsFunc(names, func(name string) bool { return s.countersOf(name) == k }) {
+			globs = append(globs, k.pattern.Keys)
+		}
+	}
+	return globs
 }
 
 // counterPair has a counter and its ordinary key.
@@ -156,7 +202,7 @@ func (all *Quorums) FindUnadopted(ctx context.Context, names []string) (found bo
 			found = true
 		}
 	}
-	return found, doubt
+	return found, cmp.Or(doubt, all.noteBehind(ctx, list))
 }
 
 // scanPools calls each with the ordinary keys of all counters, in batches and perhaps from several goroutines. everywhere and the results
@@ -193,9 +239,13 @@ func (all *Quorums) searchCounters(ctx context.Context, s *setup) (isFinal bool)
 	if len(s.counterPatterns()) == 0 {
 		return true
 	}
-	placement := all.pools.Placement()
+	changes, placement := all.hidden.changesSoFar(), all.pools.Placement()
 	var isOpen atomic.Bool
-	mayGrow := all.pools.CheckProxies(ctx, false) != nil // before the search, which then finds the last writes of proxies that are gone
+	others := all.pools.CheckProxies(ctx, false) // before the search, which then finds the last writes of proxies that are gone
+	if errors.Is(others, patterns.ErrOtherPatterns) {
+		all.voidRecords(ctx, s)
+	}
+	mayGrow := others != nil
 	searched, err := all.scanPools(ctx, s, false, func(names []string) {
 		if isOpen.Load() {
 			return
@@ -204,10 +254,9 @@ func (all *Quorums) searchCounters(ctx context.Context, s *setup) (isFinal bool)
 			isOpen.Store(true)
 		}
 	})
-	if err != nil || mayGrow || isOpen.Load() || all.current.Load().ordinary != s.ordinary {
+	if err != nil || mayGrow || isOpen.Load() || all.current.Load().ordinary != s.ordinary || !all.hidden.settle(s.ordinary, changes) {
 		return false
 	}
-	s.ordinary.countersSettled.Store(true)
 	return searched == 0 || all.recordSettled(ctx, s, placement, false) == nil
 }
 
@@ -238,17 +287,26 @@ func (all *Quorums) recheckUnadopted(ctx context.Context) {
 	h.unadopted = slices.DeleteFunc(h.unadopted, func(name string) bool { return !remains[name] && slices.Contains(names, name) })
 }
 
-// settleCounters searches the pools at once and after each reload that changes the rules, until ctx ends. It repeats a search that is not
-// final with growing pauses, but not while counters are known to await their adoption.
+// settleCounters searches the pools at once, after each reload that changes the rules, and after searchAgain, until ctx ends. It repeats a
+// search that is not final with growing pauses, but not while counters are known to await their adoption.
 func (all *Quorums) settleCounters(ctx context.Context) {
 	searched := sync.OnceFunc(func() { close(all.hidden.searched) })
 	o, due, pause := all.current.Load().ordinary, all.World.Clock(), time.Second
+	changes := all.hidden.changesSoFar()
 	for ctx.Err() == nil {
 		if next := all.toSearch.Load(); next != nil && next != o { // commands from before the reload may still create ordinary keys
 			o, due, pause = next, all.World.Clock()+next.rules.poolTimeout, time.Second
 		}
+		if latest := all.hidden.changesSoFar(); latest != changes {
+			changes, due, pause = latest, all.World.Clock()+o.rules.poolTimeout, time.Second
+		}
 		if len(all.Unadopted()) > 0 {
 			all.recheckUnadopted(ctx)
+		}
+		if len(all.behind()) > 0 {
+			if all.recheckBehind(ctx); len(all.behind()) == 0 { // there may be more than were remembered
+				due = min(due, all.World.Clock()+recheckPause)
+			}
 		}
 		if s := all.current.Load(); all.World.Clock() >= due && len(all.Unadopted()) == 0 {
 			switch began := all.World.Clock(); {
@@ -264,6 +322,8 @@ func (all *Quorums) settleCounters(ctx context.Context) {
 		until := due
 		if len(all.Unadopted()) > 0 {
 			until = all.World.Clock() + recheckPause
+		} else if len(all.behind()) > 0 {
+			until = min(due, all.World.Clock()+recheckPause)
 		}
 		all.World.Wait(ctx, until, all.hidden.news)
 	}

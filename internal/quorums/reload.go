@@ -20,11 +20,12 @@ import (
 // of locks and counters that can differ between proxies. After any other change, the quorum gets a new runner, as after
 // a restart, and the former runner ends.
 type Change struct {
-	all     *Quorums
-	before  *config.Config // the configuration before the change
-	next    *setup
-	started []*runner // the new runners
-	former  []*runner // the runners that will end, because the new setup does not use them
+	all       *Quorums
+	before    *config.Config // the configuration before the change
+	placement string         // that of the pools before the change, see CounterPools
+	next      *setup
+	started   []*runner // the new runners
+	former    []*runner // the runners that will end, because the new setup does not use them
 }
 
 // Prepare prepares a change to the configuration next: it starts the quorums that are new or changed. Clients cannot use them
@@ -36,6 +37,9 @@ type Change struct {
 func (all *Quorums) Prepare(ctx context.Context, next *config.Config, force bool) (*Change, error) {
 	current := all.current.Load()
 	c := &Change{all: all, before: current.cfg, next: &setup{cfg: next}}
+	if all.pools != nil {
+		c.placement = all.pools.Placement()
+	}
 	for _, name := range slices.Sorted(maps.Keys(next.Quorums)) {
 		q := current.findRunner(name)
 		if q == nil || !current.cfg.SameQuorum(next, name) {
@@ -244,6 +248,9 @@ func (c *Change) Finish() {
 	work.Wait()
 	c.all.forgetPasswords(c.before)
 	c.next.moves.end(c.all.World.Now())
+	if c.all.pools != nil && c.all.pools.Placement() != c.placement {
+		c.all.searchAgain(0)
+	}
 	if c.next.ordinary.rules == c.next.moves.current { // the rules have changed
 		c.all.toSearch.Store(c.next.ordinary)
 		select {

@@ -103,6 +103,8 @@ func (r *Restore) fill(work *voting.Restoration, servers []voting.NewServer) err
 	// Registers that were never used get the number, too, because they may have been used since the backup.
 	keys, fence := counter.RestoredFences(lock.FenceRegisters, r.Fence)
 	contents := slices.Repeat([]string{fence}, len(keys))
+	key, record := restoredRecord()
+	keys, contents = append(keys, key), append(contents, record)
 	write := func() error {
 		errs := make([]error, len(servers))
 		var all sync.WaitGroup

@@ -19,6 +19,10 @@ func adoptionMutants() []unitMutant {
 		record  = "app/TestRecordOfASettledPatternOnlyCountsWithoutThePool"
 		fleet   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenAFleetGetsTheirPattern"
 		plain   = "../proxy/simtest/TestCountersKeepTheirNumbersWhenPlainSidecarsGetTheirPattern"
+		arrive  = "app/TestKeysThatArriveInAPoolUnsettleItsCounters"
+		behind  = "app/TestCounterBehindItsOrdinaryKeyIsReportedUnlessItWasLowered"
+		across  = "TestCountersDoNotSettleAcrossARestore"
+		inPlan  = "TestRestoreAndAdoptionUnsettleOnlyCounters"
 
 		isUsed = "value{exists: true}"
 
@@ -53,5 +57,25 @@ func adoptionMutants() []unitMutant {
 		// It waits until nobody writes the ordinary keys.
 		{"adoption: other proxies do not count", adopt, "return a.overrule(«err», ", "nil", waits, "not refused"},
 		{"adoption: a number may still change", adopt, "a.overrule(«changed», ", "nil", waits, "not refused"},
+
+		// Numbers can come after a pattern has settled.
+		{"adoption: keys arrive unnoticed", "pools/strays.go", "if «!order.Preview» {", "false", arrive, "INCR n:old: got [1]"},
+		{"adoption: a fleet ignores a restore", "pools/state/patterns.go", "getsKeys := «p.IsRestoring()»", "false", inPlan, "restore: the patterns"},
+		{"adoption: a fleet ignores an adopted server", "pools/state/patterns.go", "|| «before.Servers[i].Condition.AwaitsAdoption()» &&", "false", inPlan,
+			"adoption: the patterns"},
+		{"adoption: a fleet settles during a restore", settler, "&& «!plan.IsRestoring()»", "true", across, isSettled},
+		{"adoption: a restore overtakes a search", settler, "case «!searched.IsLock()» &&", "false", across, isSettled},
+		{"adoption: a slow pool counts as down", lookup, "case «n.IsSlow» &&", "false", "app/TestSlowPoolOverrulesTheRecordOfASettledPattern", "INCR n:old: got [1]"},
+		{"adoption: the record outlasts the pattern", search, "if «errors.Is(others, patterns.ErrOtherPatterns)» {", "errors.Is(nil, others) && false",
+			"app/TestProxyWithoutThePatternVoidsTheRecord", `"{}" is missing`},
+		{"adoption: other nodes are not searched", "quorums/reload.go", "&& «c.all.pools.Placement() != c.placement» {", "false",
+			"app/TestCountersSettleAgainOnOtherNodes", "is missing"},
+
+		// What cannot be prevented is reported.
+		{"adoption: a search ignores higher ordinary keys", search, "cmp.Or(doubt, «all.noteBehind(ctx, list)»)", "nil", behind, `"counters_behind" is missing`},
+		{"adoption: a lowered counter is behind", "quorums/counters_behind.go", "return «known[c.digest()]» }", "known[c.name]", behind, "these are behind"},
+		{"adoption: max_keys passes by itself", adopt, "if «counter.IsAtMaxKeys(cause)» {", "counter.IsAtMaxKeys(cause) && false",
+			"app/TestAdoptionAtMaxKeysSaysToRaiseIt", "not refused with"},
+		{"adoption: a restored quorum looks new", "quorums/counters_record.go", "{Restored: «true»}", "false", "app/TestAdoptionKnowsARestoredQuorum", "goes unnoticed"},
 	}
 }

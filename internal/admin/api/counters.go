@@ -7,7 +7,8 @@ type Counters interface {
 	// HiddenCounters does not block.
 	HiddenCounters() []HiddenCounters
 	// AdoptCounters gives each unused counter the number in its ordinary key. It deletes nothing, and can be repeated after an error. Unless
-	// force is set, it refuses if a proxy may lack the patterns, or a server cannot be searched.
+	// force is set, it refuses if a proxy may lack the patterns, or a server cannot be searched. With force, it also accepts the
+	// counters in Adoption.Behind as they are.
 	AdoptCounters(ctx context.Context, force bool) (Adoption, error)
 }
 
@@ -15,6 +16,8 @@ type Counters interface {
 type HiddenCounters struct {
 	// Unadopted has the patterns of Quorum with counters that are refused, because their ordinary keys have numbers.
 	Unadopted []string
+	// Behind has those with counters that are lower than their ordinary keys, and were not just lowered after their adoption.
+	Behind []string
 	// Left is how many counters Quorum has that no pattern gives to it any more.
 	Left   int
 	Quorum string
@@ -27,11 +30,13 @@ type Adoption struct {
 	// Adopted has the counters that have got their numbers, and Expiring those of them whose ordinary keys have a TTL.
 	Adopted  SomeKeys `json:"adopted"`
 	Expiring SomeKeys `json:"expiring"`
-	// Used has the counters that were in use, and Behind those of them that are lower than their ordinary keys.
+	// Used has the counters that were in use, and Behind those of them as in HiddenCounters.Behind.
 	Used   SomeKeys `json:"used"`
 	Behind SomeKeys `json:"behind"`
 	// Others has the ordinary keys without an integer.
 	Others SomeKeys `json:"others"`
+	// Restored is set if some of Adopted are on a quorum that was restored from a backup.
+	Restored bool `json:"restored,omitempty"`
 	// Skipped is the first obstacle that force has overruled.
 	Skipped string `json:"skipped,omitempty"`
 }

@@ -118,7 +118,7 @@ func troublesOfKinds() []func(*Reading) {
 		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
 		otherPatterns(), otherPatterns("10.0.0.8"),
 		func(r *Reading) {
-			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"}}
+			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}, Behind: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"}}
 		},
 		func(r *Reading) {
 			reporting("a", ServerReading{OOM: 1})(r)

@@ -10,16 +10,18 @@ import (
 // diagnoseHiddenCounters finds the counters that a change of the patterns has parted from their values.
 func diagnoseHiddenCounters(r *Reading) (list []Finding) {
 	removal := see(page("docs/locks.md#remove-a-pattern-of-counters")).between("As ordinary keys, they start again at 0, or at their values from before the pattern. "+
-		"If that is a mistake, put the pattern back: the quorum has kept the values. ", "")
+		"If that is a mistake, put the pattern back. The counters then go on from their values on the quorum, so run "+r.Site.Command("quorum adopt")+
+		", and raise those that it finds lower than their ordinary keys. ", "")
 	for _, h := range r.HiddenCounters {
 		if len(h.Unadopted) > 0 {
-			var globs []string
-			for _, glob := range h.Unadopted {
-				globs = append(globs, strconv.Quote(glob))
-			}
 			list = append(list, Finding{Level: LevelWarning, Kind: KindCountersUnadopted, Quorum: h.Quorum,
-				Text: fmt.Sprintf("Some of the counters %s are refused: their numbers are still in ordinary keys, and not on quorum %s.", wording.Enumerate(globs), h.Quorum),
+				Text: fmt.Sprintf("Some of the counters %s are refused: their numbers are still in ordinary keys, and not on quorum %s.", enumerateGlobs(h.Unadopted), h.Quorum),
 				todo: say("When all proxies have the pattern, run " + r.Site.Command("quorum adopt") + ".")})
+		}
+		if len(h.Behind) > 0 {
+			list = append(list, Finding{Level: LevelWarning, Kind: KindCountersBehind, Quorum: h.Quorum,
+				Text: fmt.Sprintf("Some of the counters %s may give numbers twice: they are lower on quorum %s than in their ordinary keys.", enumerateGlobs(h.Behind), h.Quorum),
+				todo: say("Run " + r.Site.Command("quorum adopt") + ", which names them, and raise each with INCRBY. If they are meant to be lower, run it again with --force.")})
 		}
 		if h.Left > 0 {
 			list = append(list, Finding{Level: LevelNotice, Kind: KindCountersRemoved, Quorum: h.Quorum, todo: removal,
@@ -31,4 +33,12 @@ func diagnoseHiddenCounters(r *Reading) (list []Finding) {
 		}
 	}
 	return list
+}
+
+func enumerateGlobs(globs []string) string {
+	var quoted []string
+	for _, glob := range globs {
+		quoted = append(quoted, strconv.Quote(glob))
+	}
+	return wording.Enumerate(quoted)
 }

@@ -104,5 +104,6 @@ const (
 	KindPatternsLeaving   Kind = "patterns_leaving"
 	KindPatternsDiffer    Kind = "patterns_differ"
 	KindCountersUnadopted Kind = "counters_unadopted"
+	KindCountersBehind    Kind = "counters_behind"
 	KindCountersRemoved   Kind = "counters_removed"
 )

@@ -147,6 +147,7 @@ var table = []struct {
 		{kind: KindPatternsLeaving, meaning: "A pattern of locks or counters is being removed."},
 		{kind: KindPatternsDiffer, meaning: "Without a fleet, another proxy on the same servers has other locks or counters."},
 		{kind: KindCountersUnadopted, meaning: "Counters are refused until they have adopted the numbers in their ordinary keys."},
+		{kind: KindCountersBehind, meaning: "Counters are lower than their ordinary keys, and may give numbers twice."},
 		{kind: KindCountersRemoved, meaning: "A pattern of counters was removed, so its keys have lost their values."},
 	}},
 	{"Changes", []row{

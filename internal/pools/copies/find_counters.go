@@ -11,6 +11,7 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
+	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
 )
@@ -57,7 +58,7 @@ func (g *Guard) CheckPatterns(ctx context.Context, pools []string, digest string
 			return nil
 		}
 		if address, found := g.otherPatternsIn(list, digest, now.Access[pool], now); found {
-			return fmt.Errorf("the proxy at %s does not show the same patterns", address)
+			return fmt.Errorf("the proxy at %s %w", address, patterns.ErrOtherPatterns)
 		}
 		return nil
 	})

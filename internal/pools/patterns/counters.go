@@ -3,6 +3,7 @@ package patterns
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -20,7 +21,12 @@ type Number struct {
 	// Err is set if a place cannot be asked. InFleet is then set if one such place is in the pool of a fleet.
 	Err     error
 	InFleet bool
+	// IsSlow is set with Err if such a place is not known to be down.
+	IsSlow bool
 }
+
+// ErrOtherPatterns means that a proxy may serve counters as ordinary keys. Its text lacks the subject.
+var ErrOtherPatterns = errors.New("does not show the same patterns")
 
 // Reach says which pools are asked for a Number.
 type Reach int

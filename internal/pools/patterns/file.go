@@ -48,6 +48,9 @@ type Quorums interface {
 	// keys until that is over, and does not block. The keys are results of dbkey.Name.
 	FindUnadopted(ctx context.Context, names []string) (bool, error)
 	Unadopted() []string
+	// ExpectKeys is called before an operation that may bring keys into a pool, and done after it. Until a later search, no pattern of
+	// counters is settled in the pools without a fleet.
+	ExpectKeys(ctx context.Context) (done func())
 }
 
 // FileOf returns the patterns of a configuration. known has the identities of its quorums by name, and may be nil.

@@ -3,6 +3,7 @@ package counter
 import (
 	"errors"
 	"slices"
+	"strings"
 )
 
 // A counter that was never changed is unused, even if servers have promised ballots for it. It may have been an ordinary key until its
@@ -46,6 +47,11 @@ func (e *Engine) Adopt(p *Pattern, key string, n int64, done func(adopted bool, 
 		done(r.n == 1, nil)
 	}})
 }
+
+const tooManyKeys = ": there are as many keys as max_keys allows, "
+
+// IsAtMaxKeys reports whether an error from Adopt is due to Pattern.MaxKeys.
+func IsAtMaxKeys(err error) bool { return strings.Contains(err.Error(), tooManyKeys) }
 
 // isOwn reports whether an operation is Ringmain's own, and not a client's.
 func isOwn(o operation) bool { return o.op == opCopy || o.op == opAdopt || o.op == opInspect }

@@ -97,7 +97,7 @@ func (p *proposer) refuseNew() {
 		after, r := o.apply(value{})
 		if after.exists {
 			p.e.stats.NoQuorum++
-			r = failure("ERR " + p.pattern.Name + ": there are as many keys as max_keys allows, " + strconv.Itoa(p.pattern.MaxKeys))
+			r = failure("ERR " + p.pattern.Name + tooManyKeys + strconv.Itoa(p.pattern.MaxKeys))
 		}
 		o.answered = true
 		p.e.waiting--
