@@ -127,6 +127,8 @@ func describe(cfg *config.Config, name string, found []serverCheck) (warnings, n
 	}
 	switch {
 	case quorums.PersistenceOf(q) == voting.None || len(uninitialised) == 0:
+	case len(uninitialised) > reached/2 && slices.ContainsFunc(found, func(s serverCheck) bool { return s.err == nil && s.inspection.IsBeingRestored() }):
+		notes = append(notes, fmt.Sprintf("quorums.%s: has an unfinished restore: wait for its end, or run `ringmain restore --only-counters` again", name))
 	case len(uninitialised) == reached:
 		notes = append(notes, fmt.Sprintf("quorums.%s: is not initialised yet: run `ringmain quorum init %s`", name, name))
 	default:

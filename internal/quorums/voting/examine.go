@@ -35,10 +35,12 @@ type facts struct {
 	terms, seats, dissenter string
 	firstQuarantine         bool
 	usage                   Usage
+	// restoring is set if the server has the work of a Restoration, but no identity yet.
+	restoring bool
 }
 
 // stateRequest reads the keys of which facts has the values.
-var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey}
+var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey}
 
 // setState takes the reply to stateRequest.
 func (f *facts) setState(values []*string) error {
@@ -48,6 +50,7 @@ func (f *facts) setState(values []*string) error {
 	f.identity, f.settings = values[0], values[1]
 	f.terms, f.seats, f.dissenter = orEmpty(values[2]), orEmpty(values[3]), orEmpty(values[4])
 	f.firstQuarantine = orEmpty(values[5]) == firstQuarantine
+	f.restoring = f.identity == nil && values[6] != nil && values[7] != nil
 	return nil
 }
 
@@ -183,7 +186,7 @@ func (e *examination) end() {
 // conclude decides from the facts what the server may do.
 func (s *server) conclude(f *facts) {
 	q := s.q
-	s.lastError = ""
+	s.lastError, s.restoring = "", f.restoring
 	if s.newProcess {
 		if q.Persistence == FsyncAlways && f.identity != nil {
 			id, _ := ParseIdentity(*f.identity)

@@ -111,7 +111,7 @@ func (f *Initialisation) setOf(s NewServer, index int) (set string, err error) {
 	first, others := s.Inspection.Keys()
 	id, why, _ := facts.identityProblem(index, f.Nodes, f.Hash, false)
 	switch {
-	case facts.identity == nil && facts.settings != nil && isBeingRestored(s):
+	case facts.restoring:
 		return "", refused("%s has an unfinished restore: wait for its end, or run ringmain restore again", s.Name)
 	case facts.identity == nil && facts.settings != nil:
 		return "", refused("%s has an incomplete identity: an earlier `ringmain quorum init` was interrupted, or the server has lost a part of "+

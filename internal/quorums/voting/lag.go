@@ -10,6 +10,8 @@ const (
 	slowScore = 4
 	// Probes write nothing, so they are quick on a slow disk. They only lower the score diskMemory after a late script.
 	diskMemory = 30 * time.Second
+	// After stallProbes late probes in a row, the probes see the cause themselves, so they also show its end.
+	stallProbes = 4
 	// The quickest reply counts for one or two times distanceMemory.
 	distanceMemory = 30 * time.Minute
 )
@@ -26,6 +28,8 @@ type lagWatch struct {
 	slow        bool
 	lateReply   time.Duration // the mean in the latest late period
 	probesCount time.Duration // from then on
+	lateProbes  int           // in a row
+	recovers    bool          // the score has fallen since the latest late period
 }
 
 // lagTally has the replies of a period. Their delay is the time beyond the quickest reply.
@@ -48,13 +52,22 @@ func (w *lagWatch) add(now, took, timeout time.Duration, isProbe, executed bool)
 	p := &w.period
 	p.delay += delay
 	p.hasScripts = p.hasScripts || !isProbe
-	if delay >= lateBy || took >= timeout-timeout/4 {
+	isLate := delay >= lateBy || took >= timeout-timeout/4
+	if isLate {
 		p.late++
 		p.lateDelay += delay
 		p.lateTime += took
 		if !isProbe {
 			w.probesCount = now + diskMemory
 		}
+	}
+	if isProbe && isLate {
+		w.lateProbes++
+	} else if !isLate {
+		w.lateProbes = 0
+	}
+	if w.lateProbes >= stallProbes {
+		w.probesCount = now
 	}
 }
 
@@ -72,8 +85,9 @@ func (w *lagWatch) endPeriod(now time.Duration) {
 		w.score = 0
 	case p.late > 0 && 2*p.lateDelay >= p.delay:
 		w.score, w.lateReply = min(w.score+1, slowScore+1), p.lateTime/time.Duration(p.late)
+		w.recovers = false
 	case p.hasScripts || now >= w.probesCount:
-		w.score = max(w.score-1, 0)
+		w.score, w.recovers = max(w.score-1, 0), true
 	}
 	w.slow = w.score >= slowScore || w.slow && w.score > 1
 	w.period, w.periodEnd = lagTally{}, now+lagPeriod
@@ -88,4 +102,9 @@ func (w *lagWatch) lag(now time.Duration) time.Duration {
 		return 0
 	}
 	return w.lateReply
+}
+
+// timesOut reports whether the replies of a slow server still come too late to count.
+func (w *lagWatch) timesOut(now, timeout time.Duration) bool {
+	return w.lag(now) >= timeout-timeout/20 && !w.recovers
 }

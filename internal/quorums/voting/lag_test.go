@@ -55,6 +55,33 @@ func TestOnlyALastingDelayIsSlow(t *testing.T) {
 	}
 }
 
+func TestStallIsSoonForgotten(t *testing.T) {
+	const timeout, beat = 400 * time.Millisecond, 500 * time.Millisecond
+	for scriptAt := time.Duration(0); scriptAt < 14*time.Second; scriptAt += beat {
+		var w lagWatch
+		now := time.Hour
+		run := func(d, took, scriptAt time.Duration) {
+			for passed := time.Duration(0); passed < d; passed += beat {
+				now += beat
+				w.add(now, took, timeout, true, took < timeout)
+				if passed == scriptAt {
+					w.add(now, took, timeout, false, took < timeout)
+				}
+			}
+		}
+		run(time.Second, time.Millisecond, -1)
+		if run(14*time.Second, timeout, scriptAt); !w.timesOut(now, timeout) {
+			t.Fatal("the stall is not noticed")
+		}
+		if run(2*lagPeriod, time.Millisecond, -1); w.timesOut(now, timeout) {
+			t.Errorf("after a script at %v, the server still times out", scriptAt)
+		}
+		if run(3*lagPeriod, time.Millisecond, -1); w.lag(now) != 0 {
+			t.Errorf("after a script at %v, the server stays slow", scriptAt)
+		}
+	}
+}
+
 func TestStatusNamesTheSlowServer(t *testing.T) {
 	f := newFixture(t, 3, FsyncAlways, func(s *Settings) { s.Timeout = 400 * time.Millisecond }).initialised()
 	f.set.Start()

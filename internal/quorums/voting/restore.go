@@ -164,10 +164,13 @@ func expectOne(reply any, err error) error {
 	return err
 }
 
-// isBeingRestored reports whether a server without an identity has the work of a Restoration.
-func isBeingRestored(s NewServer) bool {
-	own, err := askTexts(s.Ask, 2, "MGET", initKey, restoreKey)
-	return err == nil && own[0] != nil && own[1] != nil
+// IsBeingRestored reports whether the server has the work of a Restoration, but no identity yet.
+func (i *Inspection) IsBeingRestored() bool { return i.facts.restoring }
+
+// awaitsRestore reports whether most servers lack an identity because a Restoration has not ended.
+func (q *Set) awaitsRestore() bool {
+	return q.count(func(s *server) bool { return s.problem == noIdentity }) >= q.majority() &&
+		q.count(func(s *server) bool { return s.problem == noIdentity && s.restoring }) > 0
 }
 
 const (

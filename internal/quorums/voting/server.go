@@ -40,6 +40,8 @@ type server struct {
 	configProblem string
 	// unknownData is set if the server has data that possibly belongs to another application.
 	unknownData bool
+	// restoring is as in facts.
+	restoring bool
 	// identity is the server's identity at the last examination. expected is the encoded form of identity. Except during
 	// a repair, scripts only have an effect if the server still has exactly this identity (see guard.go).
 	identity Identity

@@ -232,6 +232,8 @@ func (q *Set) Missing(kind Kind) string {
 	}
 	switch {
 	case withoutIdentity < q.majority():
+	case q.awaitsRestore():
+		text += "; a restore is unfinished: wait for its end, or run ringmain restore --only-counters again"
 	case slices.ContainsFunc(q.servers, func(s *server) bool { return s.past.identified }): // an initialisation would repeat numbers
 		text += "; the quorum has been in use, so see ringmain status"
 	default:

@@ -84,6 +84,20 @@ func TestUnsuitableServersAreBarred(t *testing.T) {
 	}
 }
 
+func TestQuorumWithAnUnfinishedRestoreNamesThat(t *testing.T) {
+	f := newFixture(t, 3, FsyncAlways)
+	f.models[0].keys = map[string]string{initKey: "set-a", restoreKey: "source"}
+	f.set.Start()
+	if got := f.set.Refusal(Register); !strings.Contains(got, "ringmain restore") || strings.Contains(got, "quorum init") || !f.set.Status().Restoring {
+		t.Errorf("during the restore: %s", got)
+	}
+	clear(f.models[0].keys)
+	f.clock.pass(3 * time.Second)
+	if got := f.set.Refusal(Register); !strings.Contains(got, "quorum init") || f.set.Status().Restoring {
+		t.Errorf("with empty servers: %s", got)
+	}
+}
+
 func TestUninitialisedQuorumNamesTheCommand(t *testing.T) {
 	f := newFixture(t, 3, FsyncAlways)
 	f.set.Start()

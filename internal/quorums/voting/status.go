@@ -12,6 +12,8 @@ type Status struct {
 	Initialised bool
 	// FirstQuarantine is set while the servers only wait for the end of the quarantine of their initialisation.
 	FirstQuarantine bool
+	// Restoring is set while the quorum cannot serve until a Restoration ends.
+	Restoring bool
 	// Difference is "" unless most servers differ from this proxy. Otherwise, Lagging has those that do. Dissenter names another proxy that
 	// differs from them.
 	Difference Difference
@@ -87,9 +89,8 @@ func (q *Set) Status() Status {
 		one := ServerStatus{Name: s.name, State: state, Reason: reason, InState: s.now() - s.stateSince,
 			Calls: s.counts, InFlight: s.calls, Jumps: s.jumps}
 		if state != StateDown {
-			one.Usage, one.Lag = s.usage, s.lag.lag(s.now())
+			one.Usage, one.Lag, one.TimesOut = s.usage, s.lag.lag(s.now()), s.lag.timesOut(s.now(), q.Timeout)
 		}
-		one.TimesOut = one.Lag >= q.Timeout-q.Timeout/20
 		switch {
 		case state == StateDown:
 			if obstacle := obstacleIn([]byte(reason)); obstacle == TooManyClients || obstacle == Busy { // the reason is its reply to a handshake
@@ -114,6 +115,7 @@ func (q *Set) Status() Status {
 		waiting = waiting || state == StateQuarantine
 	}
 	status.FirstQuarantine = allFirst && waiting
+	status.Restoring = q.awaitsRestore()
 	return status
 }
 
