@@ -18,6 +18,12 @@ func LoadPool(path, pool string) (*Config, error) {
 	return d.finish(c, path, os.DirFS("/"))
 }
 
+// LoadQuorums is like LoadPool, for a command that only logs in on the servers of quorums. It leaves all pools out.
+func LoadQuorums(path string) (*Config, error) { return LoadPool(path, noPool) }
+
+// noPool is no valid name of a pool.
+const noPool = " "
+
 // dropOtherPools does that part of LoadPool. If the decoder has given up, the wanted pool may have errors that are not listed.
 func (d *decoder) dropOtherPools(c *Config) {
 	if d.onlyPool == "" || d.gaveUp() {

@@ -75,6 +75,15 @@ func (q *Quorum) Persistent() bool { return q.Embedded != 0 || q.Persistence == 
 // Servers returns the number of servers.
 func (q *Quorum) Servers() int { return len(q.Nodes) + q.Embedded }
 
+// HasNumbers reports whether a quorum keeps counters or fencing numbers on disks.
+func (c *Config) HasNumbers(quorum string) bool {
+	if q := c.Quorums[quorum]; q == nil || q.Embedded > 0 || !q.Persistent() {
+		return false
+	}
+	return slices.ContainsFunc(c.Counters, func(n Counter) bool { return n.Quorum == quorum }) ||
+		slices.ContainsFunc(c.Locks, func(l Lock) bool { return l.Quorum == quorum && l.Fencing != "off" })
+}
+
 // Repairs reports whether Ringmain repairs the servers of a quorum. If a server has lost its data, a repair copies
 // the data back from the other servers.
 func (c *Config) Repairs(quorum string) bool {
