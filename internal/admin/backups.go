@@ -39,6 +39,8 @@ func readBackupEvent(query string) (event state.BackupEvent, _ error) {
 			event.Action = state.BackupAction(list[0])
 		case "files":
 			event.Files = list[0]
+		case "lacks_quorum":
+			event.LacksQuorum = list[0]
 		case "saved":
 			event.Saved, err = strconv.ParseInt(list[0], 10, 64)
 		case "keys":
@@ -49,7 +51,7 @@ func readBackupEvent(query string) (event state.BackupEvent, _ error) {
 			event.WarnAfter = new(int64)
 			*event.WarnAfter, err = strconv.ParseInt(list[0], 10, 64)
 		default:
-			return event, errors.New("the only parameters are action, files, saved, keys, fell_from and warn_after")
+			return event, errors.New("the only parameters are action, files, saved, keys, fell_from, lacks_quorum and warn_after")
 		}
 		if len(list) > 1 {
 			return event, fmt.Errorf("%s is given more than once", name)

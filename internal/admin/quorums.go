@@ -20,7 +20,7 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 		for _, q := range r.Quorums {
 			state := findings.Quorum{Name: q.Name, Majority: len(q.Servers)/2 + 1, Repaired: q.Repaired,
 				Initialised: q.Initialised, FirstQuarantine: q.FirstQuarantine, Epochs: q.Counters.Epochs, MaxKeys: int64(q.Counters.MaxKeys),
-				Difference: q.Difference, Lagging: q.Lagging, Dissenter: q.Dissenter}
+				Difference: q.Difference, Lagging: q.Lagging, Dissenter: q.Dissenter, Restoring: q.Restoring, HasNumbers: q.Counters.HasNumbers}
 			for _, s := range q.Servers {
 				if s.State == voting.StateVotes {
 					state.Voting++

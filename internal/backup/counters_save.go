@@ -28,6 +28,8 @@ type Quorum struct {
 	Servers []string
 	// LockLife is the time after which all its locks have ended.
 	LockLife time.Duration
+	// IsOptional is set if no pattern needs its numbers. It may have some from earlier, but a pool's backup is complete without them.
+	IsOptional bool
 	// Read passes each counter to its argument, and returns the quorum's random name and its highest fencing number.
 	Read func(context.Context, CounterFunc) (id string, fence int64, _ error)
 }
@@ -85,7 +87,7 @@ func (m *Manifest) aboutQuorums() string {
 	return b.String()
 }
 
-// saveQuorums adds each quorum to m, as saved or as missed.
+// saveQuorums adds each quorum to m, as saved, missed or left out.
 func (j *Job) saveQuorums(ctx context.Context, dir destination, m *Manifest) error {
 	for _, q := range j.Quorums {
 		j.Report("the counters of quorum " + q.Name)
@@ -96,6 +98,8 @@ func (j *Job) saveQuorums(ctx context.Context, dir destination, m *Manifest) err
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case err != nil && q.IsOptional && len(m.Files) > 0:
+			m.QuorumsLeftOut = append(m.QuorumsLeftOut, q.Name)
 		case err != nil:
 			m.QuorumsMissed = append(m.QuorumsMissed, MissedQuorum{q.Name, explainDisk(err).Error()})
 		default:

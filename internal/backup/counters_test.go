@@ -134,6 +134,20 @@ func TestMissedQuorumLeavesNoFileAndGetsNoOtherCounters(t *testing.T) {
 	}
 }
 
+func TestBackupOfAPoolIsCompleteWithoutAnOptionalQuorum(t *testing.T) {
+	job := Job{Dir: t.TempDir(), Report: func(string) {}, Quorums: []Quorum{madeUpQuorum("down", 1, 9), madeUpQuorum("up", 1, 0), madeUpQuorum("needed", 1, 9)}}
+	job.Quorums[0].IsOptional, job.Quorums[1].IsOptional = true, true
+	dir, err := job.claim(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.discard()
+	m := &Manifest{Files: []File{{}}}
+	if err := job.saveQuorums(t.Context(), dir, m); err != nil || len(m.Quorums) != 1 || len(m.QuorumsMissed) != 1 || !slices.Equal(m.QuorumsLeftOut, []string{"down"}) {
+		t.Errorf("got %+v, %v", m, err)
+	}
+}
+
 func TestChangedCounterIsNoticed(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Save(t.Context(), Job{Dir: dir, Report: func(string) {}, Quorums: []Quorum{madeUpQuorum("safe", 3, 0)}}); err != nil {

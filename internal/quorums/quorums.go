@@ -219,9 +219,12 @@ func sharedSettings(cfg *config.Config, quorum string) string {
 
 // StatsOn returns the statistics of the quorums that run on an event loop. It must be called on that loop, after Start.
 func (all *Quorums) StatsOn(loop ioloop.Loop) (stats []api.QuorumStats) {
-	for _, q := range all.current.Load().runners {
+	current := all.current.Load()
+	for _, q := range current.runners {
 		if q.loop == loop {
-			stats = append(stats, q.stats())
+			one := q.stats()
+			one.Counters.HasNumbers = current.cfg.HasNumbers(q.name)
+			stats = append(stats, one)
 		}
 	}
 	return stats

@@ -29,5 +29,6 @@ type CounterStats struct {
 	NoQuorum, Uncertain         uint64
 	Waiting                     int // commands
 	Epochs                      int
-	MaxKeys                     int // the lowest max_keys, or 0 without patterns of counters
+	MaxKeys                     int  // the lowest max_keys, or 0 without patterns of counters
+	HasNumbers                  bool // the patterns keep counters or fencing numbers on disks
 }

@@ -2,13 +2,14 @@ package findings
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 )
 
-// checkBackups reports a missing backup, a fall in the number of keys, and an incomplete restore. now is the time of the reading.
+// checkBackups reports a missing or partial backup, a fall in the number of keys, and an incomplete restore. now is the time of the reading.
 func (d *poolFindings) checkBackups(now time.Time) {
 	b := d.Backups
 	utc := func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
@@ -25,6 +26,12 @@ func (d *poolFindings) checkBackups(now time.Time) {
 		d.add(LevelWarning, KindBackupOverdue, fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
 			say(d.proxies.repeatBackup()+" If you want no regular backups, run "+
 				dismiss(KindBackupOverdue)+"."))
+	}
+	if slices.ContainsFunc(d.reading.Quorums, func(q Quorum) bool { return q.Name == b.LacksQuorum && q.HasNumbers }) {
+		d.add(LevelWarning, KindBackupLacksQuorum,
+			fmt.Sprintf("The counters and fencing numbers of quorum %s are not in the last backup of pool %s.", b.LacksQuorum, d.Name),
+			say("Give the backup's command the same quorums, locks and counters as this proxy, and make a new backup. "+
+				"If you want no regular backups, run "+dismiss(KindBackupOverdue)+"."))
 	}
 	if b.Fall.At.IsZero() {
 		return

@@ -58,6 +58,7 @@ const (
 	KindStrays            Kind = "strays"
 	KindMisplacedScripts  Kind = "misplaced_scripts"
 	KindBackupOverdue     Kind = "backup_overdue"
+	KindBackupLacksQuorum Kind = "backup_lacks_quorum"
 	KindKeysFell          Kind = "keys_fell"
 	KindRestoreIncomplete Kind = "restore_incomplete"
 

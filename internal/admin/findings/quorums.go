@@ -27,10 +27,13 @@ type Quorum struct {
 	FirstQuarantine bool  `json:"first_quarantine,omitempty"`
 	Epochs          int   `json:"epochs,omitempty"`
 	MaxKeys         int64 `json:"max_keys,omitempty"`
+	// HasNumbers is as in api.CounterStats.
+	HasNumbers bool `json:"has_numbers,omitempty"`
 	// These are as in voting.Status.
 	Difference voting.Difference `json:"difference,omitempty"`
 	Lagging    []string          `json:"lagging,omitempty"`
 	Dissenter  string            `json:"dissenter,omitempty"`
+	Restoring  bool              `json:"restoring,omitempty"`
 }
 
 // QuorumServer is the state of a server of a quorum. State is one of the states in package voting,
@@ -115,6 +118,10 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 	case q.FirstQuarantine:
 		f.Level, f.Kind, f.Text = LevelNotice, KindQuorumQuarantine, "Quorum "+q.Name+" is new, and grants no locks until a quarantine ends."
 		f.todo = say(fmt.Sprintf("That takes another %d s. Counters do not wait.", shown.QuarantineSeconds))
+		return []Finding{f}
+	case q.Restoring:
+		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumNew, "Quorum "+q.Name+" has an unfinished restore, so it has no locks or counters yet."
+		f.todo = say("Unless its command still runs, it was interrupted: run `ringmain restore --only-counters` again, with the same backup and flags.")
 		return []Finding{f}
 	case q.isNew(r):
 		f.Level, f.Kind, f.Text = LevelCritical, KindQuorumNew, "Quorum "+q.Name+" is not initialised yet, so it has no locks or counters."

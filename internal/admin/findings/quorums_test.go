@@ -97,6 +97,38 @@ func TestEmptyQuorumIsOnlyNewIfNobodyKnowsBetter(t *testing.T) {
 	}
 }
 
+// backupWithout adds the healthy quorum safe, and a backup that lacks a quorum.
+func backupWithout(quorum string) func(*Reading) {
+	return all(withQuorum("votes", "votes", "votes"), func(r *Reading) { r.Quorums[0].HasNumbers = true },
+		inPool(func(p *api.PoolState) { p.Backups.LacksQuorum = quorum }))
+}
+
+func TestBackupWithoutAQuorumIsAWarningWhileItsNumbersAreInUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		trouble func(*Reading)
+		warns   bool
+	}{
+		"left out":         {backupWithout("safe"), true},
+		"saved":            {backupWithout(""), false},
+		"quorum removed":   {backupWithout("gone"), false},
+		"patterns removed": {all(backupWithout("safe"), func(r *Reading) { r.Quorums[0].HasNumbers = false }), false},
+	} {
+		found := Diagnose(readingAt(0), readingAt(10, c.trouble))
+		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == KindBackupLacksQuorum && f.Level == LevelWarning }) != c.warns {
+			t.Errorf("%s: %+v", name, found)
+		}
+	}
+}
+
+func TestUnfinishedRestoreOfAQuorumIsNamed(t *testing.T) {
+	for _, empty := range []func(*Reading){newQuorum, wipedQuorum} {
+		f := Diagnose(readingAt(0), readingAt(10, empty, func(r *Reading) { r.Quorums[0].Restoring = true }))[0]
+		if f.Level != LevelCritical || !strings.Contains(f.Action, "restore --only-counters") || strings.Contains(f.Action, "quorum init") {
+			t.Errorf("got %+v", f)
+		}
+	}
+}
+
 func TestFleetOnANewQuorumHasLostNothing(t *testing.T) {
 	onIt := inPool(func(p *api.PoolState) { p.View, p.Fleet = &api.View{}, &api.FleetState{Store: "quorum"} })
 	for _, f := range Diagnose(readingAt(0), readingAt(10, newQuorum, onIt, inState(0, "down", "is not in use yet"))) {

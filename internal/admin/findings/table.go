@@ -113,6 +113,7 @@ var table = []struct {
 			runbook: "A script uses keys on the wrong node"},
 		{kind: KindBackupOverdue, meaning: "A regular backup is missing.",
 			runbook: "Backups have stopped"},
+		{kind: KindBackupLacksQuorum, meaning: "The last backup lacks the counters and fencing numbers of a quorum."},
 		{kind: KindKeysFell, meaning: "A backup has far fewer keys than earlier ones.",
 			runbook: "The number of keys has fallen"},
 		{kind: KindRestoreIncomplete, meaning: "A restore has begun, and has not finished.",

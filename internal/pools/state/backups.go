@@ -15,6 +15,8 @@ type Backups struct {
 	// LastSuccess is when the latest backup was complete, or zero. Keys is the number of its keys.
 	LastSuccess time.Time `json:"last_success,omitzero"`
 	Keys        int64     `json:"keys"`
+	// LacksQuorum is that of the latest backup's BackupEvent.
+	LacksQuorum string `json:"lacks_quorum,omitempty"`
 	// Due is when the lack of a newer backup becomes a warning, or zero if none is expected.
 	Due time.Time `json:"due,omitzero"`
 	// WarnAfter is the latest BackupEvent.WarnAfter that was not nil.
@@ -62,6 +64,8 @@ const (
 	// maxOpenRestores limits Backups.Restores, and maxRestoreID the bytes of BackupEvent.Files.
 	maxOpenRestores = 8
 	maxRestoreID    = 32
+	// maxQuorumName limits the bytes of BackupEvent.LacksQuorum.
+	maxQuorumName = 64
 )
 
 // IsSharpFall reports whether more than 30 % of the keys have gone. Fewer than ten only count if they were all.
@@ -82,6 +86,8 @@ type BackupEvent struct {
 	// Keys is the number of keys in a saved backup. FellFrom is that of its predecessor if the command has found a fall itself, or 0.
 	Keys     int64 `json:"keys,omitempty"`
 	FellFrom int64 `json:"fell_from,omitempty"`
+	// LacksQuorum names a quorum with counters or fencing numbers that a saved backup does not have, or is "".
+	LacksQuorum string `json:"lacks_quorum,omitempty"`
 	// WarnAfter is the seconds after which a saved backup is overdue, 0 for never, or nil for as before.
 	WarnAfter *int64 `json:"warn_after,omitempty"`
 	// Files identifies the files of a restore, so that the restore of one node does not count for that of the pool.
@@ -114,6 +120,8 @@ func (e BackupEvent) Check() error {
 		return errors.New("keys and fell_from must not be negative")
 	case e.WarnAfter != nil && (*e.WarnAfter < 0 || *e.WarnAfter > longest):
 		return fmt.Errorf("warn_after must be 0 to %d seconds", longest)
+	case len(e.LacksQuorum) > maxQuorumName:
+		return fmt.Errorf("lacks_quorum must have at most %d bytes", maxQuorumName)
 	case len(e.Files) > maxRestoreID:
 		return fmt.Errorf("files must have at most %d bytes", maxRestoreID)
 	}
@@ -142,7 +150,7 @@ func (r BackupRecord) After(e BackupEvent, now time.Time) BackupRecord {
 	case RestoreCompleted:
 		r.Restores = others
 	case DismissOverdue:
-		r.Due = time.Time{}
+		r.Due, r.LacksQuorum = time.Time{}, ""
 	case DismissFall:
 		r.Fall = KeyFall{}
 		if !now.After(r.Accepted.At) { // the clock has gone back
@@ -161,7 +169,7 @@ func (b *Backups) addSuccess(e BackupEvent, now time.Time) {
 		b.Fall = KeyFall{At: now, From: from, To: e.Keys}
 	}
 	b.LastSuccess = now
-	b.Keys = e.Keys
+	b.Keys, b.LacksQuorum = e.Keys, e.LacksQuorum
 	if e.WarnAfter != nil {
 		b.WarnAfter = e.WarnAfter
 	}

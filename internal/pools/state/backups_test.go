@@ -81,3 +81,12 @@ func TestMarkerCarriesTheBackupRecord(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 }
+
+func TestLackOfAQuorumLastsUntilTheNextBackupOrADismissal(t *testing.T) {
+	lacking := BackupEvent{Action: BackupSaved, LacksQuorum: "safe"}
+	for action, want := range map[BackupAction]string{RestoreBegun: "safe", BackupSaved: "", DismissOverdue: ""} {
+		if r := recordAfter(lacking, BackupEvent{Action: action}); r.LacksQuorum != want || r.LastSuccess.IsZero() {
+			t.Errorf("after %s: %+v", action, r)
+		}
+	}
+}
