@@ -158,7 +158,6 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	if err != nil {
 		return job, err
 	}
-	o.warnOfOtherQuorums(ctx, cfg)
 	job = jobForQuorums(cfg)
 	job.Manifest.Pool = pool.Name
 	job.Target = access.Target

@@ -24,7 +24,7 @@ var errNotDurable = errors.New("only a durable one can be saved and restored")
 // chooseBackupJob returns a job for a pool and all quorums. Without a durable pool, it is for the quorums alone.
 func chooseBackupJob(ctx context.Context, flags *Flags, source *Source, pool string, onlyCounters bool) (backup.Job, error) {
 	if onlyCounters {
-		cfg, origin, err := source.readQuorums(flags)
+		cfg, origin, err := source.readOnlyQuorums(flags)
 		if err != nil {
 			return backup.Job{}, err
 		}
@@ -46,6 +46,16 @@ func chooseBackupJob(ctx context.Context, flags *Flags, source *Source, pool str
 		return jobForQuorums(cfg), nil
 	}
 	return job, err
+}
+
+// readOnlyQuorums is readQuorums for a command that needs no pool, and so none of their secrets. The result may lack the pools.
+func (s *Source) readOnlyQuorums(f *Flags) (cfg *config.Config, origin string, err error) {
+	cfg, origin, err = s.readQuorums(f)
+	isFile := !s.hasInline || len(s.inline.Quorum) == 0
+	if _, isInvalid := errors.AsType[config.Problems](err); isInvalid && isFile {
+		cfg, err = config.LoadQuorums(origin)
+	}
+	return cfg, origin, err
 }
 
 // withQuorums returns the configuration if it is valid and has counters to save, and otherwise nil.
@@ -85,20 +95,27 @@ func jobForQuorums(cfg *config.Config) backup.Job {
 		read := func(ctx context.Context, found backup.CounterFunc) (string, int64, error) {
 			return quorums.ReadCounters(ctx, cfg, name, found)
 		}
-		job.Quorums = append(job.Quorums, backup.Quorum{Name: name, Servers: q.Nodes, LockLife: quorums.LockLife(cfg, name), Read: read})
+		job.Quorums = append(job.Quorums, backup.Quorum{Name: name, Servers: q.Nodes, LockLife: quorums.LockLife(cfg, name), Read: read,
+			IsOptional: !cfg.HasNumbers(name)})
 	}
 	return job
 }
 
-// warnOfOtherQuorums names the quorums that only the running Ringmain has, as when the command lacks some of its flags.
-func (o *operator) warnOfOtherQuorums(ctx context.Context, cfg *config.Config) {
+// warnOfOtherQuorums names the quorums whose numbers the running Ringmain uses and a backup lacks, as when the command lacks some of its
+// flags. It returns one of them, or "". Ringmain 0.6.0 reports none, so it is never sent an event that it would refuse.
+func (o *operator) warnOfOtherQuorums(ctx context.Context, m *backup.Manifest) (lacking string) {
 	var running struct{ Quorums []findings.Quorum }
-	_ = o.ask(ctx, http.MethodGet, "/api/quorums", &running) // the backup reports a Ringmain that does not answer
+	_ = o.ask(ctx, http.MethodGet, "/api/quorums", &running) // the caller reports a Ringmain that does not answer
 	for _, q := range running.Quorums {
-		if cfg.Quorums[q.Name] == nil {
+		if !q.HasNumbers || slices.ContainsFunc(m.Quorums, func(saved backup.SavedQuorum) bool { return saved.Name == q.Name }) {
+			continue
+		}
+		lacking = q.Name
+		if !slices.ContainsFunc(m.QuorumsMissed, func(missed backup.MissedQuorum) bool { return missed.Name == q.Name }) {
 			fmt.Fprintf(o.flags.stderr, "warning: quorum %s of the running Ringmain is left out: give this command the same file, flags or variables\n", printable(q.Name))
 		}
 	}
+	return lacking
 }
 
 // describeQuorums returns what the output of ringmain backup says about them.
@@ -108,7 +125,7 @@ func describeQuorums(dir string, m *backup.Manifest) string {
 		fmt.Fprintf(&b, "Quorum %s is saved in %s, with %s and the fencing numbers.\n", printable(q.Name), printable(dir), wording.Count(int(q.Counters), "counter"))
 	}
 	for _, name := range m.QuorumsLeftOut {
-		fmt.Fprintf(&b, "Quorum %s is left out, because it keeps nothing on disks.\n", printable(name))
+		fmt.Fprintf(&b, "Quorum %s is left out, because this configuration keeps no counters or fencing numbers on its disks.\n", printable(name))
 	}
 	return b.String()
 }

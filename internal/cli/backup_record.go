@@ -21,6 +21,9 @@ func (o *operator) recordBackup(ctx context.Context, pool string, event state.Ba
 	if event.WarnAfter != nil {
 		query.Set("warn_after", strconv.FormatInt(*event.WarnAfter, 10))
 	}
+	if event.LacksQuorum != "" {
+		query.Set("lacks_quorum", event.LacksQuorum)
+	}
 	if event.Files != "" {
 		query.Set("files", event.Files)
 	}

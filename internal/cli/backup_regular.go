@@ -76,6 +76,9 @@ func (r *regularFlags) save(ctx context.Context, job backup.Job) (*backup.Added,
 func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, added *backup.Added) {
 	name := added.Manifest.Pool
 	event := state.BackupEvent{Action: state.BackupSaved, Keys: added.Manifest.Keys(), FellFrom: added.FellFrom}
+	if reader, err := newReader(r.flags, source); err == nil {
+		event.LacksQuorum = reader.warnOfOtherQuorums(ctx, added.Manifest)
+	}
 	if r.flags.Given("warn-after") {
 		event.WarnAfter = new(int64(r.warnAfter / time.Second))
 	}

@@ -104,7 +104,7 @@ func (c *counterRestore) run(ctx context.Context, path string) error {
 }
 
 func (c *counterRestore) chooseQuorum() error {
-	cfg, origin, err := c.flags.source.readQuorums(c.flags)
+	cfg, origin, err := c.flags.source.readOnlyQuorums(c.flags)
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,9 @@ func (c *counterRestore) describeNumbers() string {
 	if *c.skips.all == 0 {
 		fmt.Fprintln(&b, "With --skip 0, numbers come twice unless all proxies were stopped before the backup.")
 	}
-	fmt.Fprintln(&b, "Counters that were created later are missing, and begin at 0 again: SET them before the applications start. Those deleted since return.")
+	fmt.Fprintln(&b, "Counters that were created later are missing, and those deleted since return. Once the proxies run, and before the applications start:\n"+
+		"  1. Run ringmain quorum adopt. A counter that was adopted after the backup gets its old number from the pool again, with nothing skipped.\n"+
+		"  2. Raise these and all other missing counters with SET, beyond any number that they have given out.")
 	return b.String()
 }
 

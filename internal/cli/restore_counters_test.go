@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/backup"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
@@ -145,4 +146,37 @@ func TestBackupCountsNoServerThatMayLackWrites(t *testing.T) {
 			t.Errorf("exit code %d, %s, want %q", code, stderr, want)
 		}
 	}
+}
+
+// SET is refused while a pool has the counter's number, and the adoption alone would repeat all numbers since the first one.
+func TestRestoreAdvisesToAdoptMissingCountersAndThenToRaiseThem(t *testing.T) {
+	c := &counterRestore{saved: &backup.Counters{}, skips: skips{all: new(int64(1))}}
+	text := c.describeNumbers()
+	if before, after, _ := strings.Cut(text, "ringmain quorum adopt"); strings.Contains(before, "SET") || !strings.Contains(after, "SET") {
+		t.Errorf("the advice is:\n%s", text)
+	}
+}
+
+func TestCountersNeedNoSecretOfAPool(t *testing.T) {
+	t.Chdir(t.TempDir())
+	server := redistest.Start(t, durable...)
+	text := "pools: {main: {auth: {password: '${RINGMAIN_TEST_POOL}'}, nodes: ['127.0.0.1:1']}}\n" +
+		"quorums: {safe: {nodes: ['" + server.Addr() + "']}}\ncounters: [{keys: 'n:*', quorum: safe}]\n"
+	if err := os.WriteFile("c.yaml", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run := func(command string) {
+		t.Helper()
+		if code, _, stderr := callHere(t, strings.Fields(command+" --config c.yaml")...); code != ExitOK {
+			t.Fatalf("%s: exit code %d, %s", command, code, stderr)
+		}
+	}
+	t.Setenv("RINGMAIN_TEST_POOL", "secret")
+	run("quorum init")
+	_ = os.Unsetenv("RINGMAIN_TEST_POOL") // the name is valid
+	run("backup b --only-counters")
+	do(t, server, "FLUSHALL")
+	run("restore b --only-counters --skip 1 --yes")
+	t.Setenv("RINGMAIN_TEST_POOL", "secret")
+	run("quorum init") // refuses other settings than those of the whole file
 }
