@@ -63,7 +63,7 @@ func (s *surveyedServers) ask(server int, script *SurveyScript, keys, args []str
 // survey returns the counters and the fencing number.
 func (s *surveyedServers) survey() (result string, err error) {
 	var found []string
-	survey := &Survey{Servers: len(s.registers), Ask: s.ask, Fences: 2, Found: func(name string, n int64) error {
+	survey := &Survey{Servers: len(s.registers), Ask: s.ask, Fences: 3, Found: func(name string, n int64) error {
 		found = append(found, fmt.Sprint(name, "=", n))
 		return nil
 	}}
