@@ -19,7 +19,9 @@ func TestBackupIsRecordedWithTheQuorumThatItLacks(t *testing.T) {
 		_, _ = io.WriteString(w, `{"quorums": [{"name": "safe", "has_numbers": true}, {"name": "locks"}]}`)
 	})
 	routes.HandleFunc("POST /api/pools/main/backups", func(_ http.ResponseWriter, r *http.Request) { recorded <- r.URL.Query() })
-	routes.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"error": "no such route"}`, http.StatusNotFound) })
+	routes.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error": "no such route"}`, http.StatusNotFound)
+	})
 	proxy := httptest.NewServer(routes)
 	defer proxy.Close()
 	configure(t, proxy.Listener.Addr().String(), "")

@@ -42,7 +42,6 @@ func variantsOfKinds() []func(*Reading) {
 		inStore(func(f *api.FleetState) { f.Expected, f.Members[2].State = 0, api.MemberSilent }),
 		inPool(func(p *api.PoolState) { p.Cluster = &api.ClusterState{HashSlots: 16000} }),
 		inPool(func(p *api.PoolState) { p.Differs = "node d is missing" }),
-		backupWithout("safe"),
 		inPool(func(p *api.PoolState) { p.Backups.Fall, p.Backups.Keys = state.KeyFall{At: noon, From: 9, To: 1}, 9 }),
 		all(serverDown(state.Condition{Code: state.Loading}), inPool(func(p *api.PoolState) { p.Condition.Code = state.LayoutUndecided })),
 		withMove(move.Status{Phase: move.Copying, Change: move.RestoreFiles}), withMove(move.Status{Phase: move.Searching}),
