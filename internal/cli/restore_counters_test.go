@@ -136,7 +136,7 @@ func TestBackupCountsNoServerThatMayLackWrites(t *testing.T) {
 	other := id
 	other.Set = "other"
 	for want, keys := range map[string][]any{
-		"has been replaced": {voting.SeatsKey, id.Nodes + " 0,0,2", voting.IdentityKey, id.String()},
+		"has been replaced": {voting.SeatsKey, id.Nodes + " 1 0,0,2", voting.IdentityKey, id.String()},
 		"another quorum":    {voting.IdentityKey, other.String()},
 	} {
 		if _, err := servers[0].Do(append([]any{"MSET"}, keys...)...); err != nil {
