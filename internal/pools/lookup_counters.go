@@ -241,6 +241,9 @@ func (all *Pools) NoteCounters(ctx context.Context) {
 func (all *Pools) HadCounters(ctx context.Context) (pools []string) {
 	const todayAndYesterday = 2
 	for name, p := range inOrder(all.current.Load().pools) {
+		if !p.Config().Preconnect { // a mere report is no reason to connect
+			continue
+		}
 		a := p.access.Load()
 		_, withScripts := cost.Glance(ctx, a, p.noteAddresses())
 		if noted, _ := p.counterNote().Read(ctx, a, withScripts, all.world.Now(), todayAndYesterday); noted {
