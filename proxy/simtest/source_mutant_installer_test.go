@@ -22,7 +22,7 @@ func installerMutants() []unitMutant {
 		{"the quorum misses the steps of TLS", "cli/production/servers.go", "&& «d.has(quorumPath)» {", "false",
 			"TestQuorumTakesPartInEachStepOfTLSAndRotation", "lacks the pool's login or TLS"},
 		{"an installation pauses locks unasked", quorum, "|| «c.PauseQuorum» ||", "true", patterns, "without consent"},
-		{"an installation replaces a server that the majority needs", quorum, "«members <= len(servers)/2» {", "false",
+		{"an installation replaces a server that the majority needs", quorum, "c.after.quorum().Nodes); «err != nil» {", "false",
 			"TestAddedPatternAndReplacedServerNeedNoConsentButAMajority", "while another server fails"},
 		{"an installation waits for the new TTL", "quorums/voting/change.go", "max(pause, «c.From.LockLife»)", "c.To.LockLife",
 			"cli/installer/" + patterns, "outlast the quarantine"},
