@@ -62,7 +62,7 @@ func (c *quorumChange) checkLeaving(ctx context.Context, nodes []string, replace
 	q.Nodes = nodes
 	old := &config.Config{Quorums: map[string]*config.Quorum{c.name: &q}} // the old file was read without its passwords
 	before := inspectServers(ctx, old, c.name)
-	i := slices.IndexFunc(replaced, func(seat int) bool { return before[seat] != nil && before[seat].RunID() != c.servers[seat].RunID() })
+	i := slices.IndexFunc(replaced, func(seat int) bool { return before[seat] != nil && !before[seat].IsSameProcess(c.servers[seat]) })
 	if i < 0 {
 		return nil
 	}
