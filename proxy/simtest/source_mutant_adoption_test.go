@@ -46,7 +46,7 @@ func adoptionMutants() []unitMutant {
 		{"adoption: a server that is out has no number", settler, "return «isWhole» && !s", "true", unseen, "server_is_out"},
 		{"adoption: a failed comparison counts", settler, "case «x.counters[k].err != nil»:", "false", unseen, "quorum_fails"},
 		{"adoption: a failed search counts", search, "if «err != nil» || mayGrow", "false", "app/TestSearchThatFailsSettlesNoCounters", "INCR n:old: got [1]"},
-		{"adoption: a search ends the lookups before it", search, "|| «isOpen.Load()» ||", "false", plain, startsOver},
+		{"adoption: a search ends the lookups before it", search, "|| «isOpen.Load()» ||", "false", needs, "INCR n:old: got [1]"},
 		{"adoption: a search ignores other proxies", search, "|| «mayGrow» ||", "false", waits, "INCR n:a: got [1]"},
 		{"adoption: a failed lookup counts", lookup, "case «n.Err != nil»:", "false", needs, "INCR n:old: got [1]"},
 		{"adoption: a refuge speaks for its home", pools, "if «at.Rerouted» {", "false", "app/TestReroutedCounterDoesNotStartOver", "got [1]"},
@@ -72,7 +72,8 @@ func adoptionMutants() []unitMutant {
 			"app/TestCountersSettleAgainOnOtherNodes", "is missing"},
 
 		// What cannot be prevented is reported.
-		{"adoption: a search ignores higher ordinary keys", search, "cmp.Or(doubt, «all.noteBehind(ctx, list)»)", "nil", behind, `"counters_behind" is missing`},
+		{"adoption: a search ignores higher ordinary keys", search, "cmp.Or(doubt, «all.noteBehind»(ctx, list))",
+			"func(context.Context, []*counterPair) error { return nil }", behind, `"counters_behind" is missing`},
 		{"adoption: a lowered counter is behind", "quorums/counters_behind.go", "return «known[c.digest()]» }", "known[c.name]", behind, "these are behind"},
 		{"adoption: max_keys passes by itself", adopt, "if «counter.IsAtMaxKeys(cause)» {", "counter.IsAtMaxKeys(cause) && false",
 			"app/TestAdoptionAtMaxKeysSaysToRaiseIt", "not refused with"},
