@@ -115,7 +115,9 @@ func (i *Inspection) Problem(p Persistence) string { return i.facts.configProble
 func (i *Inspection) RunID() string { return i.facts.runID }
 
 // IsSameProcess reports whether both inspections are of one process. other may be nil.
-func (i *Inspection) IsSameProcess(other *Inspection) bool { return other != nil && i.RunID() == other.RunID() }
+func (i *Inspection) IsSameProcess(other *Inspection) bool {
+	return other != nil && i.RunID() == other.RunID()
+}
 
 // Initialised reports whether the server has an identity, even if it is the identity of another quorum.
 func (i *Inspection) Initialised() bool { return i.facts.identity != nil }
