@@ -196,7 +196,6 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has other patterns, TTLs or servers than quorum {{ $labels.quorum }}'
           action: Complete the deployment of the new file. `ringmain status` there says what differs.
-          runbook: docs/quorums.md#change-servers-or-settings
 
       - alert: RingmainQuorumRepairsRunOut
         expr: max by (namespace, release, job, quorum) (ringmain_quorum_epochs_used_ratio) >= 0.9
