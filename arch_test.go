@@ -30,7 +30,7 @@ var mayImport = map[string][]string{
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"advice", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
+		"advice", "aof", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
 	"quorums": {"patterns", "disk", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
@@ -49,6 +49,7 @@ var mayImport = map[string][]string{
 	"patterns":     {"dbkey", "command", "config", "coordination", "pace", "proxy", "remote", "state", "store"},
 	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
 	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits", "servererr"},
+	"aof":          {"remote", "resp", "serverinfo", "state"},
 	"replset":      {"advice", "state", "traits"},
 	"remote":       {"command", "resp", "serverinfo"},
 	"advice":       {"state"},

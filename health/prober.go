@@ -51,6 +51,8 @@ type Found struct {
 	Cluster bool
 	// IdleTimeout is the time after which the server closes idle connections, or 0 if it never does.
 	IdleTimeout time.Duration
+	// CannotSave is set if the server refuses writes with MISCONF. That only fails the probe of a Writable target.
+	CannotSave bool
 
 	uptime time.Duration
 }
@@ -303,6 +305,7 @@ func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outco
 	unsaved := !p.target.Writable && ping.Err() != nil && servererr.KindOf(ping.Err().Error()) == servererr.CannotSave
 	switch {
 	case unsaved: // the server refuses writes, but Ringmain uses it only for reads
+		found.CannotSave = true
 	case refusesPing(ping.Err()) && isReply(info.Err()) && !isUnsupported(info.Err()): // INFO shows the state instead
 		return judgeError(info.Err()), found
 	case refusesPing(ping.Err()):

@@ -14,16 +14,19 @@ func (e emitter) replicaSpeed(r *metric.Replica, slow bool, node api.Server) {
 	e.histogram(descs.replicaDelay, &r.Delay, coarse, node.Pool, node.Node, address)
 }
 
-// replication reports the nodes of a pool whose replicas Ringmain sets up.
+// replication reports the nodes of a pool whose replicas Ringmain sets up, and any other server while it is unsaved.
 func (e emitter) replication(p *api.PoolState, pool string) {
 	seen := map[string]bool{} // while a node moves to other servers, two entries have its name
 	for _, s := range p.Servers {
 		r := s.Replication
+		node := strings.ToValidUTF8(s.Node, "?")
+		if !s.AppendOnlyFile.IsZero() {
+			e.gauge(descs.unsaved, 1, pool, node, strings.ToValidUTF8(s.Address, "?"))
+		}
 		if r == nil || seen[s.Node] {
 			continue
 		}
 		seen[s.Node] = true
-		node := strings.ToValidUTF8(s.Node, "?")
 		e.gauge(descs.copies, float64(r.Copies)-oneIf(s.State == "down"), pool, node)
 		e.gauge(descs.minCopies, float64(r.MinCopies), pool, node)
 		e.counter(descs.failovers, r.Failovers, pool, node)

@@ -104,7 +104,7 @@ func (v verdict) isSlowReplica(p api.PoolState, r api.Replica) bool {
 	})
 }
 
-// notOnDisk is the note on a server that has yet to write its first file.
+// notOnDisk is the note on a server that has yet to write its first file, or to rewrite one.
 const notOnDisk = "not on disk yet"
 
 // stateNotes has what a finding adds to the state of its servers, by its kind. A finding names three servers at most.
@@ -129,7 +129,7 @@ func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
 			words = append(words, note)
 		}
 	}
-	if s.Replication != nil && s.Replication.Unsaved {
+	if s.Replication != nil && s.Replication.Unsaved || !s.AppendOnlyFile.IsZero() {
 		words = append(words, notOnDisk)
 	}
 	if len(s.Waits) > 0 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
 )
@@ -46,7 +47,7 @@ func TestLagIsOnlyKnownWithinOneReplicationStream(t *testing.T) {
 }
 
 func TestOnlyReplicasInSyncCountAsCopies(t *testing.T) {
-	w := newReplicaWatch()
+	w := newReplicaWatch(&aof.Watch{})
 	record := &state.Replication{Term: 5, Replicas: []state.Replica{
 		{Address: "h:2", State: state.ReplicaInSync}, {Address: "h:3", State: state.ReplicaAwaited},
 	}}
@@ -72,7 +73,7 @@ func TestOnlyAPromotionIsTimedAsAFailover(t *testing.T) {
 		"restarted primary": {"", "p2", false},
 		"forced primary":    {"p:1", "p2", false},
 	} {
-		w := newReplicaWatch()
+		w := newReplicaWatch(&aof.Watch{})
 		w.note("a", &state.Replication{Term: 1, Primary: "p", Candidate: c.heir, Replicas: replicas})
 		w.note("a", &state.Replication{Term: 2, Primary: c.primary})
 		if got := !w.reigns["a"].since.IsZero(); got != c.want {

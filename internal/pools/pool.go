@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/layout"
@@ -52,6 +53,7 @@ type pool struct {
 	rerouter  rerouting.Rerouter // nil if the pool is not managed
 	rerouting *task
 	replicas  *replicaWatch
+	files     aof.Watch
 	gainedAt  atomic.Int64 // state.Routing.Checked
 	// handovers is the Board of the latest handover from or to this version, or nil. arrival is set if it has got its keys by one.
 	handovers atomic.Pointer[move.Board]
@@ -145,7 +147,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 // place is called when the pipeline has planned the pool.
 func (p *pool) place(planned *pipeline.Pool) {
 	p.Pool = planned
-	p.replicas = newReplicaWatch()
+	p.replicas = newReplicaWatch(&p.files)
 	p.checks, p.turn = newChecks(p), make(chan struct{}, 1)
 	p.turn <- struct{}{}
 }

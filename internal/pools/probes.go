@@ -36,6 +36,8 @@ type prober struct {
 	tried bool // see tryNeeds
 	// givesNoHints is set once the server has refused the question of Sidecar.probed.
 	givesNoHints bool
+	// fileChecked is the time of the figures that checkFile has last acted on.
+	fileChecked time.Time
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
@@ -166,6 +168,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.pool.all.guard.LearnBadges(router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, clientList)
 		h.searchDissenters(ctx, slot, p, clientList)
 		h.noticeRestart(ctx, slot, p)
+		h.checkFile(ctx, slot, p)
 		h.tryNeeds(ctx, slot, p)
 		h.searchOutsiders(ctx, p)
 		if s := h.pool.sidecar; s != nil {

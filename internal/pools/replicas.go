@@ -14,6 +14,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
@@ -22,11 +23,12 @@ import (
 	"ringmain/internal/serverinfo"
 )
 
-// This file shows operators the replicas that Ringmain sets up. No decision depends on it.
+// This file shows operators the replicas that Ringmain sets up. Only package aof decides anything by these readings.
 
 // replicaWatch counts the failovers of a pool's nodes, and has the latest readings of their servers. Any goroutine may use it.
 type replicaWatch struct {
 	changed chan struct{} // wakes pool.watchReplicas
+	files   *aof.Watch
 
 	mu       sync.Mutex
 	reigns   map[string]reign         // by the name of the node
@@ -52,8 +54,8 @@ type streamReading struct {
 	lastProbe lastProbe
 }
 
-func newReplicaWatch() *replicaWatch {
-	return &replicaWatch{changed: make(chan struct{}, 1), reigns: map[string]reign{}}
+func newReplicaWatch(files *aof.Watch) *replicaWatch {
+	return &replicaWatch{changed: make(chan struct{}, 1), files: files, reigns: map[string]reign{}}
 }
 
 // note is called with each new record of a node.
@@ -164,13 +166,16 @@ func addLastProbe(replica *api.Replica, s lastProbe) {
 	}
 }
 
-// firstFile returns the condition of a server that has yet to write its first file, with its clause.
-func (r streamReading) firstFile() (state.Condition, string) {
-	c := state.Condition{Code: state.WritesFirstFile, Progress: r.saved}
-	if r.persistence.SaveFailed && r.saved == "" {
-		c.Code = state.FirstFileFails
+// unsaved returns why a restart would not bring back the data of the server at an address, or zero. w.mu must be locked.
+func (w *replicaWatch) unsaved(address string, record *state.Replication) state.Condition {
+	switch r := w.readings[address]; {
+	case !record.IsUnsaved(address):
+		return w.files.Condition(address)
+	case r.persistence.SaveFailed && r.saved == "":
+		return state.Condition{Code: state.FirstFileFails}
+	default:
+		return state.Condition{Code: state.WritesFirstFile, Progress: r.saved}
 	}
-	return c, advice.Clause(advice.Subject{}, c)
 }
 
 // readStreams replaces the readings of the pool. It asks each primary before its replicas, so that writes in between are no lag.
@@ -183,7 +188,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 	direct.Each(p.all.world, nodes, func(i int) {
 		var primary serverinfo.Info
 		for k, address := range nodes[i].Servers() {
-			text, err := clients[address].Info(ctx, "server", "replication", "persistence").Result()
+			text, err := clients[address].Info(ctx, "server", "replication", "persistence", "errorstats").Result()
 			info, reason := serverinfo.Info(text), "" // empty after an error
 			if err != nil {
 				reason = health.ReasonOf(err)
@@ -199,7 +204,9 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			reading.lastProbe = earlier[address].lastProbe.after(reason, info, time.Now())
 			reading.saved = info.SaveProgress()
 			if info != "" {
-				reading.traits, _ = traits.ReadAll(direct.AskerOf(ctx, clients[address]), earlier[address].traits) // unknown after an error
+				ask := direct.AskerOf(ctx, clients[address])
+				p.tendFile(address, info, ask)
+				reading.traits, _ = traits.ReadAll(ask, earlier[address].traits) // unknown after an error
 			}
 			mu.Lock()
 			readings[address] = reading
@@ -272,8 +279,8 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 				replica.Setbacks = setbacksOf(entry.Setbacks)
 			}
 		}
-		if replica.Unsaved = record.IsUnsaved(address) && replica.Condition.IsZero(); replica.Unsaved {
-			replica.Condition, replica.Reason = w.readings[address].firstFile()
+		if c := w.unsaved(address, record); !c.IsZero() && replica.Condition.IsZero() {
+			replica.Unsaved, replica.Condition, replica.Reason = true, c, advice.Clause(advice.Subject{}, c)
 		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag
@@ -292,8 +299,8 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 	for _, address := range node.Servers() {
 		servers = append(servers, traits.Server{Address: address, Traits: w.readings[address].traits})
 	}
-	if shown.Unsaved = record.IsUnsaved(node.Address) && s.label() == "up"; shown.Unsaved {
-		shown.Condition, shown.Reason = w.readings[node.Address].firstFile()
+	if c := w.unsaved(node.Address, record); !c.IsZero() && s.label() == "up" {
+		shown.Unsaved, shown.Condition, shown.Reason = true, c, advice.Clause(advice.Subject{}, c)
 	}
 	shown.CannotSave = w.readings[node.Address].traits.StopsWrites
 	shown.Risks = risksOf(servers, record)

@@ -75,6 +75,13 @@ func (i Info) Calls(name string) (calls int64) {
 	return max(0, calls)
 }
 
+// Errors returns how many error replies have had a code such as "MISCONF", by the section errorstats.
+func (i Info) Errors(code string) int64 {
+	first, _, _ := strings.Cut(i.Text("errorstat_"+code), ",")
+	n, _ := strconv.ParseUint(strings.TrimPrefix(first, "count="), 10, 62) // 0 for anything but a count
+	return int64(n)
+}
+
 // Replica is a line of the section replication, such as slave0:ip=10.0.0.2,port=6379,state=online,offset=70,lag=0.
 type Replica struct {
 	IP, Port string

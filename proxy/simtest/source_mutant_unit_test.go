@@ -56,7 +56,7 @@ func unitMutants() []unitMutant {
 			"TestServerIsReadyWithAFullCopyAndStopsOnceItIsOut", "replica, not on disk: "},
 		{"a later rewrite counts as the first file", firstFile, "return «ended >= number && !s.Failed» ||", "false",
 			"TestFirstFileEndsWithTheFirstRewriteThatSucceeds", "a later rewrite has begun between two polls: "},
-		{"the only copy on a disk may stop", firstFile, "if «!n.record.IsUnsaved(n.entry.Address)» ||", "true",
+		{"the only copy on a disk may stop", firstFile, "if «!n.isUnsaved(n.entry.Address)» ||", "true",
 			"TestOnlyPlannedFailoversWaitForTheFirstFile", "the stop of the only copy on a disk:"},
 		{"an announced stop waits for a disk", firstFile, "return «n.order.Ticket != 0» &&", "true",
 			"TestAnnouncedStopDoesNotWaitForTheFirstFile", "the handover:"},

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -21,7 +23,8 @@ type Replication struct {
 	CountsWrites bool `json:"counts_writes"`
 	// CannotSave is set if the primary answers writes with MISCONF.
 	CannotSave bool `json:"cannot_save,omitempty"`
-	// Unsaved is set while the primary has yet to write its latest full copy to disk. Reason and Condition then say so.
+	// Unsaved is set while the primary has yet to write its latest full copy to disk, or to rewrite its append-only file after a
+	// failure. Reason and Condition then say so.
 	Unsaved   bool            `json:"unsaved,omitempty"`
 	Reason    string          `json:"reason,omitempty"`
 	Condition state.Condition `json:"condition,omitzero"`
@@ -72,7 +75,7 @@ type Replica struct {
 	Zone      string          `json:"zone,omitempty"`
 	// Stalls is set if it is awaited although it has failed, so that the node's commands wait.
 	Stalls bool `json:"stalls,omitempty"`
-	// Unsaved is set while it has yet to write its full copy to disk. It can be in sync all the same.
+	// Unsaved is as in Replication. The replica can be in sync all the same.
 	Unsaved bool `json:"unsaved,omitempty"`
 	// LastResort is set if its replica-priority is 0.
 	LastResort bool `json:"last_resort,omitempty"`
@@ -136,7 +139,7 @@ func (r *Replication) IsStalled() bool {
 	return slices.ContainsFunc(r.Replicas, func(replica Replica) bool { return replica.Stalls })
 }
 
-// UnsavedServer is a server that has yet to write its full copy to disk. Reason is the clause for its Condition.
+// UnsavedServer is a server whose data a restart may not bring back. Reason is the clause for its Condition.
 type UnsavedServer struct {
 	Address, Reason string
 	Condition       state.Condition
@@ -144,9 +147,12 @@ type UnsavedServer struct {
 
 // Unsaved returns those servers of a node in use, the primary first.
 func (s ServerState) Unsaved() (list []UnsavedServer) {
-	r := s.Replication
-	if r == nil || s.State != "up" {
+	r := cmp.Or(s.Replication, &Replication{})
+	if s.State != "up" {
 		return nil
+	}
+	if c := s.AppendOnlyFile; !c.IsZero() {
+		list = append(list, UnsavedServer{s.Address, advice.Clause(advice.Subject{}, c), c})
 	}
 	if r.Unsaved {
 		list = append(list, UnsavedServer{s.Address, r.Reason, r.Condition})
@@ -165,7 +171,7 @@ func ProgressOfCopies(pools []PoolState) string {
 	var text strings.Builder
 	for _, p := range pools {
 		for _, s := range p.Servers {
-			text.WriteString(s.Condition.Progress)
+			text.WriteString(s.Condition.Progress + s.AppendOnlyFile.Progress)
 			if s.Replication == nil {
 				continue
 			}

@@ -3,6 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"ringmain/internal/admin/api"
@@ -86,4 +87,26 @@ func (d *poolFindings) checkSaving(r *Reading) {
 	d.addFor(LevelWarning, KindUnsaved, text, todo, func(s api.ServerState) bool {
 		return s.State == "up" && !s.Replica && r.Servers[api.Server{Pool: d.Name, Node: s.Node}].SaveFailed && !refusesWrites(s)
 	})
+}
+
+// maxUnsavedShown limits the unsaved servers that an action describes.
+const maxUnsavedShown = 6
+
+// checkRewrites reports the nodes with a server that has failed to write its append-only file, and has not rewritten it since.
+func (d *poolFindings) checkRewrites() {
+	var nodes []string
+	var sentences []action
+	for _, s := range d.Servers {
+		for _, u := range s.Unsaved() {
+			if u.Condition.AwaitsRewrite() {
+				nodes = append(nodes, s.Node)
+				sentences = append(sentences, clause(d.about(s.Node, u.Address), u.Reason, u.Condition).sentence("server "+u.Address+" "))
+			}
+		}
+	}
+	if len(nodes) > 0 {
+		causes := join(sentences[:min(len(sentences), maxUnsavedShown)]...)
+		d.addAbout(slices.Compact(nodes), LevelWarning, KindNeedsRewrite, "an append-only file that may not load",
+			join(causes, say("Do not restart such a server before its rewrite is complete: "+d.site.Command("status --wait 1h")+" waits for that.")))
+	}
 }

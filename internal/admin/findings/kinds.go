@@ -35,6 +35,7 @@ const (
 	KindFull         Kind = "full"
 	KindNearlyFull   Kind = "nearly_full"
 	KindUnsaved      Kind = "unsaved"
+	KindNeedsRewrite Kind = "needs_rewrite"
 
 	KindReplicaStalls   Kind = "replica_stalls"
 	KindTooFewCopies    Kind = "too_few_copies"

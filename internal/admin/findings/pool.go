@@ -39,6 +39,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkFailovers(r.At)
 	d.checkMemory(before, r)
 	d.checkSaving(r)
+	d.checkRewrites()
 	d.checkRisks()
 	d.checkSpeed(r)
 	d.checkReplicaSpeed(r)

@@ -50,12 +50,14 @@ func (d *poolFindings) checkCopies() {
 // checkFirstFiles reports the nodes with a server that has yet to write its full copy to disk. That is a warning if the attempt fails,
 // or if no other disk has the node's writes.
 func (d *poolFindings) checkFirstFiles() {
-	const maxShown = 6
 	var nodes []string
 	var sentences []action
 	l := LevelNotice
 	for _, s := range d.Servers {
 		for _, u := range s.Unsaved() {
+			if u.Condition.AwaitsRewrite() {
+				continue
+			}
 			nodes = append(nodes, s.Node)
 			sentences = append(sentences, clause(d.about(s.Node, u.Address), u.Reason, u.Condition).sentence("server "+u.Address+" "))
 			hasSavedCopy := !s.Replication.Unsaved || slices.ContainsFunc(s.Replication.Replicas, func(r api.Replica) bool {
@@ -67,7 +69,7 @@ func (d *poolFindings) checkFirstFiles() {
 		}
 	}
 	if len(nodes) > 0 {
-		d.addAbout(slices.Compact(nodes), l, KindFirstFile, "a copy that is not on disk yet", join(sentences[:min(len(sentences), maxShown)]...).between("",
+		d.addAbout(slices.Compact(nodes), l, KindFirstFile, "a copy that is not on disk yet", join(sentences[:min(len(sentences), maxUnsavedShown)]...).between("",
 			" A restart would lose that copy, so wait before you stop any server of the node: "+d.site.Command("status --wait 1h")+" does."))
 	}
 }

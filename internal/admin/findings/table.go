@@ -67,6 +67,8 @@ var table = []struct {
 			runbook: "A server is full"},
 		{kind: KindUnsaved, meaning: "A server's latest attempt to save has failed.",
 			runbook: "A disk is full", ifDurable: true, steps: advice.ReadLog | advice.SendCommand},
+		{kind: KindNeedsRewrite, meaning: "A server has failed to write its append-only file, which may not load until it is rewritten.",
+			runbook: "A disk is full"},
 	}},
 	{"Replicas", []row{
 		{kind: KindReplicaStalls, meaning: "Commands wait for a failed replica that cannot be dropped.",

@@ -39,7 +39,7 @@ func Clause(about Subject, c state.Condition) string {
 		return "has been restarted"
 	}
 	groups := []func(Subject, state.Condition) string{
-		ofHealth, ofFleet, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofFirstFile, ofAttachment, ofUnfit,
+		ofHealth, ofFleet, ofUse, ofData, ofDoubt, ofPool, ofMove, ofPrimary, ofElection, ofDrop, ofFirstFile, ofRewrite, ofAttachment, ofUnfit,
 	}
 	for _, clause := range groups {
 		if text := clause(about, c); text != "" {

@@ -45,7 +45,8 @@ func ofPrimary(about Subject, c state.Condition) string {
 	case state.SwitchingOver:
 		return "gets another primary"
 	case state.CannotSave:
-		return "cannot save, so it refuses writes (MISCONF): " + mendDisk(about, "BGSAVE", "free its disk or mend what its log names, then run BGSAVE there")
+		return "cannot save, so it refuses writes (MISCONF): " + mendDisk(about, "BGREWRITEAOF",
+			"free its disk or mend what its log names, then run BGREWRITEAOF there for an append-only file, and BGSAVE for snapshots")
 	}
 	return ""
 }
@@ -158,6 +159,22 @@ func ofFirstFile(about Subject, c state.Condition) string {
 	case state.FirstFileFails:
 		return "fails to write its full copy to disk: " +
 			mendDisk(about, "BGREWRITEAOF", "free the disk, or mend what its log names, then run BGREWRITEAOF or BGSAVE there")
+	}
+	return ""
+}
+
+func ofRewrite(about Subject, c state.Condition) string {
+	const failed = "has failed to write its append-only file"
+	mend := mendDisk(about, "BGREWRITEAOF", "free as much of its disk as its data takes, or mend what its log names, then run BGREWRITEAOF there")
+	switch {
+	case c.Code == state.NeedsRewrite:
+		return failed + ", and has yet to rewrite it. If this lasts, " + mend
+	case c.Code == state.RewritesFile:
+		return withProgress(failed+", and is rewriting it", c)
+	case c.Code == state.RewriteFails && c.Detail != "":
+		return failed + ", and refuses Ringmain's request to rewrite it (" + c.Detail + "): " + mend
+	case c.Code == state.RewriteFails:
+		return "has failed to rewrite its append-only file: " + mend
 	}
 	return ""
 }

@@ -50,7 +50,9 @@ var clauseSteps = map[state.Code]Steps{
 	state.CannotConnect:      ReadLog,
 	state.AOFUnwritable:      ReadLog,
 	state.SnapshotFails:      ReadLog,
-	state.CannotSave:         ReadLog | SendCommand,
+	state.CannotSave:         ReadLog | SendCommand | UseServerCLI,
+	state.NeedsRewrite:       ReadLog | SendCommand | UseServerCLI,
+	state.RewriteFails:       ReadLog | SendCommand | UseServerCLI,
 	state.FirstFileFails:     ReadLog | SendCommand | UseServerCLI,
 	state.CopyFails:          ReadLog | ConfigureServer,
 	state.GapAgain:           ReadLog | ConfigureServer,
@@ -72,7 +74,7 @@ func StepsOf(about Subject, c state.Condition) Steps {
 		steps |= RunCommand
 	}
 	switch c.Code {
-	case state.CannotSave, state.FirstFileFails:
+	case state.CannotSave, state.FirstFileFails, state.NeedsRewrite, state.RewriteFails:
 		if about.pod() != "" {
 			return MendVolumeSteps
 		}

@@ -36,7 +36,7 @@ const (
 	withoutFence = "a write that was answered UNCERTAIN may be executed after newer ones"
 )
 
-// features has every command that Ringmain sends on its own.
+// features has every command that Ringmain sends on its own, except BGREWRITEAOF, which has no harmless form.
 var features = []Feature{
 	{Name: Fence, Without: withoutFence,
 		tries: []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}},
@@ -251,6 +251,9 @@ func (a *Access) ProcessesAt(ctx context.Context, address string, others []strin
 // password. It permits no other administration, but the account for a pool with replicas could give itself any.
 func ACL(p *config.Pool) string {
 	rules := "+client|kill +client|list +client|unblock +role +config|get +bgsave +lastsave"
+	if p.IsManaged() {
+		rules += " +bgrewriteaof"
+	}
 	if isDurable(nil, p) {
 		rules += " +sync +replconf" // for ringmain backup
 	}

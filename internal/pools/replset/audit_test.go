@@ -69,7 +69,7 @@ func TestTheBestCandidateIsChosen(t *testing.T) {
 	}
 	r := &state.Replication{Setups: []state.Setup{{Address: "saved role", Role: state.RoleAtStart}}}
 	for k, want := range worstFirst {
-		if got := bestCandidates(r, worstFirst[:k+1], traits.Traits{Memory: unlimited}); !slices.Equal(got, []string{want.Address}) {
+		if got := bestCandidates(r, worstFirst[:k+1], traits.Traits{Memory: unlimited}, nil); !slices.Equal(got, []string{want.Address}) {
 			t.Errorf("got %q, want %q", got, want.Address)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 const defaultPriority = 100
 
 // bestCandidates returns the addresses of the replicas that would make the best primary, in their given order. Each candidate must have
-// all acknowledged writes. Of the primary, it needs what traits.HarmOf needs.
-func bestCandidates(r *state.Replication, candidates []traits.Server, primary traits.Traits) (best []string) {
+// all acknowledged writes. Of the primary, it needs what traits.HarmOf needs. needRewrite is as in View.
+func bestCandidates(r *state.Replication, candidates []traits.Server, primary traits.Traits, needRewrite []string) (best []string) {
 	penalty := func(applies bool) int {
 		if applies {
 			return 1
@@ -27,7 +27,7 @@ func bestCandidates(r *state.Replication, candidates []traits.Server, primary tr
 			penalty(priority == 0),
 			int(traits.HarmOf(s.Traits, primary)),
 			priority,
-			penalty(r.IsUnsaved(s.Address)),
+			penalty(r.IsUnsaved(s.Address) || slices.Contains(needRewrite, s.Address)),
 			penalty(r.Setup(s.Address).Role.Danger() != ""),
 			len(traits.Compare(s, candidates...)),
 		}

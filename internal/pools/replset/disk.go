@@ -48,7 +48,7 @@ func (n *Node) heedFullDisk() {
 		if len(candidates) == 0 || n.order != nil {
 			return
 		}
-		best := bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory})[0]
+		best := bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory}, n.view.NeedRewrite)[0]
 		if n.record.Replica(best).State == state.ReplicaInSync {
 			n.replaceUnwritable(best)
 		}

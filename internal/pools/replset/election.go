@@ -171,7 +171,7 @@ func (n *Node) findPreferred(b *ballot, then func()) {
 		for _, address := range addresses {
 			candidates = append(candidates, traits.Server{Address: address, Traits: n.Traits(address)})
 		}
-		b.preferred = bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory})
+		b.preferred = bestCandidates(n.record, candidates, traits.Traits{Memory: n.record.Memory}, n.view.NeedRewrite)
 		then()
 	})
 }

@@ -38,6 +38,8 @@ type View struct {
 	Missed []string
 	// LongSilent has the replicas that have left this proxy's other requests unanswered for as long as a failed call and askAgainTime.
 	LongSilent []string
+	// NeedRewrite has the servers that have failed to write their append-only files, and have not rewritten them since.
+	NeedRewrite []string
 	// ModuleRefusals counts the writing commands of modules that this proxy has seen the node's primaries refuse.
 	ModuleRefusals int64
 

@@ -128,14 +128,22 @@ func (n *Node) awaitsDisks() bool {
 
 // mayStopReplica returns a state.Refusal if the node would have no copy on a disk without the replica at an address.
 func (n *Node) mayStopReplica(address string) error {
-	isSaved := func(entry state.Replica) bool { return entry.Address != address && !n.record.IsUnsaved(entry.Address) }
-	if !n.record.IsUnsaved(n.entry.Address) || n.record.Replica(address).State != state.ReplicaInSync ||
+	isSaved := func(entry state.Replica) bool { return entry.Address != address && !n.isUnsaved(entry.Address) }
+	if !n.isUnsaved(n.entry.Address) || n.record.Replica(address).State != state.ReplicaInSync ||
 		slices.ContainsFunc(n.record.InSync(), isSaved) {
 		return nil
 	}
 	return n.refusal("still needs the server at %s: %s", address, n.explainUnsaved(n.entry.Address))
 }
 
+// isUnsaved reports whether a restart may not bring back the data of the server at an address.
+func (n *Node) isUnsaved(address string) bool {
+	return n.record.IsUnsaved(address) || slices.Contains(n.view.NeedRewrite, address)
+}
+
 func (n *Node) explainUnsaved(address string) string {
+	if !n.record.IsUnsaved(address) {
+		return "the server at " + address + " " + n.clause(state.Condition{Code: state.NeedsRewrite})
+	}
 	return "the server at " + address + " " + n.clause(state.Condition{Code: state.WritesFirstFile}) + ", so wait: ringmain status shows its progress"
 }

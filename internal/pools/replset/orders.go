@@ -156,7 +156,7 @@ func (n *Node) bestCandidate() (string, error) {
 		own := n.Traits(address)
 		if harm := traits.HarmOf(own, primary); harm != traits.NoHarm {
 			harms = append(harms, "the server at "+address+" "+harm.Explain(own))
-		} else if n.awaitsDisks() && n.record.IsUnsaved(address) {
+		} else if n.awaitsDisks() && n.isUnsaved(address) {
 			harms = append(harms, n.explainUnsaved(address))
 		} else {
 			candidates = append(candidates, traits.Server{Address: address, Traits: own})
@@ -165,7 +165,7 @@ func (n *Node) bestCandidate() (string, error) {
 	if len(candidates) == 0 {
 		return "", n.refusal("keeps its primary: %s", strings.Join(harms, "; "))
 	}
-	return bestCandidates(n.record, candidates, primary)[0], nil
+	return bestCandidates(n.record, candidates, primary, n.view.NeedRewrite)[0], nil
 }
 
 // heedStop begins a switchover because the primary announces its stop. Like an operator's, it waits for moves and slow commands. The

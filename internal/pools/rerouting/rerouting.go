@@ -85,8 +85,9 @@ type Settings struct {
 	Sentinels topology.Sentinels
 	// MaxMembers is topology.max_members.
 	MaxMembers int
-	// Routing is for topology.Settings.
-	Routing func() *state.Routing
+	// Routing and NeedsRewrite are for topology.Settings.
+	Routing      func() *state.Routing
+	NeedsRewrite func(address string) bool
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.

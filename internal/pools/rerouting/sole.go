@@ -94,6 +94,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Ended:          func(reason string) { r.ended.Store(&reason) },
 		Ask:            s.Pool.Ask,
 		Routing:        s.Routing,
+		NeedsRewrite:   s.NeedsRewrite,
 	}, r)
 	return r
 }

@@ -23,7 +23,7 @@ var codes = []Code{
 	AboutToStop, NeedsFullCopy, LeavesNode, UnconfirmedSilent, UnconfirmedRestarted, AttachFailed, SameAsPrimary, OfOtherNode,
 	HasLaterTerm, Diverged, DivergedWithGap, UnrelatedData, GapAgain, IncompatibleCopy, OldVersion, RefusesInspection, LacksCommand,
 	ForbidsCommand, WatchedBySentinel, DeletesBeforeLoad, HidesStaleData, NeedsOwnReplicas, HasReplicaofInFile, CannotSave,
-	EchoesMissing, CopyFails, Rebuilt, DropUnstored, WritesFirstFile, FirstFileFails,
+	EchoesMissing, CopyFails, Rebuilt, DropUnstored, WritesFirstFile, FirstFileFails, NeedsRewrite, RewritesFile, RewriteFails,
 
 	MixedPools, StrangeRecord, NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ServerJustStarted, AwaitsBadge, ProxyDissents,
 	PlanLost, KeysUnreadable, KeysMisplaced,

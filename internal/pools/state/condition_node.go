@@ -46,6 +46,18 @@ const (
 	FirstFileFails  Code = "first_file_fails"
 )
 
+// Why they wait for a server that has failed to write its append-only file. Package aof finds these, and nothing stores them.
+const (
+	NeedsRewrite Code = "needs_rewrite"
+	RewritesFile Code = "rewrites_file" // it can have a Progress
+	RewriteFails Code = "rewrite_fails" // Detail is the error, if the server refuses
+)
+
+// AwaitsRewrite reports whether the condition is one of these three.
+func (c Condition) AwaitsRewrite() bool {
+	return c.Code == NeedsRewrite || c.Code == RewritesFile || c.Code == RewriteFails
+}
+
 // Why a replica is still awaited in spite of its Cause.
 const (
 	DropUnstored Code = "drop_unstored" // the primary at Other refuses the record of its drop; Detail is the error

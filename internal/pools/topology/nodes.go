@@ -161,7 +161,13 @@ func (c *Controller) tickNode(n *node) {
 			v.Missed = append(v.Missed, address)
 		}
 	}
+	v.NeedRewrite = slices.DeleteFunc(c.servers[n.slot].Servers(), func(address string) bool { return !c.needsRewrite(address) })
 	c.deliver(n, replset.Tick{View: *v})
+}
+
+// needsRewrite is Settings.NeedsRewrite.
+func (c *Controller) needsRewrite(address string) bool {
+	return c.set.NeedsRewrite != nil && c.set.NeedsRewrite(address)
 }
 
 // hasNewPrimary reports whether reports about a node's slot may still be about its former primary.

@@ -39,13 +39,18 @@ func (r *roster) takers() []int {
 // disksOf returns the servers of a slot that could serve its keys after the switch.
 func (c *Controller) disksOf(i int) []*Disk {
 	name := c.servers[i].Name
-	disks := []*Disk{{Node: name, Log: c.log(i), Call: func(args ...string) (string, error) { return c.callWords(i, args...) }}}
+	disks := []*Disk{{
+		Node: name, Log: c.log(i),
+		Call:         func(args ...string) (string, error) { return c.callWords(i, args...) },
+		NeedsRewrite: func() bool { return c.needsRewrite(c.servers[i].Address) },
+	}}
 	for _, entry := range c.servers[i].replication.InSync() {
 		isListed := func(other state.Replica) bool { return other.Address == entry.Address }
 		disks = append(disks, &Disk{
 			Node: name, Replica: entry.Address, Log: c.log(i).With("replica", entry.Address),
-			Call:    func(args ...string) (string, error) { return c.callWordsAt(entry.Address, args...) },
-			HasLeft: func() bool { return !slices.ContainsFunc(c.servers[i].replication.InSync(), isListed) },
+			Call:         func(args ...string) (string, error) { return c.callWordsAt(entry.Address, args...) },
+			HasLeft:      func() bool { return !slices.ContainsFunc(c.servers[i].replication.InSync(), isListed) },
+			NeedsRewrite: func() bool { return c.needsRewrite(entry.Address) },
 		})
 	}
 	return disks

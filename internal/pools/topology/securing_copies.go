@@ -39,6 +39,8 @@ type Disk struct {
 	Log           *slog.Logger
 	// HasLeft reports whether it no longer gets the copies. It may be nil.
 	HasLeft func() bool
+	// NeedsRewrite reports whether its append-only file may not load. It may be nil.
+	NeedsRewrite func() bool
 
 	securing *Securing
 }
@@ -135,6 +137,9 @@ func (d *Disk) step(now time.Time) state.Condition {
 	}
 	if err != nil {
 		waits = state.Condition{Code: state.SecuringFails, Detail: err.Error()}
+	}
+	if waits.IsZero() && d.NeedsRewrite != nil && d.NeedsRewrite() {
+		waits.Code = state.AOFUnwritable
 	}
 	if !waits.IsZero() {
 		waits.Node, waits.Address = d.Node, d.Replica

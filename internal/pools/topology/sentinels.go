@@ -33,6 +33,9 @@ func (c *Controller) stepSecuring(i int, securing *Securing) (waits state.Condit
 	if !waits.IsZero() || err != nil {
 		return waits, err
 	}
+	if c.needsRewrite(c.servers[i].Address) {
+		return state.Condition{Code: state.AOFUnwritable}, nil
+	}
 	if !c.hasSentinels(i) {
 		return c.awaitWholeCopy(i, securing), nil
 	}

@@ -162,7 +162,7 @@ func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error
 	inUse := func() bool { return s.node == n && s.state == up }
 	catchesUp := func(entry state.Replica) bool {
 		isTried := entry.State == state.ReplicaOut && entry.Condition.Code != state.NotAttached
-		isReady := entry.State == state.ReplicaInSync && !s.replication.IsUnsaved(entry.Address)
+		isReady := entry.State == state.ReplicaInSync && !s.replication.IsUnsaved(entry.Address) && !c.needsRewrite(entry.Address)
 		return counts(entry.Address) && !isReady && !isTried
 	}
 	giveUp := c.world.Now().Add(copyTime)

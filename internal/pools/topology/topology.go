@@ -72,6 +72,8 @@ type Settings struct {
 	ModuleRefusals func(slot int) int64
 	// Routing returns a new value with the routes in force. It must not wait, and may be nil.
 	Routing func() *state.Routing
+	// NeedsRewrite reports whether the append-only file of the server at an address may not load. It must not wait, and may be nil.
+	NeedsRewrite func(address string) bool
 	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
 	// Ended is called when rerouting ends. It must not wait, and may be nil.

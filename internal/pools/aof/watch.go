@@ -1,0 +1,165 @@
+// Package aof has a server rewrite its append-only file after it has failed to write it, because the file may not load until then.
+// DESIGN.md has the reasons.
+package aof
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
+	"ringmain/resp"
+)
+
+const (
+	// turnTime is how long a server keeps its machine's turn after it was last seen to rewrite.
+	turnTime = 3 * time.Second
+	// forgetTime is how long a Watch remembers a server that it does not see.
+	forgetTime = 24 * time.Hour
+)
+
+// Watch follows the files of a pool's servers. The zero value is ready, and any goroutine may use it.
+type Watch struct {
+	mu    sync.Mutex
+	files map[string]*file // by address
+	turns map[string]turn  // by machine
+}
+
+// turn keeps servers that may share a disk from rewriting together.
+type turn struct {
+	address string
+	until   time.Time
+}
+
+// Look is a server's reply to INFO, with the means to act on it.
+type Look struct {
+	Address, Machine string
+	// Info has at least the sections server, persistence and errorstats.
+	Info serverinfo.Info
+	At   time.Time
+	// Decides is set on the one proxy that asks for rewrites.
+	Decides bool
+	// Ask is only used for a server that has failed to save since its start.
+	Ask remote.Asker
+	Log *slog.Logger
+}
+
+// Condition returns why the server at an address counts as unsaved, or zero. It does not wait for servers.
+func (w *Watch) Condition(address string) state.Condition {
+	f := w.load(address)
+	return f.condition()
+}
+
+// NeedsRewrite reports whether the server at an address has a Condition.
+func (w *Watch) NeedsRewrite(address string) bool { return !w.Condition(address).IsZero() }
+
+// Tend takes the next step for a server. Calls for one address should not overlap: the later result replaces the other.
+func (w *Watch) Tend(l Look) {
+	s, f := signsIn(l.Info), w.load(l.Address)
+	if s.runID == "" {
+		return
+	}
+	if s.runID != f.runID { // a new process has loaded the file, or is about to find the damage
+		f = file{signs: signs{runID: s.runID}}
+	}
+	if !s.inUse {
+		f.inUse, f.seen = false, l.At
+		w.store(l.Address, f)
+		return
+	}
+	needed := f.needsRewrite()
+	f.observe(l.At, s)
+	shareKnowledge(l, &f, needed)
+	switch {
+	case f.needsRewrite() && !needed:
+		l.Log.Warn("a server has failed to write its append-only file: do not restart it before it has rewritten the file", "server", l.Address)
+	case !f.needsRewrite() && needed:
+		l.Log.Info("a server has rewritten its append-only file", "server", l.Address)
+	}
+	if f.needsRewrite() && f.running {
+		w.takeTurn(l)
+	} else if l.Decides && f.isDue() && w.takeTurn(l) {
+		askForRewrite(l, &f)
+	}
+	w.store(l.Address, f)
+}
+
+// shareKnowledge leaves on the server what other proxies must know, and reads what they have left. needed says whether the file
+// needed a rewrite before this look. An error only costs a further rewrite.
+func shareKnowledge(l Look, f *file, needed bool) {
+	switch {
+	case f.writeFails:
+		_ = l.Ask.Do("PING") // the server counts its refusal
+	case f.refusals == 0:
+	case f.cure == 0 && (needed || l.Decides): // again and again, because of SCRIPT FLUSH
+		_ = l.Ask.Do("SCRIPT", "LOAD", f.note())
+	case f.cure > 0 && !f.isUncounted && hasScript(l.Ask, f.noteDigest()):
+		f.markCured()
+	}
+}
+
+func hasScript(ask remote.Asker, digest string) bool {
+	reply, err := ask("SCRIPT", "EXISTS", digest)
+	_, element, _ := resp.Array(reply)
+	if text, isText := resp.Bulk(element); isText { // as from direct.AskerOf
+		return string(text) == "1"
+	}
+	n, _ := resp.Integer(element)
+	return err == nil && n == 1
+}
+
+func askForRewrite(l Look, f *file) {
+	err := l.Ask.Do("BGREWRITEAOF")
+	refusal, isRefused := errors.AsType[remote.ReplyError](err)
+	switch {
+	case isRefused:
+		f.countAttempt(string(refusal))
+		l.Log.Warn("a server refuses to rewrite its append-only file", "server", l.Address, "cause", err, "next_attempt", f.pause)
+	case err != nil:
+		f.putOff(silencePause)
+	default:
+		f.countAttempt("")
+		l.Log.Info("a server is asked to rewrite its append-only file", "server", l.Address)
+	}
+}
+
+// load returns a copy of what is known about a server, so that no lock is held while it is asked.
+func (w *Watch) load(address string) file {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if f := w.files[address]; f != nil {
+		return *f
+	}
+	return file{}
+}
+
+func (w *Watch) store(address string, f file) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.files == nil {
+		w.files = map[string]*file{}
+	}
+	if w.files[address] == nil {
+		maps.DeleteFunc(w.files, func(_ string, other *file) bool { return f.seen.Sub(other.seen) > forgetTime })
+	}
+	w.files[address] = &f
+}
+
+// takeTurn gives a server the turn of its machine, or extends it. It returns false if another server has it.
+func (w *Watch) takeTurn(l Look) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.turns, func(_ string, t turn) bool { return l.At.After(t.until) })
+	if t, isTaken := w.turns[l.Machine]; isTaken && t.address != l.Address {
+		return false
+	}
+	if w.turns == nil {
+		w.turns = map[string]turn{}
+	}
+	w.turns[l.Machine] = turn{l.Address, l.At.Add(turnTime)}
+	return true
+}
