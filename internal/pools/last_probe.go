@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -22,8 +23,9 @@ import (
 type lastProbe struct {
 	// condition is state.AnswersAgain if nothing is wrong.
 	condition state.Condition
-	// silentSince is zero if the condition shows life.
+	// silentSince is zero if the server has answered.
 	silentSince time.Time
+	loads       loads
 }
 
 // after returns the lastProbe after a look that has failed for a reason of package health, or has succeeded if that is "". info may be "".
@@ -39,13 +41,12 @@ func (s lastProbe) after(reason string, info serverinfo.Info, now time.Time) las
 	case c.Code == state.Unreachable && remote.IsTLSFailure(c.Detail):
 		c.Code = state.TLSFails
 	}
-	switch {
-	case !isSilence(c):
-		return lastProbe{condition: c}
-	case s.silentSince.IsZero():
-		return lastProbe{c, now}
+	next := lastProbe{loads: s.loads.after(c, info.RunID(), now)}
+	next.condition = next.loads.explain(c, now)
+	if isSilence(c) {
+		next.silentSince = cmp.Or(s.silentSince, now)
 	}
-	return lastProbe{c, s.silentSince}
+	return next
 }
 
 // copyProgress says how far a replica has got with its full copy, whose size it does not always know.

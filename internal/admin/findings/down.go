@@ -46,6 +46,8 @@ func (d *poolFindings) repair(s api.ServerState) action {
 	switch {
 	case life.Code == state.Loading || life.Code == state.StillCopying:
 		return join(cause, aboutReplica, revival(about, life), d.runbook(busyRunbook))
+	case life.Code == state.KeepsRestarting:
+		return join(cause, aboutReplica, revival(about, life), d.runbook(damagedRunbook))
 	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
 		return join(cause, aboutReplica, revival(about, life), d.reading.inURLs("--node", "RINGMAIN_NODES"))
 	case d.awaitsNewQuorum():

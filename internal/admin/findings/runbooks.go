@@ -13,9 +13,12 @@ import (
 // busyRunbook is the section for a server that only needs time.
 const busyRunbook = "A server loads, copies or saves"
 
+// damagedRunbook is the section for a server that does not get through its start.
+const damagedRunbook = "An append-only file is damaged"
+
 // replicaRunbooks has the section for each condition of a replica that "A node has one copy" does not cover.
 var replicaRunbooks = map[state.Code]string{
-	state.Loading: busyRunbook, state.StillCopying: busyRunbook,
+	state.Loading: busyRunbook, state.StillCopying: busyRunbook, state.KeepsRestarting: damagedRunbook,
 	state.CannotSave: "A disk is full", state.DropUnstored: "A disk is full",
 	state.CopyFails: "A replica keeps failing", state.EchoesMissing: "A replica keeps failing", state.TooManyClients: "A replica keeps failing",
 	state.Rebuilt: "Rebuild a replica", state.Diverged: "Rebuild a replica", state.DivergedWithGap: "Rebuild a replica",
@@ -49,6 +52,7 @@ const (
 var shellRunbooks = []string{
 	"A server is down", "A server stays dead", "A server is slow", "A replica is slow", "This proxy is slow", "A server is full",
 	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon", quorumServerRunbook,
+	damagedRunbook,
 }
 
 // chartReferences has what replaces a section of the runbooks in the chart.

@@ -50,6 +50,9 @@ func Revival(about Subject, c state.Condition) string {
 	switch c.Code {
 	case state.Loading, state.StillCopying:
 		return "Wait, and do not restart it: Ringmain uses it when it has finished."
+	case state.KeepsRestarting:
+		return "Read its log, and keep its files: one may be damaged, or it is killed, as for lack of memory. " +
+			"Once that is mended, Ringmain uses it when it has loaded."
 	case state.NeedsPassword, state.WrongPassword:
 		return "Correct its account, or the pool's `auth`: Ringmain then uses it again by itself."
 	case state.TLSFails:

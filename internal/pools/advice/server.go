@@ -16,6 +16,8 @@ func ofHealth(_ Subject, c state.Condition) string {
 		return "cannot be reached (" + c.Detail + ")"
 	case state.Loading:
 		return withProgress("is loading its data", c)
+	case state.KeepsRestarting:
+		return "keeps restarting before it has loaded its data"
 	case state.BusyWithScript:
 		return "is busy with a script"
 	case state.TooManyClients:

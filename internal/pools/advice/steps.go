@@ -115,7 +115,7 @@ func RevivalSteps(about Subject, c state.Condition) (steps Steps, page string) {
 		steps = SendCommand | UseServerCLI
 	case state.TooManyClients:
 		steps = ConfigureServer
-	case state.AnswersAgain:
+	case state.AnswersAgain, state.KeepsRestarting:
 		steps = ReadLog
 	case state.NeedsPassword, state.WrongPassword:
 		if about.pod() != "" {

@@ -62,7 +62,7 @@ const LastingSilence = 15 * time.Second
 func (c Condition) ShowsLife() bool {
 	switch c.Code {
 	case Loading, StillCopying, BusyWithScript, TooManyClients, NeedsPassword, WrongPassword, TLSFails, AnswersWithError, RefusesCommand,
-		TakeoverRefused, AnswersAgain:
+		TakeoverRefused, AnswersAgain, KeepsRestarting:
 		return true
 	}
 	return false

@@ -10,7 +10,7 @@ var codes = []Code{
 	NoAnswer, RefusesCommand, Restarted, Unclassified,
 
 	RefusesConnections, Unreachable, Loading, BusyWithScript, TooManyClients, NeedsPassword, WrongPassword, AnswersWithError,
-	TLSFails, AnswersAgain,
+	TLSFails, AnswersAgain, KeepsRestarting,
 	IsSentinel, IsReplica, OrphanedReplica, RoleUnchecked, RoleUnknown, IsPrimary, StillCopying, LostItsPrimary, NoPermit,
 	PlanUnconfirmed, ChangeUnfinished, ListUnfinished, InUse, Back, NotInUseYet, Drained, Undrained, Refilling, TakeoverRefused,
 	MarkerUnconfirmed, LoadedOtherData, TakenByOtherPool, OtherLayout, OtherPool, ReusedByOtherPool, ForeignData, ForeignRefuge,

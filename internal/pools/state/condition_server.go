@@ -5,6 +5,7 @@ const (
 	RefusesConnections Code = "refuses_connections"
 	Unreachable        Code = "unreachable" // Detail is the error
 	Loading            Code = "loading"
+	KeepsRestarting    Code = "keeps_restarting" // before it has loaded its data; only the API has this code
 	BusyWithScript     Code = "busy_with_script"
 	TooManyClients     Code = "too_many_clients"
 	NeedsPassword      Code = "needs_password"

@@ -1,0 +1,47 @@
+package pools
+
+import (
+	"time"
+
+	"ringmain/internal/pools/state"
+)
+
+const (
+	// manyStarts is the start from which a server that has never finished loading is in a loop. An operator may interrupt one load.
+	manyStarts = 3
+	// loopPause is the longest pause between two starts of a loop. Kubernetes waits for up to five minutes.
+	loopPause = 6 * time.Minute
+)
+
+// loads counts the processes that have begun to load a server's data since one has last finished.
+type loads struct {
+	starts int
+	// runID is that of the latest one, which was last seen to load at the time seen.
+	runID string
+	seen  time.Time
+}
+
+// after returns the loads after a look that has found a condition. runID is "" if the server has not told it.
+func (l loads) after(c state.Condition, runID string, now time.Time) loads {
+	if c.Code == state.AnswersAgain || c.Code == state.StillCopying || now.Sub(l.seen) > loopPause {
+		l = loads{}
+	}
+	if c.Code != state.Loading || runID == "" {
+		return l
+	}
+	if runID != l.runID {
+		l.starts++
+	}
+	l.runID, l.seen = runID, now
+	return l
+}
+
+// explain returns state.KeepsRestarting in place of a condition that is a phase of such a loop. Once a server has stayed silent, as after
+// its service was stopped, it counts as any other dead one.
+func (l loads) explain(c state.Condition, now time.Time) state.Condition {
+	isBetweenStarts := isSilence(c) && now.Sub(l.seen) < state.LastingSilence
+	if l.starts >= manyStarts && (c.Code == state.Loading || isBetweenStarts) {
+		return state.Condition{Code: state.KeepsRestarting}
+	}
+	return c
+}
