@@ -16,9 +16,11 @@ const (
 // loads counts the processes that have begun to load a server's data since one has last finished.
 type loads struct {
 	starts int
-	// runID is that of the latest one, which was last seen to load at the time seen.
-	runID string
-	seen  time.Time
+	// runID is that of the latest one, which was seen to load from the time began until seen.
+	runID       string
+	began, seen time.Time
+	// longest is how long any earlier one was seen to load.
+	longest time.Duration
 }
 
 // after returns the loads after a look that has found a condition. runID is "" if the server has not told it.
@@ -31,16 +33,19 @@ func (l loads) after(c state.Condition, runID string, now time.Time) loads {
 	}
 	if runID != l.runID {
 		l.starts++
+		l.longest = max(l.longest, l.seen.Sub(l.began))
+		l.began = now
 	}
 	l.runID, l.seen = runID, now
 	return l
 }
 
-// explain returns state.KeepsRestarting in place of a condition that is a phase of such a loop. Once a server has stayed silent, as after
-// its service was stopped, it counts as any other dead one.
+// explain returns state.KeepsRestarting in place of a condition that is a phase of such a loop. A server that stays silent, as after its
+// service was stopped, is like any other dead one. A load that outlasts the failed ones by far may well succeed.
 func (l loads) explain(c state.Condition, now time.Time) state.Condition {
 	isBetweenStarts := isSilence(c) && now.Sub(l.seen) < state.LastingSilence
-	if l.starts >= manyStarts && (c.Code == state.Loading || isBetweenStarts) {
+	isLikeFailed := c.Code == state.Loading && now.Sub(l.began) < 2*l.longest+state.LastingSilence
+	if l.starts >= manyStarts && (isLikeFailed || isBetweenStarts) {
 		return state.Condition{Code: state.KeepsRestarting}
 	}
 	return c
