@@ -53,6 +53,8 @@ type Found struct {
 	IdleTimeout time.Duration
 	// CannotSave is set if the server refuses writes with MISCONF. That only fails the probe of a Writable target.
 	CannotSave bool
+	// ClockError is how far the server's clock is ahead of this machine's. It is 0 if that is unknown, or at most five seconds either way.
+	ClockError time.Duration
 
 	uptime time.Duration
 }
@@ -283,6 +285,7 @@ func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outco
 	var roleReply, timeout *redis.Cmd
 	var info, replication *redis.StringCmd
 	var usage *usageReplies
+	asked := time.Now()
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		ping, roleReply, info = pipe.Ping(ctx), pipe.Do(ctx, "ROLE"), pipe.Info(ctx, "server")
 		if p.noRole {
@@ -297,6 +300,7 @@ func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outco
 	p.learnUsage(usage)
 	found := readInfo(info.Val())
 	found.New = isNew
+	found.ClockError = serverinfo.Info(info.Val()).ClockError(asked, time.Now())
 	found.IdleTimeout = p.found.IdleTimeout
 	if timeout != nil {
 		p.noConfig = isReply(timeout.Err())

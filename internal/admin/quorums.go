@@ -29,7 +29,7 @@ func (a *Admin) quorums(now time.Time) []findings.Quorum {
 					Node: s.Name, State: s.State, Since: now.Add(-s.InState).UTC(), Reason: s.Reason, Copied: s.Copied, Cause: s.Cause,
 					QuarantineSeconds: int((s.QuarantineLeft + time.Second - 1) / time.Second), Obstacle: s.Obstacle, LagSeconds: s.Lag.Seconds(),
 					Memory: s.Usage.Memory, MaxMemory: s.Usage.MaxMemory, Clients: s.Usage.Clients, MaxClients: s.Usage.MaxClients,
-					Keys: s.Usage.Keys, Unsaved: s.Usage.Unsaved, TimesOut: s.TimesOut,
+					Keys: s.Usage.Keys, Unsaved: s.Usage.Unsaved, TimesOut: s.TimesOut, ClockAheadSeconds: int64(s.Usage.ClockError / time.Second),
 				})
 			}
 			list = append(list, state)

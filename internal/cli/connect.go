@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"time"
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
@@ -29,6 +30,8 @@ type operator struct {
 	fileErr, tokenErr error
 	// isRemote is set if address is an admin.probe_address, where each request needs the token.
 	isRemote bool
+	// noteClock gets the serverinfo.ClockError of the proxy with each response. It may be nil.
+	noteClock func(ahead time.Duration)
 }
 
 // newOperator returns an operator with the address and the token in a configuration (see loadAdmin). Errors in other

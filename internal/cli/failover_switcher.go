@@ -107,6 +107,7 @@ type attempt struct {
 }
 
 func (o *operator) newSwitcher(pool, node string, patience time.Duration, w io.Writer) *switcher {
+	o.printCosts(w, false)
 	return &switcher{operator: o, w: w, pool: pool, node: node, patience: patience, deadline: time.Now().Add(patience),
 		extends: !o.flags.Given("wait"), attempts: map[serverOfNode]attempt{}}
 }
@@ -181,6 +182,7 @@ func (s *switcher) promote(ctx context.Context, primaries []string) (hasAsked bo
 		key := serverOfNode{n.pool, n.Node, primaries[i]}
 		a := attempt{count: s.attempts[key].count + 1}
 		result, err := s.requestFailover(ctx, n.pool, n.Node, api.Failover{From: n.Address, To: primaries[i]})
+		s.costs.print(result.Costs...)
 		switch status := statusOf(err); {
 		case err == nil && result.Former != result.Primary:
 			s.switched++

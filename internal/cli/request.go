@@ -17,6 +17,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/serverinfo"
 )
 
 const (
@@ -82,6 +83,7 @@ func (o *operator) exchange(ctx context.Context, via route, method, path string,
 	} else if via.token != "" {
 		request.Header.Set("Authorization", "Bearer "+via.token)
 	}
+	asked := time.Now()
 	response, err := client.Do(request)
 	var failed *net.OpError
 	switch {
@@ -95,6 +97,9 @@ func (o *operator) exchange(ctx context.Context, via route, method, path string,
 		return fmt.Errorf("%s: the connection has ended without a response (%w): see Ringmain's log", o.address, errors.Unwrap(err))
 	}
 	defer func() { _ = response.Body.Close() }()
+	if shown, err := http.ParseTime(response.Header.Get("Date")); err == nil && o.noteClock != nil {
+		o.noteClock(serverinfo.ClockError(shown, asked.Truncate(time.Second), time.Now()))
+	}
 	body := io.LimitReader(response.Body, maxResponse)
 	if response.StatusCode != http.StatusOK {
 		return o.refusal(via, response.StatusCode, body, strings.HasPrefix(path, pathOfFileErrors))

@@ -131,6 +131,7 @@ func (r *restore) run(ctx context.Context) error {
 		return unchanged(ctx, err)
 	}
 	defer r.gate.Close()
+	r.warnOfClocks(ctx)
 	return r.previewAndCopy(ctx)
 }
 

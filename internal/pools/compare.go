@@ -102,6 +102,7 @@ func (p *pool) listedRiskCosts(ctx context.Context, change state.ListChange) []a
 		node.Address = list[slot].Address
 	}
 	costs := riskCosts(ctx, p.access.Load(), p.name, node)
+	costs = append(costs, clockCosts(ctx, p.access.Load(), p.name, p.clockErrors(), node)...)
 	if machine := config.SoleMachine(node.Servers()); machine != "" { // for a file, this is a warning of the configuration
 		text := fmt.Sprintf("Pool %s: node %s has all its copies on %s, so no replica can take over if that machine fails.", p.name, node.Name, machine)
 		costs = append(costs, api.Cost{Pool: p.name, Kind: api.CostOneMachine, Text: text})

@@ -79,6 +79,7 @@ func (all *Pools) Costs(ctx context.Context, next *config.Config) *Costs {
 		if cfg := c.Next.Pools[name]; cfg.Replicates() {
 			costs.Others = append(costs.Others, riskCosts(ctx, c.Access[name], name, cfg.Nodes...)...)
 		}
+		costs.Others = append(costs.Others, c.clockCostsIn(ctx, name)...)
 	}
 	return costs
 }

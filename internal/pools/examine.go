@@ -72,6 +72,8 @@ func Examine(ctx context.Context, cfg *config.Config) []Examined {
 			if e := &list[k]; e.Problem == "" {
 				if problem := p.examine(ctx, cfg, loop, e); problem != "" {
 					e.Problem = "the server at " + e.Address + " " + problem
+				} else {
+					p.noteClock(ctx, e)
 				}
 			}
 		})

@@ -39,6 +39,7 @@ func (o *operator) FailOver(ctx context.Context, pool, node string, request api.
 		if s := p.checks.status(slot); s.label() == "down" && !failover.Force { // the request would wait if the pool has not started
 			return api.Refused("pool %q: node %q is not in use: it %s", pool, node, s.Reason)
 		}
+		o.pools.Tell(ctx, p.failoverClockCosts(before.Servers()))
 		if failover.Force {
 			o.pools.Tell(ctx, p.forcedFailoverCosts(ctx, before, p.checks.status(slot), failover))
 		}

@@ -41,11 +41,13 @@ type prober struct {
 
 	usage atomic.Pointer[health.Usage] // nil if the server reports none; readers need not wait for mu
 	keys  atomic.Int64                 // the latest number of keys in usage, or 0
+	// clockError is that of health.Found, or 0 after a failed probe.
+	clockError atomic.Int64
 
 	lastProbe atomic.Pointer[lastProbe] // nil before the first probe
 	trial     tlsTrial
-	// hasSucceeded is set once a probe has.
-	hasSucceeded atomic.Bool
+	// hasSucceeded is set once a probe has, and hasEnded once any probe is over, with all that follows from it.
+	hasSucceeded, hasEnded atomic.Bool
 
 	// These are nil before the first search.
 	outsiders  atomic.Pointer[outsiderSearch]
@@ -121,6 +123,7 @@ func (h *checks) configure(ctx context.Context) {
 		// If the server has got another address in the meantime, it already has a new prober with the new settings.
 		if old := h.probers[slot].Load(); old != nil {
 			made := h.newProber(slot, old.server)
+			made.clockError.Store(old.clockError.Load())
 			made.usage.Store(old.usage.Load())
 			made.lastProbe.Store(old.lastProbe.Load())
 			if search := old.dissenters.Load(); search != nil && !search.stopped { // another account may get a reply
@@ -153,8 +156,10 @@ func (h *checks) probe(ctx context.Context, slot int) health.Outcome {
 func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome health.Outcome, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	defer p.hasEnded.Store(true)
 	outcome = p.Probe(ctx)
 	p.publishUsage()
+	p.publishClock(outcome)
 	h.publishLastProbe(ctx, p, outcome)
 	h.unanswered[slot].Store(outcome.Kind == health.Failed && health.Silent(outcome.Reason))
 	switch {
@@ -187,6 +192,15 @@ func (p *prober) publishUsage() {
 	} else if old := p.usage.Load(); old == nil || !old.At.Equal(u.At) {
 		p.usage.Store(new(u))
 		p.keys.Store(u.Keys)
+	}
+}
+
+// publishClock updates p.clockError after a probe. p.mu must be locked.
+func (p *prober) publishClock(outcome health.Outcome) {
+	if outcome.Kind == health.Failed {
+		p.clockError.Store(0)
+	} else {
+		p.clockError.Store(int64(p.Found().ClockError))
 	}
 }
 

@@ -52,6 +52,8 @@ type streamReading struct {
 	// saved is the progress of a save, or "".
 	saved     string
 	lastProbe lastProbe
+	// clockError is as from serverinfo.ClockError.
+	clockError time.Duration
 }
 
 func newReplicaWatch(files *aof.Watch) *replicaWatch {
@@ -72,6 +74,11 @@ func (w *replicaWatch) note(node string, r *state.Replication) {
 	latest.term = r.Term
 	latest.record = r
 	w.reigns[node] = latest
+	w.wakeUp()
+}
+
+// wakeUp makes pool.watchReplicas connect anew, and read the servers.
+func (w *replicaWatch) wakeUp() {
 	select {
 	case w.changed <- struct{}{}:
 	default:
@@ -90,6 +97,9 @@ func isPromoted(before *state.Replication, runID string) bool {
 func (p *pool) replicatedNodes() []state.Listed {
 	return slices.DeleteFunc(slices.Clone(p.rerouter.Layout().Servers), func(s state.Listed) bool { return s.Replicas == "" })
 }
+
+// watchesReplicas reports whether watchReplicas runs beside the pool.
+func (p *pool) watchesReplicas() bool { return p.Config().MayReplicate() && p.all.clients != nil }
 
 // watchReplicas reads the servers of nodes with replicas after each change and every usageInterval, until ctx ends.
 func (p *pool) watchReplicas(ctx context.Context) {
@@ -188,6 +198,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 	direct.Each(p.all.world, nodes, func(i int) {
 		var primary serverinfo.Info
 		for k, address := range nodes[i].Servers() {
+			asked := time.Now()
 			text, err := clients[address].Info(ctx, "server", "replication", "persistence", "errorstats").Result()
 			info, reason := serverinfo.Info(text), "" // empty after an error
 			if err != nil {
@@ -203,6 +214,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			reading.persistence = api.Persistence{Saving: string(info.Saving(settings)), SaveFailed: info.SaveFailed()}
 			reading.lastProbe = earlier[address].lastProbe.after(reason, info, time.Now())
 			reading.saved = info.SaveProgress()
+			reading.clockError = info.ClockError(asked, time.Now())
 			if info != "" {
 				ask := direct.AskerOf(ctx, clients[address])
 				p.tendFile(address, info, ask)

@@ -34,6 +34,7 @@ const (
 	CostLeaves     = "leaves"
 	CostWeaker     = "weaker_server"
 	CostOneMachine = "one_machine"
+	CostClock      = "clock"
 	CostScripts    = "scripts"
 
 	CostEarlierPassword = "earlier_password"

@@ -55,6 +55,8 @@ type PoolState struct {
 	Recorded []string `json:"recorded,omitempty"`
 	// MisplacedScripts has the digests of up to eight scripts that have used undeclared keys of other nodes within a day, or probably have.
 	MisplacedScripts []string `json:"misplaced_scripts,omitempty"`
+	// WrongClocks has the servers whose clocks differ from this proxy's.
+	WrongClocks []WrongClock `json:"wrong_clocks,omitempty"`
 	// Outsiders has the proxies that use the servers without following the plan. Only the members of a fleet search for them.
 	Outsiders []Outsider `json:"outsiders,omitempty"`
 	// Dissenters has up to eight proxies that place the pool's keys differently on its servers. Only pools that list their servers and are

@@ -143,6 +143,14 @@ func troublesOfKinds() []func(*Reading) {
 		inStore(func(f *api.FleetState) { f.Members[0].Coordinator = false }),
 		inNode(func(n *api.Replication) { n.MinCopies, n.FailedOverAt, n.OneMachine, n.CannotSave = 3, noon, "m", true }),
 		inNode(func(n *api.Replication) { n.Replicas[0].Stalls = true }),
+		inPool(func(p *api.PoolState) {
+			p.Servers[0].AppendOnlyFile = state.Condition{Code: state.NeedsRewrite}
+			p.Servers[1].AppendOnlyFile = state.Condition{Code: state.RewritesFile, Progress: "1 of 9 keys"}
+		}),
+		inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile = state.Condition{Code: state.RewriteFails} }),
+		inPool(func(p *api.PoolState) {
+			p.WrongClocks = []api.WrongClock{{Address: p.Servers[0].Address, AheadSeconds: 600}}
+		}),
 		inNode(func(n *api.Replication) { n.Copies, n.Replicas = 1, nil }),
 		inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaOut}) }),
 		inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaJoining}) }),
@@ -285,7 +293,7 @@ func TestChartsAdviceNamesPodsAndValues(t *testing.T) {
 			"See docs/kubernetes.md#size-the-servers.", "docs/kubernetes.md#size-the-servers"},
 		"full disk": {"ringmain-1", "durable", replicaOut(state.Condition{Code: state.CannotSave}), replica + "cannot save, so it refuses writes (MISCONF): see " +
 			kubectl + "logs ringmain-redis-b-0`. If its volume is full, enlarge it with " + upgrade + "servers.volume.size=SIZE`. Then run " +
-			kubectl + "exec ringmain-redis-b-0 -- sh -c 'REDISCLI_AUTH=$(cat /run/secrets/ringmain/redis-password || printenv PASSWORD) redis-cli BGSAVE'`. " +
+			kubectl + "exec ringmain-redis-b-0 -- sh -c 'REDISCLI_AUTH=$(cat /run/secrets/ringmain/redis-password || printenv PASSWORD) redis-cli BGREWRITEAOF'`. " +
 			`See "A disk is full" in docs/runbooks.md.`, "docs/runbooks.md#a-disk-is-full"},
 		"rejected password": {"ringmain-1", "durable", wrongPassword, primary + "refuses the proxy's login (wrong user or password). " +
 			"Its Pod has started with another password than this proxy has. Put that one back as `redis-password` in the Secret: " +

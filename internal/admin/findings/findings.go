@@ -78,6 +78,7 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		list = append(list, diagnoseQuorumSettings(r, q)...)
 	}
 	list = append(list, diagnoseHiddenCounters(r)...)
+	list = append(list, diagnoseClocks(r)...)
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",
 			todo: say("Look for clients that do not read their replies, or " + steps.raiseBuffers() + ".")})
@@ -117,12 +118,7 @@ func allWell(r *Reading) Finding {
 	nodes, servers := 0, 0
 	for _, p := range r.Pools {
 		nodes += countNodes(p.Servers)
-		servers += len(p.Servers)
-		for _, s := range p.Servers {
-			if s.Replication != nil {
-				servers += len(s.Replication.Replicas)
-			}
-		}
+		servers += countServers(p)
 	}
 	text := "All is well: the node is up"
 	if nodes != 1 {

@@ -36,6 +36,7 @@ const (
 	KindNearlyFull   Kind = "nearly_full"
 	KindUnsaved      Kind = "unsaved"
 	KindNeedsRewrite Kind = "needs_rewrite"
+	KindClock        Kind = "clock"
 
 	KindReplicaStalls   Kind = "replica_stalls"
 	KindTooFewCopies    Kind = "too_few_copies"

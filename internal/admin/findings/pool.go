@@ -106,6 +106,17 @@ func countNodes(servers []api.ServerState) (n int) {
 	return n
 }
 
+// countServers counts the servers of a pool, including all replicas.
+func countServers(p api.PoolState) int {
+	servers := len(p.Servers)
+	for _, s := range p.Servers {
+		if s.Replication != nil {
+			servers += len(s.Replication.Replicas)
+		}
+	}
+	return servers
+}
+
 // SubjectOf returns "Node a" or "Nodes a and b". It calls them servers if one is a replica.
 func SubjectOf(servers []api.ServerState) string {
 	if countNodes(servers) < len(servers) {

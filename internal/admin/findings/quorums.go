@@ -59,6 +59,8 @@ type QuorumServer struct {
 	MaxClients int64           `json:"max_clients,omitempty"`
 	Keys       int64           `json:"keys,omitempty"`
 	Unsaved    bool            `json:"unsaved,omitempty"`
+	// ClockAheadSeconds is as in api.WrongClock, or 0.
+	ClockAheadSeconds int64 `json:"clock_ahead_seconds,omitempty"`
 }
 
 // lacksIdentity reports whether all servers are new, or have lost their data.

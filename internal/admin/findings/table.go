@@ -69,6 +69,8 @@ var table = []struct {
 			runbook: "A disk is full", ifDurable: true, steps: advice.ReadLog | advice.SendCommand},
 		{kind: KindNeedsRewrite, meaning: "A server has failed to write its append-only file, which may not load until it is rewritten.",
 			runbook: "A disk is full"},
+		{kind: KindClock, meaning: "The clock of a server of a pool or a quorum differs from this proxy's by more than 5 s.",
+			runbook: "A clock is wrong"},
 	}},
 	{"Replicas", []row{
 		{kind: KindReplicaStalls, meaning: "Commands wait for a failed replica that cannot be dropped.",

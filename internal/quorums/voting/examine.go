@@ -89,10 +89,13 @@ func (s *server) examine() {
 	}
 	s.examining, s.examineAgain, s.beatsSinceExamination = true, false, 0
 	e := &examination{s: s, epoch: s.epoch}
+	asked := s.wallTime()
 	e.ask(func(reply []byte) error {
 		if err := e.facts.readInfo(reply); err != nil {
 			return err
 		}
+		info, _ := resp.Bulk(reply)
+		e.facts.usage.ClockError = serverinfo.Info(info).ClockError(asked, s.wallTime())
 		e.askRest()
 		return nil
 	}, "INFO")

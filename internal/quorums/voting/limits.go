@@ -20,6 +20,8 @@ type Usage struct {
 	Keys                int64
 	// Unsaved is set if the latest attempt to write or rewrite the append-only file has failed.
 	Unsaved bool
+	// ClockError is as from serverinfo.ClockError. No vote depends on it.
+	ClockError time.Duration
 	// mayRefuse is set if the server may refuse writes. That also depends on settings that INFO lacks.
 	mayRefuse bool
 }

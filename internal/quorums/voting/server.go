@@ -112,6 +112,8 @@ type server struct {
 
 func (s *server) now() time.Duration { return s.q.Clock.Now().Monotonic }
 
+func (s *server) wallTime() time.Time { return time.Unix(0, int64(s.q.Clock.Now().Wall)) }
+
 // quarantineLeft returns how much longer the server is in quarantine, and why.
 func (s *server) quarantineLeft(now time.Duration) (time.Duration, string) {
 	if s.storedQuarantineEnd > s.quarantineEnd {
