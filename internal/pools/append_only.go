@@ -44,3 +44,38 @@ func (h *checks) checkFile(ctx context.Context, slot int, p *prober) {
 		return reply, err
 	})
 }
+
+// lacksFirstLooks reports whether a managed pool uses a server whose file it has yet to look at.
+func (p *pool) lacksFirstLooks() bool { return len(p.unprobedSlots()) > 0 || p.hasUnreadReplicas() }
+
+// hurryFirstLooks is lacksFirstLooks for any pool, and brings these looks forward.
+func (p *pool) hurryFirstLooks() bool {
+	if p.rerouter == nil {
+		return false
+	}
+	for _, slot := range p.unprobedSlots() {
+		p.checks.monitor.Suspect(slot, false)
+	}
+	if p.hasUnreadReplicas() {
+		p.replicas.wakeUp()
+	}
+	return p.lacksFirstLooks()
+}
+
+func (p *pool) unprobedSlots() (slots []int) {
+	for slot := range p.checks.probers {
+		if prober := p.checks.probers[slot].Load(); prober != nil && !prober.hasEnded.Load() {
+			slots = append(slots, slot)
+		}
+	}
+	return slots
+}
+
+func (p *pool) hasUnreadReplicas() bool {
+	if !p.watchesReplicas() || len(p.replicatedNodes()) == 0 {
+		return false
+	}
+	p.replicas.mu.Lock()
+	defer p.replicas.mu.Unlock()
+	return len(p.replicas.readings) == 0
+}

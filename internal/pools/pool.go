@@ -189,7 +189,7 @@ func (p *pool) watch(ctx context.Context) error {
 	if p.arrival != nil {
 		following.Go(func() { p.finishArrival(ctx) })
 	}
-	if p.Config().MayReplicate() && p.all.clients != nil {
+	if p.watchesReplicas() {
 		following.Go(func() { p.watchReplicas(ctx) })
 	}
 	following.Go(func() {
@@ -252,10 +252,7 @@ func (p *pool) configure(a *direct.Access) {
 		p.checks.configure(p.watching.ctx)
 	}
 	if !sameEntries {
-		select {
-		case p.replicas.changed <- struct{}{}: // watchReplicas then connects anew
-		default:
-		}
+		p.replicas.wakeUp()
 	}
 }
 

@@ -57,7 +57,11 @@ const firstProbePoll, firstProbeTimeout = 10 * time.Millisecond, 2 * time.Second
 func (all *Pools) AwaitFirstProbes(ctx context.Context) {
 	isOpen := func(p *prober) bool { return p != nil && p.lastProbe.Load() == nil }
 	var awaited []*prober
+	var unread []*pool
 	for _, p := range inOrder(all.current.Load().pools) {
+		if p.hurryFirstLooks() {
+			unread = append(unread, p)
+		}
 		for slot := range p.checks.probers {
 			if prober := p.unprovenProber(slot); isOpen(prober) {
 				p.checks.monitor.Suspect(slot, false)
@@ -66,12 +70,12 @@ func (all *Pools) AwaitFirstProbes(ctx context.Context) {
 		}
 	}
 	end, tick := all.world.Clock()+firstProbeTimeout, pace.Every(all.world, firstProbePoll)
-	for slices.ContainsFunc(awaited, isOpen) && all.world.Clock() < end {
+	for (slices.ContainsFunc(awaited, isOpen) || slices.ContainsFunc(unread, (*pool).lacksFirstLooks)) && all.world.Clock() < end {
 		if !tick.Wait(ctx, nil) {
 			return
 		}
 	}
 	for _, prober := range awaited {
-		prober.lastProbe.CompareAndSwap(nil, &lastProbe{state.Condition{Code: state.NoAnswer}, prober.made})
+		prober.lastProbe.CompareAndSwap(nil, &lastProbe{condition: state.Condition{Code: state.NoAnswer}, silentSince: prober.made})
 	}
 }

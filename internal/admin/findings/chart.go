@@ -190,7 +190,7 @@ func (c chartServers) raiseMemory(s shortage) action {
 func (c chartServers) memoryPages() action { return c.d.runbook(rowOf(KindFull).runbook) }
 
 func (c chartServers) mendSaving(s api.ServerState) action {
-	return say(wording.Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGSAVE"))).with(advice.MendVolumeSteps)
+	return say(wording.Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGREWRITEAOF"))).with(advice.MendVolumeSteps)
 }
 
 func (chartServers) keepData() string { return "" }

@@ -154,7 +154,8 @@ func (m machineServers) memoryPages() action {
 }
 
 func (machineServers) mendSaving(s api.ServerState) action {
-	return say("Look for the cause in the log of " + serverName(s) + ", such as a full disk. This ends when it has saved again, as after `BGSAVE`.")
+	return say("Look for the cause in the log of " + serverName(s) + ", such as a full disk. " +
+		"Then run `BGREWRITEAOF` there for an append-only file, and `BGSAVE` for snapshots. Do not restart it before that.")
 }
 
 func (machineServers) keepData() string { return "let it save its data (`appendonly yes`), and " }

@@ -102,6 +102,8 @@ type Fleet struct {
 	standby standby
 	census  census
 	tag     ownTag
+
+	needsRewrite func(address string) bool // for topology.Settings
 }
 
 // maxHold is the maximum time for which commands wait while their server is drained or returns to service, in a calm fleet.
@@ -126,6 +128,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 	}
 	f.listed.Store(&file)
 	f.routes.routing = set.Routing
+	f.needsRewrite = set.NeedsRewrite
 	f.planConns.unreachable = f.suspect
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}

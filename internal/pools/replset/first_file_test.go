@@ -88,3 +88,15 @@ func TestServerThatSavesNothingIsNotWaitedFor(t *testing.T) {
 	w.run(2 * reviewInterval)
 	w.expectUnsaved("it saves nothing", "b", false)
 }
+
+func TestOnlyPlannedStepsWaitForARewrite(t *testing.T) {
+	w := servingWorld(t)
+	w.view.NeedRewrite = []string{"b"}
+	w.run(time.Second)
+	w.happen("switchover to b")
+	w.expect("a planned failover", "answer: refused; primary: a; writes: pass")
+	w.happen("a crashes")
+	w.expect("a failover with a choice", "primary: c; b: in_sync; writes: pass")
+	w.happen("c crashes")
+	w.expect("a failover without one", "primary: b; writes: pass")
+}

@@ -281,3 +281,16 @@ func TestAReplicaThatDisconnectsAfterALongCopyIsWaitedFor(t *testing.T) {
 	s.waits(time.Minute, "which has disconnected")
 	s.isSecureAfter(securePatience)
 }
+
+func TestSwitchWaitsForARewriteAfterAFailedWrite(t *testing.T) {
+	s, needsRewrite := newSavingServer(t, "aof_enabled:1"), true
+	disk := &Disk{Call: s.call, NeedsRewrite: func() bool { return needsRewrite }}
+	disk.step(s.now)
+	if waits := disk.step(s.now.Add(time.Minute)); waits.Code != state.AOFUnwritable {
+		t.Errorf("before the rewrite, it waits for %+v", waits)
+	}
+	needsRewrite = false
+	if waits := disk.step(s.now.Add(time.Minute)); !waits.IsZero() {
+		t.Errorf("after the rewrite, it waits for %+v", waits)
+	}
+}

@@ -1,0 +1,36 @@
+package simtest
+
+// diskAndClockMutants leave a file that does not load, fill a disk again and again, or misjudge a restart loop or a clock.
+func diskAndClockMutants() []unitMutant {
+	const (
+		file     = "pools/aof/file.go"
+		watch    = "pools/aof/watch.go"
+		loads    = "pools/last_probe_loads.go"
+		outlasts = "TestFailedWriteAndItsCureOutlastAllProxies"
+		later    = "TestOnlyARewriteAfterTheFailureCounts"
+		rare     = "TestRewritesThatDoNotFitGetRare"
+		planned  = "TestOnlyPlannedStepsWaitForARewrite"
+		loop     = "TestOnlyLoadsThatNeverFinishAreALoop"
+	)
+	return []unitMutant{
+		{"a failed write leaves no trace", watch, `_ = «l.Ask.Do("PING")»`, "0", outlasts, "new proxies after the failure: "},
+		{"each new proxy asks for a rewrite", watch, "&& «hasScript(l.Ask, f.noteDigest())»:", "false", outlasts, "new proxies after the cure: "},
+		{"a flushed note stays away", watch, "(needed || «l.Decides»)", "false", outlasts, "after SCRIPT FLUSH: "},
+		{"an old note covers a new failure", watch, "«!f.isUncounted»", "true", "TestOldNoteDoesNotCoverAnUncountedFailure", "the second failure: "},
+		{"an earlier rewrite cures a file", file, "f.cure = «s.rewrites + 1»", "s.rewrites", later, "a failure during a rewrite: "},
+		{"new statistics make a file incurable", file, "|| «wasReset && f.cure > 0» {", "false", later, "after the pause: "},
+		{"the pause between rewrites stays short", file, "«pauseFactor*f.pause»", "f.pause", rare, "after a day: "},
+		{"a new coordinator fills the disk at once", file, "if hasJustFailed && «!wasFailing» {", "false", rare, "a new coordinator: "},
+		{"a failed rewrite is harmless", file, "(f.cure > 0 || «f.rewriteFailed»)", "false", "TestFailedRewriteCountsAsAFailedWrite", "own rewrite has failed: "},
+		{"servers of a machine rewrite together", watch, "&& «w.takeTurn(l)» {", "true", "TestServersOfAMachineRewriteInTurn", "its neighbour rewrites: "},
+		{"a planned failover ignores a rewrite", "pools/replset/first_file.go", "«slices.Contains(n.view.NeedRewrite, address)»", "false",
+			planned, "a planned failover:"},
+		{"a failover prefers a doubtful file", "pools/replset/candidates.go", "«slices.Contains(needRewrite, s.Address)»", "false",
+			planned, "a failover with a choice:"},
+		{"a move switches before a rewrite", "pools/topology/securing_copies.go", "&& «d.NeedsRewrite()» {", "false",
+			"TestSwitchWaitsForARewriteAfterAFailedWrite", "before the rewrite"},
+		{"one long load is a loop", loads, "if «runID != l.runID» {", "true", loop, "aa-bb: "},
+		{"finished loads are a loop", loads, "if «c.Code == state.AnswersAgain» ||", "false", loop, "aa+-bb+-cc: "},
+		{"a slow reply is a wrong clock", "serverinfo/clock.go", "behind := «asked».Sub", "answered", "TestNoDelayCountsAsAWrongClock", "is off by -1m0s"},
+	}
+}
