@@ -24,6 +24,15 @@ start db2; start db3
 until ssh db2 "grep 'Bad file format' /var/log/units/ringmain-server@7002"; do sleep 0.1; done`)
 		d.follow(text)
 	},
+	"A full disk has left zero bytes": func(d *drill, text string) {
+		d.killNode()
+		d.do(`ssh db2 'sed -i "s/^\*[0-9]\{3\}/\x00\x00\x00&/" /var/lib/ringmain-server/7002/appendonlydir/*.incr.aof' # before the write of all keys
+ssh db3 rm -r /var/lib/ringmain-server/7002/appendonlydir
+start db2; start db3
+until ssh db2 "grep 'Bad file format' /var/log/units/ringmain-server@7002"; do sleep 0.1; done`)
+		d.follow(text)
+		d.expect("redis-cli -h db1 -p 6380 DBSIZE", "(integer) 1000")
+	},
 	"Only an outdated replica is left": func(d *drill, text string) {
 		d.dropReplica()
 		d.do("crash db2; start db3")
