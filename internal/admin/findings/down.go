@@ -50,6 +50,8 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, aboutReplica, revival(about, life), d.runbook(damagedRunbook))
 	case life.Code == state.NeedsPassword || life.Code == state.WrongPassword || life.Code == state.TLSFails:
 		return join(cause, aboutReplica, revival(about, life), d.reading.inURLs("--node", "RINGMAIN_NODES"))
+	case s.Condition.Code == state.CannotSave && (s.Replication == nil || s.Replication.Heir == ""): // it has all its data, and the store may share its disk
+		return join(cause, d.runbook("A disk is full"))
 	case d.awaitsNewQuorum():
 		return join(cause, say("The fleet begins once its quorum is initialised."))
 	case d.Fleet != nil && !d.Fleet.StoreAnswers:
@@ -68,8 +70,6 @@ func (d *poolFindings) repair(s api.ServerState) action {
 			"If it is down for all proxies, the coordinator must take it out."), d.findCoordinator())
 	case s.Unusable != nil && d.View != nil:
 		return join(cause, say("The fleet still uses it: check the server, and this proxy's connection to it."))
-	case s.Condition.Code == state.CannotSave: // it has all its data
-		return join(cause, d.runbook("A disk is full"))
 	case !life.IsZero() && d.Setup == api.SetupDurable:
 		return join(cause, aboutReplica, revival(about, life))
 	case s.Replica:
