@@ -13,7 +13,7 @@ func diskAndClockMutants() []unitMutant {
 		loop     = "TestOnlyLoadsThatNeverFinishAreALoop"
 	)
 	return []unitMutant{
-		{"a failed write leaves no trace", watch, `_ = «l.Ask.Do("PING")»`, "0", outlasts, "new proxies after the failure: "},
+		{"a failed write leaves no trace", watch, "case «f.writeFails»:", "false", outlasts, "new proxies after the failure: "},
 		{"each new proxy asks for a rewrite", watch, "&& «hasScript(l.Ask, f.noteDigest())»:", "false", outlasts, "new proxies after the cure: "},
 		{"a flushed note stays away", watch, "(needed || «l.Decides»)", "false", outlasts, "after SCRIPT FLUSH: "},
 		{"an old note covers a new failure", watch, "«!f.isUncounted»", "true", "TestOldNoteDoesNotCoverAnUncountedFailure", "the second failure: "},
