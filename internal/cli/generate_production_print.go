@@ -34,6 +34,9 @@ func (p productionFlags) describe(s *production.Setup, dir string, added []strin
 			fmt.Fprintf(&text, "  %s\n", printable(sentence))
 		}
 	}
+	for _, note := range s.Notes {
+		fmt.Fprintf(&text, "\n%s\n", printable(note))
+	}
 	if *p.back {
 		text.WriteString("\nThe files are as before the latest step. If that was applied, first take back what you have changed in applications.\n")
 	}

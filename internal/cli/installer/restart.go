@@ -126,6 +126,9 @@ func (c *change) checkRaft() error {
 		return fmt.Errorf("this machine is the Raft member %s, but %s has topology.raft.address %q: put its own section topology back",
 			is.Address, production.ConfigFile, wanted.Address)
 	}
+	if hasEnded(is.Secure) && !hasEnded(wanted.Secure) { // they refuse it already
+		return nil
+	}
 	isCatchingUp := c.after.steps() > c.before.steps()+1
 	if is.Secure.On && wanted.Secure.On && !isCatchingUp && (!trusts(is.Secure, wanted.Secure) || !trusts(wanted.Secure, is.Secure)) {
 		return errors.New("this Raft member and the others would not accept each other's certificates: put the present files back, " +

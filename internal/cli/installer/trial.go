@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"
 	"ringmain/internal/pools/direct"
@@ -92,13 +93,25 @@ func (s *fileSet) connect(ctx context.Context, one *server, at string) (rediscon
 }
 
 func connect(ctx context.Context, pool *config.Pool, address, at string) (redisconn.Client, error) {
+	target, err := targetOf(pool, address, at)
+	if err != nil {
+		return nil, err
+	}
+	return logIn(ctx, target)
+}
+
+func targetOf(pool *config.Pool, address, at string) (health.Target, error) {
 	diverted := *pool
 	diverted.Through, diverted.Health.Timeout = map[string]string{address: at}, config.Duration(patience)
 	access, err := direct.Read(direct.Real{}, "", &diverted, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return nil, err
+		return health.Target{}, err
 	}
-	client := redisconn.New(access.Target(address))
+	return access.Target(address), nil
+}
+
+func logIn(ctx context.Context, target health.Target) (redisconn.Client, error) {
+	client := redisconn.New(target)
 	if err := client.Info(ctx, "server").Err(); err != nil { // unlike PING, it works while a server loads
 		_ = client.Close()
 		return nil, err
@@ -117,6 +130,10 @@ func (c *change) tryServer(ctx context.Context, s *server) error {
 	if errors.Is(err, errNoPool) {
 		return nil
 	}
+	if isOutOfDate(err) {
+		return fmt.Errorf("the folder's certificate for the server on port %s, or its authority, is not valid now (%w): if this machine's clock is right, "+
+			`use --rotate certificates of ringmain generate production, as "If certificates have ended" in docs/changes.md shows`, s.port, err)
+	}
 	if err != nil {
 		return fmt.Errorf("the proxy could not use the server on port %s (%w): the password and TLS in the server's files must match auth and tls of its pool or quorum", s.port, err)
 	}
@@ -129,7 +146,13 @@ func (c *change) tryServer(ctx context.Context, s *server) error {
 		return err
 	}
 	// Until their turn, the other machines have what is installed here.
-	others, err := c.before.connect(ctx, s, trial.Address)
+	installed, _ := c.before.poolOf(s)
+	if u.hasEnded { // they refuse its certificate already, so only their password can be lost
+		wanted, _ := c.after.poolOf(s)
+		installed = new(*installed)
+		installed.Secure = wanted.Secure
+	}
+	others, err := connect(ctx, installed, c.before.addressOf(s), trial.Address)
 	if err != nil {
 		u.harms = append(u.harms, fmt.Errorf("the other proxies would lose the server on port %s (%w): change passwords and TLS in steps, "+
 			"with --rotate or --tls of ringmain generate production", s.port, err))

@@ -29,6 +29,8 @@ type update struct {
 	needRestart []string
 	// admitsOthers is set if the server accepts proxies with the installed files.
 	admitsOthers bool
+	// hasEnded is set if its present certificate or that one's authority has ended.
+	hasEnded bool
 	// harms say why the update needs Force.
 	harms     []error
 	isApplied bool
@@ -73,7 +75,11 @@ func (c *change) reach(ctx context.Context, u *update) (err error) {
 	}
 	for _, at := range addresses {
 		for _, set := range []*fileSet{c.before, c.after} {
-			if u.client, err = set.connect(ctx, u.server, at); err == nil {
+			u.client, err = set.connect(ctx, u.server, at)
+			if u.hasEnded = mayHaveEnded(err); u.hasEnded {
+				u.client, err = set.connectDespiteEnd(ctx, u.server, at)
+			}
+			if err == nil {
 				u.admitsOthers = set == c.before
 				return nil
 			}

@@ -20,6 +20,8 @@ type Setup struct {
 	// Nodes are those of the durable pool. They are only known after New and AddHosts.
 	Nodes    []Node
 	Progress Progress
+	// Notes has sentences for the operator about what the methods have found.
+	Notes []string
 
 	folders map[string]folder // by host
 	top     folder            // the files beside these folders, which no machine gets
@@ -148,6 +150,10 @@ func (s *Setup) IsMember(host string) bool { return s.folders[host].has(raftKey)
 
 func (s *Setup) members() []string {
 	return slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool { return !s.IsMember(host) })
+}
+
+func (s *Setup) notef(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
 // first returns the folder that stands for all, where these are the same.

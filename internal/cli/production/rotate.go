@@ -161,7 +161,12 @@ func (s *Setup) trustNextRaftKey() error {
 		s.top[nextFolder+name] = f
 	}
 	for _, host := range s.members() {
-		s.folders[host][raftCertificate] = bundle(s.folders[host][raftCertificate], next[raftCertificate])
+		f := s.folders[host]
+		if present := f[raftCertificate]; HasEnded(present.text, present.text) { // as in trustNextAuthority
+			f[raftCertificate], f[raftKey] = bundle(next[raftCertificate], present), next[raftKey]
+		} else {
+			f[raftCertificate] = bundle(present, next[raftCertificate])
+		}
 	}
 	return nil
 }

@@ -88,7 +88,8 @@ func (s *Setup) certify(hosts []string, dir string) error {
 	case dir != "":
 		c, err = readCertificates(hosts, dir)
 	case !s.top.has(authorityKey):
-		err = fmt.Errorf("there is no %s to sign certificates with: bring your own for %s with --certificates DIR", authorityKey, strings.Join(hosts, ", "))
+		err = fmt.Errorf("there is no %s to sign certificates with: bring your own for %s with --certificates DIR, "+
+			"or first change to a new authority with --rotate authority", authorityKey, strings.Join(hosts, ", "))
 	default:
 		c, err = issue(hosts, s.first()[authorityCertificate], s.top[authorityKey])
 	}
@@ -126,14 +127,26 @@ func (s *Setup) trust(authorities file) {
 	s.top[authorityCertificate] = authorities
 }
 
+// trustNextAuthority also replaces the certificates that have ended. Nobody accepts these, so waiting would only prolong the outage.
 func (s *Setup) trustNextAuthority() error {
 	next, err := s.next(authorityCertificate)
+	if err != nil {
+		return err
+	}
 	s.trust(bundle(s.first()[authorityCertificate], next))
-	return err
+	ended := slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool {
+		return !HasEnded(s.folders[host][hostCertificate].text, s.folders[host][authorityCertificate].text)
+	})
+	if len(ended) > 0 {
+		s.notef("The certificates of %s have ended, so this step already replaces them. Applications need the new ca.crt to connect there.", strings.Join(ended, ", "))
+	}
+	return s.useNextCertificatesOn(ended)
 }
 
-func (s *Setup) useNextCertificates() (err error) {
-	for _, host := range s.Hosts {
+func (s *Setup) useNextCertificates() error { return s.useNextCertificatesOn(s.Hosts) }
+
+func (s *Setup) useNextCertificatesOn(hosts []string) (err error) {
+	for _, host := range hosts {
 		for _, name := range []string{hostCertificate, hostKey} {
 			if s.folders[host][name], err = s.next(host + "/" + name); err != nil {
 				return err
