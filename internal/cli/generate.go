@@ -37,7 +37,14 @@ docs/production.md has the whole way, and docs/move-in.md that from a running Re
 Later, --update changes these files, as docs/changes.md shows:
 
   ringmain generate production --update production --maxmemory 8gb
-  ringmain generate production --update production --locks 'lock:*' --counters 'serial:*'`
+  ringmain generate production --update production --locks 'lock:*' --counters 'serial:*'
+
+If the folder is lost, get it back from the machines:
+
+` + recoverExample
+
+const recoverExample = `  for host in db1 db2 db3; do ssh $host sudo ringmain install --export; done |
+    ringmain generate production --recover`
 
 const schemaDetails = `With the schema, editors complete and check config.yaml. Save it as ringmain.schema.json, and
 begin config.yaml with this line:

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/term"
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
@@ -15,12 +18,12 @@ import (
 // productionFlags are the flags of `ringmain generate production`.
 type productionFlags struct {
 	*Flags
-	out, update, grow                *string
-	server, maxMemory, spread, cache *string
-	moveIn, certificates, rotate     *string
-	locks, counters                  *string
-	quorum, tls, next, back          *bool
-	keepBackups                      *int
+	out, update, grow                 *string
+	server, maxMemory, spread, cache  *string
+	moveIn, certificates, rotate      *string
+	locks, counters                   *string
+	quorum, tls, next, back, recovers *bool
+	keepBackups                       *int
 }
 
 func addProductionFlags(flags *Flags) productionFlags {
@@ -42,11 +45,12 @@ func addProductionFlags(flags *Flags) productionFlags {
 		rotate:       flags.list("rotate", "with --update, replace `SECRETS`: passwords, the name of a password's file, certificates, authority, raft"),
 		next:         flags.Bool("continue", false, "with --update, take the next step of the change that is under way"),
 		back:         flags.Bool("back", false, "with --update, take back the latest step"),
+		recovers:     flags.Bool("recover", false, "get a lost folder back from the machines' exports on standard input; name only lost hosts"),
 		keepBackups:  flags.Int("keep-backups", 7, "each Raft member keeps `N` daily backups; 0 for no timer in a new set-up"),
 	}
 }
 
-func (p productionFlags) isNew() bool { return *p.update == "" && *p.grow == "" }
+func (p productionFlags) isNew() bool { return *p.update == "" && *p.grow == "" && !*p.recovers }
 
 // generate runs `ringmain generate production`.
 func (p productionFlags) generate(hosts []string) int {
@@ -64,7 +68,12 @@ func (p productionFlags) generate(hosts []string) int {
 		if err != nil {
 			return p.UsageError("%v", err)
 		}
-	} else if setup, err = p.change(hosts, spread); err != nil {
+	} else if *p.recovers {
+		setup, err = production.Recover(os.Stdin, hosts, *p.certificates)
+	} else {
+		setup, err = p.change(hosts, spread)
+	}
+	if err != nil {
 		return p.Fail(err)
 	}
 	dir := filepath.Clean(cmp.Or(*p.update, *p.out))
@@ -128,6 +137,10 @@ func (p productionFlags) check(hosts []string) error {
 	}
 	steps := p.given("rotate", "continue", "back")
 	switch onlyNew := p.given("move-in", "server"); {
+	case *p.recovers && p.NFlag() > len(p.given("recover", "out", "certificates")):
+		return usageError("--recover keeps the machines' settings, and only takes --out and --certificates: use --update afterwards")
+	case *p.recovers && term.IsTerminal(int(os.Stdin.Fd())):
+		return usageError("--recover reads the machines' files from a pipe, as in:\n" + recoverExample)
 	case *p.update == "" && len(steps) > 0:
 		return fmt.Errorf("--%s changes a set-up: name its folder, as in --update production", steps[0])
 	case p.isNew():

@@ -16,7 +16,7 @@ import (
 )
 
 var installCommand = Command{
-	Name: "install", Arguments: "DIR [--check] [--force] | --init-quorum | --await-quorum",
+	Name: "install", Arguments: "DIR [--check] [--force] | --init-quorum | --await-quorum | --export",
 	Summary: "Install a machine's folder from ringmain generate production: all of it, or nothing",
 	Details: `The generated install.sh and apply.sh run this command, as root. It first checks the configuration,
 each file that it names, the units, and the servers' settings, with a server on a loopback port. It
@@ -31,7 +31,9 @@ systemctl start ringmain, which starts added servers, and then ringmain reload. 
 
 If the folders bring a new quorum, run ringmain install --init-quorum on one machine before the
 reloads, and then --await-quorum on each. Both leave a record in /etc/ringmain, after which that machine
-never initialises it again. Never automate --init-quorum: a reinstalled machine has no record.`,
+never initialises it again. Never automate --init-quorum: a reinstalled machine has no record.
+
+--export prints the installed files, with their secrets, for ringmain generate production --recover.`,
 }
 
 // runInstall runs `ringmain install`.
@@ -44,10 +46,18 @@ func runInstall(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	flags.BoolVar(&o.PauseQuorum, "pause-quorum", false, "accept that all locks pause, as for a shorter max_ttl")
 	initQuorum := flags.Bool("init-quorum", false, "only initialise the installed quorum, which has never been used")
 	awaitQuorum := flags.Bool("await-quorum", false, "only wait for the installed quorum, and record that it is initialised")
+	export := flags.Bool("export", false, "only print the installed files, to get a lost folder back")
 	rest, code, done := flags.Parse(args)
 	switch {
 	case done:
 		return code
+	case *export && (flags.NFlag()+len(rest) > 1 || columnsOf(stdout) > 0):
+		return flags.UsageError("--export takes nothing else, and prints secrets: pipe it into ringmain generate production --recover")
+	case *export:
+		if err := installer.Export(ctx, stdout); err != nil {
+			return flags.invalid(installedFile, err)
+		}
+		return ExitOK
 	case *initQuorum || *awaitQuorum:
 		if flags.NFlag()+len(rest) > 1 {
 			return flags.UsageError("--init-quorum and --await-quorum use the installed files: give one of them, and nothing else")

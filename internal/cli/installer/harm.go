@@ -85,7 +85,7 @@ func hasOwnAccess(pool *config.Pool, address string) bool {
 func (c *change) checkSteps(isRunning bool) error {
 	switch is, wanted := c.before.steps(), c.after.steps(); {
 	case wanted < is-1:
-		return errors.New("the folder is older than this machine's passwords or certificates: use the one that was applied last")
+		return errors.New("the folder is older than this machine's passwords or certificates: use the one that was applied last. " + production.IfFolderIsLost)
 	case wanted > is+1 && isRunning:
 		return fmt.Errorf("this machine has missed a step of a change. If all have, first run %s/%d/%s in the set-up's folder. "+
 			"If only this one has, because it was down, add --force", production.EarlierFolder, is+1, production.ApplyScript)

@@ -92,7 +92,7 @@ func (c *change) read(stage string) (err error) {
 	c.after, err = load(func(name string) string { return filepath.Join(c.Dir, name) }, filepath.Join(stage, "after"))
 	// Other secrets, or the address of another Raft member, would cut this machine off from its pool.
 	if is, wanted := c.before.line(production.MachineFile), c.after.line(production.MachineFile); is != "" && wanted != "" && is != wanted {
-		return fmt.Errorf("this machine is %s, but these files are for %s: use the folder that it was installed from", is, wanted)
+		return fmt.Errorf("this machine is %s, but these files are for %s: use the folder that it was installed from. %s", is, wanted, production.IfFolderIsLost)
 	}
 	if err != nil {
 		return err

@@ -38,11 +38,16 @@ func (s *Setup) KeepBackups(keep int) error {
 			return fmt.Errorf("%s of %s has no --keep to change: edit it, or delete it", BackupService, host)
 		}
 		if _, exists := f[BackupTimer]; !exists {
-			hour := firstBackupHour + i*24/len(members)
-			f[BackupTimer] = file{render("backup.timer", "@HOUR@", fmt.Sprintf("%02d", hour%24)), plain}
+			f[BackupTimer] = backupTimer(i, len(members))
 		}
 	}
 	return nil
+}
+
+// backupTimer returns the timer of the member with an index, among so many.
+func backupTimer(index, members int) file {
+	hour := firstBackupHour + index*24/members
+	return file{render("backup.timer", "@HOUR@", fmt.Sprintf("%02d", hour%24)), plain}
 }
 
 // BackupsOf says what a host does about backups, such as "daily, keeps 7". It returns "" if the host has no timer.

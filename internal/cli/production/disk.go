@@ -82,7 +82,7 @@ func Open(dir string) (*Setup, error) {
 	}
 	s, err := read(dir)
 	if err != nil {
-		return nil, fmt.Errorf("%w; name the folder that the machines were installed from", err)
+		return nil, fmt.Errorf("%w; name the folder that the machines were installed from. %s", err, IfFolderIsLost)
 	}
 	return s, nil
 }

@@ -86,7 +86,7 @@ func (s *Setup) takeStep(index int, changes ...string) error {
 	}
 	s.Progress = p
 	s.put(StepFile, file{fmt.Sprintln(s.stepCount() + 1), plain})
-	s.top[changeFile] = file{fmt.Sprintln(p.Step) + strings.Join(changes, "\n") + "\n", plain}
+	s.recordChange(p.Step, changes)
 	if p.Step >= p.Steps {
 		delete(s.top, changeFile)
 		s.forgetNext()
@@ -94,9 +94,15 @@ func (s *Setup) takeStep(index int, changes ...string) error {
 	return nil
 }
 
+func (s *Setup) recordChange(done int, changes []string) {
+	s.top[changeFile] = file{fmt.Sprintln(done) + strings.Join(changes, "\n") + "\n", plain}
+}
+
+func (s *Setup) stepCount() int { return s.first().stepCount() }
+
 // stepCount returns the number in StepFile, or 0 if there is none.
-func (s *Setup) stepCount() int {
-	n, _ := strconv.Atoi(strings.TrimSpace(s.first()[StepFile].text))
+func (f folder) stepCount() int {
+	n, _ := strconv.Atoi(strings.TrimSpace(f[StepFile].text))
 	return n
 }
 

@@ -31,7 +31,8 @@ func (s *Setup) Update(dir string) (earlier string, err error) {
 	nodes, _ := nodesIn(s.first()[ConfigFile].text) // none if the operator has their own layout
 	for _, n := range nodes {
 		if s.folders[n.Primary] == nil || s.folders[n.Replica] == nil {
-			return "", fmt.Errorf("node %.80q is on %.80q and %.80q, but %s lacks the folder of one, which would miss the change: put it back", n.Name, n.Primary, n.Replica, dir)
+			return "", fmt.Errorf("node %.80q is on %.80q and %.80q, but %s lacks the folder of one, which would miss the change: put it back. %s",
+				n.Name, n.Primary, n.Replica, dir, IfFolderIsLost)
 		}
 	}
 	work, coming, gone := filepath.Join(dir, updateFolder), filepath.Join(dir, comingFolder), filepath.Join(dir, goneFolder)
