@@ -24,7 +24,8 @@ refuses a folder with which clients could no longer log in, or proxies would los
 
 It then creates the users, installs the files, and enables the service and the backup timer. Files
 that it replaces are kept as FILE.~1~, FILE.~2~ and so on. Running servers get their changed settings
-at once, and it names those that need a restart.
+at once, and it names those that need a restart. Where SELinux is enforced, it labels the servers'
+ports and folders.
 
 It starts no service. Afterwards, run systemctl restart ringmain on a new machine. On others, run
 systemctl start ringmain, which starts added servers, and then ringmain reload. apply.sh does all that.

@@ -51,6 +51,7 @@ type change struct {
 	before, after *fileSet
 	updates       []*update     // of the running servers
 	quorumUpdate  *quorumUpdate // can be nil
+	setsLabels    bool          // for SELinux
 }
 
 // Run checks a folder, and installs it. After an error, the machine is as before, unless the error says otherwise. Once it has begun to
@@ -118,7 +119,7 @@ func (c *change) check(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.checkHarm(ctx)
+	return errors.Join(c.planLabels(ctx), c.checkHarm(ctx))
 }
 
 // install changes the machine, and takes all back after an error.
@@ -153,6 +154,9 @@ func (c *change) install(ctx context.Context) error {
 func (c *change) write(ctx context.Context, j *journal) error {
 	owners, err := addUsers(ctx)
 	if err != nil {
+		return err
+	}
+	if err := c.label(ctx); err != nil {
 		return err
 	}
 	files := c.after.inOrder()
