@@ -33,14 +33,7 @@ func (f *Finder) FindCounters(ctx context.Context, path, quorum string) (*Counte
 }
 
 func (f *Finder) findCounters(ctx context.Context, path, quorum string) (*Counters, error) {
-	dir, err := f.folderAt(ctx, path)
-	if err == nil {
-		dir, err = f.backupBelow(dir)
-	}
-	if err != nil {
-		return nil, err
-	}
-	m, err := readManifest(dir)
+	dir, m, err := f.manifestAt(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +47,17 @@ func (f *Finder) findCounters(ctx context.Context, path, quorum string) (*Counte
 		err = fmt.Errorf("%s is missing: use another copy of the backup", path)
 	}
 	return &Counters{saved, f.show(path), location}, err
+}
+
+// manifestAt returns the folder and the manifest of the one backup at a path.
+func (f *Finder) manifestAt(ctx context.Context, path string) (dir string, m *Manifest, err error) {
+	if dir, err = f.folderAt(ctx, path); err == nil {
+		dir, err = f.backupBelow(dir)
+	}
+	if err == nil {
+		m, err = readManifest(dir)
+	}
+	return dir, m, err
 }
 
 // folderAt returns the folder that a path names, is in, or has as an archive.

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"ringmain/internal/pools/state"
 )
 
 const (
@@ -44,6 +46,9 @@ type Manifest struct {
 	QuorumsMissed []MissedQuorum `json:"quorums_missed,omitempty"`
 	// QuorumsLeftOut has the names of the other quorums in the configuration.
 	QuorumsLeftOut []string `json:"quorums_left_out,omitempty"`
+	// Layout and Settings tell how to build the pool again. No restore depends on them, and 0.6.0 writes neither.
+	Layout   *state.Layout `json:"layout,omitempty"`
+	Settings *Settings     `json:"settings,omitempty"`
 }
 
 // Keys returns the sum of the files' keys.

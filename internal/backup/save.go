@@ -29,7 +29,7 @@ type Job struct {
 	Archive io.Writer
 	// MinFree is the bytes that must stay free on the disk of Dir, or RoomForServers.
 	MinFree int64
-	// Manifest has the fields Ringmain, Pool, Series and QuorumsLeftOut of the result.
+	// Manifest has the fields Ringmain, Pool, Series, Settings and QuorumsLeftOut of the result.
 	Manifest Manifest
 	// Quorums are those whose counters are saved.
 	Quorums []Quorum
@@ -115,7 +115,7 @@ func (j *Job) savePool(ctx context.Context, dir destination) (*Manifest, error) 
 		}
 		m := j.Manifest
 		m.Format = manifestFormat
-		m.PoolID = before.nodes[0].marker.ID
+		m.PoolID, m.Layout = before.nodes[0].marker.ID, before.nodes[0].marker.Layout
 		m.Began = time.Now().UTC().Truncate(time.Second)
 		m.Files, err = j.fetchAll(ctx, j.leavingRoom(dir, before.nodes), before, attempt)
 		before.close()

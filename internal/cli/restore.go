@@ -23,7 +23,7 @@ import (
 )
 
 var restoreCommand = Command{
-	Name: "restore", Arguments: "DIR|FILE...|- [--pool POOL | --only-counters --skip N] [--yes] [--config FILE]",
+	Name: "restore", Arguments: "DIR|FILE...|- [--pool POOL | --only-counters --skip N | --describe] [--yes] [--config FILE]",
 	Summary: "Copy the keys of a backup, or of a server's files, into a running durable pool",
 	Details: `DIR is a folder from ringmain backup, or that of any Redis or Valkey server. FILE is a dump, an
 append-only file, or a tar archive of any of these, also with gzip. - reads such a file from standard
@@ -42,6 +42,8 @@ In a fleet, the coordinator connects to this command, with TLS and a one-time pa
 is in the way, open a port and name it with --offer, or run the command on the coordinator's machine.
 
 --pool is only needed if there are several durable pools.
+
+If only a backup is left, --describe says how to build its pool again. It needs no running Ringmain.
 
 A quorum is only restored with --only-counters, which needs no running Ringmain. Stop the old quorum,
 and give the configuration of a new one with empty servers, instead of running quorum init. A backup
@@ -92,6 +94,7 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		r.modules = append(r.modules, path)
 		return nil
 	})
+	describe := flags.Bool("describe", false, "only say how to build the pool of a backup again")
 	counters := addCounterFlags(flags)
 	paths, code, done := flags.Parse(args)
 	switch {
@@ -103,6 +106,8 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return flags.UsageError("name at most %d files at a time", move.MaxFiles)
 	case slices.Contains(paths, "-") && term.IsTerminal(int(os.Stdin.Fd())):
 		return flags.UsageError("- reads standard input, which is a terminal: add < FILE, or a pipe. With ssh, docker or kubectl, leave out -t")
+	case *describe && (len(paths) > 1 || r.yes || counters.isWanted):
+		return flags.UsageError("--describe takes one backup, and restores nothing: leave out other paths, --yes and --only-counters")
 	case r.rate < 0 || r.rate > config.MaxRate:
 		return flags.UsageError("--rate takes 1 to %d keys per second, or 0 for no limit", config.MaxRate)
 	}
@@ -113,7 +118,9 @@ func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	r.paths = paths
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
-	if counters.isWanted {
+	if *describe {
+		err = describeBackupAt(ctx, flags, paths[0])
+	} else if counters.isWanted {
 		counters.yes, counters.force = r.yes, r.force
 		err = counters.run(ctx, paths[0])
 	} else if r.operator, err = newOperator(flags, source); err == nil {

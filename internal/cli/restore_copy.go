@@ -28,7 +28,7 @@ func (r *restore) previewAndCopy(ctx context.Context) error {
 			return fmt.Errorf("%w\n%s", orInterrupted(ctx, err), poolIsIncomplete)
 		}
 	}
-	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool.Name, r.inputs, result, preview.Homes, r.doubts(result.Total().Keys), r.yes))
+	_, err = io.WriteString(r.flags.stdout, describeRestore(r.pool, r.inputs, result, preview.Homes, r.doubts(result.Total().Keys), r.yes))
 	return err
 }
 
@@ -47,7 +47,7 @@ func (r *restore) preview(ctx context.Context) (*move.Strays, error) {
 	r.flags.waitFor(ctx, "the check of the files", func(ctx context.Context) { r.batches = r.inputs.Batches(ctx, int64(r.memory)) })
 	found, err := r.copyAll(ctx, true)
 	if err == nil && !r.force {
-		err = checkRoom(found.Homes)
+		err = r.checkRoom(ctx, found.Homes)
 	}
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/wording"
@@ -13,7 +14,7 @@ import (
 
 // describeRestore returns the output of ringmain restore. previewed has the homes of the preview, and done is false for a preview.
 // doubts is from restore.doubts.
-func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, previewed []move.StrayHome, doubts []string, done bool) string {
+func describeRestore(pool api.PoolState, inputs backup.Inputs, r *move.Strays, previewed []move.StrayHome, doubts []string, done bool) string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	copied := "TO COPY"
@@ -44,15 +45,15 @@ func describeRestore(pool string, inputs backup.Inputs, r *move.Strays, previewe
 	case total.Copied == 0 && total.Conflicts > 0:
 		fmt.Fprintln(&b, "No key is copied, because all exist.")
 	case total.Copied == 0:
-		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool))
+		fmt.Fprintf(&b, "Pool %s already has all these keys.\n", printable(pool.Name))
 	case done:
-		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
-	case describeFull(previewed) != "":
-		fmt.Fprintf(&b, "%s would go into pool %s: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
+	case describeFull(pool, previewed) != "":
+		fmt.Fprintf(&b, "%s would go into pool %s: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
 	default:
-		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool), strings.Join(homes, ", "))
+		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
 	}
-	b.WriteString(describeFull(previewed))
+	b.WriteString(describeFull(pool, previewed))
 	if !done {
 		b.WriteString(describeEmptied(previewed))
 	}

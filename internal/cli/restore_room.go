@@ -1,28 +1,48 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/wording"
 )
 
-const raiseMemory = "give its servers more memory and raise their maxmemory, or add a node"
+// isAnchor reports whether a node gets the keys that its pool does not spread.
+func isAnchor(pool api.PoolState, node string) bool {
+	return pool.Spread != nil && pool.Spread.Anchor == node
+}
+
+// makeRoom returns a clause that says how to get more room on a node.
+func makeRoom(pool api.PoolState, node string) string {
+	const raiseMemory = "give its servers more memory and raise their maxmemory, or "
+	if isAnchor(pool, node) {
+		return raiseMemory + "add prefixes of independent keys to spread, because further nodes only take keys with these"
+	}
+	return raiseMemory + "add a node"
+}
 
 // checkRoom returns an error if a node seems too small for the keys that it lacks.
-func checkRoom(homes []move.StrayHome) error {
+func (r *restore) checkRoom(ctx context.Context, homes []move.StrayHome) error {
 	k := slices.IndexFunc(homes, func(home move.StrayHome) bool { return !home.Fits() })
 	if k < 0 {
 		return nil
 	}
 	home := homes[k]
-	return fmt.Errorf("node %q has room for %s, but would need about %s: %s.\n%s"+
+	advice := ": " + makeRoom(r.pool, home.Node) + ".\n" + describeEmptied(homes)
+	if isAnchor(r.pool, home.Node) {
+		if cause := spreadAsSaved(r.pool, r.inputs.Layout(ctx)); cause != "" {
+			advice = ".\n" + cause + "\nWith the present spread, the node needs more memory. " + describeEmptied(homes)
+		}
+	}
+	return fmt.Errorf("node %q has room for %s, but would need about %s%s"+
 		"To overrule this estimate, add --force. The restore then stops if a node fills up, and evicts nothing",
-		home.Node, wording.Size(*home.Room), wording.Size(home.Bytes+home.Fit.Buffers()), raiseMemory, describeEmptied(homes))
+		home.Node, wording.Size(*home.Room), wording.Size(home.Bytes+home.Fit.Buffers()), advice)
 }
 
 // describeEmptied returns lines that say whether all keys would fit after a flush, or "" if that is not known.
@@ -66,11 +86,11 @@ func describeBacklog(f *move.Fit) string {
 }
 
 // describeFull returns a line for each node that the restore fills up. It takes the homes of the preview.
-func describeFull(homes []move.StrayHome) string {
+func describeFull(pool api.PoolState, homes []move.StrayHome) string {
 	var b strings.Builder
 	for _, home := range homes {
 		if home.FillsUp() {
-			fmt.Fprintf(&b, "These keys fill node %s: before the applications write, %s.%s\n", printable(home.Node), raiseMemory, describeBacklog(home.Fit))
+			fmt.Fprintf(&b, "These keys fill node %s: before the applications write, %s.%s\n", printable(home.Node), makeRoom(pool, home.Node), describeBacklog(home.Fit))
 		}
 	}
 	return b.String()

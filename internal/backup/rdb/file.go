@@ -111,3 +111,22 @@ func (f *File) Index(ctx context.Context) (Index, error) {
 	}
 	return index, nil
 }
+
+// FindString returns the value of the first string with a key, in any database. It returns "" if there is none before the first part that
+// it does not know.
+func (f *File) FindString(ctx context.Context, key string) string {
+	s := f.Scanner()
+	for s.MoveTo(signatureBytes); ; s.number() {
+		for ctx.Err() == nil && s.Next() {
+			if s.code == typeString && string(s.Entry.Key) == key {
+				s.MoveTo(s.valueStart)
+				if value := s.appendText(nil); s.err == nil {
+					return string(value)
+				}
+			}
+		}
+		if ctx.Err() != nil || s.err != nil || s.byte() != opDatabase {
+			return ""
+		}
+	}
+}

@@ -54,6 +54,15 @@ func mebibytes(flag, size string) (int, error) {
 	return 0, fmt.Errorf("%s must be a size from %dmb, such as 512mb or 4gb, is %.80q", flag, leastMemory, size)
 }
 
+// MemoryFlag returns the lowest MaxMemory with at least so many bytes.
+func MemoryFlag(bytes int64) string {
+	size := max(leastMemory, (bytes-1)>>20+1)
+	if size%1024 == 0 {
+		return fmt.Sprint(size/1024, "gb")
+	}
+	return fmt.Sprint(size, "mb")
+}
+
 // spreadList returns prefixes as a list in YAML, in which nothing stands for a variable.
 func spreadList(prefixes []string) (string, error) {
 	if err := config.CheckSpread(prefixes); err != nil {
