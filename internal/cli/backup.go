@@ -160,6 +160,7 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	}
 	job = jobForQuorums(cfg)
 	job.Manifest.Pool = pool.Name
+	job.Manifest.Settings = settingsToSave(cfg, pool.Name)
 	job.Target = access.Target
 	o.flags = nil // the backup itself says what it waits for
 	job.State = func(ctx context.Context) (api.PoolState, error) { return o.poolByFlag(ctx, pool.Name) }
