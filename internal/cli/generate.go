@@ -53,7 +53,7 @@ begin config.yaml with this line:
 
 const shellDetails = `Packages install the man page and the completions. To try the completions in bash:
 
-  source <(ringmain generate bash)`
+  eval "$(ringmain generate bash)"`
 
 // generateForms returns the forms of ringmain generate. All flags are for production.
 func generateForms(flags *Flags) map[string]form {

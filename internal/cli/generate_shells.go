@@ -45,7 +45,7 @@ _ringmain() {
   if [[ $word == -* ]]; then
     COMPREPLY=($(compgen -W "$flags" -- "$word"))
   elif [[ $previous == -* && " $values " == *" $previous "* ]]; then
-    compopt +o default
+    compopt +o default 2>/dev/null # the bash of macOS lacks it
   elif [[ $previous != -* ]]; then
     COMPREPLY=($(compgen -W "$words" -- "$word"))
   fi

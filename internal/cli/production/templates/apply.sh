@@ -12,6 +12,8 @@ usage="usage: $0 [--check] [--force] [--restart] [--pause-quorum] [HOST...]
   --pause-quorum  accept that all locks pause, as for a shorter max_ttl
   HOST            only these machines, of: $members $followers"
 cd "$(dirname "$0")"
+# On macOS and BSD, ranges of characters would follow the locale, and tar would add a file for each one's attributes.
+export LC_ALL=C COPYFILE_DISABLE=1
 
 fail() {
   echo "$0: $1" >&2
@@ -89,7 +91,7 @@ done
 
 for host in $hosts; do
   echo "== $host: check"
-  [ -d "$host" ] || fail "the folder $host is missing: put it back, or name the other hosts. Nothing has changed."
+  [ -d "$host" ] || fail "the folder $host is missing: put it back (see \"If the folder is lost\" in docs/changes.md), or name the other hosts. Nothing has changed."
   on "$host" "mkdir -m 700 $work $work/$host" || fail "cannot reach $host. To go on without it, name the other hosts. Nothing has changed."
   copied="$copied $host"
   (cd "$host" && tar -chf - .) | ssh "$host" "cd $work/$host && tar -xf -"
