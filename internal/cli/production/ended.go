@@ -3,8 +3,35 @@ package production
 import (
 	"crypto/x509"
 	"errors"
+	"slices"
 	"time"
 )
+
+// endedHosts returns the machines whose certificates have ended.
+func (s *Setup) endedHosts() []string {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool {
+		return !HasEnded(s.folders[host][hostCertificate].text, s.folders[host][authorityCertificate].text)
+	})
+}
+
+// isHeldUpByEnd reports whether a change cannot be finished, because all certificates have ended. A new authority must not wait for it then.
+func (s *Setup) isHeldUpByEnd() bool {
+	return s.HasTLS() && s.IsChanging() && !s.isChangingAuthority() && len(s.endedHosts()) == len(s.Hosts)
+}
+
+// replaceAuthorityAtOnce changes to the operator's certificates in dir, or to a new authority if dir is "". It takes no step.
+func (s *Setup) replaceAuthorityAtOnce(dir string) error {
+	c, err := newCertificates(s.Hosts, dir)
+	if err != nil {
+		return err
+	}
+	s.prepare(c)
+	if !c.has(authorityKey) {
+		delete(s.top, nextFolder+authorityKey) // from turning TLS on
+	}
+	s.notef("All certificates have ended, so the new authority takes no steps. Applications need the new ca.crt. The earlier change is still under way.")
+	return errors.Join(s.trustOnlyNextAuthority(), s.useNextCertificates())
+}
 
 // VerifyDespiteEnd checks a certificate, which its issuers follow in chain, as if neither these nor the authorities had an end. Signatures
 // count as usual, and so does the name unless it is "". authorities is a PEM text, or "" for those of the system.

@@ -10,6 +10,9 @@ import (
 
 // Rotate begins to replace secrets. Each name is that of a password's file, or one of passwords, token, certificates, authority and raft.
 func (s *Setup) Rotate(names []string) error {
+	if slices.Equal(names, []string{changeAuthority}) && s.isHeldUpByEnd() {
+		return s.replaceAuthorityAtOnce("")
+	}
 	if err := s.checkNoChange(); err != nil && !slices.Equal(names, []string{"certificates"}) {
 		return err
 	}

@@ -53,6 +53,9 @@ func (s *Setup) UseTLS(dir string) error {
 	if s.HasTLS() && c[authorityCertificate] == bundle(s.first()[authorityCertificate]) {
 		return s.certify(s.Hosts, dir)
 	}
+	if s.isHeldUpByEnd() {
+		return s.replaceAuthorityAtOnce(dir)
+	}
 	if err := s.checkNoChange(); err != nil {
 		return err
 	}
@@ -74,6 +77,10 @@ func (s *Setup) beginWithTLS(dir string) error {
 	return err
 }
 
+func (s *Setup) isChangingAuthority() bool {
+	return slices.Contains(strings.Fields(s.top[changeFile].text), changeAuthority)
+}
+
 var errNoTLS = errors.New("this set-up has no TLS from the generator: turn it on with --tls")
 
 // certify gives hosts new certificates of the authority in use: those in dir, or else ones that it issues.
@@ -83,7 +90,7 @@ func (s *Setup) certify(hosts []string, dir string) error {
 	switch {
 	case !s.HasTLS():
 		err = errNoTLS
-	case slices.Contains(strings.Fields(s.top[changeFile].text), changeAuthority): // during other changes, a renewal need not wait
+	case s.isChangingAuthority(): // during other changes, a renewal need not wait
 		err = s.checkNoChange()
 	case dir != "":
 		c, err = readCertificates(hosts, dir)
@@ -134,9 +141,7 @@ func (s *Setup) trustNextAuthority() error {
 		return err
 	}
 	s.trust(bundle(s.first()[authorityCertificate], next))
-	ended := slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool {
-		return !HasEnded(s.folders[host][hostCertificate].text, s.folders[host][authorityCertificate].text)
-	})
+	ended := s.endedHosts()
 	if len(ended) > 0 {
 		s.notef("The certificates of %s have ended, so this step already replaces them. Applications need the new ca.crt to connect there.", strings.Join(ended, ", "))
 	}
