@@ -34,8 +34,9 @@ func TestProductionPagesLeadThroughTheFirstYear(t *testing.T) {
 	t.Parallel()
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		y := &firstYear{site: s, blocks: blocksOfPage(s.t, read(s.t, root, "docs", "move-in.md")+read(s.t, root, "docs", "changes.md"))}
-		delete(y.blocks, addQuorum) // these two have tests of their own
-		delete(y.blocks, addPatterns)
+		for _, heading := range []string{addQuorum, addPatterns, "Move a server of the quorum", endedCertificates, lostFolder} {
+			delete(y.blocks, heading) // has a test of its own
+		}
 		y.moveIn()
 		processes := s.run(listProcesses)
 		y.turnOnTLS()

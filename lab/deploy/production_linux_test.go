@@ -20,6 +20,7 @@ func TestProductionPageLosesNoWrite(t *testing.T) {
 		t, scripts := s.t, scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
 		changes := scriptsOfPage(t, read(t, root, "docs", "changes.md"))
 		scripts["Change a setting"], scripts["Add machines"] = changes["Change a setting"], changes["Add machines"]
+		delete(scripts, onlyABackup) // has a test of its own
 		replaceFirst := strings.ReplaceAll(scripts["Replace a machine"], "db2", "db1")
 		var w *ledger
 		follow := func(heading string) {
