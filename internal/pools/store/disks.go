@@ -10,6 +10,9 @@ type Disks interface {
 	// An idle store does not use its disks. So a call also makes all members measure theirs, at most every few seconds, and later
 	// calls have the result.
 	SlowDisks() []SlowDisk
+	// UnwritableDisks has all members try their disks, and returns those that could not store a change, sorted by Member. It needs no
+	// leader, and waits for at most half a second. Any goroutine may call it before Close.
+	UnwritableDisks() []UnwritableDisk
 }
 
 // SlowDisk describes the disk of a member of a Store.
@@ -20,4 +23,12 @@ type SlowDisk struct {
 	Folder string
 	// Sync is the longest of its last few syncs. While one hangs, it keeps growing.
 	Sync time.Duration
+}
+
+// UnwritableDisk is the disk of a member that is full, or fails otherwise.
+type UnwritableDisk struct {
+	// Member and Folder are as in SlowDisk.
+	Member, Folder string
+	// Cause is the operating system's error.
+	Cause string
 }

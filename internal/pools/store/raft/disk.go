@@ -1,9 +1,12 @@
 package raftstore
 
 import (
+	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"ringmain/internal/pools/store/delay"
@@ -28,6 +31,9 @@ type disk struct {
 	writing  stopwatch        // the journal's latest sync
 	probing  stopwatch        // the latest probe
 	round    uint64           // of the latest probe, or 0 if it has failed
+
+	// These say why the journal's latest write has failed, and why a trial or a probe has. They are "" after a success.
+	writeFailure, trialFailure string
 }
 
 // stopwatch times one sync.
@@ -52,8 +58,11 @@ type diskReport struct {
 	// Probe is the time of the latest probe, so far. Round is its round if it has succeeded, and otherwise 0.
 	Probe time.Duration `json:",omitempty"`
 	Round uint64        `json:",omitempty"`
+	// RefusesEntries is set from a failed write of the journal until its file is mended.
+	RefusesEntries bool `json:",omitempty"`
 
-	isWriting bool // the journal waits for a sync
+	isWriting bool   // the journal waits for a sync
+	failure   string // why the disk cannot be written, or ""
 }
 
 func (r diskReport) isSlow() bool { return r.Sync >= slowSync }
@@ -67,6 +76,7 @@ func (d *disk) report() diskReport {
 	r := diskReport{
 		Sync:  max(slices.Max(d.recent[:]), d.writing.pending(now), d.probing.pending(now)),
 		Probe: max(d.probing.took, d.probing.pending(now)), Round: d.round, isWriting: d.writing.runs,
+		RefusesEntries: d.writeFailure != "", failure: cmp.Or(d.writeFailure, d.trialFailure),
 	}
 	syncs := append([]time.Duration{d.writing.pending(now), d.probing.pending(now)}, d.recent[:]...)
 	hangs := max(syncs[0], syncs[1]) >= hangingSync
@@ -80,7 +90,7 @@ func (d *disk) report() diskReport {
 func (d *disk) sync(f *os.File) error { return d.measure(&d.writing, f.Sync) }
 
 // probe writes a byte to a file, and syncs it, only to measure this. Only one call may run at a time.
-func (d *disk) probe(f *os.File, round uint64) {
+func (d *disk) probe(f *os.File, round uint64) error {
 	d.mu.Lock()
 	d.round = 0
 	d.mu.Unlock()
@@ -90,11 +100,29 @@ func (d *disk) probe(f *os.File, round uint64) {
 		}
 		return f.Sync()
 	})
-	if err == nil { // the journal logs what is wrong with the disk when it needs it
-		d.mu.Lock()
-		d.round = round
-		d.mu.Unlock()
+	if err != nil {
+		return err
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.round = round
+	return nil
+}
+
+// noteFailure sets one of the two failures from the result of a write, and reports whether the disk had none before.
+func (d *disk) noteFailure(failure *string, err error) (wasSound bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	wasSound = d.writeFailure == "" && d.trialFailure == ""
+	switch errno, isErrno := errors.AsType[syscall.Errno](err); {
+	case isErrno: // without the name of the file, which tells operators nothing
+		*failure = errno.Error()
+	case err != nil:
+		*failure = err.Error()
+	default:
+		*failure = ""
+	}
+	return wasSound
 }
 
 func (d *disk) measure(s *stopwatch, sync func() error) error {

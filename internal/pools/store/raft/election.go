@@ -46,7 +46,7 @@ func (m *member) elect(ctx context.Context, r *raft.Raft, hasLeader bool, disk d
 		e.waitUntil = 0
 	case e.term != 0 && e.term != term, disk.isWriting: // an election is under way
 		e.reset(now + m.electionTime(disk))
-	case e.hadLeader && disk.isSlow(): // the others go first
+	case e.hadLeader && (disk.isSlow() || disk.failure != ""): // the others go first
 		e.reset(now + 2*m.electionTime(disk))
 	}
 	e.term, e.hadLeader = term, hasLeader

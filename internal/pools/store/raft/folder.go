@@ -19,7 +19,7 @@ func openJournal(folder, address string, log *slog.Logger) (*journal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the folder cannot be used: %w; Ringmain's user must own it", err)
 	}
-	j := &journal{folder: folder, lock: lock, log: log, disk: disk{folder: folder},
+	j := &journal{folder: folder, lock: lock, log: log, disk: disk{folder: folder}, trying: make(chan struct{}, 1),
 		contents: contents{values: map[string][]byte{}}, stopped: make(chan struct{})}
 	if err = lockFile(lock); err != nil {
 		err = fmt.Errorf("the folder %s is in use by another process: each proxy needs its own (%w)", folder, err)

@@ -28,7 +28,8 @@ type journal struct {
 	lock   *os.File
 	log    *slog.Logger
 
-	disk disk
+	disk   disk
+	trying chan struct{} // has an element while a trial runs
 
 	// A change of the contents needs both locks, so either is enough to read them. mu is never held while the disk works.
 	mu sync.RWMutex
@@ -200,6 +201,7 @@ func (j *journal) write(r *record) error {
 // noteWrite must be called after each write. It stores in j.failing whether this write has failed, and logs each change
 // of j.failing. The caller must hold writing.
 func (j *journal) noteWrite(err error) {
+	j.disk.noteFailure(&j.disk.writeFailure, err)
 	failing := err != nil
 	if failing == j.failing {
 		return
@@ -208,7 +210,7 @@ func (j *journal) noteWrite(err error) {
 	if failing {
 		j.log.Error("cannot write to topology.raft.data: this proxy takes no part in the Raft cluster until it can", "folder", j.folder, "cause", err)
 	} else {
-		j.log.Info("topology.raft.data can be written again", "folder", j.folder)
+		j.log.Info(writableAgain, "folder", j.folder)
 	}
 }
 
@@ -249,7 +251,7 @@ func (j *journal) rewrite() error {
 		err = os.Rename(f.Name(), name)
 	}
 	if err != nil {
-		return errors.Join(err, f.Close())
+		return errors.Join(err, f.Close(), os.Remove(f.Name())) // it would keep the last room on a full disk
 	}
 	if j.file != nil {
 		_ = j.file.Close() // the old file, which the new one has replaced

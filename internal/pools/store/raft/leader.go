@@ -92,6 +92,9 @@ func (m *member) attend(ctx context.Context) {
 			hasRead = time.After(readingTime)
 		}
 		disk := m.journal.disk.report()
+		if disk.failure != "" {
+			m.retryDisk(ctx)
+		}
 		var elected <-chan bool
 		if r := m.raft.Load(); r != nil {
 			elected = r.LeaderCh()
@@ -128,13 +131,15 @@ func signal(c chan<- struct{}) {
 }
 
 // start calls f on a goroutine of its own, unless the same errand is still running.
-func (m *member) start(e errand, f func()) {
-	if _, isRunning := m.errands.LoadOrStore(e, nil); !isRunning {
+func (m *member) start(e errand, f func()) (hasStarted bool) {
+	_, isRunning := m.errands.LoadOrStore(e, nil)
+	if !isRunning {
 		m.work.Go(func() {
 			defer m.errands.Delete(e)
 			f()
 		})
 	}
+	return !isRunning
 }
 
 // termOf returns the current term, and whether this member leads in it, as far as the library knows.

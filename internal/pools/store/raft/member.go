@@ -74,6 +74,7 @@ type member struct {
 	news     chan struct{}             // likewise for the method attend
 	election election
 	disks    disks
+	trials   trials
 	watch    watch // only run uses it
 }
 
@@ -90,6 +91,7 @@ func Open(set Settings) (store.Store, error) {
 	m := &member{set: set, journal: j, machine: &machine{}, stop: stop, changed: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		election: election{asked: map[string]time.Duration{}, granted: map[string]bool{}}, watch: newWatch(set.Log)}
 	m.memory = newMemory(m.machine)
+	m.trials.by = map[string]*trialRequest{}
 	m.contact.Store(&contact{})
 	for _, address := range set.Members {
 		if address != set.Address {
@@ -237,6 +239,8 @@ func (m *member) answer(ctx context.Context, kind byte, body []byte) (any, error
 		return decoded(body, m.status)
 	case askHeartbeat:
 		return decoded(body, m.answerHeartbeat)
+	case askTrial:
+		return m.answerTrial(ctx), nil
 	case askJoin:
 		return decoded(body, func(r *joinRequest) (any, error) { return m.admit(ctx, r) })
 	case askRegister:

@@ -59,18 +59,28 @@ func (m *member) SlowDisks() []store.SlowDisk {
 }
 
 func (m *member) slowDisk(address string, r diskReport) store.SlowDisk {
-	if address == alone {
-		address = ""
-	}
-	return store.SlowDisk{Member: address, Folder: r.Folder[:min(len(r.Folder), maxName)], Sync: r.Sync}
+	return store.SlowDisk{Member: shownAddress(address), Folder: shortened(r.Folder), Sync: r.Sync}
 }
+
+// shownAddress returns a member's address as in its configuration.
+func shownAddress(address string) string {
+	if address == alone {
+		return ""
+	}
+	return address
+}
+
+// shortened bounds a text from another member.
+func shortened(text string) string { return text[:min(len(text), maxName)] }
 
 // probe measures the disk, unless this member has done so for the round, or its last probe still hangs.
 func (m *member) probe(round uint64) {
 	if round != 0 && m.disks.probed.Load() != round {
 		m.start(errand{what: "probe"}, func() {
 			m.disks.probed.Store(round)
-			m.journal.disk.probe(m.journal.lock, round)
+			if err := m.journal.disk.probe(m.journal.lock, round); err != nil {
+				m.journal.noteTrial(err)
+			}
 		})
 	}
 }

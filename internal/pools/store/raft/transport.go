@@ -57,7 +57,9 @@ func (w *wire) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.App
 	*a = raft.AppendEntriesResponse{} // *a may still contain an earlier reply
 	err := w.send(to, raftAppend, q, a)
 	if err != nil {
-		w.awaitReturn(string(to))
+		w.awaitReturn(func() bool { return w.peers.isSilent(string(to)) })
+	} else if !a.Success && a.Term == q.Term {
+		w.awaitReturn(func() bool { return w.peers.diskOf(string(to)).RefusesEntries })
 	}
 	return err
 }
@@ -65,12 +67,12 @@ func (w *wire) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.App
 // longestAbsence limits awaitReturn, because the member may have been removed.
 const longestAbsence = 10 * time.Minute
 
-// awaitReturn waits while a member is silent. The library doubles its pause after each failure, up to ten seconds, so a member that has
-// returned would wait that long for its entries.
-func (w *wire) awaitReturn(address string) {
+// awaitReturn waits while a member is silent, or cannot write. The library doubles its pause after each failure, up to ten seconds, so a
+// member that has returned would wait that long for its entries.
+func (w *wire) awaitReturn(isAway func() bool) {
 	tick := time.NewTicker(delay.Tick)
 	defer tick.Stop()
-	for end := time.Now().Add(longestAbsence); w.peers.isSilent(address) && time.Now().Before(end); {
+	for end := time.Now().Add(longestAbsence); isAway() && time.Now().Before(end); {
 		select {
 		case <-tick.C:
 		case <-w.ctx.Done():

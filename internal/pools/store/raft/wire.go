@@ -29,6 +29,7 @@ const (
 	askJoin      = 'j'
 	askHeartbeat = 'p' // unknown up to 0.5.0
 	askRegister  = 'r'
+	askTrial     = 't' // unknown up to 0.6.0
 )
 
 // Results of requests.
@@ -218,7 +219,7 @@ func (w *wire) execute(kind byte, cluster uint64, body []byte) (result byte, rep
 // limitOf returns the maximum size in bytes for the body of a request of the given kind.
 func limitOf(kind byte) int {
 	switch kind {
-	case askStatus, askJoin, askHeartbeat, raftVote, raftPreVote, raftTimeoutNow:
+	case askStatus, askJoin, askHeartbeat, askTrial, raftVote, raftPreVote, raftTimeoutNow:
 		return 64 << 10
 	case askRegister:
 		return 2 * (maxText + maxName)
