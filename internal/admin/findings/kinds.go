@@ -99,6 +99,11 @@ const (
 	KindQuorumSlow       Kind = "quorum_slow"
 )
 
+// Members of a fleet that run, but would fail when they are needed.
+const (
+	KindStoreUnwritable Kind = "store_unwritable"
+)
+
 // Patterns of locks and counters.
 const (
 	KindPatternsLacked    Kind = "patterns_lacked"

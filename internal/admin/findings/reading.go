@@ -33,6 +33,8 @@ type Reading struct {
 	SlowStore  *Slowness         // nil unless admin's speedWatch finds these calls slow
 	SlowDisks  []api.SlowDisk    // not in the history
 
+	UnwritableDisks []api.UnwritableDisk // not in the history
+
 	Outdated         []api.OutdatedClients // not in the history
 	Certificates     []Certificate         // not in the history
 	StaleCredentials []StaleCredential

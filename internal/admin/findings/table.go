@@ -137,6 +137,8 @@ var table = []struct {
 			runbook: "The store is lost", ifDurable: true},
 		{kind: KindNoCoordinator, meaning: "The fleet has no coordinator.",
 			runbook: "The store is lost", ifDurable: true},
+		{kind: KindStoreUnwritable, meaning: "A Raft member cannot write to its disk.",
+			runbook: "A member cannot write"},
 		{kind: KindSlowStore, meaning: "This member's calls to the store are slow.",
 			runbook: "The store is slow"},
 		{kind: KindSlowDisk, meaning: "The disk of a Raft member is slow.",
