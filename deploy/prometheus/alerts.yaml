@@ -70,6 +70,15 @@ groups:
           action: Check its CPU limit, and its machine's load, swap and steal time.
           runbook: docs/runbooks.md#this-proxy-is-slow
 
+      - alert: RingmainStoreUnwritable
+        expr: max by (namespace, release, job, member) (ringmain_store_unwritable) == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The Raft member {{ $labels.member }} cannot write to its disk
+          action: Make room on that disk, or repair it. `ringmain status` on any member names the folder and the cause. Nothing fails over unless most members can write.
+          runbook: docs/runbooks.md#a-member-cannot-write
+
       - alert: RingmainStoreSlow
         expr: ringmain_store_slow == 1
         for: 5m

@@ -43,6 +43,8 @@ type Store interface {
 	// SlowDisks returns the slow disks of the store's members. isMember is false if this proxy uses no store. A call makes idle members
 	// use their disks, so the history does without it.
 	SlowDisks() (list []api.SlowDisk, isMember bool)
+	// UnwritableDisks returns the members that cannot write, likewise. It may wait for half a second.
+	UnwritableDisks() []api.UnwritableDisk
 	// StoreCalls returns the durations of this proxy's calls, or nil if they are not measured.
 	StoreCalls() *metric.Histogram
 }
@@ -112,6 +114,13 @@ func (o *Options) slowDisks() (list []api.SlowDisk, isMember bool) {
 		return nil, false
 	}
 	return o.Store.SlowDisks()
+}
+
+func (o *Options) unwritableDisks() []api.UnwritableDisk {
+	if o.Store == nil {
+		return nil
+	}
+	return o.Store.UnwritableDisks()
 }
 
 func (o *Options) storeCalls() *metric.Histogram {

@@ -2,7 +2,7 @@ package admin
 
 import "strings"
 
-// store reports the speed of the store, if this proxy uses one. slow is the verdict on its calls.
+// store reports the speed and the disks of the store, if this proxy uses one. slow is the verdict on its calls.
 func (e emitter) store(opt *Options, slow bool) {
 	disks, isMember := opt.slowDisks()
 	if !isMember {
@@ -11,6 +11,9 @@ func (e emitter) store(opt *Options, slow bool) {
 	e.gauge(descs.storeSlow, oneIf(slow || len(disks) > 0))
 	for _, d := range disks {
 		e.gauge(descs.slowDisk, d.Sync.Seconds(), strings.ToValidUTF8(d.Member, "?"))
+	}
+	for _, d := range opt.unwritableDisks() {
+		e.gauge(descs.storeUnwritable, 1, strings.ToValidUTF8(d.Member, "?"))
 	}
 	if calls := opt.storeCalls(); calls != nil {
 		e.histogram(descs.storeDuration, calls, coarse)

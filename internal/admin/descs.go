@@ -21,7 +21,7 @@ type descriptions struct {
 
 	waiting, longestWait *prometheus.Desc
 
-	replyDuration, replicaSlow, replicaDelay, proxySlow, stalled, storeSlow, slowDisk, storeDuration *prometheus.Desc
+	replyDuration, replicaSlow, replicaDelay, proxySlow, stalled, storeSlow, slowDisk, storeUnwritable, storeDuration *prometheus.Desc
 
 	hedges, hedgesWon, hedgesRefused *prometheus.Desc
 
@@ -102,6 +102,7 @@ func describe() *descriptions {
 	d.stalled = d.add("proxy_stalled_seconds_total", "Time for which this proxy or one of its event loops has stood still, at least; sampled once per second.")
 	d.storeSlow = d.add("store_slow", "1 if the disk of a Raft member is slow, or if another store has answered slowly for a while. Only members have it.")
 	d.slowDisk = d.add("store_slow_disk_sync_seconds", "Time that the Raft member's disk takes to sync; absent unless it is slow.", "member")
+	d.storeUnwritable = d.add("store_unwritable", "1 if the Raft member cannot write to its disk; absent otherwise.", "member")
 	d.storeDuration = d.add("store_request_duration_seconds", "Time of this member's calls to the store, including failed ones; absent with Raft.")
 
 	d.serverFailed = d.add("server_failed_commands_total", "Commands that failed on the server, by cause: unreachable (no reply), oom, "+

@@ -71,7 +71,8 @@ func withProcess(a *Admin) *Admin {
 		cluster: &api.ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}},
 		replication: &api.Replication{Copies: 2, MinCopies: 1, Failovers: 926, Replicas: []api.Replica{
 			{Address: "h:2", State: api.ReplicaInSync, LagBytes: new(int64(927))}, {Address: "h:3", State: api.ReplicaOut}}}}
-	opt.Store = &fakeStore{disks: []api.SlowDisk{{Member: "m:1", Sync: 928 * time.Millisecond}}, calls: &metric.Histogram{Sum: 929}}
+	opt.Store = &fakeStore{disks: []api.SlowDisk{{Member: "m:1", Sync: 928 * time.Millisecond}}, calls: &metric.Histogram{Sum: 929},
+		unwritable: []api.UnwritableDisk{{Member: "m:2"}}}
 	opt.Usage = func() map[api.Server]health.Usage {
 		const no = health.Unknown
 		return map[api.Server]health.Usage{

@@ -240,14 +240,20 @@ func TestStoreIsSlowIfItsCallsAreForLong(t *testing.T) {
 
 // fakeStore counts how often its disks are asked for.
 type fakeStore struct {
-	disks []api.SlowDisk
-	calls *metric.Histogram
-	asked int
+	disks      []api.SlowDisk
+	unwritable []api.UnwritableDisk
+	calls      *metric.Histogram
+	asked      int
 }
 
 func (s *fakeStore) SlowDisks() ([]api.SlowDisk, bool) {
 	s.asked++
 	return s.disks, true
+}
+
+func (s *fakeStore) UnwritableDisks() []api.UnwritableDisk {
+	s.asked++
+	return s.unwritable
 }
 
 func (s *fakeStore) StoreCalls() *metric.Histogram { return s.calls }

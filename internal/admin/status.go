@@ -46,7 +46,9 @@ func (a *Admin) status() status {
 	last.mu.Lock()
 	defer last.mu.Unlock()
 	if time.Since(last.at) >= findings.FiguresAge {
+		unwritable := a.opt.unwritableDisks() // first, because it can wait
 		r := a.read()
+		r.UnwritableDisks = unwritable
 		r.SlowDisks, _ = a.opt.slowDisks()
 		if a.opt.OutdatedClients != nil && !r.Blocked {
 			r.Outdated = a.opt.OutdatedClients()

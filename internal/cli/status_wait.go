@@ -93,7 +93,9 @@ func (o *operator) missingLocks(ctx context.Context) (string, error) {
 
 // cannotFailOver has the kinds of findings with which a pool cannot react to the stop of a further machine. Without a coordinator,
 // the states of its replicas can also be outdated.
-var cannotFailOver = []findings.Kind{findings.KindStoreSilent, findings.KindMembers, findings.KindNoCoordinator, findings.KindTrouble}
+var cannotFailOver = []findings.Kind{
+	findings.KindStoreUnwritable, findings.KindStoreSilent, findings.KindMembers, findings.KindNoCoordinator, findings.KindTrouble,
+}
 
 // missing names the first thing that keeps the set-up from doing without a machine, or returns "". Warnings alone do not, such as
 // that of different versions during an upgrade. Nor does a certificate, whose renewal waits for this.

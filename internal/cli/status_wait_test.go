@@ -27,6 +27,7 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 		{`"up"`, `"down"`, "main/a, which is down"},
 		{`"unequal"`, `"members"`, "to fail over (Versions differ)"},
 		{`"unequal"`, `"store_silent"`, "to fail over (Versions differ)"},
+		{`"unequal"`, `"store_unwritable"`, "to fail over (Versions differ)"},
 		{`"unequal"`, `"no_coordinator"`, "to fail over (Versions differ)"},
 		{`"unequal"`, `"trouble"`, "to fail over (Versions differ)"},
 		{`"voting": 1`, `"voting": 0`, "quorum safe"},

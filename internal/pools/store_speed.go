@@ -24,6 +24,16 @@ func (all *Pools) SlowDisks() (list []api.SlowDisk, isMember bool) {
 	return list, all.store != nil
 }
 
+// UnwritableDisks returns the store's members that cannot write. Like SlowDisks, it makes them use their disks. Any goroutine may call it.
+func (all *Pools) UnwritableDisks() (list []api.UnwritableDisk) {
+	if disks, ok := all.store.(store.Disks); ok {
+		for _, d := range disks.UnwritableDisks() {
+			list = append(list, api.UnwritableDisk(d))
+		}
+	}
+	return list
+}
+
 // StoreCalls returns the durations of the calls to a store that other programs run, or nil if there is none. Any goroutine may call it.
 func (all *Pools) StoreCalls() *metric.Histogram {
 	s, ok := all.store.(*timedStore)

@@ -39,6 +39,14 @@ type SlowDisk struct {
 	Sync time.Duration
 }
 
+// UnwritableDisk is the disk of a member that is full, or fails otherwise.
+type UnwritableDisk struct {
+	// Member and Folder are as in SlowDisk.
+	Member, Folder string
+	// Cause is the operating system's error.
+	Cause string
+}
+
 // The states of a Member. A silent one counts as gone after coordination.GoneAfter.
 const (
 	MemberLive    = "live"

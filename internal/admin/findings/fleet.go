@@ -44,6 +44,9 @@ func (d *poolFindings) checkMembers() {
 		if f.Store == "quorum" { // an empty one in its place would repeat numbers
 			step = "The store is on a quorum, and is back as soon as this proxy can use most of that quorum's servers."
 		}
+		if len(d.reading.UnwritableDisks) > 0 { // their data is intact
+			step = "It is back as soon as most members run, and can write to their disks."
+		}
 		d.add(LevelWarning, KindStoreSilent, text, say(step))
 	case live < f.Expected:
 		missing := "the others"
