@@ -55,6 +55,9 @@ type Added struct {
 	PruneError error
 }
 
+// ErrRunning means that Series.Add has left the folder to another process.
+var ErrRunning = errors.New("another backup of this pool is running")
+
 // Add makes a backup like Save, in a new subfolder instead of job.Dir. Only then does it delete old ones.
 func (s Series) Add(ctx context.Context, job Job) (*Added, error) {
 	recall := func() (state.Backups, error) {
@@ -152,7 +155,7 @@ func (s Series) lock(prefix string) (*os.File, error) {
 	}
 	_ = file.Close()
 	if errors.Is(err, errLocked) {
-		return nil, fmt.Errorf("another backup of this pool is running in %s: wait for its end", s.Dir)
+		return nil, fmt.Errorf("%w in %s: wait for its end", ErrRunning, s.Dir)
 	}
 	return nil, fmt.Errorf("cannot lock %s (%w): name a folder on another file system, or leave --keep out", file.Name(), err)
 }
