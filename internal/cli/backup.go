@@ -35,7 +35,8 @@ no disk. If it fails, the archive lacks its end, and ringmain restore refuses it
 
 With --keep, each run adds a dated subfolder to DIR, and then deletes its own older ones. It spares the
 last one before a sharp fall in the number of keys, and leaves room on the disk for the pool's servers.
-ringmain status shows the last backup, and warns when the next is overdue.
+ringmain status shows the last backup, and warns when the next is overdue. With --keep or --warn-after,
+it also warns if the first one fails.
 
 The backup has every write that was acknowledged before it began. It waits while keys move or a node
 is down, and begins again after a move or a failover. If it fails, it leaves nothing behind.
@@ -77,8 +78,10 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	}
 	ctx, stop := untilAnyEnding(ctx)
 	defer stop()
+	attempt := regular.beginAttempt(ctx, source, *pool, *onlyCounters)
 	job, err := chooseBackupJob(ctx, flags, source, *pool, *onlyCounters)
 	if err != nil {
+		attempt.end(ctx, err, stderr)
 		return flags.Fail(err)
 	}
 	job.Wait = *wait
@@ -97,16 +100,20 @@ func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		err = errors.New("interrupted")
 	}
 	if err != nil {
+		attempt.end(ctx, err, stderr)
 		return flags.Fail(fmt.Errorf("%s. No backup was made", printable(err.Error())))
 	}
+	attempt.end(ctx, missedQuorums(added.Manifest), stderr)
 	_, err = io.WriteString(messages, describeBackup(cmp.Or(added.Dir, place), added.Manifest)+describePruning(added))
 	if slices.Contains([]string{".tar", ".tgz", ".gz", ".zst", ".zip"}, filepath.Ext(job.Dir)) {
 		fmt.Fprintf(stderr, "note: %s is a folder. For an archive, run ringmain backup - > FILE.tar, or add | gzip before the >\n", printable(job.Dir))
 	}
 	if job.State != nil {
-		regular.recordSuccess(ctx, source, added)
+		regular.recordSuccess(ctx, source, added.Manifest.Pool, added)
+	} else if attempt.pool.Setup == api.SetupCache {
+		regular.recordSuccess(ctx, source, attempt.pool.Name, added)
 	} else if flags.Given("warn-after") {
-		fmt.Fprintln(stderr, "note: --warn-after has no effect without a pool: watch this command's exit status")
+		fmt.Fprintln(stderr, "note: --warn-after has no effect without a pool that remembers this backup: watch this command's exit status")
 	}
 	if added.PruneError != nil {
 		err = fmt.Errorf("the backup is complete, but an old one is left (%s): delete it yourself", printable(added.PruneError.Error()))

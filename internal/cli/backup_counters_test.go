@@ -30,7 +30,7 @@ func TestBackupIsRecordedWithTheQuorumThatItLacks(t *testing.T) {
 		flags := NewFlags(backupCommand, io.Discard, &stderr)
 		source, regular := flags.Config(), addRegularFlags(flags)
 		flags.Parse([]string{"--config", "config.yaml"})
-		regular.recordSuccess(t.Context(), source, &backup.Added{Manifest: &backup.Manifest{Pool: "main", Quorums: saved}})
+		regular.recordSuccess(t.Context(), source, "main", &backup.Added{Manifest: &backup.Manifest{Pool: "main", Quorums: saved}})
 		select {
 		case query := <-recorded:
 			if query.Get("lacks_quorum") != want || strings.Contains(stderr.String(), "is left out") != (want != "") {

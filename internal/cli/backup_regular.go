@@ -44,6 +44,17 @@ func (r *regularFlags) setWarnAfter(text string) (err error) {
 	return nil
 }
 
+// isRegular reports whether the flags show that more backups are to follow.
+func (r *regularFlags) isRegular() bool { return r.keep > 0 || r.flags.Given("warn-after") }
+
+// warnAfterSeconds returns state.BackupEvent.WarnAfter.
+func (r *regularFlags) warnAfterSeconds() *int64 {
+	if !r.flags.Given("warn-after") {
+		return nil
+	}
+	return new(int64(r.warnAfter / time.Second))
+}
+
 // check returns a usageError or nil. place is the argument DIR.
 func (r *regularFlags) check(place string) error {
 	switch {
@@ -72,16 +83,13 @@ func (r *regularFlags) save(ctx context.Context, job backup.Job) (*backup.Added,
 
 // recordSuccess tells the running Ringmain of a complete backup, and prints the warnings. The backup counts even if that fails, as it
 // does with an earlier release, or for a user who may not operate Ringmain. One that has missed a quorum must not keep backup_overdue
-// away, so it is only recorded to report a fall.
-func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, added *backup.Added) {
-	name := added.Manifest.Pool
+// away, so it is only recorded to report a fall. name is that of the pool which remembers it.
+func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, name string, added *backup.Added) {
 	event := state.BackupEvent{Action: state.BackupSaved, Keys: added.Manifest.Keys(), FellFrom: added.FellFrom}
 	if reader, err := newReader(r.flags, source); err == nil {
 		event.LacksQuorum = reader.warnOfOtherQuorums(ctx, added.Manifest)
 	}
-	if r.flags.Given("warn-after") {
-		event.WarnAfter = new(int64(r.warnAfter / time.Second))
-	}
+	event.WarnAfter = r.warnAfterSeconds()
 	fall := state.KeyFall{From: added.FellFrom, To: event.Keys}
 	o, err := newOperator(r.flags, source)
 	if err == nil && (len(added.Manifest.QuorumsMissed) == 0 || added.FellFrom > 0) {

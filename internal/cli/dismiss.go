@@ -46,7 +46,7 @@ func runDismiss(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		}
 		result := dismissal.result
 		switch b, action := pool.Backups, dismissal.action; {
-		case action == state.DismissOverdue && b.Due.IsZero():
+		case action == state.DismissOverdue && b.Deadline().IsZero():
 			result = "expects no backups, so there is nothing to dismiss"
 		case action == state.DismissRestores && len(b.Restores) == 0:
 			result = "has no incomplete restore, so there is nothing to dismiss"

@@ -32,7 +32,9 @@ func (v verdict) describe() string {
 		if p.Spread != nil {
 			fmt.Fprintf(&b, "  %s\n", printable(describeSpread(p.Spread)))
 		}
-		if last := p.Backups.LastSuccess; !last.IsZero() {
+		if last := p.Backups.LastSuccess; !last.IsZero() && p.Backups.OfCounters {
+			fmt.Fprintf(&b, "  Last backup of the counters: %s UTC.\n", last.UTC().Format(time.DateTime))
+		} else if !last.IsZero() {
 			fmt.Fprintf(&b, "  Last backup: %s UTC, with %s.\n", last.UTC().Format(time.DateTime), countKeys(p.Backups.Keys))
 		}
 		if p.Fleet != nil {

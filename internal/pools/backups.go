@@ -9,7 +9,7 @@ import (
 
 // RecordBackup implements api.Operator.
 func (o *operator) RecordBackup(ctx context.Context, pool string, event state.BackupEvent) error {
-	if o.pools.pool(pool) != nil && !o.pools.IsDurable(pool) {
+	if p := o.pools.pool(pool); p != nil && !o.pools.IsDurable(pool) && (event.NeedsDurablePool() || !p.Config().IsManaged()) {
 		return api.Refused("pool %q is not durable, so it has no backups: name another pool", pool)
 	}
 	r, err := o.controls(pool)

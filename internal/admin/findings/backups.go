@@ -23,7 +23,15 @@ func (d *poolFindings) checkBackups(now time.Time) {
 				"To do without the remaining keys, run "+dismiss(KindRestoreIncomplete)+"."))
 	}
 	if b.IsOverdue(now) {
-		d.add(LevelWarning, KindBackupOverdue, fmt.Sprintf("Pool %s has had no backup since %s.", d.Name, utc(b.LastSuccess)),
+		subject := "Pool " + d.Name + " has"
+		if b.OfCounters {
+			subject = "The counters and fencing numbers have"
+		}
+		text := fmt.Sprintf("%s had no backup since %s.", subject, utc(b.LastSuccess))
+		if b.LastSuccess.IsZero() {
+			text = fmt.Sprintf("%s no backup: no attempt has succeeded since the first at %s.", subject, utc(b.Attempt.Began))
+		}
+		d.add(LevelWarning, KindBackupOverdue, text,
 			say(d.proxies.repeatBackup()+" If you want no regular backups, run "+
 				dismiss(KindBackupOverdue)+"."))
 	}

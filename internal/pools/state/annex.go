@@ -20,6 +20,8 @@ type Annex struct {
 	KeepsData bool
 	// Routes is as in Declaration.
 	Routes RouteHistory
+	// Backups is as in Declaration.
+	Backups *BackupRecord
 
 	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
 	Moves  MoveNames
@@ -37,8 +39,6 @@ type Annex struct {
 	// Copied is set while the server has whole copies of all keys that a move brings, and gets no others. It names the keys that the
 	// server has after the switch.
 	Copied string
-	// Backups is as in Declaration.
-	Backups *BackupRecord
 	// node is a nodeAnnex as a word. It is only set while a marker is encoded or parsed.
 	node string
 }

@@ -9,9 +9,11 @@ import (
 	"time"
 )
 
-// Backups is what a durable pool remembers of its backups and restores. No decision about its keys depends on it. All times are from
+// Backups is what a managed pool remembers of its backups and restores. No decision about its keys depends on it. All times are from
 // the clock of the proxy that has stored them.
 type Backups struct {
+	// OfCounters is set in a cache, which only remembers the regular backups of the quorums beside it.
+	OfCounters bool `json:"of_counters,omitempty"`
 	// LastSuccess is when the latest backup was complete, or zero. Keys is the number of its keys.
 	LastSuccess time.Time `json:"last_success,omitzero"`
 	Keys        int64     `json:"keys"`
@@ -19,6 +21,8 @@ type Backups struct {
 	LacksQuorum string `json:"lacks_quorum,omitempty"`
 	// Due is when the lack of a newer backup becomes a warning, or zero if none is expected.
 	Due time.Time `json:"due,omitzero"`
+	// Attempt is zero unless Due is.
+	Attempt BackupAttempt `json:"attempt,omitzero"`
 	// WarnAfter is the latest BackupEvent.WarnAfter that was not nil.
 	WarnAfter *int64 `json:"warn_after_seconds,omitempty"`
 	// Fall stays until an operator dismisses it.
@@ -75,7 +79,17 @@ func IsSharpFall(from, to int64) bool {
 }
 
 // IsOverdue reports whether an expected backup is missing.
-func (b Backups) IsOverdue(now time.Time) bool { return !b.Due.IsZero() && now.After(b.Due) }
+func (b Backups) IsOverdue(now time.Time) bool {
+	return b.Attempt.Failed || !b.Deadline().IsZero() && now.After(b.Deadline())
+}
+
+// Deadline returns when a backup is overdue, or zero if none is expected.
+func (b Backups) Deadline() time.Time {
+	if b.Due.IsZero() {
+		return b.Attempt.Due
+	}
+	return b.Due
+}
 
 // LacksKeys reports whether there is a Fall, and the latest backup still shows it.
 func (b Backups) LacksKeys() bool { return IsSharpFall(b.Fall.From, b.Keys) }
@@ -102,6 +116,8 @@ type BackupAction string
 // The actions. Those that dismiss a finding end with its kind.
 const (
 	BackupSaved      BackupAction = "saved"
+	BackupRunning    BackupAction = "running"
+	BackupFailed     BackupAction = "failed"
 	RestoreBegun     BackupAction = "restore_begun"
 	RestoreCompleted BackupAction = "restore_completed"
 	DismissOverdue   BackupAction = "dismiss_backup_overdue"
@@ -111,7 +127,7 @@ const (
 
 // Check returns an error if the event is invalid.
 func (e BackupEvent) Check() error {
-	actions := []BackupAction{BackupSaved, RestoreBegun, RestoreCompleted, DismissOverdue, DismissFall, DismissRestores}
+	actions := []BackupAction{BackupSaved, BackupRunning, BackupFailed, RestoreBegun, RestoreCompleted, DismissOverdue, DismissFall, DismissRestores}
 	longest := int64(MaxWarnAfter / time.Second)
 	switch {
 	case !slices.Contains(actions, e.Action):
@@ -126,6 +142,11 @@ func (e BackupEvent) Check() error {
 		return fmt.Errorf("files must have at most %d bytes", maxRestoreID)
 	}
 	return nil
+}
+
+// NeedsDurablePool reports whether the event is about the keys of a pool.
+func (e BackupEvent) NeedsDurablePool() bool {
+	return e.Keys > 0 || e.FellFrom > 0 || !slices.Contains([]BackupAction{BackupSaved, BackupRunning, BackupFailed, DismissOverdue}, e.Action)
 }
 
 // BackupRecord is Backups as the markers and the plan store it.
@@ -145,12 +166,14 @@ func (r BackupRecord) After(e BackupEvent, now time.Time) BackupRecord {
 	switch e.Action {
 	case BackupSaved:
 		r.addSuccess(e, now)
+	case BackupRunning, BackupFailed:
+		r.addAttempt(e, now)
 	case RestoreBegun:
 		r.Restores = append(others[:min(len(others), maxOpenRestores-1)], OpenRestore{Began: now, Files: e.Files, Saved: e.Saved})
 	case RestoreCompleted:
 		r.Restores = others
 	case DismissOverdue:
-		r.Due, r.LacksQuorum = time.Time{}, ""
+		r.Due, r.Attempt, r.LacksQuorum = time.Time{}, BackupAttempt{}, ""
 	case DismissFall:
 		r.Fall = KeyFall{}
 		if !now.After(r.Accepted.At) { // the clock has gone back
@@ -168,7 +191,7 @@ func (b *Backups) addSuccess(e BackupEvent, now time.Time) {
 	if from := max(b.Keys, e.FellFrom); IsSharpFall(from, e.Keys) && !b.LacksKeys() {
 		b.Fall = KeyFall{At: now, From: from, To: e.Keys}
 	}
-	b.LastSuccess = now
+	b.LastSuccess, b.Attempt = now, BackupAttempt{}
 	b.Keys, b.LacksQuorum = e.Keys, e.LacksQuorum
 	if e.WarnAfter != nil {
 		b.WarnAfter = e.WarnAfter

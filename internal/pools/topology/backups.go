@@ -8,14 +8,14 @@ import (
 	"ringmain/internal/pools/state"
 )
 
-// RecordBackup stores a valid event of a durable pool in the plan, and in the markers of the servers in use. Like other requests, it
+// RecordBackup stores a valid event in the plan, and in the markers of the servers in use. Like other requests, it
 // waits for the end of a move.
 func (c *Controller) RecordBackup(ctx context.Context, event state.BackupEvent) error {
 	return c.request(ctx, func(c *Controller) error {
-		if !c.isDurable() || c.set.Moves == nil {
+		if !c.isDurable() && event.NeedsDurablePool() || c.set.Moves == nil {
 			return state.Refused("only a durable pool has backups")
 		}
-		before := cmp.Or(c.ownBackups(), &state.BackupRecord{PoolID: c.id})
+		before := cmp.Or(c.ownBackups(), &state.BackupRecord{PoolID: c.id, Backups: state.Backups{OfCounters: !c.isDurable()}})
 		c.backups = new(before.After(event, c.set.Moves.Now()))
 		c.serve()
 		isStored := false
@@ -33,9 +33,9 @@ func (c *Controller) RecordBackup(ctx context.Context, event state.BackupEvent) 
 	})
 }
 
-// ownBackups returns the record of this pool, or nil.
+// ownBackups returns the record of this pool, or nil. A cache that becomes durable forgets it, and vice versa.
 func (c *Controller) ownBackups() *state.BackupRecord {
-	if c.backups == nil || c.backups.PoolID != c.id || !c.isDurable() {
+	if c.backups == nil || c.backups.PoolID != c.id || c.backups.OfCounters == c.isDurable() {
 		return nil
 	}
 	return c.backups
