@@ -125,7 +125,7 @@ func troublesOfKinds() []func(*Reading) {
 			p := &r.Pools[0]
 			p.Spread, p.Servers[0].RestartedAt, p.Servers[1].EmptiedAt, p.Servers[2].Strays = &api.Spread{Anchor: "a"}, noon, noon, 2
 		},
-		backupWithout("safe"), unwritable(1),
+		backupWithout("safe"), unwritable(1), otherPasswords(true),
 		inPool(func(p *api.PoolState) {
 			p.Backups.Restores, p.Backups.Fall = []state.OpenRestore{{Began: noon}}, state.KeyFall{At: noon, From: 9, To: 1}
 			p.Outsiders, p.Dissenters, p.MisplacedScripts = []api.Outsider{{}}, []api.Dissenter{{}}, []string{"abc"}

@@ -102,6 +102,7 @@ const (
 // Members of a fleet that run, but would fail when they are needed.
 const (
 	KindStoreUnwritable Kind = "store_unwritable"
+	KindPasswordsDiffer Kind = "passwords_differ"
 )
 
 // Patterns of locks and counters.

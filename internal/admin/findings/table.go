@@ -39,6 +39,8 @@ var table = []struct {
 			runbook: "A certificate ends soon"},
 		{kind: KindEarlierPassword, meaning: "A server only accepts a password that a restart of the proxy forgets."},
 		{kind: KindEarlierCertificates, meaning: "A server only works with certificates that a restart of the proxy forgets."},
+		{kind: KindPasswordsDiffer, meaning: "A member has missed a rotation of passwords, or a step has yet to reach it.",
+			runbook: "A member has other passwords"},
 		{kind: KindPlainClients, meaning: "Clients connect without TLS where it is optional.",
 			runbook: "Clients use an old password or no TLS"},
 		{kind: KindPreviousPassword, meaning: "Clients log in with a previous password.",

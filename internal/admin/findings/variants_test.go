@@ -35,7 +35,7 @@ func variantsOfKinds() []func(*Reading) {
 		serverDown(state.Condition{Code: state.ForeignData}), serverDown(state.Condition{Code: state.TooManyClients}),
 		all(emptied, replicaOut(state.Condition{Code: state.Diverged})),
 		all(replicaOut(state.Condition{Code: state.NoAnswer}), inNode(func(n *api.Replication) { n.CannotSave = true })),
-		all(unwritable(3), noStore), failedFirstBackup(false), failedFirstBackup(true),
+		all(unwritable(3), noStore), failedFirstBackup(false), failedFirstBackup(true), otherPasswords(false),
 		all(noStore, noPermit, inStore(func(f *api.FleetState) { f.Members = nil })),
 		all(noStore, inStore(func(f *api.FleetState) { f.Expected = 1 })),
 		all(noStore, inStore(func(f *api.FleetState) { f.Store, f.Expected = "etcd", 0 })),
