@@ -70,6 +70,15 @@ groups:
           action: Check its CPU limit, and its machine's load, swap and steal time.
           runbook: docs/runbooks.md#this-proxy-is-slow
 
+      - alert: RingmainPasswordsDiffer
+        expr: max by (namespace, release, job, pool) (ringmain_fleet_passwords_differ) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A member of pool {{ $labels.pool }} has missed a rotation of passwords
+          action: Give it the latest passwords. `ringmain status` on any member names it.
+          runbook: docs/runbooks.md#a-member-has-other-passwords
+
       - alert: RingmainStoreUnwritable
         expr: max by (namespace, release, job, member) (ringmain_store_unwritable) == 1
         for: 1m

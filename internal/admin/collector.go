@@ -89,6 +89,9 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			e.view(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.move(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.backups(&p, strings.ToValidUTF8(p.Name, "?"))
+			if p.Fleet != nil {
+				e.gauge(descs.passwordsDiffer, oneIf(p.Fleet.HasMissedRotation()), strings.ToValidUTF8(p.Name, "?"))
+			}
 			e.replication(&p, strings.ToValidUTF8(p.Name, "?"))
 			e.cluster(&p, strings.ToValidUTF8(p.Name, "?"))
 		}

@@ -35,6 +35,8 @@ type descriptions struct {
 
 	backupSuccess, backupDue, backupKeysFell, restoreIncomplete *prometheus.Desc
 
+	passwordsDiffer *prometheus.Desc
+
 	copies, minCopies, failovers, primary, replicaState, replicaLag, unsaved *prometheus.Desc
 
 	hashSlots, mapAge, redirects *prometheus.Desc
@@ -137,6 +139,7 @@ func describe() *descriptions {
 	d.moveKeys = d.add("move_keys", "Keys in the present or latest move, by result: copied or forgotten.", "pool", "result")
 	d.certificateEnd = d.add("certificate_end_timestamp_seconds", "When the most urgent certificate of a file or a server ends, as Unix time.", "setting", "server")
 	d.certificateUrgency = d.add("certificate_urgency", "1 if that certificate ends soon for its lifetime, 2 if very soon or if it has ended, otherwise 0.", "setting", "server")
+	d.passwordsDiffer = d.add("fleet_passwords_differ", "1 if a member of the pool's fleet has missed a rotation of passwords. Followers do not have it.", "pool")
 	d.backupSuccess = d.add("backup_last_success_timestamp_seconds", "When the pool's latest backup was complete, as Unix time. Absent if it has had none.", "pool")
 	d.backupDue = d.add("backup_due_timestamp_seconds", "When the pool's next backup is overdue, as Unix time. Absent if none is expected.", "pool")
 	d.backupKeysFell = d.add("backup_keys_fell", "1 if the number of keys has fallen sharply between two backups, until it recovers or an operator dismisses it.", "pool")

@@ -55,6 +55,7 @@ type App struct {
 	handshakes *handshakes
 	passwords  *credentials.Passwords
 	earlier    earlierPasswords
+	logins     atomic.Pointer[clientLogins]
 
 	certificates *credentials.CertificateWatch
 

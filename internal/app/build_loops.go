@@ -104,7 +104,7 @@ func (a *App) buildPools() (err error) {
 	a.files.Clients = a.connectedClients
 	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Release: Version, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
 		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log,
-		Clients: &a.peers, Sidecar: a.sidecar, Files: &a.files})
+		Clients: &a.peers, Sidecar: a.sidecar, Files: &a.files, Logins: a.currentLogins})
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)
 	return err

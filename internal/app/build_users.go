@@ -19,12 +19,13 @@ import (
 func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 	sets := map[string]*users.Set{}
 	var followed []credentials.Account
+	logins := &clientLogins{}
 	for _, l := range cfg.KeyListeners() {
 		if _, known := sets[l.Pool]; known || !cfg.RequiresLogin(l) {
 			continue
 		}
 		set := users.New(a.users[l.Pool])
-		followed = append(followed, addAccounts(set, cfg, l.Pool)...)
+		followed = append(followed, addAccounts(set, logins, cfg, l.Pool)...)
 		sets[l.Pool] = set.Complete()
 	}
 	ofKeyListeners := slices.Collect(maps.Values(sets))
@@ -36,9 +37,13 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		set := users.New(a.users[key])
 		if l.HasOwnLogin() {
 			set.Add(users.User{Name: name, OfSentinel: true}, l.Auth.Password.Reveal(), l.Auth.PreviousPassword.Reveal())
+			share := logins.add(sentinelLogin(cfg, i))
 			followed = append(followed, credentials.Account{Place: listenerPath(i) + ".auth", Password: l.Auth.Password, Previous: l.Auth.PreviousPassword,
 				PreviousIn: func(next *config.Config) config.Secret { return previousOfListener(next, l) },
-				Changed:    func(password, previous string) { set.SetPasswords(name, password, previous) }})
+				Changed: func(password, previous string) {
+					set.SetPasswords(name, password, previous)
+					share(password, previous)
+				}})
 		}
 		if l.AcceptUsers {
 			set.Accept(ofKeyListeners...)
@@ -46,6 +51,7 @@ func (a *App) useAccounts(cfg *config.Config) map[string]*users.Set {
 		sets[key] = set.Complete()
 	}
 	a.passwords.SetAccounts(followed)
+	a.logins.Store(logins) // SetAccounts has given them their passwords
 	return sets
 }
 
@@ -59,16 +65,20 @@ func accountsKey(i int, l config.Listener) string {
 
 // addAccounts fills a Set with all accounts that can log in on the listeners of a pool. It also returns these
 // accounts in the form that credentials.Passwords needs.
-func addAccounts(set *users.Set, cfg *config.Config, pool string) (accounts []credentials.Account) {
+func addAccounts(set *users.Set, logins *clientLogins, cfg *config.Config, pool string) (accounts []credentials.Account) {
 	for i, u := range cfg.Users {
 		if !u.ValidFor(pool) {
 			continue
 		}
 		account := users.User{Name: u.Name, Access: accesses[u.Access], Allowed: u.Allowed(), KeyPrefix: u.KeyPrefix}
 		set.Add(account, u.Password.Reveal(), u.PreviousPassword.Reveal())
+		share := logins.add(accountLogin(cfg, u, pool))
 		accounts = append(accounts, credentials.Account{Place: fmt.Sprintf("users[%d]", i), Password: u.Password, Previous: u.PreviousPassword,
 			PreviousIn: func(next *config.Config) config.Secret { return previousOfUser(next, u.Name, pool) },
-			Changed:    func(password, previous string) { set.SetPasswords(u.Name, password, previous) }})
+			Changed: func(password, previous string) {
+				set.SetPasswords(u.Name, password, previous)
+				share(password, previous)
+			}})
 	}
 	return accounts
 }

@@ -22,6 +22,7 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
+	"ringmain/internal/pools/rotation"
 	"ringmain/internal/pools/store"
 	"ringmain/proxy"
 	"ringmain/router"
@@ -57,6 +58,8 @@ type Settings struct {
 	Sidecar *Sidecar
 	// Files limits the dedicated connections of all pools. It may be nil.
 	Files *backend.Files
+	// Logins returns a copy of the clients' logins, which the members of a fleet compare. It must not block, and may be nil.
+	Logins func() []rotation.Login
 }
 
 // Pools runs all pools of a process. Once Start has returned, any goroutine may call the exported methods, but only one reload may
@@ -86,6 +89,7 @@ type Pools struct {
 	sidecar  *Sidecar
 	files    *backend.Files
 	clients  Clients
+	logins   func() []rotation.Login
 	together together
 	refusals atomic.Pointer[[]api.Cost] // the costs for which the latest reload was refused, or nil
 	reloaded chan struct{}              // wakes watchRecords
@@ -107,7 +111,7 @@ func New(set Settings) (*Pools, error) {
 	all.member = fleet.NamingOf(set.Config, cmp.Or(set.Member, fleet.MemberName(set.Config, set.Incarnation)))
 	all.release = set.Release
 	all.patterns = patterns.NewTable(patterns.FileOf(set.Config, nil))
-	all.clients = set.Clients
+	all.clients, all.logins = set.Clients, set.Logins
 	all.sidecar, all.files = set.Sidecar, set.Files
 	all.reloaded = make(chan struct{}, 1)
 	all.loops.world = set.World

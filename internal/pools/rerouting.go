@@ -38,6 +38,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	if l.Source == layout.Fleet {
 		set.MaxMembers = all.maxMembers
 		f := fleet.New(set, all.store, all.member, all.release)
+		f.ComparePasswords(all.logins)
 		if all.patternWatch != nil {
 			f.SharePatterns(host{p})
 		}

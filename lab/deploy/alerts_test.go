@@ -75,6 +75,7 @@ var alertCases = []alertCase{
 	{alert: "RingmainRestoreIncomplete", labels: `pool="main"`, shared: true, samples: []sample{
 		{`ringmain_restore_incomplete{pool="main"}`, one, "0+0x12 1+0x5 0+0x120"},
 	}},
+	{alert: "RingmainPasswordsDiffer", labels: `pool="main"`, shared: true, samples: []sample{{`ringmain_fleet_passwords_differ{pool="main"}`, one, zero}}},
 	{alert: "RingmainStoreUnwritable", labels: `member="m:7390"`, shared: true, samples: []sample{
 		{`ringmain_store_unwritable{member="m:7390"}`, one, zero},
 	}},

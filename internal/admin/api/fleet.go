@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // FleetState is what a member or standby knows about the members of its fleet.
 type FleetState struct {
@@ -17,7 +20,31 @@ type FleetState struct {
 	Standby    bool `json:"standby,omitempty"`
 	// Members is sorted by name.
 	Members []Member `json:"members"`
+	// PasswordDifferences is sorted by member. A standby knows none.
+	PasswordDifferences []PasswordDifference `json:"password_differences,omitempty"`
 }
+
+// HasMissedRotation reports whether any of the PasswordDifferences needs an operator.
+func (f *FleetState) HasMissedRotation() bool {
+	return slices.ContainsFunc(f.PasswordDifferences, func(d PasswordDifference) bool { return d.Missed })
+}
+
+// PasswordDifference says how the passwords of a member differ from those of others.
+type PasswordDifference struct {
+	Member string `json:"member"`
+	Kind   string `json:"kind"`
+	// Login names an account or a Sentinel listener. It is "" for RejectedByServers.
+	Login string `json:"login,omitempty"`
+	// Missed is set unless a step of a rotation may still be on its way to the member.
+	Missed bool `json:"missed,omitempty"`
+}
+
+// The kinds of a PasswordDifference.
+const (
+	LacksPassword     = "lacks" // it refuses the password of another member
+	KeepsPassword     = "keeps" // it accepts a second password, and another member does not
+	RejectedByServers = "rejected"
+)
 
 // Member is a proxy that uses the store of a fleet.
 type Member struct {

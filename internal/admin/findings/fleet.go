@@ -17,6 +17,7 @@ func (d *poolFindings) checkMembers() {
 	if f == nil {
 		return
 	}
+	d.checkPasswords()
 	var live int
 	var silent, gone []string
 	for _, m := range f.Members {
@@ -29,8 +30,9 @@ func (d *poolFindings) checkMembers() {
 			gone = append(gone, m.Name)
 		}
 	}
+	seemsNew := f.Expected > 1 && len(f.Members) == 0 && d.View != nil && d.View.PermitSeconds <= 0
 	switch {
-	case !f.StoreAnswers && f.Expected > 1 && len(f.Members) == 0 && d.View != nil && d.View.PermitSeconds <= 0: // as in a first start
+	case !f.StoreAnswers && seemsNew && len(d.reading.UnwritableDisks) == 0:
 		runbook := runbookAt(d.site, false, rowOf(KindStoreSilent).runbook)
 		first := fmt.Sprintf("A new fleet begins only when all %d members have started: the log names those that are missing. ", f.Expected)
 		d.add(LevelWarning, KindStoreSilent, "This member has not reached the store of pool "+d.Name+" yet.",

@@ -94,7 +94,8 @@ type Fleet struct {
 	refused   [state.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
 	problem   atomic.Pointer[advice.Message]               // why this proxy does not serve the pool, nil if it does
 
-	patterns sharedPatterns
+	patterns  sharedPatterns
+	passwords passwords
 
 	membership
 	files   files

@@ -16,6 +16,7 @@ func (f *Fleet) openRegisters(shared store.Store) {
 	f.census.register = shared.Register("census/" + f.pool)
 	f.patterns.tally = shared.Register("patterns/" + f.pool)
 	f.formats.register = shared.Register("formats/" + f.pool)
+	f.passwords.register = shared.Register("passwords/" + f.pool)
 }
 
 // PlanRegister returns the name of the register with a pool's plan.

@@ -24,6 +24,9 @@ func (f *Fleet) State() *api.FleetState {
 		files = slices.DeleteFunc(files, func(m coordination.MemberFile) bool { return !slices.Contains(live, m.Incarnation) })
 	}
 	s := &api.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
+	if found := f.passwords.found.Load(); found != nil {
+		s.PasswordDifferences = *found
+	}
 	s.MaxMembers, s.Standbys = f.seat.limit, f.census.known().Standbys
 	if s.Standby = f.seat.isStandby.Load(); s.Standby {
 		s.Standbys = max(s.Standbys, 1)

@@ -58,6 +58,9 @@ func (f *Fleet) actAsMember(ctx context.Context) {
 	work.Go(func() { f.coordinate(seated) })
 	work.Go(func() { f.shareFile(seated) })
 	work.Go(func() { f.stateFormat(seated) })
+	if f.passwords.logins != nil {
+		work.Go(func() { f.comparePasswords(seated) })
+	}
 	f.exchangeReports(seated)
 	leave()
 	if ctx.Err() != nil && f.seat.isLimited() {
