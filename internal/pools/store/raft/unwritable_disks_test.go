@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // block keeps a member from creating its files, until free is called.
@@ -79,13 +81,34 @@ func TestFullDisksAreNamedWithoutALeaderAndRecoverUnasked(t *testing.T) {
 
 func TestMemberGetsItsEntriesOnceItCanWriteAgain(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3)
+	c := newCluster(t, 3)
+	for i := range c.members {
+		c.sets[i].silence = testTimeout
+		c.start(i)
+	}
+	c.serve()
 	leader := c.members[c.leader()]
 	full := c.followers(c.leader())[0]
 	free := c.fill(full)
 	put(t, leader, "x", "new")
 	eventually(t, "the leader knows of the disk", func() bool { return leader.peers.diskOf(c.sets[full].Address).RefusesEntries })
+	var heartbeats atomic.Int64
+	c.use(func(_ context.Context, _, to int, kind byte) error {
+		if kind == askHeartbeat && to == full {
+			heartbeats.Add(1)
+		}
+		return nil
+	})
+	refused := make(chan error, 1)
+	go func() {
+		q := &raft.AppendEntriesRequest{RPCHeader: headerOf(leader.set.Address), Term: leader.raft.Load().CurrentTerm(), PrevLogEntry: 1 << 40}
+		refused <- leader.wire.AppendEntries("", raft.ServerAddress(c.sets[full].Address), q, &raft.AppendEntriesResponse{})
+	}()
+	if eventually(t, "the member has had time to answer", func() bool { return heartbeats.Load() > 3 }); len(refused) > 0 {
+		t.Error("the library has got a refusal, and lengthens its pause")
+	}
 	free()
+	<-refused
 	c.awaitSameEntries()
 }
 
