@@ -30,6 +30,7 @@ type fakeOperator struct {
 	view        *api.View         // of main
 	move        *move.Status      // of main
 	backups     state.Backups     // of main
+	fleet       *api.FleetState   // of main
 	cluster     *api.ClusterState // of rest
 	replication *api.Replication  // of node a in main
 }
@@ -40,7 +41,7 @@ func (operator *fakeOperator) Pools() []api.PoolState {
 		rest.Servers = []api.ServerState{{Node: "h:1", State: "up", HashSlots: &operator.cluster.HashSlots}, {Node: "h:1/h:2", State: "up"}}
 	}
 	return []api.PoolState{
-		{Name: "main", Setup: api.SetupCache, OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Backups: operator.backups, Servers: []api.ServerState{
+		{Name: "main", Setup: api.SetupCache, OnNodeDown: "reroute", Trouble: "run: ringmain adopt main", View: operator.view, Move: operator.move, Backups: operator.backups, Fleet: operator.fleet, Servers: []api.ServerState{
 			{Node: "a", State: "up", Since: time.Unix(5, 0).UTC(), Replication: operator.replication},
 			{Node: "b", State: "down", Since: time.Unix(6, 0).UTC(), Reason: "loads its data", Falls: 2},
 		}},

@@ -68,6 +68,7 @@ func withProcess(a *Admin) *Admin {
 	opt := a.opt
 	opt.Operator = &fakeOperator{move: &move.Status{Phase: move.Switching, Copied: 917, Forgotten: 918}, view: &api.View{Epoch: 904, PermitSeconds: 0.9},
 		backups: state.Backups{LastSuccess: time.Unix(931, 0), Due: time.Unix(932, 0), Fall: state.KeyFall{From: 933}},
+		fleet:   &api.FleetState{PasswordDifferences: []api.PasswordDifference{{Missed: true}}},
 		cluster: &api.ClusterState{HashSlots: 908, MapAgeSeconds: 9.09, Redirects: map[string]uint64{"moved": 910, "ask": 911}},
 		replication: &api.Replication{Copies: 2, MinCopies: 1, Failovers: 926, Replicas: []api.Replica{
 			{Address: "h:2", State: api.ReplicaInSync, LagBytes: new(int64(927))}, {Address: "h:3", State: api.ReplicaOut}}}}
