@@ -3,7 +3,6 @@ package backup
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"io"
 	"os"
 	"regexp"
@@ -73,15 +72,13 @@ func sniff(b []byte) head {
 	return head{}
 }
 
-func isGzip(b []byte) bool { return bytes.HasPrefix(b, []byte("\x1f\x8b\x08")) }
-
 // openStream returns the head of a stream, and all its contents without compression.
 func openStream(r io.Reader) (head, io.Reader, error) {
 	in := bufio.NewReaderSize(r, bufferSize)
 	b, err := in.Peek(headSize)
 	isCompressed := isGzip(b)
 	if isCompressed {
-		plain, openErr := gzip.NewReader(in)
+		plain, openErr := newGzipReader(in)
 		if openErr != nil {
 			return head{isCompressed: true}, nil, openErr
 		}

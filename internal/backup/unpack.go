@@ -97,16 +97,20 @@ func (w *workspace) unpackTar(ctx context.Context, dir string, stream io.Reader)
 
 // checkPadding reads what follows an archive. Only at the very end does gzip compare its checksum.
 func checkPadding(stream io.Reader) error {
-	rest, err := io.ReadAll(io.LimitReader(stream, maxPadding))
-	switch {
-	case err != nil:
-		return err
-	case len(rest) == maxPadding || len(bytes.Trim(rest, "\x00")) > 0:
-		return errors.New("data follows its end, so it is damaged, or consists of several archives: " + useAnother)
-	case len(rest)%tarBlock != 0:
+	length, err := readPadding(stream)
+	if err == nil && length%tarBlock != 0 {
 		return io.ErrUnexpectedEOF
 	}
-	return nil
+	return err
+}
+
+// readPadding reads the rest of a stream, which must consist of zeros.
+func readPadding(stream io.Reader) (length int, _ error) {
+	rest, err := io.ReadAll(io.LimitReader(stream, maxPadding))
+	if err == nil && (len(rest) == maxPadding || len(bytes.Trim(rest, "\x00")) > 0) {
+		err = errors.New("data follows its end, so it is damaged, or consists of several archives: " + useAnother)
+	}
+	return len(rest), err
 }
 
 func (w *workspace) unpackEntry(ctx context.Context, dir string, entry *tar.Header, contents io.Reader) error {
