@@ -65,12 +65,19 @@ const (
 // ChecksName reports whether the name of a server must be in its certificate.
 func (t *PoolTLS) ChecksName() bool { return t.Verify != VerifyCA && t.Verify != VerifyNone }
 
+// pemFile is one of the CertificateFiles, with its setting and its field of a PEM.
+type pemFile struct {
+	key, name string
+	text      *string
+}
+
+func (f CertificateFiles) with(p *PEM) []pemFile {
+	return []pemFile{{"cert_file", f.Cert, &p.Cert}, {"key_file", f.Key, &p.Key}, {f.keyOfCA, f.CA, &p.CA}}
+}
+
 // Read reads the files. The error is a CertificateError.
 func (f CertificateFiles) Read() (p PEM, err error) {
-	for _, file := range []struct {
-		key, name string
-		text      *string
-	}{{"cert_file", f.Cert, &p.Cert}, {"key_file", f.Key, &p.Key}, {f.keyOfCA, f.CA, &p.CA}} {
+	for _, file := range f.with(&p) {
 		if file.name == "" {
 			continue
 		}
@@ -78,9 +85,21 @@ func (f CertificateFiles) Read() (p PEM, err error) {
 		if err != nil {
 			return PEM{}, &CertificateError{file.key, err}
 		}
-		*file.text = decodeText(data)
+		*file.text = plainPEM(data)
 	}
 	return p, nil
+}
+
+// Unused returns a warning for each file with a block that has no effect, see UnusedPEM. The other blocks may well suffice.
+func (f CertificateFiles) Unused(p PEM) (warnings []*CertificateError) {
+	named := map[string]bool{}
+	for _, file := range f.with(&p) {
+		if clause := UnusedPEM(*file.text); clause != "" && !named[file.name] {
+			named[file.name] = true
+			warnings = append(warnings, &CertificateError{file.key, fmt.Errorf("in %q, %s", clip(file.name), clause)})
+		}
+	}
+	return warnings
 }
 
 // Credentials parses the contents of the files. The error is a CertificateError.
@@ -157,7 +176,7 @@ func (c *Config) eachServerTLS(f func(path string, t *PoolTLS)) {
 
 // readCertificate reads the files in f, and reports errors to v. If Ringmain presents a certificate from these files,
 // readCertificate adds this certificate to c.Certificates. path is the path of the configuration section that names the
-// files.
+// files. Blocks without effect go to c.Warnings.
 func (c *Config) readCertificate(v *validator, path string, f CertificateFiles) {
 	if (f.Cert == "") != (f.Key == "") {
 		return // one of the two files is missing, which the validation has already reported
@@ -167,9 +186,17 @@ func (c *Config) readCertificate(v *validator, path string, f CertificateFiles) 
 	if err == nil {
 		loaded, err = f.Credentials(p)
 	}
+	unused := f.Unused(p)
 	if bad := (*CertificateError)(nil); errors.As(err, &bad) {
-		v.problem(path+"."+bad.Key, "%v", bad.Err)
+		text := bad.Err.Error()
+		for _, u := range unused { // the likely cause
+			text += "; " + u.Err.Error()
+		}
+		v.problem(path+"."+bad.Key, "%s", text)
 		return
+	}
+	for _, u := range unused {
+		c.Warnings = append(c.Warnings, Problem{Path: path + "." + u.Key, Message: u.Err.Error()})
 	}
 	for _, pair := range loaded.Certificates {
 		leaf := pair.Leaf

@@ -40,8 +40,11 @@ func ParseStaged(name string, data []byte, locate func(file string) string) (*Co
 }
 
 // PlainText returns the text of a file as an editor on Linux would have saved it: in UTF-8, without a byte order mark or CRLF.
-// Binary data stays as it is.
+// That holds for each of the files from which a PEM file was joined. Binary data stays as it is.
 func PlainText(data []byte) string {
+	if text := plainPEM(data); isPEM(text) {
+		return text
+	}
 	text := decodeText(data)
 	if strings.Contains(text, "\x00") {
 		return string(data)

@@ -110,7 +110,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	if err := d.problems.orNil(); err != nil {
 		return nil, err
 	}
-	c.Warnings = slices.Concat(warnings, d.hints, secrets.hints, c.certificateWarnings(time.Now()))
+	c.Warnings = slices.Concat(warnings, d.hints, secrets.hints, c.Warnings, c.certificateWarnings(time.Now()))
 	for i := range c.Warnings {
 		c.Warnings[i].Line = d.lineOf(c.Warnings[i].Path)
 	}

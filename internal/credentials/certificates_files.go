@@ -78,6 +78,9 @@ func (f *pemFiles) read(place string, log *slog.Logger) error {
 		f.current.Store(&contents{credentials, text, chainOf(parseCertificates(text.Cert)), authorities, make([]atomic.Int64, len(authorities))})
 		if before != nil {
 			log.Info("certificates have changed: new connections use them", "of", place)
+			for _, unused := range f.paths.Unused(text) { // for the first version, these are warnings of the configuration
+				log.Warn("a part of the new certificates has no effect", "of", place, "cause", unused)
+			}
 		}
 	}
 	f.logged = ""
