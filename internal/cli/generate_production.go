@@ -61,6 +61,9 @@ func (p productionFlags) generate(hosts []string) int {
 	if err != nil {
 		return p.UsageError("%v", err)
 	}
+	for _, warning := range production.UnusedBlocks(*p.certificates) {
+		fmt.Fprintln(p.stderr, "warning:", warning)
+	}
 	var setup *production.Setup
 	if p.isNew() {
 		setup, err = production.New(hosts, production.Options{Server: *p.server, MaxMemory: *p.maxMemory, Spread: spread,

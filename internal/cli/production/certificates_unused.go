@@ -1,0 +1,26 @@
+package production
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"ringmain/internal/config"
+)
+
+// UnusedBlocks returns a warning for each certificate or key in the operator's folder that has a part without effect. The machines may
+// never see that part, so their own checks would not name it. dir may be "".
+func UnusedBlocks(dir string) (warnings []string) {
+	entries, _ := os.ReadDir(dir) // readCertificates reports what it needs and cannot read
+	for _, entry := range entries {
+		path := filepath.Join(dir, entry.Name())
+		if ending := filepath.Ext(path); ending != ".crt" && ending != ".key" {
+			continue
+		}
+		text, _ := ReadText(path)
+		if clause := config.UnusedPEM(text); clause != "" {
+			warnings = append(warnings, fmt.Sprintf("in %q, %s", path, clause))
+		}
+	}
+	return warnings
+}
