@@ -15,6 +15,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"ringmain/internal/config"
 )
 
 const (
@@ -43,7 +45,7 @@ func InCluster(account string) (*Namespace, error) {
 		return nil, fmt.Errorf("%w: set automountServiceAccountToken in the Pod", err)
 	}
 	authorities, caFile := x509.NewCertPool(), filepath.Join(account, "ca.crt")
-	if pem, err := os.ReadFile(caFile); err != nil || !authorities.AppendCertsFromPEM(pem) {
+	if pem, err := os.ReadFile(caFile); err != nil || !authorities.AppendCertsFromPEM([]byte(config.PlainText(pem))) {
 		return nil, fmt.Errorf("%s has no certificate: set automountServiceAccountToken in the Pod", caFile)
 	}
 	return &Namespace{
