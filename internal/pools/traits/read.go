@@ -47,6 +47,7 @@ func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 	for database := range info.Databases() {
 		t.LastDatabase = max(t.LastDatabase, database.Number)
 	}
+	t.Hidden = hiddenAmong(settings)
 	t.ModuleVersions = moduleVersionsIn(info)
 	t.Databases, _ = strconv.Atoi(settings["databases"]) // 0 is unknown
 	t.HasAllClients = info.Number("maxclients") > 0 && info.Number("connected_clients") >= info.Number("maxclients")

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/mod/semver"
 )
 
 // Traits is what a server has said about itself. Zero values are unknown, and compare as equal to anything. Copies share its slices, so
@@ -49,6 +51,9 @@ type Traits struct {
 	// Events is its notify-keyspace-events, and Priority its replica-priority.
 	Events   *string
 	Priority *int
+
+	// Hidden has the settings that Compare needs, and that the server does not tell.
+	Hidden []string
 }
 
 // Memory has the settings maxmemory, in bytes or 0 for no limit, and maxmemory-policy. Both are known if Policy is.
@@ -131,6 +136,13 @@ func (t Traits) isOlderThan(other Traits) bool {
 func (t Traits) isValkeyFrom(first string) bool {
 	version, isValkey := strings.CutPrefix(t.Release, "valkey ")
 	return isValkey && compareVersions(version, first) >= 0
+}
+
+// IsRedisBefore reports whether a Release is a Redis below a version, such as 6.2 or 6.0.7. Other products claim versions that say
+// little about their commands.
+func IsRedisBefore(release, version string) bool {
+	own, isRedis := strings.CutPrefix(release, "redis ")
+	return isRedis && semver.IsValid("v"+own) && semver.Compare("v"+own, "v"+version) < 0
 }
 
 // compareVersions compares the first two numbers of two versions.
