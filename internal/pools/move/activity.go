@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
 )
 
@@ -18,6 +19,8 @@ type activity struct {
 	infos int64
 	// swaps counts SWAPDB, and streams the commands that may change a stream without a report.
 	swaps, streams int64
+	// unreported counts PERSIST and the flushes, of which a Redis before traits.ReportsAllFrom sends no proper report.
+	unreported int64
 	// resets is the line of CONFIG RESETSTAT.
 	resets string
 }
@@ -46,6 +49,8 @@ func activityIn(stats serverinfo.Info) (a activity) {
 			a.infos = calls
 		case name == "swapdb":
 			a.swaps = calls
+		case name == "persist", name == "flushdb", name == "flushall":
+			a.unreported += calls
 		case name == "config|resetstat":
 			a.resets = figures
 		case ChangesStreamsSilently(name):
@@ -81,6 +86,10 @@ func (c *Copier) watch() {
 		p.blind = !now.continues(*before)
 		if now.swaps > 0 && (p.blind || now.swaps != before.swaps) {
 			p.stop(fmt.Errorf("node %q has executed SWAPDB", p.Name))
+		}
+		if p.Gives && now.unreported != before.unreported && p.isRedisBefore(traits.ReportsAllFrom) {
+			p.stop(fmt.Errorf("node %q has executed PERSIST or a flush, which Redis only reports from %s on: if this recurs, upgrade it",
+				p.Name, traits.ReportsAllFrom))
 		}
 		if p.blind || now.streams != before.streams {
 			p.epoch++

@@ -13,6 +13,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -144,6 +145,9 @@ func (l *link) logIn() {
 	}
 	l.send("HELLO", "3")
 	if r := l.next(); resp.IsUnsupported(r.refusal()) {
+		if l.about = l.info("server"); l.isRedisBefore("6.0") {
+			l.stop(fail(ErrDenied, "node %q runs %.40s, which cannot report its changes: upgrade it to Redis 6.0 or later", l.Name, l.about.Release()))
+		}
 		l.deny("HELLO 3", r.refusal())
 	} else {
 		l.check("HELLO", r)
@@ -153,6 +157,10 @@ func (l *link) logIn() {
 	if l.RunID != "" && l.about.RunID() != l.RunID {
 		l.stop(fmt.Errorf("node %q has been restarted", l.Name))
 	}
+}
+
+func (l *link) isRedisBefore(version string) bool {
+	return traits.IsRedisBefore(l.about.Release(), version)
 }
 
 // authenticate sends AUTH with l.password, and then with the earlier passwords while the server rejects them.

@@ -101,7 +101,7 @@ type Host struct {
 
 // Errors of this package wrap one of these, unless another attempt can succeed without a change.
 var (
-	// ErrDenied means that Ringmain's account lacks a command.
+	// ErrDenied means that a server, or Ringmain's account there, lacks a command.
 	ErrDenied = errors.New("the account lacks a command")
 	// ErrImpossible means that an operator must correct something first.
 	ErrImpossible = errors.New("the keys cannot move")

@@ -1,24 +1,48 @@
 package move
 
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// idAfter returns the lowest id of a stream above another one, because Redis 6.0 has no exclusive ranges. It returns "" if there is
+// none. An invalid id refuses the key, so that it does not look like its end.
+func (it *item) idAfter(id string) string {
+	first, second, _ := strings.Cut(id, "-")
+	milliseconds, errFirst := strconv.ParseUint(first, 10, 64)
+	sequence, errSecond := strconv.ParseUint(second, 10, 64)
+	switch {
+	case errFirst != nil || errSecond != nil:
+		it.refusal = oddReply
+	case sequence < math.MaxUint64:
+		return fmt.Sprintf("%d-%d", milliseconds, sequence+1)
+	case milliseconds < math.MaxUint64:
+		return fmt.Sprintf("%d-0", milliseconds+1)
+	}
+	return ""
+}
+
 // readEntries is kind.read for a stream.
 func readEntries(it *item) []string {
-	from := "-"
-	if it.cursor != "" {
-		from = "(" + it.cursor
-	}
-	return []string{"XRANGE", it.key, from, "+", "COUNT", digits(it.count)}
+	return []string{"XRANGE", it.key, cmp.Or(it.cursor, "-"), "+", "COUNT", digits(it.count)}
 }
 
 // writeEntries is kind.write for a stream.
 func writeEntries(it *item, piece reply) (commands [][]string) {
-	entries := piece.list()
+	entries, last := piece.list(), ""
 	for _, entry := range entries {
 		if words := it.wordsOf(entry, 3); len(words) > 0 { // the id, then fields and values
-			it.cursor = words[0]
+			last = words[0]
 			commands = append(commands, withElements("XADD", it.name(), words)...)
 		}
 	}
-	it.done = int64(len(entries)) < it.count
+	if len(entries) > 0 {
+		it.cursor = it.idAfter(last)
+	}
+	it.done = int64(len(entries)) < it.count || it.cursor == ""
 	return commands
 }
 
@@ -35,9 +59,12 @@ func (c *Copier) completeStream(g *party, it *item) {
 		it.writes = [][]string{{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.name(), group}}
 	}
 	about := g.ask(it, "XINFO", "STREAM", it.key)
-	if added := about.field("entries-added"); added != nil {
-		it.writes = append(it.writes, []string{"XSETID", it.name(), about.field("last-generated-id").text(), "ENTRIESADDED", added.text(),
-			"MAXDELETEDID", about.field("max-deleted-entry-id").text()})
+	if last := about.field("last-generated-id").text(); last != "" { // its entry may have been deleted
+		setID := []string{"XSETID", it.name(), last}
+		if added := about.field("entries-added"); added != nil && !it.to.isRedisBefore("7.0") {
+			setID = append(setID, "ENTRIESADDED", added.text(), "MAXDELETEDID", about.field("max-deleted-entry-id").text())
+		}
+		it.writes = append(it.writes, setID)
 	}
 	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
 		c.copyGroup(g, it, group)
@@ -52,24 +79,33 @@ func (c *Copier) completeStream(g *party, it *item) {
 func (c *Copier) copyGroup(g *party, it *item, group reply) {
 	name := group.field("name").text()
 	create := []string{"XGROUP", "CREATE", it.name(), name, group.field("last-delivered-id").text()}
-	if read := group.field("entries-read").text(); read != "" {
+	if read := group.field("entries-read").text(); read != "" && !it.to.isRedisBefore("7.0") {
 		create = append(create, "ENTRIESREAD", read)
 	}
 	it.writes = append(it.writes, create)
 	for _, consumer := range g.ask(it, "XINFO", "CONSUMERS", it.key, name).list() {
-		it.writes = append(it.writes, []string{"XGROUP", "CREATECONSUMER", it.name(), name, consumer.field("name").text()})
+		it.writes = append(it.writes, it.createConsumer(name, consumer.field("name").text()))
 	}
-	for from := "-"; c.failure() == nil; {
+	for from := "-"; from != "" && c.failure() == nil; {
 		pending := g.ask(it, "XPENDING", it.key, name, from, "+", digits(maxPiece)).list()
 		for _, entry := range pending {
 			if e := entry.texts(); len(e) == 4 { // id, consumer, idle time, deliveries
-				it.writes, from = append(it.writes, []string{"XCLAIM", it.name(), name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"}), "("+e[0]
+				it.writes = append(it.writes, []string{"XCLAIM", it.name(), name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"})
+				from = it.idAfter(e[0])
 			}
 		}
 		if c.store([]*item{it}); len(pending) < maxPiece {
 			return
 		}
 	}
+}
+
+// createConsumer returns the command that adds a consumer to a group of the copy.
+func (it *item) createConsumer(group, consumer string) []string {
+	if it.to.isRedisBefore("6.2") { // this reads its pending entries, of which it has none yet
+		return []string{"XREADGROUP", "GROUP", group, consumer, "STREAMS", it.name(), "0"}
+	}
+	return []string{"XGROUP", "CREATECONSUMER", it.name(), group, consumer}
 }
 
 // renewGroups replaces the consumer groups in the copy of a stream whose entries have not changed. If it returns false, the whole
