@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -26,6 +28,8 @@ const (
 // watchMonitor listens with MONITOR on the server at an address, for at most a time. It returns the address of the first application that
 // uses data there, or "". client is another connection to that server. No key or value is kept.
 func watchMonitor(ctx context.Context, a *direct.Access, address string, client redisconn.Client, limit time.Duration) (string, error) {
+	// Before Redis 7, MONITOR leaves out CLIENT SETNAME, so only CLIENT LIST shows that a new connection is Ringmain's.
+	hidesNames := traits.IsRedisBefore(serverinfo.Info(client.Info(ctx, "server").Val()).Release(), "7.0")
 	own := ownAddresses{}
 	if err := own.addListed(ctx, client); err != nil { // those that end right after MONITOR has begun
 		return "", err
@@ -65,10 +69,22 @@ func watchMonitor(ctx context.Context, a *direct.Access, address string, client 
 		case err != nil:
 			return "", err
 		}
-		if from := own.applicationIn(line); from != "" {
+		from := own.applicationIn(line)
+		if from == "" || hidesNames && mayBeOwnVisit(line) {
+			continue
+		}
+		if !hidesNames || own.addListed(ctx, client) != nil || !own[from] {
 			return from, nil
 		}
 	}
+}
+
+// mayBeOwnVisit reports whether a line of MONITOR has a command of the connections that Ringmain closes before they can be listed.
+// None of these reads or writes a value of an application.
+func mayBeOwnVisit(line string) bool {
+	_, words, _ := strings.Cut(line, `] "`)
+	name, arguments, _ := strings.Cut(words, `" "`)
+	return strings.EqualFold(name, "script") || strings.EqualFold(name, "scan") || strings.HasPrefix(arguments, config.Reserved)
 }
 
 // monitorReader reads the lines of MONITOR.

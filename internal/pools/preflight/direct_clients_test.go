@@ -21,6 +21,17 @@ func TestMonitorShowsOnlyApplicationsThatUseData(t *testing.T) {
 	}
 }
 
+func TestOnlyCommandsWithoutClientsValuesMayBeOwnVisits(t *testing.T) {
+	for words, want := range map[string]bool{
+		`"script" "exists" "0"`: true, `"SCAN" "0"`: true, `"GET" "__ringmain:marker"`: true,
+		`"SET" "k" "__ringmain:marker"`: false, `"GET" "script"`: false, `"EVALSHA" "0" "0"`: false, `"FLUSHALL"`: false,
+	} {
+		if mayBeOwnVisit("+1.1 [0 [::1]:3] "+words) != want {
+			t.Errorf("%s: want %v", words, want)
+		}
+	}
+}
+
 func FuzzMonitorLine(f *testing.F) {
 	f.Add(`+1.1 [0 h:1] "GET" "k"`)
 	f.Fuzz(func(t *testing.T, line string) {
