@@ -60,7 +60,8 @@ func MayHideUse(c serverinfo.Client) bool {
 }
 
 func isOpening(c serverinfo.Client) bool {
-	return slices.Contains(openingCommands, strings.ToLower(c.Command))
+	mayBeSetName := c.Command == "client" && c.Name != "" // before Redis 7, the list has no subcommands
+	return mayBeSetName || slices.Contains(openingCommands, strings.ToLower(c.Command))
 }
 
 func isApplication(c serverinfo.Client) bool {

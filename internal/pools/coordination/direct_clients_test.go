@@ -30,3 +30,10 @@ func TestApplicationStillCountsAfterAPing(t *testing.T) {
 		t.Errorf("found %v", found)
 	}
 }
+
+func TestSpareConnectionCountsOnAServerThatListsNoSubcommands(t *testing.T) {
+	found := DirectClientsIn("id=1 addr=h:1 name=spare idle=5 flags=N cmd=client\nid=2 addr=h:2 name= idle=5 flags=N cmd=client\n", nil)
+	if len(found) != 1 || found[0].Name != "spare" {
+		t.Errorf("the applications are %v", found)
+	}
+}

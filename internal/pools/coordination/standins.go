@@ -153,7 +153,7 @@ func (c *Coordinator) seekStandIns() {
 // notice that will do.
 func (c *Coordinator) enlist(address string) (runID string, err error) {
 	ask := remote.Asker(func(args ...string) ([]byte, error) { return c.callAt(c.ctx, address, args) })
-	text, err := ask.Text("INFO", "server", "replication", "keyspace")
+	text, err := ask.Text("INFO") // Redis 6 accepts only one section
 	if err != nil {
 		return "", err
 	}
