@@ -267,6 +267,9 @@ func (p *primary) fetchWith(ctx context.Context, w io.Writer, syncCommand string
 		return err
 	}
 	_, err := p.do("REPLCONF", "capa", "eof", "rdb-only", "1")
+	if r, refused := errors.AsType[refusal](err); refused && strings.HasSuffix(string(r), "option: rdb-only") {
+		err = nil // before Redis 6.2, the server keeps later writes for this connection until it closes
+	}
 	if err != nil {
 		return p.explainRefusal("REPLCONF", err)
 	}
