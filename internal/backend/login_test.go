@@ -17,11 +17,12 @@ func TestPasswordIsRemovedFromErrors(t *testing.T) {
 		l.server = NewServer(l, &opt)
 		l.write(l.server.Conn(protocol, 0), 1)
 		l.acceptDial().send("-ERR unknown command '" + command + "', with args beginning with: 'default' 'secret' \r\n")
-		step := "AUTH"
+		const node = `node "b" (127.0.0.1:7002) of pool "main"`
+		want := "!CLUSTERDOWN " + node + " refused the handshake (AUTH: ERR unknown command 'AUTH')"
 		if protocol == 3 {
-			step = "HELLO 3"
+			want = "!ERR " + node + " refuses HELLO 3 (ERR unknown command 'HELLO'): let the client use RESP2, or run Redis 6.0 or later there"
 		}
-		l.expect(1, `!CLUSTERDOWN node "b" (127.0.0.1:7002) of pool "main" refused the handshake (`+step+": ERR unknown command '"+command+"')")
+		l.expect(1, want)
 		if logged := log.String(); logged == "" || strings.Contains(logged, "secret") {
 			t.Errorf("the log is %q", logged)
 		}

@@ -121,6 +121,10 @@ func (s *Server) connectFailure(address, reason string, cause error) *Failure {
 		f.Outage = false
 		f.Text = "ERR " + s.label(address) + " refuses " + r.command + " (" + r.text + "): use database 0 for the keys of this pool"
 	}
+	if r.command == "HELLO 3" && servererr.LacksProtocol(r.text) { // waiting cannot help
+		f.Outage, f.Denied = false, false
+		f.Text = "ERR " + s.label(address) + " refuses HELLO 3 (" + r.text + "): let the client use RESP2, or run Redis 6.0 or later there"
+	}
 	if f.Full || kind.IsNotReady() { // client libraries try again after these errors
 		f.Text, f.Reason, f.RefusedHandshake = r.text, r.text, false
 		f.Denied = f.Denied && f.Full // the other errors concern all connections

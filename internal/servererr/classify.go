@@ -158,6 +158,16 @@ func HasNoPassword(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "without any password") || strings.Contains(err.Error(), "no password is set"))
 }
 
+// HasNoUsers reports whether err, which may be nil, quotes the reply to AUTH with a user name from before Redis 6.
+func HasNoUsers(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "wrong number of arguments for 'auth'")
+}
+
+// LacksProtocol reports whether an error in reply to HELLO says that the server does not speak the protocol, as before Redis 6.
+func LacksProtocol(text string) bool {
+	return KindOf(text) == UnknownCommand || strings.HasPrefix(text, "NOPROTO ")
+}
+
 // clientReply is an error reply as go-redis returns it.
 type clientReply interface {
 	error
