@@ -100,6 +100,9 @@ func judgeError(err error) Outcome {
 		if o, known := replies[servererr.KindOf(err.Error())]; known {
 			return o
 		}
+		if servererr.HasNoUsers(err) {
+			return Outcome{Failed, answersWithError + clip(err.Error()) + "; Redis before 6.0 has no users, so leave the user name out)"}
+		}
 		return Outcome{Failed, answersWithError + clip(err.Error()) + ")"}
 	}
 	switch {
