@@ -33,6 +33,7 @@ const (
 	CostOutsiders  = "outsiders"
 	CostLeaves     = "leaves"
 	CostWeaker     = "weaker_server"
+	CostUncompared = "uncompared"
 	CostOneMachine = "one_machine"
 	CostClock      = "clock"
 	CostScripts    = "scripts"

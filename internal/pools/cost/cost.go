@@ -85,6 +85,7 @@ func Of(c Change) []api.Cost {
 	w.ended()
 	w.outsiders()
 	w.weakerServers()
+	w.uncomparedSettings()
 	w.scripts()
 	return w.costs
 }

@@ -116,6 +116,20 @@ func (w *weighing) weakerServers() {
 	}
 }
 
+// uncomparedSettings adds the settings that weakerServers cannot compare. It names one server, because those of a provider are alike.
+func (w *weighing) uncomparedSettings() {
+	newcomers := w.newcomers()
+	if len(newcomers) == 0 {
+		return
+	}
+	for _, s := range slices.Concat(w.Before.Servers, newcomers) {
+		if len(s.Traits.Hidden) > 0 {
+			w.add(api.Cost{Kind: api.CostUncompared, Text: "the server at " + s.Address + " " + traits.Uncompared(s.Traits.Hidden)})
+			return
+		}
+	}
+}
+
 // scripts adds the scripts that new servers will lack.
 func (w *weighing) scripts() {
 	var most int64
