@@ -230,7 +230,7 @@ func (a *App) fail(err error) {
 // answers returns the data that package local needs for its replies to INFO and similar commands.
 func (a *App) answers(used *fairness.Memory, peers *proxy.Peers) *local.Answers {
 	return &local.Answers{
-		Version: Version, RedisVersion: a.pools.RedisVersion, Incarnation: a.incarnation, Started: a.started,
+		Version: Version, RedisVersion: a.pools.RedisVersion, OnlyRESP2: a.pools.OnlyRESP2, Incarnation: a.incarnation, Started: a.started,
 		Port: a.port(), Parameters: a.parameters(a.cfg()), Records: a.records(), Clients: a.clients, Connections: a.nextID.last.Load,
 		Commands: peers.Commands, Memory: used.Held, Rejected: a.refused.Load, Verdicts: a.pools.Verdicts, PoolFields: a.pools.Fields, Now: time.Now,
 	}

@@ -154,6 +154,7 @@ func (p *pool) examine(ctx context.Context, cfg *config.Config, loop ioloop.Loop
 	if e.Works, e.Lacks, err = a.TryFeatures(ctx, cfg, e.Address); err != nil {
 		return "fails during the check: " + err.Error()
 	}
+	noteLimits(ctx, a, e)
 	if !e.IsReplica && hasSeveralProcesses(ctx, a, e.Address) {
 		return "has a host name whose addresses lead to different servers: name one of them, or set discovery: dns"
 	}

@@ -78,6 +78,7 @@ func (p *pool) state() api.PoolState {
 		state.Condition = s.condition
 		state.Address, state.Replica = s.Address, s.replica
 		state.Replication = replication[slot]
+		state.Limits = p.limitsOf(slot)
 		state.Strays = s.holdings.Strays
 		if at := s.holdings.EmptiedAt; at != 0 {
 			state.EmptiedAt = time.Unix(at, 0).UTC()

@@ -49,6 +49,8 @@ type prober struct {
 	// hasSucceeded is set once a probe has, and hasEnded once any probe is over, with all that follows from it.
 	hasSucceeded, hasEnded atomic.Bool
 
+	limits atomic.Pointer[serverLimits] // nil until the server has been asked
+
 	// These are nil before the first search.
 	outsiders  atomic.Pointer[outsiderSearch]
 	dissenters atomic.Pointer[dissenterSearch]
@@ -124,6 +126,7 @@ func (h *checks) configure(ctx context.Context) {
 		if old := h.probers[slot].Load(); old != nil {
 			made := h.newProber(slot, old.server)
 			made.clockError.Store(old.clockError.Load())
+			made.limits.Store(old.limits.Load())
 			made.usage.Store(old.usage.Load())
 			made.lastProbe.Store(old.lastProbe.Load())
 			if search := old.dissenters.Load(); search != nil && !search.stopped { // another account may get a reply
@@ -175,6 +178,7 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 		h.noticeRestart(ctx, slot, p)
 		h.checkFile(ctx, slot, p)
 		h.tryNeeds(ctx, slot, p)
+		h.learnLimits(ctx, p)
 		h.searchOutsiders(ctx, p)
 		if s := h.pool.sidecar; s != nil {
 			s.probed(ctx, p)

@@ -109,6 +109,10 @@ func hello(a *Answers, c *Call) {
 			c.fail(resp.TextNoProtocol)
 			return
 		}
+		if n == 3 && a.LacksRESP3() {
+			c.fail(resp.TextNoProtocol + ": the servers behind this proxy only speak RESP2")
+			return
+		}
 		protocol = int(n)
 	}
 	for rest := c.Args[min(2, len(c.Args)):]; len(rest) > 0; {
@@ -137,6 +141,9 @@ func hello(a *Answers, c *Call) {
 	c.Client.Protocol, c.Client.Name = protocol, name
 	a.appendHello(c)
 }
+
+// LacksRESP3 returns the result of OnlyRESP2, or false if that is nil.
+func (a *Answers) LacksRESP3() bool { return a.OnlyRESP2 != nil && a.OnlyRESP2() }
 
 // appendHello appends the reply to HELLO, which describes the server.
 func (a *Answers) appendHello(c *Call) {

@@ -88,6 +88,8 @@ type Answers struct {
 	// RedisVersion returns the lowest version of all servers. From this version, clients know which commands they can
 	// use.
 	RedisVersion func() string
+	// OnlyRESP2 reports whether no server speaks RESP3. HELLO 3 is then refused, so that clients can fall back. It may be nil.
+	OnlyRESP2 func() bool
 	// Incarnation is 40 random hexadecimal digits, which are new for each process.
 	Incarnation string
 	Started     time.Time // when the process was started

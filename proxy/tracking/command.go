@@ -13,6 +13,8 @@ func Execute(s *session.Session, args [][]byte) (done bool) {
 	switch {
 	case text != "" && redirect == 0:
 		s.Fail(text)
+	case wanted != nil && s.Loop.Local.LacksRESP3():
+		s.Fail("ERR CLIENT TRACKING needs RESP3 on the servers behind this proxy: run Redis 6.0 or later there")
 	case !s.CaughtUp(): // the client's earlier commands may be pending on other connections
 		return false
 	case redirect != 0:

@@ -164,8 +164,18 @@ type ServerState struct {
 	// Unusable is set if this proxy fails the commands of a server whose State is up: by the plan of a fleet, or because its health
 	// checks have only just begun.
 	Unusable *Unusable `json:"unusable,omitempty"`
+	// Limits is what an old or hosted server of a durable pool cannot do for a move.
+	Limits []ServerLimit `json:"limits,omitempty"`
 	// Waits is as in ServerFigures. Only /api/status has it.
 	Waits []Wait `json:"waits,omitempty"`
+}
+
+// ServerLimit is something that a server cannot do.
+type ServerLimit struct {
+	// Text has sentences with advice, of which the first lacks its subject: the server.
+	Text string `json:"text"`
+	// StopsMove is set if the server is meant to leave the pool, and its keys cannot.
+	StopsMove bool `json:"stops_move,omitempty"`
 }
 
 // Unusable says why, and since when, this proxy cannot use a server.

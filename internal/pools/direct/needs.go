@@ -41,7 +41,7 @@ var features = []Feature{
 	{Name: Fence, Without: withoutFence,
 		tries: []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}},
 	{Name: "keys", Without: "clients get errors for the commands and keys that the account lacks",
-		tries: []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01"}},
+		tries: []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01 !not an integer"}}, // Redis 5 only takes whole seconds
 	{Name: "pubsub", Without: "clients get errors for the channels that the account lacks", tries: []string{"PUBLISH KEY 1"}},
 	{Name: "health", Without: "a server that loads its data counts as up", tries: []string{"PING"}},
 	{Name: "blocking", Without: "CLIENT UNBLOCK fails, and blocked clients are disconnected in a move or if the token of the login expires",
