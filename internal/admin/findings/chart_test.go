@@ -118,6 +118,9 @@ func troublesOfKinds() []func(*Reading) {
 		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
 		otherPatterns(), otherPatterns("10.0.0.8"),
 		func(r *Reading) {
+			r.Pools[0].Servers[0].Limits = []api.ServerLimit{{Text: "refuses HELLO.", StopsMove: true}, {Text: "does not show some settings."}}
+		},
+		func(r *Reading) {
 			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}, Behind: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"}}
 		},
 		func(r *Reading) {

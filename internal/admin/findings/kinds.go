@@ -81,6 +81,7 @@ const (
 
 	KindMove        Kind = "move"
 	KindMoveWaits   Kind = "move_waits"
+	KindMoveLimits  Kind = "move_limits"
 	KindMoveFailed  Kind = "move_failed"
 	KindUnconfirmed Kind = "unconfirmed"
 	KindList        Kind = "list"

@@ -51,6 +51,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkPatterns()
 	d.checkScripts()
 	d.checkMove(r)
+	d.checkServerLimits()
 	d.checkWaits()
 	d.checkFormat()
 	d.checkMachines()
