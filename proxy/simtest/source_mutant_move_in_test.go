@@ -10,13 +10,13 @@ func moveInMutants() []unitMutant {
 			"TestNobodyWaitsForAServerThatLacksRESP3", `clients get "CLUSTERDOWN`},
 		{"an empty setting counts as hidden", "pools/traits/limits.go", "; «!told» {", `!told || settings[name] == ""`, limits, "the limits are"},
 		{"keys move without reports", "pools/traits/limits.go", "case «tracking == nil»:", "false", limits, "the limits are []"},
-		{"a value makes an application pass for Ringmain", "pools/preflight/direct_clients_monitor.go", "strings.«HasPrefix»(arguments,", "Contains",
+		{"a value makes an application pass for Ringmain", "pools/preflight/direct_clients_monitor.go", "«strings.HasPrefix»(arguments,", "strings.Contains",
 			"TestOnlyCommandsWithoutClientsValuesMayBeOwnVisits", "want false"},
 		{"any zero ends a compressed file", "backup/gzip.go", "readPadding(r.in); «err != nil»", "false",
 			"TestPaddingHidesNoDamage", "a member has been wiped"},
 		{"joined certificates need a newline", "config/pem.go", `(text, «"$1\n$2"»)`, `"$0"`,
 			"TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved", "a block is lost"},
-		{"a block without its beginning is skipped", "config/pem.go", "start < 0:\n\t\t\t«parts = append(parts, pemPart{line: number})»", "",
+		{"a block without its beginning is skipped", "config/pem.go", "start < 0:\n\t\t\tparts = «append(parts, pemPart{line: number})»", "parts",
 			"TestUnusablePEMBlockGetsAWarningWithItsLine", "only its end"},
 	}
 }
