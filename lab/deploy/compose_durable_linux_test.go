@@ -42,7 +42,7 @@ func startDurableProject(t *testing.T) *durableProject {
 			t.Fatalf("%s has no volume of its own: %v", name, s.Volumes)
 		}
 		volumes[s.Volumes[0].Source] = true
-		server := redistest.Start(t, append(optionsIn(s.Command[1:]), "repl-diskless-sync-delay", "0")...)
+		server := redistest.Start(t, optionsIn(s.Command[1:])...)
 		checkRoomForACopy(t, server, int64(s.MemLimit))
 		p.servers[server.Addr()] = server
 		w.env["RINGMAIN_NODES"] = strings.Replace(w.env["RINGMAIN_NODES"], name+":6379", server.Addr(), 1)

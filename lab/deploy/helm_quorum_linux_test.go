@@ -25,6 +25,20 @@ import (
 
 const release060 = "4d384a23"
 
+// addSettingsSince060 makes the only intended change to the Pods of a durable release: two settings of the servers, and so their
+// checksum in the scaler.
+func addSettingsSince060(pods, upgraded []corev1.PodTemplateSpec) {
+	for i := range pods {
+		switch box := &pods[i].Spec.Containers[0]; box.Name {
+		case "redis":
+			at := slices.Index(box.Args, "--client-output-buffer-limit")
+			box.Args = slices.Insert(box.Args, at, "--aof-timestamp-enabled", "yes", "--repl-backlog-size", "16mb")
+		case "scaler":
+			pods[i].Annotations["ringmain/servers"] = upgraded[i].Annotations["ringmain/servers"]
+		}
+	}
+}
+
 // testQuorumForReleasesOf060 upgrades releases of 0.6.0, and then gives them a quorum.
 func (a *apiServer) testQuorumForReleasesOf060(t *testing.T) {
 	former := chartOf(t, release060)
@@ -33,6 +47,9 @@ func (a *apiServer) testQuorumForReleasesOf060(t *testing.T) {
 		n.helm(t, variants[name], "install", release, former)
 		pods, files := n.templates(t), n.configMap(t, release)
 		n.helm(t, "", "upgrade", release, chart, "--reuse-values")
+		if name == "durable" {
+			addSettingsSince060(pods, n.templates(t))
+		}
 		if !reflect.DeepEqual(n.templates(t), pods) || !reflect.DeepEqual(n.configMap(t, release), files) {
 			t.Errorf("%s: --reuse-values changes Pods or files", name)
 		}

@@ -9,7 +9,9 @@ name: ringmain-durable
 x-redis: &redis
   image: docker.io/library/redis:7.2-alpine
   # No replicaof: Ringmain gives the servers their roles. A full server refuses writes. Large keys are freed in the background.
+  # With timestamps, a flush can be undone. The backlog spares the replica a full copy after a short interruption.
   command: [redis-server, --save, "", --appendonly, "yes", --maxmemory, 256mb, --maxmemory-policy, noeviction,
+    --aof-timestamp-enabled, "yes", --repl-backlog-size, 16mb, --repl-diskless-sync-delay, "0",
     --client-output-buffer-limit, replica, 256mb, "0", "0", --lazyfree-lazy-expire, "yes", --lazyfree-lazy-server-del, "yes",
     --lazyfree-lazy-user-del, "yes", --lazyfree-lazy-user-flush, "yes", --replica-lazy-flush, "yes"]
   restart: unless-stopped

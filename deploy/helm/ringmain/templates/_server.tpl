@@ -8,6 +8,11 @@
 {{- .Values.servers.replicaBuffer | default "256mb" -}}
 {{- end -}}
 
+{{/* The writes that spare a replica a full copy after a short interruption: a sixteenth of maxmemory, as on generated machines. */}}
+{{- define "ringmain.backlog" -}}
+{{- printf "%dmb" (divf (include "ringmain.bytes" .Values.servers.maxmemory) 16 0x100000 | floor | int64 | max 1) -}}
+{{- end -}}
+
 {{/*
 The memory that a durable server needs while a replica gets its full copy. Writes can duplicate each page that the server shares with
 its fork, and the replica's buffer does not count against maxmemory. The further quarter is for the allocator and the process itself.
