@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"ringmain/health"
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/kube"
 	"ringmain/internal/redisconn"
@@ -31,6 +32,8 @@ patch statefulsets/scale.
 With --copies a,b, node NAME-0 has the Pods NAME-a-0 and NAME-b-0, in two StatefulSets with the
 update strategy OnDelete. The command then also evicts outdated Pods, one at a time, and only while
 all replicas are in sync. For this, it must get the StatefulSets and Pods, and create pods/eviction.
+
+At --probe-address, /machines tells the members where the Pods run. For this, it lists endpointslices.
 
 With RINGMAIN_VOLUME_SIZE, such as 8Gi, it first enlarges the claims data-POD of these Pods.
 
@@ -106,7 +109,9 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		s.Pool = rest[0]
 	}
 	if *probes != "" {
-		stop, err := serveReadiness(*probes, s.Ready)
+		mux := readinessMux(s.Ready)
+		mux.HandleFunc("GET "+api.MachinesPath, s.ServeMachines)
+		stop, err := serveProbes(*probes, mux)
 		if err != nil {
 			return flags.Fail(err)
 		}
@@ -132,16 +137,25 @@ func splitAddresses(place, list string) ([]string, error) {
 
 // serveReadiness answers /readyz with the result of ready, until stop is called.
 func serveReadiness(address string, ready func() error) (stop func(), err error) {
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return nil, err
-	}
+	return serveProbes(address, readinessMux(ready))
+}
+
+func readinessMux(ready func() error) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := ready(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
+	return mux
+}
+
+// serveProbes serves HTTP until stop is called.
+func serveProbes(address string, mux *http.ServeMux) (stop func(), err error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
 	server := &http.Server{Handler: mux, ReadTimeout: probeTimeout, WriteTimeout: probeTimeout, MaxHeaderBytes: 16 << 10}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) })

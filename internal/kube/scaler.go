@@ -59,6 +59,8 @@ type Scaler struct {
 	// enlarged has the uids of the Pods whose claims have VolumeSize.
 	enlarged  map[string]bool
 	spreading spreading
+
+	lastMachines lastMachines
 }
 
 func (s *Scaler) sets() (sets []statefulSet) {

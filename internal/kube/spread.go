@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -91,23 +89,15 @@ func (s *Scaler) nextSwitch(ctx context.Context, pods []pod, roles *report) (fro
 	return from, to, nil
 }
 
-// places returns the zone of each server's Pod, or its machine if all have the same zone. Unlike the machines' labels, the endpoints of the
-// Service can be read within the namespace.
+// places returns the zone of each server's Pod, or its machine if all have the same zone.
 func (s *Scaler) places(ctx context.Context) (map[string]string, error) {
-	var found struct {
-		Items []struct {
-			Endpoints []struct{ Hostname, NodeName, Zone string }
-		}
-	}
-	path := "endpointslices?labelSelector=" + url.QueryEscape("kubernetes.io/service-name="+s.Name)
-	if err := s.API.exchange(ctx, http.MethodGet, discovery, path, nil, &found); err != nil {
+	endpoints, err := s.API.endpoints(ctx, s.Name)
+	if err != nil {
 		return nil, err
 	}
 	zones, machines, distinct := map[string]string{}, map[string]string{}, map[string]bool{}
-	for _, slice := range found.Items {
-		for _, e := range slice.Endpoints {
-			zones[e.Hostname], machines[e.Hostname], distinct[e.Zone] = cmp.Or(e.Zone, e.NodeName), e.NodeName, true
-		}
+	for _, e := range endpoints {
+		zones[e.Hostname], machines[e.Hostname], distinct[e.Zone] = cmp.Or(e.Zone, e.NodeName), e.NodeName, true
 	}
 	if len(distinct) > 1 {
 		return zones, nil

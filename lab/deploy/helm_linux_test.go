@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -128,6 +129,10 @@ func (a *apiServer) testCommandsAndScaler(t *testing.T) {
 			t.Cleanup(running.Wait)
 			running.Go(func() { s.Run(t.Context()) })
 			until(t, "the scaler is ready", s.Ready)
+			machines := httptest.NewRecorder()
+			if s.ServeMachines(machines, httptest.NewRequest(http.MethodGet, "/machines", nil)); machines.Code != http.StatusOK {
+				t.Errorf("the scaler cannot tell where the Pods run: %s", machines.Body)
+			}
 
 			const ip = "127.0.0.2"
 			admin := ip + ports.in(":9380")

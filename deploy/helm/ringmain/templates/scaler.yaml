@@ -55,6 +55,18 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: probes}, periodSeconds: 2, timeoutSeconds: 2}
           resources: {{ include "ringmain.smallResources" . }}
 ---
+# The members ask the scaler where the Pods run, also while it waits for something.
+apiVersion: v1
+kind: Service
+metadata: {{- $metadata }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "ringmain.labels" (list . "scaler") | nindent 4 }}
+  ports:
+    - {name: probes, port: 9381, targetPort: probes}
+---
 # The scaler notes here which passwords the servers have, so that it can log in after the other Secret has changed.
 apiVersion: v1
 kind: Secret
@@ -75,6 +87,7 @@ rules:
     verbs: [get, patch]
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ include "ringmain.secret" . | quote }}], verbs: [get]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-scaler], verbs: [get, patch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
   {{- if $durable }}
   {{- $pods := list }}
   {{- range $set := $sets }}
@@ -85,7 +98,6 @@ rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: {{ toJson $sets }}, verbs: [get]}
   - {apiGroups: [""], resources: [pods], resourceNames: {{ toJson $pods }}, verbs: [get]}
   - {apiGroups: [""], resources: [pods/eviction], resourceNames: {{ toJson $pods }}, verbs: [create]}
-  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
   {{- if $sizes.size }}
   {{- $claims := list }}
   {{- range $pods }}
