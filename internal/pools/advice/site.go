@@ -42,8 +42,8 @@ const (
 	socketFile   = "/etc/ringmain/sidecar-socket.yaml"
 )
 
-// isObjectName reports whether Kubernetes could have given out a name.
-func isObjectName(name string) bool { return len(name) <= 253 && objectName.MatchString(name) }
+// IsObjectName reports whether Kubernetes could have given out a name.
+func IsObjectName(name string) bool { return len(name) <= 253 && objectName.MatchString(name) }
 
 var objectName = regexp.MustCompile(`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`)
 
@@ -54,7 +54,7 @@ func SiteOf(variable func(name string) string, file string) (s Site, err error) 
 		return Site{InPod: variable("KUBERNETES_SERVICE_HOST") != ""}, nil
 	}
 	for _, name := range []string{ReleaseVariable, "POD_NAMESPACE", "POD_NAME"} {
-		if !isObjectName(variable(name)) {
+		if !IsObjectName(variable(name)) {
 			return Site{InPod: true}, fmt.Errorf("advice names no commands for the Helm chart, because %s is %+.64q: set it as the chart does", name, variable(name))
 		}
 	}
@@ -97,13 +97,16 @@ func (s Site) IsSidecar() bool { return s.chart.file == sidecarFile || s.chart.f
 // Members returns the Pods of the fleet's members.
 func (s Site) Members() []string { return []string{s.Name() + "-0", s.Name() + "-1", s.Name() + "-2"} }
 
+// Scaler returns the address at which the chart's scaler serves HTTP.
+func (s Site) Scaler() string { return s.Name() + "-scaler." + s.chart.namespace + ".svc:9381" }
+
 // ServerPod returns the Pod of the server at an address, or "" if the chart does not run that server.
 func (s Site) ServerPod(address string) string {
 	if !s.InChart() {
 		return ""
 	}
 	pod, found := strings.CutSuffix(address, "."+s.Name()+"-redis."+s.chart.namespace+".svc:6379")
-	if !found || !strings.HasPrefix(pod, s.Name()+"-redis-") || !isObjectName(pod) {
+	if !found || !strings.HasPrefix(pod, s.Name()+"-redis-") || !IsObjectName(pod) {
 		return ""
 	}
 	return pod
