@@ -107,7 +107,15 @@ func (c chartProxies) repeatBackup() string {
 }
 
 func (c chartProxies) backup(string) string {
-	return c.site.Kubectl("create job --from=cronjob/" + c.site.Name() + "-backup NEW_JOB")
+	return c.site.Kubectl("create job --from=cronjob/" + c.cronJob() + " NEW_JOB")
+}
+
+// cronJob returns the name of the backups' CronJob, which Kubernetes limits to 52 characters.
+func (c chartProxies) cronJob() string {
+	if name := c.site.Name() + "-backup"; len(name) <= 52 {
+		return name
+	}
+	return c.site.Name() + "-b"
 }
 
 func (chartProxies) backupPlace() string { return "that backup" }
@@ -115,7 +123,7 @@ func (chartProxies) backupPlace() string { return "that backup" }
 // restore names no command, because a proxy's container has neither the files nor a server to load them.
 func (chartProxies) restore(string) string { return "a restore" }
 
-func (c chartProxies) pruner() string { return "The CronJob " + c.site.Name() + "-backup" }
+func (c chartProxies) pruner() string { return "The CronJob " + c.cronJob() }
 
 // chartServers is for the servers that the chart runs.
 type chartServers struct {
