@@ -129,6 +129,7 @@ func troublesOfKinds() []func(*Reading) {
 			p.Spread, p.Servers[0].RestartedAt, p.Servers[1].EmptiedAt, p.Servers[2].Strays = &api.Spread{Anchor: "a"}, noon, noon, 2
 		},
 		backupWithout("safe"), unwritable(1), otherPasswords(true),
+		onMachines("0=m1 1=m1 2=m2 redis-a-0=m3"), onMachines("0=m1 1=m1 2=m2"),
 		inPool(func(p *api.PoolState) {
 			p.Backups.Restores, p.Backups.Fall = []state.OpenRestore{{Began: noon}}, state.KeyFall{At: noon, From: 9, To: 1}
 			p.Outsiders, p.Dissenters, p.MisplacedScripts = []api.Outsider{{}}, []api.Dissenter{{}}, []string{"abc"}

@@ -77,6 +77,7 @@ const (
 	KindDissenters    Kind = "dissenters"
 	KindUnfollowed    Kind = "unfollowed"
 	KindUnusedURLs    Kind = "unused_urls"
+	KindSharedMachine Kind = "shared_machine"
 	KindRecorded      Kind = "recorded"
 
 	KindMove        Kind = "move"

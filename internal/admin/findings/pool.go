@@ -55,6 +55,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkWaits()
 	d.checkFormat()
 	d.checkMachines()
+	d.checkSharedMachines()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
 		d.add(LevelWarning, KindRecorded, text, say(wording.Sentence(api.RecordAdvice)))

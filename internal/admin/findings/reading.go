@@ -18,6 +18,8 @@ type Reading struct {
 	HasServerCLI bool
 	// FromFlags is set if flags or variables take the place of a file. It is not in the history either.
 	FromFlags bool
+	// Machines is nil unless the chart's scaler has told this member. It is not in the history.
+	Machines api.Machines
 	Traffic
 	Pools   []api.PoolState
 	Servers map[api.Server]ServerReading

@@ -150,6 +150,8 @@ var table = []struct {
 			runbook: "Proxies place keys differently"},
 		{kind: KindUnfollowed, meaning: "This proxy follows no plan, although its servers belong to a managed pool."},
 		{kind: KindUnusedURLs, meaning: "The plan does not list some of this proxy's URLs."},
+		{kind: KindSharedMachine, meaning: "In the chart, one of several machines has most members, most of a quorum, or both servers of a node.",
+			runbook: sharedMachineRunbook},
 		{kind: KindRecorded, meaning: "A pool is not managed, but its servers have the record of a managed one."},
 		{kind: KindPatternsLacked, meaning: "This proxy lacks a pattern of the fleet's locks or counters, and refuses its keys."},
 		{kind: KindPatternsUnshared, meaning: "The fleet's plan lacks a pattern of this proxy's locks or counters."},
