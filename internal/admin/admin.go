@@ -150,6 +150,7 @@ type Admin struct {
 	joins       findings.JoinWatch
 	counters    findings.CounterWatch
 	standby     standby
+	machines    machineWatch
 }
 
 // New returns an Admin. It starts nothing.

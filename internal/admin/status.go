@@ -61,6 +61,7 @@ func (a *Admin) status() status {
 			r.HiddenCounters = a.opt.Counters.HiddenCounters()
 		}
 		r.HasServerCLI, r.FromFlags = hasServerCLI(), a.opt.FromFlags
+		r.Machines = a.machines.at(r.At)
 		before := a.history.before(r)
 		carryOver(before, r)
 		list := findings.Diagnose(before, r)

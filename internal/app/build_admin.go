@@ -87,6 +87,7 @@ func (a *App) startTasks() {
 	a.background(a.certificates.Run)
 	a.background(a.watchPasswords)
 	a.background(a.admin.Record)
+	a.background(a.admin.WatchMachines)
 }
 
 // watch checks whether the event loops respond. If the service manager has a watchdog (sd_watchdog_enabled(3)), watch
