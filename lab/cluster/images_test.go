@@ -20,52 +20,52 @@ const release050 = "0c6de66c"
 // repository is that of all images that the tests load.
 const repository = "localhost/ringmain-test"
 
-// built is what the tests install.
-type built struct {
-	// These are the tags of the images with this program, with that of 0.5.0, and with the application.
-	present, earlier, writer string
-	earlierChart             string
+// These build an image when a test first needs it, load it into the cluster, and return its tag. The cluster's machines must have this
+// one's architecture.
+var (
+	// presentImage has this program. RINGMAIN_PROGRAM can name a static one.
+	presentImage = sync.OnceValues(func() (string, error) {
+		if program := os.Getenv("RINGMAIN_PROGRAM"); program != "" {
+			return load("ringmain", program)
+		}
+		program := filepath.Join(scratch, "ringmain")
+		return buildAndLoad("ringmain", program, []string{root + "/scripts/build.sh", program})
+	})
+	// earlierImage has the program of 0.5.0. It also unpacks earlierChart.
+	earlierImage = sync.OnceValues(func() (string, error) {
+		program, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
+		if err != nil {
+			return "", err
+		}
+		return buildAndLoad("ringmain", program,
+			[]string{root + "/scripts/build-release.sh", release050, program},
+			[]string{"git", "-C", root, "archive", "--output", scratch + "/earlier.tar", release050, "deploy"},
+			[]string{"tar", "--extract", "--file", scratch + "/earlier.tar", "--directory", scratch})
+	})
+	// writerImage has the application.
+	writerImage = sync.OnceValues(func() (string, error) {
+		program := filepath.Join(scratch, "writer")
+		return buildAndLoad("writer", program, []string{"env", "CGO_ENABLED=0", "GOOS=linux", "go", "build", "-o", program, "./writer"})
+	})
+)
+
+func earlierChart() string { return filepath.Join(scratch, "deploy", "helm", "ringmain") }
+
+func (n *namespace) tagOf(image func() (string, error)) string {
+	n.Helper()
+	tag, err := image()
+	n.check("the image", err)
+	return tag
 }
 
-// build makes the images, and loads them into the cluster, whose machines must have this one's architecture. RINGMAIN_PROGRAM can name
-// the static program.
-var build = sync.OnceValues(func() (b built, err error) {
-	program, writer := os.Getenv("RINGMAIN_PROGRAM"), filepath.Join(scratch, "writer")
-	earlier, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
-	if err != nil {
-		return b, err
-	}
-	commands := [][]string{
-		{"env", "CGO_ENABLED=0", "GOOS=linux", "go", "build", "-o", writer, "./writer"},
-		{root + "/scripts/build-release.sh", release050, earlier},
-		{"git", "-C", root, "archive", "--output", scratch + "/earlier.tar", release050, "deploy"},
-		{"tar", "--extract", "--file", scratch + "/earlier.tar", "--directory", scratch},
-	}
-	if program == "" {
-		program = filepath.Join(scratch, "ringmain")
-		commands = append(commands, []string{root + "/scripts/build.sh", program})
-	}
+// buildAndLoad is load after the commands that make the program.
+func buildAndLoad(name, path string, commands ...[]string) (tag string, _ error) {
 	for _, command := range commands {
 		if _, err := run(context.Background(), "", command[0], command[1:]...); err != nil {
-			return b, err
+			return "", err
 		}
 	}
-	b.earlierChart = filepath.Join(scratch, "deploy", "helm", "ringmain")
-	if b.present, err = load("ringmain", program); err != nil {
-		return b, err
-	}
-	if b.earlier, err = load("ringmain", earlier); err != nil {
-		return b, err
-	}
-	b.writer, err = load("writer", writer)
-	return b, err
-})
-
-func (n *namespace) built() built {
-	n.Helper()
-	b, err := build()
-	n.check("the images", err)
-	return b
+	return load(name, path)
 }
 
 // load gives the cluster an image with nothing but a program at /NAME, and returns its tag. That depends on the program.

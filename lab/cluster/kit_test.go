@@ -25,6 +25,8 @@ const (
 	serverVariable, newerVariable = "RINGMAIN_CLUSTER_SERVER", "RINGMAIN_CLUSTER_NEWER_SERVER"
 	// valkeyVariable names an image of Valkey that can copy from that first server. It is optional.
 	valkeyVariable = "RINGMAIN_CLUSTER_VALKEY"
+	// delayVariable replaces the chart's servers.startDelaySeconds. It is optional.
+	delayVariable = "RINGMAIN_CLUSTER_START_DELAY"
 )
 
 const (

@@ -83,7 +83,7 @@ func (n *namespace) startWriter(name string, spec corev1.PodSpec, reach []string
 func (n *namespace) startPod(name string, spec corev1.PodSpec, args []string) {
 	n.Helper()
 	box := corev1.Container{
-		Name: "writer", Image: repository + ":" + n.built().writer, ImagePullPolicy: corev1.PullIfNotPresent,
+		Name: "writer", Image: repository + ":" + n.tagOf(writerImage), ImagePullPolicy: corev1.PullIfNotPresent,
 		Args: append([]string{"-prefix", name}, args...),
 		SecurityContext: &corev1.SecurityContext{
 			RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},

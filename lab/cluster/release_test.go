@@ -25,13 +25,15 @@ func (n *namespace) install(name string, earlier bool, values string) *release {
 }
 
 func (r *release) installArguments(earlier bool, values string) []string {
-	b := r.built()
-	from, tag := chart, b.present
+	from, tag := chart, r.tagOf(presentImage)
 	if earlier {
-		from, tag = b.earlierChart, b.earlier
+		from, tag = earlierChart(), r.tagOf(earlierImage)
 	}
 	if image := os.Getenv(serverVariable); image != "" {
 		values += ",servers.image=" + image
+	}
+	if seconds := os.Getenv(delayVariable); seconds != "" {
+		values += ",servers.startDelaySeconds=" + seconds
 	}
 	return []string{"install", r.name, from, "--set", "image.repository=" + repository, "--set-string", "image.tag=" + tag, "--set", values}
 }
@@ -49,7 +51,7 @@ func (r *release) upgrade(values string) string {
 }
 
 func (r *release) upgradeArguments(values string) []string {
-	return []string{"upgrade", r.name, chart, "--reuse-values", "--set-string", "image.tag=" + r.built().present, "--set", values}
+	return []string{"upgrade", r.name, chart, "--reuse-values", "--set-string", "image.tag=" + r.tagOf(presentImage), "--set", values}
 }
 
 // revision returns the number for helm rollback.
