@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # packages.sh FOLDER: builds archives, .deb and .rpm packages, container images and their checksums into FOLDER. Builds
 # of the same sources with the same tools are identical, apart from the images. VERSION sets the version, PLATFORMS and
-# FORMATS select what to build.
+# FORMATS select what to build. Only the images need Linux and GNU tools.
 set -euo pipefail
-out=$(realpath -m "${1:?usage: packages.sh FOLDER}")
+out=${1:?usage: packages.sh FOLDER}
+[[ $out == /* ]] || out=$PWD/$out
 cd "$(dirname "$0")/.."
 platforms=${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}
 formats=${FORMATS:-tar.gz deb rpm image}
@@ -25,8 +26,14 @@ mkdir -p "$out"
 rm -f "$out"/ringmain[-_]* "$out/SHA256SUMS"
 has() { [[ " $formats " == *" $1 "* ]]; }
 
-native=$(GOOS='' GOARCH='' ${GO:-go} env GOOS GOARCH | paste -sd/)
+native=$(GOOS='' GOARCH='' ${GO:-go} env GOOS GOARCH | paste -sd/ -)
 GOOS='' GOARCH='' scripts/build.sh "$work/native"
+
+backdate() { # backdate FOLDER: gives all its files the time of the sources
+  local format=+%Y%m%d%H%M.%S time
+  time=$(date -u -d "@$SOURCE_DATE_EPOCH" $format 2>/dev/null || date -u -r "$SOURCE_DATE_EPOCH" $format) # GNU, or else BSD
+  TZ=UTC0 find "$1" -exec touch -h -t "$time" {} +
+}
 
 archive() { # archive OS ARCHITECTURE: one folder, in which the program runs as it is
   local name=ringmain-$VERSION-$1-$2
@@ -38,7 +45,11 @@ archive() { # archive OS ARCHITECTURE: one folder, in which the program runs as 
   cp "$installed/usr/share/zsh/site-functions/_ringmain" "$installed/usr/share/fish/vendor_completions.d/ringmain.fish" "$dir/completions"
   if [ "$1" = linux ]; then cp deploy/systemd/ringmain.service "$dir"; fi
   chmod -R u=rwX,go=rX "$dir"
-  tar -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -c "$name" |
+  backdate "$dir"
+  local owner=(--uid 0 --gid 0)
+  if [[ $(tar --version) == *GNU* ]]; then owner=(--owner=0 --group=0); fi
+  # COPYFILE_DISABLE keeps macOS from adding files with its own attributes.
+  (cd "$work" && find "$name" | LC_ALL=C sort | COPYFILE_DISABLE=1 tar -cf - "${owner[@]}" --numeric-owner --no-recursion -T -) |
     gzip -9n >"$out/$name.tar.gz"
 }
 
@@ -49,9 +60,9 @@ package() { # package FORMAT ARCHITECTURE
   if [ "$1" = deb ]; then
     mv "$ROOT/usr/share/zsh/site-functions" "$ROOT/usr/share/zsh/vendor-completions"
     mv "$ROOT/usr/share/doc/ringmain/LICENSE" "$ROOT/usr/share/doc/ringmain/copyright"
-    sed -i 's/](LICENSE)/](copyright)/' "$ROOT/usr/share/doc/ringmain/README.md"
+    sed 's/](LICENSE)/](copyright)/' "$work/linux-$2/usr/share/doc/ringmain/README.md" >"$ROOT/usr/share/doc/ringmain/README.md"
   fi
-  find "$ROOT" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+  backdate "$ROOT"
   nfpm=$(scripts/nfpm.sh)
   "$nfpm" package --config deploy/packages/nfpm.yaml --packager "$1" --target "$out" >/dev/null
 }
@@ -75,5 +86,5 @@ for platform in $platforms; do
   fi
 done
 cd "$out"
-sha256sum ringmain[-_]* >SHA256SUMS
+if command -v sha256sum >/dev/null; then sha256sum ringmain[-_]*; else shasum -a 256 ringmain[-_]*; fi >SHA256SUMS
 ls -sh1
