@@ -124,10 +124,11 @@ func (d *drill) undoFlush() {
 	d.check("the keys", expect(d.client("MGET session:8 session:3"), "user-8\nsince"))
 }
 
-// damageNode ends both servers with garbage at the end of some files, so that they cannot start. It returns the last primary.
-func (d *drill) damageNode(files string) (primary string) {
+// damageNode ends both servers with garbage at the end of some files, so that they cannot start. garbage is a format of printf.
+// It returns the last primary.
+func (d *drill) damageNode(files, garbage string) (primary string) {
 	crash := `export REDISCLI_AUTH=$PASSWORD; redis-cli CONFIG SET appendonly no
-for f in /data/appendonlydir/` + files + `; do echo garbage >>$f; done; redis-cli SHUTDOWN NOSAVE NOW`
+for f in /data/appendonlydir/` + files + `; do printf '` + garbage + `' >>$f; done; redis-cli SHUTDOWN NOSAVE NOW`
 	primary = d.primaries()[0].Name
 	for _, pod := range []string{otherCopy(primary), primary} {
 		_, _ = d.try("", "kubectl", "exec", pod, "--", "sh", "-c", crash) // its container ends
@@ -135,18 +136,25 @@ for f in /data/appendonlydir/` + files + `; do echo garbage >>$f; done; redis-cl
 	return primary
 }
 
+// repairFile mends the primary's file, and starts the replica empty. It then cuts the files that this has put aside.
 func (d *drill) repairFile() {
-	primary := d.damageNode("*.incr.aof")
+	primary := d.damageNode("*.incr.aof", `\0\0\0*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*3\r\n$3\r\nSET\r\n$4\r\nlast\r\n$4\r\nkept\r\n`)
 	d.until("the server fails to start", func() error {
 		log, _ := d.attempt(d.printed(`logs POD --previous`, "POD", primary))
 		return expect(log, "Bad file format")
 	})
 	d.awaitFinding("down", primary)
 	d.enter(`describe pod POD`, "POD", primary)
-	d.follow(d.blocks("Repair an append-only file", firstServer, primary)...)
-	d.check("the copy", expect(d.do("tar -tf damaged.tar"), "appendonly.aof.manifest"))
-	d.follow(d.blocks("Repair an append-only file", firstServer, otherCopy(primary))[0])
+	const heading = "Repair an append-only file"
+	d.follow(d.blocks(heading, firstServer, primary)[:3]...)
+	blocks := d.blocks(heading, firstServer, otherCopy(primary))
+	d.follow(blocks[0])
 	d.enter(`mv /data/appendonlydir`)
+	d.awaitHealth()
+	d.check("the write after the zero bytes", expect(d.client("GET last"), "kept"))
+	cut := blocks[3]
+	cut.Content = strings.ReplaceAll(cut.Content, "appendonlydir", "appendonlydir.damaged")
+	d.follow(cut)
 }
 
 func (d *drill) backUpAndRestore() {
@@ -289,7 +297,7 @@ func (d *drill) emptyStore() {
 
 // loseNode restores the archive of backUpAndRestore.
 func (d *drill) loseNode() {
-	d.damageNode("*.manifest")
+	d.damageNode("*.manifest", `garbage\n`)
 	const step = "delete pvc/"
 	commands := commandsIn(d.awaitFinding("down", step))
 	d.do(commands[slices.IndexFunc(commands, func(command string) bool { return strings.Contains(command, step) })])
