@@ -145,7 +145,11 @@ func (a *apiServer) testCommandsAndScaler(t *testing.T) {
 				if !slices.Contains(args, "--config") {
 					args = append(args, "--admin", admin) // in a Pod, it is the default
 				}
-				must(t, binary, args...)
+				if args[0] != "quorum" {
+					must(t, binary, args...)
+				} else if _, err := command(t, nil, binary, args...); err == nil || !strings.Contains(err.Error(), "has no counters on a quorum") {
+					t.Errorf("without a quorum, %q ends with %v", args, err) // package cluster runs it with one
+				}
 			}
 
 			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+admin+"/api/events", nil)
