@@ -106,6 +106,7 @@ func TestPlannedFailoverWaitsForARewriteThatOnlyTheOperatorMayBegin(t *testing.T
 		p.advises("needs_rewrite", "run BGREWRITEAOF there")
 		p.refuses("append-only file", "status", "--wait", "1s")
 		p.refuses("append-only file", "failover", "--from", primary.Addr(), "--wait", "0s")
+		p.prints("may not load", "failover", "--from", replica.Addr())
 		storePlain(t, p.Addr())
 
 		execute(t, replica, "ACL", "SETUSER", "default", "+bgrewriteaof")

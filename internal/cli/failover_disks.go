@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/admin/findings"
 )
 
 // awaitDisks waits while a planned failover of the switcher's node would be refused for lack of a first file. It reports no error: the
@@ -31,4 +32,14 @@ func (n replicatedNode) awaitedDisk(f api.Failover) string {
 		return ""
 	}
 	return n.unfit(candidates[0])
+}
+
+// warnOfDisks repeats the findings with which a stop is unsafe even without primaries.
+func (s *switcher) warnOfDisks(ctx context.Context) {
+	v, _ := s.verdict(ctx) // after an error, it has no findings
+	for _, f := range v.Findings {
+		if f.Kind == findings.KindStoreUnwritable || f.Kind == findings.KindNeedsRewrite {
+			s.say("warning: %s See ringmain status before you stop anything.", f.Text)
+		}
+	}
 }

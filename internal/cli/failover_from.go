@@ -152,6 +152,7 @@ func (s *switcher) vacate(ctx context.Context, from origin) error {
 	if err != nil {
 		return err
 	}
+	s.warnOfDisks(ctx)
 	return s.reportDepartures(from, departures)
 }
 
