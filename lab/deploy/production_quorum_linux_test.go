@@ -94,7 +94,7 @@ func TestQuorumJoinsRunningMachinesAndFollowsTheirChanges(t *testing.T) {
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		q := newQuorumSite(s, `REDISCLI_AUTH=$(cat production/db1/password) redis-cli `)
 		q.run("ringmain generate production db1 db2 db3; production/apply.sh; cp -rp production without\n" + q.on("db1") + "SET serial:n 4711")
-		q.refuses(q.blocks[addQuorum][0], `"serial:n" in database 0 would start over.*Nothing has changed`)
+		q.refuses(q.blocks[addQuorum][0], `"serial:n" in database 0 become counters.*quorum adopt.*Nothing has changed`)
 		q.expect(q.on("db2")+"GETDEL serial:n", `^4711\n$`)
 		q.refuses("production/apply.sh db1 db2", "a new quorum needs all machines")
 		q.refuses("ssh db1 ip rule add to 10.0.0.3 dport 7201 prohibit; production/apply.sh", "db3:7201.*open its port.*keeps its earlier files")
