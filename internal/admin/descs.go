@@ -152,7 +152,7 @@ func describe() *descriptions {
 	d.primary = d.add("node_primary", "Always 1; the label has the address of the node's primary.", "pool", "node", "address")
 	d.replicaState = d.add("replica_state", "1 for the current state of the replica, 0 for the others: out, joining, awaited, in_sync.",
 		"pool", "node", "address", "state")
-	d.unsaved = d.add("node_unsaved", "1 while this server of the node has yet to write its full copy to disk.",
+	d.unsaved = d.add("node_unsaved", "1 while this server of the node has yet to write its full copy to disk, or to rewrite its append-only file.",
 		"pool", "node", "address")
 	d.replicaLag = d.add("replica_lag_bytes", "Bytes of the primary's replication stream that the replica lacks; absent if not known.",
 		"pool", "node", "address")

@@ -89,7 +89,7 @@ func (a *Attendant) check(ctx context.Context) error {
 	case !own.hasCopy():
 		return fmt.Errorf("the replica is %s: run ringmain servers %s on a member", own.role, r.pool)
 	case own.unsaved:
-		return errors.New("the server is still writing its full copy to disk")
+		return errors.New("the server is still writing its full copy to disk, or must rewrite its file: run ringmain status on a member")
 	case own.role != primary && serverinfo.Info(text).Text("master_link_status") != "up": // the report may be about an earlier process
 		return errors.New("the replica has no link to its primary")
 	}

@@ -79,6 +79,9 @@ var alertCases = []alertCase{
 	{alert: "RingmainStoreUnwritable", labels: `member="m:7390"`, shared: true, samples: []sample{
 		{`ringmain_store_unwritable{member="m:7390"}`, one, zero},
 	}},
+	{alert: "RingmainServerUnsaved", labels: ofNode + `,address="a:1"`, shared: true, samples: []sample{
+		{`ringmain_node_unsaved{` + ofNode + `,address="a:1"}`, one, "0+0x12 1+0x5 0+0x120"},
+	}},
 	{alert: "RingmainStoreSlow", samples: []sample{{`ringmain_store_slow{}`, one, zero}}},
 	{alert: "RingmainCommandsWait", labels: ofNode, samples: []sample{
 		{`ringmain_node_longest_wait_seconds{` + ofNode + `,cause="replica"}`, two, "0+0x14 3 0+0x120"},

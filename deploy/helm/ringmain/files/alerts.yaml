@@ -136,6 +136,15 @@ groups:
           runbook: docs/runbooks.md#a-node-has-one-copy
 
       # A restart of each server in turn makes two failovers.
+      - alert: RingmainServerUnsaved
+        expr: max by (namespace, release, job, pool, node, address) (ringmain_node_unsaved) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A restart may not bring back the data of server {{ $labels.address }}
+          action: Do not restart it. `ringmain status` says whether it is still saving, or needs room on its disk.
+          runbook: docs/runbooks.md#a-disk-is-full
+
       - alert: RingmainNodeKeepsFailingOver
         expr: max by (namespace, release, job, pool, node) (increase(ringmain_node_failovers_total[30m])) > 3
         labels: {severity: warning}
