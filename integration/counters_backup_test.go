@@ -172,7 +172,7 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 		firstReply(t, proxy, "DEL", "plain")
 		s.run(released, "ringmain restore "+input+" --yes --config pool.yaml --server "+server, 0, "Restored 1 key")
 	}
-	s.run(current, "ringmain restore monday.tar --yes --server "+server, 0, "Quorum safe is not touched")
+	s.run(current, "ringmain restore monday.tar --yes --server "+server, 0, "Quorum safe is not touched. If it is new")
 	proxy.Kill()
 
 	s.newQuorum("config.yaml", 3)

@@ -200,7 +200,7 @@ func TestFilesAreReadInAnyEnvironment(t *testing.T) {
 	t.Chdir(filepath.Join(dir, "link"))
 	t.Setenv("LC_ALL", "xx_XX.UTF-8")
 	for temp, want := range map[string]string{
-		"absent": "k=1 [{TMPDIR (absent) does not exist or is not writable, so /tmp is used instead. false}]",
+		"absent": "k=1 [{TMPDIR (absent) does not exist or is not writable, so /tmp is used instead. false false}]",
 		".":      "k=1 []",
 	} {
 		t.Setenv("TMPDIR", temp)

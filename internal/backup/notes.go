@@ -22,6 +22,8 @@ type Note struct {
 	Text string
 	// IsLoss is set if the pool may lack something that the server of the files had in the end.
 	IsLoss bool
+	// OfCounters is set if the backup has counters, which a new quorum needs before any application uses it.
+	OfCounters bool
 }
 
 // notes belongs to a file, and is shared by the copies of its Input.
@@ -32,7 +34,7 @@ type notes struct {
 }
 
 func (n *notes) add(isLoss bool, format string, args ...any) {
-	n.list = append(n.list, Note{fmt.Sprintf(format, args...), isLoss})
+	n.list = append(n.list, Note{Text: fmt.Sprintf(format, args...), IsLoss: isLoss})
 }
 
 // Notes returns what a restore leaves out. It is complete once a Gate has offered each file, and must not be called during an offer.

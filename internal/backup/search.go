@@ -126,7 +126,9 @@ func (f *Finder) backupIn(ctx context.Context, dir string) (inputs Inputs, _ err
 		return nil, fmt.Errorf("the backup in %s has no pool: to restore its counters, add --only-counters", dir)
 	}
 	for _, q := range m.Quorums {
-		f.skipped.add(false, "Quorum %s is not touched. The backup has its counters, which only --only-counters restores.", q.Name)
+		text := fmt.Sprintf("Quorum %s is not touched. If it is new or has lost its data, restore its counters with --only-counters "+
+			"before any application uses it.", q.Name)
+		f.skipped.list = append(f.skipped.list, Note{Text: text, OfCounters: true})
 	}
 	for i := range m.Files {
 		in, err := f.listedInput(ctx, dir, m, &m.Files[i])

@@ -65,13 +65,14 @@ func describeRestore(pool api.PoolState, inputs backup.Inputs, r *move.Strays, p
 			"To get the saved value instead, delete the key, and run this command again with --yes. "+
 			"That loses its present value, so first copy what you need of that to another key.\n", conflicts, printable(strings.Join(examples, ", ")))
 	}
-	hasLoss := len(r.LeftOut) > 0
+	hasLoss, hasCounters := len(r.LeftOut) > 0, false
 	for _, clause := range r.LeftOut {
 		fmt.Fprintf(&b, "Left out: %s.\n", printable(clause))
 	}
 	for _, note := range inputs.Notes() {
 		fmt.Fprintln(&b, printable(note.Text))
 		hasLoss = hasLoss || note.IsLoss
+		hasCounters = hasCounters || note.OfCounters
 	}
 	for _, doubt := range doubts {
 		fmt.Fprintln(&b, doubt)
@@ -83,6 +84,8 @@ func describeRestore(pool api.PoolState, inputs backup.Inputs, r *move.Strays, p
 		fmt.Fprintf(&b, "The restore is complete except for %s: decide on that, and then start the applications.\n", conflicts)
 	case done && hasLoss:
 		fmt.Fprintln(&b, "The restore is complete except for what is left out: decide on that, and then start the applications.")
+	case done && hasCounters:
+		fmt.Fprintln(&b, "The restore of the pool is complete. Start the applications once the quorum has its counters.")
 	case done:
 		fmt.Fprintln(&b, "The restore is complete: start the applications now.")
 	case total.Copied == 0 && total.Keys > 0:
