@@ -33,6 +33,11 @@ func TestFailedFirstBackupIsAWarningAcrossRestarts(t *testing.T) {
 		p.begin("dismiss", "backup_overdue").ends(0, "until you make the next")
 		p.awaitEndOf("backup_overdue")
 
+		p.begin("backup", t.TempDir(), "--keep", "7", "--pool", "mian").ends(2, "there is no pool")
+		p.advises("backup_overdue", "run it again")
+		p.begin("dismiss", "backup_overdue").ends(0)
+		p.awaitEndOf("backup_overdue")
+
 		text, err := os.ReadFile(p.file)
 		succeed(t, err)
 		succeed(t, os.WriteFile(p.file, []byte(strings.Replace(string(text), durablePool, durablePool+"\n    auth: {password_file: "+noFolder+"}", 1)), 0o600))

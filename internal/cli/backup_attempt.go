@@ -69,6 +69,9 @@ func (o *operator) poolForRecord(ctx context.Context, name string, onlyCounters 
 	}
 	if name != "" || first(api.SetupDurable) >= 0 {
 		pool, err := choosePool(known.Pools, name)
+		if err != nil { // a job with a wrong name was meant for the only durable pool
+			pool, err = choosePool(known.Pools, "")
+		}
 		return pool, err == nil && pool.Setup == api.SetupDurable && !onlyCounters
 	}
 	var running struct{ Quorums []findings.Quorum }
