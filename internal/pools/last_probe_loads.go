@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -19,6 +20,8 @@ type loads struct {
 	// runID is that of the latest one, which was seen to load from the time began until seen.
 	runID       string
 	began, seen time.Time
+	// hasEnded is set once its address has refused a connection.
+	hasEnded bool
 	// longest is how long any earlier one was seen to load.
 	longest time.Duration
 }
@@ -28,15 +31,18 @@ func (l loads) after(c state.Condition, runID string, now time.Time) loads {
 	if c.Code == state.AnswersAgain || c.Code == state.StillCopying || now.Sub(l.seen) > loopPause {
 		l = loads{}
 	}
-	if c.Code != state.Loading || runID == "" {
-		return l
+	isLoading := c.Code == state.Loading
+	isOtherProcess := runID != "" && l.runID != "" && runID != l.runID
+	listensAgain := l.hasEnded && (isLoading || c.Code == state.NoAnswer) // a load can keep it too busy to answer in time
+	if listensAgain || isLoading && (l.starts == 0 || isOtherProcess) {
+		l = loads{starts: l.starts + 1, began: now, seen: now, longest: max(l.longest, l.seen.Sub(l.began))}
 	}
-	if runID != l.runID {
-		l.starts++
-		l.longest = max(l.longest, l.seen.Sub(l.began))
-		l.began = now
+	if isLoading {
+		l.runID, l.seen = cmp.Or(runID, l.runID), now
 	}
-	l.runID, l.seen = runID, now
+	if c.Code == state.RefusesConnections && l.starts > 0 {
+		l.hasEnded = true
+	}
 	return l
 }
 

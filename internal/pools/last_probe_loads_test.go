@@ -10,11 +10,14 @@ import (
 )
 
 func TestOnlyLoadsThatNeverFinishAreALoop(t *testing.T) {
-	// Each character is the look of one second: a process that loads, - for none, and + for one that serves.
+	// Each character is the look of one second: a process that loads, ? for a silent one, - for none, and + for one that serves.
 	for looks, want := range map[string]state.Code{
 		strings.Repeat("a", 900):              state.Loading,
 		"aa-bb":                               state.Loading,
 		"aa-bb-c":                             state.KeepsRestarting,
+		"aa-??-c":                             state.KeepsRestarting,
+		"a?a-?b?b":                            state.Loading,
+		"-?-?-a":                              state.Loading,
 		"abc":                                 state.KeepsRestarting,
 		"aa-bb-cc--":                          state.KeepsRestarting,
 		"aa-bb-cc+":                           state.AnswersAgain,
@@ -29,6 +32,8 @@ func TestOnlyLoadsThatNeverFinishAreALoop(t *testing.T) {
 			reason, info := "", serverinfo.Info("")
 			if look == '-' {
 				reason = "refuses connections"
+			} else if look == '?' {
+				reason = "does not answer"
 			} else if look != '+' {
 				info = serverinfo.Info("loading:1\r\nrun_id:" + string(look))
 			}
