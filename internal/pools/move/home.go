@@ -341,7 +341,7 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 	items = slices.DeleteFunc(items, func(it *item) bool { return it.kind == "none" })
 	for _, it := range items {
 		if refusal := it.to.useWithReplicas(at.database); refusal != "" {
-			c.forget(it, fmt.Sprintf("it has no database %d (%s)", at.database, refusal))
+			c.forget(it, fmt.Sprintf(noDatabase, at.database, refusal))
 			return nil
 		}
 	}

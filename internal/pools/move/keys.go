@@ -115,7 +115,7 @@ func (c *Copier) clear(items []*item, database int) (existing []*item) {
 			switch {
 			case it.kind == "none":
 			case refusal != "":
-				c.forget(it, fmt.Sprintf("it has no database %d (%s)", database, refusal))
+				c.forget(it, fmt.Sprintf(noDatabase, database, refusal))
 			default:
 				existing = append(existing, it)
 			}
@@ -259,6 +259,9 @@ func (c *Copier) count(keys int, bytes int64) {
 	c.host.Board.Update(func(s *Status) { s.Copied, s.Bytes = s.Copied+int64(keys), s.Bytes+bytes })
 	c.spend(max(float64(keys), float64(bytes)/bytesPerKey))
 }
+
+// noDatabase is a reason for forget, with the number of the database and the refusal.
+const noDatabase = "it has no database %d (%s), unless you raise its setting databases"
 
 // forget is called if a key is absent on its taker, for this reason.
 func (c *Copier) forget(it *item, reason string) {
