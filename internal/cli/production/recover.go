@@ -152,7 +152,7 @@ func (s *Setup) recoverTLS(rebuilt []string, dir string) error {
 	trusted := bundle(s.first()[authorityCertificate])
 	s.top[authorityCertificate] = trusted
 	s.notef("No machine has the key of the authority. Unless the certificates are your own, use --rotate authority before you renew them or " +
-		"add a machine, and also if that change was under way.")
+		"add a machine. A rotation of the authority that was under way must begin again.")
 	lacking := slices.DeleteFunc(rebuilt, func(host string) bool {
 		return VerifyDespiteEnd(parseCertificates(s.folders[host][hostCertificate].text), trusted.text, host) == nil
 	})

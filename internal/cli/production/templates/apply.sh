@@ -131,7 +131,10 @@ if [ -n "$with_quorum" ] && [ -e .new-quorum ] && [ -z "$quorum_was_used" ]; the
       fail "a new quorum needs all machines: name none. If it is in use already, delete $PWD/.new-quorum. Nothing has changed."
   done
 fi
-[ -z "$check" ] || exit 0
+if [ -n "$check" ]; then
+  echo "All machines accept their folders. Nothing has changed."
+  exit 0
+fi
 
 # All new servers run before the first proxy looks for them.
 for host in $hosts; do
@@ -185,6 +188,10 @@ done
 
 for host in $hosts; do
   echo "== $host: status"
+  for _ in 1 2 3 4 5; do # members take a moment to compare new passwords
+    has_finding "$host" passwords_differ || break
+    sleep 1
+  done
   if [ -n "$named" ]; then
     on "$host" "sudo ringmain status" || true # the other machines may be down
   else
