@@ -8,6 +8,7 @@ func diskAndClockMutants() []unitMutant {
 		loads    = "pools/last_probe_loads.go"
 		outlasts = "TestFailedWriteAndItsCureOutlastAllProxies"
 		later    = "TestOnlyARewriteAfterTheFailureCounts"
+		alone    = "TestFailedRewriteAloneIsReportedButNotRepeated"
 		rare     = "TestRewritesThatDoNotFitGetRare"
 		planned  = "TestOnlyPlannedStepsWaitForARewrite"
 		loop     = "TestOnlyLoadsThatNeverFinishAreALoop"
@@ -21,7 +22,12 @@ func diskAndClockMutants() []unitMutant {
 		{"new statistics make a file incurable", file, "|| «wasReset && f.cure > 0» {", "false", later, "after the pause: "},
 		{"the pause between rewrites stays short", file, "«pauseFactor*f.pause»", "f.pause", rare, "after a day: "},
 		{"a new coordinator fills the disk at once", file, "if hasJustFailed && «!wasFailing» {", "false", rare, "a new coordinator: "},
-		{"a failed rewrite is harmless", file, "(f.cure > 0 || «f.rewriteFailed»)", "false", "TestFailedRewriteCountsAsAFailedWrite", "own rewrite has failed: "},
+		{"a failed rewrite is harmless", file, "(f.cure > 0 || «f.rewriteFailed»)", "false", alone, "own rewrite has failed: "},
+		{"a sound file is risked", file, "case «f.cure == 0»:", "!f.needsRewrite()", alone, "without a failed write: "},
+		{"a replica's disk is filled again", file, "case «f.lacksRoom && f.isReplica»:", "false",
+			"TestReplicaGetsNoSecondRewriteThatMayNotFit", "a day after the failure: "},
+		{"only the coordinator asks for a rewrite", file, "return «!f.wasTried» &&", "false",
+			"TestMemberAsksOnceIfTheCoordinatorDoesNot", "finds no note: "},
 		{"servers of a machine rewrite together", watch, "&& «w.takeTurn(l)» {", "true", "TestServersOfAMachineRewriteInTurn", "its neighbour rewrites: "},
 		{"a planned failover ignores a rewrite", "pools/replset/first_file.go", "«slices.Contains(n.view.NeedRewrite, address)»", "false",
 			planned, "a planned failover:"},
@@ -29,7 +35,7 @@ func diskAndClockMutants() []unitMutant {
 			planned, "a failover with a choice:"},
 		{"a move switches before a rewrite", "pools/topology/securing_copies.go", "&& «d.NeedsRewrite()» {", "false",
 			"TestSwitchWaitsForARewriteAfterAFailedWrite", "before the rewrite"},
-		{"one long load is a loop", loads, "if «runID != l.runID» {", "true", loop, "aa-bb: "},
+		{"one long load is a loop", loads, "&& «runID != l.runID»", "true", loop, "aa-bb: "},
 		{"finished loads are a loop", loads, "if «c.Code == state.AnswersAgain» ||", "false", loop, "aa+-bb+-cc: "},
 		{"a slow reply is a wrong clock", "serverinfo/clock.go", "behind := «asked».Sub", "answered", "TestNoDelayCountsAsAWrongClock", "is off by -1m0s"},
 	}

@@ -12,6 +12,8 @@ const (
 	// A rewrite that does not fit fills the disk for a moment. So the pause after each attempt grows, from firstPause to lastPause.
 	firstPause, lastPause = time.Minute, 24 * time.Hour
 	pauseFactor           = 4
+	// standInTime is how long other proxies leave the request to the one that decides.
+	standInTime = 10 * time.Second
 	// silencePause follows a request that has got no reply.
 	silencePause = 5 * time.Second
 )
@@ -24,12 +26,19 @@ type file struct {
 	cure int64
 	// isUncounted is set if refusals may not tell the latest failure from an earlier one, so that a note proves nothing.
 	isUncounted bool
+	// isRefusing is set if refusals has just grown.
+	isRefusing bool
+	// wasTried is set once a rewrite has begun, or was requested, since the file was last sound.
+	wasTried bool
+	// lacksRoom is set if the latest rewrite has failed after it had begun, and so has probably filled the disk.
+	lacksRoom bool
 
 	// askFrom is the earliest time for the next request, and pause the present one between two attempts, or 0 before the first.
 	askFrom time.Time
 	pause   time.Duration
-	// refusal is the server's error for the latest request, or "".
-	refusal string
+	// refusal is the server's error for the latest request, or "". isForbidden is set if that is about the command itself.
+	refusal     string
+	isForbidden bool
 }
 
 // observe takes the next signs of the same process.
@@ -45,12 +54,15 @@ func (f *file) observe(now time.Time, s signs) {
 	case wasReset, s.writeFails && f.cure == 0:
 		f.isUncounted = true
 	}
+	f.isRefusing = hasRefused
+	f.wasTried = f.wasTried || f.cure > 0 && s.rewrites > before.rewrites
 	// A rewrite that has begun since the previous look may have begun before the failure.
 	if hasRefused || wasFailing || wasReset && f.cure > 0 {
 		f.cure = s.rewrites + 1
 		f.putOff(settleTime)
 	}
-	hasJustFailed := s.rewriteFailed && (!before.rewriteFailed || before.running || s.rewrites != before.rewrites)
+	hasJustFailed := s.rewriteFailed && (before.running || s.rewrites != before.rewrites)
+	f.lacksRoom = hasJustFailed || f.lacksRoom && s.rewriteFailed
 	if hasJustFailed && !wasFailing { // there is room for writes, but not for a rewrite
 		f.putOff(max(f.pause, firstPause))
 	}
@@ -65,7 +77,7 @@ func (f *file) observe(now time.Time, s signs) {
 
 // markCured ends the wait for a rewrite after the latest failed write.
 func (f *file) markCured() {
-	f.cure = 0
+	f.cure, f.wasTried = 0, false
 	if !f.rewriteFailed {
 		f.askFrom, f.pause, f.refusal = time.Time{}, 0, ""
 	}
@@ -82,14 +94,33 @@ func (f *file) putOff(d time.Duration) {
 // that nobody may see the failed write.
 func (f *file) needsRewrite() bool { return f.inUse && (f.cure > 0 || f.rewriteFailed) }
 
-// isDue reports whether to ask for a rewrite now. One that began while writes fail would get the pending writes twice.
-func (f *file) isDue() bool { return f.needsRewrite() && f.rests() && !f.seen.Before(f.askFrom) }
+// isDue reports whether to ask for a rewrite now. decides is as in Look.
+func (f *file) isDue(decides bool) bool {
+	switch {
+	case f.cure == 0: // after a failed rewrite alone, the file is probably sound, and another could damage it
+		return false
+	case !f.rests(): // a rewrite that began while writes fail would get the pending writes twice
+		return false
+	case f.lacksRoom && f.isReplica: // a replica exits if its disk fills up
+		return false
+	case decides:
+		return !f.seen.Before(f.askFrom)
+	}
+	// The coordinator may be of an earlier release, or unable to leave its note.
+	return !f.wasTried && !f.rewriteFailed && f.seen.Sub(f.askFrom) >= standInTime
+}
 
 // countAttempt is called when the server has answered a request. refusal is its error, or "".
 func (f *file) countAttempt(refusal string) {
 	f.pause = min(max(pauseFactor*f.pause, firstPause), lastPause)
 	f.putOff(f.pause)
-	f.refusal = refusal
+	f.refusal, f.isForbidden, f.wasTried = refusal, false, true
+}
+
+// noteForbidden is countAttempt for a server that lacks or forbids the command. That fills no disk, so the pause does not grow.
+func (f *file) noteForbidden(refusal string) {
+	f.putOff(firstPause)
+	f.refusal, f.isForbidden = refusal, true
 }
 
 // condition returns why the server counts as unsaved, or zero.
@@ -101,6 +132,10 @@ func (f *file) condition() state.Condition {
 		return state.Condition{Code: state.RewritesFile, Progress: f.progress}
 	case f.running && f.rewrites >= f.cure: // attempts that keep failing must not extend anybody's patience
 		return state.Condition{Code: state.RewritesFile}
+	case f.snapshotFails && f.isRefusing: // no rewrite counts while the refusals go on
+		return state.Condition{Code: state.NeedsRewrite, Cause: state.SnapshotFails}
+	case f.refusal != "" && f.isForbidden:
+		return state.Condition{Code: state.RewriteFails, Name: rewriteCommand}
 	case f.refusal != "" || f.rewriteFailed:
 		return state.Condition{Code: state.RewriteFails, Detail: f.refusal}.Bounded()
 	}

@@ -10,12 +10,15 @@ import (
 
 // signs is what one reply to INFO shows of a server's append-only file.
 type signs struct {
-	runID string
+	runID     string
+	isReplica bool
 	// inUse is false without such a file, during a load, and before Redis 7.0, which appends in a way that leaves no gaps.
 	inUse bool
 	// writeFails is only set until the next write succeeds, but refusals, the number of MISCONF replies, stays.
 	writeFails bool
 	refusals   int64
+	// snapshotFails is the other cause of such replies.
+	snapshotFails bool
 	// rewrites counts those that have begun. rewriteFailed is about the latest one that has ended.
 	rewrites                          int64
 	running, scheduled, rewriteFailed bool
@@ -27,6 +30,8 @@ func signsIn(info serverinfo.Info) signs {
 		runID:         info.RunID(),
 		inUse:         info.Number("aof_enabled") == 1 && info.Number("loading") == 0 && info.Count("aof_rewrites") != serverinfo.Unknown,
 		writeFails:    info.Text("aof_last_write_status") == "err",
+		isReplica:     info.IsReplica(),
+		snapshotFails: info.Text("rdb_last_bgsave_status") == "err",
 		refusals:      info.Errors("MISCONF"),
 		rewrites:      info.Count("aof_rewrites"),
 		running:       info.Number("aof_rewrite_in_progress") == 1,

@@ -16,6 +16,8 @@ import (
 )
 
 const (
+	rewriteCommand = "BGREWRITEAOF"
+
 	// turnTime is how long a server keeps its machine's turn after it was last seen to rewrite.
 	turnTime = 3 * time.Second
 	// forgetTime is how long a Watch remembers a server that it does not see.
@@ -38,10 +40,10 @@ type turn struct {
 // Look is a server's reply to INFO, with the means to act on it.
 type Look struct {
 	Address, Machine string
-	// Info has at least the sections server, persistence and errorstats.
+	// Info has at least the sections server, replication, persistence and errorstats.
 	Info serverinfo.Info
 	At   time.Time
-	// Decides is set on the one proxy that asks for rewrites.
+	// Decides is set on the coordinator or the sole proxy. Others only ask for a rewrite if nobody else does.
 	Decides bool
 	// Ask is only used for a server that has failed to save since its start.
 	Ask remote.Asker
@@ -57,10 +59,16 @@ func (w *Watch) Condition(address string) state.Condition {
 // NeedsRewrite reports whether the server at an address has a Condition.
 func (w *Watch) NeedsRewrite(address string) bool { return !w.Condition(address).IsZero() }
 
-// Tend takes the next step for a server. Calls for one address should not overlap: the later result replaces the other.
+// WasSoundBefore reports whether the latest look at a server was before a time, and has found a file that needs no rewrite.
+func (w *Watch) WasSoundBefore(address string, t time.Time) bool {
+	f := w.load(address)
+	return f.inUse && !f.needsRewrite() && f.seen.Before(t)
+}
+
+// Tend takes the next step for a server. If calls for one address overlap, the look with the later time counts.
 func (w *Watch) Tend(l Look) {
 	s, f := signsIn(l.Info), w.load(l.Address)
-	if s.runID == "" {
+	if s.runID == "" || l.At.Before(f.seen) {
 		return
 	}
 	if s.runID != f.runID { // a new process has loaded the file, or is about to find the damage
@@ -82,7 +90,7 @@ func (w *Watch) Tend(l Look) {
 	}
 	if f.needsRewrite() && f.running {
 		w.takeTurn(l)
-	} else if l.Decides && f.isDue() && w.takeTurn(l) {
+	} else if f.isDue(l.Decides) && w.takeTurn(l) {
 		askForRewrite(l, &f)
 	}
 	w.store(l.Address, f)
@@ -113,9 +121,14 @@ func hasScript(ask remote.Asker, digest string) bool {
 }
 
 func askForRewrite(l Look, f *file) {
-	err := l.Ask.Do("BGREWRITEAOF")
+	err := l.Ask.Do(rewriteCommand)
 	refusal, isRefused := errors.AsType[remote.ReplyError](err)
 	switch {
+	case remote.IsRefusal(err):
+		if f.refusal == "" {
+			l.Log.Warn("a server forbids the rewrite of its append-only file: give Ringmain's account +bgrewriteaof", "server", l.Address, "cause", err)
+		}
+		f.noteForbidden(string(refusal))
 	case isRefused:
 		f.countAttempt(string(refusal))
 		l.Log.Warn("a server refuses to rewrite its append-only file", "server", l.Address, "cause", err, "next_attempt", f.pause)
@@ -145,6 +158,8 @@ func (w *Watch) store(address string, f file) {
 	}
 	if w.files[address] == nil {
 		maps.DeleteFunc(w.files, func(_ string, other *file) bool { return f.seen.Sub(other.seen) > forgetTime })
+	} else if f.seen.Before(w.files[address].seen) {
+		return
 	}
 	w.files[address] = &f
 }

@@ -22,8 +22,9 @@ type server struct {
 func (s *server) info() serverinfo.Info {
 	status, flag := map[bool]string{false: "ok", true: "err"}, map[bool]int{true: 1}
 	return serverinfo.Info(fmt.Sprintf("run_id:%s\r\naof_enabled:%d\r\naof_rewrites:%d\r\naof_rewrite_in_progress:%d\r\n"+
-		"aof_last_write_status:%s\r\naof_last_bgrewrite_status:%s\r\nerrorstat_MISCONF:count=%d\r\n",
-		s.runID, flag[s.inUse], s.rewrites, flag[s.running], status[s.writeFails], status[s.rewriteFailed], s.refusals))
+		"aof_last_write_status:%s\r\naof_last_bgrewrite_status:%s\r\nerrorstat_MISCONF:count=%d\r\nrole:%s\r\nrdb_last_bgsave_status:%s\r\n",
+		s.runID, flag[s.inUse], s.rewrites, flag[s.running], status[s.writeFails], status[s.rewriteFailed], s.refusals,
+		map[bool]string{false: "master", true: "slave"}[s.isReplica], status[s.snapshotFails]))
 }
 
 func (s *server) ask(args ...string) ([]byte, error) {
@@ -158,6 +159,7 @@ func TestOldNoteDoesNotCoverAnUncountedFailure(t *testing.T) {
 func TestRewritesThatDoNotFitGetRare(t *testing.T) {
 	s := newScene(t)
 	s.refusals++
+	s.expect("the first attempt", state.RewritesFile, 1)
 	for range 24 * 60 {
 		s.now = s.now.Add(time.Minute - time.Second)
 		if s.look(); s.running {
@@ -173,13 +175,56 @@ func TestRewritesThatDoNotFitGetRare(t *testing.T) {
 	s.expect("an operator has made room", "", 7)
 }
 
-func TestFailedRewriteCountsAsAFailedWrite(t *testing.T) {
+func TestFailedRewriteAloneIsReportedButNotRepeated(t *testing.T) {
 	s := newScene(t)
 	s.beginRewrite()
 	s.endRewrite(false)
 	s.expect("the server's own rewrite has failed", state.RewriteFails, 0)
-	s.now = s.now.Add(firstPause)
-	s.expect("after the pause", state.RewritesFile, 1)
+	s.now = s.now.Add(lastPause)
+	s.expect("without a failed write", state.RewriteFails, 0)
+}
+
+func TestReplicaGetsNoSecondRewriteThatMayNotFit(t *testing.T) {
+	s := newScene(t)
+	s.isReplica, s.refusals, s.rewriteFailed = true, 1, true
+	s.expect("an earlier rewrite could not even begin", state.RewritesFile, 1)
+	s.endRewrite(false)
+	s.look()
+	s.now = s.now.Add(lastPause)
+	s.expect("a day after the failure", state.RewriteFails, 1)
+}
+
+func TestMemberAsksOnceIfTheCoordinatorDoesNot(t *testing.T) {
+	s := newScene(t)
+	s.refusals, s.forbidden = 1, "SCRIPT"
+	s.expect("the failure", state.RewritesFile, 1)
+	s.endRewrite(true)
+	s.expect("its cure", "", 1)
+	s.member = &Watch{}
+	for range standInTime / time.Second {
+		s.look()
+	}
+	if s.requested != 1 {
+		t.Errorf("the member has not waited for the coordinator")
+	}
+	s.look()
+	s.look()
+	s.endRewrite(true)
+	s.expect("a new member that finds no note", "", 2)
+}
+
+func TestFailingSnapshotsComeBeforeTheRewrite(t *testing.T) {
+	s := newScene(t)
+	s.snapshotFails = true
+	for range 5 {
+		s.refusals++
+		s.look()
+	}
+	if c := s.member.Condition("0"); c.Cause != state.SnapshotFails || s.requested > 0 {
+		t.Errorf("the condition is %+v after %d requests", c, s.requested)
+	}
+	s.snapshotFails = false
+	s.expect("it saves again", state.RewritesFile, 1)
 }
 
 func TestForbiddenRewriteIsLeftToTheOperator(t *testing.T) {
@@ -187,7 +232,7 @@ func TestForbiddenRewriteIsLeftToTheOperator(t *testing.T) {
 	s.refusals, s.forbidden = 1, "BGREWRITEAOF"
 	s.look()
 	s.look()
-	if c := s.coordinator.Condition("0"); c.Code != state.RewriteFails || c.Detail != "NOPERM no" {
+	if c := s.coordinator.Condition("0"); c.Code != state.RewriteFails || c.Name != "BGREWRITEAOF" {
 		t.Errorf("the condition is %+v", c)
 	}
 	s.forbidden = "SCRIPT"

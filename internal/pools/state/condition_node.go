@@ -48,9 +48,9 @@ const (
 
 // Why they wait for a server that has failed to write its append-only file. Package aof finds these, and nothing stores them.
 const (
-	NeedsRewrite Code = "needs_rewrite"
+	NeedsRewrite Code = "needs_rewrite" // the Cause can be SnapshotFails
 	RewritesFile Code = "rewrites_file" // it can have a Progress
-	RewriteFails Code = "rewrite_fails" // Detail is the error, if the server refuses
+	RewriteFails Code = "rewrite_fails" // Name is the command if that is forbidden, and Detail any other refusal
 )
 
 // AwaitsRewrite reports whether the condition is one of these three.
