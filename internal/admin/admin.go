@@ -90,6 +90,8 @@ type Options struct {
 	Awaited func() string
 	// AwaitFirstProbes is called before a request for the status is answered. It may wait for a few seconds, and may be nil.
 	AwaitFirstProbes func(context.Context)
+	// CheckFiles is the same for a request with the parameter fresh=true.
+	CheckFiles func(context.Context)
 	// LookForIgnorers is called before a status that somebody has asked for, and limits its own rate. It may be nil.
 	LookForIgnorers func(context.Context)
 	// FromFlags is as in findings.Reading.

@@ -20,7 +20,7 @@ func (e emitter) replication(p *api.PoolState, pool string) {
 	for _, s := range p.Servers {
 		r := s.Replication
 		node := strings.ToValidUTF8(s.Node, "?")
-		if !s.AppendOnlyFile.IsZero() {
+		if r == nil && s.State == "up" && !s.AppendOnlyFile.IsZero() {
 			e.gauge(descs.unsaved, 1, pool, node, strings.ToValidUTF8(s.Address, "?"))
 		}
 		if r == nil || seen[s.Node] {

@@ -79,6 +79,10 @@ func (a *Admin) statusFor(r *http.Request) status {
 	if a.opt.AwaitFirstProbes != nil {
 		a.opt.AwaitFirstProbes(r.Context())
 	}
+	if a.opt.CheckFiles != nil && r.URL.Query().Get("fresh") == "true" {
+		a.opt.CheckFiles(r.Context())
+		a.lastStatus.expire()
+	}
 	if a.opt.LookForIgnorers != nil {
 		a.opt.LookForIgnorers(r.Context())
 	}

@@ -28,6 +28,7 @@ func (a *App) buildAdmin() error {
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
 		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, StaleCredentials: a.staleCredentials, Site: a.reloading.Site,
 		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0,
+		CheckFiles:      a.pools.CheckFiles,
 		Counters:        a,
 		LookForIgnorers: a.pools.LookForIgnorers,
 		Attend:          a.pools.Attend,

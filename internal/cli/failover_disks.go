@@ -36,7 +36,7 @@ func (n replicatedNode) awaitedDisk(f api.Failover) string {
 
 // warnOfDisks repeats the findings with which a stop is unsafe even without primaries.
 func (s *switcher) warnOfDisks(ctx context.Context) {
-	v, _ := s.verdict(ctx) // after an error, it has no findings
+	v, _ := s.freshVerdict(ctx) // after an error, it has no findings
 	for _, f := range v.Findings {
 		if f.Kind == findings.KindStoreUnwritable || f.Kind == findings.KindNeedsRewrite {
 			s.say("warning: %s See ringmain status before you stop anything.", f.Text)

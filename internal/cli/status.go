@@ -130,10 +130,19 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 }
 
 // verdict asks the running Ringmain for its status.
-func (o *operator) verdict(ctx context.Context) (v verdict, err error) {
+func (o *operator) verdict(ctx context.Context) (verdict, error) {
+	return o.verdictAt(ctx, "/api/status")
+}
+
+// freshVerdict is verdict before a server may stop. The proxy first looks at the servers' files.
+func (o *operator) freshVerdict(ctx context.Context) (verdict, error) {
+	return o.verdictAt(ctx, "/api/status?fresh=true")
+}
+
+func (o *operator) verdictAt(ctx context.Context, path string) (v verdict, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	err = o.ask(ctx, http.MethodGet, "/api/status", &v)
+	err = o.ask(ctx, http.MethodGet, path, &v)
 	if err == nil && len(v.Findings) == 0 {
 		return v, fmt.Errorf("%s: the program at this address is not Ringmain: check admin.address", o.address)
 	}

@@ -131,7 +131,7 @@ func (v verdict) stateOf(p api.PoolState, s api.ServerState) string {
 			words = append(words, note)
 		}
 	}
-	if s.Replication != nil && s.Replication.Unsaved || !s.AppendOnlyFile.IsZero() {
+	if s.Replication != nil && s.Replication.Unsaved || s.State == "up" && !s.AppendOnlyFile.IsZero() {
 		words = append(words, notOnDisk)
 	}
 	if len(s.Waits) > 0 {

@@ -41,6 +41,10 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 			if err == nil && what == "" && len(v.Quorums) > 0 {
 				what, err = quiet.missingLocks(ctx)
 			}
+			if err == nil && what == "" {
+				v, err = quiet.freshVerdict(ctx)
+				what = v.missing()
+			}
 			if err == nil {
 				missing = what
 			} else if ctx.Err() == nil {

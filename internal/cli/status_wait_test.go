@@ -42,6 +42,8 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 		replies = append(replies, reply)
 	}
 	replies = append(replies, completeStatus, `{"quorums": [{"quorum": "safe", "locks": 1, "seconds_left": 9}]}`, completeStatus, `{"quorums": [{"quorum": "safe"}]}`)
+	// The last look at the servers' files finds a fault once.
+	replies = append(replies, strings.Replace(completeStatus, `"in_sync"`, `"in_sync", "unsaved": true`, 1), completeStatus, "{}", completeStatus)
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(replies[min(int(asked.Add(1)), len(replies))-1]))

@@ -88,9 +88,9 @@ func (p *pool) state() api.PoolState {
 		}
 		if state.State == "up" {
 			state.Unusable = p.unusable(slot)
-			if state.Replication == nil {
-				state.AppendOnlyFile = p.files.Condition(s.Address)
-			}
+		}
+		if state.Replication == nil || state.State != "up" {
+			state.AppendOnlyFile = p.files.Condition(s.Address)
 		}
 		if n, isPrimary := hashSlots[s.Name]; isPrimary {
 			state.HashSlots = &n

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -93,6 +94,8 @@ type Pools struct {
 	together together
 	refusals atomic.Pointer[[]api.Cost] // the costs for which the latest reload was refused, or nil
 	reloaded chan struct{}              // wakes watchRecords
+
+	checkingFiles sync.Mutex // see CheckFiles
 }
 
 // version has the pools in force. It is immutable.

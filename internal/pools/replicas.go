@@ -217,7 +217,7 @@ func (p *pool) readStreams(ctx context.Context, nodes []state.Listed, clients ma
 			reading.clockError = info.ClockError(asked, time.Now())
 			if info != "" {
 				ask := direct.AskerOf(ctx, clients[address])
-				p.tendFile(address, info, ask)
+				p.tendFile(address, asked, info, ask)
 				reading.traits, _ = traits.ReadAll(ask, earlier[address].traits) // unknown after an error
 			}
 			mu.Lock()
@@ -293,6 +293,8 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 		}
 		if c := w.unsaved(address, record); !c.IsZero() && replica.Condition.IsZero() {
 			replica.Unsaved, replica.Condition, replica.Reason = true, c, advice.Clause(advice.Subject{}, c)
+		} else if w.readings[address].lastProbe.condition.Code == state.AnswersAgain {
+			replica.AppendOnlyFile = w.files.Condition(address)
 		}
 		if replica.State != api.ReplicaOut {
 			replica.LagBytes = w.readings[address].lag

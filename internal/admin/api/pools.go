@@ -159,7 +159,7 @@ type ServerState struct {
 	RestartedAt time.Time `json:"restarted_at,omitzero"`
 	// Replication is nil unless Ringmain sets up replicas in the pool. Address is then that of the node's primary.
 	Replication *Replication `json:"replication,omitempty"`
-	// AppendOnlyFile says why a server without Replication counts as unsaved, or is zero.
+	// AppendOnlyFile says why the server needs a rewrite, or did when it last answered. While it is up, a Replication says that instead.
 	AppendOnlyFile state.Condition `json:"append_only_file,omitzero"`
 	// Unusable is set if this proxy fails the commands of a server whose State is up: by the plan of a fleet, or because its health
 	// checks have only just begun.

@@ -77,6 +77,8 @@ type Replica struct {
 	Stalls bool `json:"stalls,omitempty"`
 	// Unsaved is as in Replication. The replica can be in sync all the same.
 	Unsaved bool `json:"unsaved,omitempty"`
+	// AppendOnlyFile says why it needs a rewrite, if it runs, and Condition is about something else.
+	AppendOnlyFile state.Condition `json:"append_only_file,omitzero"`
 	// LastResort is set if its replica-priority is 0.
 	LastResort bool `json:"last_resort,omitempty"`
 	// Setbacks is nil if it is in sync, or has not been dropped.
@@ -160,6 +162,8 @@ func (s ServerState) Unsaved() (list []UnsavedServer) {
 	for _, replica := range r.Replicas {
 		if replica.Unsaved {
 			list = append(list, UnsavedServer{replica.Address, replica.Reason, replica.Condition})
+		} else if c := replica.AppendOnlyFile; !c.IsZero() {
+			list = append(list, UnsavedServer{replica.Address, advice.Clause(advice.Subject{}, c), c})
 		}
 	}
 	return list

@@ -151,7 +151,8 @@ func troublesOfKinds() []func(*Reading) {
 			p.Servers[0].AppendOnlyFile = state.Condition{Code: state.NeedsRewrite}
 			p.Servers[1].AppendOnlyFile = state.Condition{Code: state.RewritesFile, Progress: "1 of 9 keys"}
 		}),
-		inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile = state.Condition{Code: state.RewriteFails} }),
+		inNode(func(n *api.Replication) { n.Replicas[0].AppendOnlyFile.Code = state.RewriteFails }),
+		all(serverDown(state.Condition{Code: state.RefusesConnections}), inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile.Code = state.NeedsRewrite })),
 		inPool(func(p *api.PoolState) {
 			p.WrongClocks = []api.WrongClock{{Address: p.Servers[0].Address, AheadSeconds: 600}}
 		}),

@@ -72,6 +72,9 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, say("The fleet still uses it: check the server, and this proxy's connection to it."))
 	case !life.IsZero() && d.Setup == api.SetupDurable:
 		return join(cause, aboutReplica, revival(about, life))
+	case !s.AppendOnlyFile.IsZero() && d.Setup == api.SetupDurable:
+		return join(cause, say("It had failed to write its append-only file. If it does not start, do not cut that file."),
+			d.runbook(zeroBytesRunbook), d.servers.comeback(s))
 	case s.Replica:
 		return join(cause, say("Bring it back as a replica: Ringmain then reads from it again by itself."))
 	case d.isFollower() && d.Setup == api.SetupCache:

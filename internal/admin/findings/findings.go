@@ -94,7 +94,11 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		}
 		list = append(list, f)
 	}
-	list = append(list, diagnoseCertificates(r.Certificates, r.At, steps)...)
+	at := len(list)
+	if slices.ContainsFunc(r.Certificates, func(c Certificate) bool { return c.Urgency > 1 && r.At.After(c.End) }) {
+		at = 0 // it can be the cause of all others
+	}
+	list = slices.Insert(list, at, diagnoseCertificates(r.Certificates, r.At, steps)...)
 	list = append(list, diagnoseStaleCredentials(r.StaleCredentials, steps)...)
 	if r.Reloads.LastFailed {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindReloadRefused, Text: "The latest reload was refused: the earlier configuration is still in force.",

@@ -13,8 +13,11 @@ import (
 // busyRunbook is the section for a server that only needs time.
 const busyRunbook = "A server loads, copies or saves"
 
-// damagedRunbook is the section for a server that does not get through its start.
-const damagedRunbook = "An append-only file is damaged"
+// The sections for a server that does not get through its start.
+const (
+	damagedRunbook   = "An append-only file is damaged"
+	zeroBytesRunbook = "A full disk has left zero bytes"
+)
 
 // replicaRunbooks has the section for each condition of a replica that "A node has one copy" does not cover.
 var replicaRunbooks = map[state.Code]string{
@@ -52,7 +55,7 @@ const (
 var shellRunbooks = []string{
 	"A server is down", "A server stays dead", "A server is slow", "A replica is slow", "This proxy is slow", "A server is full",
 	"A node has one copy", "Rebuild a replica", "Strays", "The store is slow", "A certificate ends soon", quorumServerRunbook,
-	damagedRunbook,
+	damagedRunbook, zeroBytesRunbook,
 }
 
 // chartReferences has what replaces a section of the runbooks in the chart.

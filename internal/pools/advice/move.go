@@ -88,7 +88,7 @@ func ofMove(_ Subject, c state.Condition) string {
 	case state.AwaitsAOF:
 		what = "its append-only file"
 	case state.AOFUnwritable:
-		what = "its append-only file, which it cannot write: see its log"
+		what = "its append-only file, which it cannot write, or has yet to rewrite: see its log, and the other findings of the status"
 	case state.AwaitsSnapshot:
 		what = "its snapshot"
 	case state.AwaitsOwnSnapshot:

@@ -136,7 +136,7 @@ func ofDrop(about Subject, c state.Condition) string {
 	case state.EchoesMissing:
 		return "does not confirm writes to the proxies: check that they can connect to it"
 	case state.CopyFails:
-		return "does not get to the end of its full copy: see its log and that of " + c.Address +
+		return "does not get to the end of its full copy: see its log, as for a full disk, and that of " + c.Address +
 			", which may need a higher client-output-buffer-limit for replicas"
 	case state.Rebuilt:
 		return "is being rebuilt"
@@ -167,10 +167,15 @@ func ofRewrite(about Subject, c state.Condition) string {
 	const failed = "has failed to write its append-only file"
 	mend := mendDisk(about, "BGREWRITEAOF", "free as much of its disk as its data takes, or mend what its log names, then run BGREWRITEAOF there")
 	switch {
+	case c.Code == state.NeedsRewrite && c.Cause == state.SnapshotFails:
+		return "fails to save snapshots, and may have failed to write its append-only file, too: " +
+			mendDisk(about, "BGSAVE", "free its disk, or mend what its log names, then run BGSAVE there")
 	case c.Code == state.NeedsRewrite:
 		return failed + ", and has yet to rewrite it. If this lasts, " + mend
 	case c.Code == state.RewritesFile:
 		return withProgress(failed+", and is rewriting it", c)
+	case c.Code == state.RewriteFails && c.Name != "" && about.pod() == "":
+		return failed + ", and does not let Ringmain rewrite it: run BGREWRITEAOF there, and give Ringmain's account +bgrewriteaof"
 	case c.Code == state.RewriteFails && c.Detail != "":
 		return failed + ", and refuses Ringmain's request to rewrite it (" + c.Detail + "): " + mend
 	case c.Code == state.RewriteFails:

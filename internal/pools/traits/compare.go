@@ -114,7 +114,7 @@ func failsToSave(s, other Server) string {
 	if !s.SaveFails || other.SaveFails {
 		return ""
 	}
-	return "cannot save its data: see its log, and correct the cause."
+	return "cannot save its data: free its disk, or mend what its log names."
 }
 
 func savesLess(s, other Server) string {
