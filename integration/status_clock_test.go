@@ -42,6 +42,6 @@ func TestWrongClockIsNamedBeforeKeysEndEarly(t *testing.T) {
 	p.prints(warning, "reload")
 	p.advises("clock", "time service")
 	p.must("status", "--wait", "1m")
-	p.prints(warning, "restore", backup)
+	p.begin("restore", backup).ends(0, warning)
 	p.prints(warning, "failover", "--from", primary.Addr())
 }
