@@ -32,6 +32,7 @@ type scriptWalk struct {
 	conn   *redistest.Conn
 	model  *model
 	random *rand.Rand
+	leases int // how many have been drawn
 }
 
 // real executes a command on the real server.
@@ -72,8 +73,12 @@ func (w *scriptWalk) companion() string {
 	return fmt.Sprintf("%s %s %08x", w.grant(), w.op(), w.random.IntN(200))
 }
 
-// lease returns a lease in milliseconds. The choices differ by much more than the duration of the test.
-func (w *scriptWalk) lease() string { return w.pick("1000000", "2000000", "3000000") }
+// lease returns a lease in milliseconds. The choices differ by much more than the duration of the test. Each is a little longer
+// than the time before: whether an equal lease ends later would depend on the millisecond, which the two sides do not share.
+func (w *scriptWalk) lease() string {
+	w.leases++
+	return strconv.Itoa((1+w.random.IntN(3))*1_000_000 + w.leases)
+}
 
 // expectedOps returns up to three ops, the last arguments of many scripts.
 func (w *scriptWalk) expectedOps() (all []string) {
