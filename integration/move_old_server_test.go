@@ -143,3 +143,15 @@ func TestHiddenSettingsAreNamedBeforeAMoveAndDoNotStopIt(t *testing.T) {
 		t.Errorf("servers that show their settings get a warning:\n%s", out)
 	}
 }
+
+func TestNotificationsAndRefusedCommandsAreNamedBeforeAMove(t *testing.T) {
+	t.Parallel()
+	announcing := redistest.Start(t, "notify-keyspace-events", "Ex")
+	p := startSole(t, durablePool, nodesAt(announcing), keeping(announcing.Addr()))
+	p.statusIs(0, `notify-keyspace-events "xE"`)
+	p.change(nodesAt(announcing))
+	p.statusIs(0, "All is well") // it is no longer meant to leave
+
+	hosted := redistest.Start(t, "rename-command", "MEMORY hidden", "rename-command", "SYNC absent")
+	startSole(t, durablePool, nodesAt(hosted), keeping(hosted.Addr())).statusIs(3, "cannot move", "refuses MEMORY USAGE", "backup fails")
+}

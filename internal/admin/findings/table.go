@@ -169,7 +169,7 @@ var table = []struct {
 			runbook: changeRunbook, ifDurable: true},
 		{kind: KindMoveFailed, meaning: "The latest move has failed.",
 			runbook: changeRunbook, ifDurable: true},
-		{kind: KindMoveLimits, meaning: "A server is too old for a move, or is about to leave and hides its settings."},
+		{kind: KindMoveLimits, meaning: "A server cannot give its keys to a move, or is about to leave and has settings to copy."},
 		{kind: KindUnconfirmed, meaning: "A change waits for an operator to accept its costs.",
 			runbook: changeRunbook, ifDurable: true},
 		{kind: KindList, meaning: "A pool does not use the servers in this proxy's configuration.",

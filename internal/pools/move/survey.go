@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/pools/traits"
 	"ringmain/internal/wording"
 	"ringmain/resp"
 )
@@ -78,7 +79,7 @@ func (c *Copier) tryCommands(p *party) {
 	const key = reserved + "absent"
 	var commands [][]string
 	if p.Gives {
-		commands = [][]string{{"TYPE", key}, {"PTTL", key}, {"DUMP", key}, {"MEMORY", "USAGE", key}, {"CLIENT", "TRACKING", "OFF"}}
+		commands = traits.GiverCommands(key)
 	}
 	if p.Takes && !(p.Unchecked && p.info("keyspace").AllKeys() > 0) {
 		commands = append(commands, []string{"TIME"}, []string{"UNLINK", key}, []string{"RESTORE", key, "0", "invalid"})
@@ -91,13 +92,9 @@ func (c *Copier) tryCommands(p *party) {
 		p.send(command...)
 	}
 	for _, command := range commands {
-		name := command[0]
-		if name == "MEMORY" || name == "CLIENT" {
-			name += " " + command[1]
-		}
 		// The payload of RESTORE is invalid on purpose.
 		if refusal := p.next().refusal(); resp.IsUnsupported(refusal) && !isAboutPayload(refusal) {
-			p.deny(name, refusal)
+			p.deny(traits.CommandName(command), refusal)
 		}
 	}
 }

@@ -21,6 +21,12 @@ func TestLimitsFollowFromWhatAServerRefuses(t *testing.T) {
 		{"redis_version:5.0.14", "HELLO CLIENT", "Upgrade it to Redis 6.0", true},
 		{"redis_version:7.0.15", "HELLO", "refuses HELLO", true},
 		{"redis_version:7.0.15", "CLIENT", "refuses CLIENT TRACKING", true},
+		{"redis_version:7.0.15", "MEMORY", "refuses MEMORY USAGE, so", true},
+		{"redis_version:7.0.15", "SCAN DUMP", "refuses SCAN, DUMP, so", true},
+		{"redis_version:7.0.15", "RESTORE TIME COMMAND", "", false},
+		{"redis_version:7.0.15", "REPLCONF", "backup fails", false},
+		{"redis_version:7.0.15\r\ndb15:keys=1,expires=0,avg_ttl=0", "", "", false},
+		{"redis_version:7.0.15\r\ndb16:keys=1,expires=0,avg_ttl=0", "", "databases 17 or more", false},
 		{"redis_version:7.0.15", "CONFIG", "notify-keyspace-events, databases, appendfsync, save", false},
 	} {
 		limits, err := ReadLimits(func(args ...string) ([]byte, error) {

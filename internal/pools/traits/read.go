@@ -44,9 +44,7 @@ func Read(ask Asker, info serverinfo.Info) (Traits, error) {
 		SaveFails: info.SaveFailed(),
 		Swaps:     settings["repl-diskless-load"] == "swapdb",
 	}
-	for database := range info.Databases() {
-		t.LastDatabase = max(t.LastDatabase, database.Number)
-	}
+	t.LastDatabase = lastDatabaseIn(info)
 	t.Hidden = hiddenAmong(settings)
 	t.ModuleVersions = moduleVersionsIn(info)
 	t.Databases, _ = strconv.Atoi(settings["databases"]) // 0 is unknown
@@ -175,6 +173,14 @@ func elements(reply []byte) (list [][]byte) {
 		rest = after
 	}
 	return list
+}
+
+// lastDatabaseIn returns the highest database with keys, or 0.
+func lastDatabaseIn(info serverinfo.Info) (last int) {
+	for database := range info.Databases() {
+		last = max(last, database.Number)
+	}
+	return last
 }
 
 func modulesIn(info serverinfo.Info) (names []string) {
