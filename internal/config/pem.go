@@ -19,8 +19,8 @@ var (
 	// this even decodes a file whose parts have different encodings.
 	encodingBytes = strings.NewReplacer(byteOrderMark, "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "", "\x1a", "")
 	lineEnding    = regexp.MustCompile(`\r*\n|\r`)
-	// joinedLine matches the end of a file without a final newline, and the first character of the next file.
-	joinedLine = regexp.MustCompile(`(?m)^(` + pemEnd + `[A-Z0-9 ]+-----)[ \t]*(\S)`)
+	// joinedLine matches the end of a file whose last line has no newline or only blanks, and the first character of the next file.
+	joinedLine = regexp.MustCompile(`(?m)^(` + pemEnd + `[A-Z0-9 ]+-----)[ \t]*(?:\n[ \t]+)?(\S)`)
 )
 
 // plainPEM returns a PEM file as Go and OpenSSL expect it. A block that is commented out stays so.

@@ -45,6 +45,7 @@ func TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved(t *testing.T) {
 		"CRLF and Ctrl-Z":  func(s string) string { return crlf(s) + "\x1a" },
 		"CR":               strings.NewReplacer("\n", "\r").Replace,
 		"no final newline": strings.TrimSpace,
+		"a final blank":    func(s string) string { return s + " " },
 		"with a heading":   func(s string) string { return "Bag Attributes\n    friendlyName: Zürich\n" + s },
 		"UTF-16LE":         func(s string) string { return "\xff\xfe" + wide(s) + "\x00" },
 		"UTF-16BE":         func(s string) string { return "\xfe\xff\x00" + wide(s) },
