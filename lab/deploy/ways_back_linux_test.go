@@ -93,6 +93,14 @@ for host in db1 db2 db3; do ssh $host systemctl start ringmain; done`
 		q.followBlock(endedCertificates, 1)
 		q.followBlock("Rotate passwords", 1)
 		q.verifyAll()
+
+		// They end before the first step of a new authority is applied.
+		q.run("ringmain generate production --update production --rotate authority\n" +
+			endCertificate + "end tls.crt -CA production/ca.crt -CAkey production/ca.key" + restart)
+		q.followBlock(endedCertificates, 0)
+		q.verifyAll()
+		q.followBlock("Renew certificates", 2)
+		q.verifyAll()
 	})
 }
 

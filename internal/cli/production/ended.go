@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -31,6 +32,34 @@ func (s *Setup) replaceAuthorityAtOnce(dir string) error {
 	}
 	s.notef("All certificates have ended, so the new authority takes no steps. Applications need the new ca.crt. The earlier change is still under way.")
 	return errors.Join(s.trustOnlyNextAuthority(), s.useNextCertificates())
+}
+
+// hasEndedInRotation reports whether certificates have ended while the authority changes. No step can be applied until they are replaced.
+func (s *Setup) hasEndedInRotation() bool { return s.isChangingAuthority() && len(s.endedHosts()) > 0 }
+
+// renewInRotation replaces these certificates by ones of the next authority. It takes no step, because the first has made the machines trust that.
+func (s *Setup) renewInRotation() error {
+	if key, isOwn := s.top[nextFolder+authorityKey]; isOwn { // the prepared ones may have ended, too
+		c, err := issue(s.Hosts, s.top[nextFolder+authorityCertificate], key)
+		if err != nil {
+			return err
+		}
+		s.prepare(c)
+	}
+	if err := s.replaceEndedCertificates(); err != nil || len(s.endedHosts()) == 0 {
+		return err
+	}
+	return errors.New("the certificates of the next authority have ended, too: bring new ones from it with --certificates DIR")
+}
+
+// replaceEndedCertificates gives these machines their next certificates. Nobody accepts ended ones, so waiting would only prolong the outage.
+func (s *Setup) replaceEndedCertificates() error {
+	ended := s.endedHosts()
+	if len(ended) > 0 {
+		s.notef("The certificates of %s have ended, so they already get those of the new authority. Applications need the new ca.crt to connect there.",
+			strings.Join(ended, ", "))
+	}
+	return s.useNextCertificatesOn(ended)
 }
 
 // VerifyDespiteEnd checks a certificate, which its issuers follow in chain, as if neither these nor the authorities had an end. Signatures

@@ -59,3 +59,42 @@ func TestEndedAuthorityIsReplacedDuringAnotherChange(t *testing.T) {
 		takeAllSteps(t, written(t, s), (*Setup).Continue)
 	}
 }
+
+func TestCertificatesThatEndWhileTheAuthorityChangesAreRenewed(t *testing.T) {
+	dir := operatorCertificates(t, three...)
+	rotate := func(name string) func(*Setup) error {
+		return func(s *Setup) error { return s.Rotate([]string{name}) }
+	}
+	bring := func(s *Setup) error { return s.UseTLS(dir) }
+	for name, c := range map[string]struct{ begin, renew func(*Setup) error }{
+		"--rotate certificates":         {rotate(changeAuthority), rotate("certificates")},
+		"--rotate authority":            {rotate(changeAuthority), rotate(changeAuthority)},
+		"--certificates":                {bring, bring},
+		"--rotate after the operator's": {bring, rotate("certificates")},
+	} {
+		s := mustNew(t, three, withEverything())
+		must(t, c.begin(s))
+		if c.renew(s) == nil {
+			t.Errorf("%s replaces valid certificates before applications have the new authority", name)
+		}
+		f, steps := s.folders["db1"], s.stepCount()
+		f[hostCertificate] = ended(t, f[hostCertificate], s.top[authorityCertificate], s.top[authorityKey])
+		if err := c.renew(s); err != nil || len(s.endedHosts()) > 0 || s.stepCount() != steps {
+			t.Fatalf("%s leaves ended certificates on %v, at step %d: %v", name, s.endedHosts(), s.stepCount(), err)
+		}
+		checkAccepts(t, s.folders[three[1]], f)
+		takeAllSteps(t, written(t, s), (*Setup).Continue)
+	}
+}
+
+func TestNewCertificatesThatEndBeforeTheLastStepAreRenewed(t *testing.T) {
+	s := mustNew(t, three, withEverything())
+	must(t, s.Rotate([]string{changeAuthority}))
+	must(t, s.Continue())
+	f := s.folders["db1"]
+	f[hostCertificate] = ended(t, f[hostCertificate], s.top[nextFolder+authorityCertificate], s.top[nextFolder+authorityKey])
+	s.top[nextFolder+"db1/"+hostCertificate] = f[hostCertificate]
+	must(t, s.Rotate([]string{"certificates"}))
+	must(t, s.Continue())
+	checkAccepts(t, s.folders[three[1]], f)
+}

@@ -10,10 +10,14 @@ import (
 
 // Rotate begins to replace secrets. Each name is that of a password's file, or one of passwords, token, certificates, authority and raft.
 func (s *Setup) Rotate(names []string) error {
-	if slices.Equal(names, []string{changeAuthority}) && s.isHeldUpByEnd() {
+	onlyAuthority, onlyCertificates := slices.Equal(names, []string{changeAuthority}), slices.Equal(names, []string{"certificates"})
+	if (onlyAuthority || onlyCertificates) && s.hasEndedInRotation() {
+		return s.renewInRotation()
+	}
+	if onlyAuthority && s.isHeldUpByEnd() {
 		return s.replaceAuthorityAtOnce("")
 	}
-	if err := s.checkNoChange(); err != nil && !slices.Equal(names, []string{"certificates"}) {
+	if err := s.checkNoChange(); err != nil && !onlyCertificates {
 		return err
 	}
 	passwords, err := s.passwordFiles()

@@ -53,6 +53,10 @@ func (s *Setup) UseTLS(dir string) error {
 	if s.HasTLS() && c[authorityCertificate] == bundle(s.first()[authorityCertificate]) {
 		return s.certify(s.Hosts, dir)
 	}
+	if s.hasEndedInRotation() && c[authorityCertificate] == s.top[nextFolder+authorityCertificate] {
+		s.prepare(c)
+		return s.replaceEndedCertificates()
+	}
 	if s.isHeldUpByEnd() {
 		return s.replaceAuthorityAtOnce(dir)
 	}
@@ -134,18 +138,13 @@ func (s *Setup) trust(authorities file) {
 	s.top[authorityCertificate] = authorities
 }
 
-// trustNextAuthority also replaces the certificates that have ended. Nobody accepts these, so waiting would only prolong the outage.
 func (s *Setup) trustNextAuthority() error {
 	next, err := s.next(authorityCertificate)
 	if err != nil {
 		return err
 	}
 	s.trust(bundle(s.first()[authorityCertificate], next))
-	ended := s.endedHosts()
-	if len(ended) > 0 {
-		s.notef("The certificates of %s have ended, so this step already replaces them. Applications need the new ca.crt to connect there.", strings.Join(ended, ", "))
-	}
-	return s.useNextCertificatesOn(ended)
+	return s.replaceEndedCertificates()
 }
 
 func (s *Setup) useNextCertificates() error { return s.useNextCertificatesOn(s.Hosts) }
