@@ -14,7 +14,7 @@ import (
 // Settings is the part of a configuration that applications depend on, beyond the pool's layout. It must never have a secret.
 type Settings struct {
 	// Locks and Counters have the patterns of the keys on quorums.
-	Locks     []string `json:"locks,omitempty"`
+	Locks     []Lock   `json:"locks,omitempty"`
 	Counters  []string `json:"counters,omitempty"`
 	Databases []int    `json:"databases,omitempty"`
 	// TLS is set if a listener has it.
@@ -24,11 +24,18 @@ type Settings struct {
 	OtherPools []string `json:"other_pools,omitempty"`
 }
 
+// Lock is a pattern of locks, with its max_ttl as a configuration has it.
+type Lock struct {
+	Keys   string `json:"keys"`
+	MaxTTL string `json:"max_ttl"`
+}
+
 // Account is a config.User without its passwords.
 type Account struct {
-	Name      string `json:"name"`
-	Access    string `json:"access"`
-	KeyPrefix string `json:"key_prefix,omitempty"`
+	Name          string   `json:"name"`
+	Access        string   `json:"access"`
+	KeyPrefix     string   `json:"key_prefix,omitempty"`
+	AllowCommands []string `json:"allow_commands,omitempty"`
 }
 
 // Layout returns that of the pool from which the newest input with one was saved, or nil. If no manifest has it, as before 0.7.0 or for a

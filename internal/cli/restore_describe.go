@@ -29,14 +29,14 @@ func settingsToSave(cfg *config.Config, pool string) *backup.Settings {
 		switch {
 		case p.Quorum == "":
 		case p.Kind == "lock":
-			s.Locks = append(s.Locks, p.Keys)
+			s.Locks = append(s.Locks, backup.Lock{Keys: p.Keys, MaxTTL: cfg.Locks[p.Index].MaxTTL.String()})
 		default:
 			s.Counters = append(s.Counters, p.Keys)
 		}
 	}
 	for _, u := range cfg.Users {
 		if u.Pool == "" || u.Pool == pool {
-			s.Accounts = append(s.Accounts, backup.Account{Name: u.Name, Access: u.Access, KeyPrefix: u.KeyPrefix})
+			s.Accounts = append(s.Accounts, backup.Account{Name: u.Name, Access: u.Access, KeyPrefix: u.KeyPrefix, AllowCommands: u.AllowCommands})
 		}
 	}
 	return s
@@ -90,7 +90,8 @@ func describeOrigin(o *backup.Origin) string {
 	for _, q := range o.QuorumsMissed {
 		say("The backup lacks the counters of quorum %s: restore them from an earlier one.", q.Name)
 	}
-	say(`A backup has no passwords or certificates. "Start again from a backup" in docs/production.md has all steps.`)
+	say("A backup has no passwords, certificates or further settings. Repeat your other edits, such as databases and notify-keyspace-events in server.conf.")
+	say(`"Start again from a backup" in docs/production.md has all steps.`)
 	return b.String()
 }
 
@@ -126,17 +127,41 @@ func commandForOrigin(o *backup.Origin) (command string, edits []string) {
 	if s.TLS {
 		command += " --tls"
 	}
-	addList("locks", s.Locks)
+	var locks, limits []string
+	for _, l := range s.Locks {
+		locks = append(locks, l.Keys)
+		if l.MaxTTL != production.MaxTTL {
+			limits = append(limits, fmt.Sprintf("give the locks %q max_ttl: %s", l.Keys, l.MaxTTL))
+		}
+	}
+	addList("locks", locks)
+	edits = append(edits, limits...)
 	addList("counters", s.Counters)
 	if slices.ContainsFunc(s.Databases, func(database int) bool { return database > 1 }) {
 		edits = append(edits, "set databases: "+strings.ReplaceAll(fmt.Sprint(s.Databases), " ", ", "))
 	}
 	for _, a := range s.Accounts {
-		if a != (backup.Account{Name: "default", Access: "write"}) && a != (backup.Account{Name: "admin", Access: "admin"}) {
-			edits = append(edits, fmt.Sprintf("give users the account {name: %q, access: %s, key_prefix: %q}, with a password_file", a.Name, a.Access, a.KeyPrefix))
+		if edit := editForAccount(a); edit != "" {
+			edits = append(edits, edit)
 		}
 	}
 	return command, edits
+}
+
+// editForAccount returns the clause for an account, or "" if a generated set-up has it as it is.
+func editForAccount(a backup.Account) string {
+	further := ""
+	if a.KeyPrefix != "" {
+		further += fmt.Sprintf(", key_prefix: %q", a.KeyPrefix)
+	}
+	if len(a.AllowCommands) > 0 {
+		further += ", allow_commands: [" + strings.Join(a.AllowCommands, ", ") + "]"
+	}
+	isGenerated := a.Name == "default" && a.Access == "write" || a.Name == "admin" && a.Access == "admin"
+	if isGenerated && further == "" {
+		return ""
+	}
+	return fmt.Sprintf("give users the account {name: %q, access: %s%s}, with a password_file", a.Name, a.Access, further)
 }
 
 // listElement matches the prefixes and patterns that a flag with commas takes as they are, between single quotes.

@@ -35,11 +35,13 @@ func TestSpreadIsOnlyBlamedIfTheSavedPoolHasSpreadMore(t *testing.T) {
 func TestDescriptionListsWhatNoFlagCanSet(t *testing.T) {
 	got := describeOrigin(&backup.Origin{Memory: 2 << 30, Manifest: backup.Manifest{
 		Files: []backup.File{{Server: "valkey 9.1.0"}, {}, {}, {}}, Layout: layoutThatSpreads(nil),
-		Settings: &backup.Settings{Locks: []string{"it's:*"}, Counters: []string{"n:*"}, Databases: []int{0, 5},
-			Accounts: []backup.Account{{Name: "shop", Access: "write", KeyPrefix: "shop:"}}},
+		Settings: &backup.Settings{Locks: []backup.Lock{{Keys: "it's:*", MaxTTL: "10m"}}, Counters: []string{"n:*"}, Databases: []int{0, 5},
+			Accounts: []backup.Account{{Name: "shop", Access: "write", KeyPrefix: "shop:"},
+				{Name: "default", Access: "write", AllowCommands: []string{"keys", "client list"}}}},
 	}})
 	for _, want := range []string{"production db1 db2 db3 db4 --maxmemory 2gb --server valkey-server --counters 'n:*'\n",
-		"delete the line with spread", `add ["it's:*"] to locks`, "databases: [0, 5]", `key_prefix: "shop:"`} {
+		"delete the line with spread", `add ["it's:*"] to locks`, "databases: [0, 5]", `key_prefix: "shop:"`,
+		`"it's:*" max_ttl: 10m`, `"default", access: write, allow_commands: [keys, client list]}`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in:\n%s", want, got)
 		}

@@ -80,13 +80,16 @@ func (p Patterns) check() error {
 	return nil
 }
 
+// MaxTTL is the max_ttl of generated patterns.
+const MaxTTL = "2m"
+
 // addTo appends the patterns that a ConfigFile lacks. The first match applies, so those that it has keep their keys within their list.
 func (p Patterns) addTo(d *document) {
 	if !d.has(quorumPath) {
 		d.fail(fmt.Errorf("it lacks %s: put that back", quorumPath))
 	}
 	for _, keys := range p.Locks {
-		addPattern(d, "locks", keys, ", max_ttl: 2m")
+		addPattern(d, "locks", keys, ", max_ttl: "+MaxTTL)
 	}
 	for _, keys := range p.Counters {
 		addPattern(d, "counters", keys, "")
