@@ -139,11 +139,15 @@ func (p productionFlags) check(hosts []string) error {
 		return err
 	}
 	steps := p.given("rotate", "continue", "back")
+	_, errOut := os.Lstat(*p.out)
 	switch onlyNew := p.given("move-in", "server"); {
 	case *p.recovers && p.NFlag() > len(p.given("recover", "out", "certificates")):
 		return usageError("--recover keeps the machines' settings, and only takes --out and --certificates: use --update afterwards")
 	case *p.recovers && term.IsTerminal(int(os.Stdin.Fd())):
 		return usageError("--recover reads the machines' files from a pipe, as in:\n" + recoverExample)
+	case *p.recovers && errOut == nil:
+		return usageError("--recover makes a new folder, but " + printable(*p.out) + " exists. If that only lacks a machine's folder, " +
+			"add --out recovered, and take it from there")
 	case *p.update == "" && len(steps) > 0:
 		return fmt.Errorf("--%s changes a set-up: name its folder, as in --update production", steps[0])
 	case p.isNew():
