@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -90,7 +91,8 @@ func (m *member) requestTrial(address string, q *trialRequest) {
 	var err error
 	if address == m.set.Address {
 		a = m.answerTrial(context.Background())
-	} else {
+	} else if err = m.wire.call(context.Background(), address, askTrial, nil, &a); err != nil && !errors.Is(err, errSilent) {
+		// The idle connection may have been to an earlier process. The first call has dropped the others.
 		err = m.wire.call(context.Background(), address, askTrial, nil, &a)
 	}
 	m.trials.mu.Lock()

@@ -147,3 +147,23 @@ func TestTrialsAreLimitedAndLeaveNoFile(t *testing.T) {
 		return os.IsNotExist(err)
 	})
 }
+
+func TestFirstTrialAfterARestartIsNotLostOnAnOldConnection(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	others := c.followers(c.leader())
+	asking, restarted := c.members[others[0]], others[1]
+	ask := func() *trialRequest {
+		q := &trialRequest{ended: make(chan struct{})}
+		asking.requestTrial(c.sets[restarted].Address, q)
+		return q
+	}
+	eventually(t, "there is an idle connection", func() bool { return !ask().isUnanswered })
+	c.stop(restarted)
+	c.start(restarted)
+	c.awaitSameEntries()
+	defer c.block(restarted)()
+	if q := ask(); q.reply.Failure == "" {
+		t.Errorf("the member seems able to write: %+v", q)
+	}
+}
