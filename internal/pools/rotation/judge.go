@@ -35,10 +35,13 @@ func (r *record) differences(list []comparison, live map[string]string) map[diff
 		before := cmp.Or(found[d], g)
 		found[d] = grace{min(before.notice, g.notice), min(before.warning, g.warning)}
 	}
-	allies := map[[2]string]int{} // by member and login
+	allies, equals := map[[2]string]int{}, map[[2]string]int{} // by member and login
 	for _, c := range list {
 		if c.own.overlaps(c.theirs) {
 			allies[[2]string{c.member, c.login}]++
+		}
+		if c.own == c.theirs {
+			equals[[2]string{c.member, c.login}]++
 		}
 	}
 	for _, c := range list {
@@ -54,6 +57,8 @@ func (r *record) differences(list []comparison, live map[string]string) map[diff
 			add(lacks, noGrace)
 		case !c.own.has(c.theirs[0]):
 			add(lacks, stepGrace)
+		case hasOneMore && equals[[2]string{c.member, c.login}] > equals[[2]string{c.other, c.login}]: // the other is the odd one
+			add(difference{c.other, api.LacksPassword, c.login}, stepGrace)
 		case hasOneMore && c.wasAway: // it may also be the first to get the next password
 			add(keeps, grace{settleTime, stepTime})
 		case hasOneMore:

@@ -30,6 +30,8 @@ type entry struct {
 	Offers  map[string]offer `json:"offers"` // by login
 	// Answers is by the offersID of other members.
 	Answers map[string]answers `json:"answers"`
+	// Missed has the logins for which it is known to have missed a step. Joined stops showing that when the others restart.
+	Missed []string `json:"missed,omitempty"`
 	// IsRejected is as in Own.
 	IsRejected bool `json:"rejected,omitempty"`
 }
@@ -69,7 +71,7 @@ func decode(text string, live map[string]string) *record {
 	for _, id := range slices.Sorted(maps.Keys(stored.Members)) {
 		e := stored.Members[id]
 		maps.DeleteFunc(e.Offers, func(login string, _ offer) bool { return len(login) > maxName })
-		if live[id] != "" && len(e.Offers) <= maxLogins && len(r.Members) < maxMembers {
+		if live[id] != "" && len(e.Offers) <= maxLogins && len(e.Missed) <= maxLogins && len(r.Members) < maxMembers {
 			r.Members[id] = e
 		}
 	}
@@ -99,12 +101,34 @@ func (r *record) comparisons(live map[string]string) (list []comparison, isCompl
 			for login, o := range e.Offers {
 				if !own[login].has("") && !theirs[login].has("") {
 					list = append(list, comparison{member: live[id], other: live[otherID], login: login, own: own[login], theirs: theirs[login],
-						roams: o.Roams && other.Offers[login].Roams, wasAway: e.Joined > other.Changed})
+						roams: o.Roams && other.Offers[login].Roams, wasAway: e.Joined > other.Changed || slices.Contains(e.Missed, login)})
 				}
 			}
 		}
 	}
 	return list, isComplete
+}
+
+// noteMissed brings Missed of a member's entry up to date, and reports whether that has changed it. name is the member's.
+func (r *record) noteMissed(incarnation, name string, list []comparison) (hasChanged bool) {
+	e, isEntered := r.Members[incarnation]
+	lacks := map[string]bool{} // by login, if that is compared now
+	for _, c := range list {
+		if c.member == name {
+			lacks[c.login] = lacks[c.login] || c.wasAway && !c.own.has(c.theirs[0])
+		}
+	}
+	before := e.Missed
+	e.Missed = nil
+	for _, login := range slices.Sorted(maps.Keys(e.Offers)) {
+		if does, isCompared := lacks[login]; does || !isCompared && slices.Contains(before, login) {
+			e.Missed = append(e.Missed, login)
+		}
+	}
+	if isEntered {
+		r.Members[incarnation] = e
+	}
+	return !slices.Equal(before, e.Missed)
 }
 
 // noteShared brings Shared up to date. At its bounds, it forgets what is not compared now.

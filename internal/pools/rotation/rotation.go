@@ -106,7 +106,7 @@ func (c *Comparer) exchange(ctx context.Context) (isComplete bool) {
 	hasNews := c.enter(r)
 	list, isComplete := r.comparisons(c.live)
 	c.found = r.differences(list, c.live)
-	if !hasNews {
+	if hasMissed := r.noteMissed(c.incarnation, c.live[c.incarnation], list); !hasNews && !hasMissed {
 		return isComplete
 	}
 	r.noteShared(list)
@@ -125,6 +125,8 @@ func (c *Comparer) enter(r *record) (hasNews bool) {
 	e := entry{Joined: cmp.Or(stored.Joined, r.Clock), Changed: stored.Changed, Offers: c.offers, Answers: map[string]answers{}, IsRejected: c.own.IsRejected}
 	if !isEntered || !maps.Equal(stored.Offers, c.offers) {
 		e.Changed, hasNews = r.Clock, true
+	} else {
+		e.Missed = stored.Missed
 	}
 	for id, other := range r.Members {
 		if id != c.incarnation {

@@ -146,6 +146,29 @@ func TestSkippedMemberIsNamedInTheEnd(t *testing.T) {
 	f.expect(stepTime, "b lacks!")
 }
 
+func TestMissedStepStaysAWarningWhileTheOthersRestart(t *testing.T) {
+	f := startFleet(t, false, "new old", "new old")
+	f.start("c", "old")
+	f.expect(calmInterval, "c lacks!")
+	for _, name := range []string{"a", "b"} {
+		f.start(name, "new old")
+		f.expect(2*calmInterval, "c lacks!")
+	}
+	f.reload("a", "old")
+	f.reload("b", "old")
+	f.expect(2*calmInterval, "")
+	if f.reload("a", "newer old"); f.pass(time.Minute) {
+		t.Error("the first step of the next rotation is a warning")
+	}
+}
+
+func TestMemberWithoutTheComingPasswordIsNamedRatherThanTheMajority(t *testing.T) {
+	f := startFleet(t, false, "old new", "old new")
+	f.start("c", "old")
+	f.expect(2*noticeTime, "c lacks")
+	f.expect(stepTime, "c lacks!")
+}
+
 func TestMembersMayDifferUnlessTheyShareClients(t *testing.T) {
 	startFleet(t, false, "shop", "shop", "mail", "mail").expect(2*stepTime, "")
 	startFleet(t, true, "shop", "shop", "mail").expect(0, "c lacks!")
