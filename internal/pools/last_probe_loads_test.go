@@ -15,7 +15,11 @@ func TestOnlyLoadsThatNeverFinishAreALoop(t *testing.T) {
 		strings.Repeat("a", 900):              state.Loading,
 		"aa-bb":                               state.Loading,
 		"aa-bb-c":                             state.KeepsRestarting,
-		"aa-??-c":                             state.KeepsRestarting,
+		"aa-??-c":                             state.Loading, // one reboot
+		"aa-??-cc-d":                          state.KeepsRestarting,
+		"-??-bb-??-d":                         state.KeepsRestarting,
+		"a-?b-?c":                             state.KeepsRestarting,
+		"-?-?-?-?-?-":                         state.RefusesConnections,
 		"a?a-?b?b":                            state.Loading,
 		"-?-?-a":                              state.Loading,
 		"abc":                                 state.KeepsRestarting,
