@@ -152,6 +152,10 @@ func troublesOfKinds() []func(*Reading) {
 			p.Servers[1].AppendOnlyFile = state.Condition{Code: state.RewritesFile, Progress: "1 of 9 keys"}
 		}),
 		inNode(func(n *api.Replication) { n.Replicas[0].AppendOnlyFile.Code = state.RewriteFails }),
+		inPool(func(p *api.PoolState) {
+			p.Servers[0].AppendOnlyFile = state.Condition{Code: state.NeedsRewrite, Cause: state.RewriteFails, Other: "a:7000"}
+			p.Servers[1].AppendOnlyFile = p.Servers[0].AppendOnlyFile
+		}),
 		all(serverDown(state.Condition{Code: state.RefusesConnections}), inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile.Code = state.NeedsRewrite })),
 		inPool(func(p *api.PoolState) {
 			p.WrongClocks = []api.WrongClock{{Address: p.Servers[0].Address, AheadSeconds: 600}}

@@ -96,12 +96,18 @@ const maxUnsavedShown = 6
 func (d *poolFindings) checkRewrites() {
 	var nodes []string
 	var sentences []action
+	previous := ""
 	for _, s := range d.Servers {
 		for _, u := range s.Unsaved() {
-			if u.Condition.AwaitsRewrite() {
-				nodes = append(nodes, s.Node)
-				sentences = append(sentences, clause(d.about(s.Node, u.Address), u.Reason, u.Condition).sentence("server "+u.Address+" "))
+			if !u.Condition.AwaitsRewrite() {
+				continue
 			}
+			cause := clause(d.about(s.Node, u.Address), u.Reason, u.Condition)
+			sentence := cause.sentence("server " + u.Address + " ")
+			if cause.text == previous {
+				sentence = say("The same goes for " + u.Address + ".")
+			}
+			nodes, sentences, previous = append(nodes, s.Node), append(sentences, sentence), cause.text
 		}
 	}
 	if len(nodes) > 0 {

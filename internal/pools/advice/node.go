@@ -170,6 +170,9 @@ func ofRewrite(about Subject, c state.Condition) string {
 	case c.Code == state.NeedsRewrite && c.Cause == state.SnapshotFails:
 		return "fails to save snapshots, and may have failed to write its append-only file, too: " +
 			mendDisk(about, "BGSAVE", "free its disk, or mend what its log names, then run BGSAVE there")
+	case c.Code == state.NeedsRewrite && c.Cause == state.RewriteFails && about.pod() == "": // a Pod has no neighbours
+		return "may have failed to write its append-only file, because " + c.Other + " on its machine has failed a rewrite. " +
+			"Ringmain has it rewritten after that server. If they share no disk, run BGREWRITEAOF there now"
 	case c.Code == state.NeedsRewrite:
 		return failed + ", and has yet to rewrite it. If this lasts, " + mend
 	case c.Code == state.RewritesFile:

@@ -21,6 +21,8 @@ const (
 // file is what this proxy knows about the append-only file of one process. It does no I/O.
 type file struct {
 	signs
+	machine string
+	// seen is the time of the latest look.
 	seen time.Time
 	// cure is the number of the first rewrite that begins after the latest failed write, or 0 if none is needed.
 	cure int64
@@ -32,6 +34,10 @@ type file struct {
 	wasTried bool
 	// lacksRoom is set if the latest rewrite has failed after it had begun, and so has probably filled the disk.
 	lacksRoom bool
+	// filledAt is when this proxy has watched that happen, or zero. heeded is the latest such time of a neighbour that cure covers.
+	filledAt, heeded time.Time
+	// filler is the address of that neighbour, if nothing else puts the file in doubt.
+	filler string
 
 	// askFrom is the earliest time for the next request, and pause the present one between two attempts, or 0 before the first.
 	askFrom time.Time
@@ -43,7 +49,7 @@ type file struct {
 
 // observe takes the next signs of the same process.
 func (f *file) observe(now time.Time, s signs) {
-	before := f.signs
+	before, isFirstLook := f.signs, f.seen.IsZero()
 	f.signs, f.seen = s, now
 	wasReset := s.refusals < before.refusals || s.rewrites < before.rewrites // by CONFIG RESETSTAT
 	hasRefused := s.refusals > 0 && s.refusals != before.refusals
@@ -58,11 +64,16 @@ func (f *file) observe(now time.Time, s signs) {
 	f.wasTried = f.wasTried || f.cure > 0 && s.rewrites > before.rewrites
 	// A rewrite that has begun since the previous look may have begun before the failure.
 	if hasRefused || wasFailing || wasReset && f.cure > 0 {
-		f.cure = s.rewrites + 1
+		f.cure, f.filler = s.rewrites+1, ""
 		f.putOff(settleTime)
 	}
 	hasJustFailed := s.rewriteFailed && (before.running || s.rewrites != before.rewrites)
 	f.lacksRoom = hasJustFailed || f.lacksRoom && s.rewriteFailed
+	if isFirstLook {
+		f.heeded = now
+	} else if hasJustFailed {
+		f.filledAt = now
+	}
 	if hasJustFailed && !wasFailing { // there is room for writes, but not for a rewrite
 		f.putOff(max(f.pause, firstPause))
 	}
@@ -75,9 +86,20 @@ func (f *file) observe(now time.Time, s signs) {
 	}
 }
 
+// heed puts the file in doubt if a neighbour's rewrite has filled the disk. That ends too soon for a failed write to leave a trace.
+func (f *file) heed(n neighbours) {
+	if !n.filledAt.After(f.heeded) {
+		return
+	}
+	if f.cure == 0 {
+		f.filler, f.isUncounted = n.filler, true
+	}
+	f.cure, f.heeded = f.rewrites+1, n.filledAt
+}
+
 // markCured ends the wait for a rewrite after the latest failed write.
 func (f *file) markCured() {
-	f.cure, f.wasTried = 0, false
+	f.cure, f.wasTried, f.filler = 0, false, ""
 	if !f.rewriteFailed {
 		f.askFrom, f.pause, f.refusal = time.Time{}, 0, ""
 	}
@@ -95,13 +117,15 @@ func (f *file) putOff(d time.Duration) {
 func (f *file) needsRewrite() bool { return f.inUse && (f.cure > 0 || f.rewriteFailed) }
 
 // isDue reports whether to ask for a rewrite now. decides is as in Look.
-func (f *file) isDue(decides bool) bool {
+func (f *file) isDue(decides bool, n neighbours) bool {
 	switch {
 	case f.cure == 0: // after a failed rewrite alone, the file is probably sound, and another could damage it
 		return false
 	case !f.rests(): // a rewrite that began while writes fail would get the pending writes twice
 		return false
-	case f.lacksRoom && f.isReplica: // a replica exits if its disk fills up
+	case f.lacksRoom && (f.isReplica || n.hasReplica): // a replica exits if its disk fills up
+		return false
+	case f.filler != "" && n.filler != "": // the file is probably sound, and the disk still has no room
 		return false
 	case decides:
 		return !f.seen.Before(f.askFrom)
@@ -138,6 +162,8 @@ func (f *file) condition() state.Condition {
 		return state.Condition{Code: state.RewriteFails, Name: rewriteCommand}
 	case f.refusal != "" || f.rewriteFailed:
 		return state.Condition{Code: state.RewriteFails, Detail: f.refusal}.Bounded()
+	case f.filler != "":
+		return state.Condition{Code: state.NeedsRewrite, Cause: state.RewriteFails, Other: f.filler}
 	}
 	return state.Condition{Code: state.NeedsRewrite}
 }

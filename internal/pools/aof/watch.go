@@ -20,6 +20,8 @@ const (
 
 	// turnTime is how long a server keeps its machine's turn after it was last seen to rewrite.
 	turnTime = 3 * time.Second
+	// goneTime is how long a server counts as a neighbour after it was last seen.
+	goneTime = 2 * time.Minute
 	// forgetTime is how long a Watch remembers a server that it does not see.
 	forgetTime = 24 * time.Hour
 )
@@ -72,17 +74,21 @@ func (w *Watch) Tend(l Look) {
 		return
 	}
 	if s.runID != f.runID { // a new process has loaded the file, or is about to find the damage
-		f = file{signs: signs{runID: s.runID}}
+		f = file{signs: signs{runID: s.runID}, machine: l.Machine}
 	}
 	if !s.inUse {
 		f.inUse, f.seen = false, l.At
 		w.store(l.Address, f)
 		return
 	}
-	needed := f.needsRewrite()
+	needed, others := f.needsRewrite(), w.neighboursOf(l)
 	f.observe(l.At, s)
+	f.heed(others)
 	shareKnowledge(l, &f, needed)
 	switch {
+	case f.filler != "" && !needed:
+		l.Log.Warn("a failed rewrite may have filled the disk of another server: do not restart that one before it has rewritten its append-only file",
+			"server", l.Address, "failed", f.filler)
 	case f.needsRewrite() && !needed:
 		l.Log.Warn("a server has failed to write its append-only file: do not restart it before it has rewritten the file", "server", l.Address)
 	case !f.needsRewrite() && needed:
@@ -90,7 +96,7 @@ func (w *Watch) Tend(l Look) {
 	}
 	if f.needsRewrite() && f.running {
 		w.takeTurn(l)
-	} else if f.isDue(l.Decides) && w.takeTurn(l) {
+	} else if f.isDue(l.Decides, others) && w.takeTurn(l) {
 		askForRewrite(l, &f)
 	}
 	w.store(l.Address, f)
@@ -162,6 +168,29 @@ func (w *Watch) store(address string, f file) {
 		return
 	}
 	w.files[address] = &f
+}
+
+// neighbours describes the other servers of a machine, which may share its disk.
+type neighbours struct {
+	hasReplica bool
+	// filler is the address of the one that was last seen to fail a rewrite, at filledAt. It is "" once all have succeeded.
+	filler   string
+	filledAt time.Time
+}
+
+func (w *Watch) neighboursOf(l Look) (n neighbours) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for address, f := range w.files {
+		if address == l.Address || f.machine != l.Machine || l.At.Sub(f.seen) > goneTime {
+			continue
+		}
+		n.hasReplica = n.hasReplica || f.inUse && f.isReplica
+		if f.lacksRoom && f.filledAt.After(n.filledAt) {
+			n.filler, n.filledAt = address, f.filledAt
+		}
+	}
+	return n
 }
 
 // takeTurn gives a server the turn of its machine, or extends it. It returns false if another server has it.

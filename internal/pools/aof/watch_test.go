@@ -250,3 +250,36 @@ func TestServersOfAMachineRewriteInTurn(t *testing.T) {
 	s.neighbour.endRewrite(true)
 	s.expect("its neighbour has finished", state.RewritesFile, 1)
 }
+
+func TestNoSecondRewriteFillsTheDiskOfAnotherReplica(t *testing.T) {
+	s := newScene(t)
+	s.neighbour.isReplica, s.refusals = true, 1
+	s.expect("the first attempt", state.RewritesFile, 1)
+	s.endRewrite(false)
+	for range 24 * 60 {
+		s.now = s.now.Add(time.Minute)
+		s.look()
+	}
+	s.expect("a day beside a replica", state.RewriteFails, 1)
+}
+
+func TestFailedRewritePutsTheFilesOnItsMachineInDoubt(t *testing.T) {
+	s := newScene(t)
+	s.neighbour.beginRewrite()
+	s.neighbour.endRewrite(false)
+	s.expect("its neighbour's rewrite has failed", state.NeedsRewrite, 0)
+	if c := s.member.Condition("0"); c.Other != "1" {
+		t.Errorf("the condition %+v does not name the neighbour", c)
+	}
+	s.neighbour.beginRewrite()
+	s.neighbour.endRewrite(true)
+	s.expect("the disk has room again", state.RewritesFile, 1)
+	s.endRewrite(true)
+	s.expect("its own rewrite", "", 1)
+
+	s.neighbour.beginRewrite()
+	s.neighbour.endRewrite(false)
+	s.expect("a further failure", state.NeedsRewrite, 1)
+	s.signs = signs{runID: "second", inUse: true}
+	s.expect("a process that has started since", "", 1)
+}

@@ -48,7 +48,7 @@ const (
 
 // Why they wait for a server that has failed to write its append-only file. Package aof finds these, and nothing stores them.
 const (
-	NeedsRewrite Code = "needs_rewrite" // the Cause can be SnapshotFails
+	NeedsRewrite Code = "needs_rewrite" // the Cause can be SnapshotFails, or RewriteFails for the neighbour at Other
 	RewritesFile Code = "rewrites_file" // it can have a Progress
 	RewriteFails Code = "rewrite_fails" // Name is the command if that is forbidden, and Detail any other refusal
 )
