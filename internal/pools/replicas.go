@@ -293,7 +293,8 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 		}
 		if c := w.unsaved(address, record); !c.IsZero() && replica.Condition.IsZero() {
 			replica.Unsaved, replica.Condition, replica.Reason = true, c, advice.Clause(advice.Subject{}, c)
-		} else if w.readings[address].lastProbe.condition.Code == state.AnswersAgain {
+		}
+		if !replica.Unsaved && w.readings[address].lastProbe.condition.Code == state.AnswersAgain || s.label() == "down" {
 			replica.AppendOnlyFile = w.files.Condition(address)
 		}
 		if replica.State != api.ReplicaOut {

@@ -77,7 +77,7 @@ type Replica struct {
 	Stalls bool `json:"stalls,omitempty"`
 	// Unsaved is as in Replication. The replica can be in sync all the same.
 	Unsaved bool `json:"unsaved,omitempty"`
-	// AppendOnlyFile says why it needs a rewrite, if it runs, and Condition is about something else.
+	// AppendOnlyFile says why it needs a rewrite, if it runs and Condition is about something else, or if its node is down.
 	AppendOnlyFile state.Condition `json:"append_only_file,omitzero"`
 	// LastResort is set if its replica-priority is 0.
 	LastResort bool `json:"last_resort,omitempty"`

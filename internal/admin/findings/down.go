@@ -26,8 +26,9 @@ func (d *poolFindings) repair(s api.ServerState) action {
 	if !isAtFault(s) { // there is nothing to bring back
 		return reason.sentence(subject + s.Node + " ")
 	}
-	if advice.RemedyOf(s.Condition) == advice.Command {
-		return join(reason.sentence(subject+s.Node+" "), d.onMember())
+	zeroBytes := d.aboutZeroBytes(s)
+	if advice.RemedyOf(s.Condition) == advice.Command { // which may accept a loss
+		return join(zeroBytes, reason.sentence(subject+s.Node+" "), d.onMember())
 	}
 	name := serverName(s)
 	if strings.Contains(reason.text, s.Address) && s.Address != "" {
@@ -72,15 +73,28 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, say("The fleet still uses it: check the server, and this proxy's connection to it."))
 	case !life.IsZero() && d.Setup == api.SetupDurable:
 		return join(cause, aboutReplica, revival(about, life))
-	case !s.AppendOnlyFile.IsZero() && d.Setup == api.SetupDurable:
-		return join(cause, say("It had failed to write its append-only file. If it does not start, do not cut that file."),
-			d.runbook(zeroBytesRunbook), d.servers.comeback(s))
+	case zeroBytes.text != "":
+		return join(cause, zeroBytes, d.servers.comeback(s))
 	case s.Replica:
 		return join(cause, say("Bring it back as a replica: Ringmain then reads from it again by itself."))
 	case d.isFollower() && d.Setup == api.SetupCache:
 		return join(cause, say("It only returns while a member of the fleet runs."), d.servers.comeback(s))
 	}
 	return join(cause, d.servers.comeback(s))
+}
+
+// aboutZeroBytes returns the advice if the server that a node waits for had failed to write its append-only file, and otherwise zero.
+func (d *poolFindings) aboutZeroBytes(s api.ServerState) action {
+	address, file := s.Address, s.AppendOnlyFile
+	for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
+		if s.Condition.Code == state.AwaitsServer && s.Condition.Address == r.Address {
+			address, file = r.Address, r.AppendOnlyFile
+		}
+	}
+	if file.IsZero() || d.Setup != api.SetupDurable {
+		return action{}
+	}
+	return join(say("Server "+address+" had failed to write its append-only file. If it does not start, do not cut that file."), d.runbook(zeroBytesRunbook))
 }
 
 // signOfLife returns the condition of a server of a node that is down if that server runs, and otherwise zero. replica is that server,

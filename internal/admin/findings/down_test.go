@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
 
@@ -23,5 +25,18 @@ func TestKeysAreOnlyGivenUpAfterLastingSilence(t *testing.T) {
 		if !strings.Contains(action, c.says) || strings.Contains(action, "--force") != (name == "a lasting silence") {
 			t.Errorf("after %s, the advice is: %s", name, action)
 		}
+	}
+}
+
+func TestZeroBytesOfAnAwaitedReplicaComeBeforeAForcedFailover(t *testing.T) {
+	r := readingAt(10, durably, inState(1, "down", "is down"), func(r *Reading) {
+		s := &r.Pools[0].Servers[1]
+		s.Condition = state.Condition{Code: state.AwaitsServer, Address: "r:1", Choice: s.Address}
+		s.Reason = advice.Clause(advice.Subject{Pool: r.Pools[0].Name, Node: s.Node}, s.Condition)
+		s.Replication = &api.Replication{Replicas: []api.Replica{{Address: "r:1", AppendOnlyFile: state.Condition{Code: state.RewriteFails}}}}
+	})
+	action := Diagnose(readingAt(0), r)[0].Action
+	if safe, _, mayLose := strings.Cut(action, "--force"); !mayLose || !strings.Contains(safe, "r:1 had failed to write") || !strings.Contains(safe, zeroBytesRunbook) {
+		t.Errorf("the advice is: %s", action)
 	}
 }
