@@ -59,7 +59,7 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 		if moving := activeMove(pools, pool); moving != nil {
 			what = progress.Bar(moving.Name, moving.Move)
 			timeout.Reset(changeTimeout)
-		} else if list := obstacles(pools, pool); list != "" {
+		} else if list := obstacles(pools, pool, a.opt.unwritableDisks()...); list != "" {
 			what += " (" + list + ")"
 		}
 		// A search for old copies can take longer than changeTimeout.
@@ -74,8 +74,11 @@ func (a *Admin) reportProgress(w http.ResponseWriter, r *http.Request) (_ contex
 }
 
 // obstacles describes what can delay a change of one pool, or of any pool if only is "". It returns "" if all is well.
-func obstacles(pools []api.PoolState, only string) string {
+func obstacles(pools []api.PoolState, only string, unwritable ...api.UnwritableDisk) string {
 	var list []string
+	for _, d := range unwritable {
+		list = append(list, "the store cannot write to its disk on "+cmp.Or(d.Member, "this member"))
+	}
 	for _, p := range pools {
 		prefix := ""
 		if only == "" {

@@ -31,6 +31,9 @@ func TestObstaclesNameAFewServersThatAreNotUp(t *testing.T) {
 			t.Errorf("pool %q: %q, want %q", pool, got, want)
 		}
 	}
+	if got := obstacles(pools, "one", api.UnwritableDisk{Member: "m:1"}); got != "the store cannot write to its disk on m:1; node a is rerouted" {
+		t.Errorf("with a full disk: %q", got)
+	}
 }
 
 // copyingOperator has a server whose load or copy keeps advancing.
