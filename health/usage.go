@@ -55,7 +55,7 @@ func (p *Prober) askUsage(ctx context.Context, pipe redis.Pipeliner) *usageRepli
 	return replies
 }
 
-// learnUsage stores the figures in the replies to askUsage. Without a reply, they stay due.
+// learnUsage stores the figures in the replies to askUsage. Without a reply, or during a load, they stay due.
 func (p *Prober) learnUsage(replies *usageReplies) {
 	if replies == nil {
 		return
@@ -71,7 +71,8 @@ func (p *Prober) learnUsage(replies *usageReplies) {
 	if p.usage != noUsage {
 		p.usage.At = now
 	}
-	if err := replies.memory.Err(); err == nil || isReply(err) {
+	isLoading := persistence.Number("loading") == 1 // it then seems to have no append-only file
+	if err := replies.memory.Err(); (err == nil || isReply(err)) && !isLoading {
 		p.usageAnswered = now
 	}
 }

@@ -93,3 +93,26 @@ func TestUsageTellsOfSnapshotsUnlessTheServerRefusesConfig(t *testing.T) {
 		_ = p.Close()
 	}
 }
+
+func TestUsageFromALoadIsReplacedByTheNextProbe(t *testing.T) {
+	var server testServer
+	var asked atomic.Int32
+	address := fakeServer(t, func(conn redcon.Conn, args []string) {
+		if strings.Join(args, " ") != "info persistence" {
+			server.answer(conn, args)
+		} else if asked.Add(1) == 1 {
+			conn.WriteBulkString("loading:1\r\naof_enabled:0\r\n")
+		} else {
+			conn.WriteBulkString("loading:0\r\naof_enabled:1\r\n")
+		}
+	})
+	p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Hour})
+	defer func() { _ = p.Close() }()
+	for range 2 {
+		p.dialled = time.Now() // keep the connection, however slow the machine is
+		expectOutcome(t, p, Outcome{})
+	}
+	if u, _ := p.Usage(); u.Saving != "append_only" {
+		t.Errorf("after the load: %+v", u)
+	}
+}
