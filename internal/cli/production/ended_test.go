@@ -77,6 +77,8 @@ func TestCertificatesThatEndWhileTheAuthorityChangesAreRenewed(t *testing.T) {
 		if c.renew(s) == nil {
 			t.Errorf("%s replaces valid certificates before applications have the new authority", name)
 		}
+		const next = nextFolder + authorityCertificate
+		s.top[next] = file{s.top[next].text, secret} // as with a strict umask
 		f, steps := s.folders["db1"], s.stepCount()
 		f[hostCertificate] = ended(t, f[hostCertificate], s.top[authorityCertificate], s.top[authorityKey])
 		if err := c.renew(s); err != nil || len(s.endedHosts()) > 0 || s.stepCount() != steps {

@@ -53,7 +53,7 @@ func (s *Setup) UseTLS(dir string) error {
 	if s.HasTLS() && c[authorityCertificate] == bundle(s.first()[authorityCertificate]) {
 		return s.certify(s.Hosts, dir)
 	}
-	if s.hasEndedInRotation() && c[authorityCertificate] == s.top[nextFolder+authorityCertificate] {
+	if s.hasEndedInRotation() && c[authorityCertificate] == bundle(s.top[nextFolder+authorityCertificate]) {
 		s.prepare(c)
 		return s.replaceEndedCertificates()
 	}
