@@ -71,7 +71,7 @@ func (f *file) observe(now time.Time, s signs) {
 	f.lacksRoom = hasJustFailed || f.lacksRoom && s.rewriteFailed
 	if isFirstLook {
 		f.heeded = now
-	} else if hasJustFailed {
+	} else if hasJustFailed && !(s.running && before.rewriteFailed) { // during the next attempt, the status is still that of the last
 		f.filledAt = now
 	}
 	if hasJustFailed && !wasFailing { // there is room for writes, but not for a rewrite
@@ -88,13 +88,15 @@ func (f *file) observe(now time.Time, s signs) {
 
 // heed puts the file in doubt if a neighbour's rewrite has filled the disk. That ends too soon for a failed write to leave a trace.
 func (f *file) heed(n neighbours) {
-	if !n.filledAt.After(f.heeded) {
-		return
+	if n.filledAt.After(f.heeded) {
+		if f.cure == 0 {
+			f.filler, f.isUncounted = n.filler, true
+		}
+		f.cure, f.heeded = f.rewrites+1, n.filledAt
 	}
-	if f.cure == 0 {
-		f.filler, f.isUncounted = n.filler, true
+	if f.filler != "" && n.filler != "" { // the file is probably sound, so it waits until the disk has room
+		f.putOff(settleTime)
 	}
-	f.cure, f.heeded = f.rewrites+1, n.filledAt
 }
 
 // markCured ends the wait for a rewrite after the latest failed write.
@@ -125,7 +127,7 @@ func (f *file) isDue(decides bool, n neighbours) bool {
 		return false
 	case f.lacksRoom && (f.isReplica || n.hasReplica): // a replica exits if its disk fills up
 		return false
-	case f.filler != "" && n.filler != "": // the file is probably sound, and the disk still has no room
+	case f.lacksRoom && f.filler != "": // no write is known to have failed
 		return false
 	case decides:
 		return !f.seen.Before(f.askFrom)

@@ -186,7 +186,7 @@ func (w *Watch) neighboursOf(l Look) (n neighbours) {
 			continue
 		}
 		n.hasReplica = n.hasReplica || f.inUse && f.isReplica
-		if f.lacksRoom && f.filledAt.After(n.filledAt) {
+		if f.inUse && f.lacksRoom && f.filledAt.After(n.filledAt) {
 			n.filler, n.filledAt = address, f.filledAt
 		}
 	}

@@ -283,3 +283,37 @@ func TestFailedRewritePutsTheFilesOnItsMachineInDoubt(t *testing.T) {
 	s.signs = signs{runID: "second", inUse: true}
 	s.expect("a process that has started since", "", 1)
 }
+
+// doubtAfterNeighbour returns a scene whose server waits for the rewrite of its neighbour.
+func doubtAfterNeighbour(t *testing.T) *scene {
+	s := newScene(t)
+	s.neighbour.beginRewrite()
+	s.neighbour.endRewrite(false)
+	for range 2 * standInTime / time.Second {
+		s.look()
+	}
+	return s
+}
+
+func TestRewriteInDoubtIsRequestedOnceByTheCoordinator(t *testing.T) {
+	s := doubtAfterNeighbour(t)
+	s.neighbour.inUse = false // its operator has given up on the file
+	s.look()
+	s.look()
+	if s.requested != 1 || s.member.load("0").pause != 0 {
+		t.Errorf("%d requests, and the member has the pause %v", s.requested, s.member.load("0").pause)
+	}
+	s.endRewrite(false)
+	s.look()
+	s.now = s.now.Add(lastPause)
+	s.expect("a day after it has failed", state.RewriteFails, 1)
+}
+
+func TestNeighboursNextAttemptIsNoFurtherFailure(t *testing.T) {
+	s := doubtAfterNeighbour(t)
+	s.beginRewrite()
+	s.endRewrite(true)
+	s.expect("the operator's rewrite", "", 0)
+	s.neighbour.beginRewrite()
+	s.expect("its neighbour tries again", "", 0)
+}
