@@ -57,7 +57,8 @@ func (r *record) differences(list []comparison, live map[string]string) map[diff
 			add(lacks, noGrace)
 		case !c.own.has(c.theirs[0]):
 			add(lacks, stepGrace)
-		case hasOneMore && equals[[2]string{c.member, c.login}] > equals[[2]string{c.other, c.login}]: // the other is the odd one
+		case hasOneMore && equals[[2]string{c.member, c.login}] > equals[[2]string{c.other, c.login}]: // the other lacks a first step, or alone has a last one
+			add(keeps, stepGrace)
 			add(difference{c.other, api.LacksPassword, c.login}, stepGrace)
 		case hasOneMore && c.wasAway: // it may also be the first to get the next password
 			add(keeps, grace{settleTime, stepTime})

@@ -162,11 +162,11 @@ func TestMissedStepStaysAWarningWhileTheOthersRestart(t *testing.T) {
 	}
 }
 
-func TestMemberWithoutTheComingPasswordIsNamedRatherThanTheMajority(t *testing.T) {
+func TestMemberWithoutTheComingPasswordIsNamedBesideTheMajority(t *testing.T) {
 	f := startFleet(t, false, "old new", "old new")
 	f.start("c", "old")
-	f.expect(2*noticeTime, "c lacks")
-	f.expect(stepTime, "c lacks!")
+	f.expect(2*noticeTime, "a keeps, b keeps, c lacks")
+	f.expect(stepTime, "a keeps!, b keeps!, c lacks!")
 }
 
 func TestMembersMayDifferUnlessTheyShareClients(t *testing.T) {
