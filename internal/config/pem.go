@@ -20,13 +20,13 @@ var (
 	encodingBytes = strings.NewReplacer(byteOrderMark, "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "", "\x1a", "")
 	lineEnding    = regexp.MustCompile(`\r*\n|\r`)
 	// joinedLine matches the end of a file whose last line has no newline or only blanks, and the first character of the next file.
-	joinedLine = regexp.MustCompile(`(?m)^(` + pemEnd + `[A-Z0-9 ]+-----)[ \t]*(?:\n[ \t]+)?(\S)`)
+	joinedLine = regexp.MustCompile(`(?m)^(` + pemEnd + `[A-Z0-9 ]+-----)[ \t]*(?:\n((?:[ \t]*\n)*)[ \t]+)?(\S)`)
 )
 
 // plainPEM returns a PEM file as Go and OpenSSL expect it. A block that is commented out stays so.
 func plainPEM(data []byte) string {
 	text := lineEnding.ReplaceAllString(encodingBytes.Replace(string(data)), "\n")
-	return joinedLine.ReplaceAllString(text, "$1\n$2")
+	return joinedLine.ReplaceAllString(text, "$1\n$2$3")
 }
 
 // isPEM reports whether a result of plainPEM is from a PEM file, rather than from another text or a program that mentions a block.

@@ -46,6 +46,7 @@ func TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved(t *testing.T) {
 		"CR":               strings.NewReplacer("\n", "\r").Replace,
 		"no final newline": strings.TrimSpace,
 		"a final blank":    func(s string) string { return s + " " },
+		"blank lines":      func(s string) string { return s + "\n \n\t" },
 		"with a heading":   func(s string) string { return "Bag Attributes\n    friendlyName: Zürich\n" + s },
 		"UTF-16LE":         func(s string) string { return "\xff\xfe" + wide(s) + "\x00" },
 		"UTF-16BE":         func(s string) string { return "\xfe\xff\x00" + wide(s) },

@@ -15,7 +15,7 @@ func moveInMutants() []unitMutant {
 			"TestOnlyCommandsWithoutClientsValuesMayBeOwnVisits", "want false"},
 		{"any zero ends a compressed file", "backup/gzip.go", "readPadding(r.in); «err != nil»", "false",
 			"TestPaddingHidesNoDamage", "a member has been wiped"},
-		{"joined certificates need a newline", "config/pem.go", `(text, «"$1\n$2"»)`, `"$0"`,
+		{"joined certificates need a newline", "config/pem.go", `(text, «"$1\n$2$3"»)`, `"$0"`,
 			"TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved", "a block is lost"},
 		{"a block without its beginning is skipped", "config/pem.go", "start < 0:\n\t\t\tparts = «append(parts, pemPart{line: number})»", "parts",
 			"TestUnusablePEMBlockGetsAWarningWithItsLine", "only its end"},
