@@ -18,8 +18,8 @@ import (
 // limitsInterval is the pause between the questions to a server with limits, which an operator can lift without a restart.
 const limitsInterval = time.Minute
 
-// limitsTimeout suffices for a dozen round trips to a distant server.
-const limitsTimeout = 5 * time.Second
+// limitsTimeout suffices for the twenty round trips that a distant server can take.
+const limitsTimeout = 15 * time.Second
 
 // serverLimits is what one process has answered. It is immutable.
 type serverLimits struct {
