@@ -56,10 +56,11 @@ func (p productionFlags) describeQuorum(s *production.Setup, added []string) (te
 		text += "\nThe earlier patterns stay, and their keys go on during the change.\n"
 	}
 	if len(patterns.Locks) > 0 {
-		text += fmt.Sprintf("Locks: %s, with a TTL of up to 2m. A replaced server needs as long to vote again.\n", printable(strings.Join(patterns.Locks, ", ")))
+		text += fmt.Sprintf("Locks: %s, with a TTL of up to %s. A replaced server needs as long to vote again.\n",
+			printable(strings.Join(patterns.Locks, ", ")), production.MaxTTL)
 	}
 	if len(patterns.Locks) > 0 && !p.isNew() {
-		text += "Running proxies first refuse these keys for 2m, because the pool may have granted such locks.\n"
+		text += "Running proxies first refuse these keys for " + production.MaxTTL + ", because the pool may have granted such locks.\n"
 	}
 	if len(patterns.Counters) > 0 {
 		text += fmt.Sprintf("Counters: %s.\n", printable(strings.Join(patterns.Counters, ", ")))
