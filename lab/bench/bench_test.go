@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -334,7 +335,9 @@ func TestEveryGoalIsMeasured(t *testing.T) {
 	locks, closeClients := q.lockCases()
 	defer closeClients()
 	sides := map[string]bool{}
-	for _, d := range append(append(q.counterCases(), locks...), q.etcdCase(&etcdFleet{})) {
+	far := &distantFleet{distance: distances[0], sidecars: []*redistest.Server{{}}, relays: []*redistest.Relay{redistest.StartRelay(t, "")}}
+	defer far.close()
+	for _, d := range append(append(q.counterCases(), locks...), q.etcdCase(&etcdFleet{}), far.farCase()) {
 		for _, s := range d.sides {
 			sides[d.name+": "+s.name] = true
 		}
@@ -345,6 +348,21 @@ func TestEveryGoalIsMeasured(t *testing.T) {
 				t.Errorf("nothing measures %s: %s", g.load, name)
 			}
 		}
+	}
+}
+
+func TestACrowdCountsFailuresAndNoticesARepeatedNumber(t *testing.T) {
+	var counter atomic.Int64
+	l := &crowdLoad{seen: map[int64]bool{}, sidecars: []func(context.Context) (int64, error){
+		func(context.Context) (int64, error) { return counter.Add(1), nil },
+		func(context.Context) (int64, error) { return 0, errors.New("UNCERTAIN") },
+	}}
+	if s, n, err := l.run(t.Context(), 20*time.Millisecond); err != nil || n != 6 || s.failed != 0.5 {
+		t.Errorf("%d commands, of which %v failed: %v", n, s.failed, err)
+	}
+	counter.Add(-1)
+	if _, _, err := l.run(t.Context(), 20*time.Millisecond); err == nil {
+		t.Error("a number of the previous run was accepted again")
 	}
 }
 
@@ -379,7 +397,8 @@ func TestQuorumComparisonReportsAllSides(t *testing.T) {
 	}
 	for _, want := range []string{"| INCR, one key, P=16 | counters |", "| INCR, 1,000 keys, P=1 | plain, fsync always |", "| lock and release, c=64 | locks |",
 		"## What the disk costs", "| INCR, one key, P=1 | counters, files in memory |",
-		"| lock and release, c=1 | redsync |", "| etcd, c=64 |"} {
+		"| lock and release, c=1 | redsync |", "| etcd, c=64 |",
+		"## Round trips", "| 20 ms away | INCR, proxies in turns |", "| 20 sidecars, 4 ms away | INCR, one key |"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)
 		}

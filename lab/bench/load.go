@@ -27,6 +27,7 @@ type sample struct {
 	rps      float64 // commands a second, not round trips
 	p50, p99 float64 // latencies, ms
 	cpu      float64 // CPU time of the proxy, µs for each operation
+	failed   float64 // share of the operations that failed, in loads that continue after a failure
 
 	// The CPU time that other programs used for each operation, in µs. It is 0 if it was not measured.
 	servers float64 // all servers together
@@ -37,7 +38,7 @@ type sample struct {
 // has failed.
 func notMeasured() sample {
 	nan := math.NaN()
-	return sample{nan, nan, nan, nan, nan, nan}
+	return sample{nan, nan, nan, nan, nan, nan, nan}
 }
 
 // benchmark runs the load c with redis-benchmark, and sends n requests to addr. The last arguments are additional flags

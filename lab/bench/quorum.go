@@ -39,17 +39,20 @@ type quorumFleet struct {
 	memoryMembers []*redistest.Server
 	memoryProxy   *redistest.Server
 
-	started []*redistest.Server // all processes, in the order in which they were started
+	processes
 }
 
-func (q *quorumFleet) close() {
+// processes starts programs, and ends them in close.
+type processes struct{ started []*redistest.Server }
+
+func (q *processes) close() {
 	for _, s := range q.started {
 		s.Close()
 	}
 }
 
 // launch starts the program p. This program keeps its data in the folder o.data.
-func (q *quorumFleet) launch(p redistest.Program, o options) (*redistest.Server, error) {
+func (q *processes) launch(p redistest.Program, o options) (*redistest.Server, error) {
 	p.In = o.data
 	s, err := redistest.Launch(p)
 	if err == nil {
@@ -59,7 +62,7 @@ func (q *quorumFleet) launch(p redistest.Program, o options) (*redistest.Server,
 }
 
 // redis starts a redis-server with the given additional settings.
-func (q *quorumFleet) redis(o options, more ...string) (*redistest.Server, error) {
+func (q *processes) redis(o options, more ...string) (*redistest.Server, error) {
 	p, err := redistest.Redis(append([]string{"maxmemory-policy", "noeviction"}, more...)...)
 	if err != nil {
 		return nil, err
@@ -117,11 +120,16 @@ func (q *quorumFleet) startQuorum(ctx context.Context, o options, binary string)
 		}
 		members, addresses = append(members, m), append(addresses, m.Addr())
 	}
-	p := ringmainProgram(binary, []string{q.plain.Addr()}, o.loops)
+	proxy, err = q.launch(quorumProgram(ctx, o, binary, q.plain.Addr(), addresses), o)
+	return members, proxy, err
+}
+
+// quorumProgram is a proxy with a pool of one server, and a quorum at the given addresses. It can be launched several times.
+func quorumProgram(ctx context.Context, o options, binary, pool string, addresses []string) redistest.Program {
+	p := ringmainProgram(binary, []string{pool}, o.loops)
 	p.Args = withQuorum(ctx, binary, p.Args, addresses)
 	p.Ready = incrWorks
-	proxy, err = q.launch(p, o)
-	return members, proxy, err
+	return p
 }
 
 // withQuorum returns a function that can be used as Program.Args instead of args. This function calls args, which writes
@@ -191,7 +199,7 @@ func runQuorum(ctx context.Context, o options) error {
 		return err
 	}
 	defer q.close()
-	err = r.measure(ctx, q)
+	err = r.measure(ctx, q, binary)
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		r.failures = append(r.failures, context.Cause(ctx).Error()) // write the report all the same: the results so far are useful
@@ -209,41 +217,53 @@ func runQuorum(ctx context.Context, o options) error {
 	return nil
 }
 
-// measure runs all cases. It divides the remaining time evenly among the cases that have not run yet.
-func (r *quorumReport) measure(ctx context.Context, q *quorumFleet) error {
+// measure runs all cases that -only selects. It divides the remaining time evenly among the cases that have not run yet. Distant quorums
+// and etcd only run during their own case, because even idle processes would disturb the others.
+func (r *quorumReport) measure(ctx context.Context, q *quorumFleet, binary string) error {
+	var steps []func(deadline time.Time) error
+	add := func(name string, step func(deadline time.Time) error) {
+		if strings.Contains(name+" ", r.only) { // with the space, -only "P=1 " does not select P=16
+			steps = append(steps, step)
+		}
+	}
 	locks, closeClients := q.lockCases()
 	defer closeClients()
-	loadCases := append(q.counterCases(), locks...)
-	wantsEtcd := strings.Contains(againstEtcd, r.only)
-	remaining := len(loadCases) + 1 // number of cases that have not run yet, including the case for etcd
-	end, _ := ctx.Deadline()
-	runCase := func(d *loadCase) error {
-		deadline := time.Now().Add(time.Until(end) / time.Duration(remaining))
-		remaining--
-		r.loadCases = append(r.loadCases, d)
-		failures, err := d.measureRounds(ctx, r.options, deadline)
-		r.failures = append(r.failures, failures...)
-		return err
+	for _, d := range append(q.counterCases(), locks...) {
+		add(d.name, func(deadline time.Time) error { return r.measureCase(ctx, d, deadline) })
 	}
-	for _, d := range loadCases {
-		if !strings.Contains(d.name+" ", r.only) { // with the space, -only "P=1 " does not select P=16
-			remaining--
-			continue
+	for _, d := range distances {
+		add(d.name, func(deadline time.Time) error {
+			f := &distantFleet{distance: d}
+			defer f.close()
+			if err := f.start(ctx, r.options, binary, q.plain.Addr()); err != nil {
+				return err
+			}
+			return r.measureCase(ctx, d.load(f), deadline)
+		})
+	}
+	add(againstEtcd, func(deadline time.Time) error {
+		e, err := newEtcd(ctx, r.data)
+		if err != nil {
+			return err
 		}
-		if err := runCase(d); err != nil {
+		defer e.close()
+		return r.measureCase(ctx, q.etcdCase(e), deadline)
+	})
+	if len(steps) == 0 {
+		return fmt.Errorf("no case has %q in its name", r.only)
+	}
+	end, _ := ctx.Deadline()
+	for i, step := range steps {
+		if err := step(time.Now().Add(time.Until(end) / time.Duration(len(steps)-i))); err != nil {
 			return err
 		}
 	}
-	if !wantsEtcd {
-		if len(r.loadCases) == 0 {
-			return fmt.Errorf("no case has %q in its name", r.only)
-		}
-		return nil
-	}
-	e, err := newEtcd(ctx, r.data)
-	if err != nil {
-		return err
-	}
-	defer e.close()
-	return runCase(q.etcdCase(e))
+	return nil
+}
+
+func (r *quorumReport) measureCase(ctx context.Context, d *loadCase, deadline time.Time) error {
+	r.loadCases = append(r.loadCases, d)
+	failures, err := d.measureRounds(ctx, r.options, deadline)
+	r.failures = append(r.failures, failures...)
+	return err
 }

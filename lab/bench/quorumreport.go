@@ -26,11 +26,12 @@ var goals = func() []goal {
 		{hotP1, memorySide, plainSide, "throughput", rps, true, 0.7},
 		{hotP1, countersSide, durableSide, "throughput", rps, true, 0.8},
 		{hotP16, countersSide, durableSide, "throughput", rps, true, 1.2},
-		{thousandKeys, countersSide, durableSide, "throughput", rps, true, 0.2},
+		{thousandKeys, countersSide, durableSide, "throughput", rps, true, 0.7},
 		{hotP1, countersSide, durableSide, "p99", p99, false, 2},
 		{hotP16, countersSide, durableSide, "p99", p99, false, 2},
-		{lockPair + ", c=1", locksSide, redsyncSide, "p50", p50, false, 1.2},
-		{fmt.Sprintf("%s, c=%d", lockPair, manyClients), locksSide, redsyncSide, "p50", p50, false, 1},
+		{lockPair + ", c=1", locksSide, redsyncSide, "p50", p50, false, 1},
+		{fmt.Sprintf("%s, c=%d", lockPair, manyClients), locksSide, redsyncSide, "p50", p50, false, 0.7},
+		{farQuorum, inTurnsSide, pingSide, "p50", p50, false, 2.2},
 	}
 	for _, n := range etcdClients {
 		all = append(all, goal{againstEtcd, countersSide, etcdSide(n), "throughput", rps, true, 10})
@@ -95,6 +96,7 @@ func (r *quorumReport) markdown() string {
 		"  includes the libraries of redsync and etcd.\n\n", r.loops, manyClients)
 	r.goalTable(&b)
 	r.diskCost(&b)
+	r.roundTripTable(&b)
 	r.medianTable(&b)
 	if len(r.failures) > 0 {
 		b.WriteString("\n## Failed measurements\n\n")
@@ -130,6 +132,32 @@ func (r *quorumReport) diskCost(b *strings.Builder) {
 		"%q, counters reach %s of their throughput with files in memory (`%s`). A plain server with\n"+
 		"`appendfsync always` reaches %s of its throughput without AOF.\n\n",
 		hotP1, short(hot.ratio(countersSide, memorySide, rps)), memoryFolder, short(hot.ratio(durableSide, plainSide, rps)))
+}
+
+// roundTripTable writes the latencies on distant servers, as multiples of a PING's.
+func (r *quorumReport) roundTripTable(b *strings.Builder) {
+	var rows strings.Builder
+	for _, distance := range distances {
+		d := r.loadCase(distance.name)
+		if d == nil {
+			continue
+		}
+		roundTrip := d.series[pingSide].median(p50)
+		for _, s := range d.sides {
+			if m := d.series[s.name]; s.name != pingSide {
+				fmt.Fprintf(&rows, "| %s | %s | %s | %s | %s |\n", d.name, s.name,
+					short(m.median(p50)/roundTrip), short(m.median(p99)/roundTrip), short(100*m.mean(failedShare)))
+			}
+		}
+	}
+	if rows.Len() == 0 {
+		return
+	}
+	fmt.Fprintf(b, "## Round trips\n\n"+
+		"Relays delay all data to and from the servers, whose files are in memory. A round trip is the median time of a `PING` through a relay.\n"+
+		"`locks` and `redsync` take and release a lock. The sidecars together get %d commands a second, at random times, however slow their\n"+
+		"replies are. No number may come twice. Failures are those of all runs.\n\n"+
+		"| load | side | p50 | p99 | failed, %% |\n|---|---|---|---|---|\n%s\n", crowdRate, rows.String())
 }
 
 func (r *quorumReport) medianTable(b *strings.Builder) {

@@ -9,6 +9,14 @@ type series []sample
 // samples. For example, median(rps) is the median of the commands per second.
 func (s series) median(pick func(sample) float64) float64 { return median(s.values(pick)) }
 
+// mean is like median, but for results of which a single round must show. It is NaN if a round is missing.
+func (s series) mean(pick func(sample) float64) (mean float64) {
+	for _, v := range s.values(pick) {
+		mean += v
+	}
+	return mean / float64(len(s))
+}
+
 func (s series) values(pick func(sample) float64) []float64 {
 	v := make([]float64, len(s))
 	for i := range s {
@@ -24,9 +32,10 @@ func p50(s sample) float64 { return s.p50 }
 func p99(s sample) float64 { return s.p99 }
 func cpu(s sample) float64 { return s.cpu }
 
-func serversCPU(s sample) float64 { return s.servers }
-func loadCPU(s sample) float64    { return s.load }
-func bothCPU(s sample) float64    { return s.cpu + s.servers }
+func serversCPU(s sample) float64  { return s.servers }
+func loadCPU(s sample) float64     { return s.load }
+func failedShare(s sample) float64 { return s.failed }
+func bothCPU(s sample) float64     { return s.cpu + s.servers }
 
 // spread returns the factor between the median and the sample that is farthest from the median. The factor is at least 1.
 func (s series) spread(pick func(sample) float64) float64 {
