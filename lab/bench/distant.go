@@ -49,8 +49,8 @@ type distantFleet struct {
 	clients           []*goredis9.Client
 }
 
-// start starts the servers, relays and proxies. pool is the server for ordinary keys. The caller must call close, even after an error.
-func (f *distantFleet) start(ctx context.Context, o options, binary, pool string) error {
+// start starts the servers, relays and proxies. The caller must call close, even after an error.
+func (f *distantFleet) start(ctx context.Context, o options, binary string) error {
 	o.data = memoryFolder
 	var addresses []string
 	for range servers {
@@ -64,7 +64,10 @@ func (f *distantFleet) start(ctx context.Context, o options, binary, pool string
 		}
 		f.members, f.relays, addresses = append(f.members, m), append(f.relays, r), append(addresses, r.Addr())
 	}
-	p := quorumProgram(ctx, o, binary, pool, addresses)
+	p, err := f.quorumProgram(ctx, o, binary, addresses)
+	if err != nil {
+		return err
+	}
 	for range f.proxies {
 		s, err := f.launch(p, o)
 		if err != nil {

@@ -120,16 +120,25 @@ func (q *quorumFleet) startQuorum(ctx context.Context, o options, binary string)
 		}
 		members, addresses = append(members, m), append(addresses, m.Addr())
 	}
-	proxy, err = q.launch(quorumProgram(ctx, o, binary, q.plain.Addr(), addresses), o)
+	p, err := q.quorumProgram(ctx, o, binary, addresses)
+	if err != nil {
+		return nil, nil, err
+	}
+	proxy, err = q.launch(p, o)
 	return members, proxy, err
 }
 
-// quorumProgram is a proxy with a pool of one server, and a quorum at the given addresses. It can be launched several times.
-func quorumProgram(ctx context.Context, o options, binary, pool string, addresses []string) redistest.Program {
-	p := ringmainProgram(binary, []string{pool}, o.loops)
+// quorumProgram returns a proxy with a quorum at the given addresses, which can be launched several times. It starts a server for the
+// proxy's pool: if a proxy without the patterns shared that server, each command on a lock would first be looked up there.
+func (q *processes) quorumProgram(ctx context.Context, o options, binary string, addresses []string) (redistest.Program, error) {
+	pool, err := q.redis(o)
+	if err != nil {
+		return redistest.Program{}, err
+	}
+	p := ringmainProgram(binary, []string{pool.Addr()}, o.loops)
 	p.Args = withQuorum(ctx, binary, p.Args, addresses)
 	p.Ready = incrWorks
-	return p
+	return p, nil
 }
 
 // withQuorum returns a function that can be used as Program.Args instead of args. This function calls args, which writes
@@ -235,7 +244,7 @@ func (r *quorumReport) measure(ctx context.Context, q *quorumFleet, binary strin
 		add(d.name, func(deadline time.Time) error {
 			f := &distantFleet{distance: d}
 			defer f.close()
-			if err := f.start(ctx, r.options, binary, q.plain.Addr()); err != nil {
+			if err := f.start(ctx, r.options, binary); err != nil {
 				return err
 			}
 			return r.measureCase(ctx, d.load(f), deadline)
