@@ -178,7 +178,7 @@ func (all *Quorums) start(q *runner, s *setup) {
 	settings := voting.Settings{
 		Name: q.name, Servers: q.names, Persistence: PersistenceOf(q.cfg), Nodes: q.cfg.SetHash(), Hash: sharedSettings(cfg, q.name),
 		MaxTTL: time.Duration(maxTTL), Drift: cmp.Or(drift, defaultDrift), Timeout: time.Duration(q.cfg.NodeTimeout),
-		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, LearnIdleTimeout: q.link.learnIdleTimeout, Random: all.random64, Log: all.Log,
+		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, AtEnd: loop.AtEnd, LearnIdleTimeout: q.link.learnIdleTimeout, Random: all.random64, Log: all.Log,
 	}
 	if q.embedded == nil {
 		settings.Terms, settings.ClientKey, settings.Proxy = cfg.Shared(q.name).Text, clientKey, all.proxyName()

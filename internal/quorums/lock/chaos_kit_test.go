@@ -61,6 +61,9 @@ func newChaos(seed uint64, mutant string) *chaos {
 	n.delay = c.messageDelay
 	n.unordered = seed%3 == 0
 	n.impatient = seed%2 == 0
+	if seed%5 < 2 {
+		n.iteration = 3 * time.Millisecond
+	}
 	if seed%4 == 1 {
 		n.window = 1
 	}

@@ -29,7 +29,7 @@ func TestTwoClientsNeverHoldOneLock(t *testing.T) {
 	began := time.Now()
 	var mu sync.Mutex
 	var total checker
-	faults := map[string]int{}
+	faults, batches := map[string]int{}, 0
 	forSeeds(first, seeds, func(seed uint64) {
 		c := newChaos(seed, "")
 		c.run(chaosLength)
@@ -42,12 +42,13 @@ func TestTwoClientsNeverHoldOneLock(t *testing.T) {
 		total.grants += c.grants
 		total.fenced += c.fenced
 		total.extended += c.extended
+		batches += c.servers[0].batches
 		for name, n := range c.faults {
 			faults[name] += n
 		}
 	})
-	t.Logf("%d seeds, %v: %d grants, %d extended, %d numbers; faults %v; %v", seeds, time.Duration(seeds)*chaosLength, total.grants, total.extended, total.fenced, faults, time.Since(began).Round(time.Millisecond))
-	if seeds > 1 && (total.grants < 30*seeds || total.extended < 4*seeds || total.fenced < 4*seeds) {
+	t.Logf("%d seeds, %v: %d grants, %d extended, %d numbers, %d batches; faults %v; %v", seeds, time.Duration(seeds)*chaosLength, total.grants, total.extended, total.fenced, batches, faults, time.Since(began).Round(time.Millisecond))
+	if seeds > 1 && (total.grants < 30*seeds || total.extended < 4*seeds || total.fenced < 4*seeds || batches < seeds) {
 		t.Error("too few locks were taken for a meaningful test")
 	}
 }
@@ -91,12 +92,12 @@ func (c *chaos) checkLeftovers() {
 var mutants = map[string]uint64{
 	"a majority of the live servers":                   1,
 	"no quarantine":                                    15,
-	"no drift allowance":                               293,
+	"no drift allowance":                               418,
 	"release by plain DEL":                             1,
 	"rollback of votes that were not created":          2,
-	"late deletes that do not look at the op":          11,
-	"votes that come late count":                       10,
-	"time while a machine is suspended does not count": 69,
+	"late deletes that do not look at the op":          17,
+	"votes that come late count":                       27,
+	"time while a machine is suspended does not count": 98,
 	"numbers drawn in advance":                         2,
 }
 

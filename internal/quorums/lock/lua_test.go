@@ -132,6 +132,18 @@ func (w *scriptWalk) randomCall() (script *voting.Script, keys, args []string) {
 	return script, keys, append(args, w.expectedOps()...)
 }
 
+// randomBatch returns the locks and the arguments for a batch of random calls of a script.
+func (w *scriptWalk) randomBatch(script *voting.Script) (keys, args []string) {
+	for calls := 2 + w.random.IntN(3); calls > 0; {
+		if drawn, ownKeys, ownArgs := w.randomCall(); drawn == script {
+			keys = append(keys, ownKeys...)
+			args = append(append(args, strconv.Itoa(2*len(ownKeys)), strconv.Itoa(len(ownArgs))), ownArgs...)
+			calls--
+		}
+	}
+	return keys, args
+}
+
 // run runs a script on both sides, and returns the lines of the encoded replies. Sometimes the server does not have the
 // identity or the settings that the script expects.
 func (w *scriptWalk) run(script *voting.Script, keys, args []string) (real, modelled []string) {
@@ -165,6 +177,10 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 		simulated.now = time.Since(began)
 		w.changeKeys()
 		script, keys, args := w.randomCall()
+		if script != scanScript && i%4 == 0 {
+			keys, args = w.randomBatch(script)
+			script = script.Batch
+		}
 		want, got := w.run(script, keys, args)
 		if script == scanScript { // the order is random, so only the number is compared
 			want, got = append(want[:7:7], strconv.Itoa(len(want))), append(got[:7:7], strconv.Itoa(len(got)))
@@ -178,7 +194,9 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 		if script.Kind == voting.Vote {
 			first = 7 // four more lines have the server's time
 		}
-		outcomes[script.Name+" "+got[min(len(got)-1, first)]]++
+		if script.Batch != nil { // a batch begins with a count
+			outcomes[script.Name+" "+got[min(len(got)-1, first)]]++
+		}
 	}
 	if len(outcomes) < 15 {
 		t.Errorf("few outcomes were seen: %v", outcomes)

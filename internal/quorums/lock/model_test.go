@@ -23,6 +23,7 @@ type model struct {
 	keys    map[string]entry
 	scripts map[string]bool // by digest
 	runs    int
+	batches int           // how many it has executed
 	busy    time.Duration // simulated time when all earlier requests are done
 	// slowness is how much later than usual requests reach the server.
 	slowness time.Duration
@@ -156,6 +157,9 @@ func findScript(sha, text string) *voting.Script {
 		if s.SHA == sha || s.Text == text {
 			return s
 		}
+		if b := s.Batch; b != nil && (b.SHA == sha || b.Text == text) {
+			return b
+		}
 	}
 	if sha == "" {
 		sha = fmt.Sprintf("%x", sha1.Sum([]byte(text)))
@@ -240,7 +244,23 @@ func (s *model) body(script *voting.Script, keys, args []string) []string {
 	case scanScript:
 		return s.scan(args)
 	}
+	if i := slices.IndexFunc(Scripts, func(one *voting.Script) bool { return one.Batch == script }); i >= 0 {
+		return s.batch(Scripts[i], keys, args)
+	}
 	return s.runOnRegisters(script, keys, args)
+}
+
+// batch does what script.Batch does.
+func (s *model) batch(script *voting.Script, keys, args []string) (reply []string) {
+	s.batches++
+	for len(args) > 0 {
+		keyCount, _ := strconv.Atoi(args[0])
+		argCount, _ := strconv.Atoi(args[1])
+		values := s.body(script, keys[:keyCount], args[2:2+argCount])
+		reply = append(append(reply, fmt.Sprintf(":%d\r\n", len(values))), values...)
+		keys, args = keys[keyCount:], args[2+argCount:]
+	}
+	return reply
 }
 
 // look returns the token, the remaining milliseconds and the companion of each lock, like seen in the Lua scripts.

@@ -48,6 +48,8 @@ type network struct {
 	window int
 	// impatient is set if proxies do not wait for a majority.
 	impatient bool
+	// iteration is how long calls wait for the end of a proxy's iteration. Those in this time can form batches.
+	iteration time.Duration
 }
 
 // wire is a proxy's link to one server. It has one connection at a time.
@@ -89,7 +91,7 @@ func (n *network) start(m *machine) *proxy {
 	hash = strconv.Itoa(len(hash))
 	settings := voting.Settings{
 		Name: "safe", Persistence: n.persistence, Nodes: "nodes", Hash: hash, MaxTTL: n.maxTTL, Drift: 0.01,
-		Timeout: n.settings.NodeTimeout, Clock: p, Link: p, Log: slog.New(slog.DiscardHandler),
+		Timeout: n.settings.NodeTimeout, Clock: p, Link: p, AtEnd: p.atEnd, Log: slog.New(slog.DiscardHandler),
 		Random: func() string { return fmt.Sprintf("%016x", n.random.Uint64()) },
 	}
 	for i, s := range n.servers {
@@ -110,6 +112,8 @@ func (n *network) start(m *machine) *proxy {
 	}
 	return p
 }
+
+func (p *proxy) atEnd(f func()) { p.After(p.n.iteration, f) }
 
 // crash stops a proxy. Messages that it has sent still arrive.
 func (p *proxy) crash() {

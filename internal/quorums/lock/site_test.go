@@ -74,6 +74,7 @@ func newSite(seed uint64, servers int, persistence voting.Persistence) *site {
 	st := &site{network: &network{
 		world: &world{now: chaosStart}, random: rand.New(rand.NewPCG(seed, 88)), persistence: persistence,
 		settings: Settings{NodeTimeout: 400 * time.Millisecond}, delay: func() time.Duration { return 100 * time.Microsecond },
+		iteration: time.Duration(seed%2) * time.Millisecond,
 	}}
 	for seat := range servers {
 		st.file.servers = append(st.file.servers, st.newServer(seat))
@@ -112,7 +113,8 @@ func (st *site) startSidecar(f siteFile) *sidecar {
 	shared := st.shared(f)
 	p.set = voting.New(voting.Settings{
 		Name: "safe", Servers: shared.Addresses, Persistence: st.persistence, Nodes: shared.Nodes, Hash: shared.Hash, Terms: shared.Text,
-		MaxTTL: max(siteTTL, f.jobTTL), Drift: 0.01, Timeout: st.settings.NodeTimeout, Clock: p, Link: p.proxy, Log: slog.New(slog.DiscardHandler),
+		MaxTTL: max(siteTTL, f.jobTTL), Drift: 0.01, Timeout: st.settings.NodeTimeout, Clock: p, Link: p.proxy, AtEnd: p.atEnd,
+		Log:    slog.New(slog.DiscardHandler),
 		Random: func() string { return fmt.Sprintf("%016x", st.random.Uint64()) }, Proxy: fmt.Sprint("proxy-", st.random.Uint32()),
 		ClientKey: func(name string) (string, bool) {
 			key := strings.TrimPrefix(name, counter.KeyPrefix)

@@ -31,15 +31,25 @@ type call struct {
 // Call implements Servers.
 func (q *Set) Call(c Call, done func(Answer)) {
 	s := q.servers[c.Server]
-	if why := s.whyRefused(c.Script.Kind, c.Keys, c.Era); why != "" {
+	switch {
+	case !s.admit(c, done):
+	case c.Script.Batch != nil && q.AtEnd != nil:
+		s.enqueue(c, done)
+	default:
+		q.call(s, c, done)
+	}
+}
+
+// admit reports whether a call may be sent now. If not, it calls done.
+func (s *server) admit(c Call, done func(Answer)) bool {
+	why := s.whyRefused(c.Script.Kind, c.Keys, c.Era)
+	if why == "" && s.calls+len(s.queued) >= maxCalls {
+		why = "has too many pending requests"
+	}
+	if why != "" {
 		done(Answer{Outcome: NotDone, Reason: why})
-		return
 	}
-	if s.calls >= maxCalls {
-		done(Answer{Outcome: NotDone, Reason: "has too many pending requests"})
-		return
-	}
-	q.call(s, c, done)
+	return why == ""
 }
 
 // whyRefused is whyBarred for one call. Releases may always be sent, because they grant nothing.

@@ -117,7 +117,7 @@ func (s *server) noteRefusal(script *Script, text []byte) {
 
 // noteSuccess must be called for each script that the server has executed.
 func (s *server) noteSuccess(script *Script) {
-	if s.refusal.script == script && s.refusal.obstacle == NoRights {
+	if r := s.refusal; r.obstacle == NoRights && r.script != nil && r.script.Name == script.Name { // a batch has the name of its script
 		s.refusal = refusal{}
 	}
 }

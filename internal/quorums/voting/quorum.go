@@ -45,10 +45,20 @@ type Script struct {
 	Kind Kind
 	// Text is the complete script with its guard. SHA is the hexadecimal digest of Text.
 	Text, SHA string
+	// Batch runs the body for several calls, behind one guard. Only scripts of the kinds Vote and Release have one.
+	Batch *Script
 }
 
 // NewScript adds the guard to the body of a script.
 func NewScript(name string, kind Kind, body string) *Script {
+	s := newScript(name, kind, body)
+	if kind == Vote || kind == Release {
+		s.Batch = newScript(name, kind, batched(body))
+	}
+	return s
+}
+
+func newScript(name string, kind Kind, body string) *Script {
 	text := guarded(kind, body)
 	sum := sha1.Sum([]byte(text))
 	return &Script{Name: name, Kind: kind, Text: text, SHA: hex.EncodeToString(sum[:])}

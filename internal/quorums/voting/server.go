@@ -27,8 +27,9 @@ type server struct {
 	// epoch increases each time the server's process changes, so that answers from earlier processes are recognised.
 	epoch uint64
 	// known has the scripts that the current process has loaded.
-	known map[*Script]bool
-	calls int // number of calls in progress
+	known  map[*Script]bool
+	calls  int          // number of calls in progress, of which a batch is one
+	queued []queuedCall // see enqueue
 	// replyTime is how long the latest script took that the server has answered.
 	replyTime time.Duration
 

@@ -49,6 +49,8 @@ type Settings struct {
 	Timeout time.Duration
 	Clock   Clock
 	Link    Link
+	// AtEnd calls f at the end of the event loop's iteration. If it is nil, calls are sent at once, and form no batches.
+	AtEnd func(f func())
 	// Random returns a new random number of 64 bits in hexadecimal.
 	Random func() string
 	Log    *slog.Logger

@@ -1,0 +1,52 @@
+package lock
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"ringmain/internal/quorums/voting"
+)
+
+// expectTogether sends commands in one iteration, and compares the first bytes of their replies with want.
+func (s *stage) expectTogether(p *sidecar, want string, lines ...string) {
+	s.t.Helper()
+	got := make([]byte, len(lines))
+	for i, line := range lines {
+		p.send(line, func(reply string) { got[i] = reply[0] })
+	}
+	if s.until(func() bool { return !slices.Contains(got, 0) }); string(got) != want {
+		s.t.Errorf("the replies begin with %q, want %q", got, want)
+	}
+}
+
+func TestLocksOfOneIterationShareARequest(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	p := s.proxyWith(s.file)
+	s.expect("alone", p, "SET lock:b t NX PX 500", "+OK")
+	s.expectTogether(p, "+$+", "SET lock:a u NX PX 500", "SET lock:b u NX PX 500", "SET lock:c u NX PX 500")
+	if s.a.batches != 1 {
+		t.Errorf("a server has got %d batches, want 1", s.a.batches)
+	}
+}
+
+// withJobsRemoved returns a proxy that has the pattern job:*, and has yet to learn that the servers no longer have it.
+func (s *stage) withJobsRemoved() *sidecar {
+	withJobs := s.file
+	withJobs.jobTTL = siteTTL
+	s.changeAll(s.file, withJobs, s.a, s.b, s.c)
+	p := s.proxyWith(withJobs)
+	s.changeAll(withJobs, s.file, s.a, s.b, s.c)
+	return p
+}
+
+func TestChangedKeyDoesNotFailItsBatch(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	s.expectTogether(s.withJobsRemoved(), "+-+", "SET lock:a t NX PX 500", "SET job:a t NX PX 500", "SET lock:b t NX PX 500")
+}
+
+func TestQueuedCallHeedsAChangeOfItsIteration(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	s.iteration = 10 * time.Millisecond // meanwhile, the counter learns of the change
+	s.expectTogether(s.withJobsRemoved(), "-:", "SET job:a t NX PX 500", "INCR n:a")
+}
