@@ -176,7 +176,7 @@ func (s *Session) runCommand(cmd *command.Command, r *resp.Request, size int) (d
 	case command.OnlyServer:
 		return s.sendToOnlyServer(cmd, r, size)
 	case command.QuorumKeys:
-		s.Unsupported(s.Quorum().OrdinaryKeyError(cmd, r.Args))
+		s.Quorum().Refuse(cmd, s.Quorum().OrdinaryKey(cmd, r.Args))
 		return true
 	default:
 		if s.Client().DeniesCluster(cmd) {

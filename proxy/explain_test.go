@@ -46,7 +46,7 @@ func TestExplainShowsServersAndEffectOfTheirFailure(t *testing.T) {
 	f.explains("DBSIZE", "executed by all servers; the numbers are added")
 	f.explains("SAVE", "not supported: it would block a shared server: use BGSAVE")
 	f.explains("GET "+locate.Reserved, "refused: "+locate.ErrReserved, `key "__ringmain:": pool main, node "b"`)
-	f.explains("RINGMAIN.UNLOCK k t", "refused: "+f.s.Quorum().OrdinaryKeyError(command.ByName([]byte("ringmain.unlock")), [][]byte{nil, []byte("k")}))
+	f.explains("RINGMAIN.UNLOCK k t", "refused: "+f.s.Quorum().OrdinaryKey(command.ByName([]byte("ringmain.unlock")), [][]byte{nil, []byte("k")}).Text)
 	f.explains("GET", "-ERR wrong number of arguments for 'get' command\r\n")
 
 	f.core.Servers.SetDown(0, "is down")

@@ -60,8 +60,8 @@ func TestExecutorCanReplyImmediately(t *testing.T) {
 
 func TestExecutorGetsPositionsOfAllKeys(t *testing.T) {
 	sc := newQuorumScene(t, 1)
-	sc.sends("MGET count:a count:b\r\nEVAL s 2 count:a count:b x\r\nOBJECT ENCODING count:a\r\n")
-	sc.counters.expects(t, "mget: MGET count:a count:b, keys at [1 2], RESP2", "eval: EVAL s 2 count:a count:b x, keys at [3 4], RESP2",
+	sc.sends("MGET count:a count:b\r\nEVAL_RO s 2 count:a count:b x\r\nOBJECT ENCODING count:a\r\n")
+	sc.counters.expects(t, "mget: MGET count:a count:b, keys at [1 2], RESP2", "eval_ro: EVAL_RO s 2 count:a count:b x, keys at [3 4], RESP2",
 		"object|encoding: OBJECT ENCODING count:a, keys at [2], RESP2")
 }
 

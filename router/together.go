@@ -7,12 +7,14 @@ type KeyPool struct {
 	HashTag string
 	// Servers is the number of servers, whether they are up or not.
 	Servers int
+	// Reroutes is set if the pool has a Refuge.
+	Reroutes bool
 }
 
 // PoolOf returns the pool of a key, for a client with this scope. It does not allocate.
 func (s *Snapshot) PoolOf(scope Scope, key []byte) KeyPool {
 	p := s.poolOf(scope, key)
-	described := KeyPool{Name: p.name, HashTag: p.tag.text, Servers: int(p.count)}
+	described := KeyPool{Name: p.name, HashTag: p.tag.text, Servers: int(p.count), Reroutes: p.refuge != 0}
 	if p.homes != nil {
 		described.Servers = len(p.homes)
 	}

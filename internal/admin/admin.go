@@ -24,6 +24,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/quorums/misfit"
 )
 
 // Loop is an event loop.
@@ -74,6 +75,8 @@ type Options struct {
 	Configuration api.Configuration
 	// Counters may be nil.
 	Counters api.Counters
+	// Misfits may be nil.
+	Misfits *misfit.Lists
 	// Activity reports what clients do. It may be nil.
 	Activity api.Activity
 	// LackingLocks compares the locks on a quorum's servers, which have all voted for some time. It may take seconds, and may be nil.

@@ -60,6 +60,9 @@ func (a *Admin) status() status {
 		if a.opt.Counters != nil {
 			r.HiddenCounters = a.opt.Counters.HiddenCounters()
 		}
+		if a.opt.Misfits != nil {
+			r.Misfits = a.opt.Misfits.Recent(r.At)
+		}
 		r.HasServerCLI, r.FromFlags = hasServerCLI(), a.opt.FromFlags
 		r.Machines = a.machines.at(r.At)
 		before := a.history.before(r)
@@ -96,7 +99,7 @@ func (a *Admin) statusFor(r *http.Request) status {
 	s.Findings = slices.Clone(s.Findings)
 	for i := range s.Findings {
 		if f := &s.Findings[i]; f.PrefixesHidden {
-			f.ShowPrefixes(a.opt.Anchored(r.Context(), f.Pool))
+			f.ShowPrefixes(func() (api.Anchored, bool) { return a.opt.Anchored(r.Context(), f.Pool) })
 		}
 	}
 	return s

@@ -30,6 +30,7 @@ func (a *App) buildAdmin() error {
 		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0,
 		CheckFiles:      a.pools.CheckFiles,
 		Counters:        a,
+		Misfits:         &a.peers.Misfits,
 		LookForIgnorers: a.pools.LookForIgnorers,
 		Attend:          a.pools.Attend,
 		LackingLocks:    a.quorums.Lacking,

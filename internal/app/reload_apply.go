@@ -106,6 +106,9 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	a.users = a.useAccounts(next)
 	p.listeners.announce(a, next)
 	a.reconfigureLoops(next, p.exporter.Queue())
+	if before := a.cfg(); !slices.Equal(before.Locks, next.Locks) || !slices.Equal(before.Counters, next.Counters) || before.DatabaseSet() != next.DatabaseSet() {
+		a.peers.Misfits.Forget()
+	}
 	p.quorums.Finish()
 	a.pools.RemoveUnused()
 	a.admission.setLimits(next) // they also depend on the number of servers
@@ -160,7 +163,7 @@ func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	a.pools.Configure(&cfg)
 	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
 	cfg.Counters = a.quorums.Counters()
-	cfg.Databases = next.DatabaseSet()
+	cfg.Databases, cfg.Caches = next.DatabaseSet(), cachesBesideQuorums(next)
 	a.proxy = &cfg
 	a.onAllLoops(func(w *worker) {
 		w.core.Reconfigure(&cfg)

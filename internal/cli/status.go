@@ -36,6 +36,7 @@ The command finds the running Ringmain at admin.address in the configuration, or
 address if there is none. It needs no token.
 
 If the node with the keys that are not spread is full, the advice names their largest prefixes.
+The patterns that it suggests for locks and rate limits have prefixes of keys, too.
 Where clients must log in, only those who may reload see them. --prefixes sends the token for that.`,
 }
 

@@ -102,9 +102,9 @@ func (x *explanation) explain() {
 		}
 	}
 	if x.Quorum.Configured() {
-		switch quorumKeys, _, text := x.Quorum.PatternFor(cmd, x.args); {
-		case text != "":
-			x.add("refused: %s", text)
+		switch quorumKeys, _, refusal := x.Quorum.PatternFor(cmd, x.args); {
+		case refusal.Text != "":
+			x.add("refused: %s", refusal.Text)
 			return
 		case quorumKeys != nil:
 			x.add("executed by the quorum of %s", quorumKeys.Name)
@@ -113,7 +113,7 @@ func (x *explanation) explain() {
 		}
 	}
 	if cmd.Policy == command.QuorumKeys {
-		x.add("refused: %s", x.Quorum.OrdinaryKeyError(cmd, x.args))
+		x.add("refused: %s", x.Quorum.OrdinaryKey(cmd, x.args).Text)
 		return
 	}
 	if !locate.SentByKey(cmd) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -25,15 +26,20 @@ func (tx *Transaction) WatchedLock() *quorumkeys.LockWatch {
 	return tx.LockWatch
 }
 
+// refuseBeside refuses a command because its transaction mixes ordinary keys with those of a pattern. key may be nil.
+func refuseBeside(quorumKeys *session.QuorumKeys, key []byte, text string) quorumkeys.Refusal {
+	return quorumkeys.Refusal{Text: text, Cause: misfit.Transaction, Pattern: quorumKeys, Key: key}
+}
+
 // watchQuorumKeys executes a WATCH if it has quorum keys, or if the client watches a lock. It reports whether this is so.
 func watchQuorumKeys(s Client, cmd *command.Command, args [][]byte) (handled bool) {
-	switch quorumKeys, _, text := s.Quorum().PatternFor(cmd, args); {
+	switch quorumKeys, _, refusal := s.Quorum().PatternFor(cmd, args); {
 	case quorumKeys == nil && s.Transaction().WatchedLock() == nil:
 		return false
 	case quorumKeys == nil: // a WATCH of ordinary keys, but the client already watches a lock
-		s.Unsupported(errWatchMixed)
-	case text != "":
-		s.Unsupported(text)
+		s.Quorum().Refuse(cmd, refuseBeside(s.Transaction().LockWatch.Pattern, args[1], errWatchMixed))
+	case refusal.Text != "":
+		s.Quorum().Refuse(cmd, refusal)
 	default:
 		watchLock(s, quorumKeys, cmd, args)
 	}
@@ -44,24 +50,24 @@ func watchQuorumKeys(s Client, cmd *command.Command, args [][]byte) (handled boo
 func watchLock(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) {
 	tx := s.Transaction()
 	key := args[1]
-	text := ""
+	var refusal quorumkeys.Refusal
 	switch {
 	case quorumKeys.Kind != session.KindLock:
-		text = s.Quorum().Unsupported(quorumKeys, cmd, key, "", "such keys cannot be watched"+quorumKeys.AllowedCommands())
+		refusal = s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, key, "", "such keys cannot be watched"+quorumKeys.AllowedCommands())
 	case tx != nil && tx.LockWatch == nil:
-		text = errWatchMixed
+		refusal = refuseBeside(quorumKeys, key, errWatchMixed)
 	case tx == nil:
 	case !tx.LockWatch.Is(s.Client().Database, key):
-		text = s.Quorum().Unsupported(quorumKeys, cmd, key, "", lockTransaction)
+		refusal = s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, key, "", lockTransaction)
 	}
 	for _, other := range args[2:] {
-		if text == "" && !bytes.Equal(other, key) {
-			text = s.Quorum().Unsupported(quorumKeys, cmd, other, "", lockTransaction)
+		if refusal.Text == "" && !bytes.Equal(other, key) {
+			refusal = s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, other, "", lockTransaction)
 		}
 	}
 	switch {
-	case text != "":
-		s.Unsupported(text)
+	case refusal.Text != "":
+		s.Quorum().Refuse(cmd, refusal)
 		return
 	case tx == nil:
 		s.SetTx(&Transaction{LockWatch: quorumkeys.NewLockWatch(quorumKeys, s.Client().Database, key)})
@@ -73,16 +79,16 @@ func watchLock(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, a
 // an earlier one has quorum keys, or if the transaction watches a lock. Otherwise, it does nothing and returns false.
 func queueQuorumCommand(s Client, cmd *command.Command, r *resp.Request) bool {
 	tx := s.Transaction()
-	quorumKeys, _, text := s.Quorum().PatternFor(cmd, r.Args)
+	quorumKeys, _, refusal := s.Quorum().PatternFor(cmd, r.Args)
 	if quorumKeys == nil && tx.LockWatch == nil && tx.QuorumKeys == nil {
 		return false
 	}
-	if text == "" {
-		text = quorumTransactionError(s, quorumKeys, cmd, r.Args)
+	if refusal.Text == "" {
+		refusal = quorumTransactionError(s, quorumKeys, cmd, r.Args)
 	}
-	if text != "" {
+	if refusal.Text != "" {
 		tx.Abort()
-		s.Unsupported(text)
+		s.Quorum().Refuse(cmd, refusal)
 		return true
 	}
 	if tx.LockWatch == nil {
@@ -92,41 +98,42 @@ func queueQuorumCommand(s Client, cmd *command.Command, r *resp.Request) bool {
 	return true
 }
 
-// quorumTransactionError returns the error for a command that cannot be queued because of quorum keys, or "".
+// quorumTransactionError returns the error for a command that cannot be queued because of quorum keys, or none.
 // quorumKeys is the pattern that the keys of this command match. If it is nil, the command has no quorum keys, but the
 // transaction already has some or watches a lock.
-func quorumTransactionError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
+func quorumTransactionError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (refusal quorumkeys.Refusal) {
 	tx := s.Transaction()
 	watched := tx.LockWatch
 	switch {
 	case quorumKeys == nil && watched == nil:
-		text = "ERR command '" + cmd.Name + "' is not supported in a transaction on " + tx.QuorumKeys.Name + ": " + aloneInMulti
+		refusal = refuseBeside(tx.QuorumKeys, nil, "ERR command '"+cmd.Name+"' is not supported in a transaction on "+tx.QuorumKeys.Name+": "+aloneInMulti+
+			quorumkeys.OrInPool(tx.QuorumKeys))
 	case quorumKeys == nil:
-		text = "ERR command '" + cmd.Name + "' is not supported while a lock is watched: " + lockTransaction
+		refusal = refuseBeside(watched.Pattern, watched.Key, "ERR command '"+cmd.Name+"' is not supported while a lock is watched: "+lockTransaction)
 	case watched == nil:
-		text = singleCommandError(s, quorumKeys, cmd, args)
+		refusal = singleCommandError(s, quorumKeys, cmd, args)
 	case quorumKeys.Kind != session.KindLock || !watched.Allows(s.Client().Database, cmd, args) || len(tx.Queued) > 0:
-		text = s.Quorum().Unsupported(quorumKeys, cmd, cmd.FirstKey(args), "", lockTransaction)
+		refusal = s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, cmd.FirstKey(args), "", lockTransaction)
 	case !watched.ValueKnown:
-		text = s.Quorum().Unsupported(quorumKeys, cmd, watched.Key, "", "there was no GET of it since WATCH, and "+lockTransaction)
+		refusal = s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, watched.Key, "", "there was no GET of it since WATCH, and "+lockTransaction)
 	case watched.IsExpire(cmd):
-		_, text = quorumkeys.Milliseconds(cmd, args[2])
+		_, refusal.Text = quorumkeys.Milliseconds(cmd, args[2])
 	}
-	return text
+	return refusal
 }
 
 // singleCommandError returns an error if a command on quorum keys is not the only one in its transaction, or if it can
-// block. Otherwise, it returns "". If a transaction has a single command, Ringmain executes only this command, and puts
+// block. If a transaction has a single command, Ringmain executes only this command, and puts
 // its reply into an array.
-func singleCommandError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (text string) {
+func singleCommandError(s Client, quorumKeys *session.QuorumKeys, cmd *command.Command, args [][]byte) (refusal quorumkeys.Refusal) {
 	tx := s.Transaction()
 	switch key := cmd.FirstKey(args); {
 	case len(tx.Queued) > 0 || tx.QuorumKeys != nil || tx.Dedicated != nil:
-		return s.Quorum().Unsupported(quorumKeys, cmd, key, "", aloneInMulti)
+		return s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, key, "", aloneInMulti)
 	case cmd.Blocks(args):
-		return s.Quorum().Unsupported(quorumKeys, cmd, key, "", "it cannot wait within MULTI")
+		return s.Quorum().Unsupported(misfit.Transaction, quorumKeys, cmd, key, "", "it cannot wait within MULTI")
 	}
-	return ""
+	return refusal
 }
 
 // execLock executes EXEC for a transaction that watches a lock.

@@ -4,6 +4,7 @@ package quorumkeys
 
 import (
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -28,12 +29,12 @@ func (c Client) Configured() bool { return c.s.Loop.QuorumKeys != nil }
 // be executed like any other. If waits is set, the command must be tried again later. watched is the lock that the client
 // watches, or nil.
 func (c Client) Execute(cmd *command.Command, r *resp.Request, size int, watched *LockWatch) (handled, waits bool) {
-	quorumKeys, keys, text := c.PatternFor(cmd, r.Args)
+	quorumKeys, keys, refusal := c.PatternFor(cmd, r.Args)
 	switch {
 	case quorumKeys == nil:
 		return false, false
-	case text != "":
-		c.s.Unsupported(text)
+	case refusal.Text != "":
+		c.Refuse(cmd, refusal)
 		return true, false
 	}
 	return true, !c.execute(quorumKeys, cmd, r, keys, size, watched)
@@ -92,5 +93,8 @@ func (c Client) submit(q *request, quorumKeys *session.QuorumKeys, call session.
 	} else if quorumKeys.Kind == session.KindLock {
 		c.s.Suspend()
 	}
+	key := call.Args[call.Keys[0]]
+	q.pattern, q.name, q.database = quorumKeys, call.Name, c.s.Client().Database
+	q.key = append(q.key, key[:min(len(key), misfit.MaxKey)]...)
 	q.submit(c.s, c.pending, quorumKeys.Executor, withNames(call, c.s.Client().Database), seq)
 }

@@ -5,33 +5,36 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/local"
 	"ringmain/proxy/session"
 )
 
 // PatternFor returns the pattern that the quorum keys of a request match. It returns nil if the request has no
 // quorum keys, or if its keys cannot be found. positions has the positions of all keys, and is valid until the next
-// call. If the command is not supported on these keys, text is the error. Otherwise, text is "".
-func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *session.QuorumKeys, positions []int, text string) {
+// call. r is zero unless the command is refused on these keys.
+func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *session.QuorumKeys, positions []int, r Refusal) {
 	switch cmd.Policy {
 	case command.Forward, command.SameServer, command.SumInts, command.MultiGet, command.MultiSet, command.Transaction, command.QuorumKeys:
 	default:
-		return nil, nil, ""
+		return nil, nil, r
 	}
 	quorumKeys, positions, own, other := c.Match(cmd, args)
 	switch {
 	case quorumKeys == nil:
-		return nil, nil, ""
+		return nil, nil, r
 	case quorumKeys.Refusal != "":
-		text = quorumKeys.Refusal
+		r.Text = quorumKeys.Refusal
+	case limitsRate(quorumKeys, cmd):
+		r = c.Unsupported(misfit.Expiry, quorumKeys, cmd, own, "", misfit.Expiry.Explain().Reason+"; "+keepInPool(misfit.RateLimits(own, quorumKeys.Matches)))
 	case other != nil:
-		text = c.Unsupported(quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
+		r = c.Unsupported(misfit.OtherKeys, quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
 	case !c.inListedDatabase():
-		text = c.Unsupported(quorumKeys, cmd, own, "", c.unlistedDatabase())
+		r = c.Unsupported(misfit.Database, quorumKeys, cmd, own, "", c.unlistedDatabase())
 	case cmd.Flags&command.ReadOnly != 0 && mayCache(c.s.Client().Tracking, own):
-		text = c.Unsupported(quorumKeys, cmd, own, "", "the client may cache the value (CLIENT TRACKING), and would not be told when it changes")
+		r = c.Unsupported(misfit.Tracking, quorumKeys, cmd, own, "", "the client may cache the value (CLIENT TRACKING), and would not be told when it changes")
 	}
-	return quorumKeys, positions, text
+	return quorumKeys, positions, r
 }
 
 // Match looks for quorum keys in a request. own is the first of them, and pattern is the pattern that it matches.
@@ -62,12 +65,6 @@ func (c Client) Match(cmd *command.Command, args [][]byte) (pattern *session.Quo
 // A Pool keeps the memory for the positions of at most keptPositions keys.
 const keptPositions = 1024
 
-// Unsupported returns the error for a command that is not supported on a quorum key. detail is text that follows
-// the key, or "".
-func (c Client) Unsupported(quorumKeys *session.QuorumKeys, cmd *command.Command, key []byte, detail, reason string) string {
-	return "ERR command '" + cmd.Name + "' is not supported on the " + quorumKeys.Kind + " " + c.quotedKey(key) + " (" + quorumKeys.Name + ")" + detail + ": " + reason
-}
-
 // quotedKey returns a key in quotes, for an error. The result does not contain the account's key_prefix, and only has
 // the beginning of a long key.
 func (c Client) quotedKey(key []byte) string {
@@ -81,11 +78,6 @@ func (c Client) quotedKey(key []byte) string {
 
 // maxQuotedKey limits the length of keys in errors, in bytes.
 const maxQuotedKey = 128
-
-// OrdinaryKeyError returns the error for a command such as RINGMAIN.LOCK on an ordinary key.
-func (c Client) OrdinaryKeyError(cmd *command.Command, args [][]byte) string {
-	return "ERR command '" + cmd.Name + "' is not supported on " + c.quotedKey(cmd.FirstKey(args)) + ": it matches no pattern of `locks` that is kept by a quorum"
-}
 
 // mayCache reports whether a client with the options t may cache the value of a key if it reads the key now. Clients must not cache
 // quorum keys, because Ringmain cannot tell them when these keys change.

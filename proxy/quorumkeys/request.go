@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )
@@ -17,6 +18,11 @@ type request struct {
 	seq        uint64 // the number of the reply slot
 	cancel     func() // nil if the command cannot be cancelled, or was already cancelled
 	prev, next *request
+	// pattern, name, database and the beginning of the first key describe the command if it is refused.
+	pattern  *session.QuorumKeys
+	name     string
+	database int
+	key      []byte
 	// edit turns the executor's reply into the reply for the client. If edit is nil, the client gets the executor's
 	// reply.
 	edit func(reply []byte) []byte
@@ -61,6 +67,9 @@ func (q *request) done(reply []byte) {
 	q.finish()
 	q.answered = true
 	s := q.s
+	if cause, text := misfit.OfReply(reply); cause != misfit.None {
+		report(s, Refusal{text, cause, q.pattern, q.key}, misfit.Example{Command: q.name, Database: q.database, Error: text})
+	}
 	if !s.Gone() {
 		q.reply(reply)
 	}
@@ -152,11 +161,12 @@ var noQuorum = []byte("-NOQUORUM ")
 type Pool struct {
 	free      []*request
 	positions []int // see Client.Match
+	looks     lookBudget
 }
 
 const maxFree = 4096
 
-// get returns an unused request, or a new one. Only its fields pool and receive are set.
+// get returns an unused request, or a new one. Only its fields pool and receive are set, and key may have capacity.
 func (p *Pool) get() *request {
 	n := len(p.free)
 	if n == 0 {
@@ -172,7 +182,7 @@ func (p *Pool) get() *request {
 // put keeps a request that is no longer used, unless there are already enough.
 func (p *Pool) put(q *request) {
 	if len(p.free) < maxFree {
-		*q = request{pool: p, receive: q.receive}
+		*q = request{pool: p, receive: q.receive, key: q.key[:0]}
 		p.free = append(p.free, q)
 	}
 }

@@ -56,3 +56,19 @@ func reachesBeyondKeys(name string) bool {
 	cmd := command.ByName([]byte(name))
 	return len(cmd.Keys) == 0 && cmd.Name != "time"
 }
+
+// SuggestsLock reports whether the script of a planned call shows that its key is a lock that a quorum could keep. A text is only examined once.
+func (plan *Plan) SuggestsLock(cmd *command.Command, args [][]byte) bool {
+	s := plan.script
+	if s == nil {
+		return ByDigest(cmd) && suggestsLock(locks.BySHA(string(args[1])))
+	}
+	if !s.recognised {
+		s.recognised, s.suggestsLock = true, suggestsLock(locks.Recognise(s.Body))
+	}
+	return s.suggestsLock
+}
+
+func suggestsLock(entry *locks.Entry, isKnown bool) bool {
+	return isKnown && entry.Class != locks.Unsupported && !entry.Publishes && !entry.Misleads
+}

@@ -50,6 +50,8 @@ type Plan struct {
 	// If why is not empty, it says why the keys of the script with this digest in this pool are not checked.
 	why, pool string
 	digest    Digest
+	// script is the client's script, if Ringmain has its text.
+	script *Script
 }
 
 // The reasons why the keys of a script or function are not checked.
@@ -136,6 +138,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else if script = g.known.Keep(args[1]); script == nil {
 		script, isStored = unstored(args[1]), false
 	}
+	plan.script = script
 	plan.LeavesDatabase = script != nil && script.analysed().leavesDatabase
 	var barred flushSet
 	if script != nil && script.mayFlush(args[3:]) {

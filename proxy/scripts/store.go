@@ -61,13 +61,14 @@ type Script struct {
 	// been restarted, and have lost the script.
 	loaded map[*backend.Conn]uint64
 	// analysis is nil until it is needed.
-	analysis     *analysis
-	guards       []guard
-	reused       bool          // Keep has found the script in the store
-	pinned       bool          // a client has loaded it or called it by its digest, and may never send the text again
-	nextFlushLog time.Duration // see flushesToLog
-	provenLock   bool          // isLock has returned true
-	loads        uint32        // for a guarded form: Shared.loadsOf its original when it was last used
+	analysis                 *analysis
+	guards                   []guard
+	reused                   bool          // Keep has found the script in the store
+	pinned                   bool          // a client has loaded it or called it by its digest, and may never send the text again
+	nextFlushLog             time.Duration // see flushesToLog
+	provenLock               bool          // isLock has returned true
+	recognised, suggestsLock bool          // see Plan.SuggestsLock
+	loads                    uint32        // for a guarded form: Shared.loadsOf its original when it was last used
 }
 
 // LoadedOn reports whether Ringmain has already sent SCRIPT LOAD on this connection. If so, the server knows the script

@@ -54,6 +54,8 @@ type Config struct {
 	QuorumKeys []QuorumKeys
 	// Databases are those in which clients can use these keys, besides the ones that their caches reroute.
 	Databases router.Databases
+	// Caches says for each pool whether it is configured as a cache. It is nil without a quorum: lock scripts then go unnoticed.
+	Caches map[string]bool
 	// If a new Config changes which keys belong to which quorum, it has another QuorumKeysEpoch.
 	QuorumKeysEpoch uint64
 	// Locks answers RINGMAIN LOCKS; nil if there are no locks.

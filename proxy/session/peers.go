@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
 	"ringmain/proxy/monitor"
@@ -24,6 +25,8 @@ type Peers struct {
 	// not known.
 	mixedKeys, Unchecked scripts.MixedList
 	features             map[any]any // see Shared
+	// Misfits has the commands that do not fit the patterns of locks and counters.
+	Misfits misfit.Lists
 
 	// intercepting counts the reasons why the Handler must check each command before it is executed: a CLIENT
 	// PAUSE, and each client that has sent MONITOR. While intercepting is 0, commands need no such check.

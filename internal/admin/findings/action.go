@@ -54,13 +54,22 @@ func join(parts ...action) (whole action) {
 
 // complete writes the Action and the Runbook of a finding in the reading r, from what its check has said and from its kind's row.
 func (f *Finding) complete(r *Reading) {
+	todo := f.completed(r, f.todo)
+	f.Action, f.Runbook = todo.text, todo.link
+	if f.withKeys.text != "" {
+		f.withKeys = f.completed(r, f.withKeys)
+	}
+}
+
+// completed adds the runbook and the notes to what the check has said.
+func (f *Finding) completed(r *Reading, todo action) action {
 	var pool api.PoolState
 	if i := slices.IndexFunc(r.Pools, func(p api.PoolState) bool { return p.Name == f.Pool }); i >= 0 {
 		pool = r.Pools[i]
 	}
 	runsServers := chartRunsServers(r.Site, pool)
 	declared := rowOf(f.Kind)
-	todo := f.todo.with(declared.steps)
+	todo = todo.with(declared.steps)
 	needsRunbook := pool.Setup == api.SetupDurable || declared.runbook != "" && !declared.ifDurable
 	if needsRunbook && todo.link == "" {
 		todo = join(todo, see(runbookAt(r.Site, runsServers, cmp.Or(declared.runbook, changeRunbook))))
@@ -71,5 +80,5 @@ func (f *Finding) complete(r *Reading) {
 			todo = join(todo, say(note.textAt(r, runsServers)))
 		}
 	}
-	f.Action, f.Runbook = todo.text, todo.link
+	return todo
 }

@@ -22,11 +22,13 @@ type Finding struct {
 	Action string `json:"action,omitempty"`
 	// Runbook is the section that Action names, such as docs/runbooks.md#commands-wait.
 	Runbook string `json:"runbook,omitempty"`
-	// PrefixesHidden is set if Action would name prefixes of keys to a reader who may see them. shortage then has what it needs.
+	// PrefixesHidden is set if Action would name prefixes of keys to a reader who may see them. shortage or withKeys then has what it needs.
 	PrefixesHidden bool `json:"prefixes_hidden,omitempty"`
 	shortage       *shortage
 	// todo is what the check advises. complete makes Action and Runbook of it.
 	todo action
+	// withKeys is todo for a reader who may see the names of keys, or zero.
+	withKeys action
 }
 
 // IsLike reports whether both findings have the same kind, and the same pool or quorum.
@@ -78,6 +80,8 @@ func Diagnose(before, r *Reading) (list []Finding) {
 		list = append(list, diagnoseQuorumSettings(r, q)...)
 	}
 	list = append(list, diagnoseHiddenCounters(r)...)
+	list = append(list, diagnoseRefusals(r)...)
+	list = append(list, diagnoseCachedLocks(r)...)
 	list = append(list, diagnoseClocks(r)...)
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",

@@ -117,4 +117,6 @@ const (
 	KindCountersUnadopted Kind = "counters_unadopted"
 	KindCountersBehind    Kind = "counters_behind"
 	KindCountersRemoved   Kind = "counters_removed"
+	KindCommandsRefused   Kind = "commands_refused"
+	KindLocksInCache      Kind = "locks_in_cache"
 )

@@ -115,8 +115,12 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) action {
 	return s.makeRoom("By their share of the node's memory, those that are not used together are " + wording.Enumerate(named) + ".")
 }
 
-// ShowPrefixes rewrites the Action of a finding with PrefixesHidden for a reader who may see the names of keys. isKnown is false if the
-// server has given no sample.
-func (f *Finding) ShowPrefixes(keys api.Anchored, isKnown bool) {
-	f.Action, f.PrefixesHidden = f.shortage.makeRoomFor(keys, isKnown).text, false
+// ShowPrefixes rewrites the Action of a finding with PrefixesHidden for a reader who may see the names of keys. sample is only called
+// for a shortage of memory, and returns false if the server has given none.
+func (f *Finding) ShowPrefixes(sample func() (api.Anchored, bool)) {
+	todo := f.withKeys
+	if f.shortage != nil {
+		todo = f.shortage.makeRoomFor(sample())
+	}
+	f.Action, f.PrefixesHidden = todo.text, false
 }

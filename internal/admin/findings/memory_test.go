@@ -31,7 +31,7 @@ func TestAdviceForAFullNodeDependsOnItsKeys(t *testing.T) {
 			t.Fatalf("%s: %+v", c.full, f)
 		}
 		if c.keys != nil {
-			f.ShowPrefixes(*c.keys, true)
+			f.ShowPrefixes(func() (api.Anchored, bool) { return *c.keys, true })
 		}
 		if !strings.Contains(f.Action, c.want) || strings.Contains(f.Action, c.refute) || !strings.HasSuffix(f.Action, see(section("A server is full")).text) {
 			t.Errorf("%s, %+v: want %q and not %q in %q", c.full, c.keys, c.want, c.refute, f.Action)

@@ -7,6 +7,7 @@ import (
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/quorums/misfit"
 )
 
 // Reading is the state of the process at one time. The status and the history compare two readings. It does not change once
@@ -41,6 +42,7 @@ type Reading struct {
 	Certificates     []Certificate         // not in the history
 	StaleCredentials []StaleCredential
 	HiddenCounters   []api.HiddenCounters // not in the history
+	Misfits          misfit.Recent        // not in the history
 
 	Buffers, BufferLimit int // bytes
 	Blocked, Stopping    bool

@@ -126,7 +126,7 @@ func expectFile(t *testing.T, path, text string) {
 func revealed(f Finding) (list []Finding) {
 	prefixes := []api.AnchoredPrefix{{Text: "session:", Share: 0.6}}
 	for _, keys := range []api.Anchored{{}, {Share: 0.1}, {Share: 0.9}, {Share: 0.9, Prefixes: prefixes}} {
-		f.ShowPrefixes(keys, keys.Share > 0)
+		f.ShowPrefixes(func() (api.Anchored, bool) { return keys, keys.Share > 0 })
 		list = append(list, f)
 	}
 	return list
@@ -152,7 +152,7 @@ func TestFindingsAreAsRecorded(t *testing.T) {
 			}
 		}
 	}
-	everywhere := slices.Concat(troublesOfKinds(), variantsOfKinds())
+	everywhere := slices.Concat(troublesOfKinds(), variantsOfKinds(), variantsOfMisfits())
 	for i, trouble := range slices.Concat(everywhere, troublesOfConditions(), variantsOfConditions()) {
 		for _, p := range platforms() {
 			if p.isMain || i < len(everywhere) {

@@ -197,6 +197,9 @@ var table = []struct {
 			runbook: quorumLimitRunbook},
 		{kind: KindQuorumSlow, meaning: "A server of a quorum, or its disk, is slow.",
 			runbook: "A quorum is slow"},
+		{kind: KindCommandsRefused, meaning: "Commands on locks or counters were refused in the last 15 minutes. If that goes on, it is a warning.",
+			steps: advice.ReadLog},
+		{kind: KindLocksInCache, meaning: "A lock library has used a cache in the last 15 minutes, although there is a quorum."},
 	}},
 }
 

@@ -92,6 +92,8 @@ type Entry struct {
 	Why string
 	// Publishes is set if the library's script for a release publishes a message.
 	Publishes bool
+	// Misleads is set if the script's keys usually belong in a pool: they are no locks, or the library's other scripts are Unsupported.
+	Misleads bool
 
 	// Keys is the number of keys that the script needs. If it is 0, the script accepts any number of keys, and uses the
 	// same token for all of them.

@@ -85,7 +85,7 @@ var table = []Entry{
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
 	{
-		id: "extend/spring", Libraries: []string{"Spring Integration"},
+		id: "extend/spring", Libraries: []string{"Spring Integration"}, Misleads: true,
 		Class: Extend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
 		OK: num(1), Gone: null, Other: null,
 	},
@@ -95,12 +95,12 @@ var table = []Entry{
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
 	{
-		id: "extend/python-redis-lock", Libraries: []string{"python-redis-lock"},
+		id: "extend/python-redis-lock", Libraries: []string{"python-redis-lock"}, Misleads: true,
 		Class: Extend, Keys: 1, Args: 2, Token: 2, TTL: 1, Unit: Seconds,
 		OK: num(0), Gone: num(1), Other: num(1),
 	},
 	{
-		id: "extend/rueidis", Libraries: []string{"rueidislock"},
+		id: "extend/rueidis", Libraries: []string{"rueidislock"}, Misleads: true,
 		Class: Extend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: UnixMilliseconds,
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
@@ -122,17 +122,17 @@ var table = []Entry{
 		OK: keyCount, Other: num(0),
 	},
 	{
-		id: "acquire/laravel", Libraries: []string{"Laravel Cache::add"},
+		id: "acquire/laravel", Libraries: []string{"Laravel Cache::add"}, Misleads: true,
 		Class: Acquire, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Seconds,
 		OK: status("OK"), Other: null,
 	},
 	{
-		id: "acquire/rueidis", Libraries: []string{"rueidislock"},
+		id: "acquire/rueidis", Libraries: []string{"rueidislock"}, Misleads: true,
 		Class: Acquire, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
 		OK: status("OK"), Other: null,
 	},
 	{
-		id: "acquire/rueidis-at", Libraries: []string{"rueidislock"},
+		id: "acquire/rueidis-at", Libraries: []string{"rueidislock"}, Misleads: true,
 		Class: Acquire, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: UnixMilliseconds,
 		OK: status("OK"), Other: null,
 	},
@@ -149,7 +149,7 @@ var table = []Entry{
 		OK: status("OK"), Again: status("OK"), Other: null,
 	},
 	{
-		id: "take/spring", Libraries: []string{"Spring Integration"},
+		id: "take/spring", Libraries: []string{"Spring Integration"}, Misleads: true,
 		Class: AcquireOrExtend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
 		OK: num(1), Again: num(1), Other: null,
 	},

@@ -1,0 +1,233 @@
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/wording"
+)
+
+// This file has the findings about commands that do not fit the patterns of locks and counters.
+
+type (
+	refusals    = misfit.Seen[misfit.Refusal, misfit.Example]
+	cachedLocks = misfit.Seen[misfit.CachedLocks, string]
+)
+
+const (
+	// Refusals are a warning if there have been minRefusals over at least refusalSpan, and the latest is less than refusalPause ago.
+	// Otherwise, they may be somebody's experiments, and are a notice.
+	minRefusals  = 3
+	refusalSpan  = time.Minute
+	refusalPause = 5 * time.Minute
+	// shownRefusals is how many sources a finding names.
+	shownRefusals = 3
+	refusalsPage  = "docs/locks.md#find-refused-commands-and-missed-locks"
+)
+
+func persists(s refusals, now time.Time) bool {
+	return s.Count >= minRefusals && s.Last.Sub(s.First) >= refusalSpan && now.Sub(s.Last) < refusalPause
+}
+
+// diagnoseRefusals reports the commands on locks and counters that were refused, the most frequent first.
+func diagnoseRefusals(r *Reading) []Finding {
+	all := slices.Clone(r.Misfits.Refusals)
+	if len(all) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(all, func(a, b refusals) int { return cmp.Compare(b.Count, a.Count) })
+	f := Finding{Level: LevelNotice, Kind: KindCommandsRefused, Text: "Commands on locks or counters were refused, which libraries often hide."}
+	if slices.ContainsFunc(all, func(s refusals) bool { return persists(s, r.At) }) {
+		f.Level, f.Text = LevelWarning, "Commands on locks or counters keep being refused, which libraries often hide."
+	}
+	shown := all[:min(len(all), shownRefusals)]
+	for _, s := range shown {
+		f.Text += " " + describeRefusals(s, r.At)
+	}
+	if more := len(all) - len(shown); more > 0 {
+		f.Text += fmt.Sprintf(" The log has %d more.", more)
+	}
+	f.todo = cureRefusals(r, shown, false)
+	if slices.ContainsFunc(shown, func(s refusals) bool { return s.Example.Owner != "" }) {
+		f.PrefixesHidden, f.withKeys = true, cureRefusals(r, shown, true)
+	}
+	return []Finding{f}
+}
+
+func describeRefusals(s refusals, now time.Time) string {
+	subject, reason := strings.ToUpper(s.Example.Command), s.Source.Cause.Explain().Reason
+	if s.Source.Pattern != "" {
+		subject += " on " + s.Source.Pattern
+	}
+	if s.Example.Database != 0 {
+		subject += " in database " + strconv.Itoa(s.Example.Database)
+	}
+	switch s.Source.Cause {
+	case misfit.LongTTL, misfit.ShortTTL, misfit.Other: // the cure depends on the figures
+		reason = cmp.Or(strings.TrimPrefix(s.Example.Error, "ERR "), reason)
+	}
+	times := "once,"
+	if s.Count > 1 {
+		times = fmt.Sprintf("%d times, last", s.Count)
+	}
+	return fmt.Sprintf("%s (%s %v ago): %s.", subject, times, max(time.Second, now.Sub(s.Last).Round(time.Second)), reason)
+}
+
+// cureRefusals returns the action. showsKeys says whether the reader may see the names of keys.
+func cureRefusals(r *Reading, list []refusals, showsKeys bool) (todo action) {
+	var changesTerms, needsFile bool
+	for i, s := range list {
+		e := s.Source.Cause.Explain()
+		changesTerms, needsFile = changesTerms || e.ChangesTerms, needsFile || e.NeedsFile
+		if !slices.ContainsFunc(list[:i], func(earlier refusals) bool { return earlier.Source.Cause == s.Source.Cause }) {
+			todo = join(todo, say(e.Cure))
+		}
+		switch {
+		case s.Example.Owner == "":
+		case showsKeys:
+			todo = join(todo, say("`{keys: \""+s.Example.Owner+"\", mode: owner}` would do, unless it matches counters that must keep their values."))
+		default:
+			todo = join(todo, say(r.Site.Command("status --prefixes")+" suggests one."))
+		}
+	}
+	switch {
+	case r.Site.InChart():
+	case r.FromFlags && needsFile:
+		todo = join(todo, say("For a setting that has no flag, save the configuration with `ringmain config`, and start all proxies with that file."))
+	case r.FromFlags:
+		todo = join(todo, say("The flags for such settings are `--locks`, `--max-ttl` and `--databases`."))
+	}
+	logHint := say("The log names a key and a client.")
+	if changesTerms {
+		return join(todo, changePatterns(r), logHint)
+	}
+	return join(todo, logHint, see(page(refusalsPage)))
+}
+
+// changePatterns returns how a quorum gets other patterns or TTLs, and what that costs.
+func changePatterns(r *Reading) action {
+	return join(patternSteps(r), say("The keys concerned are refused for a while during the change."))
+}
+
+func patternSteps(r *Reading) action {
+	name := "QUORUM"
+	if len(r.Quorums) == 1 {
+		name = r.Quorums[0].Name
+	}
+	switch {
+	case r.Site.InChart():
+		return page("docs/kubernetes.md#change-the-patterns").between("The patterns are in the values `quorum.locks` and `quorum.counters`: see ", ".")
+	case r.HasServerCLI:
+		return page("docs/changes.md#add-locks-or-counters").between("Change the patterns in the generated folder, and run `apply.sh`: see ", ".")
+	case r.FromFlags:
+		return page("docs/sidecar.md#go-to-production").between("To change patterns or their TTLs, first save `ringmain config > old.yaml`. "+
+			"Then run `ringmain quorum change "+name+" --from old.yaml` with the new settings, and restart the proxies: see ", ".")
+	}
+	return page("docs/quorums.md#change-servers-or-settings").between("To change patterns or their TTLs, run `ringmain quorum change "+name+
+		" --from old.yaml --config new.yaml`, and then reload the proxies: see ", ".")
+}
+
+// diagnoseCachedLocks suggests patterns for the locks in caches. They may be there on purpose, so it is never a warning.
+func diagnoseCachedLocks(r *Reading) (list []Finding) {
+	for _, p := range r.Pools {
+		own := slices.DeleteFunc(slices.Clone(r.Misfits.Cached), func(s cachedLocks) bool { return s.Source.Pool != p.Name })
+		if len(own) == 0 {
+			continue
+		}
+		rest := join(keepDefault(r), listDatabases(r, own), keepCached(r), changePatterns(r))
+		list = append(list, Finding{Level: LevelNotice, Kind: KindLocksInCache, Pool: p.Name, PrefixesHidden: true,
+			Text:     "Clients take locks in pool " + p.Name + ", a cache that can forget them: no pattern puts them on a quorum.",
+			todo:     join(say("Add a pattern to "+lockSetting(r)+": "+r.Site.Command("status --prefixes")+" suggests one."), rest),
+			withKeys: join(suggestPatterns(r, own), rest)})
+	}
+	return list
+}
+
+func lockSetting(r *Reading) string {
+	switch {
+	case r.Site.InChart():
+		return "`quorum.locks`"
+	case r.FromFlags || r.HasServerCLI:
+		return "`--locks`"
+	}
+	return "`locks`"
+}
+
+// suggestPatterns names prefixes of keys.
+func suggestPatterns(r *Reading, list []cachedLocks) (todo action) {
+	var globs, renamed, exact []string
+	for _, s := range list {
+		if s.Source.Glob != "" {
+			globs = append(globs, s.Source.Glob)
+			continue
+		}
+		if renamed = append(renamed, s.Source.Shared+"lock:*"); s.Example != "" {
+			exact = append(exact, s.Example)
+		}
+	}
+	if len(globs) > 0 {
+		todo = say("Add " + enumerateSome(globs) + " to " + lockSetting(r) + ", if only locks have such names.")
+	}
+	if len(renamed) > 0 {
+		todo = join(todo, say("Some locks have no word in their names that sets them apart. Begin these with `lock:` in the application, and have "+
+			enumerateSome(renamed)+" in "+lockSetting(r)+"."))
+	}
+	if len(exact) > 0 {
+		todo = join(todo, say("Or list each whole name, such as "+enumerateSome(exact)+"."))
+	}
+	return join(todo, say("Take no wider pattern: Django and Laravel keep cached values and rate limits under the same prefix, and these would be refused. "+
+		"`max_ttl` must cover the longest lock."))
+}
+
+// shownPatterns is how many patterns a sentence names.
+const shownPatterns = 5
+
+// enumerateSome names the first distinct patterns.
+func enumerateSome(globs []string) string {
+	var quoted []string
+	for _, glob := range globs {
+		if text := "`\"" + glob + "\"`"; len(quoted) < shownPatterns && !slices.Contains(quoted, text) {
+			quoted = append(quoted, text)
+		}
+	}
+	return wording.Enumerate(quoted)
+}
+
+// keepDefault warns that a flag replaces the default pattern.
+func keepDefault(r *Reading) action {
+	if !r.FromFlags || r.Site.InChart() {
+		return action{}
+	}
+	return say("Also list the present patterns (by default, `lock:*`).")
+}
+
+// listDatabases returns the step without which a new pattern would only refuse the locks, if there is one.
+func listDatabases(r *Reading, list []cachedLocks) action {
+	var numbers []string
+	for _, s := range list {
+		if number := strconv.Itoa(s.Source.Database); s.Source.IsUnlisted && !slices.Contains(numbers, number) {
+			numbers = append(numbers, number)
+		}
+	}
+	setting := "`databases`"
+	switch {
+	case len(numbers) == 0:
+		return action{}
+	case r.FromFlags && !r.Site.InChart():
+		setting = "`--databases`"
+	}
+	return say(setting + " must also list " + wording.Enumerate(numbers) + ".")
+}
+
+// keepCached returns how to end the finding without moving the locks.
+func keepCached(r *Reading) action {
+	if r.FromFlags && !r.Site.InChart() {
+		return say("If they may be lost, leave them: only a file can give them a pattern with `mode: owner`, which ends this notice.")
+	}
+	return say("If they may be lost, give the pattern `mode: owner` instead.")
+}

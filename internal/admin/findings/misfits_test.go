@@ -1,0 +1,72 @@
+package findings
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/quorums/misfit"
+)
+
+// refused adds count refusals, the first and the last of them so long ago.
+func refused(cause misfit.Cause, example misfit.Example, count uint64, first, last time.Duration) func(*Reading) {
+	return func(r *Reading) {
+		source := misfit.Refusal{Cause: cause, Pattern: `locks[0] "lock:*"`}
+		if cause == misfit.Expiry {
+			source.Pattern = `counters[0] "counter:*"`
+		}
+		r.Misfits.Refusals = append(r.Misfits.Refusals, refusals{Source: source, Example: example, Count: count, First: r.At.Add(-first), Last: r.At.Add(-last)})
+	}
+}
+
+var (
+	longLocks  = refused(misfit.LongTTL, misfit.Example{Command: "set", Database: 1, Error: "ERR a TTL of 2m0s is more than max_ttl"}, 9, time.Hour, time.Second)
+	rateLimits = refused(misfit.Expiry, misfit.Example{Command: "expire", Owner: "counter:private:*"}, 1, 0, 0)
+)
+
+func cachingLocks(r *Reading) {
+	r.Misfits.Cached = []cachedLocks{
+		{Source: misfit.CachedLocks{Pool: "main", Glob: "private:mutex:*"}},
+		{Source: misfit.CachedLocks{Pool: "main", Database: 2, IsUnlisted: true, Shared: "private:1:"}, Example: "private:1:report"},
+	}
+}
+
+func TestRefusalsAreOnlyAWarningWhileTheyGoOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		count       uint64
+		first, last time.Duration
+		want        Level
+	}{
+		"a typo":        {1, 0, 0, LevelNotice},
+		"two typos":     {2, 2 * time.Minute, 0, LevelNotice},
+		"a burst":       {1000, 59 * time.Second, 0, LevelNotice},
+		"a regular job": {3, 2 * time.Minute, time.Minute, LevelWarning},
+		"over":          {1000, time.Hour, 5 * time.Minute, LevelNotice},
+	} {
+		list := Diagnose(readingAt(0), readingAt(10, refused(misfit.Delete, misfit.Example{Command: "del"}, c.count, c.first, c.last)))
+		if len(list) != 1 || list[0].Kind != KindCommandsRefused || list[0].Level != c.want {
+			t.Errorf("%s: the findings are %+v", name, list)
+		}
+	}
+}
+
+func TestMisfitsNameKeysOnlyToThoseWhoMaySeeThem(t *testing.T) {
+	for _, trouble := range []func(*Reading){rateLimits, cachingLocks} {
+		f := Diagnose(readingAt(0), readingAt(10, trouble))[0]
+		if !f.PrefixesHidden || f.Level != LevelNotice || strings.Contains(f.Text+f.Action, "private") {
+			t.Errorf("anybody can read %+v", f)
+		}
+		if f.ShowPrefixes(nil); f.PrefixesHidden || !strings.Contains(f.Action, "private") {
+			t.Errorf("an operator reads %+v", f)
+		}
+	}
+}
+
+// variantsOfMisfits has more causes than a finding names, and the advice for a proxy without a file.
+func variantsOfMisfits() (list []func(*Reading)) {
+	for cause := misfit.None + 1; cause < misfit.Causes; cause++ {
+		list = append(list, refused(cause, misfit.Example{Command: "get"}, 1, 0, 0))
+	}
+	fromFlags := all(withQuorum("votes"), func(r *Reading) { r.FromFlags = true })
+	return []func(*Reading){all(list...), all(fromFlags, longLocks), all(fromFlags, rateLimits), all(fromFlags, cachingLocks)}
+}

@@ -1,0 +1,124 @@
+// Package misfit keeps track of commands that do not fit the patterns of locks and counters: those that Ringmain refuses, and lock scripts
+// on keys that no pattern takes out of a cache. Libraries often mistake a refusal for a held lock, so only the operator can notice either.
+package misfit
+
+import (
+	"bytes"
+	"strings"
+
+	"ringmain/resp"
+)
+
+// Cause is why a command on a lock or a counter is refused, although Redis would execute it.
+type Cause uint8
+
+// The causes. None stands for success, and for the errors that Redis has, too, or that have findings of their own.
+const (
+	None Cause = iota
+	LongTTL
+	ShortTTL
+	NoTTL
+	LongHold
+	Delete
+	UnknownScript
+	Unsupported
+	Expiry
+	Database
+	OtherKeys
+	Transaction
+	Tracking
+	NoPattern
+	NoFencing
+	MaxKeys
+	Overload
+	Other
+	// Causes is the number of causes, with None.
+	Causes
+)
+
+// Explanation describes a Cause to operators.
+type Explanation struct {
+	// Reason is a clause. Cure is a sentence, with settings in backticks.
+	Reason, Cure string
+	// ChangesTerms is set if the cure changes what the servers of the quorum store, so that a reload is not enough.
+	ChangesTerms bool
+	// NeedsFile is set if the cure has a setting for which there is no flag.
+	NeedsFile bool
+}
+
+const toPool = "leave these keys in their pool, with an earlier pattern that has `mode: owner`"
+
+var explanations = [Causes]Explanation{
+	LongTTL:  {Reason: "the TTL is above max_ttl", Cure: "Ask for a shorter TTL, or raise the pattern's `max_ttl`.", ChangesTerms: true},
+	ShortTTL: {Reason: "the TTL is below min_ttl", Cure: "Ask for a longer TTL, or lower the pattern's `min_ttl`.", ChangesTerms: true, NeedsFile: true},
+	NoTTL:    {Reason: "the lock has no TTL", Cure: "Give the lock a timeout in the application, or set the pattern's `default_ttl`.", NeedsFile: true},
+	LongHold: {Reason: "the lock was held for longer than max_hold", Cure: "Look for a holder that hangs, or raise the pattern's `max_hold`."},
+	Delete: {Reason: "it would also release another client's lock", NeedsFile: true,
+		Cure: "Release locks with their tokens, or set the pattern's `allow_del` if a lock may have two holders."},
+	UnknownScript: {Reason: "a quorum cannot run this script", ChangesTerms: true, NeedsFile: true,
+		Cure: "Use a library from docs/locks.md#client-libraries, or " + toPool + "."},
+	Unsupported: {Reason: "a quorum does not support it", ChangesTerms: true, NeedsFile: true,
+		Cure: "Use the commands in docs/locks.md#commands, or " + toPool + "."},
+	Expiry: {Reason: "counters on a quorum have neither TTLs nor scripts", ChangesTerms: true, NeedsFile: true,
+		Cure: "Keep rate limits in a pool: give them a pattern with `mode: owner`, first in `counters`."},
+	Database:  {Reason: "its database is not listed", Cure: "Add the database to `databases`."},
+	OtherKeys: {Reason: "its keys do not all match the same pattern", Cure: "Send separate commands, or name the keys so that one pattern matches all."},
+	Transaction: {Reason: "a quorum does not support this transaction", ChangesTerms: true, NeedsFile: true,
+		Cure: "Send the commands without MULTI and WATCH, or " + toPool + "."},
+	Tracking:  {Reason: "the client could cache the value", Cure: "Exclude these keys from CLIENT TRACKING."},
+	NoPattern: {Reason: "its key is no lock on a quorum", Cure: "Add a pattern for the key to `locks`.", ChangesTerms: true},
+	NoFencing: {Reason: "these locks have no fencing numbers", Cure: "Give the pattern `fencing: auto`, on a quorum with `persistence: fsync_always`."},
+	MaxKeys: {Reason: "the quorum has reached max_keys", NeedsFile: true,
+		Cure: "Raise the pattern's `max_keys`, or find the client that creates so many counters."},
+	Overload: {Reason: "too many commands wait", Cure: "Send fewer commands at once, and check the disks of the quorum."},
+	Other:    {Reason: "its arguments are invalid on a quorum", Cure: "Correct the command in the application."},
+}
+
+// Explain returns the zero Explanation for None.
+func (c Cause) Explain() Explanation { return explanations[c] }
+
+// overloaded is in the only refusal that can have another code than ERR.
+const overloaded = "too many commands wait"
+
+// phrases tells the causes of the engines' errors. The first match applies. Any other error with the code ERR is Other, so that a new
+// one cannot go unnoticed.
+var phrases = []struct {
+	text  string
+	cause Cause
+}{
+	{resp.TextSyntax, None},
+	{resp.TextNotInteger, None},
+	{"ERR wrong number of arguments", None},
+	{"ERR invalid expire time", None},
+	{"decrement would overflow", None},
+	{"ERR Write commands are not allowed", None},
+	{"ERR ERROR", None}, // the scripts of aioredlock say so if another client has the lock
+	{"ERR the client has disconnected", None},
+
+	{"more than max_ttl", LongTTL},
+	{"less than min_ttl", ShortTTL},
+	{"need a TTL", NoTTL},
+	{"longer than max_hold", LongHold},
+	{"set allow_del", Delete},
+	{"ERR a TTL is not supported on counter keys", Expiry},
+	{"ERR the script ", UnknownScript},
+	{" is not supported on ", Unsupported},
+	{"there are no fencing numbers", NoFencing},
+	{"as max_keys allows", MaxKeys},
+	{overloaded, Overload},
+}
+
+// OfReply returns the Cause in the complete reply of a quorum's engine, and unless that is None, the error. These errors have neither keys
+// nor tokens.
+func OfReply(reply []byte) (cause Cause, text string) {
+	if !bytes.HasPrefix(reply, []byte("-")) || !bytes.HasPrefix(reply, []byte("-ERR ")) && !bytes.Contains(reply, []byte(overloaded)) {
+		return None, ""
+	}
+	text = strings.TrimSuffix(string(reply[1:]), "\r\n")
+	for _, p := range phrases {
+		if strings.Contains(text, p.text) {
+			return p.cause, text
+		}
+	}
+	return Other, text
+}

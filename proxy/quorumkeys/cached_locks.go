@@ -1,0 +1,49 @@
+package quorumkeys
+
+import (
+	"time"
+
+	"ringmain/internal/quorums/misfit"
+)
+
+// A loop examines the keys of at most looksPerSecond lock scripts. The others cost it next to nothing.
+const looksPerSecond = 100
+
+// lookBudget limits how often a loop examines keys.
+type lookBudget struct {
+	until time.Duration // by Loop.Elapsed
+	used  int
+}
+
+func (b *lookBudget) isSpent(now time.Duration) bool {
+	if now >= b.until {
+		b.until, b.used = now+time.Second, 0
+	}
+	return b.used >= looksPerSecond
+}
+
+// NoteLockScript is called when a pool gets a script of a lock library, although there is a quorum. If that pool is a cache, and no
+// pattern leaves the key there on purpose, the status suggests one.
+func (c Client) NoteLockScript(key []byte) {
+	loop := c.s.Loop
+	if c.pool.looks.isSpent(loop.Elapsed()) {
+		return
+	}
+	pool := loop.Servers.Snapshot().PoolOf(c.s.Scope(), key)
+	if !pool.Reroutes && !loop.Caches[pool.Name] { // a follower only knows from the plan that it has a cache
+		return
+	}
+	for i := range loop.QuorumKeys {
+		if loop.QuorumKeys[i].Matches(key) {
+			return
+		}
+	}
+	c.pool.looks.used++
+	var keyPrefix []byte
+	if t := c.s.Tenant(); t != nil {
+		keyPrefix = t.Prefix()
+	}
+	s := misfit.Suggest(key, keyPrefix)
+	source := misfit.CachedLocks{Pool: pool.Name, Database: c.s.Client().Database, IsUnlisted: !c.inListedDatabase(), Glob: s.Glob, Shared: s.Shared}
+	loop.Peers.Misfits.Cached.Note(source, s.Exact, loop.Events.Now())
+}

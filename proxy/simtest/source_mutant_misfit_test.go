@@ -1,0 +1,32 @@
+package simtest
+
+// misfitMutants break the rules by which operators learn of refused commands, and of locks in a cache.
+func misfitMutants() []unitMutant {
+	const (
+		list     = "quorums/misfit/list.go"
+		suggest  = "quorums/misfit/suggest.go"
+		findings = "admin/findings/misfits.go"
+		cached   = "../proxy/quorumkeys/cached_locks.go"
+		patterns = "TestSuggestedPatternTakesLocksButNoCachedValues"
+		levels   = "TestRefusalsAreOnlyAWarningWhileTheyGoOn"
+		noticed  = "../proxy/TestOnlyLockScriptsInACacheBesideAQuorumSuggestAPattern"
+	)
+	return []unitMutant{
+		{"each refusal is logged", list, "«age-reported < int64(ReportInterval)» ||", "false", "TestSourceIsReportedOncePerIntervalWithItsLatestExample", "the reports"},
+		{"a misfit never ends", list, "return «now.Sub(e.latest()) >= Memory»", "false", "TestSourceEndsAfterItsLatestCommandAndThenBeginsAnew", "another time"},
+		{"misfits have no limit", list, "«others < MaxSources»", "others >= 0", "TestFullListIgnoresNewSourcesUntilOneEnds", "is reported"},
+		{"a new refusal goes unnoticed", "quorums/misfit/cause.go", "return «Other», text", "None", "TestOnlyRefusalsHaveACause", "something new"},
+		{"an application named lock loses its cache", suggest, "|| «namesApplication(rest)» {", "false", patterns, "my_lock_database"},
+		{"a suggestion keeps the stars of a key", suggest, `«"[" + text[:size] + "]"»`, "text[:size]", patterns, "a*[b]"},
+		{"typos are a warning", findings, "«s.Count >= minRefusals»", "true", levels, "two typos"},
+		{"past refusals are a warning", findings, "«now.Sub(s.Last) < refusalPause»", "true", levels, "over"},
+		{"anybody sees the prefix of a rate limit", findings, "f.todo = cureRefusals(r, shown, «false»)", "true",
+			"TestMisfitsNameKeysOnlyToThoseWhoMaySeeThem", "anybody can read"},
+		{"locks with mode owner get a suggestion", cached, "«loop.QuorumKeys[i].Matches(key)»", "i < 0", noticed, "with mode: owner"},
+		{"locks in a durable pool get a suggestion", cached, "«!loop.Caches[pool.Name]»", "false", noticed, "in a durable pool"},
+		{"a cached value counts as a lock", "../proxy/scripts/locks.go", "«!entry.Misleads»", "true", noticed, "a cached value"},
+		{"the key of each lock script is examined", cached, "«b.used >= looksPerSecond»", "false", "../proxy/TestLoopExaminesFewLockScriptsEachSecond", "the examined keys"},
+		{"an expiry in a transaction gets no pattern", "../proxy/quorumkeys/match.go", "case «limitsRate(quorumKeys, cmd)»:", "false",
+			"../proxy/TestSessionsOwnRefusalsHaveTheirCauses", "EXPIRE count:a"},
+	}
+}
