@@ -173,13 +173,15 @@ func rewordedFiles(t *testing.T) map[string]string {
 
 // buildWith builds the tests of this package with other texts for some files, by absolute path.
 func buildWith(t *testing.T, files map[string]string) (program string) {
-	return testProgram(buildTestsWith(t, files, "."), "simtest")
+	return testProgram(buildTestsWith(t, files, "../simtest"), "../simtest")
 }
 
 // testProgram returns the path of the tests of the package in a folder. dir is the result of buildTestsWith.
-func testProgram(dir, folder string) string { return filepath.Join(dir, filepath.Base(folder)+".test") }
+func testProgram(dir, folder string) string {
+	return filepath.Join(dir, strings.NewReplacer("../", "", "/", "_").Replace(folder)+".program")
+}
 
-// buildTestsWith is buildWith for the packages in some folders, whose last elements must differ.
+// buildTestsWith is buildWith for the packages in some folders.
 func buildTestsWith(t *testing.T, files map[string]string, folders ...string) (dir string) {
 	dir = t.TempDir()
 	write := func(name string, text []byte) string {
@@ -197,12 +199,33 @@ func buildTestsWith(t *testing.T, files map[string]string, folders ...string) (d
 	if err != nil {
 		t.Fatal(err)
 	}
-	build := osexec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", dir+"/", "-overlay", write("overlay.json", overlay))
-	build.Args = append(build.Args, folders...)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	for _, batch := range withDistinctNames(folders) {
+		build := osexec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", dir+"/", "-overlay", write("overlay.json", overlay))
+		build.Args = append(build.Args, batch...)
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		for _, folder := range batch {
+			if err := os.Rename(filepath.Join(dir, filepath.Base(folder)+".test"), testProgram(dir, folder)); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 	return dir
+}
+
+// withDistinctNames splits folders into batches whose last elements differ, because Go names the programs after these.
+func withDistinctNames(folders []string) (batches [][]string) {
+	seen := map[string]int{}
+	for _, folder := range folders {
+		n := seen[filepath.Base(folder)]
+		seen[filepath.Base(folder)]++
+		if n == len(batches) {
+			batches = append(batches, nil)
+		}
+		batches[n] = append(batches[n], folder)
+	}
+	return batches
 }
 
 // rewordedRuns has the simulations to compare.
