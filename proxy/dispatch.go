@@ -76,7 +76,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		size += grown
 	}
 	if !s.core.settings.Ready(&s.Session, cmd, r.Args) ||
-		scripts.ByDigest(cmd) && !s.scriptReady(r.Args[1]) ||
+		scripts.ByDigest(cmd) && !s.scriptReady(cmd, r.Args) ||
 		scripts.IsFunction(cmd) && !s.core.guards.LibrariesReady(&s.Session, &s.function, &s.core.Peers.Unchecked, cmd, r.Args) {
 		return false
 	}

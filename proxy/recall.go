@@ -2,14 +2,15 @@ package proxy
 
 import (
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
 
 // scriptReady is called before an EVALSHA is executed or queued. If no loop has the text of the script, it asks the servers that
 // can tell, because the key's own server may lack the script. It returns false if the session has to wait.
-func (s *Session) scriptReady(digest []byte) bool {
-	c := s.core
+func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
+	c, digest := s.core, args[1]
 	if script := c.Scripts.FindText(digest); script != nil {
 		if !script.IsWithheld(&s.Session) { // new servers get the pinned scripts
 			c.Scripts.Pin(script)
@@ -19,6 +20,9 @@ func (s *Session) scriptReady(digest []byte) bool {
 	d, ok := scripts.ParseDigest(digest)
 	if !ok || s.Checker().ReachesStrictPool() { // there, a script only exists if a client has sent its text
 		return true
+	}
+	if s.IsQuorumKey(cmd.FirstKey(args)) && scripts.IsListedLock(digest) {
+		return true // the quorum needs no text, and its locks must not wait for a pool
 	}
 	recall := s.function.Recall
 	if recall == nil || recall.Digest != d {

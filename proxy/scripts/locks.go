@@ -35,10 +35,11 @@ func (k *Known) IsLockByDigest(digest []byte) (isLock, isKnown bool) {
 	return script != nil && script.isLock(), script != nil || len(digest) != len(Digest{})
 }
 
-// isLockDigest reports whether a digest is that of a script whose whole effect is described by its locks.Entry.
+// isLockDigest reports whether a digest is that of a script whose whole effect is described by its locks.Entry, and which stays in the
+// client's database.
 func isLockDigest(digest []byte) bool {
 	entry, found := locks.BySHA(string(digest))
-	return found && entry.Class != locks.Unsupported
+	return found && entry.Class != locks.Unsupported && !entry.Selects
 }
 
 // isLock is for the other scripts of lock libraries, and those with another layout or other names. Their text must prove that they
@@ -71,4 +72,23 @@ func (plan *Plan) SuggestsLock(cmd *command.Command, args [][]byte) bool {
 
 func suggestsLock(entry *locks.Entry, isKnown bool) bool {
 	return isKnown && entry.Class != locks.Unsupported && !entry.Publishes && !entry.Misleads
+}
+
+// IsListedLock reports whether a quorum knows a script by its digest alone.
+func IsListedLock(digest []byte) bool {
+	_, found := locks.BySHA(string(digest))
+	return found
+}
+
+// LockSelects reports whether a script is that of a lock library, and selects the database in its first argument. source is the text
+// or the digest, as in the command. If it is a digest, text is the script or nil.
+func LockSelects(source, text []byte) bool {
+	entry, found := locks.BySHA(string(source))
+	if !found {
+		if text == nil {
+			text = source
+		}
+		entry, found = locks.Recognise(string(text))
+	}
+	return found && entry.Selects
 }

@@ -23,7 +23,8 @@ func TestLockScriptsRunUnlessTheyReachBeyondTheirKeys(t *testing.T) {
 		}
 		entry, _ := locks.Recognise(string(body))
 		isLock, publishes := known.IsLock(body), strings.Contains(strings.ToLower(string(body)), "publish")
-		if isLock && (publishes || entry.Libraries[0] == "Redisson") || !isLock && entry.Class != locks.Unsupported {
+		selects := strings.Contains(strings.ToLower(string(body)), "select")
+		if isLock && (publishes || selects || entry.Libraries[0] == "Redisson") || !isLock && !selects && entry.Class != locks.Unsupported {
 			t.Errorf("a script of %v: IsLock is %t", entry.Libraries, isLock)
 		}
 		if !isLock {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/dbkey"
 	"ringmain/internal/quorums/lock/scripts"
 	"ringmain/internal/wording"
 	"ringmain/resp"
@@ -88,6 +89,22 @@ func (s *script) argumentError() string {
 		return fmt.Sprintf("ERR %s is for %d key, not %d", of, s.entry.Keys, len(s.Keys))
 	case len(s.argv) < s.entry.Args:
 		return fmt.Sprintf("ERR %s takes %s after its keys, not %d", of, wording.Count(s.entry.Args, "argument"), len(s.argv))
+	case s.entry.Selects:
+		return s.databaseError(of)
+	}
+	return ""
+}
+
+// databaseError returns an error reply unless the keys are those of the database that the script selects. The session has named them
+// so if that database has locks. of describes the script.
+func (s *script) databaseError(of string) string {
+	selected, ok := parseNumber(s.argv[0])
+	if !ok || selected < 0 {
+		return fmt.Sprintf("ERR %s takes the number of a database after its keys", of)
+	}
+	if database, _ := dbkey.Split(s.Args[s.Keys[0]]); int64(database) != selected {
+		return fmt.Sprintf("ERR %s selects database %d, which has no lock keys (%s): add %[2]d to Ringmain's setting `databases`, or to --databases",
+			of, selected, s.pattern.Name)
 	}
 	return ""
 }

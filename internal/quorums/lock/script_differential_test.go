@@ -238,6 +238,9 @@ func (k knownText) argv(token string, variant int) []string {
 			argv[at-1] = value
 		}
 	}
+	if k.Selects {
+		argv[0] = "0"
+	}
 	set(k.Token, token)
 	set(k.Prefix, strconv.Itoa(len(alice)))
 	switch k.Unit {

@@ -116,6 +116,8 @@ type Entry struct {
 	// New is the position of the argument that says whether the script takes the lock if it is free. The script only
 	// does so if the argument is "yes".
 	New int
+	// Selects is set if the script works in the database whose number is its first argument, whichever the client has selected.
+	Selects bool
 	// Each is set if the script releases each key that the token holds, even if the token does not hold the other keys.
 	Each bool
 	// Persists is set if the script makes the lock permanent when the TTL is zero or less. Locks on a quorum do not
@@ -139,8 +141,8 @@ func BySHA(sha string) (*Entry, bool) {
 	return e, ok
 }
 
-// Recognise finds the script with this text. The layout, the quotes, the local names and the comments can differ from
-// the known script.
+// Recognise finds the script with this text. The layout, the quotes, the comments and the names of variables can differ from
+// the known script, and further variables may name its keys and arguments.
 func Recognise(text string) (*Entry, bool) {
 	if len(text) > maxText {
 		return nil, false

@@ -58,7 +58,7 @@ func TestKnownListIsComplete(t *testing.T) {
 	if lines != len(byDigest)+len(byForm) {
 		t.Errorf("known.txt has %d lines for %d digests and %d forms: there is a duplicate", lines, len(byDigest), len(byForm))
 	}
-	if len(byDigest) != 74 || len(byForm) != 49 || len(table) != 42 {
+	if len(byDigest) != 79 || len(byForm) != 53 || len(table) != 46 {
 		t.Errorf("%d digests, %d forms, %d entries", len(byDigest), len(byForm), len(table))
 	}
 	used := map[*Entry]bool{}
@@ -106,7 +106,7 @@ func TestEquivalentScriptsShareAnEntry(t *testing.T) {
 		}
 		group[first] = groups
 	}
-	if groups != 43 {
+	if groups != 47 {
 		t.Errorf("%d groups", groups)
 	}
 }
@@ -139,6 +139,7 @@ func TestEntriesHaveTheFieldsOfTheirClass(t *testing.T) {
 		check(e.Args == max(e.Token, e.TTL, e.Prefix, e.Adds, e.New), "Args is not the last position")
 		check(e.Keys <= 1 && e.Keys >= 0, "Keys is out of range")
 		check(!e.Each || e.Class == Release && e.Keys == 0, "Each does not fit the class")
+		check(!e.Selects || !slices.Contains([]int{e.Token, e.TTL, e.Prefix, e.Adds, e.New}, 1), "the database is another argument, too")
 		check(e.Prefix == 0 || takes, "Prefix does not fit the class")
 		check(e.Adds == 0 || e.Class == Extend, "Adds does not fit the class")
 	}
@@ -186,6 +187,7 @@ func TestSimilarScriptsAreNotRecognised(t *testing.T) {
 		"if redis.call([[get]],KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end",
 		"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end --[[",
 		"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end '",
+		"return redis.call('exiſts',KEYS[1])<1 and redis.call('setex',KEYS[1],ARGV[2],ARGV[1])",
 		// The case of values that are compared matters.
 		"if (redis.call('EXISTS', KEYS[1]) == 0 and ARGV[3] == 'YES') or redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end",
 		// The known script compares a different local variable.
@@ -252,17 +254,33 @@ func equivalent(tokens []token, i int, is token) bool {
 	if pair("call", "pcall") || pair("redis", "server") {
 		return true
 	}
-	// An unused loop variable may have any unused name.
-	variables := func(s string) (n int) {
-		for j, t := range tokens {
-			if t.kind == name && t.text == s && (j == 0 || !tokens[j-1].is(".")) {
-				n++
+	// An unused loop variable may have any name that the loop's body does not use, or that of the second variable, which hides it.
+	isFirst := i > 0 && tokens[i-1].is("for") && tokens[i+1].is(",")
+	isSecond := i > 2 && tokens[i-3].is("for") && tokens[i+1].is("in")
+	if !isFirst && !isSecond {
+		return false
+	}
+	used := namesInLoop(tokens[i:])
+	return !used[was.text] && (!used[is.text] || isFirst && is == tokens[i+2])
+}
+
+// namesInLoop returns the names other than fields between the first "do" and its "end". A name is false if the body declares it
+// before it uses it.
+func namesInLoop(tokens []token) map[string]bool {
+	used := map[string]bool{}
+	for i, depth := slices.Index(tokens, token{name, "do"})+1, 1; depth > 0; i++ {
+		switch t := tokens[i]; {
+		case t.is("do") || t.is("if"):
+			depth++
+		case t.is("end"):
+			depth--
+		case t.kind == name && !tokens[i-1].is("."):
+			if _, seen := used[t.text]; !seen {
+				used[t.text] = depth > 1 || !tokens[i-1].is("local")
 			}
 		}
-		return n
 	}
-	ofLoop := i > 2 && (tokens[i-1].is("for") && tokens[i+1].is(",") || tokens[i-3].is("for") && tokens[i+1].is("in"))
-	return ofLoop && variables(was.text) == 1 && variables(is.text) == 0
+	return used
 }
 
 func TestAScriptWithOneWordChangedIsRefused(t *testing.T) {
@@ -312,7 +330,7 @@ func TestAScriptWithOneWordChangedIsRefused(t *testing.T) {
 }
 
 func TestRecogniseTakesLinearTime(t *testing.T) {
-	for _, piece := range []string{"(", "if (", "\\", "'\\", "--[[", "[", "local a ", "for ", "function ", "1.", "-", "redis.", "a,", "if ((a)) then "} {
+	for _, piece := range []string{"(", "if (", "\\", "'\\", "--[[", "[", "local a ", "for ", "function ", "1.", "-", "redis.", "a,", "if ((a)) then ", "f(", "x={", "local a=KEYS[1] ", "local function f() "} {
 		text := strings.Repeat(piece, maxText/len(piece))
 		start := time.Now()
 		for range 20 {
@@ -339,9 +357,11 @@ func FuzzRecognise(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := tokenise(toText(tokens))
-		if err == nil && normal(again) != normal(tokens) {
-			t.Fatalf("%q\nand\n%q", normal(tokens), normal(again))
+		if again, err := tokenise(toText(tokens)); err == nil {
+			first, _ := normal(tokens) // "" if it is no script
+			if second, _ := normal(again); first != second {
+				t.Fatalf("%q\nand\n%q", first, second)
+			}
 		}
 		e, ok := Recognise(src)
 		if !ok {

@@ -28,7 +28,7 @@ var table = []Entry{
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
 	{
-		id: "release/flat", Libraries: []string{"Medallion DistributedLock", "rueidislock"},
+		id: "release/flat", Libraries: []string{"Medallion DistributedLock", "rueidislock", "redis-semaphore"},
 		Class: Release, Keys: 1, Args: 1, Token: 1,
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
@@ -50,6 +50,11 @@ var table = []Entry{
 	{
 		id: "release/node-redlock", Libraries: []string{"node-redlock"},
 		Class: Release, Args: 1, Token: 1, Each: true,
+		OK: keyCount, Gone: keyCount, Other: keyCount,
+	},
+	{
+		id: "release/sesamecare", Libraries: []string{"@sesamecare-oss/redlock"},
+		Class: Release, Args: 2, Selects: true, Token: 2, Each: true,
 		OK: keyCount, Gone: keyCount, Other: keyCount,
 	},
 	{
@@ -110,6 +115,16 @@ var table = []Entry{
 		OK: keyCount, Gone: num(0), Other: num(0),
 	},
 	{
+		id: "extend/sesamecare", Libraries: []string{"@sesamecare-oss/redlock"},
+		Class: Extend, Args: 3, Selects: true, Token: 2, TTL: 3, Unit: Milliseconds,
+		OK: keyCount, Gone: num(0), Other: num(0),
+	},
+	{
+		id: "extend/redis-semaphore", Libraries: []string{"redis-semaphore"},
+		Class: Extend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
+		OK: num(1), Gone: num(0), Other: num(0),
+	},
+	{
 		id: "extend/bsm", Libraries: []string{"bsm/redislock"},
 		Class: Extend, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
 		OK: status("OK"), Gone: null, Other: null,
@@ -119,6 +134,11 @@ var table = []Entry{
 	{
 		id: "acquire/node-redlock", Libraries: []string{"node-redlock"},
 		Class: Acquire, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
+		OK: keyCount, Other: num(0),
+	},
+	{
+		id: "acquire/sesamecare", Libraries: []string{"@sesamecare-oss/redlock"},
+		Class: Acquire, Args: 3, Selects: true, Token: 2, TTL: 3, Unit: Milliseconds,
 		OK: keyCount, Other: num(0),
 	},
 	{
