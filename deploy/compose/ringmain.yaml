@@ -27,7 +27,7 @@ databases: [0, 1]
 quorums:
   safe: {nodes: ["quorum-a:6379", "quorum-b:6379", "quorum-c:6379"], node_timeout: 400ms}
 locks:
-  - {keys: "lock:*", quorum: safe, max_ttl: 2m}
+  - {keys: "lock:*", quorum: safe, max_ttl: 2m}   # the longest lock; a server that has lost its data sits out for as long
 counters:
   - {keys: "counter:*", quorum: safe}
 

@@ -114,6 +114,7 @@ quorum:
   # You can add it to a running release. Members and followers restart, and sidecars need the new snippet from the notes.
   enabled: false
   # As in config.yaml, without the key quorum. If the longest max_ttl gets shorter, no lock is granted for the former one.
+  # max_ttl is the longest lock. A server that has lost its data does not vote for as long.
   locks: [{keys: "lock:*", max_ttl: 2m}]
   # Numbers that the pool already has are refused until you run ringmain quorum adopt.
   counters: [{keys: "counter:*"}]

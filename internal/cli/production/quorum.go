@@ -89,14 +89,14 @@ func (p Patterns) addTo(d *document) {
 		d.fail(fmt.Errorf("it lacks %s: put that back", quorumPath))
 	}
 	for _, keys := range p.Locks {
-		addPattern(d, "locks", keys, ", max_ttl: "+MaxTTL)
+		addPattern(d, "locks", keys, ", max_ttl: "+MaxTTL, "   # the longest lock; a replaced server does not vote for as long")
 	}
 	for _, keys := range p.Counters {
-		addPattern(d, "counters", keys, "")
+		addPattern(d, "counters", keys, "", "")
 	}
 }
 
-func addPattern(d *document, list, keys, settings string) {
+func addPattern(d *document, list, keys, settings, comment string) {
 	for _, other := range slices.Concat(d.children("locks"), d.children("counters")) {
 		if strings.ReplaceAll(d.get(other+".keys"), "$${", "${") != keys {
 			continue
@@ -106,7 +106,7 @@ func addPattern(d *document, list, keys, settings string) {
 		}
 		return
 	}
-	entry := fmt.Sprintf("{keys: %s, quorum: %s%s}", quoted(keys), quorumName, settings)
+	entry := fmt.Sprintf("{keys: %s, quorum: %s%s}%s", quoted(keys), quorumName, settings, comment)
 	if len(d.children(list)) == 0 {
 		d.set(list, "\n- "+entry)
 	} else {

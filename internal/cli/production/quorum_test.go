@@ -41,6 +41,14 @@ func TestMembersRunTheQuorumAndAllProxiesUseIt(t *testing.T) {
 	}
 }
 
+func TestGeneratedLocksLastTwoMinutesAndSayWhatThatCosts(t *testing.T) {
+	dir := written(t, mustNew(t, three, withQuorum()))
+	text := mustOpen(t, dir).folders["db1"][ConfigFile].text
+	if configOf(t, dir, "db1").Locks[0].MaxTTL.String() != "2m" || !strings.Contains(text, "does not vote for as long") {
+		t.Errorf("the file is:\n%s", text)
+	}
+}
+
 func TestQuorumTakesPartInEachStepOfTLSAndRotation(t *testing.T) {
 	useTLS := func(s *Setup) error { return s.UseTLS("") }
 	rotate := func(s *Setup) error { return s.Rotate([]string{"passwords", "authority"}) }
