@@ -101,6 +101,7 @@ var phrases = []struct {
 	{"longer than max_hold", LongHold},
 	{"set allow_del", Delete},
 	{"ERR a TTL is not supported on counter keys", Expiry},
+	{" selects database ", Database},
 	{"ERR the script ", UnknownScript},
 	{" is not supported on ", Unsupported},
 	{"there are no fencing numbers", NoFencing},

@@ -23,6 +23,7 @@ func TestOnlyRefusalsHaveACause(t *testing.T) {
 		"-ERR the lock has been held for longer than max_hold, 1m0s":                LongHold,
 		"-ERR counters[0]: there are as many keys as max_keys allows, 5":            MaxKeys,
 		"-ERR the script of Redisson is not supported on lock keys (locks[0]): why": UnknownScript,
+		"-ERR the script of a library selects database 7, which has no lock keys":   Database,
 		"-ERR something new": Other,
 	} {
 		if got, _ := OfReply([]byte(reply + "\r\n")); got != want {
