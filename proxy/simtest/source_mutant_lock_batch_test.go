@@ -10,7 +10,7 @@ func lockBatchMutants() []unitMutant {
 	return []unitMutant{
 		{"each lock has its own request", "quorums/voting/call.go", "&& «q.AtEnd != nil»:", "false",
 			inLock + "TestLocksOfOneIterationShareARequest", "has got 0 batches"},
-		{"a queued call is not checked again", batch, "if «s.admit(c.Call, c.done)» {", "true",
+		{"a queued call is not checked again", batch, "if s.admit(«c.Call», c.done) {", "Call{Script: c.Script}",
 			inLock + "TestQueuedCallHeedsAChangeOfItsIteration", `begin with "+:"`},
 		{"a queued call joins the next era", batch, "«cmp.Or(c.Era, s.q.era)»", "cmp.Or(c.Era, 0)", "TestQueuedCallStaysInItsEra", "the answer is"},
 		{"a changed key fails its batch", batch, "&& «s.disputes(keys)» {", "false", inLock + "TestChangedKeyDoesNotFailItsBatch", `begin with "---"`},
