@@ -257,8 +257,8 @@ func (e *Engine) endIteration() {
 	clear(e.dueBuffer)
 }
 
-// idleProposer is called when a proposer has no more work. If clients have used the proposer, and it has a promise or a
-// text, the Engine keeps it, because the next round is then faster. Otherwise, idleProposer deletes the proposer. If
+// idleProposer is called when a proposer has no more work. If clients have used the proposer, and it has a promise, a
+// text or rivals, the Engine keeps it, because the next round is then faster. Otherwise, idleProposer deletes the proposer. If
 // there are too many idle proposers, idleProposer deletes the one that was not used for the longest time.
 func (e *Engine) idleProposer(p *proposer) {
 	e.active.remove(p)
@@ -266,7 +266,7 @@ func (e *Engine) idleProposer(p *proposer) {
 	e.recycle(p.queue)
 	e.recycle(p.batch)
 	p.queue, p.batch, p.round = nil, nil, nil
-	isUseful := (p.hasPromise || p.hasText || p.wasRefused) && !p.repairOnly
+	isUseful := (p.hasPromise || p.hasText || p.wasRefused || p.rivals.isContested()) && !p.repairOnly
 	if !isUseful {
 		delete(e.proposers, p.register[0])
 		return

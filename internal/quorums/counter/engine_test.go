@@ -340,7 +340,7 @@ func TestReadIgnoresAnswersToEarlierRequests(t *testing.T) {
 		other := New(Settings{Patterns: f.engine.patterns}, f.reliableServers, f.clock, rand.New(rand.NewPCG(3, 4)), 8)
 		acknowledged := false
 		other.Do(command("set a 5"), func([]byte) { acknowledged = true })
-		f.clock.pass(maxPromiseRetry)
+		f.clock.pass(10 * minRivalPatience)
 		if !acknowledged {
 			t.Fatal("the other proxy's change is not acknowledged")
 		}
@@ -351,7 +351,7 @@ func TestReadIgnoresAnswersToEarlierRequests(t *testing.T) {
 			for _, answer := range answers {
 				answer()
 			}
-			f.clock.pass(2 * minBackOff)
+			f.clock.pass(2 * minRivalPatience)
 		}
 		if replies[1] != "$1\r\n5\r\n" {
 			t.Errorf("a read after %s and an acknowledged change returns %q", first, replies[1])

@@ -174,7 +174,7 @@ func TestRepairTakesNoCommandPastItsLookup(t *testing.T) {
 	servers := &delayedServers{reliableServers: f.reliableServers}
 	f.engine.servers = servers
 	for i, a := range f.acceptors { // they differ, so the repair must propose a state
-		a.Keys[clientRegister+"old"] = strings.Repeat(ballot{0, uint64(i) + 1}.String(), 2) + "- 0"
+		a.Keys[clientRegister+"old"] = ballot{1, 0}.String() + ballot{0, uint64(i) + 1}.String() + "- 0"
 	}
 	var replies []string
 	f.engine.submit([]byte(clientRegister+"old"), &f.engine.refills, operation{op: opCopy, onResult: func(result) {}})

@@ -74,7 +74,7 @@ func TestConditionalCommandsChangeExistingCounter(t *testing.T) {
 		{"incr a", ":1"}, {"del a", ":1"}, {"exists a", ":0"}} {
 		d.replies = nil
 		d.send(step[0])
-		d.clock.pass(3 * minBackOff)
+		d.clock.pass(3 * minRivalPatience)
 		if !slices.Equal(d.replies, step[1:]) {
 			t.Errorf("%s: %q, want %q", step[0], d.replies, step[1])
 		}

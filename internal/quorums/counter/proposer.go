@@ -18,16 +18,7 @@ const (
 )
 
 const (
-	// Servers refuse a proposer's ballot if they have already promised a higher ballot to another proposer. The refused
-	// proposer then tries again with a ballot that is higher by ballotLeap than the promised one. After such a large
-	// step, the same two proposers are less likely to collide again.
-	ballotLeap = 4096
-	// After a ballot was refused, the proposer pauses for a random time of at most maxPromiseRetry.
-	maxPromiseRetry = 500 * time.Microsecond
-	// After a state was refused, the proposer pauses for a random time between minBackOff and 2*minBackOff, or longer
-	// if the servers are slow. If the pauses were shorter, two busy proposers would keep refusing each other's states.
-	minBackOff = 3 * time.Millisecond
-	// If too few servers have answered, the proposer also pauses before the next round. This pause is about minRetry at
+	// If too few servers have answered, the proposer pauses before the next round. This pause is about minRetry at
 	// first, and doubles after each further failure, up to about maxRetry.
 	minRetry = 2 * time.Millisecond
 	maxRetry = 50 * time.Millisecond
@@ -54,6 +45,7 @@ type proposer struct {
 	queued    bool // the proposer waits in Engine.window.queue, because it needs a slot to begin a round
 	slot      slot
 	batchWait batchWait
+	rivals    rivals
 	round     *round      // the current or last round
 	queue     []operation // the operations for the next batches
 
@@ -75,14 +67,12 @@ type proposer struct {
 	state       state
 	last        ballot // the ballot with which the servers have accepted this state
 	highestUsed uint64 // highest ballot number that this proposer has used
-	highestMet  ballot // highest ballot that a server has promised to another proposer
+	highestMet  ballot // highest ballot that a server is known to have promised, apart from this proposer's reservations
 	exists      bool   // at least one server has the register
 
-	ballotStep    uint64        // difference between the next ballot and the highest known ballot; 0 means 1
-	disagreements int           // number of consecutive reads in which no majority had the same state
-	failedRounds  int           // number of consecutive rounds with too few answers
-	reason        string        // why the last round failed
-	lastRound     time.Duration // how long the latest majority took to answer
+	disagreements int    // number of consecutive reads in which no majority had the same state
+	failedRounds  int    // number of consecutive rounds with too few answers
+	reason        string // why the last round failed
 }
 
 // advance begins a round if there are operations and no round is in progress. If the round ends at once, or if a
@@ -120,6 +110,9 @@ func (p *proposer) hasWork() bool {
 
 // forget clears the batch.
 func (p *proposer) forget() {
+	if len(p.batch) > 0 {
+		p.rivals.endWait()
+	}
 	clear(p.batch)
 	p.batch, p.unanswered, p.sent, p.outcomeUnknown = p.batch[:0], 0, false, false
 	p.lookedUp = false
@@ -156,7 +149,7 @@ func (p *proposer) beginRound() {
 	switch {
 	case onlyReads && mayRead, p.expectsRefusal():
 		p.read()
-	case p.hasPromise:
+	case p.hasPromise && !p.rivals.isContested():
 		p.accept()
 	default:
 		p.prepare()
@@ -214,20 +207,20 @@ func (p *proposer) dropAnswered() {
 	p.batch = slices.DeleteFunc(p.batch, func(o operation) bool { return o.answered })
 }
 
-// prepare asks the servers to promise a new ballot.
+// prepare asks the servers to promise a new ballot. They may raise it.
 func (p *proposer) prepare() {
-	n, ok := addToBallot(max(p.highestUsed, p.highestMet.n, p.e.highestBallot), max(p.ballotStep, 1))
+	n, ok := addToBallot(max(p.highestUsed, p.highestMet.n, p.e.highestBallot), 1+p.rivals.leap)
 	if !ok {
 		p.ballotsUsedUp()
 		return
 	}
-	p.highestUsed, p.ballotStep, p.e.highestBallot = n, 0, n
+	p.highestUsed, p.e.highestBallot = n, n
 	p.hasPromise, p.ballot = false, ballot{n, p.e.incarnation}
 	maxKeys := "0" // no limit
 	if p.pattern.MaxKeys > 0 && !p.exists {
 		maxKeys = strconv.Itoa(p.pattern.MaxKeys)
 	}
-	p.ask(preparing, prepareScript, []string{p.ballot.String(), maxKeys})
+	p.ask(preparing, prepareScript, []string{p.ballot.String(), p.rivals.mayReplace(p.e.iterationTime().Monotonic).String(), maxKeys})
 }
 
 // ballotsUsedUp is called if there is no higher ballot in the current epoch. The proposer tries again after a
@@ -242,6 +235,7 @@ func (p *proposer) ballotsUsedUp() {
 // final. If s is final and the batch does not change it, promised replies to the operations of the batch at once.
 // Otherwise, it applies the batch to s, and proposes the result.
 func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
+	p.rivals.won(p.ballot, stateBallot, p.isRivals(stateBallot), p.e.iterationTime().Monotonic)
 	p.hasPromise, p.last, p.state, p.phase = true, stateBallot, s, ready
 	if p.outcomeUnknown {
 		p.resolve(chosen)
@@ -254,6 +248,7 @@ func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
 	if after, _ := p.applyBatch(s.value); after == s.value && chosen { // there is nothing to change
 		// All operations of the batch arrived before the servers were asked. Operations that arrive later need another
 		// round, because the servers may have accepted a newer state after their promise.
+		p.releasePromise()
 		p.deliver(s.value, s)
 		return
 	}
@@ -269,17 +264,20 @@ func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
 func (p *proposer) resolve(chosen bool) {
 	if p.unanswered == 0 {
 		p.forget()
+		p.releasePromise()
 		return
 	}
 	b, known := p.state.batchOf(p.e.incarnation)
 	switch found := known && b.seq == p.seq; {
 	case found && chosen:
+		p.releasePromise()
 		p.deliver(b.base, p.state)
 	case found: // the state includes the batch, but no majority has accepted it yet
 		p.propose(p.state, b.base)
 	case !known && p.state.forgotten(p.e.maxBatches, p.lowestBase):
 		p.abandon("too many other proxies have changed the counter since")
 		p.forget()
+		p.releasePromise()
 	default:
 		p.accept()
 	}
@@ -332,7 +330,7 @@ func (p *proposer) propose(s state, base value) {
 	record := string(s.append(p.ballot.append(next.append(text))))
 	p.round = newRound(p, accepting)
 	p.round.next, p.round.state, p.round.base = next, s, base
-	p.send(acceptScript, []string{record[ballotLen : 2*ballotLen], record})
+	p.send(acceptScript, []string{record})
 }
 
 // accepted is called when a majority has accepted the state s, and has promised the ballot next. It replies to the

@@ -116,11 +116,11 @@ func TestRepairedServerRefusesOlderEpochs(t *testing.T) {
 	f.clock.pass(maxRetry)
 	before := ballot{1<<epochBits - 1, 1}
 	for _, name := range []string{clientRegister + "k0", clientRegister + "new"} {
-		v := f.acceptors[2].Run(prepareScript, []string{name}, []string{before.String(), "0"})
-		if v[0].Int != rejected {
+		v := f.acceptors[2].Run(prepareScript, []string{name}, []string{before.String(), before.String(), "0"})
+		if v[0].Int != rejected && v[1].Text[:ballotLen] <= f.acceptors[2].Keys[floorKey] { // the server may raise the ballot
 			t.Errorf("%s: a promise for a ballot of the epoch before: %v", name, v)
 		}
-		v = f.acceptors[2].Run(acceptScript, []string{name}, []string{before.String(), before.String() + before.String() + "1 1"})
+		v = f.acceptors[2].Run(acceptScript, []string{name}, []string{before.String() + before.String() + "1 1"})
 		if v[0].Int != rejected {
 			t.Errorf("%s: a ballot of the epoch before was accepted: %v", name, v)
 		}

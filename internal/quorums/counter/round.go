@@ -38,6 +38,12 @@ type round struct {
 	began            voting.Instant
 	full             int // number of servers that have too many keys for a new register
 	tallies          []tally
+	refusals         []tally // the ballots that servers have promised instead, without states
+
+	// promise is only set if question == preparing. It is the highest ballot that a server has promised in this round. Only the servers
+	// that have promised this ballot count in yes and tallies.
+	promise ballot
+	outbid  int // number of servers that have promised a lower ballot
 
 	// The following fields are only set if question == accepting. state is the proposed state, and base is the value
 	// before the batch. next is the ballot for the proposer's next change, which the servers promise together with this
@@ -77,7 +83,8 @@ func (r *round) ask(servers int) {
 	done := r.answer
 	r.sending = true
 	for ; r.asked < servers; r.asked++ {
-		all.Call(voting.Call{Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args, Era: r.era}, done)
+		all.Call(voting.Call{
+			Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args, Era: r.era}, done)
 	}
 	r.sending = false
 }
@@ -133,12 +140,15 @@ func (r *round) read(v []voting.Value) (ok bool) {
 	case v[0].Int == succeeded && r.question == accepting:
 		r.yes++
 		return true
+	case v[0].Int == succeeded && len(v) > 1 && r.question == preparing:
+		return r.readPromise(v[1].Text)
 	case v[0].Int == succeeded && len(v) > 1:
 		return r.tally(v[1].Text)
 	case v[0].Int == rejected && len(v) > 1:
 		b, ok := parseBallot(v[1].Text)
 		if ok {
 			r.no++
+			r.refusals = addToTally(r.refusals, b, "")
 			r.p.recordHigher(b)
 		}
 		return ok
@@ -149,7 +159,26 @@ func (r *round) read(v []voting.Value) (ok bool) {
 	return false
 }
 
-// recordHigher records that a server has promised the ballot b to another proposer.
+// readPromise evaluates the register that a server has returned with its promise. ok is false if it is invalid.
+//
+// Servers that had promised different ballots before can raise the proposer's ballot differently. A promise only counts for its own ballot.
+func (r *round) readPromise(register string) (ok bool) {
+	b, record, ok := splitRecord(register)
+	if !ok || b.by != r.p.e.incarnation {
+		return false
+	}
+	r.p.recordHigher(b)
+	if r.promise.less(b) {
+		r.promise, r.outbid, r.yes, r.tallies = b, r.outbid+r.yes, 0, r.tallies[:0]
+	}
+	if b != r.promise {
+		r.outbid++
+		return true
+	}
+	return r.tally(record)
+}
+
+// recordHigher records that a server has promised the ballot b.
 func (p *proposer) recordHigher(b ballot) {
 	if p.highestMet.less(b) {
 		p.highestMet = b
@@ -229,11 +258,11 @@ func (r *round) decide() {
 			return
 		}
 		r.promised()
-	case r.yes+awaited < majority:
+	case r.yes+awaited < majority && !r.awaitsRefusals():
 		r.decided = true
 		r.fail()
 	}
-	if !r.decided && r.yes+r.no >= majority {
+	if !r.decided && r.yes+r.no+r.outbid >= majority {
 		r.limitWait()
 	}
 }
@@ -263,6 +292,9 @@ func (r *round) limitWait() {
 // needsOthers reports whether the servers that were asked can no longer form a majority. In a read, a majority must
 // have the same state.
 func (r *round) needsOthers() bool {
+	if r.no >= r.p.e.majority || r.awaitsRefusals() {
+		return false
+	}
 	agree := r.yes
 	if r.question == reading {
 		agree = 0
@@ -273,13 +305,18 @@ func (r *round) needsOthers() bool {
 	return agree+r.asked-r.answered < r.p.e.majority
 }
 
+// awaitsRefusals reports whether a round waits for the answers that are missing after a refusal. They are usually refusals, too, so it would
+// be useless to ask further servers. They also show whether one rival has a majority, and how long its rounds take.
+func (r *round) awaitsRefusals() bool {
+	return r.no > 0 && r.no < r.p.e.majority && r.answered < r.asked
+}
+
 // observe must be called as soon as the round has a majority. It records how long the majority took to answer. From these
 // times, the Engine decides how many rounds can be in progress at the same time, and how long a proposer waits for more
 // commands before it begins a round.
 func (r *round) observe() {
 	e := r.p.e
 	d := e.iterationTime().Since(r.began)
-	r.p.lastRound = d
 	e.observe(d)
 	updateAverage(&e.thrifty.average, d)
 }
@@ -332,6 +369,7 @@ func (r *round) promised() {
 		r.fail()
 		return
 	}
+	r.p.ballot = r.promise
 	r.p.promised(last.ballot, s, last.n >= r.p.e.majority)
 }
 
@@ -352,24 +390,23 @@ func (r *round) fail() {
 	if r.question != reading {
 		p.hasPromise = false // servers may have accepted a state with this ballot, so it must never be used for another state
 	}
-	rng := p.e.rng
+	if r.outbid > 0 {
+		p.rivals.leap = ballotLeap
+	}
 	switch {
 	case r.no > 0:
-		p.e.stats.Conflicts++
-		p.reason = "another proxy was changing the " + p.content()
-		if r.question == accepting {
-			// The other proposer needs time for a whole round, even if one fast server has refused at once.
-			d := max(minBackOff, 2*p.e.thrifty.first[accepting], p.lastRound)
-			p.pause(d + time.Duration(rng.Int64N(int64(d))))
-			return
-		}
-		p.ballotStep = ballotLeap
-		p.pause(time.Duration(rng.Int64N(int64(maxPromiseRetry))))
+		r.giveWay()
+	case r.outbid > 0:
+		p.rivals.allowReplacing(r.promise)
+		p.phase = ready
 	case r.full > 0 && r.yes+r.full >= p.e.majority && !p.exists: // the register does not exist on any server that has answered
 		p.refuseNew()
 	default:
+		if r.question == preparing {
+			p.rivals.allowReplacing(p.ballot) // servers may have promised it, and the proposer need not wait for itself
+		}
 		d := min(minRetry<<min(p.failedRounds, 10), maxRetry)
 		p.failedRounds++
-		p.pause(d/2 + time.Duration(rng.Int64N(int64(d))))
+		p.pause(d/2 + time.Duration(p.e.rng.Int64N(int64(d))))
 	}
 }

@@ -33,32 +33,46 @@ const (
 	full      = 2 // the server has too many keys for a new register
 )
 
-// prepareScript promises a ballot for a register. From then on, the server refuses all lower ballots for this register.
-// ARGV: the ballot; the maximum number of keys on the server, or "0" for no limit. After success, the second value of
-// the reply is one string with the accepted ballot and the accepted state. If the register is new, this string is
-// empty.
+// prepareScript promises a ballot for a register. From then on, the server refuses all lower ballots for this register. ARGV: the
+// lowest ballot that the proposer can use; the highest open promise that may be replaced (see rivals.go); the maximum number of keys on
+// the server, or "0" for no limit. If the server has already promised this ballot or a higher one, it promises the following number
+// instead, but never one of the next epoch. After success, the second value of the reply is the whole register, which begins with the
+// ballot that was promised.
+//
+// The function following works with two halves of the number, because Lua cannot convert more than 32 bits on every machine.
 var prepareScript = voting.NewScript("counter prepare", voting.Register, `
-local r = redis.call('GET', KEYS[1])
+local function following(ballot, by)
+  local high, low = tonumber(string.sub(ballot, 5, 10), 16), tonumber(string.sub(ballot, 11, 16), 16)
+  if not high or not low then return nil end
+  if low < 0xffffff then low = low + 1 else high, low = high + 1, 0 end
+  if high > 0xffffff then return nil end
+  return string.sub(ballot, 1, 4) .. string.format('%06x%06x', high, low) .. string.sub(by, 17)
+end
+local r, ballot = redis.call('GET', KEYS[1]), ARGV[1]
 if not r then
   local floor = redis.call('GET', '__ringmain:r:floor')
-  if floor and floor >= ARGV[1] then return {0, floor} end
-  if ARGV[2] ~= '0' and redis.call('DBSIZE') >= tonumber(ARGV[2]) then return {2} end
-  redis.call('SET', KEYS[1], ARGV[1] .. '`+noBallot+`')
-  return {1, ''}
+  if floor and floor >= ballot then return {0, floor} end
+  if ARGV[3] ~= '0' and redis.call('DBSIZE') >= tonumber(ARGV[3]) then return {2} end
+  r = ballot .. '`+noBallot+`'
+  redis.call('SET', KEYS[1], r)
+  return {1, r}
 end
-local promise = string.sub(r, 1, 33)
-if promise >= ARGV[1] then return {0, promise} end
-redis.call('SETRANGE', KEYS[1], 0, ARGV[1])
-return {1, string.sub(r, 34)}
+local promise, accepted = string.sub(r, 1, 33), string.sub(r, 34, 66)
+local isOpen = promise ~= following(accepted, accepted) and string.sub(promise, 18) ~= '0000000000000000'
+if isOpen and promise > ARGV[2] then return {0, promise} end
+if promise >= ballot then ballot = following(promise, ballot) end
+if not ballot then return {0, promise} end
+redis.call('SETRANGE', KEYS[1], 0, ballot)
+return {1, ballot .. string.sub(r, 34)}
 `)
 
-// acceptScript accepts a state, unless the server has promised a higher ballot. ARGV: the ballot; the new content of
+// acceptScript accepts a state, unless the server has promised a higher ballot. ARGV: the new content of
 // the register, which consists of the next promised ballot, the accepted ballot and the state.
 var acceptScript = voting.NewScript("counter accept", voting.Register, `
 local promise = redis.call('GETRANGE', KEYS[1], 0, 32)
 if promise == '' then promise = redis.call('GET', '__ringmain:r:floor') or '' end
-if promise > ARGV[1] then return {0, promise} end
-redis.call('SET', KEYS[1], ARGV[2])
+if promise > string.sub(ARGV[1], 34, 66) then return {0, promise} end
+redis.call('SET', KEYS[1], ARGV[1])
 return {1}
 `)
 
@@ -77,8 +91,8 @@ if accepted == ARGV[1] then return {1, accepted} end
 return {1, redis.call('GETRANGE', KEYS[1], 33, -1)}
 `)
 
-// promiseScript promises a ballot for many registers. For each register, it does the same as prepareScript, and returns
-// the same two values. But it does not limit the number of keys. ARGV: the ballot.
+// promiseScript promises exactly one ballot for many registers, whatever the number of keys, and even in place of an open promise.
+// ARGV: the ballot. For each register, it returns a code, and after success one string with the accepted ballot and the state.
 var promiseScript = voting.NewScript("counter promise", voting.Register, `
 local floor = redis.call('GET', '__ringmain:r:floor') or ''
 local answer = {}

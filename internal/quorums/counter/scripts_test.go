@@ -2,8 +2,10 @@ package counter
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"ringmain/internal/quorums/voting"
@@ -50,13 +52,21 @@ func randomCall(rng *rand.Rand, model *registers.Acceptor, step int, last *state
 	// Numbers of very different sizes, to test the order of ballots.
 	b := ballot{uint64(2+rng.IntN(4))<<epochBits | rng.Uint64()>>(1+rng.IntN(63))>>(64-epochBits), rng.Uint64() >> rng.IntN(64)}
 	key := fmt.Sprintf("__ringmain:c:%d", rng.IntN(6+step/40))
+	if rng.IntN(8) == 0 {
+		b.by = 0
+	}
+	if rng.IntN(8) == 0 { // just before a carry from the lower half of the number, or before the end of the epoch
+		b.n |= []uint64{1<<24 - 1, 1<<epochBits - 1}[rng.IntN(8)/7]
+		b.n -= uint64(1 + rng.IntN(2))
+	}
 	switch rng.IntN(9) {
 	case 0, 1:
-		return prepareScript, []string{key}, []string{b.String(), []string{"0", "40"}[rng.IntN(2)]}
+		replaces := []string{noBallot, b.String(), ballot{math.MaxUint64, 0}.String()}
+		return prepareScript, []string{key}, []string{b.String(), replaces[rng.IntN(3)], []string{"0", "40"}[rng.IntN(2)]}
 	case 2:
 		*last = last.withBatch(maxBatches, batch{by: rng.Uint64() >> 58, seq: rng.Uint64()}, value{n: int64(rng.Uint64()), exists: rng.IntN(5) > 0})
 		last.text = []string{"", "a text", "two\nlines"}[rng.IntN(3)]
-		return acceptScript, []string{key}, []string{b.String(), ballot{b.n + 1, b.by}.String() + b.String() + string(last.append(nil))}
+		return acceptScript, []string{key}, []string{ballot{b.n + 1, b.by}.String() + b.String() + string(last.append(nil))}
 	case 3:
 		return readScript, []string{key}, nil
 	case 4:
@@ -114,8 +124,15 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 			status = want[0].Int
 		}
 		seen[fmt.Sprint(script.Name, " ", status)]++
+		if script == prepareScript && status == succeeded && !strings.HasPrefix(want[1].Text, args[0]) {
+			seen["raised"]++
+			seen["raised with a carry"] += int(oneIf(want[1].Text[10:16] == "000000"))
+		}
+		if script == prepareScript && status == rejected && want[1].Text[4:16] == "ffffffffffff" && args[1] > want[1].Text {
+			seen["not raised at the end of the epoch"]++
+		}
 	}
-	for _, outcome := range []string{"counter prepare 0", "counter prepare 1", "counter prepare 2", "counter accept 0", "counter accept 1", "counter read 1", "counter text 1", "counter missing 0", "counter copy 0", "counter promise 0", "counter promise 1", "counter propose 0", "counter propose 1"} {
+	for _, outcome := range []string{"raised", "raised with a carry", "not raised at the end of the epoch", "counter prepare 0", "counter prepare 1", "counter prepare 2", "counter accept 0", "counter accept 1", "counter read 1", "counter text 1", "counter missing 0", "counter copy 0", "counter promise 0", "counter promise 1", "counter propose 0", "counter propose 1"} {
 		if seen[outcome] == 0 {
 			t.Errorf("this outcome never occurred: %s", outcome)
 		}

@@ -70,23 +70,23 @@ func runSeeds(mutant string, first uint64, seeds int, look func(seed uint64, s *
 
 // mutants are faulty versions of the protocol, each with a seed that shows the fault.
 var mutants = map[string]uint64{
-	"UNCERTAIN said NOQUORUM":             4,
+	"UNCERTAIN said NOQUORUM":             1,
 	"a batch in doubt grows":              1,
 	"a read asks one server":              10,
-	"an empty server votes":               0,
-	"applied again without looking":       0,
-	"ballot kept after no answer":         212,
-	"less than a majority":                0,
-	"one incarnation for all":             0,
-	"promises are not kept":               0,
-	"copied without a promise":            29,
-	"registers of one server":             162,
-	"the next ballot is not promised":     0,
+	"an empty server votes":               5,
+	"applied again without looking":       1,
+	"ballot kept after no answer":         145,
+	"less than a majority":                1,
+	"one incarnation for all":             1,
+	"promises are not kept":               1,
+	"copied without a promise":            19,
+	"registers of one server":             73,
+	"the next ballot is not promised":     21,
 	"the state of whoever answers":        1,
-	"what was forgotten is applied again": 39,
+	"what was forgotten is applied again": 36,
 	"a known text is never read again":    textSeeds + 2,
-	"a repair skips texts":                textSeeds + 22,
-	"a text in doubt is replaced again":   textSeeds + 0,
+	"a repair skips texts":                textSeeds + 3,
+	"a text in doubt is replaced again":   textSeeds + 1,
 }
 
 // huntMutant looks for a seed that shows the fault of a mutant, and logs it as a row for the table mutants.

@@ -34,6 +34,8 @@ type sim struct {
 	mixed              bool    // all commands instead of only INCR and GET
 	atEnd              bool    // rounds begin at the end of an iteration
 	oneAtATime         bool    // only one register can have a round in progress
+	crowded            bool    // up to ten proxies compete
+	unequalClocks      bool    // the proxies' clocks have different speeds and times, and jump
 	keys               []string
 	left               int // commands still to be sent
 	open               int // commands without a reply
@@ -42,12 +44,13 @@ type sim struct {
 	log       *countercheck.Log // if mixed
 	violation string
 
-	settled     bool // the faults have ended
-	wipes       int  // servers that lost their data
-	repaired    int  // servers that were repaired
-	keysInTurn  bool // clients use one key after the other
-	mostlyWipes bool // nearly all faults are losses of data
-	checked     bool // all commands were checked against a single integer
+	epoch       uint64 // the latest one that a repair has begun
+	settled     bool   // the faults have ended
+	wipes       int    // servers that lost their data
+	repaired    int    // servers that were repaired
+	keysInTurn  bool   // clients use one key after the other
+	mostlyWipes bool   // nearly all faults are losses of data
+	checked     bool   // all commands were checked against a single integer
 
 	revisions map[int]uint64   // the revision that each client knows, if any
 	texts     map[int64]string // by revision
@@ -118,6 +121,10 @@ type simProxy struct {
 	dead   bool
 	known  []int // identity of each server when the proxy last heard of it
 	refill *Refill
+
+	// The proxy's clocks run at the given speed, in per cent. Its wall clock is also ahead by wallOffset, which can jump.
+	speed      time.Duration
+	wallOffset time.Duration
 }
 
 const simTimeout = 20 * time.Millisecond
@@ -129,6 +136,10 @@ func (s *sim) newProxy() *simProxy {
 	p := &simProxy{s: s, name: s.lastID, known: make([]int, len(s.servers))}
 	for i, server := range s.servers {
 		p.known[i] = server.identity
+	}
+	p.speed = 100
+	if s.unequalClocks {
+		p.speed, p.wallOffset = time.Duration(50+s.rng.IntN(150)), s.wrongTime()
 	}
 	incarnation := s.rng.Uint64() | 1
 	if s.mutant == "one incarnation for all" {
@@ -158,12 +169,18 @@ func (s *sim) newProxy() *simProxy {
 
 // Now and After implement voting.Clock.
 func (p *simProxy) Now() voting.Instant {
-	return voting.Instant{Monotonic: p.s.now, Wall: p.s.now}
+	now := p.s.now * p.speed / 100
+	return voting.Instant{Monotonic: now, Wall: now + p.wallOffset}
+}
+
+// wrongTime returns the error of a wall clock, from milliseconds to decades in either direction.
+func (s *sim) wrongTime() time.Duration {
+	return time.Duration(s.rng.Int64N(1<<61)-1<<60) >> s.rng.IntN(40)
 }
 
 func (p *simProxy) After(d time.Duration, f func()) voting.Timer {
 	timer := &manualTimer{}
-	p.s.in(d, func() {
+	p.s.in((d*100+p.speed-1)/p.speed, func() {
 		if !p.dead && !timer.done {
 			timer.done = true
 			f()
@@ -275,9 +292,10 @@ func (v *simServer) execute(p *simProxy, identity int, c voting.Call) voting.Ans
 		before = maps.Clone(v.Keys)
 	}
 	a := voting.Answer{Values: v.Run(c.Script, c.Keys, args)}
+	s.checkBallots(c, a)
 	switch {
 	case s.mutant == "the next ballot is not promised" && c.Script == acceptScript && a.Values[0].Int == succeeded:
-		v.Keys[c.Keys[0]] = args[0] + args[1][ballotLen:]
+		v.Keys[c.Keys[0]] = args[0][ballotLen:2*ballotLen] + args[0][ballotLen:]
 	case before != nil && p.refill != nil && (c.Script == prepareScript || c.Script == promiseScript):
 		v.Keys = before
 	}
@@ -336,7 +354,8 @@ func (s *sim) mutateAnswer(c voting.Call, a *voting.Answer) {
 	}
 	if s.mutant == "the state of whoever answers" && c.Script == prepareScript && len(a.Values) > 1 && a.Values[0].Int == succeeded && a.Values[1].Text != "" {
 		s.lastID++ // so that each answer seems older than the one before
-		a.Values[1].Text = ballot{1<<40 - s.lastID, 1}.String() + a.Values[1].Text[ballotLen:]
+		register := a.Values[1].Text
+		a.Values[1].Text = register[:ballotLen] + ballot{1<<40 - s.lastID, 1}.String() + register[2*ballotLen:]
 	}
 }
 
@@ -401,6 +420,7 @@ func newSim(seed uint64, mutant string) *sim {
 	s.atEnd = seed%2 == 1
 	s.oneAtATime = seed%5 == 4
 	s.remember = []int{2, 3, maxBatches}[seed%3]
+	s.crowded, s.unequalClocks = seed%7 < 2 && !s.mixed, seed%11 < 4
 	s.left = 50
 	s.keysInTurn = s.rng.IntN(2) == 0
 	if s.mostlyWipes = seed%4 == 1; s.mostlyWipes {
@@ -414,10 +434,14 @@ func newSim(seed uint64, mutant string) *sim {
 		s.log, s.left = countercheck.New(), 24
 		s.keys = s.keys[:1]
 	}
-	for range 1 + s.rng.IntN(3) {
+	proxies, clients := 1+s.rng.IntN(3), 2+s.rng.IntN(4)
+	if s.crowded {
+		proxies, clients = 4+s.rng.IntN(7), 6+s.rng.IntN(10)
+	}
+	for range proxies {
 		s.proxies = append(s.proxies, s.newProxy())
 	}
-	for i := range 2 + s.rng.IntN(4) {
+	for i := range clients {
 		s.in(s.pause(), func() { s.client(i) })
 	}
 	s.in(s.pause(), s.injectFaults)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ringmain/internal/quorums/voting"
 )
 
 // injectFaults causes random faults, one after another.
@@ -36,6 +38,10 @@ func (s *sim) injectFaults() {
 		s.trace("proxy %d is killed", s.proxies[i].name)
 		s.proxies[i].dead = true
 		s.proxies[i] = s.newProxy()
+	case 6:
+		if s.unequalClocks {
+			s.proxies[s.rng.IntN(len(s.proxies))].wallOffset = s.wrongTime()
+		}
 	}
 }
 
@@ -241,6 +247,20 @@ func (s *sim) checkOrder(key string, calls, byEnd []*clientCall) {
 		}
 		if c.n > increments {
 			s.fail("%s: %d at %v, after only %d increments", key, c.n, c.ended, increments)
+		}
+	}
+}
+
+// checkBallots checks the ballots that a server has promised. Only a repair may begin an epoch, and nothing may use up the numbers of one.
+func (s *sim) checkBallots(c voting.Call, a voting.Answer) {
+	if c.Script == floorScript {
+		floor, _ := parseBallot(c.Args[0])
+		s.epoch = max(s.epoch, floor.n>>epochBits)
+	}
+	if c.Script == prepareScript && len(a.Values) > 1 {
+		b, _, _ := splitRecord(a.Values[1].Text)
+		if b.n>>epochBits > s.epoch || b.n%(1<<epochBits) > 1<<24 {
+			s.fail("the ballot %v was promised in the epoch %d", b, s.epoch)
 		}
 	}
 }

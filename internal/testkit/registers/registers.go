@@ -35,9 +35,9 @@ func New() *Acceptor { return &Acceptor{Keys: map[string]string{}} }
 func (a *Acceptor) Run(s *voting.Script, keys, args []string) []voting.Value {
 	switch s.Name {
 	case "counter prepare":
-		return a.prepare(keys[0], args[0], args[1])
+		return a.prepare(keys[0], args[0], args[1], args[2])
 	case "counter accept":
-		return a.accept(keys[0], args[0], args[1])
+		return a.accept(keys[0], args[0])
 	case "counter read":
 		r := a.Keys[keys[0]]
 		return reply(succeeded, r[min(ballotLen, len(r)):min(87, len(r))])
@@ -50,13 +50,13 @@ func (a *Acceptor) Run(s *voting.Script, keys, args []string) []voting.Value {
 	case "counter promise":
 		var v []voting.Value
 		for _, name := range keys {
-			v = append(v, a.prepare(name, args[0], "0")...)
+			v = append(v, a.promise(name, args[0])...)
 		}
 		return v
 	case "counter propose":
 		var v []voting.Value
 		for i, name := range keys {
-			answer := a.accept(name, args[0], args[0]+args[i+1])
+			answer := a.accept(name, args[0]+args[i+1])
 			v = append(v, voting.Value{Int: answer[0].Int})
 		}
 		return v
@@ -74,8 +74,19 @@ func reply(status int64, text ...string) []voting.Value {
 	return v
 }
 
-// prepare promises a ballot for a register. If maxKeys is "0", there is no limit.
-func (a *Acceptor) prepare(register, ballot, maxKeys string) []voting.Value {
+// following returns the ballot with the number after that of ballot, and with the incarnation of the ballot by. It returns "" at the end
+// of an epoch.
+func following(ballot, by string) string {
+	n, _ := strconv.ParseUint(ballot[:16], 16, 64)
+	if (n+1)>>48 != n>>48 {
+		return ""
+	}
+	digits := strconv.FormatUint(n+1, 16)
+	return noBallot[:16-len(digits)] + digits + by[16:]
+}
+
+// prepare promises a ballot for a register, or a higher one. It replaces open promises up to the ballot replaces. If maxKeys is "0", there is no limit.
+func (a *Acceptor) prepare(register, ballot, replaces, maxKeys string) []voting.Value {
 	r, exists := a.Keys[register]
 	if !exists {
 		if floor, ok := a.Keys[floorKey]; ok && floor >= ballot {
@@ -85,22 +96,45 @@ func (a *Acceptor) prepare(register, ballot, maxKeys string) []voting.Value {
 			return reply(full)
 		}
 		a.Keys[register] = ballot + noBallot
-		return reply(succeeded, "")
+		return reply(succeeded, a.Keys[register])
 	}
-	if r[:ballotLen] >= ballot && !a.NoPromises {
+	promise, accepted := r[:ballotLen], r[ballotLen:2*ballotLen]
+	isOpen := promise != following(accepted, accepted) && promise[17:] != noBallot[17:]
+	if isOpen && promise > replaces && !a.NoPromises {
+		return reply(rejected, promise)
+	}
+	if promise >= ballot && !a.NoPromises {
+		if ballot = following(promise, ballot); ballot == "" {
+			return reply(rejected, promise)
+		}
+	}
+	a.Keys[register] = ballot + r[ballotLen:]
+	return reply(succeeded, a.Keys[register])
+}
+
+// promise promises exactly this ballot for a register, unless it or a higher one was promised.
+func (a *Acceptor) promise(register, ballot string) []voting.Value {
+	r, exists := a.Keys[register]
+	switch {
+	case !exists && a.Keys[floorKey] >= ballot:
+		return reply(rejected, a.Keys[floorKey])
+	case !exists:
+		a.Keys[register] = ballot + noBallot
+		return reply(succeeded, "")
+	case r[:ballotLen] >= ballot && !a.NoPromises:
 		return reply(rejected, r[:ballotLen])
 	}
 	a.Keys[register] = ballot + r[ballotLen:]
 	return reply(succeeded, r[ballotLen:])
 }
 
-// accept writes a register unless a higher ballot was promised.
-func (a *Acceptor) accept(register, ballot, content string) []voting.Value {
+// accept writes a register unless a ballot was promised that is higher than the accepted one in content.
+func (a *Acceptor) accept(register, content string) []voting.Value {
 	promise := a.Keys[floorKey]
 	if r, exists := a.Keys[register]; exists {
 		promise = r[:ballotLen]
 	}
-	if promise > ballot && !a.NoPromises {
+	if promise > content[ballotLen:2*ballotLen] && !a.NoPromises {
 		return reply(rejected, promise)
 	}
 	a.Keys[register] = content

@@ -1,0 +1,176 @@
+package counter
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	crowdTrip = 5 * time.Millisecond
+	registerA = clientRegister + "a"
+)
+
+func newEqualCrowd(t *testing.T, proxies int) *crowd {
+	return newCrowd(t, slices.Repeat([]time.Duration{crowdTrip}, proxies)...)
+}
+
+// expectRounds lets the proxies with these indexes execute a command, one after the other, and compares the round trips of each.
+func (c *crowd) expectRounds(line string, proxies, want []int) {
+	c.t.Helper()
+	var got []int
+	for _, i := range proxies {
+		got = append(got, c.proxies[i].rounds(line))
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("%s through %v: round trips %v, want %v", line, proxies, got, want)
+	}
+}
+
+func TestProxiesInTurnsTakeTwoRoundTrips(t *testing.T) {
+	c := newEqualCrowd(t, 3)
+	c.expectRounds("incr a", []int{0, 1, 2}, []int{2, 2, 2})
+	c.expectRounds("incr a", []int{0, 1, 2}, []int{3, 3, 3}) // each tries its reservation once
+	c.expectRounds("incr a", []int{0, 1, 2, 1, 1, 0, 2}, []int{2, 2, 2, 2, 2, 2, 2})
+	c.expectRounds("incr a", []int{2, 2, 2, 2}, []int{2, 2, 1, 1}) // the others have stopped
+}
+
+func TestProxiesInTurnsDoNotNoticeADeadServer(t *testing.T) {
+	for server := range 3 {
+		c := newEqualCrowd(t, 2)
+		c.expectRounds("incr a", []int{0, 1, 0, 1, 0}, []int{2, 2, 3, 3, 2})
+		c.barred[server] = "down"
+		c.expectRounds("incr a", []int{1, 0, 1}, []int{2, 2, 2})
+	}
+}
+
+func TestRestartedProxyHasNoRivals(t *testing.T) {
+	newEqualCrowd(t, 2).expectRounds("incr a", []int{0, 0, 1, 1}, []int{2, 1, 2, 1})
+}
+
+func TestUnusedPromiseDelaysNobody(t *testing.T) {
+	c := newEqualCrowd(t, 3)
+	c.proxies[0].rounds("incr a")
+	for _, p := range c.proxies {
+		p.engine.patterns[0].ReadsLikeChanges = true
+	}
+	for i := range 4 { // until all servers have the same state
+		c.proxies[1+i%2].rounds("get a")
+	}
+	c.expectRounds("get a", []int{1, 2, 1, 2, 1, 2, 1, 2}, []int{1, 1, 1, 1, 1, 1, 1, 1})
+}
+
+func TestRefusingMajorityEndsTheRound(t *testing.T) {
+	c := newEqualCrowd(t, 2)
+	c.expectRounds("incr a", []int{0, 1}, []int{2, 2})
+	c.calls = 0
+	c.proxies[0].rounds("incr a")
+	if c.calls != 2+3+3 {
+		t.Errorf("%d requests, want two that are refused, and three for each further round", c.calls)
+	}
+}
+
+func TestManySidecarsShareACounter(t *testing.T) {
+	for _, down := range []string{"", "down"} {
+		for _, load := range []struct {
+			perTrip float64 // commands of all proxies
+			p99     time.Duration
+		}{{0.06, 12 * crowdTrip}, {0.6, 55 * crowdTrip}, {5, 100 * crowdTrip}} {
+			const trips = 2000
+			c := newEqualCrowd(t, 20)
+			c.barred[1] = down
+			for _, p := range c.proxies {
+				p.sendAtRandom(time.Duration(20*float64(crowdTrip)/load.perTrip), trips*crowdTrip)
+			}
+			c.clock.pass(trips*crowdTrip + 3*time.Second)
+			took, failures := c.results()
+			if len(failures) > 0 {
+				t.Fatalf("%v for each round trip: %d commands fail: %s", load.perTrip, len(failures), failures[0])
+			}
+			if p99 := took[len(took)*99/100]; p99 > load.p99 || c.calls > 16*trips {
+				t.Errorf("%v for each round trip: p99 is %v, with %d requests", load.perTrip, p99, c.calls)
+			}
+		}
+	}
+}
+
+func TestFarProxyGetsItsTurnBesideABusyNearOne(t *testing.T) {
+	for _, down := range []string{"", "down"} {
+		c := newCrowd(t, 300*time.Microsecond, 40*time.Millisecond)
+		c.barred[1] = down
+		near, far := c.proxies[0], c.proxies[1]
+		near.sendWithoutPause(10 * time.Second)
+		for i := range 9 {
+			c.clock.After(time.Duration(i+1)*time.Second, func() { far.send("incr a", func() {}) })
+		}
+		c.clock.pass(13 * time.Second)
+		if _, failures := c.results(); len(failures) > 0 {
+			t.Fatalf("%d commands fail: %s", len(failures), failures[0])
+		}
+		if slices.Sort(far.took); far.took[len(far.took)/2] > 15*far.roundTrip {
+			t.Errorf("the far proxy waits for %v", far.took)
+		}
+	}
+}
+
+// promiseTo gives the register a of all servers an open promise.
+func (c *crowd) promiseTo(b ballot) {
+	for _, a := range c.acceptors {
+		a.Keys[registerA] = b.String() + a.Keys[registerA][ballotLen:]
+	}
+}
+
+func TestDeadRivalIsDisplacedSoon(t *testing.T) {
+	c := newEqualCrowd(t, 1)
+	p := c.proxies[0]
+	p.rounds("incr a")
+	for i := range uint64(6) {
+		c.promiseTo(ballot{1000 * (i + 1), 5})
+		if got := p.rounds("incr a"); got > 7 {
+			t.Errorf("rival %d costs %d round trips", i, got)
+		}
+		c.clock.pass(rivalMemory)
+	}
+}
+
+func TestPatienceWithRivalsIsLimited(t *testing.T) {
+	c := newEqualCrowd(t, 1)
+	p := c.proxies[0]
+	p.rounds("incr a")
+	for i := range uint64(8) {
+		c.promiseTo(ballot{1000 * (i + 1), 5})
+		p.rounds("incr a") // fails at the deadline
+	}
+}
+
+// Two servers raise a ballot differently, and the third is down. Neither ballot has a majority, so no state may be proposed with it.
+func TestPromisesOfDifferentBallotsAreNoMajority(t *testing.T) {
+	for _, ballots := range [][]uint64{{10, 20}, {20, 10}} { // so that either answer comes first
+		c := newEqualCrowd(t, 1)
+		c.barred[2] = "down"
+		for i, n := range ballots {
+			c.acceptors[i].Keys[registerA] = ballot{n + 1, 5}.String() + ballot{n, 5}.String() + "7 7"
+		}
+		c.expectRounds("incr a", []int{0}, []int{3})
+	}
+}
+
+func TestBallotIsNeverRaisedIntoTheNextEpoch(t *testing.T) {
+	c := newEqualCrowd(t, 1)
+	last := ballot{1<<epochBits - 1, 5}
+	for _, a := range c.acceptors {
+		a.Keys[registerA] = last.String() + ballot{last.n - 1, 5}.String() + "7 7"
+	}
+	p := c.proxies[0]
+	p.send("incr a", func() {})
+	c.clock.pass(3 * time.Second)
+	if len(p.failures) != 1 || !strings.Contains(p.failures[0], "used up") {
+		t.Errorf("got %q", p.failures)
+	}
+	for i, a := range c.acceptors {
+		if !strings.HasPrefix(a.Keys[registerA], last.String()) {
+			t.Errorf("server %d has %q", i, a.Keys[registerA])
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package simtest
+
+// rivalMutants break the rules by which several proxies take turns on a counter. Those of the servers' scripts are broken in their model,
+// which a test compares with the scripts.
+func rivalMutants() []unitMutant {
+	const (
+		rivals   = "quorums/counter/rivals.go"
+		round    = "quorums/counter/round.go"
+		proposer = "quorums/counter/proposer.go"
+		model    = "testkit/registers/registers.go"
+
+		inCounter = "quorums/counter/"
+		inTurns   = "TestProxiesInTurnsTakeTwoRoundTrips"
+		many      = "TestManySidecarsShareACounter"
+		far       = "TestFarProxyGetsItsTurnBesideABusyNearOne"
+		unused    = "TestUnusedPromiseDelaysNobody"
+		different = "TestPromisesOfDifferentBallotsAreNoMajority"
+		dead      = "TestDeadRivalIsDisplacedSoon"
+
+		trips, inCrowd = "round trips", "for each round trip"
+	)
+	return []unitMutant{
+		{"rivals: a lost reservation is tried first", proposer, "&& «!p.rivals.isContested()»:", "true", inTurns, trips},
+		{"rivals: a reservation is never trusted again", rivals, "«max(v.distrust-1, 0)»", "v.distrust", inTurns, trips},
+		{"rivals: an earlier process is a rival", rivals, "&& «!isFirst»", "true", "TestRestartedProxyHasNoRivals", trips},
+		{"rivals: a server keeps its open promise", "quorums/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
+		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
+		{"rivals: a finished rival costs a pause", rivals, "&& «r.isLostToOneRival()» {", "false", inTurns, trips},
+		{"rivals: an unused promise stays open", rivals, "if «!ok» {", "true", unused, trips},
+		{"rivals: a reservation is open", model, "«promise != following(accepted, accepted)» &&", "true", inCounter + inTurns, trips},
+		{"rivals: nobody's promise is open", model, "«promise[17:] != noBallot[17:]»", "true", inCounter + unused, trips},
+		{"rivals: open promises are replaced", model, "if «isOpen» &&", "false", inCounter + many, inCrowd},
+		{"rivals: pauses ignore the crowd", rivals, "«max(v.usualWait-(now-v.firstRefusal), 0)»", "time.Duration(0)", many, inCrowd},
+		{"rivals: a dead one keeps the counter", rivals, "if «now >= v.respect» {", "false", dead, "another proxy"},
+		{"rivals: patience does not grow", rivals, "else if «v.isTooShort» {", "false", far, "commands fail"},
+		{"rivals: patience has no limit", rivals, "«min(4*v.patience, limit)»", "4 * v.patience", "TestPatienceWithRivalsIsLimited", "another proxy"},
+		{"rivals: patience never shrinks", rivals, "if «now-v.displacedAt > rivalMemory» {", "false", dead, "costs"},
+		{"rivals: a far one is overtaken", rivals, "«max(pause, minRivalPatience)»", "pause", far, "commands fail"},
+		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "commands fail"},
+		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "commands fail"},
+		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},
+		{"rivals: an outbid promise still counts", round, "r.outbid+r.yes, «0»,", "r.yes", different, trips},
+		{"rivals: a ballot is raised into the next epoch", model, "if «(n+1)>>48 != n>>48» {", "false", inCounter + "TestBallotIsNeverRaisedIntoTheNextEpoch", "has"},
+	}
+}
