@@ -41,5 +41,8 @@ func rivalMutants() []unitMutant {
 		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},
 		{"rivals: an outbid promise still counts", round, "r.outbid+r.yes, «0»,", "r.yes", different, trips},
 		{"rivals: a ballot is raised into the next epoch", model, "if «(n+1)>>48 != n>>48» {", "false", inCounter + "TestBallotIsNeverRaisedIntoTheNextEpoch", "has"},
+
+		{"each counter has its own request", round, "IsLarge: «r.p.hasText»,", "true", "quorums/lock/TestCountersOfOneIterationShareARequest", "no batch"},
+		{"texts share a request", "quorums/voting/call.go", "&& «!c.IsLarge» &&", "true", "quorums/lock/TestTextsShareNoRequest", "batches"},
 	}
 }

@@ -178,6 +178,6 @@ func (p *proposer) releasePromise() {
 	p.hasPromise = false
 	args := []string{ballot{n: n}.String(), p.ballot.String(), "0"}
 	for i := range p.e.servers.Len() {
-		p.e.servers.Call(voting.Call{Server: i, Script: prepareScript, Keys: p.register, Args: args}, func(voting.Answer) {})
+		p.e.servers.Call(voting.Call{Server: i, Script: prepareScript, Keys: p.register, Args: args, IsLarge: p.hasText}, func(voting.Answer) {})
 	}
 }

@@ -84,7 +84,7 @@ func (r *round) ask(servers int) {
 	r.sending = true
 	for ; r.asked < servers; r.asked++ {
 		all.Call(voting.Call{
-			Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args, Era: r.era}, done)
+			Server: (r.p.firstServer + r.asked) % all.Len(), Script: r.script, Keys: r.p.register, Args: r.args, IsLarge: r.p.hasText, Era: r.era}, done)
 	}
 	r.sending = false
 }

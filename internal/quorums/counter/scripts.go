@@ -40,7 +40,7 @@ const (
 // ballot that was promised.
 //
 // The function following works with two halves of the number, because Lua cannot convert more than 32 bits on every machine.
-var prepareScript = voting.NewScript("counter prepare", voting.Register, `
+var prepareScript = voting.NewBatchedScript("counter prepare", voting.Register, `
 local function following(ballot, by)
   local high, low = tonumber(string.sub(ballot, 5, 10), 16), tonumber(string.sub(ballot, 11, 16), 16)
   if not high or not low then return nil end
@@ -74,12 +74,31 @@ if promise == '' then promise = redis.call('GET', '__ringmain:r:floor') or '' en
 if promise > string.sub(ARGV[1], 34, 66) then return {0, promise} end
 redis.call('SET', KEYS[1], ARGV[1])
 return {1}
-`)
+`).WithBatch(acceptMany)
+
+// acceptMany is acceptScript for a batch. Each command costs a script more than a register does, so it reads all registers with one
+// command, and writes them with another. The table written is for a register that is in the batch twice.
+const acceptMany = `
+local keys, args, sub = KEYS, ARGV, string.sub
+local found, written, changes, changed, reply, size = redis.call('MGET', unpack(keys)), {}, {}, 0, {}, 0
+for i = 1, #keys do
+  local name, content = keys[i], args[3*i]
+  local promise = sub(written[name] or found[i] or redis.call('GET', '__ringmain:r:floor') or '', 1, 33)
+  if promise > sub(content, 34, 66) then
+    reply[size+1], reply[size+2], reply[size+3], size = 2, 0, promise, size + 3
+  else
+    reply[size+1], reply[size+2], size = 1, 1, size + 2
+    written[name], changes[changed+1], changes[changed+2], changed = content, name, content, changed + 2
+  end
+end
+if changed > 0 then redis.call('MSET', unpack(changes)) end
+return reply
+`
 
 // readScript reads a register with a counter. The second value of the reply is one string with the accepted ballot and
 // the first 21 characters of the state. 21 characters are enough for the longest value and the space after it. If the
 // register is new, the string is empty.
-var readScript = voting.NewScript("counter read", voting.Register,
+var readScript = voting.NewBatchedScript("counter read", voting.Register,
 	`return {1, redis.call('GETRANGE', KEYS[1], 33, 86)}`)
 
 // textScript reads a register with a text. ARGV: the ballot of the state that the proposer already knows. The second

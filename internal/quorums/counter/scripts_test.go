@@ -115,6 +115,9 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 			put(floorKey, ballot{5 << epochBits, 0}.String())
 		}
 		script, keys, args := randomCall(rng, model, i, &last)
+		if script.Batch != nil && i%3 == 0 {
+			compareBatch(t, server, model, script, func() (*voting.Script, []string, []string) { return randomCall(rng, model, i%80, &last) })
+		}
 		got, want := model.Run(script, keys, args), runOnServer(t, server, script, keys, args)
 		if !slices.Equal(got, want) {
 			t.Fatalf("step %d: %s %q %q: the model says %v, the server %v", i, script.Name, keys, args, got, want)
@@ -188,5 +191,22 @@ func compareScans(t *testing.T, server *redistest.Conn, model *registers.Accepto
 	}
 	if !slices.Equal(onServer, onModel) {
 		t.Errorf("a scan finds %q, the model %q", onServer, onModel)
+	}
+}
+
+// compareBatch runs five calls of a script as one batch on the server, and one after the other on the model. draw returns random calls.
+func compareBatch(t *testing.T, server *redistest.Conn, model *registers.Acceptor, script *voting.Script, draw func() (*voting.Script, []string, []string)) {
+	t.Helper()
+	var keys, args []string
+	var got []voting.Value
+	for len(keys) < 5 {
+		if drawn, ownKeys, ownArgs := draw(); drawn == script {
+			keys, args = append(keys, ownKeys...), append(append(args, "1", fmt.Sprint(len(ownArgs))), ownArgs...)
+			values := model.Run(script, ownKeys, ownArgs)
+			got = append(append(got, voting.Value{Int: int64(len(values))}), values...)
+		}
+	}
+	if want := runOnServer(t, server, script.Batch, keys, args); !slices.Equal(got, want) {
+		t.Fatalf("a batch of %s %q %q: the model says %v, the server %v", script.Name, keys, args, got, want)
 	}
 }

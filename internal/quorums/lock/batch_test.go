@@ -50,3 +50,29 @@ func TestQueuedCallHeedsAChangeOfItsIteration(t *testing.T) {
 	s.iteration = 10 * time.Millisecond // meanwhile, the counter learns of the change
 	s.expectTogether(s.withJobsRemoved(), "-:", "SET job:a t NX PX 500", "INCR n:a")
 }
+
+func TestCountersOfOneIterationShareARequest(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	p := s.proxyWith(s.file)
+	s.expect("alone", p, "SET n:b 41", "+OK")
+	s.expectTogether(p, ":::", "INCR n:a", "INCR n:c", "INCR n:d")
+	if s.a.batches == 0 {
+		t.Error("a server has got no batch")
+	}
+	s.expectTogether(p, ":::", "INCR n:a", "INCR n:b", "INCR n:d")
+	s.expect("after a batch", p, "INCR n:b", ":43")
+}
+
+// The replies about several texts could exceed the limit of one reply.
+func TestTextsShareNoRequest(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	p := s.proxyWith(s.file)
+	s.expect("alone", p, "INCR n:a", ":1")
+	swapped := 0
+	for _, name := range []string{"a", "b"} {
+		p.counters.Swap(name, 0, "text", func(next uint64, _ error) { swapped += int(next) })
+	}
+	if s.until(func() bool { return swapped == 2 }); s.a.batches > 0 {
+		t.Errorf("a server has got %d batches", s.a.batches)
+	}
+}

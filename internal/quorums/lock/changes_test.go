@@ -278,6 +278,7 @@ func TestHeldLockOutlastsTheNewsOfAReplacedServer(t *testing.T) {
 func TestCountersDoNotWaitForAHangingServer(t *testing.T) {
 	for seat := range 3 {
 		s := newStage(t, voting.FsyncAlways)
+		s.iteration = 0 // only the waits for servers count
 		p := s.proxyWith(s.file)
 		s.expect("all servers", p, "INCR n:a", ":1")
 		s.servers[seat].pause()

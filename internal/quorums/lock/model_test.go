@@ -174,6 +174,8 @@ var (
 	ownScripts   = slices.Concat([]*voting.Script{probe, renew}, Scripts)
 	// otherScripts has those of package counter that have been sent, by their digests.
 	otherScripts sync.Map
+	// batchedScripts has, for each batch among them, the script that it repeats.
+	batchedScripts sync.Map
 )
 
 // script checks the guard keys like the real scripts, and then runs the body.
@@ -246,6 +248,9 @@ func (s *model) body(script *voting.Script, keys, args []string) []string {
 	}
 	if i := slices.IndexFunc(Scripts, func(one *voting.Script) bool { return one.Batch == script }); i >= 0 {
 		return s.batch(Scripts[i], keys, args)
+	}
+	if one, isBatch := batchedScripts.Load(script); isBatch {
+		return s.batch(one.(*voting.Script), keys, args)
 	}
 	return s.runOnRegisters(script, keys, args)
 }

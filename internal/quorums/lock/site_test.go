@@ -146,6 +146,10 @@ type introducing struct{ *voting.Set }
 
 func (i introducing) Call(c voting.Call, done func(voting.Answer)) {
 	if _, isKnown := otherScripts.Load(c.Script.SHA); !isKnown {
+		if batch := c.Script.Batch; batch != nil {
+			otherScripts.Store(batch.SHA, batch)
+			batchedScripts.Store(batch, c.Script)
+		}
 		otherScripts.Store(c.Script.SHA, c.Script)
 	}
 	i.Set.Call(c, done)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Starting a script and checking its guard cost a server more than taking a lock. So the calls on locks of one iteration wait until
+// Starting a script and checking its guard cost a server more than taking a lock or changing a counter. So the calls of one iteration wait until
 // its end, and those with the same script share a request: a batch.
 
 // maxBatchKeys limits the keys of a batch, and thereby its time on the server and the size of its reply.

@@ -33,7 +33,7 @@ func (q *Set) Call(c Call, done func(Answer)) {
 	s := q.servers[c.Server]
 	switch {
 	case !s.admit(c, done):
-	case c.Script.Batch != nil && q.AtEnd != nil:
+	case c.Script.Batch != nil && !c.IsLarge && q.AtEnd != nil:
 		s.enqueue(c, done)
 	default:
 		q.call(s, c, done)

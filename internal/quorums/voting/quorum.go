@@ -45,16 +45,26 @@ type Script struct {
 	Kind Kind
 	// Text is the complete script with its guard. SHA is the hexadecimal digest of Text.
 	Text, SHA string
-	// Batch runs the body for several calls, behind one guard. Only scripts of the kinds Vote and Release have one.
+	// Batch runs the body for several calls, behind one guard. It may be nil.
 	Batch *Script
 }
 
-// NewScript adds the guard to the body of a script.
+// NewScript adds the guard to the body of a script. Calls of the kinds Vote and Release form batches.
 func NewScript(name string, kind Kind, body string) *Script {
-	s := newScript(name, kind, body)
 	if kind == Vote || kind == Release {
-		s.Batch = newScript(name, kind, batched(body))
+		return NewBatchedScript(name, kind, body)
 	}
+	return newScript(name, kind, body)
+}
+
+// NewBatchedScript is NewScript for a script whose calls form batches. The kind must not be Refill.
+func NewBatchedScript(name string, kind Kind, body string) *Script {
+	return newScript(name, kind, body).WithBatch(batched(body))
+}
+
+// WithBatch gives a new script a Batch with this body, and returns the script. The body must do what that of the function batched does.
+func (s *Script) WithBatch(body string) *Script {
+	s.Batch = newScript(s.Name, s.Kind, body)
 	return s
 }
 
@@ -74,6 +84,8 @@ type Call struct {
 	// Within is the maximum time to wait for the answer. If it is zero or longer than node_timeout, node_timeout
 	// applies.
 	Within time.Duration
+	// IsLarge keeps the call out of batches, because its arguments or its reply can have a megabyte. It can overtake calls that are not large.
+	IsLarge bool
 	// Era is the result of Servers.Era when the operation sent its first call. It may be 0 for calls that are all sent at once.
 	Era uint64
 }
