@@ -62,12 +62,9 @@ func parseCompanion(s string) (c companion) {
 // Most of a script's time is spent in its Redis calls, so the scripts make as few calls as possible.
 const (
 	luaLook = `local function look(i)
-  local token = redis.pcall('GET', KEYS[i])
-  if not token then return false, '' end
-  if type(token) == 'table' then token = '' end
-  local companion = redis.pcall('GET', KEYS[i+1])
-  if type(companion) ~= 'string' then companion = '' end
-  return token, companion
+  local found = redis.call('MGET', KEYS[i], KEYS[i+1])
+  if not found[1] and redis.call('EXISTS', KEYS[i]) == 0 then return false, '' end
+  return found[1] or '', found[2] or ''
 end
 `
 	luaSeen = luaLook + `local function seen(reply)

@@ -268,3 +268,20 @@ func alikeTTL(a, b string) bool {
 	m, err2 := strconv.Atoi(strings.TrimPrefix(b, ":"))
 	return err == nil && err2 == nil && n > 2*ttlSlack && n-m <= ttlSlack && m-n <= ttlSlack
 }
+
+// The model only has strings. MGET does not tell another type from a missing key.
+func TestKeyOfAnotherTypeIsHeldByNoToken(t *testing.T) {
+	conn, err := redistest.Start(t).Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &scriptWalk{t: t, conn: conn}
+	w.real("MSET", voting.IdentityKey, "identity", voting.SettingsKey, "settings")
+	w.real("RPUSH", "list", "t")
+	servers := &realServers{t: t, conns: []*redistest.Conn{conn}}
+	var got []reading
+	servers.Call(voting.Call{Script: queryScript, Keys: scriptKeys([]string{"list", "free"})}, func(a voting.Answer) { got = readings(a.Values, 2) })
+	if !got[0].held || got[0].token != "" || got[1].held {
+		t.Errorf("a list and a free key are read as %+v", got)
+	}
+}
