@@ -75,7 +75,7 @@ func TestSessionsOwnRefusalsHaveTheirCauses(t *testing.T) {
 }
 
 func TestCommandsOfRateLimitersOnCountersNameModeOwner(t *testing.T) {
-	const cure = "put {keys: \"count:rate:*\", mode: owner} first in `counters`"
+	const cure = "put {keys: \"count:rate:*\", mode: owner} first in `counters` (only for rate limits, because these keys then start over)"
 	for _, input := range []string{"EXPIRE K 1", "PEXPIRE K 1", "EXPIREAT K 1", "PEXPIREAT K 1", "SETEX K 1 0", "PSETEX K 1 0", "GETEX K EX 1",
 		"EVAL x 1 K", "EVAL x 2 other K", "EVALSHA " + strings.Repeat("0", 40) + " 1 K", "FCALL f 1 K"} {
 		sc := newQuorumScene(t, 1)

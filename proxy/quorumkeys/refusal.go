@@ -69,10 +69,11 @@ func OrInPool(quorumKeys *session.QuorumKeys) string {
 
 // keepInPool returns the cure for a rate limit. glob is a result of misfit.RateLimits.
 func keepInPool(glob string) string {
+	const cost = " (only for rate limits, because these keys then start over)"
 	if glob == "" {
-		return "keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`"
+		return "keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`" + cost
 	}
-	return `keep rate limits in a pool: put {keys: "` + glob + `", mode: owner} first in ` + "`counters`"
+	return `keep rate limits in a pool: put {keys: "` + glob + `", mode: owner} first in ` + "`counters`" + cost
 }
 
 // limitsRate reports whether a command treats a counter as a rate limit. The engine refuses the TTL of a SET.

@@ -157,7 +157,8 @@ func parseSet(o *operation, args [][]byte) (text string) {
 		}
 	}
 	if ttl {
-		return "ERR a TTL is not supported on counter keys, which never expire; keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`"
+		return "ERR a TTL is not supported on counter keys, which never expire; keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`" +
+			" (only for rate limits, because these keys then start over)"
 	}
 	o.arg, text = integer(args[2])
 	return text

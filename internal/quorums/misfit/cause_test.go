@@ -31,3 +31,11 @@ func TestOnlyRefusalsHaveACause(t *testing.T) {
 		}
 	}
 }
+
+func TestCuresThatTakeCountersOffTheQuorumSayThatTheyStartOver(t *testing.T) {
+	for _, c := range []Cause{Expiry, Unsupported, Transaction} {
+		if cure := c.Explain().Cure; !strings.Contains(cure, "start over") {
+			t.Error(cure)
+		}
+	}
+}
