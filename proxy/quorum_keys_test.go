@@ -206,6 +206,16 @@ func TestAccountWithKeyPrefixCanRunScriptsOnLocks(t *testing.T) {
 	}
 }
 
+func TestAccountWithKeyPrefixCanCallARenamedLockScriptByDigest(t *testing.T) {
+	const renamed = `local mine = ARGV[1] if redis.call('get', KEYS[1]) == mine then return redis.call('del', KEYS[1]) else return 0 end`
+	sc := newTenantQuorumScene(t)
+	digest := string(sc.core.Scripts.Keep([]byte(renamed)).Digest[:]) // as after SCRIPT LOAD
+	call := sc.executes("EVALSHA "+digest+" 1 lock:x t\r\n", "evalsha: EVALSHA "+digest+" 1 a:lock:x t, keys at [3], RESP2")
+	if string(call.Text) != renamed {
+		t.Errorf("the executor gets the text %q", call.Text)
+	}
+}
+
 func TestAccountWithKeyPrefixCannotRunScriptsOnOtherKeys(t *testing.T) {
 	sc := newTenantQuorumScene(t)
 	for _, name := range scriptCommands {

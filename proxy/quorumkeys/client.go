@@ -68,20 +68,26 @@ func (c Client) execute(quorumKeys *session.QuorumKeys, cmd *command.Command, r 
 // Call returns a command in the form that an Executor expects. keys has the positions of the keys in args.
 func (c Client) Call(cmd *command.Command, args [][]byte, keys []int) session.QuorumCall {
 	call := session.QuorumCall{Name: cmd.Name, Args: args, Keys: keys, Protocol: c.s.Client().Protocol}
-	if c.s.Tenant() != nil { // leave call.Text empty, because accounts with a key_prefix do not share scripts with others
-		return call
-	}
 	switch {
-	case scripts.ByText(cmd):
+	case scripts.ByText(cmd) && c.s.Tenant() == nil:
 		c.s.Loop.Scripts.Keep(args[1]) // for a later EVALSHA
 	case scripts.ByDigest(cmd):
-		if d, ok := scripts.ParseDigest(args[1]); ok {
-			if known := c.s.Loop.Scripts.Find(d); known != nil {
-				call.Text = []byte(known.Body)
-			}
-		}
+		call.Text = c.textOf(args[1])
 	}
 	return call
+}
+
+// textOf returns a copy of the script with a digest, or nil. Accounts with a key_prefix share only lock scripts with others.
+func (c Client) textOf(digest []byte) []byte {
+	if c.s.Tenant() != nil {
+		if isLock, _ := c.s.Loop.Scripts.IsLockByDigest(digest); !isLock {
+			return nil
+		}
+	}
+	if known := c.s.Loop.Scripts.FindText(digest); known != nil {
+		return []byte(known.Body)
+	}
+	return nil
 }
 
 // submit passes a call to the executor. If the command is on a lock or can block, the session waits for its

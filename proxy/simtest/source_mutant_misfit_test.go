@@ -28,5 +28,7 @@ func misfitMutants() []unitMutant {
 		{"the key of each lock script is examined", cached, "«b.used >= looksPerSecond»", "false", "../proxy/TestLoopExaminesFewLockScriptsEachSecond", "the examined keys"},
 		{"an expiry in a transaction gets no pattern", "../proxy/quorumkeys/match.go", "case «limitsRate(quorumKeys, cmd)»:", "false",
 			"../proxy/TestSessionsOwnRefusalsHaveTheirCauses", "EXPIRE count:a"},
+		{"a tenant gets the text of any script", "../proxy/quorumkeys/client.go", "(digest); «!isLock» {", "isLock && false",
+			"../proxy/TestAccountWithKeyPrefixCanRunScriptsOnLocks", "another client sent"},
 	}
 }
