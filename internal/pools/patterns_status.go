@@ -23,7 +23,14 @@ func (p *pool) patternStates() *api.Patterns {
 		planned, states.Unfollowed = found.Patterns, p.sidecar != nil
 	}
 	for i, one := range planned {
-		states.Planned = append(states.Planned, describePattern(one, found.InOtherDatabase || table.File().Lacks(planned, i)))
+		described := describePattern(one, found.InOtherDatabase || table.File().Lacks(planned, i))
+		switch {
+		case one.Leaving:
+			described.Part = patterns.Part(one, planned)
+		case !found.InOtherDatabase:
+			described.Part = patterns.Part(one, table.File().Patterns)
+		}
+		states.Planned = append(states.Planned, described)
 	}
 	waiting := table.Waiting(p.name)
 	for _, one := range waiting {

@@ -30,5 +30,6 @@ func misfitMutants() []unitMutant {
 			"../proxy/TestSessionsOwnRefusalsHaveTheirCauses", "EXPIRE count:a"},
 		{"a tenant gets the text of any script", "../proxy/quorumkeys/client.go", "(digest); «!isLock» {", "isLock && false",
 			"../proxy/TestAccountWithKeyPrefixCanRunScriptsOnLocks", "another client sent"},
+		{"a new exception removes its whole pattern", "pools/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
 	}
 }

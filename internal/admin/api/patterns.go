@@ -29,4 +29,6 @@ type Pattern struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Refused is set if this proxy refuses the keys: it lacks a planned pattern or its quorum, or waits for the fleet to heed an unshared one.
 	Refused bool `json:"refused,omitempty"`
+	// Part is a text such as `"counter:rate:*" within "counter:*"` if Leaving and Refused concern only the keys of new exceptions.
+	Part string `json:"-"`
 }

@@ -1,8 +1,10 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ringmain/internal/admin/api"
@@ -68,7 +70,7 @@ func patternsWith(list []api.Pattern, is func(api.Pattern) bool) []api.Pattern {
 func describePatterns(list []api.Pattern) string {
 	var parts []string
 	for i, p := range list {
-		part := fmt.Sprintf("the %ss %q", p.Kind, p.Keys)
+		part := fmt.Sprintf("the %ss %s", p.Kind, cmp.Or(p.Part, strconv.Quote(p.Keys)))
 		if i+1 == len(list) || !slices.Equal(list[i+1].Nodes, p.Nodes) {
 			part += fmt.Sprintf(" on quorum %s (%s)", p.Quorum, strings.Join(p.Nodes, ", "))
 		}

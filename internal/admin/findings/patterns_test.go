@@ -1,6 +1,11 @@
 package findings
 
-import "ringmain/internal/admin/api"
+import (
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+)
 
 // otherPatterns has each disagreement on locks and counters.
 func otherPatterns(objectors ...string) func(*Reading) {
@@ -20,4 +25,13 @@ func otherPatterns(objectors ...string) func(*Reading) {
 			Ignorers: []string{"10.0.0.9"}, Objectors: objectors,
 		}
 	})
+}
+
+func TestOnlyTheExceptedKeysOfAPatternAreCalledRemoved(t *testing.T) {
+	list := Diagnose(readingAt(0), readingAt(10, inPool(func(p *api.PoolState) {
+		p.Patterns = &api.Patterns{Planned: []api.Pattern{{Kind: "counter", Keys: "counter:*", Part: `"counter:rate:*" within "counter:*"`, Leaving: true}}}
+	})))
+	if len(list) != 1 || !strings.Contains(list[0].Text, `removed the counters "counter:rate:*" within "counter:*"`) {
+		t.Errorf("the findings are %+v", list)
+	}
 }

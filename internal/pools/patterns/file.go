@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -161,6 +162,28 @@ func index(list []state.Pattern, p state.Pattern) int {
 	return slices.IndexFunc(list, func(other state.Pattern) bool {
 		return other.Keys == p.Keys && slices.Equal(other.Except, p.Except) && other.IsLock() == p.IsLock() && other.Quorum.IsSame(p.Quorum)
 	})
+}
+
+// excepted returns the globs that a list takes out of p while it keeps the rest of p, or none if it has no such successor of p.
+func excepted(p state.Pattern, list []state.Pattern) []string {
+	for _, next := range list {
+		if next.Keys == p.Keys && !next.Leaving && next.IsLock() == p.IsLock() && next.Quorum.IsSame(p.Quorum) {
+			return slices.DeleteFunc(slices.Clone(next.Except), func(glob string) bool { return slices.Contains(p.Except, glob) })
+		}
+	}
+	return nil
+}
+
+// Part describes the result of excepted, as in `"counter:rate:*" within "counter:*"`. It returns "" if there are none.
+func Part(p state.Pattern, list []state.Pattern) string {
+	globs := excepted(p, list)
+	if len(globs) == 0 {
+		return ""
+	}
+	for i, glob := range globs {
+		globs[i] = strconv.Quote(glob)
+	}
+	return strings.Join(globs, ", ") + " within " + strconv.Quote(p.Keys)
 }
 
 // covers reports whether a certainly has all keys of b.

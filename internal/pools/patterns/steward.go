@@ -240,12 +240,25 @@ func (s *Steward) logChanges(before, next *state.Patterns) {
 		}
 	}
 	logEach("the fleet keeps a pattern on a quorum", missingIn(before.List, next.List))
-	logEach("the fleet has removed a pattern", missingIn(next.List, before.List))
-	for _, p := range filter(missingIn(next.List, before.List), isCounter) {
-		s.Log.Warn("the keys of a removed pattern of counters do not get their values from the quorum", "keys", p.Keys, "quorum", p.Quorum.Name)
+	for _, p := range missingIn(next.List, before.List) {
+		s.logRemoval(p, next.List)
 	}
 	logEach("a pattern is settled, and no longer depends on the pool", missingIn(filter(before.List, isSettled), filter(next.List, isSettled)))
 	if len(before.Ignorers) == 0 && len(next.Ignorers) > 0 {
 		s.Log.Warn("proxies may ignore the fleet's locks and counters: upgrade them, and let them follow the plan", "hosts", next.Ignorers)
+	}
+}
+
+// logRemoval names the keys that leave the quorum with p. If p has only got other exceptions, these are not all its keys.
+func (s *Steward) logRemoval(p state.Pattern, remaining []state.Pattern) {
+	message, globs := "the fleet has taken keys out of a pattern", excepted(p, remaining)
+	if len(globs) == 0 {
+		message, globs = "the fleet has removed a pattern", []string{p.Keys}
+	}
+	for _, glob := range globs {
+		s.Log.Info(message, "keys", glob, "quorum", p.Quorum.Name)
+		if isCounter(p) {
+			s.Log.Warn("the keys of a removed pattern of counters do not get their values from the quorum", "keys", glob, "quorum", p.Quorum.Name)
+		}
 	}
 }

@@ -1,10 +1,12 @@
 package patterns
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -76,6 +78,8 @@ type refusal struct {
 	pattern state.Pattern
 	exempt  []state.Pattern
 	cause   cause
+	// part is a result of Part, for the text.
+	part string
 }
 
 // cause says why a proxy refuses keys.
@@ -215,7 +219,7 @@ func (v *view) addRefusals(file File, planned []state.Pattern) {
 			continue
 		}
 		onQuorum := filter(file.Patterns, func(own state.Pattern) bool { return own.Quorum.IsSame(p.Quorum) })
-		r := refusal{pattern: p, exempt: slices.Concat(planned[:i], onQuorum)}
+		r := refusal{pattern: p, exempt: slices.Concat(planned[:i], onQuorum), part: Part(p, file.Patterns)}
 		if p.Leaving {
 			r.cause = isLeaving
 		}
@@ -247,7 +251,7 @@ func (v *view) add(r refusal) {
 
 // text returns the error for clients.
 func (r refusal) text() string {
-	keys := fmt.Sprintf("the %ss %q on its quorum %q", KindOf(r.pattern), r.pattern.Keys, r.pattern.Quorum.Name)
+	keys := fmt.Sprintf("the %ss %s on its quorum %q", KindOf(r.pattern), cmp.Or(r.part, strconv.Quote(r.pattern.Keys)), r.pattern.Quorum.Name)
 	switch r.cause {
 	case isPending:
 		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds, or see ringmain status"

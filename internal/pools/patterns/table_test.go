@@ -1,6 +1,7 @@
 package patterns
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -76,6 +77,29 @@ func TestRefusalOfALeavingPatternDoesNotAskForItBack(t *testing.T) {
 	if text := (*table.Refusals())[0].Refusal; !strings.Contains(text, "until their removal is complete") {
 		t.Error(text)
 	}
+}
+
+func TestNewExceptionIsNotCalledTheRemovalOfItsPattern(t *testing.T) {
+	narrowed := fileOf("n:rate:*=owner", "n:*=q")
+	play(t, func(s *scene) {
+		s.start("first", "n:*=q")
+		s.pass(time.Minute)
+		s.members["first"].file = narrowed
+		s.pass(10 * time.Second)
+		before, table := s.plan.Patterns, NewTable(narrowed)
+		table.Follow("main", &s.plan)
+		if text := (*table.Refusals())[0].Refusal; !strings.Contains(text, `the counters "n:rate:*" within "n:*" on its quorum "q" until their removal`) {
+			t.Error(text)
+		}
+		s.pass(2 * time.Minute)
+		var log strings.Builder
+		(&Steward{Log: slog.New(slog.NewTextHandler(&log, nil))}).logChanges(before, s.plan.Patterns)
+		for _, want := range []string{`out of a pattern" keys=n:rate:*`, `values from the quorum" keys=n:rate:*`} {
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("the log lacks %s:\n%s", want, &log)
+			}
+		}
+	})
 }
 
 func TestPlanThatIsNotFollowedStillBinds(t *testing.T) {
