@@ -53,6 +53,9 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 		{lock, "", "DELIFEQ K " + strings.Repeat("secret", 11000), misfit.Other},
 		{counter, "", "EXPIRE K 1", misfit.Expiry},
 		{counter, "", "SET K 0 EX 1", misfit.Expiry},
+		{counter, "", "SET K secret", misfit.NotInteger},
+		{counter, "", "SETNX K secret", misfit.NotInteger},
+		{counter, "", "GETSET K secret", misfit.NotInteger},
 		{counter, "", "INCRBYFLOAT K 0.5", misfit.Unsupported},
 		{counter, "", "MGET K other", misfit.OtherKeys},
 		{counter, ", max_keys: 1, deadline: 30s", "INCR K", misfit.MaxKeys},
@@ -62,6 +65,7 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 		{lock, "", "SET K secret NX EX 0", misfit.None},
 		{lock, "", "DELEX K IFEQ", misfit.None},
 		{lock, "", "EVALSHA " + strings.Repeat("0", 40) + " 1 K", misfit.None},
+		{counter, "", "INCRBY K secret", misfit.None},
 		{counter, "", "DECRBY K -9223372036854775808", misfit.None},
 	}
 	patterns := map[string]string{}

@@ -67,7 +67,7 @@ func (q *request) done(reply []byte) {
 	q.finish()
 	q.answered = true
 	s := q.s
-	if cause, text := misfit.OfReply(reply); cause != misfit.None {
+	if cause, text := q.causeOf(reply); cause != misfit.None {
 		report(s, Refusal{text, cause, q.pattern, q.key}, misfit.Example{Command: q.name, Database: q.database, Error: text})
 	}
 	if !s.Gone() {
@@ -76,6 +76,13 @@ func (q *request) done(reply []byte) {
 	if q.submitted { // otherwise, Execute has not returned yet, and submit still uses q
 		q.pool.put(q)
 	}
+}
+
+func (q *request) causeOf(reply []byte) (cause misfit.Cause, text string) {
+	if q.pattern.Kind == session.KindCounter {
+		return misfit.OfCounterReply(q.name, reply)
+	}
+	return misfit.OfReply(reply)
 }
 
 // reply sends the reply to the client.

@@ -31,5 +31,6 @@ func misfitMutants() []unitMutant {
 		{"a tenant gets the text of any script", "../proxy/quorumkeys/client.go", "(digest); «!isLock» {", "isLock && false",
 			"../proxy/TestAccountWithKeyPrefixCanRunScriptsOnLocks", "another client sent"},
 		{"a new exception removes its whole pattern", "pools/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
+		{"a wrong increment is a misfit", "quorums/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
 	}
 }

@@ -23,6 +23,7 @@ const (
 	UnknownScript
 	Unsupported
 	Expiry
+	NotInteger
 	Database
 	OtherKeys
 	Transaction
@@ -61,6 +62,8 @@ var explanations = [Causes]Explanation{
 		Cure: "Use the commands in docs/locks.md#commands, or " + toPool + ". Counters then start over."},
 	Expiry: {Reason: "counters on a quorum have neither TTLs nor scripts", ChangesTerms: true, NeedsFile: true,
 		Cure: "Keep rate limits in a pool: give them a pattern with `mode: owner`, first in `counters`. Do this only for rate limits, because these keys then start over."},
+	NotInteger: {Reason: "counters on a quorum hold only integers", ChangesTerms: true,
+		Cure: "If the pattern catches cached values, narrow it, or give them other names."},
 	Database:  {Reason: "its database is not listed", Cure: "Add the database to `databases`."},
 	OtherKeys: {Reason: "its keys do not all match the same pattern", Cure: "Send separate commands, or name the keys so that one pattern matches all."},
 	Transaction: {Reason: "a quorum does not support this transaction", ChangesTerms: true, NeedsFile: true,
@@ -107,6 +110,14 @@ var phrases = []struct {
 	{"there are no fencing numbers", NoFencing},
 	{"as max_keys allows", MaxKeys},
 	{overloaded, Overload},
+}
+
+// OfCounterReply is OfReply for a command on a counter. Redis would store any value, but increments only by integers, too.
+func OfCounterReply(command string, reply []byte) (cause Cause, text string) {
+	if stores := command == "set" || command == "setnx" || command == "getset"; stores && bytes.HasPrefix(reply, []byte("-"+resp.TextNotInteger)) {
+		return NotInteger, resp.TextNotInteger
+	}
+	return OfReply(reply)
 }
 
 // OfReply returns the Cause in the complete reply of a quorum's engine, and unless that is None, the error. These errors have neither keys

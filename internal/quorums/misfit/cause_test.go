@@ -39,3 +39,11 @@ func TestCuresThatTakeCountersOffTheQuorumSayThatTheyStartOver(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAValueThatRedisWouldStoreIsAMisfit(t *testing.T) {
+	for command, want := range map[string]Cause{"set": NotInteger, "setnx": NotInteger, "getset": NotInteger, "incrby": None} {
+		if got, _ := OfCounterReply(command, []byte("-ERR value is not an integer or out of range\r\n")); got != want {
+			t.Errorf("%s has the cause %d, want %d", command, got, want)
+		}
+	}
+}
