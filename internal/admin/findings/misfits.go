@@ -187,15 +187,29 @@ func suggestPatterns(r *Reading, list []cachedLocks) (todo action) {
 // shownPatterns is how many patterns a sentence names.
 const shownPatterns = 5
 
-// enumerateSome names the first distinct patterns.
+// enumerateSome names the first distinct patterns, and counts the others. globs must not be empty.
 func enumerateSome(globs []string) string {
-	var quoted []string
-	for _, glob := range globs {
-		if text := "`\"" + glob + "\"`"; len(quoted) < shownPatterns && !slices.Contains(quoted, text) {
-			quoted = append(quoted, text)
+	var parts []string
+	for _, glob := range distinct(globs) {
+		parts = append(parts, "`\""+glob+"\"`")
+	}
+	if more := len(parts) - shownPatterns; more > 0 {
+		parts = append(parts[:shownPatterns], fmt.Sprintf("%d more", more))
+	}
+	if last := len(parts) - 1; last > 0 {
+		return strings.Join(parts[:last], ", ") + " and " + parts[last]
+	}
+	return parts[0]
+}
+
+// distinct returns a list without its repetitions, in the same order.
+func distinct(list []string) (kept []string) {
+	for _, text := range list {
+		if !slices.Contains(kept, text) {
+			kept = append(kept, text)
 		}
 	}
-	return wording.Enumerate(quoted)
+	return kept
 }
 
 // keepDefault warns that a flag replaces the default pattern.

@@ -70,3 +70,15 @@ func variantsOfMisfits() (list []func(*Reading)) {
 	fromFlags := all(withQuorum("votes"), func(r *Reading) { r.FromFlags = true })
 	return []func(*Reading){all(list...), all(fromFlags, longLocks), all(fromFlags, rateLimits), all(fromFlags, cachingLocks)}
 }
+
+func TestFivePatternsAreNamedAndTheOthersCounted(t *testing.T) {
+	for globs, want := range map[string]string{
+		"a a":               "a",
+		"a b c d e":         "a, b, c, d and e",
+		"a b a c d e f g h": "a, b, c, d, e and 3 more",
+	} {
+		if got := strings.NewReplacer("`", "", `"`, "").Replace(enumerateSome(strings.Fields(globs))); got != want {
+			t.Errorf("%s: %q, want %q", globs, got, want)
+		}
+	}
+}
