@@ -45,5 +45,5 @@ func (c Client) NoteLockScript(key []byte) {
 	}
 	s := misfit.Suggest(key, keyPrefix)
 	source := misfit.CachedLocks{Pool: pool.Name, Database: c.s.Client().Database, IsUnlisted: !c.inListedDatabase(), Glob: s.Glob, Shared: s.Shared}
-	loop.Peers.Misfits.Cached.Note(source, s.Exact, loop.Events.Now())
+	loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now())
 }

@@ -14,6 +14,8 @@ const (
 	ReportInterval = time.Minute
 	// MaxSources is the number of sources in a List. While it is full, others are ignored.
 	MaxSources = 32
+	// maxAlike is about how many of these are locks whose names begin with the same word.
+	maxAlike = 8
 )
 
 // Refusal is a source of refused commands.
@@ -49,6 +51,24 @@ type Lists struct {
 	// The example of Cached is Suggestion.Exact.
 	Cached List[CachedLocks, string]
 }
+
+// NoteCached is Note for l.Cached. Names such as user:alice:lock are a source each, so it ignores those that would crowd out the others.
+func (l *Lists) NoteCached(source CachedLocks, exact string, now time.Time) (count uint64) {
+	if e, _ := l.Cached.find(source, now); e == nil {
+		alike, first := 0, source.firstWord()
+		for _, other := range l.Cached.load() {
+			if !other.hasEnded(now) && other.source.firstWord() == first {
+				alike++
+			}
+		}
+		if alike >= maxAlike {
+			return 0
+		}
+	}
+	return l.Cached.Note(source, exact, now)
+}
+
+func (c CachedLocks) firstWord() string { return word.FindString(c.Glob + c.Shared) }
 
 // Recent is the content of Lists at one time.
 type Recent struct {

@@ -1,6 +1,7 @@
 package misfit
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -77,5 +78,16 @@ func TestKnownSourceNeedsNeitherTheLockNorMemory(t *testing.T) {
 	defer l.mu.Unlock()
 	if n := testing.AllocsPerRun(10, func() { l.Note(Refusal{}, Example{}, start) }); n > 0 {
 		t.Errorf("%v allocations", n)
+	}
+}
+
+func TestLocksWithOneBeginningLeaveRoomForOthers(t *testing.T) {
+	var l Lists
+	for _, name := range strings.Split("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPa", "") {
+		l.NoteCached(CachedLocks{Glob: "user:" + name + ":lock"}, "", start)
+	}
+	l.NoteCached(CachedLocks{Glob: "mutex:*"}, "", start)
+	if got := l.Recent(start).Cached; len(got) != maxAlike+1 || got[0].Count != 2 || got[maxAlike].Source.Glob != "mutex:*" {
+		t.Errorf("the sources are %+v", got)
 	}
 }
