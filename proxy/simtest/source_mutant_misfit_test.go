@@ -33,5 +33,6 @@ func misfitMutants() []unitMutant {
 		{"a new exception removes its whole pattern", "pools/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
 		{"a wrong increment is a misfit", "quorums/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
 		{"locks of users crowd out the others", list, "«alike >= maxAlike»", "alike < 0", "TestLocksWithOneBeginningLeaveRoomForOthers", "the sources"},
+		{"bursts hide refusals that go on", findings, "case «goesOn == persists(b, r.At)»:", "goesOn || true", "TestWarningNamesTheRefusalsThatGoOn", "the finding"},
 	}
 }

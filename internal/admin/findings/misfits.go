@@ -34,15 +34,23 @@ func persists(s refusals, now time.Time) bool {
 	return s.Count >= minRefusals && s.Last.Sub(s.First) >= refusalSpan && now.Sub(s.Last) < refusalPause
 }
 
-// diagnoseRefusals reports the commands on locks and counters that were refused, the most frequent first.
+// diagnoseRefusals reports the commands on locks and counters that were refused: first those that persist, then the most frequent.
 func diagnoseRefusals(r *Reading) []Finding {
 	all := slices.Clone(r.Misfits.Refusals)
 	if len(all) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(all, func(a, b refusals) int { return cmp.Compare(b.Count, a.Count) })
+	slices.SortStableFunc(all, func(a, b refusals) int {
+		switch goesOn := persists(a, r.At); {
+		case goesOn == persists(b, r.At):
+			return cmp.Compare(b.Count, a.Count)
+		case goesOn:
+			return -1
+		}
+		return 1
+	})
 	f := Finding{Level: LevelNotice, Kind: KindCommandsRefused, Text: "Commands on locks or counters were refused, which libraries often hide."}
-	if slices.ContainsFunc(all, func(s refusals) bool { return persists(s, r.At) }) {
+	if persists(all[0], r.At) {
 		f.Level, f.Text = LevelWarning, "Commands on locks or counters keep being refused, which libraries often hide."
 	}
 	shown := all[:min(len(all), shownRefusals)]

@@ -82,3 +82,11 @@ func TestFivePatternsAreNamedAndTheOthersCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningNamesTheRefusalsThatGoOn(t *testing.T) {
+	burst := refused(misfit.Delete, misfit.Example{Command: "del"}, 1000, time.Second, 0)
+	f := Diagnose(readingAt(0), readingAt(10, burst, burst, burst, longLocks))[0]
+	if f.Level != LevelWarning || !strings.Contains(f.Text, "hide. SET on") {
+		t.Errorf("the finding is %+v", f)
+	}
+}
