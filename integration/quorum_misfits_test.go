@@ -91,6 +91,9 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 			t.Errorf("%.60s gets %q, and the log has %q", row.commands, reply, logged)
 		}
 	}
+	if reply := ready.do("SET", "k0:a", "t", "NX", "EX", "120"); !strings.HasSuffix(reply, "1m0s; shorten it, or raise max_ttl or --max-ttl (at most 1h)\r\n") {
+		t.Errorf("a long lock gets %q", reply)
+	}
 	if strings.Contains(r.log.String(), "secret") {
 		t.Error("the log has a token")
 	}

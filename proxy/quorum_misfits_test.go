@@ -37,7 +37,7 @@ func TestRefusalIsLoggedOnceAMinuteWithACutKeyAndNoToken(t *testing.T) {
 	}
 	got := log.String()
 	if strings.Count(got, "\n") != 2 || strings.Contains(got, "secret") || strings.Contains(got, strings.Repeat("k", misfit.MaxKey)) ||
-		!strings.Contains(got, `command=set key="lock:\nkkk`) || !strings.Contains(got, "raise the pattern's `max_ttl`.\" count=61 client=client") {
+		!strings.Contains(got, `command=set key="lock:\nkkk`) || !strings.Contains(got, "to at most 1h. Longer locks need `mode: owner`, and are only as safe as their pool.\" count=61 client=client") {
 		t.Errorf("the log is:\n%s", got)
 	}
 }

@@ -77,7 +77,8 @@ func describeRefusals(s refusals, now time.Time) string {
 	}
 	switch s.Source.Cause {
 	case misfit.LongTTL, misfit.ShortTTL, misfit.Other: // the cure depends on the figures
-		reason = cmp.Or(strings.TrimPrefix(s.Example.Error, "ERR "), reason)
+		figures, _, _ := strings.Cut(strings.TrimPrefix(s.Example.Error, "ERR "), "; shorten it") // the action says that
+		reason = cmp.Or(figures, reason)
 	}
 	times := "once,"
 	if s.Count > 1 {

@@ -131,7 +131,8 @@ func (e *Engine) ttlError(pattern int, ttl time.Duration) string {
 	case ttl < p.MinTTL:
 		return fmt.Sprintf("ERR a TTL of %v is less than min_ttl of lock keys (%s), %v", ttl, p.Name, p.MinTTL)
 	case ttl > p.MaxTTL:
-		return fmt.Sprintf("ERR a TTL of %v is more than max_ttl of lock keys (%s), %v", ttl, p.Name, p.MaxTTL)
+		return fmt.Sprintf("ERR a TTL of %v is more than max_ttl of lock keys (%s), %v; shorten it, or raise max_ttl or --max-ttl (at most 1h)",
+			ttl, p.Name, p.MaxTTL)
 	}
 	return ""
 }

@@ -50,7 +50,8 @@ type Explanation struct {
 const toPool = "leave these keys in their pool, with an earlier pattern that has `mode: owner`"
 
 var explanations = [Causes]Explanation{
-	LongTTL:  {Reason: "the TTL is above max_ttl", Cure: "Ask for a shorter TTL, or raise the pattern's `max_ttl`.", ChangesTerms: true},
+	LongTTL: {Reason: "the TTL is above max_ttl", ChangesTerms: true,
+		Cure: "Ask for a shorter TTL, or raise the pattern's `max_ttl`, to at most 1h. Longer locks need `mode: owner`, and are only as safe as their pool."},
 	ShortTTL: {Reason: "the TTL is below min_ttl", Cure: "Ask for a longer TTL, or lower the pattern's `min_ttl`.", ChangesTerms: true, NeedsFile: true},
 	NoTTL:    {Reason: "the lock has no TTL", Cure: "Give the lock a timeout in the application, or set the pattern's `default_ttl`.", NeedsFile: true},
 	LongHold: {Reason: "the lock was held for longer than max_hold", Cure: "Look for a holder that hangs, or raise the pattern's `max_hold`."},
