@@ -36,11 +36,31 @@ func TestLockScriptThatSelectsAListedDatabaseGetsItsKeys(t *testing.T) {
 		{1, selectingRelease, "0", "lock:x"},
 		{0, selectingRelease, "2", "lock:x"}, // the engine refuses it
 		{0, plainRelease, "1", "lock:x"},
+		{2, selectingRelease, "1", "__ringmain:db1:lock:x"},
 	} {
 		sc := newQuorumScene(t, 1)
 		sc.core.Databases, sc.s.Client().Database = router.NewDatabases(1), c.own
 		request := func(key string) string { return "EVALSHA " + c.digest + " 1 " + key + " " + c.argument + " t" }
 		sc.executes(request("lock:x")+"\r\n", "evalsha: "+request(c.key)+", keys at [3], RESP2")
+	}
+}
+
+func TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt(t *testing.T) {
+	for _, rest := range []string{selectingRelease + " 1 lock:x 2 t", plainRelease + " 1 lock:x 0"} {
+		sc := newQuorumScene(t, 1)
+		sc.s.Client().Database = 2
+		sc.refuses("EVALSHA "+rest+"\r\n", "add 2 to")
+	}
+}
+
+func TestMisfitsHaveTheDatabaseThatAScriptSelects(t *testing.T) {
+	sc := newQuorumScene(t, 1)
+	sc.core.Caches, sc.core.StrictKeys = map[string]bool{"main": true}, map[string]bool{"main": true}
+	sc.locks.immediate = "-ERR the script selects database 3, which has no lock keys\r\n"
+	sc.sendsAll("EVALSHA " + selectingRelease + " 1 lock:x 3 t\r\nEVALSHA " + selectingRelease + " 1 mutex:x 3 t\r\n")
+	got := sc.misfits()
+	if len(got.Refusals) != 1 || got.Refusals[0].Example.Database != 3 || len(got.Cached) != 1 || got.Cached[0].Source.Database != 3 || !got.Cached[0].Source.IsUnlisted {
+		t.Errorf("the misfits are %+v", got)
 	}
 }
 

@@ -129,7 +129,7 @@ func TestFollowerKnowsACacheByItsRefuge(t *testing.T) {
 	core.Caches = map[string]bool{"main": false}
 	s := core.NewSession(1, router.ByRoutes)
 	s.Opened(&fakeConn{}, nil)
-	s.Quorum().NoteLockScript([]byte("mutex:a"))
+	s.Quorum().NoteLockScript([]byte("mutex:a"), "", nil)
 	if got := core.Peers.Misfits.Recent(loop.now).Cached; len(got) != 1 {
 		t.Errorf("the suggestions are %+v", got)
 	}
@@ -138,7 +138,7 @@ func TestFollowerKnowsACacheByItsRefuge(t *testing.T) {
 func TestSuggestionHasTheAccountsPrefixAndTheDatabase(t *testing.T) {
 	sc := newTenantQuorumScene(t)
 	sc.core.Caches, sc.s.Client().Database = map[string]bool{"main": true}, 2
-	sc.s.Quorum().NoteLockScript([]byte("a::1:report"))
+	sc.s.Quorum().NoteLockScript([]byte("a::1:report"), "", nil)
 	want := misfit.CachedLocks{Pool: "main", Database: 2, IsUnlisted: true, Shared: "a::1:"}
 	if got := sc.misfits().Cached; len(got) != 1 || got[0].Source != want || got[0].Example != "a::1:report" {
 		t.Errorf("the suggestions are %+v", got)
@@ -150,7 +150,7 @@ func TestLoopExaminesFewLockScriptsEachSecond(t *testing.T) {
 	sc.core.Caches = map[string]bool{"main": true}
 	for range 2 {
 		for i := range 1000 {
-			sc.s.Quorum().NoteLockScript(fmt.Append(nil, "mutex:", i))
+			sc.s.Quorum().NoteLockScript(fmt.Append(nil, "mutex:", i), "", nil)
 		}
 		sc.loop.now = sc.loop.now.Add(time.Second)
 	}

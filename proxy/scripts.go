@@ -37,7 +37,7 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 // notePlan is called once for each call of a script or function, when it has been sent, queued or answered.
 func (s *Session) notePlan(plan *scripts.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if s.core.Caches != nil && keys.Found && !keys.Implied && plan.SuggestsLock(cmd, args) {
-		s.Quorum().NoteLockScript(keys.First)
+		s.Quorum().NoteLockScript(keys.First, cmd.Name, args)
 	}
 	plan.CountUnchecked(&s.core.Peers.Unchecked)
 	for _, name := range plan.Flushes {

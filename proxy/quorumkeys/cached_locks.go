@@ -23,8 +23,8 @@ func (b *lookBudget) isSpent(now time.Duration) bool {
 }
 
 // NoteLockScript is called when a pool gets a script of a lock library, although there is a quorum. If that pool is a cache, and no
-// pattern leaves the key there on purpose, the status suggests one.
-func (c Client) NoteLockScript(key []byte) {
+// pattern leaves the key there on purpose, the status suggests one. name and args are those of the command.
+func (c Client) NoteLockScript(key []byte, name string, args [][]byte) {
 	loop := c.s.Loop
 	if c.pool.looks.isSpent(loop.Elapsed()) {
 		return
@@ -43,7 +43,7 @@ func (c Client) NoteLockScript(key []byte) {
 	if t := c.s.Tenant(); t != nil {
 		keyPrefix = t.Prefix()
 	}
-	s := misfit.Suggest(key, keyPrefix)
-	source := misfit.CachedLocks{Pool: pool.Name, Database: c.s.Client().Database, IsUnlisted: !c.inListedDatabase(), Glob: s.Glob, Shared: s.Shared}
+	s, database := misfit.Suggest(key, keyPrefix), c.databaseOf(name, args)
+	source := misfit.CachedLocks{Pool: pool.Name, Database: database, IsUnlisted: !c.isListed(database), Glob: s.Glob, Shared: s.Shared}
 	loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now())
 }

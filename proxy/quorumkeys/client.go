@@ -100,7 +100,7 @@ func (c Client) submit(q *request, quorumKeys *session.QuorumKeys, call session.
 		c.s.Suspend()
 	}
 	key := call.Args[call.Keys[0]]
-	q.pattern, q.name, q.database = quorumKeys, call.Name, c.databaseOf(call)
+	q.pattern, q.name, q.database = quorumKeys, call.Name, c.databaseOf(call.Name, call.Args)
 	q.key = append(q.key, key[:min(len(key), misfit.MaxKey)]...)
-	q.submit(c.s, c.pending, quorumKeys.Executor, withNames(call, q.database), seq)
+	q.submit(c.s, c.pending, quorumKeys.Executor, withNames(call, c.namingDatabase(q.database)), seq)
 }

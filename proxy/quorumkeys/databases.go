@@ -29,19 +29,37 @@ func (c Client) unlistedDatabase() string {
 		listed, c.s.Client().Database)
 }
 
-// databaseOf returns the database of a call's keys: the client's, unless a lock script selects another listed one. The engine refuses
-// a script that selects any other.
-func (c Client) databaseOf(call session.QuorumCall) int {
+// databaseOf returns the database in which a command works: the client's, unless a lock script selects another one.
+func (c Client) databaseOf(name string, args [][]byte) int {
 	own := c.s.Client().Database
-	first := 3 + len(call.Keys) // the first argument of a script: EVAL text numkeys key …
-	if call.Name != "eval" && call.Name != "evalsha" || first >= len(call.Args) {
+	if name != "eval" && name != "evalsha" {
 		return own
 	}
-	selected, ok := resp.ParseInteger(call.Args[first])
-	if !ok || selected < 0 || selected > math.MaxInt32 || int(selected) == own || !c.isListed(int(selected)) || !scripts.LockSelects(call.Args[1], call.Text) {
+	keys, ok := resp.ParseInteger(args[2]) // EVAL text numkeys key … argument …
+	if !ok || keys < 0 || keys >= int64(len(args)-3) {
+		return own
+	}
+	selected, ok := resp.ParseInteger(args[3+keys])
+	if !ok || selected < 0 || selected > math.MaxInt32 || int(selected) == own {
+		return own
+	}
+	var text []byte
+	if name == "evalsha" {
+		text = c.textOf(args[1])
+	}
+	if !scripts.LockSelects(args[1], text) {
 		return own
 	}
 	return int(selected)
+}
+
+// namingDatabase returns the database whose names the keys get, for a result of databaseOf. The engine refuses a script that selects
+// another one.
+func (c Client) namingDatabase(selected int) int {
+	if own := c.s.Client().Database; selected == own || !c.isListed(selected) {
+		return own
+	}
+	return selected
 }
 
 // withNames returns a call whose keys are replaced by their names in a database. It leaves the client's arguments as they are.

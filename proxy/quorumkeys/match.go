@@ -29,7 +29,7 @@ func (c Client) PatternFor(cmd *command.Command, args [][]byte) (quorumKeys *ses
 		r = c.Unsupported(misfit.Expiry, quorumKeys, cmd, own, "", misfit.Expiry.Explain().Reason+"; "+keepInPool(misfit.RateLimits(own, quorumKeys.Matches)))
 	case other != nil:
 		r = c.Unsupported(misfit.OtherKeys, quorumKeys, cmd, own, " together with "+c.quotedKey(other), "such keys cannot be combined with others"+quorumKeys.AllowedCommands())
-	case !c.inListedDatabase():
+	case !c.inListedDatabase() && c.databaseOf(cmd.Name, args) == c.s.Client().Database:
 		r = c.Unsupported(misfit.Database, quorumKeys, cmd, own, "", c.unlistedDatabase())
 	case cmd.Flags&command.ReadOnly != 0 && mayCache(c.s.Client().Tracking, own):
 		r = c.Unsupported(misfit.Tracking, quorumKeys, cmd, own, "", "the client may cache the value (CLIENT TRACKING), and would not be told when it changes")

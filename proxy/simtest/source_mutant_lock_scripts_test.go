@@ -33,8 +33,8 @@ func lockScriptMutants() []unitMutant {
 
 		{"a script gets the locks of another database", "quorums/lock/script.go", "«int64(database) != selected»", "database < 0",
 			"TestScriptThatSelectsADatabaseOnlyGetsItsLocks", "lock:b in database 7"},
-		{"a script selects an unlisted database", databases, "«!c.isListed(int(selected))»", "false", selects, "db2:lock:x"},
-		{"any script selects a database", databases, "«!scripts.LockSelects(call.Args[1], call.Text)»", "false", selects, "6c4a 1 __ringmain:db1"},
+		{"a script selects an unlisted database", databases, "«!c.isListed(selected)»", "false", selects, "db2:lock:x"},
+		{"any script selects a database", databases, "«!scripts.LockSelects(args[1], text)»", "false", selects, "6c4a 1 __ringmain:db1"},
 		{"a tenant's script selects a database", "../proxy/scripts/locks.go", "&& «!entry.Selects»", "true",
 			"../proxy/TestTenantRunsNoLockScriptThatSelectsADatabaseOnAPool", "NOSCRIPT"},
 		{"a known digest waits for the pool", "../proxy/recall.go", "«scripts.IsListedLock(digest)»", "false",

@@ -34,5 +34,7 @@ func misfitMutants() []unitMutant {
 		{"a wrong increment is a misfit", "quorums/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
 		{"locks of users crowd out the others", list, "«alike >= maxAlike»", "alike < 0", "TestLocksWithOneBeginningLeaveRoomForOthers", "the sources"},
 		{"bursts hide refusals that go on", findings, "case «goesOn == persists(b, r.At)»:", "goesOn || true", "TestWarningNamesTheRefusalsThatGoOn", "the finding"},
+		{"any script leaves an unlisted database", "../proxy/quorumkeys/match.go", "«c.databaseOf(cmd.Name, args) == c.s.Client().Database»", "false",
+			"../proxy/TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt", "EVALSHA"},
 	}
 }
