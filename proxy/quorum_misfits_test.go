@@ -158,3 +158,16 @@ func TestLoopExaminesFewLockScriptsEachSecond(t *testing.T) {
 		t.Errorf("the examined keys are %+v", got)
 	}
 }
+
+func TestLocksInACacheAreLoggedOnceForEachSource(t *testing.T) {
+	sc := newQuorumScene(t, 1)
+	var log bytes.Buffer
+	sc.core.Log, sc.core.Caches = slog.New(slog.NewTextHandler(&log, nil)), map[string]bool{"main": true}
+	for _, key := range []string{"mutex:a", "mutex:b", "redlock_a", "mutex:c"} {
+		sc.s.Quorum().NoteLockScript([]byte(key), "", nil)
+		sc.loop.now = sc.loop.now.Add(misfit.ReportInterval)
+	}
+	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "key=mutex:a database=0 pool=main") {
+		t.Errorf("the log is:\n%s", got)
+	}
+}

@@ -23,7 +23,7 @@ func (b *lookBudget) isSpent(now time.Duration) bool {
 }
 
 // NoteLockScript is called when a pool gets a script of a lock library, although there is a quorum. If that pool is a cache, and no
-// pattern leaves the key there on purpose, the status suggests one. name and args are those of the command.
+// pattern leaves the key there on purpose, the log says so once, and the status suggests one. name and args are those of the command.
 func (c Client) NoteLockScript(key []byte, name string, args [][]byte) {
 	loop := c.s.Loop
 	if c.pool.looks.isSpent(loop.Elapsed()) {
@@ -45,5 +45,8 @@ func (c Client) NoteLockScript(key []byte, name string, args [][]byte) {
 	}
 	s, database := misfit.Suggest(key, keyPrefix), c.databaseOf(name, args)
 	source := misfit.CachedLocks{Pool: pool.Name, Database: database, IsUnlisted: !c.isListed(database), Glob: s.Glob, Shared: s.Shared}
-	loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now())
+	if loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) == 1 {
+		loop.Log.Info("a lock is in a cache, which can forget it", "key", string(key[:min(len(key), misfit.MaxKey)]), "database", database,
+			"pool", pool.Name, "cure", "If it must be safe, add the pattern that ringmain status --prefixes suggests.")
+	}
 }
