@@ -97,8 +97,9 @@ type Options struct {
 	CheckFiles func(context.Context)
 	// LookForIgnorers is called before a status that somebody has asked for, and limits its own rate. It may be nil.
 	LookForIgnorers func(context.Context)
-	// FromFlags is as in findings.Reading.
+	// FromFlags and FlagLocks are as in findings.Reading.
 	FromFlags bool
+	FlagLocks []string
 	// Unserved says why the proxy can serve no keys, or returns "". Any goroutine may call it. It may be nil.
 	Unserved func() string
 	// OtherMembers returns the probe addresses of the fleet's other members. Any goroutine may call it. It may be nil.

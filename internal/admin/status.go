@@ -63,7 +63,7 @@ func (a *Admin) status() status {
 		if a.opt.Misfits != nil {
 			r.Misfits = a.opt.Misfits.Recent(r.At)
 		}
-		r.HasServerCLI, r.FromFlags = hasServerCLI(), a.opt.FromFlags
+		r.HasServerCLI, r.FromFlags, r.FlagLocks = hasServerCLI(), a.opt.FromFlags, a.opt.FlagLocks
 		r.Machines = a.machines.at(r.At)
 		before := a.history.before(r)
 		carryOver(before, r)

@@ -20,6 +20,10 @@ import (
 // continue until all clients are disconnected. If an address is already in use, buildAdmin returns an error.
 func (a *App) buildAdmin() error {
 	a.certificates = credentials.NewCertificateWatch(a.tlsSections, a.log)
+	var locks []string
+	for _, l := range a.cfg().Locks {
+		locks = append(locks, l.Keys)
+	}
 	a.admin = admin.New(admin.Options{
 		Version: Version, Loops: a.adminLoops(), Families: proxy.Families(), Servers: a.pools.Servers, Usage: a.pools.Usage,
 		Process: a.processStats, Operator: a.pools.Operator(), Configuration: a.configuration(), Log: a.log,
@@ -27,7 +31,7 @@ func (a *App) buildAdmin() error {
 		MayHaveLogin: config.MayHaveLogin,
 		Locate:       a.locate, Awaited: a.awaitedPlan(), Unserved: a.unserved, OutdatedClients: a.outdatedClients,
 		Store: a.pools, Anchored: a.pools.Anchored, Certificates: a.certificateEnds, StaleCredentials: a.staleCredentials, Site: a.reloading.Site,
-		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0,
+		OtherMembers: a.otherMembers, AwaitFirstProbes: a.pools.AwaitFirstProbes, FromFlags: len(a.cfg().URLs) > 0, FlagLocks: locks,
 		CheckFiles:      a.pools.CheckFiles,
 		Counters:        a,
 		Misfits:         &a.peers.Misfits,

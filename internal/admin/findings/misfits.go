@@ -148,7 +148,7 @@ func diagnoseCachedLocks(r *Reading) (list []Finding) {
 		if len(own) == 0 {
 			continue
 		}
-		rest := join(keepDefault(r), listDatabases(r, own), keepCached(r), changePatterns(r))
+		rest := join(listDatabases(r, own), keepCached(r), changePatterns(r))
 		list = append(list, Finding{Level: LevelNotice, Kind: KindLocksInCache, Pool: p.Name, PrefixesHidden: true,
 			Text:     "Clients take locks in pool " + p.Name + ", a cache that can forget them: no pattern puts them on a quorum.",
 			todo:     join(say("Add a pattern to "+lockSetting(r)+": "+r.Site.Command("status --prefixes")+" suggests one."), rest),
@@ -168,30 +168,33 @@ func lockSetting(r *Reading) string {
 }
 
 // suggestPatterns names prefixes of keys.
-func suggestPatterns(r *Reading, list []cachedLocks) (todo action) {
-	var globs, renamed, exact []string
+func suggestPatterns(r *Reading, list []cachedLocks) action {
+	var globs, exact []string
+	var renaming string
 	for _, s := range list {
-		if s.Source.Glob != "" {
-			globs = append(globs, s.Source.Glob)
-			continue
+		globs = append(globs, cmp.Or(s.Source.Glob, s.Source.Shared+"lock:*"))
+		if s.Source.Glob == "" {
+			renaming = "Some locks must be renamed to begin with `lock:`"
 		}
-		if renamed = append(renamed, s.Source.Shared+"lock:*"); s.Example != "" {
+		if s.Example != "" {
 			exact = append(exact, s.Example)
 		}
 	}
-	if len(globs) > 0 {
-		todo = say("Add " + enumerateSome(globs) + " to " + lockSetting(r) + ", if only locks have such names.")
+	step := "Add " + enumerateSome(globs) + " to " + lockSetting(r)
+	if usesFlags(r) { // the value replaces the present patterns
+		step = "Set `--locks` or `RINGMAIN_LOCKS` to `'" + strings.Join(distinct(slices.Concat(r.FlagLocks, globs)), ",") + "'`"
 	}
-	if len(renamed) > 0 {
-		todo = join(todo, say("Some locks have no word in their names that sets them apart. Begin these with `lock:` in the application, and have "+
-			enumerateSome(renamed)+" in "+lockSetting(r)+"."))
-	}
+	todo := say(step + ", unless that catches cached values.")
 	if len(exact) > 0 {
-		todo = join(todo, say("Or list each whole name, such as "+enumerateSome(exact)+"."))
+		renaming += ", or be listed whole, such as " + enumerateSome(exact)
 	}
-	return join(todo, say("Take no wider pattern: Django and Laravel keep cached values and rate limits under the same prefix, and these would be refused. "+
-		"`max_ttl` must cover the longest lock."))
+	if renaming != "" {
+		todo = join(todo, say(renaming+"."))
+	}
+	return join(todo, say("`max_ttl` must cover the longest lock."))
 }
+
+func usesFlags(r *Reading) bool { return r.FromFlags && !r.Site.InChart() }
 
 // shownPatterns is how many patterns a sentence names.
 const shownPatterns = 5
@@ -221,14 +224,6 @@ func distinct(list []string) (kept []string) {
 	return kept
 }
 
-// keepDefault warns that a flag replaces the default pattern.
-func keepDefault(r *Reading) action {
-	if !r.FromFlags || r.Site.InChart() {
-		return action{}
-	}
-	return say("Also list the present patterns (by default, `lock:*`).")
-}
-
 // listDatabases returns the step without which a new pattern would only refuse the locks, if there is one.
 func listDatabases(r *Reading, list []cachedLocks) action {
 	var numbers []string
@@ -241,7 +236,7 @@ func listDatabases(r *Reading, list []cachedLocks) action {
 	switch {
 	case len(numbers) == 0:
 		return action{}
-	case r.FromFlags && !r.Site.InChart():
+	case usesFlags(r):
 		setting = "`--databases`"
 	}
 	return say(setting + " must also list " + wording.Enumerate(numbers) + ".")
@@ -249,8 +244,8 @@ func listDatabases(r *Reading, list []cachedLocks) action {
 
 // keepCached returns how to end the finding without moving the locks.
 func keepCached(r *Reading) action {
-	if r.FromFlags && !r.Site.InChart() {
-		return say("If they may be lost, leave them: only a file can give them a pattern with `mode: owner`, which ends this notice.")
+	if usesFlags(r) {
+		return say("If losing these locks does no harm, ignore this.")
 	}
-	return say("If they may be lost, give the pattern `mode: owner` instead.")
+	return say("If losing these locks does no harm, give the pattern `mode: owner` instead.")
 }

@@ -90,3 +90,10 @@ func TestWarningNamesTheRefusalsThatGoOn(t *testing.T) {
 		t.Errorf("the finding is %+v", f)
 	}
 }
+
+func TestSidecarIsToldTheWholeValueOfItsLocks(t *testing.T) {
+	f := Diagnose(readingAt(0), readingAt(10, cachingLocks, func(r *Reading) { r.FromFlags, r.FlagLocks = true, []string{"lock:*", "private:1:lock:*"} }))[0]
+	if f.ShowPrefixes(nil); !strings.Contains(f.Action, "`'lock:*,private:1:lock:*,private:mutex:*'`") {
+		t.Error(f.Action)
+	}
+}

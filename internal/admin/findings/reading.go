@@ -19,6 +19,8 @@ type Reading struct {
 	HasServerCLI bool
 	// FromFlags is set if flags or variables take the place of a file. It is not in the history either.
 	FromFlags bool
+	// FlagLocks has the patterns of locks if FromFlags is set. It is not in the history either.
+	FlagLocks []string
 	// Machines is nil unless the chart's scaler has told this member. It is not in the history.
 	Machines api.Machines
 	Traffic
