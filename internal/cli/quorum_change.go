@@ -58,6 +58,7 @@ type quorumChange struct {
 	pauses []time.Duration
 	agree  int // the number of servers that use the new configuration
 	empty  int // the number of servers without an identity; Ringmain will initialise these servers
+	others int // the number of servers that use neither configuration
 }
 
 // changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
@@ -66,7 +67,8 @@ type quorumChange struct {
 func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config, force bool) error {
 	c := &quorumChange{Change: voting.Change{From: old.Shared(name), To: cfg.Shared(name)}, name: name, cfg: cfg}
 	if c.From.Equal(c.To) {
-		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers", name)
+		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers: "+
+			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS", name)
 	}
 	var err error
 	if flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) { err = c.prepare(ctx, old, force) }); err != nil {
@@ -78,7 +80,7 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 		flags.waitFor(ctx, "the server at "+address, func(ctx context.Context) { result = c.changeServer(ctx, i) })
 		fmt.Fprintf(flags.stdout, "%s: %s\n", address, result)
 	}
-	if err := changeError(name, len(nodes), c.agree, c.empty); err != nil {
+	if err := changeError(name, len(nodes), c.agree, c.empty, c.others); err != nil {
 		return err
 	}
 	if len(c.pauses) > len(nodes)/2 {
@@ -104,6 +106,9 @@ func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 		c.empty++
 		return "has no identity: if it is empty, Ringmain sets it up when it runs with the new configuration"
 	}
+	if errors.Is(err, voting.ErrOtherSettings) {
+		c.others++
+	}
 	if err != nil {
 		return err.Error()
 	}
@@ -115,13 +120,16 @@ func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 }
 
 // changeError returns an error that tells the user what to do next, or nil if everything is done. agree is the number
-// of servers that use the new configuration, and empty is the number of servers without an identity.
-func changeError(name string, servers, agree, empty int) error {
+// of servers that use the new configuration, empty of those without an identity, and others of those that use neither configuration.
+func changeError(name string, servers, agree, empty, others int) error {
 	majority := servers/2 + 1
 	switch {
 	case empty >= majority:
 		return fmt.Errorf("quorum %q: %d of %s have no identity, which is a majority: if it was never initialised or has lost its data, run: ringmain quorum init %s",
 			name, empty, wording.Count(servers, "server"), name)
+	case others > 0:
+		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s: --from must have the settings that are in use "+
+			"(without a file, ringmain config prints them, with the former flags or variables)", name, agree, wording.Count(servers, "server"))
 	case agree < majority:
 		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, wording.Count(servers, "server"))
 	case agree+empty < servers:

@@ -59,8 +59,15 @@ func TestQuorumChangeNeedsTheConfigurationThatServersHave(t *testing.T) {
 	other := strings.Replace(old, "quorum: safe", "quorum: safe, max_ttl: 3m", 1)
 
 	if code, stdout, stderr := callChange(t, other, longer); code != ExitError ||
-		strings.Count(stdout, ": uses neither the old nor the new configuration\n") != 3 || !strings.Contains(stderr, "only on 0 of 3 servers") {
+		strings.Count(stdout, ": uses neither the old nor the new configuration\n") != 3 || !strings.Contains(stderr, "only on 0 of 3 servers: --from must have the settings that are in use") {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
+	}
+	if _, _, stderr := callChange(t, old, old); !strings.Contains(stderr, "give the new settings with --config") {
+		t.Errorf("without a difference: %s", stderr)
+	}
+	t.Setenv("RINGMAIN_QUORUM", "127.0.0.1:7201")
+	if _, _, stderr := callChange(t, old, old, "--config", "config.yaml"); !strings.Contains(stderr, "is in config.yaml: unset it, or leave out --config\n") {
+		t.Errorf("with an unused variable: %s", stderr)
 	}
 }
 

@@ -133,7 +133,11 @@ func (s *Source) readQuorums(f *Flags) (cfg *config.Config, name string, err err
 	case errors.Is(err, os.ErrNotExist) && !f.Given("config"):
 		err = fmt.Errorf("%w; without a file, give the servers with --quorum or RINGMAIN_QUORUM", err)
 	case err == nil && os.Getenv("RINGMAIN_QUORUM") != "" && !strings.Contains(s.fileText(), "RINGMAIN_QUORUM"):
-		fmt.Fprintf(f.stderr, "warning: RINGMAIN_QUORUM is not used, because the configuration is in %s: use --quorum\n", path)
+		step := "use --quorum"
+		if f.Given("config") { // which excludes --quorum
+			step = "unset it, or leave out --config"
+		}
+		fmt.Fprintf(f.stderr, "warning: RINGMAIN_QUORUM is not used, because the configuration is in %s: %s\n", path, step)
 	}
 	return cfg, path, err
 }
