@@ -254,7 +254,7 @@ func (r refusal) text() string {
 	keys := fmt.Sprintf("the %ss %s on its quorum %q", KindOf(r.pattern), cmp.Or(r.part, strconv.Quote(r.pattern.Keys)), r.pattern.Quorum.Name)
 	switch r.cause {
 	case isPending:
-		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds, or see ringmain status"
+		return "LOCKSET the fleet does not keep " + keys + " yet: try again in a few seconds; if this lasts, run ringmain quorum change, or see ringmain status"
 	case isLeaving:
 		return "LOCKSET the fleet keeps " + keys + " until their removal is complete: try again later, or see ringmain status"
 	case isDisplaced:

@@ -102,6 +102,15 @@ func TestNewExceptionIsNotCalledTheRemovalOfItsPattern(t *testing.T) {
 	})
 }
 
+func TestRefusalOfAPendingPatternNamesTheStepThatMayBeMissing(t *testing.T) {
+	file := fileOf("lock:*=q")
+	table := NewTable(file)
+	table.Follow("main", planAt(state.StageAnnounced, file))
+	if text := (*table.Refusals())[0].Refusal; !strings.Contains(text, "ringmain quorum change") {
+		t.Error(text)
+	}
+}
+
 func TestPlanThatIsNotFollowedStillBinds(t *testing.T) {
 	table, found := NewTable(fileOf("n:*=q")), Unfollowed{Patterns: plannedAt(state.StageSettled, fileOf("lock:a=q", "n:*=q")).List}
 	table.Heed("main", found)
