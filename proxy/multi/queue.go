@@ -88,6 +88,9 @@ func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 	}
 }
 
+// OrSplit follows locate.ErrCrossSlot for a transaction in a cache, which frameworks use to store unrelated values.
+const OrSplit = ". If the transaction need not be atomic, set split_transactions, or use --split-transactions"
+
 // checkWhole fills keys for a command of a transaction that must run at one place. It returns false if strict_keys
 // refuses the transaction, which a Redis Cluster only says on EXEC.
 func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
@@ -101,6 +104,9 @@ func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys
 		keys.Text = c.CrossSlot(keys.Place, keys.Place)
 	default:
 		keys.Text = tx.crossSlot(s, keys.Place)
+		if keys.Text == locate.ErrCrossSlot && !tx.watches && !c.Splits(keys.First) && c.Snapshot.PoolOf(c.Scope, keys.First).Reroutes {
+			keys.Text += OrSplit
+		}
 	}
 	c.AddToTransaction(tx.Tags(), keys, cmd, args)
 	return true
