@@ -38,5 +38,7 @@ func misfitMutants() []unitMutant {
 			"../proxy/TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt", "EVALSHA"},
 		{"locks in a cache are logged again and again", cached, "«loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) == 1»",
 			"loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) > 0", "../proxy/TestLocksInACacheAreLoggedOnceForEachSource", "the log is"},
+		{"a removed pattern is a missing majority", "quorums/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
+			"TestFirstCommandOnARemovedPatternGetsTheReason", "NOQUORUM"},
 	}
 }

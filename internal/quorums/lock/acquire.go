@@ -233,7 +233,7 @@ func (t *attempt) decide() {
 		t.endSplit(left)
 	case count[votePending] == 0:
 		t.lose()
-		t.done(failed(t.e.servers.Refusal(voting.Vote)), t)
+		t.done(failed(t.e.refusalOf(t.r.Keys)), t)
 	}
 }
 

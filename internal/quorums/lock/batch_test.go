@@ -2,6 +2,7 @@ package lock
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +44,15 @@ func (s *stage) withJobsRemoved() *sidecar {
 func TestChangedKeyDoesNotFailItsBatch(t *testing.T) {
 	s := newStage(t, voting.FsyncAlways)
 	s.expectTogether(s.withJobsRemoved(), "+-+", "SET lock:a t NX PX 500", "SET job:a t NX PX 500", "SET lock:b t NX PX 500")
+}
+
+func TestFirstCommandOnARemovedPatternGetsTheReason(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	var got string
+	s.withJobsRemoved().send("SET job:a t NX PX 500", func(reply string) { got = reply })
+	if s.until(func() bool { return got != "" }); !strings.HasPrefix(got, "-LOCKSET ") || !strings.Contains(got, "other settings for this key") {
+		t.Errorf("the reply is %q", got)
+	}
 }
 
 func TestQueuedCallHeedsAChangeOfItsIteration(t *testing.T) {

@@ -28,6 +28,8 @@ type Servers interface {
 	// Refusal returns the error reply that clients get if no majority can execute scripts of this kind. The error is
 	// NOQUORUM with the reason, or LOCKSET if the proxies have different configurations.
 	Refusal(kind voting.Kind) string
+	// Dispute returns the error reply for a command if most servers have other settings for one of its keys, and otherwise "".
+	Dispute(c *voting.Command) string
 }
 
 // Engine executes operations on the locks of one quorum. It must only be used on one event loop.
@@ -352,6 +354,18 @@ func (e *Engine) majorityError(kind voting.Kind) string {
 		return ""
 	}
 	return e.servers.Refusal(kind)
+}
+
+// refusalOf returns the error reply if too few servers have voted on these keys. Their pattern may have changed meanwhile.
+func (e *Engine) refusalOf(keys []string) string {
+	var c voting.Command
+	for i, key := range keys {
+		c.Args, c.Keys = append(c.Args, []byte(key)), append(c.Keys, i)
+	}
+	if text := e.servers.Dispute(&c); text != "" {
+		return text
+	}
+	return e.servers.Refusal(voting.Vote)
 }
 
 // hasMajority reports whether a majority of the servers may execute scripts of this kind at the moment.

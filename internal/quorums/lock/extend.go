@@ -219,7 +219,7 @@ func (x *extension) decide() {
 		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
 		x.e.tryToExtend(x.r, x.done)
 	case count[extendDone]+count[extendUnknown] == 0:
-		x.end(failed(x.e.servers.Refusal(voting.Vote)))
+		x.end(failed(x.e.refusalOf(x.r.Keys)))
 	default:
 		x.end(failed("UNCERTAIN the lock may end with its old TTL or with the new one: " + x.e.servers.Missing(voting.Vote)))
 	}

@@ -32,6 +32,7 @@ type realServers struct {
 func (s *realServers) Len() int                       { return len(s.conns) }
 func (s *realServers) Barred(int, voting.Kind) string { return "" }
 func (s *realServers) Missing(voting.Kind) string     { return "all are there" }
+func (s *realServers) Dispute(*voting.Command) string { return "" }
 func (s *realServers) Refusal(voting.Kind) string     { return "all are there" }
 func (s *realServers) StragglerWait(took time.Duration) time.Duration {
 	return 3*took + time.Millisecond

@@ -17,6 +17,7 @@ type unreachable struct{ t testing.TB }
 func (unreachable) Len() int                                       { return 3 }
 func (unreachable) Barred(int, voting.Kind) string                 { return "" }
 func (unreachable) Missing(voting.Kind) string                     { return "" }
+func (unreachable) Dispute(*voting.Command) string                 { return "" }
 func (unreachable) Refusal(voting.Kind) string                     { return "" }
 func (unreachable) StragglerWait(took time.Duration) time.Duration { return 3*took + time.Millisecond }
 
