@@ -45,7 +45,7 @@ func (c Client) NoteLockScript(key []byte, name string, args [][]byte) {
 	}
 	s, database := misfit.Suggest(key, keyPrefix), c.databaseOf(name, args)
 	source := misfit.CachedLocks{Pool: pool.Name, Database: database, IsUnlisted: !c.isListed(database), Glob: s.Glob, Shared: s.Shared}
-	if loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) == 1 {
+	if count := loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()); count == 1 {
 		loop.Log.Info("a lock is in a cache, which can forget it", "key", string(key[:min(len(key), misfit.MaxKey)]), "database", database,
 			"pool", pool.Name, "cure", "If it must be safe, add the pattern that ringmain status --prefixes suggests.")
 	}

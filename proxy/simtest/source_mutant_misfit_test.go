@@ -36,8 +36,7 @@ func misfitMutants() []unitMutant {
 		{"bursts hide refusals that go on", findings, "case «goesOn == persists(b, r.At)»:", "goesOn || true", "TestWarningNamesTheRefusalsThatGoOn", "the finding"},
 		{"any script leaves an unlisted database", "../proxy/quorumkeys/match.go", "«c.databaseOf(cmd.Name, args) == c.s.Client().Database»", "false",
 			"../proxy/TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt", "EVALSHA"},
-		{"locks in a cache are logged again and again", cached, "«loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) == 1»",
-			"loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()) > 0", "../proxy/TestLocksInACacheAreLoggedOnceForEachSource", "the log is"},
+		{"locks in a cache are logged again and again", cached, "«count == 1»", "count > 0", "../proxy/TestLocksInACacheAreLoggedOnceForEachSource", "the log is"},
 		{"a removed pattern is a missing majority", "quorums/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
 			"TestFirstCommandOnARemovedPatternGetsTheReason", "NOQUORUM"},
 	}
