@@ -25,7 +25,7 @@ func rivalMutants() []unitMutant {
 		{"rivals: an earlier process is a rival", rivals, "&& «!isFirst»", "true", "TestRestartedProxyHasNoRivals", trips},
 		{"rivals: a server keeps its open promise", "quorums/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
 		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
-		{"rivals: a finished rival costs a pause", rivals, "&& «r.isLostToOneRival()» {", "false", inTurns, trips},
+		{"rivals: a finished rival costs a pause", rivals, "if «r.isLostToOneRival()» {", "false", inTurns, trips},
 		{"rivals: an unused promise stays open", rivals, "if «!ok» {", "true", unused, trips},
 		{"rivals: a reservation is open", model, "«promise != following(accepted, accepted)» &&", "true", inCounter + inTurns, trips},
 		{"rivals: nobody's promise is open", model, "«promise[17:] != noBallot[17:]»", "true", inCounter + unused, trips},
