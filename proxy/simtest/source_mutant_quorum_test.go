@@ -46,7 +46,7 @@ func quorumMutants() []unitMutant {
 		{"a slow server counts as hanging", "quorums/voting/set.go", "«2*s.replyTime»", "0", inLock + "TestSplitVotesWaitForASlowServer", "want"},
 		{"a round waits for a hanging server", "quorums/counter/round.go", "if «r.isLimited» {", "true",
 			inLock + "TestCountersDoNotWaitForAHangingServer", "takes"},
-		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "max(«now.Since(r.began)»,", "time.Duration(0)",
+		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "max(«r.took()»,", "time.Duration(0)",
 			inLock + "TestProxiesShareACounterOnUnequalServers", "two at once"},
 
 		// A change only costs the keys that it concerns.

@@ -36,6 +36,8 @@ func rivalMutants() []unitMutant {
 		{"rivals: patience has no limit", rivals, "«min(4*v.patience, limit)»", "4 * v.patience", "TestPatienceWithRivalsIsLimited", "another proxy"},
 		{"rivals: patience never shrinks", rivals, "if «now-v.displacedAt > rivalMemory» {", "false", dead, "costs"},
 		{"rivals: a far one is overtaken", rivals, "«max(pause, minRivalPatience)»", "pause", far, "commands fail"},
+		{"rivals: a jump of the clock prolongs pauses", round, "«r.p.e.iterationTime().Monotonic - r.began.Monotonic»", "r.p.e.iterationTime().Since(r.began)",
+			"TestJumpOfTheClockDoesNotProlongPauses", "costs"},
 		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "commands fail"},
 		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "commands fail"},
 		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},

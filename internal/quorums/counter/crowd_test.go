@@ -25,6 +25,7 @@ type crowdProxy struct {
 	*crowd
 	engine    *Engine
 	roundTrip time.Duration
+	wallAhead time.Duration
 	took      []time.Duration // by each command that has succeeded
 	failures  []string
 }
@@ -38,11 +39,18 @@ func newCrowd(t *testing.T, roundTrips ...time.Duration) *crowd {
 			Patterns:    []Pattern{{Name: "counters[0]", Deadline: 2 * time.Second, MaxBatch: 4096}},
 			NodeTimeout: 400 * time.Millisecond, AtEnd: func(f func()) { c.clock.After(0, f) },
 		}
-		p.engine = New(settings, p, c.clock, rand.New(rand.NewPCG(uint64(i), 3)), c.rng.Uint64()|1)
+		p.engine = New(settings, p, p, rand.New(rand.NewPCG(uint64(i), 3)), c.rng.Uint64()|1)
 		c.proxies = append(c.proxies, p)
 	}
 	return c
 }
+
+// Now and After implement voting.Clock.
+func (p *crowdProxy) Now() voting.Instant {
+	return voting.Instant{Monotonic: p.clock.now, Wall: p.clock.now + p.wallAhead}
+}
+
+func (p *crowdProxy) After(d time.Duration, f func()) voting.Timer { return p.clock.After(d, f) }
 
 // Call implements voting.Servers.
 func (p *crowdProxy) Call(c voting.Call, done func(voting.Answer)) {

@@ -146,7 +146,7 @@ func (r *round) giveWay() {
 	}
 	// A refusal needs no write, so it can come much sooner than the rival's answers.
 	now, longest := e.iterationTime(), p.pattern.Deadline/4
-	round := min(max(now.Since(r.began), e.thrifty.first[accepting], minRound), longest)
+	round := min(max(r.took(), e.thrifty.first[accepting], minRound), longest)
 	p.rivals.refused(p.highestMet, holder, now.Monotonic, round, min(e.timeout, longest))
 	pause := min(p.rivals.pause(now.Monotonic, round, e.rng), longest)
 	if r.question == preparing {

@@ -174,3 +174,15 @@ func TestBallotIsNeverRaisedIntoTheNextEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestJumpOfTheClockDoesNotProlongPauses(t *testing.T) {
+	c := newEqualCrowd(t, 1)
+	p := c.proxies[0]
+	p.rounds("incr a")
+	c.clock.After(crowdTrip/2, func() { p.wallAhead = time.Hour })
+	p.rounds("incr a")
+	c.promiseTo(ballot{1000, 5})
+	if got := p.rounds("incr a"); got > 7 {
+		t.Errorf("a dead rival costs %d round trips", got)
+	}
+}

@@ -57,6 +57,9 @@ func newRound(p *proposer, q question) *round {
 	return &round{p: p, question: q, began: p.e.iterationTime(), era: p.e.servers.Era()}
 }
 
+// took returns the duration of the round so far. It ignores the wall clock, because a jump would distort the averages for long.
+func (r *round) took() time.Duration { return r.p.e.iterationTime().Monotonic - r.began.Monotonic }
+
 // ask begins a round that runs a script on the servers.
 func (p *proposer) ask(q question, s *voting.Script, args []string) {
 	p.round = newRound(p, q)
@@ -92,7 +95,7 @@ func (r *round) ask(servers int) {
 // answer is called with the answer of each server.
 func (r *round) answer(a voting.Answer) {
 	if r.answered++; r.answered == 1 && a.Outcome == voting.Done {
-		updateAverage(&r.p.e.thrifty.first[r.question], r.p.e.iterationTime().Since(r.began))
+		updateAverage(&r.p.e.thrifty.first[r.question], r.took())
 	}
 	switch {
 	case a.Outcome == voting.NotDone:
@@ -275,7 +278,7 @@ func (r *round) limitWait() {
 	}
 	r.isLimited = true
 	e := r.p.e
-	e.clock.After(e.servers.StragglerWait(e.iterationTime().Since(r.began)), func() {
+	e.clock.After(e.servers.StragglerWait(r.took()), func() {
 		if r.decided {
 			return
 		}
@@ -316,7 +319,7 @@ func (r *round) awaitsRefusals() bool {
 // commands before it begins a round.
 func (r *round) observe() {
 	e := r.p.e
-	d := e.iterationTime().Since(r.began)
+	d := r.took()
 	e.observe(d)
 	updateAverage(&e.thrifty.average, d)
 }
