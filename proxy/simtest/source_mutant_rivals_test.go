@@ -4,10 +4,9 @@ package simtest
 // which a test compares with the scripts.
 func rivalMutants() []unitMutant {
 	const (
-		rivals   = "quorums/counter/rivals.go"
-		round    = "quorums/counter/round.go"
-		proposer = "quorums/counter/proposer.go"
-		model    = "testkit/registers/registers.go"
+		rivals = "quorums/counter/rivals.go"
+		round  = "quorums/counter/round.go"
+		model  = "testkit/registers/registers.go"
 
 		inCounter = "quorums/counter/"
 		inTurns   = "TestProxiesInTurnsTakeTwoRoundTrips"
@@ -20,8 +19,11 @@ func rivalMutants() []unitMutant {
 		trips, inCrowd = "round trips", "for each round trip"
 	)
 	return []unitMutant{
-		{"rivals: a lost reservation is tried first", proposer, "&& «!p.rivals.isContested()»:", "true", inTurns, trips},
-		{"rivals: a reservation is never trusted again", rivals, "«max(v.distrust-1, 0)»", "v.distrust", inTurns, trips},
+		{"rivals: a lost reservation is tried first", rivals, "return «!p.rivals.isContested()» &&", "true", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
+		{"rivals: an old reservation is risked", rivals, "!(«isOld» &&", "false", "TestMoreSidecarsThanAStateListsGetNoErrors", "commands fail"},
+		{"rivals: a register stays shared", "quorums/counter/state.go", "«s.version-s.batches[len(s.batches)-proposers].version < latest»", "true", inTurns, trips},
+		{"rivals: a refusal proves that nothing was accepted", round, "r.yes+«r.no»+r.unknown", "0", "TestRefusedRepetitionCountsOnce", "the replies are"},
+		{"rivals: a reservation is never trusted again", rivals, "«max(v.distrust-1, 0)»", "v.distrust", inTurns, "after the others have stopped"},
 		{"rivals: an earlier process is a rival", rivals, "&& «!isFirst»", "true", "TestRestartedProxyHasNoRivals", trips},
 		{"rivals: a server keeps its open promise", "quorums/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
 		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
@@ -32,14 +34,16 @@ func rivalMutants() []unitMutant {
 		{"rivals: open promises are replaced", model, "if «isOpen» &&", "false", inCounter + many, inCrowd},
 		{"rivals: pauses ignore the crowd", rivals, "«max(v.usualWait-(now-v.firstRefusal), 0)»", "time.Duration(0)", many, inCrowd},
 		{"rivals: a dead one keeps the counter", rivals, "if «now >= v.respect» {", "false", dead, "another proxy"},
-		{"rivals: patience does not grow", rivals, "else if «v.isTooShort» {", "false", far, "commands fail"},
+		{"rivals: patience does not grow", rivals, "else if «v.isTooShort» {", "false", far, "far proxy"},
 		{"rivals: patience has no limit", rivals, "«min(4*v.patience, limit)»", "4 * v.patience", "TestPatienceWithRivalsIsLimited", "another proxy"},
 		{"rivals: patience never shrinks", rivals, "if «now-v.displacedAt > rivalMemory» {", "false", dead, "costs"},
-		{"rivals: a far one is overtaken", rivals, "«max(pause, minRivalPatience)»", "pause", far, "commands fail"},
+		{"rivals: a far one is overtaken", rivals, "«max(pause, minRivalPatience)»", "pause", far, "far proxy"},
 		{"rivals: a jump of the clock prolongs pauses", round, "«r.p.e.iterationTime().Monotonic - r.began.Monotonic»", "r.p.e.iterationTime().Since(r.began)",
 			"TestJumpOfTheClockDoesNotProlongPauses", "costs"},
-		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "commands fail"},
-		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "commands fail"},
+		{"rivals: a refused state lets the proposer displace", rivals, "= trustAfter, «ballot{}»", "p.highestMet", far, "far proxy"},
+		{"rivals: a far one is overtaken after a success", rivals, "; «r.no > 0» && !p.rivals", "false", far, "far proxy"},
+		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "far proxy"},
+		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "far proxy"},
 		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},
 		{"rivals: an outbid promise still counts", round, "r.outbid+r.yes, «0»,", "r.yes", different, trips},
 		{"rivals: a ballot is raised into the next epoch", model, "if «(n+1)>>48 != n>>48» {", "false", inCounter + "TestBallotIsNeverRaisedIntoTheNextEpoch", "has"},

@@ -149,7 +149,7 @@ func (p *proposer) beginRound() {
 	switch {
 	case onlyReads && mayRead, p.expectsRefusal():
 		p.read()
-	case p.hasPromise && !p.rivals.isContested():
+	case p.hasPromise && p.trustsReservation():
 		p.accept()
 	default:
 		p.prepare()
@@ -245,7 +245,7 @@ func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
 	if p.looksUp(s.value) {
 		return
 	}
-	if after, _ := p.applyBatch(s.value); after == s.value && chosen { // there is nothing to change
+	if chosen && p.leavesAsItIs(s.value) {
 		// All operations of the batch arrived before the servers were asked. Operations that arrive later need another
 		// round, because the servers may have accepted a newer state after their promise.
 		p.releasePromise()
@@ -278,6 +278,9 @@ func (p *proposer) resolve(chosen bool) {
 		p.abandon("too many other proxies have changed the counter since")
 		p.forget()
 		p.releasePromise()
+	case chosen && p.leavesAsItIs(p.state.value):
+		p.releasePromise()
+		p.deliver(p.state.value, p.state)
 	default:
 		p.accept()
 	}
@@ -293,6 +296,12 @@ func (p *proposer) applyBatch(base value) (after value, touched bool) {
 		touched = touched || after != before
 	}
 	return after, touched
+}
+
+// leavesAsItIs reports whether the value is the same after the batch.
+func (p *proposer) leavesAsItIs(v value) bool {
+	after, _ := p.applyBatch(v)
+	return after == v
 }
 
 // accept executes the batch on the value in p.state, and proposes the new state.

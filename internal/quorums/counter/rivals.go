@@ -22,6 +22,8 @@ const (
 	// trustAfter is the number of rounds of promises that must find no change by a rival before a proposer relies on its
 	// reservation again.
 	trustAfter = 2
+	// freshReservation is how long a reservation is used even if the register is shared.
+	freshReservation = 100 * time.Millisecond
 	// minRivalPatience is the least time that a rival gets to use its promise. It covers a delay by the scheduler or a disk.
 	minRivalPatience = 3 * time.Millisecond
 	// minRound is the least duration of a round on which pauses are based.
@@ -125,6 +127,13 @@ func (v *rivals) endWait() {
 	v.isWaiting, v.leap = false, 0
 }
 
+// trustsReservation reports whether the next change is tried without asking for promises. If that fails, and many rivals have changed the
+// register since, the state no longer shows whether the attempt has counted. So an old reservation is not risked on a shared register.
+func (p *proposer) trustsReservation() bool {
+	isOld := p.e.iterationTime().Monotonic-p.batchWait.roundEnded.Monotonic > freshReservation
+	return !p.rivals.isContested() && !(isOld && p.state.isShared())
+}
+
 // isRivals reports whether the state with this ballot shows a rival. The first state that a proposer finds, without having been refused, is
 // more likely from an earlier process of the same proxy.
 func (p *proposer) isRivals(found ballot) bool {
@@ -153,13 +162,21 @@ func (r *round) giveWay() {
 		p.pause(pause)
 		return
 	}
-	p.rivals.distrust = trustAfter
+	// Only a refused request for promises shows whether a rival has a majority by now.
+	p.rivals.distrust, p.rivals.obstacle = trustAfter, ballot{}
 	if r.isLostToOneRival() {
 		p.phase = ready // the rival may have finished long ago; if not, a request for promises does not disturb it
 		return
 	}
-	// A rival's request is probably on its way to the other servers. A proposer that is much closer to them would always overtake it.
-	p.pause(max(pause, minRivalPatience))
+	p.pause(max(pause, minRivalPatience)) // as in letRivalIn
+}
+
+// letRivalIn is called when a majority has accepted a state. If a server has refused it, a new rival's request is probably on its way to
+// the others. A busy proposer that is much closer to them would always overtake that request, so it pauses.
+func (r *round) letRivalIn() {
+	if p := r.p; r.no > 0 && !p.rivals.isContested() && p.phase == ready {
+		p.pause(minRivalPatience)
+	}
 }
 
 // isLostToOneRival reports whether a majority has refused the round with ballots of the same proposer.

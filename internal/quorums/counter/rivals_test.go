@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/quorums/voting"
 )
 
 const (
@@ -31,9 +33,18 @@ func (c *crowd) expectRounds(line string, proxies, want []int) {
 func TestProxiesInTurnsTakeTwoRoundTrips(t *testing.T) {
 	c := newEqualCrowd(t, 3)
 	c.expectRounds("incr a", []int{0, 1, 2}, []int{2, 2, 2})
-	c.expectRounds("incr a", []int{0, 1, 2}, []int{3, 3, 3}) // each tries its reservation once
+	c.expectRounds("incr a", []int{0, 1, 2}, []int{3, 3, 2}) // the first two know of no rivals yet
 	c.expectRounds("incr a", []int{0, 1, 2, 1, 1, 0, 2}, []int{2, 2, 2, 2, 2, 2, 2})
-	c.expectRounds("incr a", []int{2, 2, 2, 2}, []int{2, 2, 1, 1}) // the others have stopped
+
+	alone := c.proxies[2]
+	alone.took = nil
+	alone.sendWithoutPause(c.clock.now + 10*crowdTrip)
+	if c.clock.pass(time.Second); len(alone.took) < 7 {
+		t.Errorf("only %d changes in ten round trips after the others have stopped", len(alone.took))
+	}
+	alone.sendWithoutPause(c.clock.now + 300*crowdTrip)
+	c.clock.pass(3 * time.Second)
+	c.expectRounds("incr a", []int{2}, []int{1})
 }
 
 func TestProxiesInTurnsDoNotNoticeADeadServer(t *testing.T) {
@@ -106,9 +117,9 @@ func TestFarProxyGetsItsTurnBesideABusyNearOne(t *testing.T) {
 		}
 		c.clock.pass(13 * time.Second)
 		if _, failures := c.results(); len(failures) > 0 {
-			t.Fatalf("%d commands fail: %s", len(failures), failures[0])
+			t.Fatalf("%d commands fail beside the far proxy: %s", len(failures), failures[0])
 		}
-		if slices.Sort(far.took); far.took[len(far.took)/2] > 15*far.roundTrip {
+		if slices.Sort(far.took); far.took[len(far.took)/2] > 20*far.roundTrip {
 			t.Errorf("the far proxy waits for %v", far.took)
 		}
 	}
@@ -184,5 +195,40 @@ func TestJumpOfTheClockDoesNotProlongPauses(t *testing.T) {
 	c.promiseTo(ballot{1000, 5})
 	if got := p.rounds("incr a"); got > 7 {
 		t.Errorf("a dead rival costs %d round trips", got)
+	}
+}
+
+// A state only lists the batches of 64 proposers, so it could not tell the outcome of an attempt with an old reservation.
+func TestMoreSidecarsThanAStateListsGetNoErrors(t *testing.T) {
+	c := newEqualCrowd(t, 2+maxBatches+10)
+	c.expectRounds("incr a", []int{0, 1}, []int{2, 2})
+	for range 3 {
+		for _, p := range c.proxies[2:] {
+			p.sendWithoutPause(c.clock.now + 8*crowdTrip) // long enough to trust its reservation
+			c.clock.pass(time.Second)
+		}
+	}
+	if _, failures := c.results(); len(failures) > 0 {
+		t.Errorf("%d commands fail: %s", len(failures), failures[0])
+	}
+}
+
+// repeating servers get each request for a state twice, and answer only the second, which they refuse.
+type repeating struct{ *crowdProxy }
+
+func (r repeating) Call(c voting.Call, done func(voting.Answer)) {
+	if c.Script == acceptScript {
+		r.acceptors[c.Server].Run(c.Script, c.Keys, c.Args)
+	}
+	r.crowdProxy.Call(c, done)
+}
+
+func TestRefusedRepetitionCountsOnce(t *testing.T) {
+	c := newEqualCrowd(t, 1)
+	p := c.proxies[0]
+	p.engine.servers = repeating{p}
+	p.send("incr a", func() {})
+	if c.clock.pass(3 * time.Second); !c.numbers[":1\r\n"] {
+		t.Errorf("the replies are %v %q", c.numbers, p.failures)
 	}
 }

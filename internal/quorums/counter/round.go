@@ -258,6 +258,7 @@ func (r *round) decide() {
 		r.observe()
 		if r.question == accepting {
 			p.accepted(r.next, r.state, r.base)
+			r.letRivalIn()
 			return
 		}
 		r.promised()
@@ -384,7 +385,8 @@ func (r *round) fail() {
 		p.e.observe(p.e.timeout)
 	}
 	proposedChange := r.question == accepting && r.state.version != p.state.version
-	mayBeAccepted := r.yes+r.unknown+r.asked-r.answered > 0 // a server may have accepted the state, or may still accept it
+	// A server may have accepted the state, or may still accept it. Even one that has refused may have got the request twice.
+	mayBeAccepted := r.yes+r.no+r.unknown+r.asked-r.answered > 0
 	if proposedChange && mayBeAccepted {
 		p.outcomeUnknown = true
 	}

@@ -85,6 +85,12 @@ func (s state) batchOf(incarnation uint64) (b batch, ok bool) {
 	return b, false
 }
 
+// isShared reports whether at least three proposers have made the latest changes. Two may be one proxy before and after a restart.
+func (s state) isShared() bool {
+	const proposers, latest = 3, 4 * maxBatches
+	return len(s.batches) >= proposers && s.version-s.batches[len(s.batches)-proposers].version < latest
+}
+
 // forgotten is called if a state does not list the last batch of a proposer. It reports whether the batch may have been
 // applied all the same: a state lists only a limited number of batches, and drops the oldest ones. version is the
 // version of the state before the batch. limit is the maximum number of batches in a state.
