@@ -47,7 +47,7 @@ func quorumMutants() []unitMutant {
 		{"a round waits for a hanging server", "quorums/counter/round.go", "if «r.isLimited» {", "true",
 			inLock + "TestCountersDoNotWaitForAHangingServer", "takes"},
 		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "max(«r.took()»,", "time.Duration(0)",
-			inLock + "TestProxiesShareACounterOnUnequalServers", "two at once"},
+			"TestRivalGetsAtLeastARound", "is displaced"},
 
 		// A change only costs the keys that it concerns.
 		{"a changed server is given up", call, "|| «!s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text})» {", "true",

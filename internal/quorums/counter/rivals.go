@@ -157,18 +157,15 @@ func (r *round) giveWay() {
 	now, longest := e.iterationTime(), p.pattern.Deadline/4
 	round := min(max(r.took(), e.thrifty.first[accepting], minRound), longest)
 	p.rivals.refused(p.highestMet, holder, now.Monotonic, round, min(e.timeout, longest))
-	pause := min(p.rivals.pause(now.Monotonic, round, e.rng), longest)
-	if r.question == preparing {
-		p.pause(pause)
-		return
+	if r.question == accepting {
+		// Only a refused request for promises shows whether a rival has a majority by now.
+		p.rivals.distrust, p.rivals.obstacle = trustAfter, ballot{}
 	}
-	// Only a refused request for promises shows whether a rival has a majority by now.
-	p.rivals.distrust, p.rivals.obstacle = trustAfter, ballot{}
-	if r.isLostToOneRival() {
+	if r.question == accepting && r.isLostToOneRival() {
 		p.phase = ready // the rival may have finished long ago; if not, a request for promises does not disturb it
 		return
 	}
-	p.pause(max(pause, minRivalPatience)) // as in letRivalIn
+	p.pause(min(p.rivals.pause(now.Monotonic, round, e.rng), longest))
 }
 
 // letRivalIn is called when a majority has accepted a state. If a server has refused it, a new rival's request is probably on its way to

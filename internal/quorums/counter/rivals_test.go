@@ -1,6 +1,7 @@
 package counter
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -73,12 +74,14 @@ func TestUnusedPromiseDelaysNobody(t *testing.T) {
 }
 
 func TestRefusingMajorityEndsTheRound(t *testing.T) {
-	c := newEqualCrowd(t, 2)
-	c.expectRounds("incr a", []int{0, 1}, []int{2, 2})
-	c.calls = 0
-	c.proxies[0].rounds("incr a")
-	if c.calls != 2+3+3 {
-		t.Errorf("%d requests, want two that are refused, and three for each further round", c.calls)
+	for seed := range 8 { // a pause would be random
+		c := newEqualCrowd(t, 2)
+		c.proxies[0].engine.rng = rand.New(rand.NewPCG(uint64(seed), 4))
+		c.expectRounds("incr a", []int{0, 1}, []int{2, 2})
+		c.calls = 0
+		if c.expectRounds("incr a", []int{0}, []int{3}); c.calls != 2+3+3 {
+			t.Errorf("%d requests, want two that are refused, and three for each further round", c.calls)
+		}
 	}
 }
 
@@ -230,5 +233,18 @@ func TestRefusedRepetitionCountsOnce(t *testing.T) {
 	p.send("incr a", func() {})
 	if c.clock.pass(3 * time.Second); !c.numbers[":1\r\n"] {
 		t.Errorf("the replies are %v %q", c.numbers, p.failures)
+	}
+}
+
+// The proxy is new, so only the refused round tells it how far away the servers are.
+func TestRivalGetsAtLeastARound(t *testing.T) {
+	c := newCrowd(t, 40*time.Millisecond)
+	rival := ballot{1000, 5}
+	for _, a := range c.acceptors {
+		a.Keys[registerA] = rival.String() + noBallot
+	}
+	c.proxies[0].send("incr a", func() {})
+	if c.clock.pass(95 * time.Millisecond); !strings.HasPrefix(c.acceptors[0].Keys[registerA], rival.String()) {
+		t.Error("the rival is displaced")
 	}
 }
