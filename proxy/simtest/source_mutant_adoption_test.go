@@ -34,7 +34,7 @@ func adoptionMutants() []unitMutant {
 		{"adoption: a read needs no lookup", "quorums/counter/round.go", "if p.looksUp(«s.value») {", isUsed, refuses, "get old: got"},
 		{"adoption: a full quorum needs no lookup", "quorums/counter/outcome.go", "if p.looksUp(«value{}») {", isUsed, "TestFullQuorumDoesNotHideANumber", "get old: got"},
 		{"adoption: a promise spares the lookup", proposer, "&& «p.needsLookup(p.state.value)» {", "false", "TestEachBatchOfAnUnusedCounterHasItsOwnLookup", "incr a: got"},
-		{"adoption: a repair takes commands along", proposer, "if «!p.needsLookup(s.value)» {", "true", "TestRepairTakesNoCommandPastItsLookup", "got ["},
+		{"adoption: a repair takes commands along", proposer, "if «!p.needsLookup(p.state.value)» {", "true", "TestRepairTakesNoCommandPastItsLookup", "got ["},
 		{"adoption: a deleted counter is looked up", engine, "return «v == (value{})» &&", "!v.exists", used, "mget a b: got"},
 		{"adoption: a deleted counter is revived", "quorums/counter/operation.go", "if «v != (value{})» {", "v.exists", used, "a used counter is adopted"},
 		{"adoption: refusals write", engine, "return «p.wasRefused» &&", "false", "TestRefusedCommandsWriteOnlyOnce", "competes"},

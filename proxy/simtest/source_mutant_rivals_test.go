@@ -29,6 +29,7 @@ func rivalMutants() []unitMutant {
 		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
 		{"rivals: a finished rival costs a pause", rivals, "&& «r.isLostToOneRival()» {", "false", "TestRefusingMajorityEndsTheRound", trips},
 		{"rivals: an unused promise stays open", rivals, "if «!ok» {", "true", unused, trips},
+		{"rivals: an unused promise is never reserved", "quorums/counter/proposer.go", "if «p.rivals.isContested()» {", "true", unused, "without a rival"},
 		{"rivals: a reservation is open", model, "«promise != following(accepted, accepted)» &&", "true", inCounter + inTurns, trips},
 		{"rivals: nobody's promise is open", model, "«promise[17:] != noBallot[17:]»", "true", inCounter + unused, trips},
 		{"rivals: open promises are replaced", model, "if «isOpen» &&", "false", inCounter + many, inCrowd},

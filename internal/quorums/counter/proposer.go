@@ -248,11 +248,26 @@ func (p *proposer) promised(stateBallot ballot, s state, chosen bool) {
 	if chosen && p.leavesAsItIs(s.value) {
 		// All operations of the batch arrived before the servers were asked. Operations that arrive later need another
 		// round, because the servers may have accepted a newer state after their promise.
-		p.releasePromise()
-		p.deliver(s.value, s)
+		p.deliverUnchanged(s.value)
 		return
 	}
-	if !p.needsLookup(s.value) {
+	p.usePromise()
+}
+
+// deliverUnchanged replies to a batch that needs no new state. base is the value before it. The promise must not stay open, because rivals
+// would wait for it. Without rivals, it becomes a reservation.
+func (p *proposer) deliverUnchanged(base value) {
+	if p.rivals.isContested() {
+		p.releasePromise()
+	}
+	if p.deliver(base, p.state); p.hasPromise && p.phase == ready {
+		p.usePromise()
+	}
+}
+
+// usePromise adds the waiting operations to the batch, and proposes the result.
+func (p *proposer) usePromise() {
+	if !p.needsLookup(p.state.value) {
 		p.compose()
 	}
 	p.accept()
@@ -270,8 +285,7 @@ func (p *proposer) resolve(chosen bool) {
 	b, known := p.state.batchOf(p.e.incarnation)
 	switch found := known && b.seq == p.seq; {
 	case found && chosen:
-		p.releasePromise()
-		p.deliver(b.base, p.state)
+		p.deliverUnchanged(b.base)
 	case found: // the state includes the batch, but no majority has accepted it yet
 		p.propose(p.state, b.base)
 	case !known && p.state.forgotten(p.e.maxBatches, p.lowestBase):
@@ -279,8 +293,7 @@ func (p *proposer) resolve(chosen bool) {
 		p.forget()
 		p.releasePromise()
 	case chosen && p.leavesAsItIs(p.state.value):
-		p.releasePromise()
-		p.deliver(p.state.value, p.state)
+		p.deliverUnchanged(p.state.value)
 	default:
 		p.accept()
 	}

@@ -70,7 +70,21 @@ func TestUnusedPromiseDelaysNobody(t *testing.T) {
 	for i := range 4 { // until all servers have the same state
 		c.proxies[1+i%2].rounds("get a")
 	}
-	c.expectRounds("get a", []int{1, 2, 1, 2, 1, 2, 1, 2}, []int{1, 1, 1, 1, 1, 1, 1, 1})
+	for i := range 12 {
+		p := c.proxies[1+i%2]
+		if got := p.rounds("get a"); got > 2 || p.engine.proposers[registerA].rivals.isTooShort {
+			t.Errorf("read %d takes %d round trips, or has displaced the other proxy", i, got)
+		}
+	}
+
+	alone := c.proxies[2]
+	for range trustAfter + 1 {
+		alone.rounds("get a")
+	}
+	c.calls = 0
+	if alone.rounds("get a"); c.calls != 2 {
+		t.Errorf("%d requests without a rival", c.calls)
+	}
 }
 
 func TestRefusingMajorityEndsTheRound(t *testing.T) {

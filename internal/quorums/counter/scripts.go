@@ -37,7 +37,7 @@ const (
 // lowest ballot that the proposer can use; the highest open promise that may be replaced (see rivals.go); the maximum number of keys on
 // the server, or "0" for no limit. If the server has already promised this ballot or a higher one, it promises the following number
 // instead, but never one of the next epoch. After success, the second value of the reply is the whole register, which begins with the
-// ballot that was promised.
+// ballot that was promised. A promise to nobody does not return an existing register.
 //
 // The function following works with two halves of the number, because Lua cannot convert more than 32 bits on every machine.
 var prepareScript = voting.NewBatchedScript("counter prepare", voting.Register, `
@@ -63,6 +63,7 @@ if isOpen and promise > ARGV[2] then return {0, promise} end
 if promise >= ballot then ballot = following(promise, ballot) end
 if not ballot then return {0, promise} end
 redis.call('SETRANGE', KEYS[1], 0, ballot)
+if string.sub(ballot, 18) == '0000000000000000' then return {1} end
 return {1, ballot .. string.sub(r, 34)}
 `)
 

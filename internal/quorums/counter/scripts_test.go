@@ -127,7 +127,7 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 			status = want[0].Int
 		}
 		seen[fmt.Sprint(script.Name, " ", status)]++
-		if script == prepareScript && status == succeeded && !strings.HasPrefix(want[1].Text, args[0]) {
+		if script == prepareScript && status == succeeded && len(want) > 1 && !strings.HasPrefix(want[1].Text, args[0]) {
 			seen["raised"]++
 			seen["raised with a carry"] += int(oneIf(want[1].Text[10:16] == "000000"))
 		}

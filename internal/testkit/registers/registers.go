@@ -109,6 +109,9 @@ func (a *Acceptor) prepare(register, ballot, replaces, maxKeys string) []voting.
 		}
 	}
 	a.Keys[register] = ballot + r[ballotLen:]
+	if ballot[17:] == noBallot[17:] {
+		return reply(succeeded)
+	}
 	return reply(succeeded, a.Keys[register])
 }
 
