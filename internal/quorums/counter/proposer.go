@@ -220,7 +220,8 @@ func (p *proposer) prepare() {
 	if p.pattern.MaxKeys > 0 && !p.exists {
 		maxKeys = strconv.Itoa(p.pattern.MaxKeys)
 	}
-	p.ask(preparing, prepareScript, []string{p.ballot.String(), p.rivals.mayReplace(p.e.iterationTime().Monotonic).String(), maxKeys})
+	replaces := p.rivals.mayReplace(p.highestMet, p.e.iterationTime().Monotonic, p.pattern.Deadline/32)
+	p.ask(preparing, prepareScript, []string{p.ballot.String(), replaces.String(), maxKeys})
 }
 
 // ballotsUsedUp is called if there is no higher ballot in the current epoch. The proposer tries again after a

@@ -1,6 +1,7 @@
 package counter
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -32,6 +33,8 @@ const (
 	rivalMemory = time.Minute
 	// If a busy rival makes the servers raise a ballot differently, the next one is higher by ballotLeap, and needs no raising.
 	ballotLeap = 4096
+	// leapsOfOldProxies is explained in mayReplace.
+	leapsOfOldProxies = 8
 )
 
 // rivals is what a proposer knows about the other proposers of its register. Times are those of the monotonic clock.
@@ -42,6 +45,7 @@ type rivals struct {
 
 	isWaiting    bool          // servers have refused a round of the current batch
 	firstRefusal time.Duration // when they first did
+	firstBallot  uint64        // the number of the highest ballot that the proposer knew then
 	wonAt        time.Duration // when a majority has last promised the proposer's ballot
 	usualWait    time.Duration // moving average of the time from a batch's first refusal to its last promise
 
@@ -65,8 +69,14 @@ func (v *rivals) allowReplacing(b ballot) {
 	}
 }
 
-// mayReplace returns the highest open promise that a request for promises may replace now.
-func (v *rivals) mayReplace(now time.Duration) ballot {
+// mayReplace returns the highest open promise that a request for promises may replace now. highest is the highest known ballot.
+//
+// Proxies up to 0.6.0 do not take turns, and leap after each refusal. Among several of them, some promise is always open. So a proposer that
+// has waited for longer than tooLong, and seen that many leaps, replaces any.
+func (v *rivals) mayReplace(highest ballot, now, tooLong time.Duration) ballot {
+	if v.isWaiting && now-v.firstRefusal > tooLong && highest.n-v.firstBallot >= leapsOfOldProxies*ballotLeap {
+		return ballot{n: math.MaxUint64}
+	}
 	if now >= v.respect {
 		v.allowReplacing(v.obstacle)
 	}
@@ -77,7 +87,7 @@ func (v *rivals) mayReplace(now time.Duration) ballot {
 // and limit is the most time that a holder gets if rounds are faster.
 func (v *rivals) refused(obstacle, holder ballot, now, round, limit time.Duration) {
 	if !v.isWaiting {
-		v.isWaiting, v.firstRefusal = true, now
+		v.isWaiting, v.firstRefusal, v.firstBallot = true, now, obstacle.n
 	}
 	switch {
 	case holder == ballot{}: // the servers are split among several proposers, so nobody is about to finish
@@ -105,7 +115,8 @@ func (v *rivals) pause(now, round time.Duration, rng *rand.Rand) time.Duration {
 // won records that a majority has promised the proposer's ballot own. found is the ballot of the latest state. hasChanged is set if a rival
 // has written this state since the proposer last knew the register.
 func (v *rivals) won(own, found ballot, hasChanged bool, now time.Duration) {
-	if found.n+1 < v.holder.n { // the holder's ballot is neither that of the state nor its reservation
+	hasFinished := found.n+1 >= v.holder.n // the holder's ballot is that of the state, or its reservation
+	if !hasFinished && !v.replaceable.less(v.holder) {
 		v.displacedAt, v.isTooShort = now, true
 	}
 	if hasChanged {

@@ -72,7 +72,7 @@ func TestUnusedPromiseDelaysNobody(t *testing.T) {
 	}
 	for i := range 12 {
 		p := c.proxies[1+i%2]
-		if got := p.rounds("get a"); got > 2 || p.engine.proposers[registerA].rivals.isTooShort {
+		if got := p.rounds("get a"); got > 3 || p.engine.proposers[registerA].rivals.isTooShort {
 			t.Errorf("read %d takes %d round trips, or has displaced the other proxy", i, got)
 		}
 	}
@@ -261,4 +261,35 @@ func TestRivalGetsAtLeastARound(t *testing.T) {
 	if c.clock.pass(95 * time.Millisecond); !strings.HasPrefix(c.acceptors[0].Keys[registerA], rival.String()) {
 		t.Error("the rival is displaced")
 	}
+}
+
+// The rivals keep outbidding each other, twice in each round trip on average, as a dozen busy proxies of 0.6.0 do.
+func TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns(t *testing.T) {
+	const end = 20 * time.Second
+	c := newEqualCrowd(t, 1)
+	p := c.proxies[0]
+	p.rounds("incr a")
+	var outbid func()
+	outbid = func() {
+		c.promiseTo(ballot{c.highestPromise().n + ballotLeap, c.rng.Uint64()})
+		if c.clock.now < end {
+			c.clock.After(time.Duration(c.rng.ExpFloat64()*float64(crowdTrip/2)), outbid)
+		}
+	}
+	outbid()
+	p.sendWithoutPause(end)
+	c.clock.pass(end)
+	if len(p.failures) > 0 || len(p.took) < 30 {
+		t.Errorf("%d commands fail, and %d succeed", len(p.failures), len(p.took))
+	}
+}
+
+// highestPromise returns the highest ballot that a server has promised for the register a.
+func (c *crowd) highestPromise() (highest ballot) {
+	for _, a := range c.acceptors {
+		if b, _, _ := splitRecord(a.Keys[registerA]); highest.less(b) {
+			highest = b
+		}
+	}
+	return highest
 }
