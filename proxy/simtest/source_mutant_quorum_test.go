@@ -46,8 +46,8 @@ func quorumMutants() []unitMutant {
 		{"a slow server counts as hanging", "quorums/voting/set.go", "«2*s.replyTime»", "0", inLock + "TestSplitVotesWaitForASlowServer", "want"},
 		{"a round waits for a hanging server", "quorums/counter/round.go", "if «r.isLimited» {", "true",
 			inLock + "TestCountersDoNotWaitForAHangingServer", "takes"},
-		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "max(«r.took()»,", "time.Duration(0)",
-			"TestRivalGetsAtLeastARound", "is displaced"},
+		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "«cmp.Or(e.thrifty.first[accepting], initialAverage)»", "cmp.Or(time.Duration(0))",
+			"TestManySidecarsShareACounter", "for each round trip"},
 
 		// A change only costs the keys that it concerns.
 		{"a changed server is given up", call, "|| «!s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text})» {", "true",

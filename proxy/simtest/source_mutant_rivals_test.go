@@ -12,6 +12,7 @@ func rivalMutants() []unitMutant {
 		inTurns   = "TestProxiesInTurnsTakeTwoRoundTrips"
 		many      = "TestManySidecarsShareACounter"
 		far       = "TestFarProxyGetsItsTurnBesideABusyNearOne"
+		overtakes = "TestBusyProxyDoesNotOvertakeARivalsRequest"
 		unused    = "TestUnusedPromiseDelaysNobody"
 		different = "TestPromisesOfDifferentBallotsAreNoMajority"
 		dead      = "TestDeadRivalIsDisplacedSoon"
@@ -28,7 +29,7 @@ func rivalMutants() []unitMutant {
 		{"rivals: a server keeps its open promise", "quorums/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
 		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
 		{"rivals: a finished rival costs a pause", rivals, "&& «r.isLostToOneRival()» {", "false", "TestRefusingMajorityEndsTheRound", trips},
-		{"rivals: an unused promise stays open", rivals, "if «!ok» {", "true", unused, trips},
+		{"rivals: an unused promise is not released", rivals, "if «!ok» {", "true", "TestUnchangedTextIsReadWithoutWrites", "is not replaced"},
 		{"rivals: an unused promise is never reserved", "quorums/counter/proposer.go", "if «p.rivals.isContested()» {", "true", unused, "without a rival"},
 		{"rivals: a reservation is open", model, "«promise != following(accepted, accepted)» &&", "true", inCounter + inTurns, trips},
 		{"rivals: nobody's promise is open", model, "«promise[17:] != noBallot[17:]»", "true", inCounter + unused, trips},
@@ -40,8 +41,8 @@ func rivalMutants() []unitMutant {
 		{"rivals: patience never shrinks", rivals, "if «now-v.displacedAt > rivalMemory» {", "false", dead, "costs"},
 		{"rivals: a jump of the clock prolongs pauses", round, "«r.p.e.iterationTime().Monotonic - r.began.Monotonic»", "r.p.e.iterationTime().Since(r.began)",
 			"TestJumpOfTheClockDoesNotProlongPauses", "costs"},
-		{"rivals: a refused state lets the proposer displace", rivals, "= trustAfter, «ballot{}»", "p.highestMet", far, "far proxy"},
-		{"rivals: a far one is overtaken", rivals, "; «r.no > 0» && !p.rivals", "false", far, "far proxy"},
+		{"rivals: a refused state lets the proposer displace", rivals, "= trustAfter, «ballot{}»", "p.highestMet", overtakes, `"down", the rival is overtaken`},
+		{"rivals: a far one is overtaken", rivals, "; «r.no > 0» && !p.rivals", "false", overtakes, `"", the rival is overtaken`},
 		{"rivals: old proxies starve a new one", rivals, "if «v.isWaiting» && now", "false", "TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns", "commands fail"},
 		{"rivals: all count as old proxies", rivals, "«highest.n-v.firstBallot >= leapsOfOldProxies*ballotLeap»", "true", many, inCrowd},
 		{"rivals: a released promise counts as displaced", rivals, "&& «!v.replaceable.less(v.holder)» {", "true", unused, "displaced"},

@@ -1,6 +1,7 @@
 package counter
 
 import (
+	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -166,7 +167,7 @@ func (r *round) giveWay() {
 	}
 	// A refusal needs no write, so it can come much sooner than the rival's answers.
 	now, longest := e.iterationTime(), p.pattern.Deadline/4
-	round := min(max(r.took(), e.thrifty.first[accepting], minRound), longest)
+	round := min(max(cmp.Or(e.thrifty.first[accepting], initialAverage), minRound), longest)
 	p.rivals.refused(p.highestMet, holder, now.Monotonic, round, min(e.timeout, longest))
 	if r.question == accepting {
 		// Only a refused request for promises shows whether a rival has a majority by now.

@@ -72,7 +72,8 @@ func TestUnusedPromiseDelaysNobody(t *testing.T) {
 	}
 	for i := range 12 {
 		p := c.proxies[1+i%2]
-		if got := p.rounds("get a"); got > 3 || p.engine.proposers[registerA].rivals.isTooShort {
+		got := p.rounds("get a")
+		if kept := p.engine.proposers[registerA]; got > 3 || kept != nil && kept.rivals.isTooShort {
 			t.Errorf("read %d takes %d round trips, or has displaced the other proxy", i, got)
 		}
 	}
@@ -124,9 +125,9 @@ func TestManySidecarsShareACounter(t *testing.T) {
 }
 
 func TestFarProxyGetsItsTurnBesideABusyNearOne(t *testing.T) {
-	for _, down := range []string{"", "down"} {
+	for seed, down := range []string{"", "down"} {
 		c := newCrowd(t, 300*time.Microsecond, 40*time.Millisecond)
-		c.barred[1] = down
+		c.barred[1], c.rng = down, rand.New(rand.NewPCG(uint64(seed), 9))
 		near, far := c.proxies[0], c.proxies[1]
 		near.sendWithoutPause(10 * time.Second)
 		for i := range 9 {
@@ -138,6 +139,32 @@ func TestFarProxyGetsItsTurnBesideABusyNearOne(t *testing.T) {
 		}
 		if slices.Sort(far.took); far.took[len(far.took)/2] > 20*far.roundTrip {
 			t.Errorf("the far proxy waits for %v", far.took)
+		}
+	}
+}
+
+// The request of a far rival reaches the servers one after the other. The busy proxy meets it on the first.
+func TestBusyProxyDoesNotOvertakeARivalsRequest(t *testing.T) {
+	for down, gap := range map[string]time.Duration{"": 2 * time.Millisecond, "down": 250 * time.Microsecond} {
+		c := newCrowd(t, 300*time.Microsecond)
+		p := c.proxies[0]
+		p.sendWithoutPause(100 * time.Millisecond)
+		c.clock.pass(time.Second)
+		first := p.engine.firstServer([]byte(registerA))
+		c.barred[(first+2)%3] = down
+
+		rival := ballot{1_000_000, 5}.String()
+		arrive := func(server int) {
+			keys := c.acceptors[server].Keys
+			keys[registerA] = max(rival, keys[registerA][:ballotLen]) + keys[registerA][ballotLen:]
+		}
+		arrive(first)
+		p.sendWithoutPause(2 * time.Second)
+		c.clock.pass(gap)
+		arrive((first + 1) % 3)
+		c.clock.pass(minRivalPatience - time.Millisecond)
+		if got := c.acceptors[(first+1)%3].Keys[registerA][:ballotLen]; got != rival {
+			t.Errorf("with a third server that is %q, the rival is overtaken by %s", down, got)
 		}
 	}
 }
@@ -247,19 +274,6 @@ func TestRefusedRepetitionCountsOnce(t *testing.T) {
 	p.send("incr a", func() {})
 	if c.clock.pass(3 * time.Second); !c.numbers[":1\r\n"] {
 		t.Errorf("the replies are %v %q", c.numbers, p.failures)
-	}
-}
-
-// The proxy is new, so only the refused round tells it how far away the servers are.
-func TestRivalGetsAtLeastARound(t *testing.T) {
-	c := newCrowd(t, 40*time.Millisecond)
-	rival := ballot{1000, 5}
-	for _, a := range c.acceptors {
-		a.Keys[registerA] = rival.String() + noBallot
-	}
-	c.proxies[0].send("incr a", func() {})
-	if c.clock.pass(95 * time.Millisecond); !strings.HasPrefix(c.acceptors[0].Keys[registerA], rival.String()) {
-		t.Error("the rival is displaced")
 	}
 }
 

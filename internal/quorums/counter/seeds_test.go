@@ -70,23 +70,23 @@ func runSeeds(mutant string, first uint64, seeds int, look func(seed uint64, s *
 
 // mutants are faulty versions of the protocol, each with a seed that shows the fault.
 var mutants = map[string]uint64{
-	"UNCERTAIN said NOQUORUM":             0,
-	"a batch in doubt grows":              1,
+	"UNCERTAIN said NOQUORUM":             1,
+	"a batch in doubt grows":              6,
 	"a read asks one server":              5,
-	"an empty server votes":               27,
-	"applied again without looking":       0,
-	"ballot kept after no answer":         63,
-	"less than a majority":                1,
+	"an empty server votes":               10,
+	"applied again without looking":       2,
+	"ballot kept after no answer":         68,
+	"less than a majority":                0,
 	"one incarnation for all":             1,
 	"promises are not kept":               1,
-	"copied without a promise":            112,
-	"registers of one server":             4300,
-	"the next ballot is not promised":     21,
-	"the state of whoever answers":        0,
-	"what was forgotten is applied again": 15,
+	"copied without a promise":            145,
+	"registers of one server":             1950,
+	"the next ballot is not promised":     5,
+	"the state of whoever answers":        4,
+	"what was forgotten is applied again": 1,
 	"a known text is never read again":    textSeeds + 1,
-	"a repair skips texts":                textSeeds + 20,
-	"a text in doubt is replaced again":   textSeeds + 1,
+	"a repair skips texts":                textSeeds + 1,
+	"a text in doubt is replaced again":   textSeeds + 0,
 }
 
 // huntMutant looks for a seed that shows the fault of a mutant, and logs it as a row for the table mutants.
