@@ -46,6 +46,8 @@ func rivalMutants() []unitMutant {
 		{"rivals: old proxies starve a new one", rivals, "if «v.isWaiting» && now", "false", "TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns", "commands fail"},
 		{"rivals: all count as old proxies", rivals, "«highest.n-v.firstBallot >= leapsOfOldProxies*ballotLeap»", "true", many, inCrowd},
 		{"rivals: a released promise counts as displaced", rivals, "&& «!v.replaceable.less(v.holder)» {", "true", unused, "displaced"},
+		{"rivals: a reply leaves an earlier attempt in place", "quorums/counter/proposer.go", "&& «p.attempt.less(p.last)» &&", "true",
+			"TestReplyWithoutEffectOutlastsAnEarlierAttempt", `got [":0" ":8"]`},
 		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "far proxy"},
 		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "far proxy"},
 		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},

@@ -80,3 +80,35 @@ func TestConditionalCommandsChangeExistingCounter(t *testing.T) {
 		}
 	}
 }
+
+// A rival's DEL has only reached the third server. SETNX builds on it, and is only accepted there, too. The other two servers still agree
+// on 5, so SETNX replies 0. Then its 7 must never come back from the third server.
+func TestReplyWithoutEffectOutlastsAnEarlierAttempt(t *testing.T) {
+	d := newDelayedFixture(t)
+	five := d.acceptors[d.engine.firstServer([]byte(registerA))].Keys[registerA]
+	deletion := ballot{100, 5}
+	d.acceptors[0].Keys[registerA], d.acceptors[1].Keys[registerA] = five, five
+	d.acceptors[2].Keys[registerA] = ballot{101, 5}.String() + deletion.String() + "- 2"
+	d.engine.highestBallot = 1000
+
+	d.barred[0] = "down"
+	d.send("setnx a 7")
+	d.late.answerPending()
+	d.barred[1] = "down"
+	d.late.answer()
+	if !strings.Contains(d.acceptors[2].Keys[registerA][ValueOffset:], "7 3") {
+		t.Fatalf("the third server has %q", d.acceptors[2].Keys[registerA])
+	}
+	copy(d.barred, []string{"", "", "down"})
+	d.clock.pass(maxRetry)
+	for len(d.replies) == 0 {
+		d.late.answerPending()
+	}
+
+	copy(d.barred, []string{"down", "", ""})
+	d.engine = New(Settings{Patterns: d.engine.patterns}, d.reliableServers, d.clock, rand.New(rand.NewPCG(5, 6)), 9)
+	d.send("incr a")
+	if d.clock.pass(time.Second); !slices.Equal(d.replies, []string{":0", ":6"}) {
+		t.Errorf("got %q", d.replies)
+	}
+}

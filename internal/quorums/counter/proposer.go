@@ -57,6 +57,7 @@ type proposer struct {
 	outcomeUnknown bool
 	seq            uint64 // number of the batch
 	lowestBase     uint64 // version of the state before the batch; if there were several attempts, the lowest of these versions
+	attempt        ballot // the ballot of the latest proposal
 	lookedUp       bool   // the counter's ordinary key had no number after the batch began, see ordinary.go
 	wasRefused     bool   // the latest lookup has refused commands
 
@@ -293,7 +294,7 @@ func (p *proposer) resolve(chosen bool) {
 		p.abandon("too many other proxies have changed the counter since")
 		p.forget()
 		p.releasePromise()
-	case chosen && p.leavesAsItIs(p.state.value):
+	case chosen && p.attempt.less(p.last) && p.leavesAsItIs(p.state.value): // no later round can prefer the attempt to this state
 		p.deliverUnchanged(p.state.value)
 	default:
 		p.accept()
@@ -347,6 +348,7 @@ func (p *proposer) propose(s state, base value) {
 		return
 	}
 	p.highestUsed, p.e.highestBallot = n, max(p.e.highestBallot, n)
+	p.attempt = p.ballot
 	next := ballot{n, p.e.incarnation}
 	// The register consists of the next promise, the ballot and the state.
 	text := make([]byte, 0, 2*ballotLen+64+64*len(s.batches)+len(s.text))
