@@ -48,6 +48,8 @@ func rivalMutants() []unitMutant {
 		{"rivals: a released promise counts as displaced", rivals, "&& «!v.replaceable.less(v.holder)» {", "true", unused, "displaced"},
 		{"rivals: a reply leaves an earlier attempt in place", "quorums/counter/proposer.go", "&& «p.attempt.less(p.last)» &&", "true",
 			"TestReplyWithoutEffectOutlastsAnEarlierAttempt", `got [":0" ":8"]`},
+		{"rivals: a wait outlasts its round", "quorums/counter/proposer.go", "|| «p.rivals.isWaiting» {", "false", "TestRefusedRoundWithoutCommandsIsNoLongWait", "costs"},
+		{"rivals: a read renews a reservation", rivals, "-«p.reservedAt» >", "p.batchWait.roundEnded.Monotonic", "TestMoreSidecarsThanAStateListsGetNoErrors", "commands fail"},
 		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "far proxy"},
 		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "far proxy"},
 		{"rivals: a lower promise counts", round, "if «b != r.promise» {", "false", different, trips},

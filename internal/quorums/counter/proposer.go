@@ -66,10 +66,11 @@ type proposer struct {
 	hasPromise  bool
 	ballot      ballot
 	state       state
-	last        ballot // the ballot with which the servers have accepted this state
-	highestUsed uint64 // highest ballot number that this proposer has used
-	highestMet  ballot // highest ballot that a server is known to have promised, apart from this proposer's reservations
-	exists      bool   // at least one server has the register
+	last        ballot        // the ballot with which the servers have accepted this state
+	highestUsed uint64        // highest ballot number that this proposer has used
+	highestMet  ballot        // highest ballot that a server is known to have promised, apart from this proposer's reservations
+	reservedAt  time.Duration // monotonic time at which a majority has last accepted a state of this proposer
+	exists      bool          // at least one server has the register
 
 	disagreements int    // number of consecutive reads in which no majority had the same state
 	failedRounds  int    // number of consecutive rounds with too few answers
@@ -111,7 +112,7 @@ func (p *proposer) hasWork() bool {
 
 // forget clears the batch.
 func (p *proposer) forget() {
-	if len(p.batch) > 0 {
+	if len(p.batch) > 0 || p.rivals.isWaiting { // a round without a batch can be refused, too
 		p.rivals.endWait()
 	}
 	clear(p.batch)
@@ -362,6 +363,7 @@ func (p *proposer) propose(s state, base value) {
 // operations of the batch.
 func (p *proposer) accepted(next ballot, s state, base value) {
 	p.last, p.ballot, p.state, p.exists = p.ballot, next, s, true
+	p.reservedAt = p.e.iterationTime().Monotonic
 	p.deliver(base, s)
 }
 

@@ -142,7 +142,7 @@ func (v *rivals) endWait() {
 // trustsReservation reports whether the next change is tried without asking for promises. If that fails, and many rivals have changed the
 // register since, the state no longer shows whether the attempt has counted. So an old reservation is not risked on a shared register.
 func (p *proposer) trustsReservation() bool {
-	isOld := p.e.iterationTime().Monotonic-p.batchWait.roundEnded.Monotonic > freshReservation
+	isOld := p.e.iterationTime().Monotonic-p.reservedAt > freshReservation
 	return !p.rivals.isContested() && !(isOld && p.state.isShared())
 }
 

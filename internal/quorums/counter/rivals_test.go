@@ -248,7 +248,9 @@ func TestMoreSidecarsThanAStateListsGetNoErrors(t *testing.T) {
 	c.expectRounds("incr a", []int{0, 1}, []int{2, 2})
 	for range 3 {
 		for _, p := range c.proxies[2:] {
-			p.sendWithoutPause(c.clock.now + 8*crowdTrip) // long enough to trust its reservation
+			p.send("get a", func() { // a read does not renew the reservation
+				c.clock.After(0, func() { p.sendWithoutPause(c.clock.now + 8*crowdTrip) }) // long enough to trust the next one
+			})
 			c.clock.pass(time.Second)
 		}
 	}
@@ -306,4 +308,22 @@ func (c *crowd) highestPromise() (highest ballot) {
 		}
 	}
 	return highest
+}
+
+// A command without effect is answered, and a rival then makes the servers refuse the round that would have closed its promise.
+func TestRefusedRoundWithoutCommandsIsNoLongWait(t *testing.T) {
+	c := newEqualCrowd(t, 2)
+	c.proxies[0].rounds("set a 0")
+	c.barred[2] = "down" // so that the others agree
+	c.proxies[0].rounds("set a 1")
+	p := c.proxies[1]
+	p.send("set a 1", func() { c.promiseTo(ballot{1000, 5}) })
+	c.clock.pass(time.Hour)
+	for i := range uint64(3) {
+		c.promiseTo(ballot{2000 + 1000*i, 5})
+		if got := p.rounds("incr a"); got > 7 {
+			t.Errorf("a dead rival costs %d round trips", got)
+		}
+		c.clock.pass(rivalMemory)
+	}
 }
