@@ -159,6 +159,8 @@ func (s *sim) readAtEnd(p *simProxy, key string) {
 			s.calls = append(s.calls, c)
 			return
 		}
+		failed := *c // an attempt to allocate a number may have counted
+		s.calls = append(s.calls, &failed)
 	}
 	s.fail("%s cannot be read at the end", key)
 }
