@@ -57,8 +57,10 @@ func TestFirstCommandOnARemovedPatternGetsTheReason(t *testing.T) {
 
 func TestQueuedCallHeedsAChangeOfItsIteration(t *testing.T) {
 	s := newStage(t, voting.FsyncAlways)
-	s.iteration = 10 * time.Millisecond // meanwhile, the counter learns of the change
-	s.expectTogether(s.withJobsRemoved(), "-:", "SET job:a t NX PX 500", "INCR n:a")
+	s.iteration = 10 * time.Millisecond
+	p := s.withJobsRemoved()
+	p.counters.Swap("a", 0, "text", func(uint64, error) {}) // is sent at once, so the proxy learns of the change while the lock waits
+	s.expectTogether(p, "-:", "SET job:a t NX PX 500", "INCR n:a")
 }
 
 func TestCountersOfOneIterationShareARequest(t *testing.T) {
