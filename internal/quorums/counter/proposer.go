@@ -277,8 +277,8 @@ func (p *proposer) usePromise() {
 }
 
 // resolve is called if the outcome of the batch was unknown. It finds out whether the latest state includes the batch.
-// If not, it applies the batch again. This is safe, because the earlier attempt can no longer succeed. If chosen is
-// true, a majority has accepted the latest state.
+// If not, it applies the batch again. The replies then wait for a final state with a higher ballot than the earlier
+// attempt, so that no later round adopts that attempt. If chosen is true, a majority has accepted the latest state.
 func (p *proposer) resolve(chosen bool) {
 	if p.unanswered == 0 {
 		p.forget()
