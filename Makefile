@@ -35,7 +35,7 @@ SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-sidecars bench-replicas bench-features bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-sidecars bench-replicas bench-delay bench-features bench-ab profile
 .PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
@@ -209,6 +209,9 @@ bench-sidecars: deps ## measures the idle load and the time to reroute of 5, 30 
 
 bench-replicas: deps ## compares the throughput with a managed replica to that with an asynchronous one
 	$(GO) run -C lab ./bench -replicas $(BENCHFLAGS)
+
+bench-delay: deps ## measures round trips, percentiles and moves with distant servers, beside direct connections and twemproxy
+	$(GO) run -C lab ./bench -delay $(BENCHFLAGS)
 
 bench-features: deps ## only the second part of bench: what a managed pool, a fleet, replicas, TLS and guarded scripts cost
 	$(GO) run -C lab ./bench -features $(BENCHFLAGS)

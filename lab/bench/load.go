@@ -26,6 +26,7 @@ const (
 type sample struct {
 	rps      float64 // commands a second, not round trips
 	p50, p99 float64 // latencies, ms
+	p999     float64 // the 99.9th percentile, ms; only openLoop measures it
 	cpu      float64 // CPU time of the proxy, µs for each operation
 	failed   float64 // share of the operations that failed, in loads that continue after a failure
 
@@ -38,7 +39,7 @@ type sample struct {
 // has failed.
 func notMeasured() sample {
 	nan := math.NaN()
-	return sample{nan, nan, nan, nan, nan, nan, nan}
+	return sample{nan, nan, nan, nan, nan, nan, nan, nan}
 }
 
 // benchmark runs the load c with redis-benchmark, and sends n requests to addr. The last arguments are additional flags

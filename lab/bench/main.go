@@ -20,6 +20,7 @@
 //	go run -C lab ./bench -idle-fleet        # the CPU time of these systems without clients, under two minutes
 //	go run -C lab ./bench -sidecars          # 5 and 30 identical sidecars, and 1,000 imitated ones, about five minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
+//	go run -C lab ./bench -delay             # round trips, percentiles and moves with distant servers, under five minutes
 //	go run -C lab ./bench -features          # the cost of a managed pool, a fleet, replicas, TLS and guards, about eight minutes
 //	go run -C lab ./bench -quorum            # locks and counters, under ten minutes
 //	go run -C lab ./bench -quorum -quick     # the same, under two minutes
@@ -57,6 +58,7 @@ type options struct {
 	failover  bool
 	replicas  bool
 	features  bool
+	delay     bool
 	systems   string        // the systems of -failover and -idle-fleet, with commas; "" for all
 	spread    bool          // Ringmain's pool has spreadPrefixes; only -ab sets this
 	rounds    int           // number of rounds of the comparison
@@ -141,6 +143,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runReplicas
 	case o.features:
 		mode = runFeatures
+	case o.delay:
+		mode = runDelay
 	}
 	err = mode(ctx, o)
 	if err != nil && ctx.Err() != nil {
@@ -172,13 +176,14 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.systems, "systems", "", "the systems of -failover and -idle-fleet (default sole,fleet,sentinel,cluster)")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
 	f.BoolVar(&o.features, "features", false, "compare a managed pool, a fleet, replicas, TLS and guarded scripts with a plain pool")
+	f.BoolVar(&o.delay, "delay", false, "compare with direct connections and twemproxy while the servers are distant; -only takes trips, percentiles or drain")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
 	f.BoolVar(&o.busy, "busy", false, "keep all CPUs busy with other work during the comparison")
-	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls, 3 with -quick)")
+	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls and -delay, 3 with -quick)")
 	f.IntVar(&o.pairs, "pairs", 11, "pairs of -ab, at least 9")
 	f.IntVar(&o.loops, "loops", 1, "event loops of Ringmain; twemproxy has one")
 	f.IntVar(&o.idle, "idle", -1, "idle clients when idle proxies are measured, 0 to leave this out (default 9000, or 2000 with -quick)")
-	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab, 0.6s with -features, 0.2s with -quick, 0.8s with -quorum -quick)")
+	f.DurationVar(&o.slice, "slice", 0, "target duration of one measurement (default 1.3s, or 2s with -ab and -delay, 0.6s with -features, 0.2s with -quick, 0.8s with -quorum -quick)")
 	f.DurationVar(&o.budget, "budget", 0, "time limit; the report then has the results so far (default 29m, or 10m with -quorum)")
 	f.StringVar(&o.only, "only", "", "run only cases with this in their name, such as \"GET P=16 \"")
 	f.StringVar(&o.out, "out", "bench/results", "folder for the results")
@@ -213,7 +218,7 @@ func (o options) complete() (options, error) {
 			o.rounds = 3
 		case o.quorum:
 			o.rounds = 9
-		case o.tls:
+		case o.tls, o.delay:
 			o.rounds = 5
 		default:
 			o.rounds = 11
@@ -233,6 +238,8 @@ func (o options) complete() (options, error) {
 			o.slice = 2 * time.Second
 		case o.quick:
 			o.slice = 200 * time.Millisecond
+		case o.delay:
+			o.slice = 2 * time.Second
 		case o.features:
 			o.slice = 600 * time.Millisecond
 		default:

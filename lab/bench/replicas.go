@@ -63,10 +63,12 @@ func runReplicas(ctx context.Context, o options) error {
 	return publish(o, "replicas.md", report.String())
 }
 
-// checkReplicaStayed fails if the replica of startManagedReplica has lost its link, because the proxy is faster without it.
+// checkReplicaStayed fails if a managed replica has lost its link, because the proxy is faster without it.
 func (f *fleet) checkReplicaStayed() error {
-	if strings.Contains(f.nodes[0].Log(), "Connection with replica") {
-		return fmt.Errorf("the managed replica was away for a part of the measurement:\n%s", f.targets[0].server.Log())
+	for _, s := range f.nodes {
+		if strings.Contains(s.Log(), "Connection with replica") {
+			return fmt.Errorf("a managed replica was away for a part of the measurement:\n%s", f.targets[0].server.Log())
+		}
 	}
 	return nil
 }

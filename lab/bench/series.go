@@ -27,10 +27,11 @@ func (s series) values(pick func(sample) float64) []float64 {
 
 // Each of these functions returns one result from a sample. The functions are arguments for median, spread and similar
 // functions.
-func rps(s sample) float64 { return s.rps }
-func p50(s sample) float64 { return s.p50 }
-func p99(s sample) float64 { return s.p99 }
-func cpu(s sample) float64 { return s.cpu }
+func rps(s sample) float64  { return s.rps }
+func p50(s sample) float64  { return s.p50 }
+func p99(s sample) float64  { return s.p99 }
+func p999(s sample) float64 { return s.p999 }
+func cpu(s sample) float64  { return s.cpu }
 
 func serversCPU(s sample) float64  { return s.servers }
 func loadCPU(s sample) float64     { return s.load }
