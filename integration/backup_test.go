@@ -104,18 +104,11 @@ func TestBackupPageSavesAndRestoresAPool(t *testing.T) {
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{})
-	backUp, _, _ := strings.Cut(pageText(t, "backup.md"), "## Restore\n")
+	backUp, restore, _ := strings.Cut(pageText(t, "backup.md"), "## Restore\n")
 	s.follow(backUp)
 	s.run("redis-cli -p 6380 FLUSHALL", "OK")
-	s.run("ringmain restore backups/monday", `FILE SAVED (UTC) KEYS TO COPY EQUAL IN POOL CONFLICTS
-backups/monday/a.rdb … 491 491 0 0
-backups/monday/b.rdb … 509 509 0 0
-1000 keys would go into pool main, which has room for them: 491 to a, 509 to b.
-The files would fit the emptied pool.
-…`)
-	s.run("ringmain restore backups/monday --yes", `…
-Restored 1000 keys into pool main: 491 to a, 509 to b.
-The restore is complete: start the applications now.`)
+	restore, _, _ = strings.Cut(restore, "\n## ")
+	s.follow(restore)
 	s.run("redis-cli -p 6380 DBSIZE", "(integer) 1000")
 }
 
