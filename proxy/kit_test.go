@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -97,6 +98,7 @@ type fakeConn struct {
 	keep                             bool // store the output in text, and count it in buffered
 	text                             strings.Builder
 	paused, resumed, closed, aborted bool
+	remote                           string
 }
 
 func (c *fakeConn) Write(b []byte) {
@@ -117,7 +119,7 @@ func (c *fakeConn) Pause()             { c.paused, c.resumed = true, false }
 func (c *fakeConn) Resume()            { c.paused, c.resumed = false, true }
 func (c *fakeConn) CloseAfterFlush()   { c.closed = true }
 func (c *fakeConn) Abort()             { c.aborted = true }
-func (c *fakeConn) RemoteAddr() string { return "client" }
+func (c *fakeConn) RemoteAddr() string { return cmp.Or(c.remote, "client") }
 func (c *fakeConn) LocalAddr() string  { return "here" }
 
 // takeOutput returns the output and empties it.

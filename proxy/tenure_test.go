@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -185,6 +186,24 @@ func TestClientThatTheAgreementSendsElsewhereKeepsTheShortLimit(t *testing.T) {
 		sc.expectsAborted(false, false)
 		sc.passes(2 * time.Second)
 		sc.expectsAborted(want, false)
+	}
+}
+
+func TestOnlyARegroupedClientThatIsSentElsewhereGetsTheShortLimit(t *testing.T) {
+	for _, test := range []struct {
+		member, local string
+		want          bool
+	}{{"other", "0.0.0.0/0", true}, {"own", "0.0.0.0/0", false}, {"other", "203.0.113.1/32", false}} {
+		sc := newTenureScene(t)
+		sc.client.remote = "10.0.0.9:1"
+		sc.seats("own", nil)
+		roster := &tenure.Roster{Local: []netip.Prefix{netip.MustParsePrefix(test.local)}, Members: []tenure.Member{{ID: test.member, Address: "a:1"}}}
+		sc.office.Seat(&tenure.Seating{Own: "own", Strict: sc.office.Lease(sc.loop.Elapsed() + time.Second),
+			Rosters: map[string]*tenure.Roster{"main": roster}})
+		sc.passes(200 * time.Millisecond)
+		sc.expectsAborted(false, false)
+		sc.passes(2 * time.Second)
+		sc.expectsAborted(test.want, false)
 	}
 }
 

@@ -94,6 +94,7 @@ func (all *Pools) Watch(c Charge, changed func()) *presence.Watch {
 		name := "sentinels/" + c.Pool
 		set.Register, set.Refresh = all.store.Register(name), store.InMemory(all.store, name)
 		set.Reign = func() uint64 { return store.Reign(all.store) }
+		set.Addresses = presence.MachineAddresses
 		set.LivenessRegister = func(number int) store.Register {
 			return store.InMemory(all.store, fmt.Sprintf("pulse-%d/%s", number, c.Pool))
 		}

@@ -26,7 +26,7 @@ func (c *Client) reachable(m *Master) *Master {
 	if m.Roster != nil {
 		members := slices.DeleteFunc(slices.Clone(m.Roster.Members), func(member tenure.Member) bool { return refuses(m.proxyOf(member)) })
 		if len(members) > 0 {
-			narrowed.Roster = &tenure.Roster{Host: m.Roster.Host, Members: members}
+			narrowed.Roster = &tenure.Roster{Host: m.Roster.Host, Local: m.Roster.Local, Members: members}
 		}
 	}
 	return &narrowed

@@ -2,6 +2,7 @@ package sentinel
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
 	"ringmain/proxy/local"
@@ -48,5 +49,23 @@ func TestNoClientOfAnOptionalListenerIsSentToAMemberThatRefusesIt(t *testing.T) 
 			c.state.Plain = plain
 			expect(t, fmt.Sprint("plain: ", plain), c.fields("SENTINEL MASTER main", "ip"), want)
 		}
+	}
+}
+
+func TestLocalClientsOfAnOptionalListenerCountAsOne(t *testing.T) {
+	f := newFixture(local.ListenerSettings{TLS: true, OptionalTLS: true})
+	f.setRoster("123")
+	f.change(func(m *Master) {
+		m.Others[0].OnlyPlain = true
+		m.Roster = &tenure.Roster{Local: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, Members: m.Roster.Members}
+	})
+	named := map[string]bool{}
+	for i := range 20 {
+		c := f.connect()
+		c.remote = fmt.Sprintf("127.0.0.%d:1", i)
+		named[c.fields("SENTINEL MASTER main", "ip")] = true
+	}
+	if len(named) != 1 {
+		t.Errorf("they are sent to %v", named)
 	}
 }

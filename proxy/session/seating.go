@@ -55,19 +55,22 @@ func (l *Loop) followSeating(h *heldTenure) {
 	h.former, h.leaving = nil, nil
 }
 
-// reseat ends the sessions that belong to a returning member. When a round begins, it keeps the strict limit for the clients that the
-// members would send elsewhere.
+// reseat ends the sessions that belong to a returning member. When a round begins or a client's order changes, it keeps the strict
+// limit for those that the members would send elsewhere.
 func (l *Loop) reseat(h *heldTenure) {
-	beginsRound := h.seating.BeginsRound(h.former)
-	if !beginsRound && len(h.seating.Returning) == 0 {
+	beginsRound, regroups := h.seating.BeginsRound(h.former), h.seating.Regroups(h.former)
+	if !beginsRound && !regroups && len(h.seating.Returning) == 0 {
 		return
+	}
+	mayMove := func(s *Session) bool {
+		return beginsRound || regroups && h.seating.MovesClient(h.former, s.listener().SentinelName, s.RemoteAddr())
 	}
 	for _, s := range slices.Clone(l.sessions) {
 		switch {
 		case s.tenure != h.Tenure || s.gone:
 		case s.cede(h.seating):
 			h.leaving = append(h.leaving, s)
-		case beginsRound && !h.seating.IsHome(s.listener().SentinelName, s.RemoteAddr()):
+		case mayMove(s) && !h.seating.IsHome(s.listener().SentinelName, s.RemoteAddr()):
 			s.tenure = h.seating.Strict
 			l.hold(s.tenure)
 		}

@@ -194,6 +194,10 @@ func unitMutants() []unitMutant {
 			"TestMembersOnlyAgreeWhileAllHaveTheSetting", "is patient while a member names itself"},
 		{"earlier clients get the long lease", "pools/presence/agreement.go", "wasAgreed && «w.office.IsSettled()»", "true",
 			"TestClientsFromBeforeTheAgreementKeepTheShortLease", "before its loops have set these clients apart"},
+		{"local clients are grouped beside a member of 0.6.0", "pools/presence/local.go", "&& «!m.GroupsLocal» {", "false",
+			"TestLocalClientsKeepTheirMembersWhileOneOf060TakesPart", "a member of 0.6.0 names"},
+		{"regrouped clients get a tenure that has ended", "pools/presence/agreement.go", "|| «!slices.Equal(a.local, local)») &&", "len(local) < 0",
+			"TestClientsOnTheMachineOfANewMemberGetTheShortLease", "their tenure lasts: false"},
 	})
 }
 

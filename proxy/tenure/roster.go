@@ -22,6 +22,9 @@ type Member struct {
 type Roster struct {
 	// Host is this machine's address, by which other members know the clients that run here. It may be invalid.
 	Host netip.Addr
+	// Local has the addresses that count as one client: those of the members' machines, and those from which a service mesh passes
+	// clients on. It is nil while a member of 0.6.0 takes part.
+	Local []netip.Prefix
 	// Members lacks those that listen on the loopback interface of another machine.
 	Members []Member
 }
@@ -40,23 +43,36 @@ func (r *Roster) Named(client string) (named Member, ok bool) {
 // order returns the members that a client can reach, its favourite first. With rendezvous hashing, a member that comes or goes only
 // moves its own clients.
 func (r *Roster) order(client string) []Member {
-	from, _ := netip.ParseAddrPort(client) // all clients without an IP address count as one
-	ip := from.Addr().Unmap().WithZone("")
+	ip := addressOf(client)
 	isLocal := ip.IsLoopback() || ip == r.Host
-	if isLocal && r.Host.IsValid() && !r.Host.IsLoopback() {
-		ip = r.Host
-	}
 	list := slices.DeleteFunc(slices.Clone(r.Members), func(m Member) bool { return IsLoopback(m.Address) })
 	if len(list) == 0 && isLocal { // only then, because other machines could not give the same answer
 		list = slices.Clone(r.Members)
 	}
-	weights := make(map[string][]byte, len(list))
+	identity, weights := r.identity(ip).String(), make(map[string][]byte, len(list))
 	for _, m := range list {
-		sum := sha256.Sum256([]byte(ip.String() + " " + m.Address))
+		sum := sha256.Sum256([]byte(identity + " " + m.Address))
 		weights[m.Address] = sum[:]
 	}
 	slices.SortStableFunc(list, func(a, b Member) int { return bytes.Compare(weights[b.Address], weights[a.Address]) })
 	return list
+}
+
+// addressOf returns the IP address of a client at a host:port. All clients without one count as one.
+func addressOf(client string) netip.Addr {
+	from, _ := netip.ParseAddrPort(client)
+	return from.Addr().Unmap().WithZone("")
+}
+
+// identity returns the address by which all members know a client that this one sees at ip.
+func (r *Roster) identity(ip netip.Addr) netip.Addr {
+	switch {
+	case slices.ContainsFunc(r.Local, func(p netip.Prefix) bool { return p.Contains(ip) }):
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	case r.Local == nil && ip.IsLoopback() && r.Host.IsValid() && !r.Host.IsLoopback():
+		return r.Host
+	}
+	return ip
 }
 
 // IsLoopback reports whether a host:port means another listener on each machine.

@@ -15,7 +15,7 @@ type Seating struct {
 	// Returning has the stints whose clients this member must give back, each with the time of the office's clock since which they
 	// can have been sent here.
 	Returning map[string]time.Duration
-	// Strict is the tenure for clients that came before the round, and whom the members would send elsewhere.
+	// Strict is the tenure for clients that came before the round or a change of their order, and whom the members would send elsewhere.
 	Strict *Tenure
 	// Round grows when another member appears before this one has served. That is not worth a disconnect.
 	Round int
@@ -30,6 +30,22 @@ func (s *Seating) IsAgreed() bool { return s.Rosters != nil }
 // BeginsRound reports whether the members have begun to agree since an earlier Seating, or Round has grown.
 func (s *Seating) BeginsRound(earlier *Seating) bool {
 	return s.IsAgreed() && (!earlier.IsAgreed() || s.Round != earlier.Round)
+}
+
+// Regroups reports whether Roster.Local differs from that of an earlier Seating, so that MovesClient can be true.
+func (s *Seating) Regroups(earlier *Seating) bool {
+	for name, r := range s.Rosters {
+		if was := earlier.Rosters[name]; was != nil && !slices.Equal(was.Local, r.Local) {
+			return true
+		}
+	}
+	return false
+}
+
+// MovesClient reports whether a client of a master name has another order than in an earlier Seating, because Roster.Local differs.
+func (s *Seating) MovesClient(earlier *Seating, name, client string) bool {
+	was, is, ip := earlier.Rosters[name], s.Rosters[name], addressOf(client)
+	return was != nil && is != nil && was.identity(ip) != is.identity(ip)
 }
 
 // favourite returns the first member in the order of a client of a master name, or the zero value.

@@ -28,6 +28,7 @@ type agreement struct {
 	stint    string              // "" while this member takes no clients
 	cessions map[string]*cession // by the stint of each other member that takes clients
 	round    int                 // see tenure.Seating
+	local    []netip.Prefix      // see tenure.Roster
 
 	dissenters string // as reportDissenters has logged them
 }
@@ -75,13 +76,12 @@ func (w *Watch) decideRule(listed []string) {
 	a.wanted = isInformed && w.listeners.Agree
 	allAgreed, anyPatient := true, r.written.Patient
 	var dissenters []string
-	for id, m := range r.others {
+	for _, m := range r.others {
 		if !m.Gone {
 			allAgreed = allAgreed && m.Agreed
 			anyPatient = anyPatient || m.Patient
 		}
-		mayAnswer := !m.Gone || !m.Leaving && slices.Contains(listed, id) // it may only lack the store
-		if mayAnswer && !m.Agree {
+		if m.mayAnswer(listed) && !m.Agree {
 			a.wanted = false
 			dissenters = append(dissenters, m.Sentinels...)
 		}
@@ -91,6 +91,11 @@ func (w *Watch) decideRule(listed []string) {
 	a.agreed = a.wanted || isInformed && anyPatient
 	a.offersPatience = a.wanted && allAgreed && (a.offersPatience || wasAgreed && w.office.IsSettled())
 	a.announced = a.announced && a.offersPatience
+}
+
+// mayAnswer reports whether clients can still ask the member. One that has been given up may only lack the store.
+func (m *member) mayAnswer(listed []string) bool {
+	return !m.Gone || !m.Leaving && slices.Contains(listed, m.id)
 }
 
 // reportDissenters logs the Sentinel listeners that lack the setting, if this member has it and they are news.
@@ -149,7 +154,8 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 		}
 	}
 	slices.SortFunc(present, func(a, b *member) int { return cmp.Compare(a.Stint, b.Stint) })
-	wasAgreed, round := a.agreed, a.round
+	wasAgreed, round, local := a.agreed, a.round, a.local
+	a.local = r.localClients(listed)
 	w.decideRule(listed)
 	w.trackCessions(present, wasAgreed && a.agreed && w.judge.hasServed, now)
 	if !a.agreed {
@@ -159,7 +165,7 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 		}
 		return nil
 	}
-	if (!wasAgreed || a.round != round) && (w.strict == nil || !w.strict.Valid()) {
+	if (!wasAgreed || a.round != round || !slices.Equal(a.local, local)) && (w.strict == nil || !w.strict.Valid()) {
 		w.strict = w.office.Lease(now + freezeLimit)
 	}
 	w.seat(present)
@@ -176,7 +182,8 @@ func (w *Watch) seat(present []*member) {
 		}
 	}
 	sameOrder := func(a, b *tenure.Roster) bool {
-		return a.Host == b.Host && slices.EqualFunc(a.Members, b.Members, func(a, b tenure.Member) bool { return a.Address == b.Address })
+		return a.Host == b.Host && slices.Equal(a.Local, b.Local) &&
+			slices.EqualFunc(a.Members, b.Members, func(a, b tenure.Member) bool { return a.Address == b.Address })
 	}
 	if was := w.office.Seating(); next.BeginsRound(was) || !maps.Equal(was.Returning, next.Returning) || !maps.EqualFunc(was.Rosters, next.Rosters, sameOrder) {
 		w.office.Seat(next)
@@ -190,7 +197,7 @@ func (w *Watch) rosters(present []*member, withOwn bool) map[string]*tenure.Rost
 	ceded, _ := w.agreement.ceded()
 	all := map[string]*tenure.Roster{}
 	for name, address := range own.Masters {
-		roster := &tenure.Roster{Host: host}
+		roster := &tenure.Roster{Host: host, Local: w.agreement.local}
 		if withOwn && own.usable() {
 			roster.Members = append(roster.Members, tenure.Member{ID: w.set.Incarnation, Address: address, Stint: w.agreement.stint, Ceded: ceded})
 		}

@@ -38,6 +38,7 @@ func (w *Watch) exchange(ctx context.Context, host string) (again bool) {
 	if !w.hasListeners() { // without its names, it would find no rosters, and then name itself
 		return false
 	}
+	w.machine.refresh(w.set.Addresses, w.set.World.Clock())
 	r, asked := w.judge.roll, w.set.World.Clock()
 	text, revision, err := w.set.Register.Load(ctx)
 	if err != nil {
@@ -100,7 +101,7 @@ func (w *Watch) hasListeners() bool {
 // observe takes the text of the register, and reports whether the others have given this member up. mu must be locked.
 func (w *Watch) observe(text, host string, asked, now time.Duration) (isGone bool) {
 	r := w.judge.roll
-	r.self = entry{Listeners: w.listeners.on(host), Host: host}
+	r.self = entry{Listeners: w.listeners.on(host), Host: host, Machine: w.machine.addresses, GroupsLocal: true}
 	stored := r.observe(text, asked, now)
 	w.judge.unheard, w.blind = 0, false
 	w.unsure = w.unsure && asked < w.ended

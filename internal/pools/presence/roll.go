@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,6 +108,9 @@ type entry struct {
 	promise
 	// Host is the result of Pool.Host.
 	Host string `json:"host,omitempty"`
+	// Machine has the result of Settings.Addresses. GroupsLocal is set if the member knows tenure.Roster.Local, which 0.6.0 does not.
+	Machine     []netip.Addr `json:"machine,omitempty"`
+	GroupsLocal bool         `json:"groups_local,omitempty"`
 	// Serves is set while it can serve keys, and Away while it sends its clients to others.
 	Serves bool `json:"serves,omitempty"`
 	Away   bool `json:"away,omitempty"`
@@ -127,7 +131,8 @@ type entry struct {
 
 // isValid reports whether the entry of another member is within all bounds.
 func (e entry) isValid() bool {
-	return e.usable() && len(e.Host) <= maxAddress && len(e.Stint) <= maxAddress && len(e.Ceded) <= maxEntries && e.LivenessNumber >= 0 && e.LivenessNumber <= maxEntries+1
+	return e.usable() && len(e.Host) <= maxAddress && len(e.Stint) <= maxAddress && len(e.Ceded) <= maxEntries &&
+		len(e.Machine) <= maxMachineAddresses && e.LivenessNumber >= 0 && e.LivenessNumber <= maxEntries+1
 }
 
 // isPresent reports whether the member is in the rosters.
@@ -297,7 +302,7 @@ func (r *roll) isNews(e entry) bool {
 	return was.Count == 0 || !e.equal(was.Listeners) || e.Host != was.Host || e.Away != was.Away || e.Leaving != was.Leaving ||
 		e.Agree != was.Agree || e.Agreed != was.Agreed || e.Patient != was.Patient || e.Stint != was.Stint || !slices.Equal(e.Ceded, was.Ceded) ||
 		e.LivenessNumber != was.LivenessNumber || !maps.Equal(e.Variants, was.Variants) || !slices.Equal(e.Secure, was.Secure) ||
-		e.OnlyTLS != was.OnlyTLS || e.OnlyPlain != was.OnlyPlain
+		e.OnlyTLS != was.OnlyTLS || e.OnlyPlain != was.OnlyPlain || !slices.Equal(e.Machine, was.Machine)
 }
 
 // isDue reports whether this proxy should write an entry although it is no news.

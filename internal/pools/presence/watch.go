@@ -5,6 +5,7 @@ package presence
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"sync"
 	"time"
@@ -34,8 +35,9 @@ type Settings struct {
 	// with its leader. LivenessRegister returns one of the registers that members have for themselves, by a positive number.
 	Register, Refresh store.Register
 	LivenessRegister  func(number int) store.Register
-	// Reign is store.Reign. It must be set with Register.
+	// Reign is store.Reign, and Addresses is MachineAddresses. They must be set with Register.
 	Reign       func() uint64
+	Addresses   func() []netip.Addr
 	Incarnation string
 	// Changed is called after the result of Standing has changed. It must not block.
 	Changed func()
@@ -67,6 +69,8 @@ type Watch struct {
 	late   chan struct{}  // for sendLivenessEntries
 	never  *tenure.Tenure // one that has ended
 	left   chan struct{}  // closed when the store has the result of Leave
+
+	machine machine // only the method exchange uses it
 
 	mu        sync.Mutex
 	listeners Listeners

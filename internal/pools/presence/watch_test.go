@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -49,6 +50,7 @@ type testProxy struct {
 	losesRaces      bool // for the shared register
 	first           *tenure.Tenure
 	host            string
+	addresses       []netip.Addr
 	ownRegister     ownRegister
 }
 
@@ -139,6 +141,7 @@ func (f *testFleet) startWithoutListeners(incarnation, host string, isMember boo
 	if isMember {
 		set.Register, set.Refresh, set.LivenessRegister = durable{p}, p, p.livenessRegister
 		set.Reign = func() uint64 { return f.reign }
+		set.Addresses = func() []netip.Addr { return p.addresses }
 	}
 	p.Watch = New(set)
 	p.first = p.Office().Current()
