@@ -70,6 +70,7 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"production --update production --locks a:*,b:*", cli.ExitOK, "go on during the change.\nLocks: a:*, b:*, with"},
 		{"production db1 db2 db3 --out both --quorum", cli.ExitOK, "vote again.\nCounters: counter:*.\n"},
 		{"production db1 db2 db3 --out counts --quorum --locks none", cli.ExitOK, "7201.\nCounters: counter:*.\n"},
+		{"production db1 db2 db3 --out dotnet", cli.ExitOK, "For .NET's StackExchange.Redis, list port 6380"},
 		{"production db1 db2 db3 --out x --quorum --move-in redis://old", cli.ExitUsage, "add it after the move"},
 	} {
 		var out bytes.Buffer
