@@ -71,10 +71,7 @@ func (c *Copier) watch() {
 	if c.job.Embedded {
 		return
 	}
-	for _, p := range c.all {
-		p.send("INFO", "commandstats")
-		p.flush()
-	}
+	sendAll(c.all, "INFO", "commandstats")
 	for _, p := range c.all {
 		now := activityIn(serverinfo.Info(p.next().text())) // a refusal has no figures
 		now.streams -= p.ownCalls

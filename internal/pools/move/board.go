@@ -195,15 +195,29 @@ const (
 	bytesPerKey = 1 << 10
 )
 
-// Batch returns how many keys one step should examine. Under a low rate, steps are so short that clients hardly wait for them.
+// MaxBatch is the most keys that one command should examine or delete.
+const MaxBatch = 1000
+
+// fastest is about how many keys a move without a limit handles per second.
+const fastest = 150_000
+
+// Batch returns how many keys one step should examine on a near server. Under a low rate, steps are so short that clients hardly wait for them.
 func (b *Board) Batch() int {
-	const least, most, perSecond = 10, 1000, 100
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if rate := b.rate(); rate > 0 {
-		return min(max(rate/perSecond, least), most)
+	const least, perSecond = 10, 100
+	if rate := b.Rate(); rate > 0 {
+		return min(max(rate/perSecond, least), MaxBatch)
 	}
-	return most
+	return MaxBatch
+}
+
+// Step is Batch for a step whose round trips take a time, and in which each key is so much work. It has enough keys to keep up with the
+// rate even if the servers' work takes as long again. The result can exceed MaxBatch.
+func (b *Board) Step(roundTrips time.Duration, cost float64) int {
+	perSecond := float64(fastest)
+	if rate := b.Rate(); rate > 0 && cost > 0 {
+		perSecond = min(perSecond, float64(rate)/cost)
+	}
+	return max(b.Batch(), int(2*roundTrips.Seconds()*perSecond))
 }
 
 // Spend counts work in keys, and returns how long to pause. now is on a monotonic clock. An earlier pause that was too long

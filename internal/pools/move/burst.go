@@ -173,6 +173,7 @@ func (b *burst) admit(file *savedFile, k SavedKey) *party {
 	}
 	isString := len(k.Dump) > 0 && k.Dump[0] == 0
 	d := restoreDemand(k.Size, int64(len(k.Name)+len(k.Dump)), !isString, k.Expires != 0)
+	d.database = b.lanes[0].database
 	if t.room.limited && t.room.belowLimit() < d.likely || !t.room.take(d, false) {
 		return nil
 	}

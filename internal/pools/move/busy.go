@@ -53,8 +53,9 @@ const (
 )
 
 // noteHeavy is called when changed keys have been copied.
-func (c *Copier) noteHeavy(g *party, items []*item) {
+func (c *Copier) noteHeavy(items []*item) {
 	for _, it := range items {
+		g := it.from
 		known, is := g.heavy[it.key]
 		if it.size > heavyBytes && (is || len(g.heavy) < maxHeavy) {
 			now := c.host.World.Clock()
@@ -89,7 +90,8 @@ func (c *Copier) forgetResting() {
 }
 
 // dumpsLarge reports whether a key above pieceBytes goes in one piece. No reply may be pending.
-func (c *Copier) dumpsLarge(g *party, it *item) bool {
+func (c *Copier) dumpsLarge(it *item) bool {
+	g := it.from
 	if _, is := g.heavy[it.key]; !is || it.size > busyDumpBytes || it.to.foreign[g] {
 		return false
 	}
@@ -113,6 +115,8 @@ type outlook struct {
 	ahead effort
 	// seal is the work that remains for the seal. Only a rehearsal measures it.
 	seal effort
+	// roundTrip is that of the most distant server.
+	roundTrip time.Duration
 	// leaks is set if something has changed although its commands were held.
 	leaks bool
 }
@@ -148,7 +152,7 @@ func (c *Copier) makePass(p *pass) {
 	c.weight = 0
 	c.awaitCalm(p.held)
 	began := c.host.World.Clock()
-	o := &outlook{}
+	o := &outlook{roundTrip: c.roundTrip()}
 	c.barrier()
 	c.watch()
 	var streams effort
@@ -175,11 +179,7 @@ func (c *Copier) makePass(p *pass) {
 
 // compareWatchedStreams compares the streams of the givers that have statistics.
 func (c *Copier) compareWatchedStreams() {
-	for _, g := range c.givers {
-		if !g.blind {
-			c.compareStreams(g)
-		}
-	}
+	c.compareStreams(func(g *party) bool { return !g.blind })
 }
 
 // rehearseSeal measures the work of a seal that follows a pass. withoutStreams is set if that pass takes care of the streams.
@@ -188,17 +188,9 @@ func (c *Copier) rehearseSeal(withoutStreams bool) effort {
 	changes := effort{c.catchUp(), tooManyWrites}
 	c.skipsHeavy = false
 	streams := c.measured(func() {
-		for _, g := range c.givers {
-			if g.blind || !withoutStreams {
-				c.compareStreams(g)
-			}
-		}
+		c.compareStreams(func(g *party) bool { return g.blind || !withoutStreams })
 	}, c.streamsBurden)
-	modules := c.measured(func() {
-		for _, g := range c.givers {
-			c.compareModules(g)
-		}
-	}, c.modulesBurden)
+	modules := c.measured(c.compareModules, c.modulesBurden)
 	return together(changes, streams, modules)
 }
 

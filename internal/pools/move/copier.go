@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -56,8 +55,6 @@ type party struct {
 	index int
 	// activity is what the latest Copier.watch has seen, or nil.
 	activity *activity
-	// roundTrip is the shortest time that a reply was seen to take, or 0.
-	roundTrip time.Duration
 
 	// For a giver, dirty has the moving keys that have changed since they were read, and queue has their order. databases has all
 	// that have had keys.
@@ -328,9 +325,7 @@ func (c *Copier) run() error {
 // measureServers notes the state of their memory before the first copy.
 func (c *Copier) measureServers() {
 	for _, g := range c.givers {
-		asked := c.host.World.Clock()
 		g.usage = usageFor(g.info("memory").Text("maxmemory_policy"))
-		g.noteRoundTrip(asked)
 	}
 	for _, t := range c.takers {
 		t.evicted = t.info("stats").Number("evicted_keys")
@@ -389,54 +384,6 @@ func (c *Copier) moves(g *party, key string) bool {
 	return false
 }
 
-// scan copies all moving keys once. The givers take turns, and each looks for its next keys during the turns of the others.
-func (c *Copier) scan() {
-	type position struct {
-		*party
-		left   []int // databases
-		cursor string
-	}
-	ask := func(at *position) {
-		at.mustUse(at.left[0])
-		at.sendAhead("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch()))
-	}
-	var open []*position
-	for _, g := range c.givers {
-		if c.findDatabases(g); len(g.databases) > 0 {
-			open = append(open, &position{g, slices.Clone(g.databases), "0"})
-			ask(open[len(open)-1])
-		}
-	}
-	checked := c.host.World.Clock()
-	for i := 0; len(open) > 0 && c.failure() == nil; i++ {
-		at := open[i%len(open)]
-		cursor, keys := at.check("SCAN", at.takeAhead()).page()
-		if cursor == "" {
-			at.stop(fmt.Errorf("node %q does not answer SCAN like Redis", at.Name))
-		}
-		examined := len(keys)
-		c.host.Board.Update(func(s *Status) { s.Examined += int64(examined) })
-		c.copyKeys(at.party, at.left[0], slices.DeleteFunc(keys, func(key string) bool { return !c.moves(at.party, key) }))
-		c.copyLarge()
-		c.spend(float64(examined) * ExamineCost)
-		if at.cursor = cursor; cursor == "0" {
-			at.left = at.left[1:]
-		}
-		if len(at.left) > 0 {
-			ask(at)
-		}
-		open = slices.DeleteFunc(open, func(p *position) bool { return len(p.left) == 0 })
-		c.weight = 0
-		c.copyDirty(deferredKeys / len(c.givers))
-		c.weight = 1
-		if now := c.host.World.Clock(); now-checked > time.Second {
-			checked = now
-			c.checkEvictions()
-		}
-		c.tend()
-	}
-}
-
 // tend does what is due once in watchInterval.
 func (c *Copier) tend() {
 	if c.host.World.Clock()-c.watched >= watchInterval {
@@ -445,64 +392,13 @@ func (c *Copier) tend() {
 	}
 }
 
-// findDatabases adds the databases that have keys now to those of a giver.
-func (c *Copier) findDatabases(g *party) {
-	numbers, _ := Databases(g.info("keyspace"), c.job.Refuges...)
-	for _, database := range numbers {
-		if !slices.Contains(g.databases, database) {
-			g.databases = append(g.databases, database)
-		}
-	}
-}
-
-// copyDirty copies the keys that have changed so far, except for the latest keep ones of each giver, and those that it puts off.
-func (c *Copier) copyDirty(keep int) {
-	c.soilUnheard()
-	c.readReports()
-	for _, g := range c.givers {
-		c.checkSuspects(g)
-		for n := len(g.queue) - keep; n > 0 && c.failure() == nil; {
-			batch := min(n, c.host.Board.Batch())
-			n -= batch
-			keys := c.takeDirty(g, batch) // first, so that a change during the read counts
-			if len(keys) == 0 {
-				continue
-			}
-			c.noteCopy()
-			c.findDatabases(g) // reports name no database, and until now, those of these keys were dropped as known
-			var items []*item
-			for _, database := range g.databases {
-				items = append(items, c.copyKeys(g, database, keys)...)
-			}
-			c.noteHeavy(g, items)
-		}
-	}
-	c.copyLarge()
-}
-
-// takeDirty marks the first n keys in the queue of a giver as clean, and returns them. Those that are put off go to its end instead.
-func (c *Copier) takeDirty(g *party, n int) (keys []string) {
-	first := g.queue[:n]
-	g.queue = g.queue[n:]
-	for _, key := range first {
-		if c.putsOff(g, key) {
-			g.queue = append(g.queue, key)
-			continue
-		}
-		delete(g.dirty, key)
-		c.dirtyBytes -= len(key) + nameCost
-		keys = append(keys, key)
-	}
-	return keys
-}
-
 // readReports takes the reports that have arrived. No reply may be pending.
 func (c *Copier) readReports() {
 	for _, p := range c.all {
 		p.read()
 		p.renewLogin()
-		p.keepAlive()
 	}
+	keepAlive(c.all)
 }
 
 // spend counts work, in keys, and sleeps for as long as the rate demands.
@@ -523,16 +419,12 @@ func (c *Copier) complete(sealed chan struct{}) bool {
 	c.weight = 0
 	c.barrier()
 	c.watch()
-	for _, g := range c.givers {
-		if g.compared != g.epoch {
-			c.blame(c.streamsBurden())
-		}
-		c.compareStreams(g)
-		if len(g.modules) > 0 {
-			c.blame(c.modulesBurden())
-		}
-		c.compareModules(g)
+	if slices.ContainsFunc(c.givers, func(g *party) bool { return g.compared != g.epoch }) {
+		c.blame(c.streamsBurden())
 	}
+	c.compareStreams(func(*party) bool { return true })
+	c.blame(c.modulesBurden())
+	c.compareModules()
 	for slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.queue)+len(g.suspects) > 0 }) {
 		if c.failure() != nil || !c.awaits(sealed) {
 			return false
@@ -549,13 +441,7 @@ func (c *Copier) complete(sealed chan struct{}) bool {
 // PING can overtake them.
 func (c *Copier) barrier() {
 	for range 2 {
-		for _, g := range c.givers {
-			g.send("PING")
-			g.flush()
-		}
-		for _, g := range c.givers {
-			g.next() // an error serves as well, for an account without PING
-		}
+		ping(c.givers)
 	}
 }
 
@@ -570,10 +456,7 @@ func (c *Copier) blame(burden string) {
 
 // checkEvictions fails a lossless job if a taker has evicted keys.
 func (c *Copier) checkEvictions() {
-	for _, t := range c.takers {
-		t.send("INFO", "stats")
-		t.flush()
-	}
+	sendAll(c.takers, "INFO", "stats")
 	for _, t := range c.takers {
 		if n := serverinfo.Info(t.expect("INFO").text()).Number("evicted_keys") - t.evicted; n > 0 && c.job.Lossless {
 			t.stop(Impossible("node %q is full, and has evicted %d keys: raise its maxmemory", t.Name, n))

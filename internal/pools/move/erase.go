@@ -2,10 +2,10 @@ package move
 
 import "ringmain/internal/pools/erase"
 
-// eraseCopies queues the deletion of keys on a taker. The caller must take the reply with expectErased.
-func (c *Copier) eraseCopies(taker *party, keys ...string) {
+// eraseCopies queues the deletion of keys in a database of a taker. The caller must take the reply with expectErased.
+func (c *Copier) eraseCopies(taker *party, database int, keys ...string) {
 	send := func(args ...string) error {
-		taker.send(args...)
+		taker.sendIn(database, args...)
 		return nil
 	}
 	if err := (erase.Server{Durable: c.job.Lossless, Send: send}).Keys(erase.Copied, keys...); err != nil {

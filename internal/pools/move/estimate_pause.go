@@ -42,7 +42,7 @@ func (c *Copier) EstimatePause() (p Pause, err error) {
 		return p, nil
 	}
 	changes := map[*party]map[string]int{}
-	watches := c.measureForEstimate()
+	watches := c.chooseWatchTime()
 	c.watch()
 	for _, g := range c.givers {
 		seen := map[string]int{}
@@ -68,7 +68,7 @@ func (c *Copier) EstimatePause() (p Pause, err error) {
 		c.estimatePauseOn(g, changes[g], &p)
 	}
 	if p.BusyKeys > 0 {
-		p.Ahead += tripsPerPass * slices.MaxFunc(c.all, func(a, b *party) int { return cmp.Compare(a.roundTrip, b.roundTrip) }).roundTrip
+		p.Ahead += tripsPerPass * c.roundTrip()
 	}
 	if p.Streams <= fewStreams {
 		p.Streams = 0
@@ -78,15 +78,13 @@ func (c *Copier) EstimatePause() (p Pause, err error) {
 	return p, c.failure()
 }
 
-// measureForEstimate measures the round trips, and returns how long to watch.
-func (c *Copier) measureForEstimate() time.Duration {
+// chooseWatchTime returns how long to watch.
+func (c *Copier) chooseWatchTime() time.Duration {
 	watches := watchTime
 	for _, p := range c.all {
-		asked := c.host.World.Clock()
 		if p.info("memory").Number("used_memory") > busyDumpBytes && p.Gives {
 			watches = longWatchTime
 		}
-		p.noteRoundTrip(asked)
 	}
 	return watches
 }

@@ -14,13 +14,14 @@ const (
 	maxUnheard = 100_000
 )
 
-// followShortLived is called when keys of a giver have been copied. A copy that arrives after its deadline leaves no trace.
-func (c *Copier) followShortLived(g *party, items []*item) {
+// followShortLived is called when keys have been copied. A copy that arrives after its deadline leaves no trace.
+func (c *Copier) followShortLived(items []*item) {
 	if c.job.Embedded {
 		return
 	}
 	now := c.host.World.Clock()
 	for _, it := range items {
+		g := it.from
 		endsBy := func(t time.Duration) bool { return it.expires <= it.to.deadline(0, t+it.to.clockLag+clockError) }
 		switch {
 		case it.expires == 0:
@@ -50,10 +51,7 @@ func (c *Copier) announceSeal() error {
 	if c.job.SealChannel == "" {
 		return nil
 	}
-	for _, p := range c.all {
-		p.send("PUBLISH", c.job.SealChannel, "")
-		p.flush()
-	}
+	sendAll(c.all, "PUBLISH", c.job.SealChannel, "")
 	for _, p := range c.all {
 		p.next()
 	}

@@ -242,7 +242,7 @@ func (h *Homing) scanSome(at *turn) {
 	c := h.c
 	g := c.parties[h.sources[at.source].Server]
 	g.mustUse(at.database)
-	cursor, keys := g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+	cursor, keys := g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.pageKeys())).page()
 	if cursor == "" {
 		g.stop(fmt.Errorf("node %q does not answer SCAN like Redis", g.Name))
 	}
@@ -282,7 +282,7 @@ func (h *Homing) bring(at *turn, keys []string) (again []string) {
 	items := h.inspect(at, keys)
 	h.findRivals(at, items)
 	if !h.preview {
-		h.place(g, at.database, items)
+		h.place(g, items)
 	}
 	c.compare(g, items)
 	if h.restorePreview != nil {
@@ -325,7 +325,7 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 			h.homes[home].Keys++
 			continue
 		}
-		items = append(items, &item{key: key, to: c.parties[home]})
+		items = append(items, &item{key: key, from: g, to: c.parties[home], database: at.database})
 		g.send("TYPE", key)
 		if c.job.Restores { // no client waits for this server, and five samples can be wrong by any factor
 			g.send("MEMORY", "USAGE", key, "SAMPLES", "0")
@@ -385,13 +385,6 @@ func (c *Copier) askForRivals(items []*item, where func(*item) *party) {
 			it.rival = cmp.Or(it.rival, p)
 			it.isRepeated = p != it.to
 		}
-	}
-}
-
-// flushAll sends the queued commands, so that the servers execute them at the same time.
-func (c *Copier) flushAll() {
-	for _, p := range c.all {
-		p.flush()
 	}
 }
 

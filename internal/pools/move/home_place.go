@@ -56,12 +56,12 @@ func (it *item) limitLife() {
 }
 
 // place copies the strays that have no rival. Afterwards, each is at home, has a rival, or is gone.
-func (h *Homing) place(g *party, database int, items []*item) {
+func (h *Homing) place(g *party, items []*item) {
 	c := h.c
 	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil })
 	c.look(items)
 	if !c.job.Restores { // its sizes are exact
-		c.weigh(g, items)
+		c.weigh(items)
 	}
 	for _, group := range groups(items, c.readBudget(g)) {
 		var dumped, typed []*item
@@ -72,8 +72,8 @@ func (h *Homing) place(g *party, database int, items []*item) {
 				dumped = append(dumped, it)
 			}
 		}
-		typed = append(typed, c.copyDumps(g, dumped)...) // RESTORE never replaces a key
-		for part := range slices.Chunk(c.dumpExtras(g, typed), maxStaged) {
+		typed = append(typed, c.copyDumps(dumped)...) // RESTORE never replaces a key
+		for part := range slices.Chunk(c.dumpExtras(typed), maxStaged) {
 			c.stage(g, part)
 			c.publish(part)
 		}
@@ -131,7 +131,7 @@ func (c *Copier) stage(g *party, items []*item) {
 		}
 	}
 	g.do("CLIENT", "TRACKING", "ON", "BCAST")
-	c.copyByType(g, items)
+	c.copyByType(items)
 	c.barrier()
 	g.reported = nil
 	g.do("CLIENT", "TRACKING", "OFF")

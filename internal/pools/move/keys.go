@@ -12,8 +12,10 @@ import (
 
 // item is a key while it is copied.
 type item struct {
-	key  string
-	to   *party
+	key      string
+	from, to *party
+	database int
+
 	kind string // the reply to TYPE
 	size int64  // the reply to MEMORY USAGE
 	// expires is the end of its TTL on the taker's clock, in Unix milliseconds, or 0.
@@ -26,130 +28,191 @@ type item struct {
 	homecoming
 }
 
+// askGiver and askTaker queue a command in the key's database. The caller must take the reply.
+func (it *item) askGiver(args ...string) { it.from.sendIn(it.database, args...) }
+func (it *item) askTaker(args ...string) { it.to.sendIn(it.database, args...) }
+
+// write is askTaker for a command whose demand the room has taken.
+func (it *item) write(args ...string) {
+	it.to.enter(it.database)
+	it.to.sendWrite(args...)
+}
+
 // pieceBytes is roughly the most that one command reads or writes. Larger keys go in pieces, so that they block no server.
 const pieceBytes = 128 << 10
 
-// copyKeys makes the takers' copies of moving keys equal to these keys in a database of a giver. It returns what it has found.
-// The caller must call copyLarge for those that go in pieces.
-func (c *Copier) copyKeys(g *party, database int, keys []string) []*item {
-	items := slices.DeleteFunc(c.inspect(g, database, keys), func(it *item) bool { return c.postponeLarge(g, it) })
-	var group []*item
-	size, budget := int64(0), c.readBudget(g)
-	flush := func() {
-		c.copySmall(g, group)
-		group, size = nil, 0
-	}
-	existing := c.clear(items, database)
-	c.weigh(g, existing)
-	for _, it := range existing {
-		if r := &it.to.room; !c.job.Lossless && it.size > pieceBytes && r.limited && !r.freeing && it.size > 2*r.widest {
-			c.forget(it, noRoom) // rather than fill the taker first
-			continue
-		}
-		if c.postponeLarge(g, it) { // only weigh has shown its size
-			g.pieced[it.key] = struct{}{} // its copy is missing meanwhile
-			continue
-		}
-		if it.size > pieceBytes {
-			c.blame(largeBurden(g, it.key))
-		}
-		if it.size > pieceBytes && kinds[it.kind] != nil && !c.dumpsLarge(g, it) {
-			c.large.waiting = append(c.large.waiting, largeKey{it, g, database})
-			continue
-		}
-		if group, size = append(group, it), size+it.size; size >= budget {
-			flush()
-		}
-	}
-	flush()
-	c.followShortLived(g, items)
-	return items
-}
-
-// inspect finds the takers, types and sizes of keys.
-func (c *Copier) inspect(g *party, database int, keys []string) (items []*item) {
-	if len(keys) == 0 {
-		return nil
-	}
-	g.mustUse(database)
+// itemsOf finds the takers of moving keys in a database of a giver.
+func (c *Copier) itemsOf(g *party, database int, keys []string) []*item {
 	all := make([]item, len(keys))
-	items = make([]*item, 0, len(keys))
+	items := make([]*item, 0, len(keys))
 	for i, key := range keys {
 		switch to := c.job.To([]byte(key)); {
 		case to >= 0 && c.job.Servers[to].Takes:
-			all[i] = item{key: key, to: c.parties[to]}
+			all[i] = item{key: key, from: g, to: c.parties[to], database: database}
 			items = append(items, &all[i])
-			if g.send("TYPE", key); !c.job.Embedded {
-				g.send("MEMORY", "USAGE", key)
-			}
 		case to >= 0 && c.job.Servers[to].Out && !c.job.Lossless:
 			c.host.Board.Update(func(s *Status) { s.Forgotten++ })
 		default:
 			g.stop(ErrUnexpected)
 		}
 	}
-	for _, it := range items {
-		if it.kind = g.expect("TYPE").text(); !c.job.Embedded {
-			it.size = g.expect("MEMORY USAGE").number()
-		}
-		c.noteSilent(g, it)
-	}
 	return items
 }
 
-// clear deletes the earlier copies of keys, so that none stays if a taker refuses the new one. It returns the keys that exist, and
-// leaves their takers in the database. In the same round trip, it learns whether they have a maxmemory.
-func (c *Copier) clear(items []*item, database int) (existing []*item) {
-	byTaker, sent := map[*party][]*item{}, map[*party]int{}
+// inspect finds the types and sizes of keys.
+func (c *Copier) inspect(items []*item) {
+	c.askForTypes(items)
+	c.flushAll()
+	c.readTypes(items)
+}
+
+func (c *Copier) askForTypes(items []*item) {
 	for _, it := range items {
-		byTaker[it.to] = append(byTaker[it.to], it)
+		if it.askGiver("TYPE", it.key); !c.job.Embedded {
+			it.askGiver("MEMORY", "USAGE", it.key)
+		}
 	}
-	for _, t := range c.takers {
-		if len(byTaker[t]) == 0 {
+}
+
+func (c *Copier) readTypes(items []*item) {
+	for _, it := range items {
+		if it.kind = it.from.expect("TYPE").text(); !c.job.Embedded {
+			it.size = it.from.expect("MEMORY USAGE").number()
+		}
+		c.noteSilent(it)
+	}
+}
+
+// copyKeys makes the takers' copies of inspected keys equal to these keys. It returns those that it has not put off. The caller must
+// call copyLarge for those that go in pieces.
+func (c *Copier) copyKeys(items []*item) []*item {
+	items = slices.DeleteFunc(items, c.postponeLarge)
+	existing := c.clear(items)
+	c.weigh(existing)
+	var small []*item
+	for _, it := range existing {
+		if r := &it.to.room; !c.job.Lossless && it.size > pieceBytes && r.limited && !r.freeing && it.size > 2*r.widest {
+			c.forget(it, noRoom) // rather than fill the taker first
 			continue
 		}
-		refusal := t.useWithReplicas(database)
-		var keys []string
-		for _, it := range byTaker[t] {
-			keys = append(keys, it.key)
-			switch {
-			case it.kind == "none":
-			case refusal != "":
-				c.forget(it, fmt.Sprintf(noDatabase, database, refusal))
-			default:
-				existing = append(existing, it)
-			}
-		}
-		if refusal != "" {
+		if c.postponeLarge(it) { // only weigh has shown its size
+			it.from.pieced[it.key] = struct{}{} // its copy is missing meanwhile
 			continue
 		}
-		each := len(keys)
-		if c.job.Cluster { // a command must not have keys of several hash slots
-			each = 1
+		if it.size > pieceBytes {
+			c.blame(largeBurden(it.from, it.key))
 		}
-		for batch := range slices.Chunk(keys, each) {
-			c.eraseCopies(t, batch...)
-			sent[t]++
+		if it.size > pieceBytes && kinds[it.kind] != nil && !c.dumpsLarge(it) {
+			c.large.waiting = append(c.large.waiting, it)
+			continue
 		}
-		t.send("INFO", "memory")
-		t.flush()
+		small = append(small, it)
 	}
-	for _, t := range c.takers {
+	for len(small) > 0 && c.failure() == nil {
+		var group []*item
+		group, small = c.nextGroup(small)
+		c.copySmall(group)
+	}
+	c.followShortLived(items)
+	return items
+}
+
+// nextGroup returns the first keys of each giver, as far as they can be read at once, and the others.
+func (c *Copier) nextGroup(items []*item) (group, later []*item) {
+	left := map[*party]int64{}
+	for _, g := range c.givers {
+		left[g] = c.readBudget(g)
+	}
+	size := int64(0)
+	for _, it := range items {
+		if left[it.from] <= 0 || size >= maxStepBytes {
+			later = append(later, it)
+			continue
+		}
+		group = append(group, it)
+		left[it.from] -= it.size
+		size += it.size
+	}
+	return group, later
+}
+
+// site is a database of a taker.
+type site struct {
+	*party
+	number int
+}
+
+// clear deletes the earlier copies of keys, so that none stays if a taker refuses the new one. It returns the keys that exist. In the
+// same round trip, it learns whether their takers have a maxmemory.
+func (c *Copier) clear(items []*item) (existing []*item) {
+	var sites []site
+	keys := map[site][]string{}
+	for _, it := range items {
+		at := site{it.to, it.database}
+		if keys[at] == nil {
+			sites = append(sites, at)
+		}
+		keys[at] = append(keys[at], it.key)
+	}
+	refusals := c.tryDatabases(sites)
+	for _, it := range items {
+		switch refusal := refusals[site{it.to, it.database}]; {
+		case it.kind == "none":
+		case refusal != "":
+			c.forget(it, fmt.Sprintf(noDatabase, it.database, refusal))
+		default:
+			existing = append(existing, it)
+		}
+	}
+	each := MaxBatch
+	if c.job.Cluster { // a command must not have keys of several hash slots
+		each = 1
+	}
+	sent := map[*party]int{}
+	for _, at := range sites {
+		if refusals[at] != "" {
+			continue
+		}
+		for batch := range slices.Chunk(keys[at], each) {
+			c.eraseCopies(at.party, at.number, batch...)
+			sent[at.party]++
+		}
+	}
+	cleared := slices.DeleteFunc(slices.Clone(c.takers), func(t *party) bool { return sent[t] == 0 })
+	sendAll(cleared, "INFO", "memory")
+	for _, t := range cleared {
 		for range sent[t] {
 			t.expectErased()
 		}
-		if sent[t] > 0 {
-			c.readMemory(t)
-		}
+		c.readMemory(t)
 	}
 	return existing
 }
 
+// tryDatabases returns why takers, or their replicas, refuse some databases. sendIn may be used for all others.
+func (c *Copier) tryDatabases(sites []site) (refusals map[site]string) {
+	refusals = map[site]string{}
+	var asked []site
+	for _, at := range sites {
+		if refusal := at.databaseRefusal(at.number); refusal != "" {
+			refusals[at] = refusal
+		} else if !at.selectable[at.number] {
+			at.send("SELECT", strconv.Itoa(at.number))
+			asked = append(asked, at)
+		}
+	}
+	c.flushAll()
+	for _, at := range asked {
+		refusals[at] = at.takeSelect(at.number)
+	}
+	return refusals
+}
+
 // copySmall copies keys that each fit into a command.
-func (c *Copier) copySmall(g *party, items []*item) {
+func (c *Copier) copySmall(items []*item) {
 	var dumped, typed []*item
 	for _, it := range items {
-		if kinds[it.kind] != nil && (c.job.Embedded || it.to.foreign[g]) {
+		if kinds[it.kind] != nil && (c.job.Embedded || it.to.foreign[it.from]) {
 			typed = append(typed, it)
 		} else if kinds[it.kind] != nil && it.to.room.isTight(dumpDemand(it, 0)) {
 			typed = append(typed, it) // its elements show what it takes
@@ -159,24 +222,26 @@ func (c *Copier) copySmall(g *party, items []*item) {
 			dumped = append(dumped, it)
 		}
 	}
-	typed = append(typed, c.copyDumps(g, dumped)...)
-	c.copyByType(g, c.dumpExtras(g, typed))
+	typed = append(typed, c.copyDumps(dumped)...)
+	c.copyByType(c.dumpExtras(typed))
 }
 
 // copyDumps copies keys with DUMP and RESTORE. It returns those whose takers, or their replicas, do not accept the giver's format.
-func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
-	c.checkRules(g, items)
+func (c *Copier) copyDumps(items []*item) (foreign []*item) {
+	c.checkRules(items)
 	now := c.readClocks(items)
 	for _, it := range items {
-		if g.usage != "" { // before DUMP, which counts as a use
-			g.send("OBJECT", g.usage, it.key)
+		if it.from.usage != "" { // before DUMP, which counts as a use
+			it.askGiver("OBJECT", it.from.usage, it.key)
 		}
-		g.send("PTTL", it.key)
-		g.send("DUMP", it.key)
+		it.askGiver("PTTL", it.key)
+		it.askGiver("DUMP", it.key)
 	}
+	c.flushAll()
 	var read []*item
 	dumps := make(map[*item]reply, len(items))
 	for _, it := range items {
+		g := it.from
 		if it.usage = nil; g.usage != "" {
 			if count, told := resp.Integer(g.next()); told { // the account need not have OBJECT
 				it.usage = []string{g.usage, digits(count)}
@@ -195,13 +260,13 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 		case refusal == "":
 			readable = append(readable, it)
 		case kinds[it.kind] != nil:
-			it.to.foreign[g] = true
+			it.to.foreign[it.from] = true
 			foreign = append(foreign, it)
 		default:
 			c.forget(it, refusal)
 		}
 	}
-	unfit := c.writeWithinRoom(readable, func(turn []*item) { foreign = append(foreign, c.restore(g, turn, dumps)...) })
+	unfit := c.writeWithinRoom(readable, func(turn []*item) { foreign = append(foreign, c.restore(turn, dumps)...) })
 	for _, it := range unfit {
 		c.forget(it, noRoom)
 	}
@@ -209,24 +274,22 @@ func (c *Copier) copyDumps(g *party, items []*item) (foreign []*item) {
 }
 
 // restore writes the dumps of keys. Its result is as for copyDumps.
-func (c *Copier) restore(g *party, items []*item, dumps map[*item]reply) (foreign []*item) {
+func (c *Copier) restore(items []*item, dumps map[*item]reply) (foreign []*item) {
 	for _, it := range items {
 		args := append(make([]string, 0, 7), "RESTORE", it.key, digits(it.expires), dumps[it].text(), "ABSTTL")
-		it.to.sendWrite(append(args, it.usage...)...)
+		it.write(append(args, it.usage...)...)
 	}
-	for _, t := range c.takers {
-		t.flush()
-	}
+	c.flushAll()
 	keys, bytes, refused := 0, int64(0), map[*item]string{}
 	for _, it := range items {
 		switch refusal := it.to.result("RESTORE"); {
 		case refusal == "":
 			keys, bytes = keys+1, bytes+int64(len(dumps[it]))
-			g.noteRestored(it, dumps[it])
+			it.noteRestored(dumps[it])
 		case c.spares && servererr.KindOf(refusal) == servererr.KeyExists:
 			it.rival = it.to
 		case kinds[it.kind] != nil && isAboutPayload(refusal):
-			it.to.foreign[g], foreign = true, append(foreign, it)
+			it.to.foreign[it.from], foreign = true, append(foreign, it)
 		default:
 			refused[it] = refusal
 		}
@@ -290,21 +353,24 @@ func (c *Copier) adviseOn(thing, usual string) string {
 // readClocks makes sure that the clocks of the keys' takers are known, and returns the time of this process.
 func (c *Copier) readClocks(items []*item) time.Duration {
 	w := c.host.World
-	now := w.Clock()
+	asked := w.Clock()
+	var stale []*party
 	for _, it := range items {
-		if t := it.to; t.clockAt == 0 || now-t.clockAt > time.Second {
-			asked := w.Clock()
-			if parts := t.do("TIME").texts(); len(parts) == 2 {
-				seconds, _ := strconv.ParseInt(parts[0], 10, 64)
-				micros, _ := strconv.ParseInt(parts[1], 10, 64)
-				t.clock = seconds*1000 + micros/1000
-			} else {
-				t.stop(fmt.Errorf("node %q does not answer TIME like Redis", t.Name))
-			}
-			t.clockAt = w.Clock()
-			t.clockLag = t.clockAt - asked
-			t.noteRoundTrip(asked)
+		if t := it.to; (t.clockAt == 0 || asked-t.clockAt > time.Second) && !slices.Contains(stale, t) {
+			stale = append(stale, t)
 		}
+	}
+	sendAll(stale, "TIME")
+	for _, t := range stale {
+		if parts := t.expect("TIME").texts(); len(parts) == 2 {
+			seconds, _ := strconv.ParseInt(parts[0], 10, 64)
+			micros, _ := strconv.ParseInt(parts[1], 10, 64)
+			t.clock = seconds*1000 + micros/1000
+		} else {
+			t.stop(fmt.Errorf("node %q does not answer TIME like Redis", t.Name))
+		}
+		t.clockAt = w.Clock()
+		t.clockLag = t.clockAt - asked
 	}
 	return w.Clock()
 }

@@ -8,16 +8,10 @@ import (
 // Keys that go in pieces are copied after the small keys of their round, one at a time. That can take minutes, in which the names of
 // changed keys must not reach maxDirty. So the small ones among these are copied between two bursts of a transfer.
 
-// largeKey is a key that waits for copyLarge. It is marked as clean, and its earlier copy is deleted.
-type largeKey struct {
-	*item
-	from     *party
-	database int
-}
-
 // largeKeys is the state of copyLarge.
 type largeKeys struct {
-	waiting []largeKey
+	// waiting has the keys for copyLarge. They are marked as clean, and their earlier copies are deleted.
+	waiting []*item
 	// names is nil unless copyLarge is running. It has the keys that copyOthers must leave dirty: those of that call, whose pieces it
 	// would mix up, and other large ones.
 	names map[string]bool
@@ -32,31 +26,29 @@ func (c *Copier) copyLarge() {
 		return
 	}
 	c.large = largeKeys{names: map[string]bool{}}
-	for _, k := range keys {
-		c.large.names[k.key] = true
+	for _, it := range keys {
+		c.large.names[it.key] = true
 	}
-	for _, k := range keys {
-		g, items := k.from, []*item{k.item}
-		g.mustUse(k.database)
-		k.to.mustUse(k.database)
-		c.blame(largeBurden(g, k.key))
-		g.pieced[k.key] = struct{}{}
-		c.copyByType(g, c.dumpExtras(g, items))
-		c.followShortLived(g, items)
-		if _, is := g.heavy[k.key]; is {
-			c.noteHeavy(g, items)
+	for _, it := range keys {
+		g, items := it.from, []*item{it}
+		c.blame(largeBurden(g, it.key))
+		g.pieced[it.key] = struct{}{}
+		c.copyByType(c.dumpExtras(items))
+		c.followShortLived(items)
+		if _, is := g.heavy[it.key]; is {
+			c.noteHeavy(items)
 		}
 	}
 	c.large = largeKeys{}
 }
 
 // postponeLarge makes a large key dirty again if another one is on its way, and reports whether it has.
-func (c *Copier) postponeLarge(g *party, it *item) bool {
+func (c *Copier) postponeLarge(it *item) bool {
 	if c.large.names == nil || it.size <= pieceBytes {
 		return false
 	}
 	c.large.names[it.key] = true
-	c.soil(g, it.key)
+	c.soil(it.from, it.key)
 	return true
 }
 
@@ -65,7 +57,7 @@ func (c *Copier) othersAreDue() bool {
 	return c.large.names != nil && c.dirtyBytes > crowdedBytes && c.host.World.Clock() >= c.large.othersAt
 }
 
-// copyOthers copies the small keys that have changed, whatever the rate. It may select other databases.
+// copyOthers copies the small keys that have changed, whatever the rate.
 func (c *Copier) copyOthers() {
 	began := c.host.World.Clock()
 	weight, skipped := c.weight, c.skipsHeavy

@@ -46,8 +46,15 @@ type link struct {
 	batchBytes int
 	// unsent is how many bytes of a long batch had not left when that was last looked at.
 	unsent   int
-	database int
 	password string // of the latest AUTH
+	// database is the one in which the next command runs. selectable has those that the server has accepted.
+	database   int
+	selectable map[int]bool
+	// selects has the numbers of the pending SELECTs of sendIn. A command's number is how many were sent before it, and answered counts the replies.
+	selects  []int
+	answered int
+	// roundTrip is the shortest time that a batch was seen to take, or 0.
+	roundTrip time.Duration
 	// about is the section server of INFO.
 	about serverinfo.Info
 }
@@ -114,7 +121,7 @@ func (s *socket) Closed(error) {
 
 // dial begins to connect.
 func dial(ctx context.Context, host Host, to Server) *link {
-	l := &link{Server: to, host: host, ctx: ctx, socket: socket{arrived: make(chan struct{}, 1)}}
+	l := &link{Server: to, host: host, ctx: ctx, selectable: map[int]bool{0: true}, socket: socket{arrived: make(chan struct{}, 1)}}
 	l.post(func() {
 		if way := l.Way; way.Dial != nil {
 			way.Dial(host.Loop, way.Address, way.Connect, &l.socket)
@@ -188,14 +195,6 @@ func (l *link) renewLogin() {
 	}
 }
 
-// keepAlive sends a command if the connection has been idle for maxIdle. No reply may be pending.
-func (l *link) keepAlive() {
-	if l.host.World.Clock()-l.sentAt >= maxIdle {
-		l.send("PING")
-		l.next() // an error serves as well
-	}
-}
-
 func (l *link) post(f func()) {
 	if !ioloop.PostWithRetry(l.ctx, l.host.Loop, f) {
 		l.stop(io.ErrClosedPipe)
@@ -223,6 +222,26 @@ func (l *link) stop(err error) {
 func (l *link) send(args ...string) {
 	l.out = resp.AppendCommand(l.out, args...)
 	l.queued++
+}
+
+// sendIn is send for a command in a database that the server is known to have. The SELECT costs no round trip, and next skips its reply.
+func (l *link) sendIn(database int, args ...string) {
+	l.enter(database)
+	l.send(args...)
+}
+
+// enter makes the next commands run in a database, see sendIn. A command must follow.
+func (l *link) enter(database int) {
+	if database == l.database {
+		return
+	}
+	number := l.answered + l.queued
+	for _, pending := range l.batches {
+		number += pending
+	}
+	l.selects = append(l.selects, number)
+	l.send("SELECT", strconv.Itoa(database))
+	l.database = database
 }
 
 // flush sends the queued commands as a batch.
@@ -264,16 +283,29 @@ func (l *link) takeAhead() reply {
 func (l *link) next() reply {
 	l.flush()
 	l.takeAhead()
+	for len(l.selects) > 0 && l.selects[0] == l.answered {
+		l.selects = l.selects[1:]
+		l.check("SELECT", l.nextInBatch())
+	}
+	return l.nextInBatch()
+}
+
+// nextInBatch returns the reply to the oldest pending command.
+func (l *link) nextInBatch() reply {
 	r := l.receive()
 	if l.err != nil {
 		return nil
 	}
+	l.answered++
 	l.batches[0]--
 	if l.batches[0] > 0 {
 		return r
 	}
 	if l.batches = l.batches[1:]; len(l.batches) == 0 {
 		l.unsent = 0
+		if took := l.host.World.Clock() - l.sentAt; l.roundTrip == 0 || took < l.roundTrip {
+			l.roundTrip = took
+		}
 	}
 	if echo := l.receive(); echo.text() != endOfBatch && echo.refusal() == "" { // after a surplus error, the next batch fails
 		l.stop(fmt.Errorf("node %q has not answered each command with exactly one complete reply", l.Name))
@@ -343,9 +375,15 @@ func (l *link) use(database int) (refusal string) {
 		return ""
 	}
 	l.send("SELECT", strconv.Itoa(database))
+	return l.takeSelect(database)
+}
+
+// takeSelect takes the reply to a SELECT. Its result is as for use.
+func (l *link) takeSelect(database int) (refusal string) {
 	r := l.next()
 	if refusal = r.refusal(); refusal == "" {
 		l.database = database
+		l.selectable[database] = true
 	} else if isPassing(refusal) {
 		l.check("SELECT", r)
 	}

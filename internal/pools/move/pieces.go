@@ -143,16 +143,16 @@ func withElements(command, key string, elements []string) [][]string {
 	return [][]string{append([]string{command, key}, elements...)}
 }
 
-// copyByType copies keys piece by piece. Their takers must not have them, and all servers must be in their database. Large keys
-// go one after the other, each in a pipeline. Small ones share their round trips.
-func (c *Copier) copyByType(g *party, items []*item) {
+// copyByType copies keys piece by piece. Their takers must have their databases, but not these keys. Large keys go one after the
+// other, each in a pipeline. Small ones share their round trips.
+func (c *Copier) copyByType(items []*item) {
 	if len(items) == 0 {
 		return
 	}
-	c.measure(g, items)
+	c.measure(items)
 	for _, it := range items {
 		if it.size > pieceBytes {
-			c.transfer(g, it)
+			c.transfer(it)
 		}
 	}
 	for open := slices.Clone(items); c.failure() == nil; {
@@ -160,40 +160,43 @@ func (c *Copier) copyByType(g *party, items []*item) {
 			break
 		}
 		for _, it := range open {
-			g.send(kinds[it.kind].read(it)...)
+			it.askGiver(kinds[it.kind].read(it)...)
 		}
+		c.flushAll()
 		bytes := int64(0)
 		for _, it := range open {
-			if piece := g.aboutKey(it, kinds[it.kind].read(it)[0]); piece != nil {
+			if piece := it.from.aboutKey(it, kinds[it.kind].read(it)[0]); piece != nil {
 				it.writes, bytes = kinds[it.kind].write(it, piece), bytes+int64(len(piece))
 			}
 		}
 		now := c.readClocks(open)
-		g.addFieldTTLs(g.askForFieldTTLs(open), now)
+		hashes := askForFieldTTLs(open)
+		c.flushAll()
+		addFieldTTLs(hashes, now)
 		c.store(open)
 		c.count(0, bytes)
 	}
 	for _, it := range items {
 		if it.kind == "stream" && !it.gone && it.refusal == "" {
-			c.completeStream(g, it)
+			c.completeStream(it)
 		}
 	}
-	c.finish(g, items)
+	c.finish(items)
 }
 
 // measure reads the TTLs of keys, and chooses the length of their pieces.
-func (c *Copier) measure(g *party, items []*item) {
+func (c *Copier) measure(items []*item) {
 	now := c.readClocks(items)
 	for _, it := range items {
-		g.send("PTTL", it.key)
-		g.send(kinds[it.kind].length, it.key)
+		it.askGiver("PTTL", it.key)
+		it.askGiver(kinds[it.kind].length, it.key)
 	}
+	c.flushAll()
 	for _, it := range items {
-		it.gone = !it.setTTL(g.expect("PTTL").number(), now)
-		it.length = g.aboutKey(it, kinds[it.kind].length).number()
+		it.gone = !it.setTTL(it.from.expect("PTTL").number(), now)
+		it.length = it.from.aboutKey(it, kinds[it.kind].length).number()
 		it.choosePieces(it.length)
 	}
-	g.noteRoundTrip(now)
 }
 
 // choosePieces sets the length of the pieces of a key with so many elements.
@@ -228,22 +231,23 @@ func (p *party) checkRead(it *item, command string, r reply) reply {
 }
 
 // askForFieldTTLs queues the questions for the TTLs of the fields in the present pieces of hashes, and returns these hashes.
-func (p *party) askForFieldTTLs(items []*item) []*item {
-	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || p.noFieldTTLs })
+func askForFieldTTLs(items []*item) []*item {
+	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || it.from.noFieldTTLs })
 	for _, it := range items {
 		pairs := it.writes[0][2:]
 		ask := []string{"HPTTL", it.key, "FIELDS", strconv.Itoa(len(pairs) / 2)}
 		for pair := range slices.Chunk(pairs, 2) {
 			ask = append(ask, pair[0])
 		}
-		p.send(ask...)
+		it.askGiver(ask...)
 	}
 	return items
 }
 
 // addFieldTTLs takes the replies to askForFieldTTLs, and adds the commands for the TTLs. asked is as for party.deadline.
-func (p *party) addFieldTTLs(items []*item, asked time.Duration) {
+func addFieldTTLs(items []*item, asked time.Duration) {
 	for _, it := range items {
+		p := it.from
 		r, pairs := p.next(), it.writes[0][2:]
 		switch refusal := r.refusal(); {
 		case strings.HasPrefix(refusal, "ERR") && resp.IsUnsupported(refusal):
@@ -307,12 +311,10 @@ func (c *Copier) writePieces(items []*item) {
 	for _, it := range items {
 		it.limitLife()
 		for _, command := range it.writes {
-			it.to.sendWrite(command...)
+			it.write(command...)
 		}
 	}
-	for _, t := range c.takers {
-		t.flush()
-	}
+	c.flushAll()
 	for _, it := range items {
 		it.takeResults(it.writes)
 	}
@@ -334,12 +336,13 @@ func (it *item) takeResults(commands [][]string) {
 }
 
 // finish sets the TTLs of complete copies, and deletes all others. A taker can have evicted the beginning of a key.
-func (c *Copier) finish(g *party, items []*item) {
+func (c *Copier) finish(items []*item) {
 	for _, it := range items {
-		if it.to.send(kinds[it.kind].length, it.name()); it.expires != 0 {
-			it.to.send("PEXPIREAT", it.name(), digits(it.expires))
+		if it.askTaker(kinds[it.kind].length, it.name()); it.expires != 0 {
+			it.askTaker("PEXPIREAT", it.name(), digits(it.expires))
 		}
 	}
+	c.flushAll()
 	short := map[*item]bool{}
 	for _, it := range items {
 		if short[it] = it.to.expect(kinds[it.kind].length).number() != it.written; it.expires != 0 {
@@ -355,13 +358,13 @@ func (c *Copier) finish(g *party, items []*item) {
 			copied++
 			continue
 		}
-		c.eraseCopies(it.to, it.name())
+		c.eraseCopies(it.to, it.database, it.name())
 		it.to.expectErased()
 		if it.gone {
 			continue
 		}
 		c.barrier() // the pieces need not fit together if the key has changed
-		if !g.isDirty(it.key) {
+		if !it.from.isDirty(it.key) {
 			c.forget(it, it.refusal)
 		}
 	}

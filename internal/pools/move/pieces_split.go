@@ -66,7 +66,7 @@ func (c *Copier) storeInParts(it *item, commands [][]string) {
 	it.writes = commands
 	c.look([]*item{it})
 	it.demand = pieceDemand(it)
-	if trial := it.to.room; !trial.take(it.demand, true) && it.canSplit() {
+	if !it.to.room.fitsFirst(it.demand) && it.canSplit() {
 		c.storeHalves(it)
 		return
 	}

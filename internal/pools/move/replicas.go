@@ -33,12 +33,20 @@ func (s *Server) formatRefusal(format int) string {
 	return s.replicaRefusal([]string{"RESTORE"})
 }
 
-// useWithReplicas is link.use for a taker. It also refuses a database that a replica lacks.
-func (p *party) useWithReplicas(database int) (refusal string) {
-	for _, replica := range p.Replicas {
+// databaseRefusal returns why a replica would skip the writes to a database, or "".
+func (s *Server) databaseRefusal(database int) string {
+	for _, replica := range s.Replicas {
 		if replica.LacksDatabase(database) {
 			return fmt.Sprintf("its replica at %s has only %d", replica.Address, replica.Databases)
 		}
+	}
+	return ""
+}
+
+// useWithReplicas is link.use for a taker. It also refuses a database that a replica lacks.
+func (p *party) useWithReplicas(database int) (refusal string) {
+	if refusal = p.databaseRefusal(database); refusal != "" {
+		return refusal
 	}
 	return p.use(database)
 }

@@ -72,9 +72,7 @@ func (c *Copier) takeRest() bool {
 	}
 	c.tend()
 	c.readReports()
-	for _, g := range c.givers {
-		c.checkSuspects(g)
-	}
+	c.checkSuspects()
 	c.host.World.Wait(c.ctx, c.host.World.Clock()+shortRound, c.wake)
 	return true
 }

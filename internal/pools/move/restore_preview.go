@@ -102,7 +102,7 @@ func hasFieldTTLs(keyspace serverinfo.Info) bool {
 func (h *Homing) previewKeys(source int, items []*item) {
 	g := h.c.parties[h.sources[source].Server]
 	file := &h.restorePreview.files[source]
-	h.c.checkRules(g, slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil }))
+	h.c.checkRules(slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.rival != nil }))
 	for _, it := range items {
 		if it.gone {
 			continue

@@ -2,6 +2,7 @@ package move
 
 import (
 	"fmt"
+	"maps"
 	"math/bits"
 	"slices"
 	"time"
@@ -18,8 +19,8 @@ type room struct {
 	spare, widest int64
 	// freeing is set while the server frees deleted keys in the background.
 	freeing bool
-	// keys and expiring count the entries of the two hash tables of the selected database.
-	keys, expiring int64
+	// tables has the databases with keys.
+	tables map[int]tables
 	// buckets is set if the server's hash tables have buckets of seven entries, as in Valkey 8.1 and later.
 	buckets bool
 	// seen is the time of the latest reply to INFO. used is set once copies have been written since.
@@ -36,13 +37,17 @@ type room struct {
 	largest int64
 }
 
+// tables counts the entries of the two hash tables of a database.
+type tables struct{ keys, expiring int64 }
+
 // demand is the memory that the writes of an item take on its taker, in bytes.
 type demand struct {
 	likely int64
 	// most allows for an encoding that is less compact than the giver's.
 	most int64
-	// isNew is set if the writes add a key, and expires if that has a TTL.
+	// isNew is set if the writes add a key to database, and expires if that has a TTL.
 	isNew, expires bool
+	database       int
 }
 
 const (
@@ -94,13 +99,12 @@ func (r *room) evicts() bool { return r.limited && !r.refuses }
 func (r *room) belowLimit() int64 { return r.spare - r.overdraft }
 
 // readKeyspace takes the section keyspace of INFO.
-func (r *room) readKeyspace(keyspace serverinfo.Info, database int) {
-	r.keys = keyspace.Keys(database)
-	r.expiring = 0
+func (r *room) readKeyspace(keyspace serverinfo.Info) {
+	r.tables = map[int]tables{}
 	for d := range keyspace.Databases() {
-		if d.Number == database {
-			r.expiring, _ = d.Figure("expires")
-		}
+		keys, _ := d.Figure("keys")
+		expiring, _ := d.Figure("expires")
+		r.tables[d.Number] = tables{keys, expiring}
 	}
 }
 
@@ -149,35 +153,42 @@ func (r *room) take(d demand, first bool) bool {
 	if !r.limited {
 		return true
 	}
-	tables := int64(0)
+	entries, growth := r.tables[d.database], int64(0)
 	if d.isNew {
-		tables += r.nextKey(r.keys)
+		growth += r.nextKey(entries.keys)
+		entries.keys++
 	}
 	if d.expires {
-		tables += r.nextKey(r.expiring)
+		growth += r.nextKey(entries.expiring)
+		entries.expiring++
 	}
 	if r.refuses {
 		d.most = d.likely
 	}
-	need := tables + 2*d.most
+	need := growth + 2*d.most
 	switch {
 	case first && r.refuses: // the server decides
 		need = 0
 	case first:
-		need = tables + d.likely
+		need = growth + d.likely
 	}
 	if need > r.spare {
 		return false
 	}
 	r.largest = max(r.largest, d.likely)
-	r.spare -= tables + 2*d.most
-	if d.isNew {
-		r.keys++
+	r.spare -= growth + 2*d.most
+	if r.tables == nil {
+		r.tables = map[int]tables{}
 	}
-	if d.expires {
-		r.expiring++
-	}
+	r.tables[d.database] = entries
 	return true
+}
+
+// fitsFirst is take for the first demand after a look, but reserves nothing.
+func (r *room) fitsFirst(d demand) bool {
+	trial := *r
+	trial.tables = maps.Clone(r.tables)
+	return trial.take(d, true)
 }
 
 // isTight reports whether a demand fits only if the taker packs the value as the giver does.
@@ -187,7 +198,9 @@ func (r *room) isTight(d demand) bool {
 
 // dumpDemand returns the demand of a RESTORE with a payload of so many bytes, which may be compressed.
 func dumpDemand(it *item, payload int64) demand {
-	return restoreDemand(max(it.size, payload), payload+int64(len(it.key)), it.kind != "string" && it.kind != "stream", it.expires != 0)
+	d := restoreDemand(max(it.size, payload), payload+int64(len(it.key)), it.kind != "string" && it.kind != "stream", it.expires != 0)
+	d.database = it.database
+	return d
 }
 
 // restoreDemand takes the memory of a value, and the bytes that pass through the query buffer and the replication backlog.
@@ -223,7 +236,7 @@ func pieceDemand(it *item) demand {
 		need += words/2*entryCost + it.to.room.doubling(it.written, words/2)
 	}
 	isNew := it.written == 0
-	return demand{likely: need, most: need, isNew: isNew, expires: it.expires != 0 && (isNew || it.done)}
+	return demand{likely: need, most: need, isNew: isNew, expires: it.expires != 0 && (isNew || it.done), database: it.database}
 }
 
 // readMemory takes the reply to INFO memory.
@@ -240,7 +253,7 @@ func (p *party) askForRoom() {
 
 func (c *Copier) readRoom(t *party) {
 	c.readMemory(t)
-	t.room.readKeyspace(t.expectInfo(), t.database)
+	t.room.readKeyspace(t.expectInfo())
 }
 
 // look measures the room of the items' takers, unless they have just had no limit. No reply may be pending.
@@ -312,22 +325,23 @@ func (c *Copier) writeWithinRoom(items []*item, write func([]*item)) (unfit []*i
 }
 
 // weigh corrects the sizes of small keys for takers with a limit. MEMORY USAGE looks at five elements, and can miss a huge one.
-func (c *Copier) weigh(g *party, items []*item) {
+func (c *Copier) weigh(items []*item) {
 	var asked []*item
 	for _, it := range items {
 		if it.to.room.limited && !c.job.Embedded && it.kind != "string" && it.size <= pieceBytes {
-			g.send("MEMORY", "USAGE", it.key, "SAMPLES", "0")
+			it.askGiver("MEMORY", "USAGE", it.key, "SAMPLES", "0")
 			asked = append(asked, it)
 		}
 	}
+	c.flushAll()
 	for _, it := range asked {
-		it.size = g.expect("MEMORY USAGE").number()
+		it.size = it.from.expect("MEMORY USAGE").number()
 	}
 }
 
 // readBudget returns how many bytes of keys to read from a giver at once. If it also takes keys, the replies must fit into its room.
 func (c *Copier) readBudget(g *party) int64 {
-	budget := int64(c.host.Board.Batch()) * bytesPerKey
+	budget := int64(min(c.stepKeys(1), MaxBatch)) * bytesPerKey
 	if g.room.limited {
 		return min(budget, max(g.room.spare/2, pieceBytes/2))
 	}

@@ -1,6 +1,9 @@
 package move
 
-import "testing"
+import (
+	"maps"
+	"testing"
+)
 
 func TestRoomLeavesOutWhatTheServerDoesNotCount(t *testing.T) {
 	var r room
@@ -21,27 +24,28 @@ func TestAKeyNeedsRoomForTheHashTableThatItDoubles(t *testing.T) {
 		room room
 		fits bool
 	}{
-		"the last free slot":         {room{keys: full - 1, spare: 1 << 20}, true},
-		"a full table":               {room{keys: full, spare: 15 << 20}, false},
-		"a full table, and room":     {room{keys: full, spare: 17 << 20}, true},
-		"a full table of TTLs":       {room{keys: full + 5, expiring: full, spare: 15 << 20}, false},
-		"both tables":                {room{keys: full, expiring: full, spare: 17 << 20}, false},
-		"a doubling that is overdue": {room{keys: overloaded, spare: 1 << 20}, false},
-		"a doubling that had room":   {room{keys: overloaded, spare: 1 << 20, widest: 17 << 20}, true},
-		"full buckets":               {room{keys: 7 << 17, buckets: true, spare: 15 << 20}, false},
-		"buckets with space":         {room{keys: full, buckets: true, spare: 1 << 20}, true},
+		"the last free slot":         {room{tables: map[int]tables{3: {keys: full - 1}}, spare: 1 << 20}, true},
+		"a full table":               {room{tables: map[int]tables{3: {keys: full}}, spare: 15 << 20}, false},
+		"a full table, and room":     {room{tables: map[int]tables{3: {keys: full}}, spare: 17 << 20}, true},
+		"another database":           {room{tables: map[int]tables{0: {keys: full}}, spare: 15 << 20}, true},
+		"a full table of TTLs":       {room{tables: map[int]tables{3: {full + 5, full}}, spare: 15 << 20}, false},
+		"both tables":                {room{tables: map[int]tables{3: {full, full}}, spare: 17 << 20}, false},
+		"a doubling that is overdue": {room{tables: map[int]tables{3: {keys: overloaded}}, spare: 1 << 20}, false},
+		"a doubling that had room":   {room{tables: map[int]tables{3: {keys: overloaded}}, spare: 1 << 20, widest: 17 << 20}, true},
+		"full buckets":               {room{tables: map[int]tables{3: {keys: 7 << 17}}, buckets: true, spare: 15 << 20}, false},
+		"buckets with space":         {room{tables: map[int]tables{3: {keys: full}}, buckets: true, spare: 1 << 20}, true},
 	} {
 		c.room.limited = true
-		if fits := c.room.take(demand{likely: 100, most: 100, isNew: true, expires: true}, true); fits != c.fits {
+		if fits := c.room.take(demand{likely: 100, most: 100, isNew: true, expires: true, database: 3}, true); fits != c.fits {
 			t.Errorf("%s: fits is %v", name, fits)
 		}
 	}
 }
 
-func TestRoomCountsTheKeysOfTheSelectedDatabase(t *testing.T) {
+func TestRoomCountsTheKeysOfEachDatabase(t *testing.T) {
 	var r room
-	r.readKeyspace("db0:keys=9,expires=8,avg_ttl=0\r\ndb3:keys=7,expires=2,avg_ttl=0,subexpiry=1\r\n", 3)
-	if r.keys != 7 || r.expiring != 2 {
-		t.Errorf("%d keys, %d with a TTL", r.keys, r.expiring)
+	r.readKeyspace("db0:keys=9,expires=8,avg_ttl=0\r\ndb3:keys=7,expires=2,avg_ttl=0,subexpiry=1\r\n")
+	if want := (map[int]tables{0: {9, 8}, 3: {7, 2}}); !maps.Equal(r.tables, want) {
+		t.Errorf("the tables are %v, want %v", r.tables, want)
 	}
 }

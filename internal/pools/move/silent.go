@@ -50,9 +50,9 @@ func (p *party) silentOf(kind string) map[place]silentKey {
 	return p.modules
 }
 
-// noteSilent is called before a key in the giver's selected database is read.
-func (c *Copier) noteSilent(g *party, it *item) {
-	at := place{g.database, it.key}
+// noteSilent is called before a key is read.
+func (c *Copier) noteSilent(it *item) {
+	g, at := it.from, place{it.database, it.key}
 	known := len(g.streams) + len(g.modules)
 	delete(g.streams, at)
 	delete(g.modules, at)
@@ -66,9 +66,9 @@ func (c *Copier) noteSilent(g *party, it *item) {
 	}
 }
 
-// noteRestored is called when a taker has restored the dump of a key in the giver's selected database.
-func (p *party) noteRestored(it *item, dump reply) {
-	set, at := p.silentOf(it.kind), place{p.database, it.key}
+// noteRestored is called when a taker has restored the dump of a key.
+func (it *item) noteRestored(dump reply) {
+	set, at := it.from.silentOf(it.kind), place{it.database, it.key}
 	if known, is := set[at]; is {
 		known.digest = digestOf(dump)
 		known.size = int64(len(dump))
@@ -87,70 +87,94 @@ func (c *Copier) hasManyStreams() bool {
 	return n > fewStreams || n > 0 && c.largeStreams
 }
 
-// compareStreams soils the streams of a giver that have changed before the latest watch.
-func (c *Copier) compareStreams(g *party) {
-	if g.compared != g.epoch {
-		c.compareSilent(g, g.streams, func(known silentKey) bool { return known.epoch != g.epoch })
-		g.compared = g.epoch
+// compareStreams soils the streams that have changed before the latest watch, on the givers for which counts returns true.
+func (c *Copier) compareStreams(counts func(*party) bool) {
+	var all []*comparison
+	for _, g := range c.givers {
+		if g.compared != g.epoch && counts(g) {
+			all = append(all, c.planComparison(g, g.streams, func(known silentKey) bool { return known.epoch != g.epoch }))
+			g.compared = g.epoch
+		}
 	}
+	c.compareDumps(all)
 }
 
 // compareModules soils the keys of modules that have changed.
-func (c *Copier) compareModules(g *party) {
-	c.compareSilent(g, g.modules, func(silentKey) bool { return true })
+func (c *Copier) compareModules() {
+	var all []*comparison
+	for _, g := range c.givers {
+		all = append(all, c.planComparison(g, g.modules, func(silentKey) bool { return true }))
+	}
+	c.compareDumps(all)
 }
 
-// compareSilent makes sure that each doubtful key of a set is equal to its copy, or is dirty. No reply may be pending.
-func (c *Copier) compareSilent(g *party, set map[place]silentKey, isDoubtful func(silentKey) bool) {
-	for _, database := range g.databases {
-		var dumped []restoredKey
-		for at, known := range set {
-			switch {
-			case at.database != database || !isDoubtful(known) || g.isDirty(at.key) || c.failure() != nil:
-			case known.digest != digest{}:
-				dumped = append(dumped, restoredKey{at.key, known})
-			case known.size <= pieceBytes || !c.renewGroups(g, at):
-				c.soil(g, at.key)
-			}
-		}
-		if len(dumped) > 0 {
-			g.mustUse(database)
-			c.compareDumps(g, dumped)
-		}
-	}
+// comparison has the silent keys of a giver whose DUMP is to be compared. Those in pending have been asked for.
+type comparison struct {
+	*party
+	keys, pending []restoredKey
 }
 
 // restoredKey is a silent key with a digest.
 type restoredKey struct {
-	key string
+	place
 	silentKey
 }
 
-// compareDumps soils the keys in the selected database whose DUMP has changed. The giver works on one batch while another is compared.
-func (c *Copier) compareDumps(g *party, keys []restoredKey) {
-	budget := int64(comparedBytes)
-	if g.room.limited {
-		budget = c.readBudget(g) / 2
-	}
-	for pending := []restoredKey(nil); len(keys)+len(pending) > 0 && c.failure() == nil; {
-		n := 0
-		for size := int64(0); n < min(len(keys), comparedKeys) && size < budget; n++ {
-			g.send("DUMP", keys[n].key)
-			size += keys[n].size
-		}
-		g.flush()
-		for _, k := range pending {
-			if digestOf(g.expect("DUMP")) != k.digest {
-				c.soil(g, k.key)
-			}
-		}
-		pending, keys = keys[:n], keys[n:]
-		for _, p := range c.all {
-			if p != g {
-				p.keepAlive()
+// planComparison returns the doubtful keys of a set that have a digest. It makes sure that each other one is equal to its copy, or is
+// dirty. No reply may be pending.
+func (c *Copier) planComparison(g *party, set map[place]silentKey, isDoubtful func(silentKey) bool) *comparison {
+	plan := &comparison{party: g}
+	for _, database := range g.databases {
+		for at, known := range set {
+			switch {
+			case at.database != database || !isDoubtful(known) || g.isDirty(at.key) || c.failure() != nil:
+			case known.digest != digest{}:
+				plan.keys = append(plan.keys, restoredKey{at, known})
+			case known.size <= pieceBytes || !c.renewGroups(g, at):
+				c.soil(g, at.key)
 			}
 		}
 	}
+	return plan
+}
+
+// compareDumps soils the keys whose DUMP has changed. Each giver works on one batch while another is compared.
+func (c *Copier) compareDumps(open []*comparison) {
+	for c.failure() == nil {
+		if open = slices.DeleteFunc(open, func(of *comparison) bool { return len(of.keys)+len(of.pending) == 0 }); len(open) == 0 {
+			return
+		}
+		asked := make([][]restoredKey, len(open))
+		for n, of := range open {
+			asked[n] = c.askForDumps(of, min(comparedBytes, maxStepBytes/int64(len(open))))
+		}
+		idle := slices.Clone(c.all)
+		for n, of := range open {
+			for _, k := range of.pending {
+				if digestOf(of.expect("DUMP")) != k.digest {
+					c.soil(of.party, k.key)
+				}
+			}
+			of.pending = asked[n]
+			idle = slices.DeleteFunc(idle, func(p *party) bool { return p == of.party })
+		}
+		keepAlive(idle)
+	}
+}
+
+// askForDumps sends the next batch of a comparison, of about budget bytes, and returns its keys.
+func (c *Copier) askForDumps(of *comparison, budget int64) (asked []restoredKey) {
+	if of.room.limited {
+		budget = c.readBudget(of.party) / 2
+	}
+	n := 0
+	for size := int64(0); n < min(len(of.keys), comparedKeys) && size < budget; n++ {
+		of.sendIn(of.keys[n].database, "DUMP", of.keys[n].key)
+		size += of.keys[n].size
+	}
+	of.flush()
+	asked, of.keys = of.keys[:n], of.keys[n:]
+	return asked
 }
 
 // silentBurden says that the sets that of returns take long to compare, or returns "" if they are empty. what is their name.

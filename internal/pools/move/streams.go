@@ -48,12 +48,13 @@ func writeEntries(it *item, piece reply) (commands [][]string) {
 
 // ask executes a read of a key, see aboutKey.
 func (p *party) ask(it *item, args ...string) reply {
-	p.send(args...)
+	p.sendIn(it.database, args...)
 	return p.aboutKey(it, args[0])
 }
 
 // completeStream copies all that a stream has besides its entries.
-func (c *Copier) completeStream(g *party, it *item) {
+func (c *Copier) completeStream(it *item) {
+	g := it.from
 	if it.written == 0 {
 		const group = reserved + "creates" // the only way to make an empty stream without using up an id
 		it.writes = [][]string{{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.name(), group}}
@@ -67,7 +68,7 @@ func (c *Copier) completeStream(g *party, it *item) {
 		it.writes = append(it.writes, setID)
 	}
 	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
-		c.copyGroup(g, it, group)
+		c.copyGroup(it, group)
 	}
 	c.store([]*item{it})
 	if c.copyStreamSettings(it, about); it.gone {
@@ -76,7 +77,8 @@ func (c *Copier) completeStream(g *party, it *item) {
 }
 
 // copyGroup copies a consumer group, with its consumers and their pending entries.
-func (c *Copier) copyGroup(g *party, it *item, group reply) {
+func (c *Copier) copyGroup(it *item, group reply) {
+	g := it.from
 	name := group.field("name").text()
 	create := []string{"XGROUP", "CREATE", it.name(), name, group.field("last-delivered-id").text()}
 	if read := group.field("entries-read").text(); read != "" && !it.to.isRedisBefore("7.0") {
@@ -112,13 +114,13 @@ func (it *item) createConsumer(group, consumer string) []string {
 // stream must be copied again.
 func (c *Copier) renewGroups(g *party, at place) bool {
 	t := c.parties[c.job.To([]byte(at.key))]
-	if g.mustUse(at.database); t.use(at.database) != "" {
+	if t.use(at.database) != "" {
 		return false
 	}
-	if g.askForExtras(at.key); extrasIn(g.next()) != "" {
+	it := &item{key: at.key, from: g, to: t, database: at.database, kind: "stream"}
+	if it.askForExtras(); extrasIn(g.next()) != "" {
 		return false
 	}
-	it := &item{key: at.key, to: t, kind: "stream"}
 	for _, group := range t.ask(it, "XINFO", "GROUPS", it.key).list() {
 		it.writes = append(it.writes, []string{"XGROUP", "DESTROY", it.key, group.field("name").text()})
 	}
@@ -126,6 +128,6 @@ func (c *Copier) renewGroups(g *party, at place) bool {
 		return false
 	}
 	it.written = t.ask(it, "XLEN", it.key).number()
-	c.completeStream(g, it)
+	c.completeStream(it)
 	return !it.gone && it.refusal == ""
 }

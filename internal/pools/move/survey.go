@@ -35,9 +35,8 @@ type gain struct{ keys, bytes float64 }
 
 // Duration returns roughly how long the move takes at a rate in keys per second, or 0 for no limit.
 func (e *Estimate) Duration(rate int) time.Duration {
-	const unlimited = 150_000
-	if rate == 0 || rate > unlimited {
-		rate = unlimited
+	if rate == 0 || rate > fastest {
+		rate = fastest
 	}
 	work := max(float64(e.Keys), float64(e.Bytes)/bytesPerKey) + DeleteCost*float64(e.Keys) + 2*ExamineCost*float64(e.Stored)
 	return time.Duration(work / float64(rate) * float64(time.Second))
@@ -136,7 +135,7 @@ func (c *Copier) sampleMoving(g *party, stored int64) (keys []string, each float
 	cursor := "0"
 	for pages := 0; len(keys) < sampleKeys && pages < sampleKeys; pages++ {
 		var page []string
-		cursor, page = g.do("SCAN", cursor, "COUNT", strconv.Itoa(c.host.Board.Batch())).page()
+		cursor, page = g.do("SCAN", cursor, "COUNT", strconv.Itoa(c.pageKeys())).page()
 		if keys = append(keys, page...); cursor == "0" || cursor == "" {
 			break
 		}

@@ -32,21 +32,31 @@ func (c *Copier) suspect(g *party, key string) {
 }
 
 // checkSuspects fails the job if one of these keys exists. A report can also be about a deletion. No reply may be pending.
-func (c *Copier) checkSuspects(g *party) {
-	if len(g.suspects) == 0 {
-		return
-	}
-	keys := slices.Sorted(maps.Keys(g.suspects))
-	clear(g.suspects)
-	c.findDatabases(g)
-	for _, database := range g.databases {
-		g.mustUse(database)
-		for _, key := range keys {
-			g.send("TYPE", key)
+func (c *Copier) checkSuspects() {
+	var givers []*party
+	keys := map[*party][]string{}
+	for _, g := range c.givers {
+		if len(g.suspects) > 0 {
+			givers = append(givers, g)
+			keys[g] = slices.Sorted(maps.Keys(g.suspects))
+			clear(g.suspects)
 		}
-		for _, key := range keys {
-			if g.expect("TYPE").text() != "none" {
-				c.stopForStray(g, key)
+	}
+	c.findDatabases(givers)
+	for _, g := range givers {
+		for _, database := range g.databases {
+			for _, key := range keys[g] {
+				g.sendIn(database, "TYPE", key)
+			}
+		}
+		g.flush()
+	}
+	for _, g := range givers {
+		for range g.databases {
+			for _, key := range keys[g] {
+				if g.expect("TYPE").text() != "none" {
+					c.stopForStray(g, key)
+				}
 			}
 		}
 	}

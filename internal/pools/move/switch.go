@@ -50,6 +50,8 @@ type switcher struct {
 	held time.Duration
 	// longestPass and longestSeal are the most that the rehearsals have measured.
 	longestPass, longestSeal time.Duration
+	// roundTrip is as in the latest outlook.
+	roundTrip time.Duration
 }
 
 // SwitchOver waits for a started Copier, and switches as soon as the last changes can be copied in time.
@@ -120,6 +122,10 @@ func (s *switcher) slowPass(burden string) *overrun {
 
 func (s *switcher) slowSeal(burden string) *overrun {
 	o := &overrun{burden: burden, limit: PauseLimit(s.MaxPause(), s.inFleet()), work: s.longestSeal}
+	if trips := sealTrips * s.roundTrip; burden == tooManyWrites && trips > s.MaxPause()/2 {
+		o.burden = fmt.Sprintf("a round trip to the servers takes up to %v, and the last changes need %d or more", s.roundTrip.Round(100*time.Microsecond), sealTrips)
+		o.work = max(o.work, trips)
+	}
 	if s.inFleet() {
 		o.work += s.longestPass
 	}
@@ -136,6 +142,7 @@ func (s *switcher) rehearse() (*outlook, error) {
 		return nil, err
 	}
 	o := p.result.Load()
+	s.roundTrip = o.roundTrip
 	s.longestPass, s.longestSeal = max(s.longestPass, o.ahead.time), max(s.longestSeal, o.seal.time)
 	switch {
 	case !o.needs.isEmpty() && o.ahead.time > max(s.busyLimit().ForBusyKeys(), s.c.host.MaxBusyPause()):

@@ -54,24 +54,16 @@ const (
 // depth returns how many pieces keep a giver busy for a round trip. More would only make its clients wait.
 func (p *party) depth() int64 { return min(1+int64(p.roundTrip/pieceTime), maxWindow) }
 
-// noteRoundTrip is called when the reply arrives to a command that was sent at a time.
-func (p *party) noteRoundTrip(sent time.Duration) {
-	if took := p.host.World.Clock() - sent; p.roundTrip == 0 || took < p.roundTrip {
-		p.roundTrip = took
-	}
-}
-
 // transfer copies the elements of a key that has been measured. No reply may be pending.
-func (c *Copier) transfer(g *party, it *item) {
+func (c *Copier) transfer(it *item) {
+	g := it.from
 	t := &transfer{c: c, g: g, it: it, kind: kinds[it.kind], window: 1, count: it.count}
 	if it.kind == "zset" && !g.noRanks {
 		t.kind = ranked
 	}
 	t.measureGiver()
-	for database := g.database; t.goesOn(); {
+	for t.goesOn() {
 		c.payFor(t.burst())
-		g.mustUse(database)
-		it.to.mustUse(database)
 	}
 }
 
@@ -83,7 +75,7 @@ func (t *transfer) measureGiver() {
 		return
 	}
 	if g.send("INFO", "memory"); it.kind == "list" {
-		g.send("MEMORY", "USAGE", it.key, "SAMPLES", "0")
+		it.askGiver("MEMORY", "USAGE", it.key, "SAMPLES", "0")
 	}
 	t.budget = windowBytes
 	if free, limited := freeMemory(serverinfo.Info(g.expect("INFO").text())); limited {
@@ -107,12 +99,12 @@ func (t *transfer) burst() (bytes int64) {
 	for t.read(); len(t.reads) > 0; {
 		it.writes = t.receive()
 		now := c.host.World.Clock()
-		hashes := g.askForFieldTTLs([]*item{it})
+		hashes := askForFieldTTLs([]*item{it})
 		for t.mayRead() && t.received-before+int64(len(t.reads))*pieceBytes < allowance && now-began < maxBurst && !c.othersAreDue() {
 			t.read()
 		}
 		g.flush()
-		g.addFieldTTLs(hashes, now)
+		addFieldTTLs(hashes, now)
 		t.write(it.writes)
 		it.writes = nil
 		t.attend()
@@ -136,7 +128,7 @@ func (t *transfer) read() {
 		at.count *= min(t.window, t.g.depth(), maxStretch)
 	}
 	command := t.kind.read(&at)
-	t.g.send(command...)
+	t.it.askGiver(command...)
 	t.reads = append(t.reads, pendingRead{command[0], at.count})
 	t.offset += at.count
 }
@@ -204,7 +196,7 @@ func (t *transfer) write(commands [][]string) {
 	it.limitLife()
 	w.commands = it.writes
 	for _, command := range w.commands {
-		to.send(command...)
+		it.askTaker(command...)
 	}
 	to.send("INFO", "memory")
 	to.flush()
@@ -247,10 +239,12 @@ func (t *transfer) drain() {
 
 // attend takes the reports on the connections without pending replies, and keeps these open.
 func (t *transfer) attend() {
+	var idle []*party
 	for _, p := range t.c.all {
 		if isBusy := p == t.g && len(t.reads) > 0 || p == t.it.to && len(t.writes) > 0; !isBusy {
 			p.read()
-			p.keepAlive()
+			idle = append(idle, p)
 		}
 	}
+	keepAlive(idle)
 }

@@ -28,7 +28,7 @@ func usageFor(policy string) string {
 }
 
 // askForExtras queues the question whose reply extrasIn takes.
-func (p *party) askForExtras(stream string) { p.send("XINFO", "STREAM", stream, "FULL", "COUNT", "1") }
+func (it *item) askForExtras() { it.askGiver("XINFO", "STREAM", it.key, "FULL", "COUNT", "1") }
 
 // extrasIn names what a stream has that no command can rebuild, or returns "".
 func extrasIn(about reply) string {
@@ -44,26 +44,27 @@ func extrasIn(about reply) string {
 }
 
 // dumpExtras takes keys that are about to be copied by type. It copies the streams with extras by DUMP instead, and returns the other keys.
-func (c *Copier) dumpExtras(g *party, items []*item) (typed []*item) {
+func (c *Copier) dumpExtras(items []*item) (typed []*item) {
 	asks := func(it *item) bool { return it.kind == "stream" && !c.job.Embedded }
 	for _, it := range items {
 		if asks(it) {
-			g.askForExtras(it.key)
+			it.askForExtras()
 		}
 	}
+	c.flushAll()
 	extras := map[*item]string{}
 	for _, it := range items {
 		if asks(it) {
-			extras[it] = extrasIn(g.next())
+			extras[it] = extrasIn(it.from.next())
 		}
 	}
 	for _, it := range items {
 		switch {
 		case extras[it] == "":
 		case it.size > maxWholeStream:
-			c.lose(g, it, fmt.Sprintf("%s, because it is larger than %d MiB", extras[it], maxWholeStream>>20))
-		case it.to.foreign[g] || len(c.copyDumps(g, []*item{it})) > 0:
-			c.lose(g, it, fmt.Sprintf("%s, because node %q cannot read its DUMP", extras[it], it.to.Name))
+			c.lose(it, fmt.Sprintf("%s, because it is larger than %d MiB", extras[it], maxWholeStream>>20))
+		case it.to.foreign[it.from] || len(c.copyDumps([]*item{it})) > 0:
+			c.lose(it, fmt.Sprintf("%s, because node %q cannot read its DUMP", extras[it], it.to.Name))
 		default:
 			continue
 		}
@@ -73,25 +74,26 @@ func (c *Copier) dumpExtras(g *party, items []*item) (typed []*item) {
 }
 
 // checkRules looks for time series with compaction rules, which RESTORE drops.
-func (c *Copier) checkRules(g *party, items []*item) {
+func (c *Copier) checkRules(items []*item) {
 	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != timeSeries })
 	for _, it := range items {
-		g.send("TS.INFO", it.key)
+		it.askGiver("TS.INFO", it.key)
 	}
+	c.flushAll()
 	for _, it := range items {
-		about := g.next()
+		about := it.from.next()
 		if refusal := about.refusal(); servererr.IsDenial(refusal) || isPassing(refusal) { // after other errors, a report of a change follows
-			g.check("TS.INFO", about)
+			it.from.check("TS.INFO", about)
 		}
 		if len(about.field("rules").list()) > 0 || about.field("sourceKey").text() != "" {
-			c.lose(g, it, "its compaction rules")
+			c.lose(it, "its compaction rules")
 		}
 	}
 }
 
 // lose is called if the copy of a key lacks a part, which what names.
-func (c *Copier) lose(g *party, it *item, what string) {
-	if c.job.Lossless && !c.job.AcceptsLoss {
+func (c *Copier) lose(it *item, what string) {
+	if g := it.from; c.job.Lossless && !c.job.AcceptsLoss {
 		g.stop(Impossible("%s on node %q would lose %s: to accept this for all keys, set moves.accept_loss: true", named(it.key), g.Name, what))
 		return
 	}
@@ -110,7 +112,7 @@ func (c *Copier) copyStreamSettings(it *item, about reply) {
 	if duration == "" || it.gone || it.refusal != "" {
 		return
 	}
-	it.to.send("XINFO", "STREAM", it.name())
+	it.askTaker("XINFO", "STREAM", it.name())
 	has := it.to.next()
 	if own := has.field("idmp-duration").text(); own != "" && (own != duration || has.field("idmp-maxsize").text() != size) {
 		it.writes = [][]string{{"XCFGSET", it.name(), "IDMP-DURATION", duration, "IDMP-MAXSIZE", size}}
