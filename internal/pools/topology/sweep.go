@@ -46,6 +46,23 @@ type cleaning struct {
 	// strays and strayHomes are as in server.
 	strays     int
 	strayHomes map[int]bool
+	// roundTrip is the shortest time that a call has taken, and cost the work for each key that the latest step has examined.
+	roundTrip time.Duration
+	cost      float64
+}
+
+// batch returns how many keys the next step of a sweep should examine.
+func (w *sweeper) batch(progress *cleaning) int {
+	c := w.c
+	if c.set.Moves == nil {
+		return scanCount
+	}
+	waits := progress.roundTrip
+	if progress.cost > move.ExamineCost {
+		waits *= 3 // it also confirms the markers, and deletes
+	}
+	waits += waits * (c.agreement.terms().shortestPause / cleaningTime) // the steps must make up for the pauses between them
+	return min(c.set.Moves.Board.Step(waits, progress.cost), move.MaxBatch)
 }
 
 // deleteLeftovers deletes the next part of a server's leftovers, and counts its strays. When all leftovers are deleted, the list can change again.
@@ -154,21 +171,23 @@ func (w *sweeper) beginCleaning(i int) (*cleaning, error) {
 	if err != nil {
 		return nil, err
 	}
+	asked := c.world.Now()
 	databases, err := c.databases(i)
-	return &cleaning{owner: owner, databases: databases, cursor: "0", strayHomes: map[int]bool{}}, err
+	progress := &cleaning{owner: owner, databases: databases, cursor: "0", strayHomes: map[int]bool{}}
+	progress.roundTrip, progress.cost = c.world.Now().Sub(asked), move.ExamineCost+move.DeleteCost
+	return progress, err
 }
 
 // cleanSome examines some keys, and deletes those that belong to other servers. work is for spend.
 func (w *sweeper) cleanSome(i int, progress *cleaning) (work float64, err error) {
 	c := w.c
-	database, count := progress.databases[0], scanCount
-	if c.set.Moves != nil {
-		count = c.set.Moves.Board.Batch()
-	}
-	cursor, keys, err := c.scan(i, database, progress.cursor, count)
+	database := progress.databases[0]
+	asked := c.world.Now()
+	cursor, keys, err := c.scan(i, database, progress.cursor, w.batch(progress))
 	if err != nil {
 		return 0, err
 	}
+	progress.roundTrip = min(progress.roundTrip, c.world.Now().Sub(asked))
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return move.Belongs(key, i, progress.owner) })
 	if c.isDurable() {
@@ -189,6 +208,7 @@ func (w *sweeper) cleanSome(i int, progress *cleaning) (work float64, err error)
 	if c.set.Moves != nil && c.move == nil {
 		c.set.Moves.Board.Update(func(s *move.Status) { s.Examined += int64(examined) })
 	}
+	progress.cost = move.ExamineCost + move.DeleteCost*float64(len(keys))/float64(max(1, examined))
 	return float64(examined)*move.ExamineCost + float64(len(keys))*move.DeleteCost, nil
 }
 
