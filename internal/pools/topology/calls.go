@@ -25,6 +25,16 @@ func (c *caller) call(server, database int, args ...string) ([]byte, error) {
 // callAll makes calls at the same time.
 func (c *caller) callAll(calls []remote.Call) { c.world.CallAll(calls) }
 
+// listClients sends CLIENT LIST to the servers in some slots at the same time.
+func (c *caller) listClients(slots []int) []remote.Call {
+	calls := make([]remote.Call, len(slots))
+	for n, i := range slots {
+		calls[n] = remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}}
+	}
+	c.callAll(calls)
+	return calls
+}
+
 // callString sends a command, and returns the reply, which must be a string or null. If the reply is null, the result
 // is "".
 func (c *caller) callString(server, database int, args ...string) (string, error) {

@@ -127,10 +127,10 @@ func (a *attempt) checkDirectClients(slots []int) error {
 	if a.clients.accepted || a.copier == nil {
 		return nil
 	}
-	for _, i := range slots {
-		list, err := a.c.callString(i, homeDatabase, "CLIENT", "LIST")
+	for _, k := range a.c.listClients(slots) {
+		list, err := k.Text()
 		if err != nil {
-			return a.c.aboutNode(i, err)
+			return a.c.aboutNode(k.Server, err)
 		}
 		if len(coordination.DirectClientsIn(list, nil)) > 0 {
 			return errOutsiders

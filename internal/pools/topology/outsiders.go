@@ -18,10 +18,10 @@ func (*sole) findOutsiders() ([]state.Outsider, error) { return nil, nil }
 
 func (a *fleet) findOutsiders() (found []state.Outsider, err error) {
 	c := a.c
-	for _, i := range c.inUse() {
-		list, err := c.callString(i, homeDatabase, "CLIENT", "LIST")
+	for _, k := range c.listClients(c.inUse()) {
+		list, err := k.Text()
 		if err != nil {
-			return found, fmt.Errorf("node %q: %w", c.servers[i].Name, err)
+			return found, fmt.Errorf("node %q: %w", c.servers[k.Server].Name, err)
 		}
 		found = coordination.MergeOutsiders(found, coordination.OutsidersIn(list))
 	}

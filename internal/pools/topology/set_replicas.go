@@ -214,10 +214,11 @@ func (a *attempt) awaitCopies() error {
 
 // awaitAllReplicas is awaitReplicas or awaitHeirs for all nodes in use.
 func (c *Controller) awaitAllReplicas() error {
-	for _, i := range c.inUse() {
+	hasNone := func(i int) bool { return c.servers[i].replication == nil && !c.hasSentinels(i) }
+	return c.together(slices.DeleteFunc(c.inUse(), hasNone), func(i int) error {
 		if err := cmp.Or(c.awaitReplicas(i), c.awaitHeirs(i)); err != nil {
 			return c.aboutNode(i, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }

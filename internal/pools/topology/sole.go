@@ -110,12 +110,7 @@ func (a *sole) inspect(server int) bool {
 
 func (a *sole) checkAlone() error {
 	c := a.c
-	var calls []remote.Call
-	for _, i := range c.inUse() {
-		calls = append(calls, remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}})
-	}
-	c.callAll(calls)
-	for _, k := range calls {
+	for _, k := range c.listClients(c.inUse()) {
 		node := c.servers[k.Server].Name
 		list, err := k.Text()
 		if err != nil {

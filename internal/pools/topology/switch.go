@@ -119,10 +119,14 @@ func (a *attempt) enterNext(was state.Layout) (giving []int) {
 // seal completes the copies. No proxy sends commands on moving keys any more. giving has the slots that had keys.
 func (a *attempt) seal(giving []int) error {
 	c := a.c
-	for _, i := range giving {
+	closeOlder := func(i int) error {
 		if err := c.world.CloseOlder(i); err != nil {
 			return fmt.Errorf("node %q: %w", c.servers[i].Name, err)
 		}
+		return nil
+	}
+	if err := c.together(giving, closeOlder); err != nil {
+		return err
 	}
 	if err := c.agreement.checkAlone(); err != nil {
 		return err

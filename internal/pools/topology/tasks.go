@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -95,6 +96,22 @@ func (c *Controller) aside(f func()) error {
 		return state.ErrStopping
 	}
 	return nil
+}
+
+// together calls f for each of some slots at the same time, so that their round trips do not add up. It returns the error of the first
+// slot that has one.
+func (c *Controller) together(slots []int, f func(slot int) error) error {
+	errs := make([]error, len(slots))
+	running := len(slots)
+	for n, slot := range slots {
+		c.mon.Go(func() {
+			errs[n] = f(slot)
+			running--
+			c.mon.Changed()
+		})
+	}
+	c.mon.Await(context.Background(), pace.Never, func() bool { return running == 0 })
+	return cmp.Or(errs...)
 }
 
 // pause lets the others work for at least a time, or with 0 only those who wait.
