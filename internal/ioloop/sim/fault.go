@@ -128,3 +128,10 @@ func (l *Loop) Crash() {
 	l.timers.heap = nil
 	l.paused, l.stall = false, stall{}
 }
+
+// SetRoundTrip makes each round trip between two hosts take this time, however many segments it has.
+func (w *World) SetRoundTrip(d time.Duration) {
+	c := &w.conditions
+	c.delayMin, c.delayMax, c.tail = d/2, d/2, 0
+	c.buffer, c.narrow = 4<<20, 0
+}
