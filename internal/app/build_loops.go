@@ -34,6 +34,7 @@ func (a *App) buildLoops() error {
 	a.proxy = cfg
 	loops, err := newLoops(a.cfg().Loops)
 	for _, loop := range loops { // also after an error, because only Run releases a loop
+		loop.SetClientKeepAlive(time.Duration(a.cfg().Timeouts.ClientKeepalive))
 		core := proxy.NewCore(loop, cfg)
 		a.run(&worker{loop: loop, core: core, sentinel: sentinel.NewLoop(loop, &core.Logins, cfg.Local, &a.sentinels.directory), quorums: a.quorums})
 	}

@@ -166,6 +166,7 @@ func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	cfg.Databases, cfg.Caches = next.DatabaseSet(), cachesBesideQuorums(next)
 	a.proxy = &cfg
 	a.onAllLoops(func(w *worker) {
+		w.loop.SetClientKeepAlive(time.Duration(next.Timeouts.ClientKeepalive))
 		w.core.Reconfigure(&cfg)
 		w.sentinel.Reconfigure()
 	})

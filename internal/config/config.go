@@ -305,6 +305,9 @@ type Timeouts struct {
 	// ClientStall is the time after which Ringmain disconnects a client that has unread replies, but neither reads
 	// nor sends anything: 100ms to 24h.
 	ClientStall Duration `yaml:"client_stall" reload:"live"`
+	// ClientKeepalive is the time after which a silent client gets a TCP keep-alive, so that firewalls and balancers keep its
+	// connection: 5s to 2h. 0s means never.
+	ClientKeepalive Duration `yaml:"client_keepalive" reload:"live"`
 }
 
 // Default returns a configuration in which every setting has its default. It has no pools. Settings
@@ -320,7 +323,7 @@ func Default() *Config {
 			ClientOutput: 128 * MiB,
 			NodeQueue:    128 * MiB,
 		},
-		Timeouts: Timeouts{ClientStall: 30 * Second},
+		Timeouts: Timeouts{ClientStall: 30 * Second, ClientKeepalive: 30 * Second},
 		Drain:    Drain{Timeout: 30 * Second},
 		Slowlog:  Slowlog{Threshold: 10 * Millisecond, Entries: 128},
 		Tracing:  Tracing{Slow: true},

@@ -64,6 +64,9 @@ func (c *Config) check() Problems {
 		v.problem("timeouts.client_idle", "must be 0s, or %v to %v, is %v", Second, 8760*Hour, idle)
 	}
 	inRange(v, "timeouts.client_stall", c.Timeouts.ClientStall, 100*Millisecond, 24*Hour)
+	if period := c.Timeouts.ClientKeepalive; period != 0 && (period < 5*Second || period > 2*Hour) {
+		v.problem("timeouts.client_keepalive", "must be 0s, or %v to %v, is %v", 5*Second, 2*Hour, period)
+	}
 	inRange(v, "drain.delay", c.Drain.Delay, 0, 10*Minute)
 	inRange(v, "drain.timeout", c.Drain.Timeout, 100*Millisecond, 24*Hour)
 	inRange(v, "slowlog.threshold", c.Slowlog.Threshold, 0, Hour)

@@ -133,6 +133,9 @@ timeouts:
   # A client with unread replies that neither reads nor sends for this time is disconnected
   # (100ms to 24h).
   client_stall: 30s
+  # A client that is silent for this time gets a TCP keep-alive, so that firewalls and balancers
+  # keep its connection (5s to 2h). 0s: never.
+  client_keepalive: 30s
 
 # The shutdown after SIGTERM or Ctrl-C. A second signal ends Ringmain at once.
 drain:

@@ -17,11 +17,8 @@ import (
 	"ringmain/internal/ioloop/driver"
 )
 
-// The keep-alive times in seconds. serverKeepAlive is also the TCP user timeout of connections to servers.
-const (
-	serverKeepAlive = 30
-	clientKeepAlive = 300
-)
+// userTimeout is how long a server's kernel may acknowledge nothing.
+const userTimeout = 30 * time.Second
 
 // If the queue of a Unix socket is full, the loop tries again to connect after unixRetry. It must do so, because the
 // kernel does not report when there is room again.
@@ -132,8 +129,8 @@ func (l *Loop) dialTo(ap netip.AddrPort, timeout time.Duration, h ioloop.Handler
 		l.iter.DialFailed(h, fmt.Errorf("socket: %w", err))
 		return
 	}
-	tune(fd, serverKeepAlive)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, serverKeepAlive*1000)
+	tune(fd, driver.ServerKeepAlive)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(userTimeout.Milliseconds()))
 	if err := unix.Connect(fd, sa); err != nil && err != unix.EINPROGRESS {
 		_ = unix.Close(fd)
 		l.iter.DialFailed(h, err)
@@ -242,15 +239,6 @@ func (c *conn) opened() {
 		c.deliverQueued = true
 		c.l.iter.DeliverLater(c)
 	}
-}
-
-// tune sets the TCP options of a connection. keepAlive is in seconds.
-func tune(fd, keepAlive int) {
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAlive)
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, max(1, keepAlive/3))
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, 3)
 }
 
 // sockaddr converts an address for system calls.

@@ -234,6 +234,7 @@ func TestTCPOptionsOfConnections(t *testing.T) {
 	loop := h.newLoop(t)
 	client, server := newRecorder(), newRecorder()
 	address := h.Listen(t, loop, func() ioloop.Handler { return server })
+	h.Do(loop, func() { loop.SetClientKeepAlive(300 * time.Second) })
 	loop.Post(func() { loop.Dial(address, looptest.Patience, client) })
 	client.wait(t)
 	server.wait(t)

@@ -234,7 +234,7 @@ const unixSendBuffer = 512 << 10
 // adopt adds an accepted connection to the loop, and calls the handler's Opened.
 func (l *Loop) adopt(a *Accepted, h ioloop.Handler) {
 	if a.tcp {
-		tune(a.fd, clientKeepAlive)
+		tune(a.fd, l.keepAlive)
 	} else {
 		_ = unix.SetsockoptInt(a.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, unixSendBuffer)
 	}

@@ -5,6 +5,7 @@ package epoll
 import (
 	"context"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,7 +52,8 @@ type Loop struct {
 	iter driver.Iteration[*conn]
 	// delivering is the connection whose Data is running, or nil.
 	delivering *conn
-	lingerTime time.Duration // see SetLingerTime
+	lingerTime time.Duration       // see SetLingerTime
+	keepAlive  net.KeepAliveConfig // see SetClientKeepAlive
 
 	clients atomic.Int64 // accepted connections, each counted from the call of Attach until it is closed
 

@@ -60,6 +60,9 @@ func (l *Loop) start(n net.Conn, h ioloop.Handler, accepted bool) {
 	c := &conn{l: l, h: h, net: n, accepted: accepted,
 		release: make(chan struct{}, 1), done: make(chan struct{}), jobs: make(chan job, 1)}
 	l.conns[c] = struct{}{}
+	if accepted {
+		c.setKeepAlive()
+	}
 	l.workers.Go(c.read)
 	l.workers.Go(c.write)
 	h.Opened(c, nil)

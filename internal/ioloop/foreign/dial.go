@@ -13,18 +13,6 @@ import (
 	"ringmain/internal/ioloop/driver"
 )
 
-// The keep-alive times.
-const (
-	serverKeepAlive = 30 * time.Second
-	clientKeepAlive = 300 * time.Second
-)
-
-// keepAlive returns keep-alive settings. If the peer has sent nothing for the given time, the
-// system sends it up to three probes. If the peer answers none of them, the connection fails.
-func keepAlive(idle time.Duration) net.KeepAliveConfig {
-	return net.KeepAliveConfig{Enable: true, Idle: idle, Interval: idle / 3, Count: 3}
-}
-
 // Dial implements ioloop.Loop.
 func (l *Loop) Dial(address string, timeout time.Duration, h ioloop.Handler) {
 	l.dial(address, timeout, h, nil)
@@ -80,7 +68,7 @@ func (l *Loop) dialTCP(ctx context.Context, to driver.HostPort) (_ net.Conn, err
 	return driver.Connected(hostname.Dial(ctx, dialer, ips, to.Port))
 }
 
-var dialer = &net.Dialer{KeepAliveConfig: keepAlive(serverKeepAlive)}
+var dialer = &net.Dialer{KeepAliveConfig: driver.ServerKeepAlive}
 
 // handshake performs the TLS handshake. It closes c if there is an error.
 func handshake(ctx context.Context, c *tls.Conn) (net.Conn, error) {

@@ -169,9 +169,6 @@ func (a *Accepted) Handshake(ctx context.Context, cfg *tls.Config) error {
 // Attach passes the connection to a loop. If the loop has stopped or its queue is full, Attach
 // closes the connection and returns false.
 func (a *Accepted) Attach(l *Loop, h ioloop.Handler) bool {
-	if tcp, ok := socketOf(a.net).(*net.TCPConn); ok {
-		_ = tcp.SetKeepAliveConfig(keepAlive(clientKeepAlive))
-	}
 	l.clients.Add(1)
 	if l.Post(func() { l.start(a.net, h, true) }) {
 		return true

@@ -2,6 +2,7 @@ package foreign
 
 import (
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ type Loop struct {
 	iter driver.Iteration[*conn]
 	// delivering is the connection whose Data is running, or nil.
 	delivering *conn
+	keepAlive  net.KeepAliveConfig // see SetClientKeepAlive
 
 	clients atomic.Int64 // accepted connections, each counted from the call of Attach until it is closed
 

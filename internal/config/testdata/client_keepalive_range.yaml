@@ -1,0 +1,2 @@
+timeouts: {client_keepalive: 1s}
+pools: {main: {embedded: 3}}
