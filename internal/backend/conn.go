@@ -41,11 +41,13 @@ type Conn struct {
 	passage     passage
 	silence     silence
 	staging     staging
+	upload      upload
 
-	queue   queue
-	backlog []byte // requests to send when the handshake is done
-	written uint64 // how many bytes of requests were passed to conn
-	overdue int32  // how many writes in the queue are overdue, see overdue.go
+	queue    queue
+	backlog  []byte // requests to send when the handshake is done
+	written  uint64 // how many bytes of requests were passed to conn
+	answered uint64 // how many of them belong to requests whose replies are complete
+	overdue  int32  // how many writes in the queue are overdue, see overdue.go
 	// late is the error for the overdue writes whose clients still wait.
 	late *Failure
 	// If failFast is not nil, new requests get this error at once. This begins when Ringmain cannot connect, or when a
@@ -317,7 +319,11 @@ func (c *Conn) consume(b []byte) {
 		c.endHold()
 	}
 	c.passage.permitted = false
-	c.deadlines.received(c.lastByte, len(b))
+	if c.inReply || c.inspection.active { // the server has done its part, so the wait for b was the network's
+		c.deadlines.transferred(c.lastByte, uint64(len(b)))
+	} else {
+		c.deadlines.received(c.lastByte, len(b))
+	}
 	rest := b
 	if len(c.held) > 0 {
 		rest = append(c.held, b...)
@@ -443,7 +449,7 @@ func (c *Conn) endRequest(e *entry) {
 	}
 	c.countDuration(e)
 	*c.server.latest = Exchange{Server: c.server, Sent: e.sent, Begun: max(e.sent, c.lastReply), Ended: c.lastByte}
-	c.lastReply = c.lastByte
+	c.lastReply, c.answered = c.lastByte, e.end
 	c.uncountSlow(e)
 	c.queue.pop()
 	c.failFast = nil
@@ -504,7 +510,7 @@ func (c *Conn) connectionLost(unsent int) {
 	}
 	errs := s.failuresAt(c.attempt.address, c.closeInfo.reason)
 	acceptedBytes := c.written - uint64(unsent)
-	c.written = 0
+	c.written, c.answered, c.upload = 0, 0, upload{}
 	if c.dedicated != nil {
 		c.dedicated.lost(errs, acceptedBytes)
 		return

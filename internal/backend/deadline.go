@@ -10,9 +10,9 @@ import (
 // maxCheckInterval is the longest time between two checks of a connection, even if its requests have no deadline.
 const maxCheckInterval = 24 * time.Hour
 
-// Requests must not time out just because large replies take long to transfer. So each connection has its own clock
+// Requests must not time out just because the replies before them take long to transfer. So each connection has its own clock
 // for deadlines. This clock stands still while replies arrive at fullRate (in bytes per second) or faster. While
-// replies arrive more slowly, the clock runs, but more slowly than real time.
+// replies arrive more slowly, the clock runs, but more slowly than real time. Within a reply or request, minRate is enough.
 const fullRate = 8 << 20
 
 // deadlines finds the requests of a connection that get no reply in time. It has a single timer for all requests. The
@@ -25,7 +25,7 @@ type deadlines struct {
 	// the positions at which the next check of each kind begins. If two requests are of the same kind, the later request
 	// never has an earlier deadline.
 	ordinary, slow uint64
-	// paused is the total time for which the connection's clock stood still, because large replies arrived. Deadlines are
+	// paused is the total time for which the connection's clock stood still, as for large transfers. Deadlines are
 	// times on this clock. The clock shows the loop's Elapsed time minus paused.
 	paused time.Duration
 	// clockRead is the Elapsed time when Ringmain last set a deadline or last increased the total in paused. When large
@@ -123,6 +123,7 @@ func (d *deadlines) check() {
 			d.setTimer(now + c.server.opt.Request/silentPart)
 			return
 		}
+		c.reviewUpload(now)
 		if c.index == spareIndex && c.hasLateWrite(now) {
 			c.abort(reasonSilent, nil)
 			return

@@ -18,7 +18,7 @@ import (
 const patience = 3
 
 // witness finds out whether the server at one address still answers, and has it confirm kills. It exists while writes to
-// this address are late or in doubt, or a connection to it is silent.
+// this address are late or in doubt, or a connection to it is silent or has an upload.
 type witness struct {
 	s       *Server
 	address string
@@ -94,6 +94,7 @@ func (w *witness) ask(id int64) {
 			question = []string{"CLIENT", "LIST", "ID", strconv.FormatInt(id, 10)}
 		}
 		c.send(step{question, c.countRound})
+		c.askAboutUploads()
 	case len(w.doubts) == 0 && now >= w.asked+patience*w.s.opt.Request<<min(w.redials, maxRedialDoublings):
 		w.redials++
 		c.close()

@@ -121,6 +121,7 @@ func (c *witnessConn) readRunID(reply []byte) error {
 	for _, k := range kills {
 		c.kill(k)
 	}
+	c.askAboutUploads()
 	return nil
 }
 

@@ -207,7 +207,8 @@ type PoolTimeouts struct {
 	// Connect is the maximum time to connect to a server and to log in: 10ms to 1m. It grows while handshakes are slow.
 	Connect Duration `yaml:"connect" reload:"section"`
 	// Request is the maximum time that a client waits for a server's reply: 1ms to 10m. Then the client gets an
-	// error. With on_node_down: wait, the reply is awaited for up to Wait instead.
+	// error. With on_node_down: wait, the reply is awaited for up to Wait instead. A large value gets more time while its
+	// transfer makes progress.
 	Request Duration `yaml:"request" reload:"section"`
 	// Slow is the maximum time that a client waits for the reply to a slow command, such as KEYS or EVAL: from
 	// Request to 24h.

@@ -13,6 +13,7 @@ type Client struct {
 	Subscribes                         bool   // to a channel, pattern or shard channel
 	Idle                               int    // seconds since its last command
 	Command                            string // its last one, such as get or client|list
+	Input                              uint64 // bytes of requests that the server has read, but not executed
 }
 
 // Clients yields the connections in the reply to CLIENT LIST.
@@ -55,6 +56,9 @@ func readClient(line string) (c Client) {
 			c.Command = value
 		case "idle":
 			c.Idle, _ = strconv.Atoi(value) // 0 if it is no number
+		case "qbuf", "argv-mem":
+			n, _ := strconv.ParseUint(value, 10, 32) // 0 if it is no number
+			c.Input += n
 		case "sub", "psub", "ssub":
 			c.Subscribes = c.Subscribes || value != "0"
 		}

@@ -114,6 +114,7 @@ type chunk struct {
 type pipe struct {
 	from, to *net.TCPConn
 	filters  []Filter // set before read starts, and only used by read
+	rate     int      // in bytes per second, or 0 for no limit; set before write starts
 
 	mu      sync.Mutex
 	changed sync.Cond // signals that one of the fields below has changed
@@ -173,6 +174,9 @@ func (p *pipe) write() {
 		if !ok {
 			p.finish()
 			return
+		}
+		if p.rate > 0 {
+			time.Sleep(time.Duration(len(c.b)) * time.Second / time.Duration(p.rate))
 		}
 		_, err := p.to.Write(c.b)
 		p.set(func(p *pipe) {

@@ -28,6 +28,7 @@ type Relay struct {
 	listener net.Listener
 	links    []*Link
 	hold     [2]bool
+	rate     int // see Throttle
 	filters  [2][]func(*Link) Filter
 	network  *Network // nil: it is in none
 	downs    int      // calls of Down so far
@@ -127,6 +128,13 @@ func (r *Relay) HoldNew(d Direction, held bool) {
 	r.hold[d] = held
 }
 
+// Throttle limits each direction of each new connection to rate bytes per second.
+func (r *Relay) Throttle(rate int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rate = rate
+}
+
 // Links returns all connections that the relay has had so far, including closed ones, in the order in which they were made.
 func (r *Relay) Links() []*Link {
 	r.mu.Lock()
@@ -192,6 +200,7 @@ func (r *Relay) connect(client *net.TCPConn, downs int) {
 	r.mu.Lock()
 	l := newLink(client, c.(*net.TCPConn), r.hold)
 	for d := range r.filters {
+		l.pipes[d].rate = r.rate
 		for _, make := range r.filters[d] {
 			l.pipes[d].filters = append(l.pipes[d].filters, make(l))
 		}
