@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/config"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -16,14 +15,22 @@ import (
 func TestLargeValuesCrossASlowLink(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Foreign)
+	t.Run("plain", func(t *testing.T) { crossSlowLink(t, redistest.Start(t), plainPool) })
+	t.Run("TLS", func(t *testing.T) {
+		certs := newTestCerts(t)
+		crossSlowLink(t, redistest.StartTLS(t, certs.files()), certs.pool)
+	})
+}
+
+func crossSlowLink(t *testing.T, server *redistest.Server, pool func(...addresser) string) {
 	const rate, timeout = mebibyte, 2 * time.Second
 	value := repeat(5*rate, "v")
-	server := startRedis(t, 1)[0]
 	relay := redistest.StartRelay(t, server.Addr())
 	relay.Throttle(rate)
-	r := start(t, servers(relay), loops(1), requestTimeout(timeout), func(c *config.Config) {
-		mainPool(c).Health.Fall = 100 // only the request's own timeout may end it
-	})
+	cfg := parse(t, pool(relay))
+	requestTimeout(timeout)(cfg)
+	mainPool(cfg).Health.Fall = 100 // only the request's own timeout may end it
+	r := serve(t, cfg)
 	w := dial(t, r.Addr())
 	expect(t, "SET", w.do("SET", "k", value), "+OK\r\n")
 
