@@ -22,7 +22,13 @@ func TestLargeValuesCrossASlowLink(t *testing.T) {
 	})
 }
 
-func crossSlowLink(t *testing.T, server *redistest.Server, pool func(...addresser) string) {
+// askable is a server with or without TLS.
+type askable interface {
+	addresser
+	Do(args ...any) (any, error)
+}
+
+func crossSlowLink(t *testing.T, server askable, pool func(...addresser) string) {
 	const rate, timeout = mebibyte, 2 * time.Second
 	value := repeat(5*rate, "v")
 	relay := redistest.StartRelay(t, server.Addr())

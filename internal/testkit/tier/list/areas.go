@@ -34,7 +34,7 @@ var areas = map[string]area{
 		paths: "proxy/ resp/ router/ internal/command/ internal/serverinfo/ internal/servererr/",
 	},
 	"connections": {
-		topics: "churn drain fault flood hedging write idle limits large_values loops memory shared sizes threads disconnect fence huge " +
+		topics: "churn drain fault flood hedging write idle limits large_values loops memory shared sizes slow_link threads disconnect fence huge " +
 			"increment many_keys resend spare",
 		paths: "internal/backend/ internal/ioloop/",
 	},
