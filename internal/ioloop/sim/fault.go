@@ -69,6 +69,15 @@ func (w *World) ResetOne(a, b string) bool {
 	return true
 }
 
+// Forget loses all that sender sends to receiver on their present connections, for good and without a reset, like a firewall that has
+// lost its state. New connections work.
+func (w *World) Forget(sender, receiver string) {
+	w.Logf(sender, "its connections to %s are forgotten", receiver)
+	for _, s := range w.sockets {
+		s.forgotten = s.forgotten || s.host == sender && s.peer.host == receiver
+	}
+}
+
 // connections returns the client's socket of each working connection between two hosts.
 func (w *World) connections(a, b string) (pairs []*socket) {
 	for i, s := range w.sockets {

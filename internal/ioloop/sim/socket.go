@@ -21,6 +21,7 @@ type socket struct {
 	unread     int           // the number of sent bytes that the peer's process has not read yet, as far as the sender knows
 	lastArrive time.Duration // when the last segment arrives
 	held       bool          // a partition blocks the oldest segment
+	forgotten  bool          // no segment arrives any more, see World.Forget
 	ackArrive  int           // bytes that have arrived, but a partition blocks their acknowledgement
 	ackRead    int           // bytes that the peer's process has read, but because of a partition, the sender does not know this yet
 	fin        bool          // the process has closed the socket for writing
@@ -128,7 +129,7 @@ func (s *socket) push(g segment) {
 
 // deliver delivers the segments that have arrived by now.
 func (s *socket) deliver() {
-	for !s.held && len(s.flight) > 0 && s.flight[0].at <= s.w.now {
+	for !s.held && !s.forgotten && len(s.flight) > 0 && s.flight[0].at <= s.w.now {
 		if s.w.cut(s.host, s.peer.host) {
 			s.held = true
 			return

@@ -163,6 +163,8 @@ func runClientKill(c *client, args [][]byte) {
 		}
 	} else if filter, fault := parseKill(args[2:]); fault != "" {
 		c.fail(fault)
+	} else if filter.kind == "master" {
+		c.integer(c.s.killLink())
 	} else {
 		c.integer(c.killAll(filter))
 	}

@@ -47,6 +47,9 @@ func (s *Server) Primary() string { return s.primary }
 // Linked reports whether the server is a replica that follows the stream of its primary.
 func (s *Server) Linked() bool { return s.upstream != nil && s.upstream.state == following }
 
+// FullCopies returns how many full copies the server has been asked for.
+func (s *Server) FullCopies() int { return s.fullCopies }
+
 // DropBacklog makes replicas need a full resynchronisation if they have missed anything, as a burst of writes does.
 func (s *Server) DropBacklog() { s.backlog = s.backlog[:0] }
 
@@ -218,6 +221,11 @@ func (s *Server) writeReplication(text *strings.Builder) {
 		field("master_link_status", status)
 		field("master_sync_in_progress", syncs)
 		field("slave_repl_offset", offset)
+		if s.Linked() {
+			field("slave_read_repl_offset", strconv.FormatInt(s.offset+int64(s.upstream.partial), 10))
+		} else if syncs == "1" {
+			field("master_sync_read_bytes", strconv.Itoa(s.upstream.partial))
+		}
 	}
 	var replicas []string
 	for _, c := range s.clients {

@@ -25,6 +25,8 @@ type upstream struct {
 	// history and offset are the position of the data that the replica is receiving.
 	history string
 	offset  int64
+	// partial is how many bytes it has of a batch or a full copy that is still arriving.
+	partial int
 }
 
 type linkState int
@@ -53,6 +55,15 @@ func (s *Server) Lag(d time.Duration) {
 func (s *Server) DropLink() {
 	s.unlink()
 	s.link()
+}
+
+// killLink is CLIENT KILL TYPE master, which only finds a link that carries the stream.
+func (s *Server) killLink() (killed int64) {
+	if !s.Linked() {
+		return 0
+	}
+	s.DropLink()
+	return 1
 }
 
 // DialingFor returns how long a replica has waited for its primary to accept its connection, or 0.
@@ -124,7 +135,8 @@ func (u *upstream) Data(b []byte) (used int) {
 			break
 		}
 		words, n, _ := readRequest(b[used:]) // a status reply looks like an inline command
-		if n == 0 {
+		if u.partial = 0; n == 0 {
+			u.partial = len(b) - used
 			break
 		}
 		u.take(words, b[used:used+n])
