@@ -78,7 +78,7 @@ func (d *poolFindings) checkFirstFiles() {
 func (d *poolFindings) joinLevel() Level {
 	for _, s := range d.Servers {
 		for _, r := range cmp.Or(s.Replication, &api.Replication{}).Replicas {
-			if !isOut(r) && (r.KeepsFailing() || d.unsyncedFor(s, r) >= longJoin) {
+			if !isOut(r) && (r.KeepsFailing() || cannotConnect(r) || d.unsyncedFor(s, r) >= longJoin) {
 				return LevelWarning
 			}
 		}
@@ -176,6 +176,8 @@ func (d *poolFindings) checkFailovers(now time.Time) {
 
 func isOut(r api.Replica) bool { return r.State == api.ReplicaOut }
 
+func cannotConnect(r api.Replica) bool { return r.Condition.Code == state.CannotConnect }
+
 // addForNodes adds a finding if there are nodes in use for which has returns true. text follows their names and "has" or "have".
 func (d *poolFindings) addForNodes(l Level, kind Kind, text string, has func(*api.Replication) bool) {
 	nodes := slices.DeleteFunc(slices.Clone(d.Servers), func(s api.ServerState) bool {
@@ -203,6 +205,9 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) action {
 		if i := slices.IndexFunc(r.Replicas, isOut); i >= 0 {
 			return d.aboutReplica(s, r.Replicas[i])
 		}
+		if i := slices.IndexFunc(r.Replicas, cannotConnect); i >= 0 {
+			return d.aboutReplica(s, r.Replicas[i])
+		}
 		if 1+len(r.Replicas) < max(2, r.MinCopies) {
 			return d.servers.addReplica(s).between("Give node "+s.Node+" a replica: ", ".")
 		}
@@ -210,7 +215,7 @@ func (d *poolFindings) restoreCopies(nodes []api.ServerState) action {
 	return d.catchingUp(nodes)
 }
 
-// aboutReplica returns the action for a replica of the node s that is out or stalls.
+// aboutReplica returns the action for a replica of the node s that is out, stalls or cannot connect.
 func (d *poolFindings) aboutReplica(s api.ServerState, r api.Replica) action {
 	about := d.about(s.Node, r.Address)
 	reason := clause(about, r.Reason, r.Condition)

@@ -24,7 +24,8 @@ var replicaRunbooks = map[state.Code]string{
 	state.Loading: busyRunbook, state.StillCopying: busyRunbook, state.KeepsRestarting: damagedRunbook,
 	state.CannotSave: "A disk is full", state.DropUnstored: "A disk is full",
 	state.CopyFails: "A replica keeps failing", state.EchoesMissing: "A replica keeps failing", state.TooManyClients: "A replica keeps failing",
-	state.Rebuilt: "Rebuild a replica", state.Diverged: "Rebuild a replica", state.DivergedWithGap: "Rebuild a replica",
+	state.CannotConnect: "A replica cannot connect",
+	state.Rebuilt:       "Rebuild a replica", state.Diverged: "Rebuild a replica", state.DivergedWithGap: "Rebuild a replica",
 	state.HasLaterTerm:      "Rebuild a replica",
 	state.UnconfirmedSilent: "Commands wait", state.UnconfirmedRestarted: "Commands wait",
 }

@@ -3,6 +3,7 @@ package advice
 import (
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 
 	"ringmain/internal/pools/state"
@@ -126,7 +127,7 @@ func ofDrop(about Subject, c state.Condition) string {
 	case state.CannotLoadCopy:
 		return "needs a full copy that it cannot load"
 	case state.CannotConnect:
-		return "cannot connect to the primary at " + c.Address + ": see its log"
+		return cannotConnect(c)
 	case state.AboutToStop:
 		return "is about to stop: it has " + state.StopSetting + " " + state.StopValue
 	case state.NeedsFullCopy:
@@ -150,6 +151,47 @@ func ofDrop(about Subject, c state.Condition) string {
 		return unconfirmed(about, c, "has been restarted, and the server at "+c.Address+" "+Clause(about, TroubleOf(c))+", which")
 	}
 	return ""
+}
+
+// cannotConnect returns the clause for state.CannotConnect.
+func cannotConnect(c state.Condition) string {
+	text := "cannot connect to the primary at " + c.Address
+	host, port, _ := net.SplitHostPort(c.Address)
+	ip, err := netip.ParseAddr(host)
+	refused := "is refused"
+	if err != nil {
+		refused = "cannot resolve that name, or is refused"
+	}
+	var cause, fix string
+	switch {
+	case c.Name == "tls-replication" && c.Detail == "yes":
+		cause, fix = "it uses TLS, unlike that port", "set tls-replication no on the node's servers"
+	case c.Name == "tls-replication":
+		cause, fix = "that port needs TLS", "set tls-replication yes on the node's servers"
+	case c.Name == "bind":
+		cause, fix = "the primary only listens on loopback (bind "+c.Detail+")", "add its machine's address to bind"
+	case c.Name == "protected-mode":
+		cause, fix = "the primary only accepts its own machine (protected-mode yes)", "give it a password, or set protected-mode no"
+	case c.Cause == state.NoAnswer:
+		cause, fix = "it gets no answer", "open port "+port+" between the servers"
+		if err != nil {
+			fix += ", for IPv4 and IPv6"
+		} else if ip.Is6() {
+			fix += ", for IPv6"
+		}
+	case c.Cause == state.RefusesConnections:
+		cause, fix = "it "+refused, "check the primary's bind, and the route and firewall between the servers"
+	case c.Cause == state.WrongPassword:
+		cause, fix = "its login is rejected", "let nothing else change its masteruser and masterauth, or the primary's accounts ringmain-replica-*"
+	case c.Cause == state.TLSFails:
+		cause, fix = "it fails the TLS handshake, or "+refused, "check that each server's tls-ca-cert-file covers the other's certificate, and the firewall"
+	default:
+		return text + ": see its log"
+	}
+	if c.OtherServers != "" {
+		fix += ". It also tries " + c.OtherServers
+	}
+	return text + ", because " + cause + ": " + fix + ". Its log has the error"
 }
 
 func ofFirstFile(about Subject, c state.Condition) string {

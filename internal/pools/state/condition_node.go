@@ -31,13 +31,19 @@ const (
 	LinkLost        Code = "link_lost"
 	Lagging         Code = "lagging" // Detail is the limit
 	CannotLoadCopy  Code = "cannot_load_copy"
-	CannotConnect   Code = "cannot_connect" // to the primary at Address
 	AboutToStop     Code = "about_to_stop"
 	NeedsFullCopy   Code = "needs_full_copy" // because of its Gap
 	LeavesNode      Code = "leaves_node"
 	EchoesMissing   Code = "echoes_missing" // most proxies do not get them
 	CopyFails       Code = "copy_fails"     // its full copy from the primary at Address begins again and again
 	Rebuilt         Code = "rebuilt"        // on an operator's order
+)
+
+// CannotConnect is for a replica that is joining or dropped, and fails to reach its primary at Address. OtherServers lists the other
+// addresses that it tries. If a setting is to blame, Name has it, and Detail its value. Otherwise, the Cause can be NoAnswer,
+// RefusesConnections, WrongPassword or TLSFails.
+const (
+	CannotConnect Code = "cannot_connect"
 )
 
 // Why planned steps wait for a server in use. Only the API has these codes: the record has Copy.Unsaved.

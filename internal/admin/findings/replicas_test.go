@@ -1,0 +1,35 @@
+package findings
+
+import (
+	"strings"
+	"testing"
+
+	"ringmain/internal/admin/api"
+	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
+)
+
+func TestJoiningReplicaThatCannotConnectGetsItsAddressAndFix(t *testing.T) {
+	for want, c := range map[string]state.Condition{
+		"db1:7001, because it gets no answer: open port 7001 between the servers, for IPv4 and IPv6. It also tries 10.0.0.1:7001": {
+			Address: "db1:7001", OtherServers: "10.0.0.1:7001", Cause: state.NoAnswer,
+		},
+		"[fd00::1]:1, because it gets no answer: open port 1 between the servers, for IPv6": {Address: "[fd00::1]:1", Cause: state.NoAnswer},
+		"db1:1, because it cannot resolve that name, or is refused":                         {Address: "db1:1", Cause: state.RefusesConnections},
+		"10.0.0.1:1, because it is refused: check the primary's bind":                       {Address: "10.0.0.1:1", Cause: state.RefusesConnections},
+		"its login is rejected":              {Cause: state.WrongPassword},
+		"tls-ca-cert-file":                   {Cause: state.TLSFails},
+		"set tls-replication yes":            {Name: "tls-replication", Detail: "no"},
+		"set tls-replication no":             {Name: "tls-replication", Detail: "yes"},
+		"listens on loopback (bind ::1)":     {Name: "bind", Detail: "::1"},
+		"password, or set protected-mode no": {Name: "protected-mode", Detail: "yes"},
+	} {
+		c.Code = state.CannotConnect
+		joins := inNode(func(n *api.Replication) { n.Replicas[0].Condition, n.Replicas[0].Reason = c, advice.Clause(nodeA, c) })
+		f := Diagnose(readingAt(0), readingAt(10, durably, withReplica(api.ReplicaJoining), joins))[0]
+		if f.Level != LevelWarning || !strings.Contains(f.Action, want) || !strings.Contains(f.Action, "A replica cannot connect") ||
+			strings.Contains(f.Action, "buffer") {
+			t.Errorf("got %+v, want %q", f, want)
+		}
+	}
+}
