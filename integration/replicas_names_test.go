@@ -121,6 +121,10 @@ func TestFailoverNeedsNoNameServer(t *testing.T) {
 func TestReplicaInSyncFollowsAnIPAddressAlsoAfterItsLinkHasFailed(t *testing.T) {
 	servers := startRedis(t, 2, "repl-diskless-sync-delay", "0", "bind", "127.0.0.1 -::1")
 	primary, replica := servers[0], servers[1]
+	execute(t, replica, "REPLICAOF", "localhost", primary.Port())
+	eventually(t, "the replica has a link by name", func() bool {
+		return strings.Contains(fmt.Sprint(execute(t, replica, "INFO", "replication")), "master_link_status:up")
+	})
 	r := startWithNames(t, []string{fmt.Sprint("localhost:", primary.Port()), fmt.Sprint("localhost:", replica.Port())})
 	expectAddress := func(when string) {
 		t.Helper()
@@ -134,7 +138,7 @@ func TestReplicaInSyncFollowsAnIPAddressAlsoAfterItsLinkHasFailed(t *testing.T) 
 	expectAddress("at first")
 	orders := info(replica).Calls("replicaof")
 
-	// To Ringmain, this looks as if the replica could not reach the IP address, so it tries the name.
+	// To Ringmain, this looks as if the replica could not reach the IP address.
 	execute(t, replica, "CONFIG", "SET", "masterauth", "wrong")
 	execute(t, primary, "CLIENT", "KILL", "TYPE", "replica")
 	eventually(t, "the replica is attached again", func() bool { return info(replica).Calls("replicaof") > orders })

@@ -14,6 +14,8 @@ type Client struct {
 	Idle                               int    // seconds since its last command
 	Command                            string // its last one, such as get or client|list
 	Input                              uint64 // bytes of requests that the server has read, but not executed
+	User                               string // its account
+	AwaitsSocket                       bool   // the server has output for it that its socket does not take yet
 }
 
 // Clients yields the connections in the reply to CLIENT LIST.
@@ -54,6 +56,10 @@ func readClient(line string) (c Client) {
 			c.Flags = value
 		case "cmd":
 			c.Command = value
+		case "user":
+			c.User = value
+		case "events":
+			c.AwaitsSocket = strings.Contains(value, "w")
 		case "idle":
 			c.Idle, _ = strconv.Atoi(value) // 0 if it is no number
 		case "qbuf", "argv-mem":

@@ -85,6 +85,8 @@ func (i Info) Errors(code string) int64 {
 // Replica is a line of the section replication, such as slave0:ip=10.0.0.2,port=6379,state=online,offset=70,lag=0.
 type Replica struct {
 	IP, Port string
+	// State is such as wait_bgsave or online.
+	State string
 	// Online is set once the server has sent all of the full sync. The replica may still be loading it.
 	Online bool
 	// Offset is what the replica has acknowledged, or 0 if that is no number.
@@ -114,7 +116,7 @@ func (i Info) Replicas() []Replica {
 			case "port":
 				r.Port = text
 			case "state":
-				r.Online = text == "online"
+				r.State, r.Online = text, text == "online"
 			case "offset":
 				r.Offset, _ = strconv.ParseInt(text, 10, 64)
 			case "lag":

@@ -57,7 +57,7 @@ func TestAClientIsFoundByTheBeginningOfItsName(t *testing.T) {
 func TestEachReplicaHasAnOffset(t *testing.T) {
 	const info = Info("role:master\r\nslave0:ip=::1,state=online,offset=70,lag=0\r\nslave1:state=wait_bgsave,offset=x\r\n" +
 		"master_repl_offset:90\r\n")
-	if got := info.Replicas(); !slices.Equal(got, []Replica{{IP: "::1", Online: true, Offset: 70}, {}}) {
+	if got := info.Replicas(); !slices.Equal(got, []Replica{{IP: "::1", State: "online", Online: true, Offset: 70}, {State: "wait_bgsave"}}) {
 		t.Errorf("got %v", got)
 	}
 }

@@ -19,7 +19,7 @@ const scriptTime = 6 * time.Second
 
 // lostDial is for a replica that min_copies needs, and whose kernel doubles the pause before each attempt to reach the primary.
 var lostDial = exempt("a replica has been attached while its link to the primary was cut",
-	"docs/replicas.md", "Its kernel tries less and less often, so after the repair it can need as long again to connect.")
+	"docs/replicas.md", "Its kernel tries less and less often, so after the repair it can need as long again to connect")
 
 // timeToNextDial returns how long the victim's replicas may need to connect to their primary.
 func (r *progressRun) timeToNextDial() (longest time.Duration) {

@@ -78,6 +78,12 @@ func (s *Servers) Do(ctx context.Context, op replset.Op) (r replset.Result) {
 		r = s.attach(ctx, op)
 	case replset.DropName:
 		r.Err = s.dropName(ctx, op)
+	case replset.InspectLink:
+		_, r.End, r.Err = linksOf(s.at(ctx, op.Primary), op.Replica)
+	case replset.Relink:
+		r = s.relink(ctx, op)
+	case replset.Nudge:
+		r.Err = ask.Do("SPUBLISH", trialChannel, "0")
 	case replset.Release:
 		r.Err = release(ask, s.at(ctx, op.Primary), op.Replica)
 	case replset.CatchUp:

@@ -75,6 +75,7 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 		IsReplica:      info.IsReplica(),
 		Linked:         info.Text("master_link_status") == "up",
 		Syncing:        info.Number("master_sync_in_progress") == 1,
+		Loading:        info.Number("loading")+info.Number("async_loading") > 0,
 		NeverLinked:    info.Text("master_link_down_since_seconds") == "-1",
 		Followers:      countFollowers(info),
 		FullCopies:     info.Number("sync_full"),
@@ -101,10 +102,19 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 			s.Tools++
 		} else if !replica.Online || replica.Offset == 0 { // it confirms no offset before it has loaded its copy
 			s.Receivers++
+			switch replica.State {
+			case "online", "send_bulk":
+			case "send_bulk_and_stream":
+				s.Streaming++
+			default:
+				s.Saving++
+			}
 		}
 	}
 	if s.IsReplica {
 		s.Offset = info.Number("slave_repl_offset")
+		s.ReadOffset = max(s.Offset, info.Number("slave_read_repl_offset"))
+		s.Received, s.Buffered = info.Number("total_net_repl_input_bytes"), info.Number("replica_full_sync_buffer_size")
 		s.Upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
 		ips, _ := hostname.System.Known(s.Upstream)
 		s.FollowsName = len(ips) > 0

@@ -17,35 +17,100 @@ import (
 // stop it just when its primary has died. An IP address avoids that, and cannot lead to a copy from the wrong server: only the
 // primary's present process has the replica's password.
 
-// chooseUpstream returns the address for REPLICAOF. For a primary with a host name, it is an IP address if the resolver fails, or if
-// nothing translates addresses in front of the primary. Otherwise, the name may mean something else to the replica, or a TLS router
-// may need it. It is also the name after the replica has failed to reach this process at the IP address.
-func chooseUpstream(book *hostname.Book, primary remote.Asker, op replset.Attach) (string, error) {
-	name := op.Primary.Address
-	ips, failure := book.Known(name)
-	if len(ips) == 0 {
-		return name, nil
+// upstreams has the addresses at which a replica may reach its primary.
+type upstreams struct {
+	// addresses is in the order in which they are tried, and not empty.
+	addresses []string
+	// own is the result of ownAddress.
+	own netip.AddrPort
+	// isLocalOnly is set if this proxy reaches the primary on loopback, and the replica is on another machine.
+	isLocalOnly bool
+}
+
+// after returns the address to try when one has failed.
+func (u upstreams) after(failed string) string {
+	return u.addresses[(slices.Index(u.addresses, failed)+1)%len(u.addresses)]
+}
+
+// sourceFor is hostname.SourceFor, except in tests.
+var sourceFor = hostname.SourceFor
+
+// findUpstreams returns the addresses of the primary at name for the replica at an address. route is as in replset.Attach.
+//
+// An IP address comes first if nothing translates addresses in front of the primary. Otherwise, the name may mean something else to the
+// replica, or a TLS router may need it. The name's other addresses follow, because Redis tries only one of them. While the resolver
+// fails, the name is left out. If it means loopback here, this machine's addresses towards the replica take the place of its own.
+func findUpstreams(book *hostname.Book, primary remote.Asker, name, replica, route string) (u upstreams, err error) {
+	if u.own, err = ownAddress(primary); err != nil && !remote.IsReplyError(err) {
+		return u, err
 	}
-	own, err := ownAddress(primary)
-	if err != nil && !remote.IsReplyError(err) {
-		return "", err
-	}
+	ips, failure := addressesOf(book, name)
 	_, port, _ := net.SplitHostPort(name)
-	ip := own.Addr()
-	isDirect := slices.Contains(ips, ip) && port == strconv.Itoa(int(own.Port()))
-	if !isDirect {
-		ip = ips[0]
+	add := func(address string) {
+		if address != "" && !slices.Contains(u.addresses, address) {
+			u.addresses = append(u.addresses, address)
+		}
 	}
-	numeric := net.JoinHostPort(ip.String(), port)
-	switch found := op.Replica; {
-	case ip.Zone() != "", ip.IsLoopback() && !isOnLoopback(book, found.Address):
-		return name, nil
-	case failure != nil:
-		return numeric, nil
-	case !isDirect, found.Upstream == numeric && !found.Linked && !found.Syncing && hasLogin(primary, found.Address):
-		return name, nil
+	isRemote := !isOnLoopback(book, replica)
+	addIP := func(ip netip.Addr) {
+		if ip.IsValid() && ip.Zone() == "" && !(ip.IsLoopback() && isRemote) {
+			add(net.JoinHostPort(ip.String(), port))
+		}
 	}
-	return numeric, nil
+	if failure == nil || !hasName(route) {
+		add(route)
+	}
+	if slices.Contains(ips, u.own.Addr()) && port == strconv.Itoa(int(u.own.Port())) {
+		addIP(u.own.Addr())
+	}
+	if failure == nil {
+		add(name)
+	}
+	for _, ip := range ips {
+		addIP(ip)
+	}
+	if len(u.addresses) == 0 {
+		add(name)
+	}
+	if isRemote && isOnLoopback(book, name) {
+		u.isLocalOnly = u.own.Addr().IsLoopback()
+		peers, _ := addressesOf(book, replica)
+		for _, peer := range peers {
+			addIP(sourceFor(peer))
+		}
+	}
+	return u, nil
+}
+
+// addressesOf is Book.Known, also for an IP address.
+func addressesOf(book *hostname.Book, address string) ([]netip.Addr, error) {
+	if at := parseAddress(address); at.IsValid() {
+		return []netip.Addr{at.Addr()}, nil
+	}
+	return book.Known(address)
+}
+
+// chooseUpstream returns the address for the REPLICAOF of an Attach. A replica keeps one of findUpstreams that works, and gets the next
+// one if it has failed to reach this process.
+func chooseUpstream(book *hostname.Book, primary remote.Asker, op replset.Attach) (string, error) {
+	name, found := op.Primary.Address, op.Replica
+	if ips, _ := book.Known(name); len(ips) == 0 && (!isOnLoopback(book, name) || isOnLoopback(book, found.Address)) {
+		return name, nil // it is the only one
+	}
+	list, err := findUpstreams(book, primary, name, found.Address, op.Route)
+	switch {
+	case err != nil:
+		return "", err
+	case len(list.addresses) == 1, !slices.Contains(list.addresses, found.Upstream):
+		return list.addresses[0], nil
+	case found.Linked && found.ReplID == op.Primary.ReplID, found.Syncing:
+		return found.Upstream, nil
+	case !found.Linked && found.Upstream != op.Route && hasLogin(primary, found.Address):
+		return list.after(found.Upstream), nil
+	case hasName(found.Upstream):
+		return list.addresses[0], nil
+	}
+	return found.Upstream, nil
 }
 
 // ownAddress returns the server's end of the connection, as the server sees it. It is zero if the server does not tell.
@@ -91,10 +156,7 @@ func parseAddress(text string) netip.AddrPort {
 
 // isOnLoopback reports whether the server at an address is on this machine's loopback interface.
 func isOnLoopback(book *hostname.Book, address string) bool {
-	if at, err := netip.ParseAddrPort(address); err == nil {
-		return at.Addr().IsLoopback()
-	}
-	ips, _ := book.Known(address)
+	ips, _ := addressesOf(book, address)
 	return slices.ContainsFunc(ips, netip.Addr.IsLoopback)
 }
 

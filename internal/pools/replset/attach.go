@@ -198,7 +198,7 @@ func (a *attachment) link() {
 	n, own := a.n, a.n.Traits(a.found.Address)
 	attach := func(bool) {
 		n.ask(Attach{
-			Replica: *a.found, Primary: *a.primary, Shield: n.needsShield(a.found.Address),
+			Replica: *a.found, Primary: *a.primary, Route: n.routeTo(a.primary, a.found.Address), Shield: n.needsShield(a.found.Address),
 			FullCopy: a.entry.Audit.Copying, ViaReplica: !a.found.IsReplica && a.primary.position(a.found.ReplID) >= 0,
 			MayEvict: own.Memory.Limit > 0 && !own.LimitsReplica,
 		}, a.linked)
@@ -222,7 +222,11 @@ func (a *attachment) linked(r Result) {
 	audit.RunID = a.found.RunID
 	audit.Counters = r.Status.Counters
 	audit.Reset = a.found.Counters.Reset
-	a.then(state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit, Setbacks: a.entry.Setbacks})
+	next := state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit, Setbacks: a.entry.Setbacks}
+	if a.entry.Condition.Code == state.CannotConnect { // until it has connected
+		next = a.n.because(next, a.entry.Condition)
+	}
+	a.then(next)
 }
 
 func (a *attachment) fails(err error) {

@@ -156,6 +156,8 @@ type (
 	// Attach makes a server follow the primary, with a new login. Result.Status has its counters from before it has followed.
 	Attach struct {
 		Replica, Primary Status
+		// Route is the Upstream with which it has last got in sync with this process, or "".
+		Route string
 		// Shield makes it keep its data until it has loaded a full copy. Result.Shielded says whether it does, even after an error.
 		Shield bool
 		// FullCopy rules out a partial resync. If ViaReplica is set, it must first become a replica for that.
@@ -166,6 +168,20 @@ type (
 	// DropName makes a replica that follows a host name follow the IP address of its link instead, unless something translates
 	// addresses on the way. The replica then connects again.
 	DropName struct{ Replica, Primary Status }
+	// InspectLink sets Result.End.
+	InspectLink struct{ Replica, Primary string }
+	// Relink makes a replica connect again, with a new login. It sets Result.Skipped instead if the replica has made progress since its
+	// status. Unless the link IsOpen, it uses the primary's next address, and sets the fields of Result for a failure to connect.
+	Relink struct {
+		Replica, Primary Status
+		// Route is as in Attach.
+		Route  string
+		IsOpen bool
+		// Rejected is that of the previous Result.
+		Rejected int64
+	}
+	// Nudge adds a message to a primary's stream, to which nobody subscribes.
+	Nudge struct{ Primary string }
 	// Promote closes the connections of earlier proxies, and makes a server a primary. Then it does what Inspect does. It fails
 	// on another process than RunID, unless that is "".
 	Promote struct{ Address, RunID string }
@@ -221,6 +237,9 @@ func (o RenewLogin) Server() string    { return o.Replica.Address }
 func (o RevokeLogin) Server() string   { return o.Replica }
 func (o Attach) Server() string        { return o.Replica.Address }
 func (o DropName) Server() string      { return o.Replica.Address }
+func (o InspectLink) Server() string   { return o.Replica }
+func (o Relink) Server() string        { return o.Replica.Address }
+func (o Nudge) Server() string         { return o.Primary }
 func (o Promote) Server() string       { return o.Address }
 func (o Release) Server() string       { return o.Replica }
 func (o CatchUp) Server() string       { return o.Replica.Address }

@@ -78,7 +78,12 @@ type Result struct {
 	Search KeySearch
 	// Effective is the time from which no proxy has a permit from an earlier plan.
 	Effective time.Time
-	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm or SaveCopy, and CheckCounter.
+	End       LinkEnd
+	// After a failure to connect, Unfit has the cause. IsPreferred is set if that is about the primary's first address, and Wraps if the
+	// next attempt is. Rejected grows with the logins that the primary has rejected, and is 0 if it does not tell.
+	IsPreferred, Wraps bool
+	Rejected           int64
+	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm or SaveCopy or Relink, and CheckCounter.
 	UsesModules, Shielded, Skipped, Counts bool
 }
 

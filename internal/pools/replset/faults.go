@@ -46,7 +46,9 @@ var dropRules = []struct {
 	{state.FollowsFormer, func(e *evidence) bool { return e.found.Upstream != e.primary.Address && e.node.Has(e.found.Upstream) }},
 	{state.LinkLost, func(e *evidence) bool { return e.entry.IsAwaited() && !e.found.follows(e.primary) }},
 	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor > maxLag }},
-	{state.EchoesMissing, func(e *evidence) bool { return e.entry.IsAwaited() && e.missedFor >= missTime }},
+	{state.EchoesMissing, func(e *evidence) bool { // with a stalled link, it has nothing to echo, and will be dropped for its lag
+		return e.entry.IsAwaited() && e.missedFor >= missTime && e.stalledFor < missTime
+	}},
 	{state.CopyFails, func(e *evidence) bool {
 		return !e.entry.IsAwaited() && !e.found.follows(e.primary) && e.fullCopies > int64(copiesPerAttempt*len(e.record.Replicas))
 	}},
@@ -84,6 +86,8 @@ type evidence struct {
 	failingFor time.Duration
 	// missedFor is how long it has been in View.Missed while the primary has answered. A primary that hangs stops the echoes, too.
 	missedFor time.Duration
+	// stalledFor is how long its open link has brought none of the bytes that it lacks.
+	stalledFor time.Duration
 	// fullCopies counts those that the primary has been asked for since the replica was attached, and that may be its own.
 	fullCopies int64
 }
@@ -128,6 +132,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		w.fullCopies = l.primary.FullCopies
 	}
 	e.fullCopies = w.countCopies(found, l.primary)
+	n.watchLink(e, polled)
 	return e
 }
 
@@ -163,7 +168,12 @@ func (e *evidence) condition(code state.Code) state.Condition {
 		return e.found.trouble()
 	case state.Lagging:
 		return state.Condition{Code: code, Detail: maxLag.String()}
-	case state.CannotConnect, state.CopyFails:
+	case state.CannotConnect:
+		if e.entry.Condition.Code == code { // from Node.relink
+			return e.entry.Condition
+		}
+		return state.Condition{Code: code, Address: e.primary.Address}
+	case state.CopyFails:
 		return state.Condition{Code: code, Address: e.primary.Address}
 	}
 	return state.Condition{Code: code}

@@ -1,6 +1,7 @@
 package replset
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -33,6 +34,8 @@ type server struct {
 	login string
 	// moduleData has the UsesModules and Search that a Vet finds on it before a full copy.
 	moduleData Result
+	// end is the result of InspectLink, or zero for OpenLink.
+	end LinkEnd
 	faults
 }
 
@@ -158,6 +161,10 @@ func (w *world) execute(op Op) (r Result) {
 		}
 		r.Status, r.Shielded = s.poll(), op.Shield
 		s.IsReplica, s.Upstream, s.login = true, op.Primary.Address, op.Primary.RunID
+	case InspectLink:
+		r.End = cmp.Or(s.end, OpenLink)
+	case Relink: // it mends nothing
+		r.Unfit, r.IsPreferred, r.Wraps = state.Condition{Code: state.CannotConnect, Cause: state.NoAnswer}, true, true
 	case CatchUp:
 		if reached, _ := s.CatchesUp(op.Replica, &op.Primary); !reached {
 			r.Err = errors.New("it has not caught up")

@@ -64,6 +64,8 @@ type Node struct {
 	// counter is about the primary in use. answersSince is the time from which it has answered each poll promptly.
 	counter      counterWatch
 	answersSince time.Time
+	// nudgeFrom is the earliest time for the next Nudge.
+	nudgeFrom time.Time
 	// foundReplica is set if Locate has chosen a server that is still a replica.
 	foundReplica bool
 }

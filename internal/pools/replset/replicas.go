@@ -108,9 +108,13 @@ func (n *Node) judge(entry state.Replica, e *evidence) {
 	case !n.watchOf(entry.Address).unstored.IsZero() || entry.Condition.Code == state.DropUnstored:
 		n.watchOf(entry.Address).unstored = time.Time{}
 		n.noteCondition(entry.Address, state.Condition{})
+	case n.hasConnected(e):
+		n.commitReplica(n.because(entry, state.Condition{}), nil)
 	case e.reached && !n.dropsName(e):
 		n.watchOf(entry.Address).rest = restAfter(e)
 		n.advance(entry, e.primary, e.since)
+	case !e.reached && entry.State == state.ReplicaJoining:
+		n.tendLink(e)
 	}
 }
 

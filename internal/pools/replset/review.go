@@ -39,6 +39,8 @@ type profile struct {
 	replaced replacements
 	// keepsNameOf is the run id of the primary for which DropName was tried, until the server follows an IP address.
 	keepsNameOf string
+	link        linkWatch
+	routes      map[string]route // by the address of the primary
 	// rewrite is the latest one that noteRewrite has seen, and saveFrom the earliest time for the next SaveCopy.
 	rewrite  rewrite
 	saveFrom time.Time
@@ -50,7 +52,7 @@ type profile struct {
 
 func (n *Node) profileOf(address string) *profile {
 	if n.profiles[address] == nil {
-		n.profiles[address] = &profile{}
+		n.profiles[address] = &profile{routes: map[string]route{}}
 	}
 	return n.profiles[address]
 }

@@ -124,6 +124,7 @@ func (n *Node) tend(l look) {
 		return
 	}
 	n.tendCounter(l.primary)
+	n.nudge(l.primary)
 	for _, entry := range n.record.Replicas {
 		if !n.isBusyWith(entry.Address) {
 			n.tendReplica(entry, l)

@@ -19,6 +19,7 @@ type Status struct {
 	IsReplica   bool
 	Linked      bool   // it is a replica, and gets the stream
 	Syncing     bool   // it is a replica, and gets or loads a full copy
+	Loading     bool   // it loads a file or a full copy
 	NeverLinked bool   // it is a replica, and has had no link since it became one
 	Upstream    string // the address that a replica was told to follow
 	FollowsName bool   // Upstream has a host name, which the replica must resolve whenever it has lost its link
@@ -26,8 +27,13 @@ type Status struct {
 	FullCopies  int64  // how many full copies it has been asked for
 	// Receivers counts its replicas that wait for a full copy, get it or load it, and Tools the backups that fetch one.
 	Receivers, Tools int
+	// Of its Receivers, Saving wait for its fork or for what that has yet to save, and Streaming get the stream beside that.
+	Saving, Streaming int
 	// Copied is how far a replica has got with its full copy, in bytes. It only falls when a copy ends.
 	Copied int64
+	// Received counts all bytes that a replica has got from primaries, and Buffered those of the stream that wait for the end of its
+	// copy. ReadOffset is like Offset, but includes a command that is still arriving.
+	Received, Buffered, ReadOffset int64
 	// ReplID is the replication ID of its stream, and Offset how much of it the server has executed. It has left the stream
 	// PreviousReplID at the offset ForkedAt.
 	ReplID, PreviousReplID string
@@ -96,6 +102,13 @@ func (s *Status) follows(primary *Status) bool {
 func (s *Status) canResume(primary *Status) bool {
 	isPrefix := s.ReplID == primary.ReplID || s.Offset <= primary.position(s.ReplID)
 	return s.follows(primary) || isPrefix && s.Offset+1 >= primary.BacklogFrom
+}
+
+// IsStillAt reports whether a replica's link has made no progress since an earlier status.
+func (s *Status) IsStillAt(earlier *Status) bool {
+	isSameLink := s.IsReplica && s.Upstream == earlier.Upstream && s.Linked == earlier.Linked && s.Syncing == earlier.Syncing
+	return isSameLink && !s.Loading && s.Copied == earlier.Copied && s.ReadOffset == earlier.ReadOffset &&
+		(!s.Linked || s.Received == earlier.Received)
 }
 
 // trouble returns why a server has not answered.

@@ -1,0 +1,140 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"ringmain/internal/pools/state"
+	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/testkit/tier"
+)
+
+// In these runs, a firewall loses its state for the link of a replica, or the link is merely busy.
+
+var errNeedlessCopy = errors.New("a replica asks for a full copy that it does not need")
+
+// linkRun is a run in which the pool must be whole within a time after begin, with so many full copies.
+type linkRun struct {
+	begin  func(r *failoverRun, primary, replica *groupServer)
+	within time.Duration
+	copies int
+}
+
+func (l linkRun) run(seed uint64, trace io.Writer) error {
+	c := failoverHunt{fleet: seed%2 == 1}.runs()
+	c.minCopies = 1 + int(seed/2%2)
+	c.play = func(r *failoverRun) error {
+		primary, replica := r.victim.primary(), r.victim.others()[0]
+		r.busily(500 * time.Millisecond)
+		before := primary.FullCopies()
+		l.begin(r, primary, replica)
+		began := r.w.Now()
+		isDropped := func() bool { return r.stateOf(replica) != state.ReplicaInSync }
+		if !r.soon(l.within, isDropped) || !r.soon(l.within-(r.w.Now()-began), r.isWhole) {
+			return fmt.Errorf("%w within %v: %s", errNoProgress, l.within, r.describe())
+		}
+		if copies := primary.FullCopies() - before; copies > l.copies {
+			return fmt.Errorf("%w: %d in all", errNeedlessCopy, copies)
+		}
+		return nil
+	}
+	return errorOf(runFailover(seed, trace, c))
+}
+
+// forgetLink loses what the primary sends, and sometimes what the replica sends, too.
+func (r *failoverRun) forgetLink(primary, replica *groupServer) {
+	r.w.Forget(primary.Address(), replica.Address())
+	if r.w.Rand().IntN(2) == 0 {
+		r.w.Forget(replica.Address(), primary.Address())
+	}
+}
+
+// emptyReplica restarts a replica without its data, and returns when it has asked for a copy.
+func (r *failoverRun) emptyReplica(primary, replica *groupServer) {
+	before := primary.FullCopies()
+	r.crashTo(replica, simredis.Snapshot{}, true)()
+	r.until(func() bool { return primary.FullCopies() > before })
+}
+
+var (
+	deadStream = linkRun{within: 7 * time.Second, begin: func(r *failoverRun, primary, replica *groupServer) {
+		r.hurry(time.Second)
+		r.forgetLink(primary, replica)
+	}}
+	deadIdleStream = linkRun{within: 10 * time.Second, begin: func(r *failoverRun, primary, replica *groupServer) {
+		r.closing = true // the clients end
+		r.pause(2 * time.Second)
+		r.w.Forget(primary.Address(), replica.Address())
+		r.w.Forget(replica.Address(), primary.Address())
+	}}
+	deadHandshake = linkRun{within: 7 * time.Second, begin: func(r *failoverRun, primary, replica *groupServer) {
+		logins := primary.Executed("auth")
+		replica.DropLink()
+		r.until(func() bool { return primary.Executed("auth") > logins })
+		r.forgetLink(primary, replica)
+	}}
+	deadCopy = linkRun{within: 15 * time.Second, copies: 2, begin: func(r *failoverRun, primary, replica *groupServer) {
+		primary.SyncDelay = time.Second
+		r.emptyReplica(primary, replica)
+		r.forgetLink(primary, replica)
+	}}
+	lateCopy = linkRun{within: 20 * time.Second, copies: 1, begin: func(r *failoverRun, primary, replica *groupServer) {
+		primary.SyncDelay = 15 * time.Second
+		r.emptyReplica(primary, replica)
+	}}
+	longLoad = linkRun{within: 20 * time.Second, copies: 1, begin: func(r *failoverRun, primary, replica *groupServer) {
+		replica.SyncLoad = 15 * time.Second
+		r.emptyReplica(primary, replica)
+	}}
+)
+
+func exploreLinks(t *testing.T, runs map[string]linkRun) {
+	for name, l := range runs {
+		t.Run(name, func(t *testing.T) { explore(t, tier.Seeds(4, 200), l.run) })
+	}
+}
+
+func TestDeadLinkIsReplacedWithinSeconds(t *testing.T) {
+	exploreLinks(t, map[string]linkRun{"stream": deadStream, "idle": deadIdleStream, "handshake": deadHandshake, "copy": deadCopy})
+}
+
+func TestLinkThatIsBusyWithACopyStays(t *testing.T) {
+	exploreLinks(t, map[string]linkRun{"fork": lateCopy, "load": longLoad})
+}
+
+func linkMutants() []sourceMutant {
+	const link = "pools/replset/link.go"
+	return []sourceMutant{
+		{"a dead link stays", link, "case «stalled >= patience»:", "false", deadStream.run, errNoProgress},
+		{"an idle stream hides a dead link", link, "if «primary.Followers < len(n.record.Awaited())» &&", "false", deadIdleStream.run, errNoProgress},
+		{"a dead handshake goes on", "pools/replio/link.go", "if «from == to» {", "false", deadHandshake.run, errNoProgress},
+		{"a late fork counts as a dead link", link, "case «primary.Saving > 0» &&", "false", lateCopy.run, errNoProgress},
+	}
+}
+
+func linkUnitMutants() []unitMutant {
+	const (
+		link     = "pools/replset/link.go"
+		upstream = "pools/replio/upstream.go"
+		busy     = "TestBusyLinkIsNotReplaced"
+		dead     = "TestSilentLinkIsReplacedAfterAWaitThatFitsItsCost"
+		tried    = "TestReplicaTriesEachAddressOfItsPrimary"
+	)
+	return []unitMutant{
+		{"a value that is arriving is no progress", link, "{found.Received, «found.ReadOffset», found.Offset}", "0", busy, "a large value"},
+		{"a copy that is arriving is no progress", link, "{«found.Copied», found.Offset,", "0", busy, "a slow transfer"},
+		{"a replica that loads has stalled", link, "|| «found.Loading» {", "false", busy, "a load"},
+		{"a full buffer is a dead stream", link, "&& «found.Buffered < smallBuffer»", "true", busy, "a full buffer"},
+		{"a slow command counts as a stall", link, "«min(now.Sub(s.polled), maxStallStep)»", "now.Sub(s.polled)",
+			"TestTimeWithoutPollsAddsLittleToAStall", "the stall is"},
+		{"a full socket is a slow fork", link, "&& «l.end != BlockedLink»:", "true", dead, "a full socket"},
+		{"a copy is given up as soon as a stream", link, "patience *= «copyFactor»", "time.Duration(1)", dead, "a transfer"},
+		{"replacements do not back off", link, "stallTime << «min(l.doublings, maxDoublings)»", "0", dead, "a stream"},
+		{"a dead link counts as missing echoes", "pools/replset/faults.go", "&& «e.stalledFor < missTime»", "true",
+			"TestReplicaWithADeadLinkIsDroppedWithoutAPause", "echoes_missing"},
+		{"loopback has no substitute", upstream, "if «isRemote» && isOnLoopback", "false", tried, "the machine's own name"},
+	}
+}
