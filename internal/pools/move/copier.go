@@ -404,9 +404,10 @@ func (c *Copier) readReports() {
 // spend counts work, in keys, and sleeps for as long as the rate demands.
 func (c *Copier) spend(keys float64) {
 	w := c.host.World
+	credit := shortRound + 2*stepTrips*c.roundTrip() // a step pays after its work, so the time for that must count
 	for keys *= c.weight; c.failure() == nil; keys = 0 {
 		c.readReports()
-		pause := c.host.Board.Spend(keys, w.Clock(), shortRound)
+		pause := c.host.Board.Spend(keys, w.Clock(), credit)
 		if pause < time.Millisecond || c.weight == 0 {
 			return
 		}
