@@ -95,7 +95,7 @@ var Differences = []Difference{
 	{[]string{"bgsave", "lastsave"},
 		"Cover all primaries of the [default pool](#how-commands-are-executed), and fail if one is down or out. BGSAVE succeeds only if " +
 			"each has begun or scheduled a snapshot, and otherwise names a node and its error. LASTSAVE returns the oldest time.",
-		"Each server saves its own keys, at its own moment. See [backups](backup.md#back-up)."},
+		"Each server saves its own keys, at its own moment. See [backups](backup.md#dumps-that-you-copy-by-hand)."},
 	{[]string{"config|resetstat"},
 		"Resets the proxy's own counters in INFO, but neither the counters of the servers nor the metrics.",
 		"Monitoring programs may rely on the other counters and the metrics."},
