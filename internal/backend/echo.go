@@ -35,6 +35,7 @@ type echoLink struct {
 	mute      bool
 	muteTimer ioloop.Timer
 	delay     metric.Histogram // see countEchoes
+	receipt   receipt
 }
 
 func (g *gate) openLink(replica Replica) *echoLink {

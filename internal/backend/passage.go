@@ -36,6 +36,8 @@ type passage struct {
 	// In Elapsed time: when this reply was first held, and when it was last tried.
 	since, tried time.Duration
 	stalled      time.Duration // how long the loop has stood still since this reply was first held
+	excused      time.Duration // the part of the hold that the replica's progress has made up for, see receipt
+	lacking      *echoLink     // whose echo it waits for, or nil
 	paused       bool          // see maxGated
 	permitted    bool          // the permit was valid after the input arrived that is being passed on
 
@@ -204,11 +206,11 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 	g, p, now := c.server.gate, &c.passage, c.server.loop.Elapsed()
 	if p.arrived != arrived {
 		p.arrived = arrived
-		p.since, p.stalled = now, 0
+		p.since, p.stalled, p.excused = now, 0, 0
 	} else {
 		p.stalled += stallBefore(p.tried+reviewInterval, now)
 	}
-	held := now - p.since - p.stalled
+	held := p.heldFor(now)
 	if held >= c.holdLimit() {
 		c.abort(reasonHeld(lacking), nil)
 		return
@@ -223,8 +225,11 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 	}
 	c.keep(b)
 	c.noteHold(lacking)
-	p.holds = true
+	p.holds, p.lacking = true, lacking
 	p.tried = now
+	if lacking != nil && held >= muteAfter/2 {
+		lacking.askAboutReceipt()
+	}
 	c.deadlines.clock(now)
 	if len(b) > maxGated {
 		p.paused = true
@@ -239,6 +244,11 @@ func (c *Conn) holdAtGate(b []byte, arrived uint64, lacking *echoLink) {
 		lacking.probe()
 		g.want(c)
 	}
+}
+
+// heldFor returns the time of the present hold that counts towards its limits.
+func (p *passage) heldFor(now time.Duration) time.Duration {
+	return now - p.since - p.stalled - p.excused
 }
 
 // holdLimit returns how long a reply may be held. While a slow command runs, the server may execute no barrier.

@@ -6,6 +6,10 @@ func transferMutants() []unitMutant {
 		transfer = "backend/transfer.go"
 		progress = "TestUploadThatMakesProgressIsNotLate"
 		stops    = "TestUploadThatStopsFailsAsSoonAsAnyWrite"
+		replset  = "pools/replset/transfer.go"
+		needed   = "TestReceivingReplicaOnlyStaysIfMinCopiesNeedsIt"
+		receipt  = "backend/receipt.go"
+		bounded  = "TestWaitForAReceivingReplicaIsBounded"
 	)
 	return []unitMutant{
 		{"the server's report of an upload is ignored", transfer, "held[client.ID] = «client.Input»", "0", progress, "the upload is given up"},
@@ -16,5 +20,14 @@ func transferMutants() []unitMutant {
 		{"a slow reply makes the next request late", "backend/conn.go", "if «c.inReply || c.inspection.active» {", "false",
 			"TestRequestsWaitBehindAReplyUnlessItTricklesOrStops", "GET k arrives: "},
 		{"a transfer adds to a new request's timeout", transfer, "if «e.deadline <= latest» {", "true", "TestTransferGivesNoRequestMoreThanItsTimeout", "request 2: "},
+		{"a needed replica is dropped while it receives", replset, "|| «!n.cannotSpare(e.entry)» {", "true", needed, "it is needed"},
+		{"clients wait for a replica that is not needed", replset, "«copies < n.record.MinCopies»", "copies > 0", needed, "one copy is enough"},
+		{"a replica that is behind makes another needless", replset, "«w.since.IsZero()» ||", "true", needed, "both are receiving"},
+		{"a replica saves up time", replset, "«e.behindFor», maxExcuse)", "maxExcuse", "TestNeededReplicaIsDroppedWhenItsTransferStops", "the drop comes"},
+		{"a transfer counts as missing echoes", "pools/replset/faults.go", "«e.excused > joinLag»:", "false", needed, "it is needed"},
+		{"a held reply gets no time for a transfer", receipt, "if «l.g.MinCopies > 1» &&", "false",
+			"TestReplyWaitsForANeededReplicaThatIsReceiving", "is given up"},
+		{"a transfer holds a reply without bound", receipt, "p.heldFor(now)), «maxExcuse»)", "time.Hour", bounded, "it never ends"},
+		{"other writes excuse a missing echo", receipt, "«r.read > info.Number(\"slave_repl_offset\")»", "true", bounded, "it has caught up"},
 	}
 }

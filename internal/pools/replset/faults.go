@@ -45,7 +45,7 @@ var dropRules = []struct {
 	{state.PromotedByOther, func(e *evidence) bool { return !e.found.IsReplica }},
 	{state.FollowsFormer, func(e *evidence) bool { return e.found.Upstream != e.primary.Address && e.node.Has(e.found.Upstream) }},
 	{state.LinkLost, func(e *evidence) bool { return e.entry.IsAwaited() && !e.found.follows(e.primary) }},
-	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor > maxLag }},
+	{state.Lagging, func(e *evidence) bool { return e.entry.IsAwaited() && e.behindFor-e.excused > maxLag }},
 	{state.EchoesMissing, func(e *evidence) bool { // with a stalled link, it has nothing to echo, and will be dropped for its lag
 		return e.entry.IsAwaited() && e.missedFor >= missTime && e.stalledFor < missTime
 	}},
@@ -82,6 +82,8 @@ type evidence struct {
 	reached   bool
 	since     time.Time
 	behindFor time.Duration
+	// excused is the part of behindFor that does not count as lag, see Node.creditTransfer.
+	excused time.Duration
 	// failingFor is how long it has neither followed the primary, nor waited for or got the full copy that it needs to join.
 	failingFor time.Duration
 	// missedFor is how long it has been in View.Missed while the primary has answered. A primary that hangs stops the echoes, too.
@@ -104,6 +106,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		w.target = l.primary.Offset
 		w.since = l.asked
 		w.known = l.answered
+		w.earned = 0
 	}
 	e.since = w.since
 	e.reached = found.follows(l.primary) && found.Offset >= w.target
@@ -112,6 +115,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 	} else {
 		e.behindFor = l.answered.Sub(w.known)
 	}
+	e.excused = n.creditTransfer(e)
 	switch {
 	case found.follows(l.primary) || !entry.IsAwaited() && (found.Syncing || found.answers() && l.primary.Receivers > 0):
 		w.failing = time.Time{}
@@ -121,7 +125,7 @@ func (n *Node) gatherEvidence(entry state.Replica, found *Status, l look, polled
 		e.failingFor = polled.Sub(w.failing)
 	}
 	switch {
-	case !slices.Contains(n.view.Missed, entry.Address):
+	case !slices.Contains(n.view.Missed, entry.Address), e.excused > joinLag: // the barriers are behind what it receives
 		w.missed = time.Time{}
 	case w.missed.IsZero() || w.missed.Before(n.answersSince):
 		w.missed = polled

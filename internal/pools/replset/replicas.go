@@ -15,6 +15,9 @@ type watch struct {
 	// there is none. known is when the primary's answer with it has arrived.
 	target       int64
 	since, known time.Time
+	// earned is the time that its progress towards target has bought, and read its Status.ReadOffset at the latest poll, or 0.
+	earned time.Duration
+	read   int64
 	// failing is when the replica began to fail, or zero.
 	failing time.Time
 	// missed is since when it has been in View.Missed, or zero.
