@@ -185,7 +185,8 @@ func unzip(pairs []string) (first, second []string) {
 
 // groupsOf describes how far the consumer groups of a stream have got.
 func (p *party) groupsOf(it *item) (state []string) {
-	for _, group := range p.ask(it, "XINFO", "GROUPS", it.key).list() {
+	p.send("XINFO", "GROUPS", it.key)
+	for _, group := range p.aboutKey(it, "XINFO").list() {
 		for _, field := range []string{"name", "last-delivered-id", "pending"} {
 			state = append(state, group.field(field).text())
 		}

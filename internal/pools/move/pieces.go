@@ -176,11 +176,7 @@ func (c *Copier) copyByType(items []*item) {
 		c.store(open)
 		c.count(0, bytes)
 	}
-	for _, it := range items {
-		if it.kind == "stream" && !it.gone && it.refusal == "" {
-			c.completeStream(it)
-		}
-	}
+	c.completeStreams(slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "stream" || it.gone || it.refusal != "" }))
 	c.finish(items)
 }
 

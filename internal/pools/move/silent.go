@@ -96,7 +96,7 @@ func (c *Copier) compareStreams(counts func(*party) bool) {
 			g.compared = g.epoch
 		}
 	}
-	c.compareDumps(all)
+	c.compareSilent(all)
 }
 
 // compareModules soils the keys of modules that have changed.
@@ -105,13 +105,15 @@ func (c *Copier) compareModules() {
 	for _, g := range c.givers {
 		all = append(all, c.planComparison(g, g.modules, func(silentKey) bool { return true }))
 	}
-	c.compareDumps(all)
+	c.compareSilent(all)
 }
 
 // comparison has the silent keys of a giver whose DUMP is to be compared. Those in pending have been asked for.
 type comparison struct {
 	*party
 	keys, pending []restoredKey
+	// renewed has the large streams that went by type.
+	renewed []*item
 }
 
 // restoredKey is a silent key with a digest.
@@ -120,22 +122,34 @@ type restoredKey struct {
 	silentKey
 }
 
-// planComparison returns the doubtful keys of a set that have a digest. It makes sure that each other one is equal to its copy, or is
-// dirty. No reply may be pending.
+// planComparison sorts the doubtful keys of a set, and soils those that can only be copied again.
 func (c *Copier) planComparison(g *party, set map[place]silentKey, isDoubtful func(silentKey) bool) *comparison {
 	plan := &comparison{party: g}
 	for _, database := range g.databases {
 		for at, known := range set {
 			switch {
-			case at.database != database || !isDoubtful(known) || g.isDirty(at.key) || c.failure() != nil:
+			case at.database != database || !isDoubtful(known) || g.isDirty(at.key):
 			case known.digest != digest{}:
 				plan.keys = append(plan.keys, restoredKey{at, known})
-			case known.size <= pieceBytes || !c.renewGroups(g, at):
+			case known.size <= pieceBytes:
 				c.soil(g, at.key)
+			default:
+				to := c.parties[c.job.To([]byte(at.key))]
+				plan.renewed = append(plan.renewed, &item{key: at.key, from: g, to: to, database: database, kind: "stream"})
 			}
 		}
 	}
 	return plan
+}
+
+// compareSilent makes sure that each key of some comparisons is equal to its copy, or is dirty. No reply may be pending.
+func (c *Copier) compareSilent(all []*comparison) {
+	var renewed []*item
+	for _, of := range all {
+		renewed = append(renewed, of.renewed...)
+	}
+	c.renewGroups(renewed)
+	c.compareDumps(all)
 }
 
 // compareDumps soils the keys whose DUMP has changed. Each giver works on one batch while another is compared.

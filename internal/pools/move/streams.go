@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -46,20 +47,52 @@ func writeEntries(it *item, piece reply) (commands [][]string) {
 	return commands
 }
 
-// ask executes a read of a key, see aboutKey.
-func (p *party) ask(it *item, args ...string) reply {
-	p.sendIn(it.database, args...)
-	return p.aboutKey(it, args[0])
+// groupCopy is the progress of the copy of a consumer group.
+type groupCopy struct {
+	stream *item
+	name   string
+	// entries is about how many consumers and pending entries its next turn has.
+	entries int64
+	// next is the id of the next pending entry: "-" in its first turn, and "" after the last one.
+	next string
 }
 
-// completeStream copies all that a stream has besides its entries.
-func (c *Copier) completeStream(it *item) {
-	g := it.from
+// completeStreams copies all that streams have besides their entries.
+func (c *Copier) completeStreams(items []*item) {
+	for _, it := range items {
+		it.askGiver("XINFO", "STREAM", it.key)
+		it.askGiver("XINFO", "GROUPS", it.key)
+	}
+	c.flushAll()
+	abouts := make([]reply, len(items))
+	var groups []*groupCopy
+	for n, it := range items {
+		abouts[n] = it.from.aboutKey(it, "XINFO")
+		it.setLastID(abouts[n])
+		for _, group := range it.from.aboutKey(it, "XINFO").list() {
+			groups = append(groups, it.createGroup(group))
+		}
+	}
+	for {
+		groups = c.readGroups(groups)
+		if c.store(items); len(groups) == 0 || c.failure() != nil {
+			break
+		}
+	}
+	c.copyStreamSettings(items, abouts)
+	for _, it := range items {
+		if it.gone {
+			c.soil(it.from, it.key) // the loss of a group is not reported
+		}
+	}
+}
+
+// setLastID adds the writes that give the copy of a stream its counters. about is the reply to XINFO STREAM.
+func (it *item) setLastID(about reply) {
 	if it.written == 0 {
 		const group = reserved + "creates" // the only way to make an empty stream without using up an id
 		it.writes = [][]string{{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.name(), group}}
 	}
-	about := g.ask(it, "XINFO", "STREAM", it.key)
 	if last := about.field("last-generated-id").text(); last != "" { // its entry may have been deleted
 		setID := []string{"XSETID", it.name(), last}
 		if added := about.field("entries-added"); added != nil && !it.to.isRedisBefore("7.0") {
@@ -67,38 +100,56 @@ func (c *Copier) completeStream(it *item) {
 		}
 		it.writes = append(it.writes, setID)
 	}
-	for _, group := range g.ask(it, "XINFO", "GROUPS", it.key).list() {
-		c.copyGroup(it, group)
-	}
-	c.store([]*item{it})
-	if c.copyStreamSettings(it, about); it.gone {
-		c.soil(g, it.key) // the loss of a group is not reported
-	}
 }
 
-// copyGroup copies a consumer group, with its consumers and their pending entries.
-func (c *Copier) copyGroup(it *item, group reply) {
-	g := it.from
+// createGroup adds the write that creates a consumer group, which is an element of the reply to XINFO GROUPS.
+func (it *item) createGroup(group reply) *groupCopy {
 	name := group.field("name").text()
 	create := []string{"XGROUP", "CREATE", it.name(), name, group.field("last-delivered-id").text()}
 	if read := group.field("entries-read").text(); read != "" && !it.to.isRedisBefore("7.0") {
 		create = append(create, "ENTRIESREAD", read)
 	}
 	it.writes = append(it.writes, create)
-	for _, consumer := range g.ask(it, "XINFO", "CONSUMERS", it.key, name).list() {
-		it.writes = append(it.writes, it.createConsumer(name, consumer.field("name").text()))
+	entries := 1 + group.field("consumers").number() + min(group.field("pending").number(), maxPiece)
+	return &groupCopy{stream: it, name: name, entries: entries, next: "-"}
+}
+
+// readGroups adds the writes for the consumers and the next pending entries of the first groups. It returns the groups that have more.
+func (c *Copier) readGroups(groups []*groupCopy) (open []*groupCopy) {
+	turn := 0
+	for entries := int64(0); turn < len(groups) && entries < maxStep; turn++ {
+		group, it := groups[turn], groups[turn].stream
+		if group.next == "-" {
+			it.askGiver("XINFO", "CONSUMERS", it.key, group.name)
+		}
+		it.askGiver("XPENDING", it.key, group.name, group.next, "+", digits(maxPiece))
+		entries += group.entries
 	}
-	for from := "-"; from != "" && c.failure() == nil; {
-		pending := g.ask(it, "XPENDING", it.key, name, from, "+", digits(maxPiece)).list()
-		for _, entry := range pending {
-			if e := entry.texts(); len(e) == 4 { // id, consumer, idle time, deliveries
-				it.writes = append(it.writes, []string{"XCLAIM", it.name(), name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"})
-				from = it.idAfter(e[0])
-			}
+	c.flushAll()
+	for _, group := range groups[:turn] {
+		group.read()
+	}
+	return slices.DeleteFunc(groups, func(group *groupCopy) bool { return group.next == "" })
+}
+
+// read takes the replies to a turn of readGroups.
+func (g *groupCopy) read() {
+	it := g.stream
+	if g.next == "-" {
+		for _, consumer := range it.from.aboutKey(it, "XINFO").list() {
+			it.writes = append(it.writes, it.createConsumer(g.name, consumer.field("name").text()))
 		}
-		if c.store([]*item{it}); len(pending) < maxPiece {
-			return
+	}
+	pending := it.from.aboutKey(it, "XPENDING").list()
+	g.next, g.entries = "", maxPiece
+	for _, entry := range pending {
+		if e := entry.texts(); len(e) == 4 { // id, consumer, idle time, deliveries
+			it.writes = append(it.writes, []string{"XCLAIM", it.name(), g.name, e[1], "0", e[0], "IDLE", e[2], "RETRYCOUNT", e[3], "FORCE", "JUSTID"})
+			g.next = it.idAfter(e[0])
 		}
+	}
+	if len(pending) < maxPiece {
+		g.next = ""
 	}
 }
 
@@ -110,24 +161,41 @@ func (it *item) createConsumer(group, consumer string) []string {
 	return []string{"XGROUP", "CREATECONSUMER", it.name(), group, consumer}
 }
 
-// renewGroups replaces the consumer groups in the copy of a stream whose entries have not changed. If it returns false, the whole
-// stream must be copied again.
-func (c *Copier) renewGroups(g *party, at place) bool {
-	t := c.parties[c.job.To([]byte(at.key))]
-	if t.use(at.database) != "" {
-		return false
+// renewGroups replaces the consumer groups in the copies of streams whose entries have not changed. It soils those that must be copied
+// again as a whole.
+func (c *Copier) renewGroups(items []*item) {
+	var sites []site
+	for _, it := range items {
+		sites = append(sites, site{it.to, it.database})
 	}
-	it := &item{key: at.key, from: g, to: t, database: at.database, kind: "stream"}
-	if it.askForExtras(); extrasIn(g.next()) != "" {
-		return false
+	refusals := c.tryDatabases(sites)
+	items = c.soilIf(items, func(it *item) bool { return refusals[site{it.to, it.database}] != "" })
+	for _, it := range items {
+		it.askForExtras()
+		it.askTaker("XINFO", "GROUPS", it.key)
+		it.askTaker("XLEN", it.key)
 	}
-	for _, group := range t.ask(it, "XINFO", "GROUPS", it.key).list() {
-		it.writes = append(it.writes, []string{"XGROUP", "DESTROY", it.key, group.field("name").text()})
+	c.flushAll()
+	items = c.soilIf(items, func(it *item) bool {
+		extras := extrasIn(it.from.next())
+		for _, group := range it.to.aboutKey(it, "XINFO").list() {
+			it.writes = append(it.writes, []string{"XGROUP", "DESTROY", it.key, group.field("name").text()})
+		}
+		it.written = it.to.aboutKey(it, "XLEN").number()
+		return extras != "" || it.gone
+	})
+	c.completeStreams(items)
+	c.soilIf(items, func(it *item) bool { return it.refusal != "" })
+}
+
+// soilIf calls isStale once for each key, in their order, and soils those for which it returns true. It returns the others.
+func (c *Copier) soilIf(items []*item, isStale func(*item) bool) (others []*item) {
+	for _, it := range items {
+		if isStale(it) {
+			c.soil(it.from, it.key)
+		} else {
+			others = append(others, it)
+		}
 	}
-	if it.gone {
-		return false
-	}
-	it.written = t.ask(it, "XLEN", it.key).number()
-	c.completeStream(it)
-	return !it.gone && it.refusal == ""
+	return others
 }

@@ -106,16 +106,22 @@ func (c *Copier) lose(it *item, what string) {
 	})
 }
 
-// copyStreamSettings gives the copy of a stream the settings of XCFGSET, if both servers have such. about is the reply to XINFO STREAM.
-func (c *Copier) copyStreamSettings(it *item, about reply) {
-	duration, size := about.field("idmp-duration").text(), about.field("idmp-maxsize").text()
-	if duration == "" || it.gone || it.refusal != "" {
-		return
+// copyStreamSettings gives the copies of streams the settings of XCFGSET, if both servers have such. abouts has the replies to XINFO STREAM.
+func (c *Copier) copyStreamSettings(items []*item, abouts []reply) {
+	var asked []int
+	for n, it := range items {
+		if abouts[n].field("idmp-duration").text() != "" && !it.gone && it.refusal == "" {
+			it.askTaker("XINFO", "STREAM", it.name())
+			asked = append(asked, n)
+		}
 	}
-	it.askTaker("XINFO", "STREAM", it.name())
-	has := it.to.next()
-	if own := has.field("idmp-duration").text(); own != "" && (own != duration || has.field("idmp-maxsize").text() != size) {
-		it.writes = [][]string{{"XCFGSET", it.name(), "IDMP-DURATION", duration, "IDMP-MAXSIZE", size}}
-		c.store([]*item{it})
+	c.flushAll()
+	for _, n := range asked {
+		it, has := items[n], items[n].to.next()
+		duration, size := abouts[n].field("idmp-duration").text(), abouts[n].field("idmp-maxsize").text()
+		if own := has.field("idmp-duration").text(); own != "" && (own != duration || has.field("idmp-maxsize").text() != size) {
+			it.writes = [][]string{{"XCFGSET", it.name(), "IDMP-DURATION", duration, "IDMP-MAXSIZE", size}}
+		}
 	}
+	c.store(items)
 }
