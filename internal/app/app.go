@@ -111,7 +111,7 @@ func (a *App) cfg() *config.Config { return a.current.Load() }
 func (a *App) Ready() <-chan struct{} { return a.ready }
 
 // Addresses returns the addresses of the listeners in the order of the configuration. If a configured port is 0,
-// the address has the port that the system has chosen. Call it after Ready.
+// the address has the port that the system has chosen. Call it after Ready, and not during a reload.
 func (a *App) Addresses() []string {
 	var out []string
 	for _, l := range a.listeners {

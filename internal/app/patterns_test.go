@@ -31,7 +31,7 @@ func initialise(t *testing.T, file, quorum string) {
 
 // reply returns the reply to a command in brackets, or its error.
 func (r *runningApp) reply(args ...any) string {
-	conn, err := redistest.Dial(r.Addresses()[0], runningTimeout)
+	conn, err := redistest.Dial(r.address, runningTimeout)
 	if err != nil {
 		return err.Error()
 	}

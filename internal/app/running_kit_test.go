@@ -24,6 +24,8 @@ type runningApp struct {
 	t    *testing.T
 	stop func()
 	next *config.Config // for the next reload
+	// address is that of the first listener at the start. Unlike App.Addresses, it may be read during a reload.
+	address string
 }
 
 // configWith completes a file with addresses that the system chooses.
@@ -60,6 +62,7 @@ func runApp(t *testing.T, text string) *runningApp {
 	case <-ended:
 		t.Fatal("Ringmain does not start")
 	}
+	r.address = r.Addresses()[0]
 	return r
 }
 
