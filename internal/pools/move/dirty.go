@@ -12,7 +12,7 @@ func (c *Copier) copyDirty(keep int) {
 		left[n] = max(0, len(g.queue)-keep)
 	}
 	for c.failure() == nil && slices.ContainsFunc(left, func(keys int) bool { return keys > 0 }) {
-		batch := min(c.stepKeys(1), c.share(maxStep, len(c.givers)))
+		batch := c.dirtyBatch(left)
 		var changes []changedKeys
 		for n, g := range c.givers {
 			taken := min(left[n], batch)
@@ -27,6 +27,17 @@ func (c *Copier) copyDirty(keep int) {
 		}
 	}
 	c.copyLarge()
+}
+
+// dirtyBatch returns how many names a step may take from each giver. left has how many wait. A name is a key in each database.
+func (c *Copier) dirtyBatch(left []int) int {
+	databases := 0
+	for n, g := range c.givers {
+		if left[n] > 0 {
+			databases += max(1, len(g.databases))
+		}
+	}
+	return min(c.stepKeys(1), MaxBatch, max(1, maxStep/databases))
 }
 
 // changedKeys has names that a giver has reported.
