@@ -61,7 +61,8 @@ func (w *sweeper) batch(progress *cleaning) int {
 	if progress.cost > move.ExamineCost {
 		waits *= 3 // it also confirms the markers, and deletes
 	}
-	waits += waits * (c.agreement.terms().shortestPause / cleaningTime) // the steps must make up for the pauses between them
+	pauses := c.agreement.terms().shortestPause.Seconds() / cleaningTime.Seconds()
+	waits += time.Duration(float64(waits) * pauses) // the steps must make up for the pauses between them
 	return min(c.set.Moves.Board.Step(waits, progress.cost), move.MaxBatch)
 }
 
