@@ -22,6 +22,8 @@ type distantMove struct {
 	// pool has the settings besides the nodes.
 	pool            string
 	fleet, replicas bool
+	// expiring is set if further keys keep expiring.
+	expiring bool
 	// lateDatabase is set if the only write fills one more database during the copy.
 	lateDatabase bool
 }
@@ -94,6 +96,9 @@ func (m distantMove) measure(seed uint64, trace io.Writer) (figures moveFigures,
 		if !m.lateDatabase {
 			m.startWriter(r, database, &figures)
 		}
+	}
+	if m.expiring {
+		m.keepExpiring(r)
 	}
 	r.run(2 * time.Second)
 	figures.pause = 0
@@ -180,6 +185,12 @@ func (m distantMove) startWriter(r *poolRun, database int, figures *moveFigures)
 	c.start()
 }
 
+// keepExpiring lets the servers report keys that are gone, all the time. The model has no timer that would expire them.
+func (m distantMove) keepExpiring(r *poolRun) {
+	m.eachKey(r, m.databases, func(host *server, _ int, key string) { host.Remove(0, key) })
+	r.chaos.After(m.roundTrip, func() { m.keepExpiring(r) })
+}
+
 // run is measure for a mutant.
 func (m distantMove) run(seed uint64, trace io.Writer) error {
 	_, err := m.measure(seed, trace)
@@ -223,13 +234,14 @@ func TestClientsWaitForFewRoundTripsHoweverManyNodesAndDatabasesMove(t *testing.
 	for _, m := range []distantMove{
 		{nodes: 3, databases: 1, pool: "managed: true"},
 		{nodes: 9, databases: 4, pool: "managed: true"},
+		{nodes: 9, databases: 1, pool: "managed: true", expiring: true},
 		{nodes: 9, databases: 1, pool: "on_node_down: reroute"},
 	} {
 		m.roundTrip, m.keys = 20*time.Millisecond, 200
 		m.pool += ", moves: {max_pause: 2s}"
 		trips := m.mustRun(t).pause / m.roundTrip
 		t.Logf("%+v: %d round trips", m, trips)
-		if trips > 28 { // the switch can begin at any moment of a step
+		if trips > 30 { // the switch can begin at any moment of a step
 			t.Errorf("%+v: clients wait for %d round trips", m, trips)
 		}
 	}

@@ -30,6 +30,7 @@ type Copier struct {
 
 	// Only the goroutine of Start uses the next fields.
 	dirtyBytes, silentBytes int
+	found                   int           // how often inspect has found that a key exists
 	largeStreams            bool          // a stream above heavyBytes has been copied
 	eager                   bool          // no copy of a heavy key is put off
 	skipsHeavy              bool          // each is put off, even if eager is set
@@ -430,7 +431,11 @@ func (c *Copier) complete(sealed chan struct{}) bool {
 		if c.failure() != nil || !c.awaits(sealed) {
 			return false
 		}
+		found := c.found
 		c.copyDirty(0)
+		if c.found == found && !slices.ContainsFunc(c.givers, func(g *party) bool { return len(g.suspects) > 0 }) {
+			break // all have expired or were deleted. Keys go on expiring, and their copies need no help with that
+		}
 		c.barrier() // a key can expire or be evicted while it is read
 	}
 	c.copyFunctions()

@@ -79,6 +79,9 @@ func (c *Copier) readTypes(items []*item) {
 		if it.kind = it.from.expect("TYPE").text(); !c.job.Embedded {
 			it.size = it.from.expect("MEMORY USAGE").number()
 		}
+		if it.kind != "none" {
+			c.found++
+		}
 		c.noteSilent(it)
 	}
 }

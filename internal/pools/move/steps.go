@@ -6,7 +6,7 @@ import "time"
 // are. Between distant servers, it also has more keys.
 
 const (
-	// stepTrips is about how many round trips a step of a copy takes, and sealTrips how many a Seal takes at the least.
+	// stepTrips is about how many round trips a step of a copy takes, and sealTrips how many a Seal takes that has changes to copy.
 	stepTrips, sealTrips = 4, 12
 	// maxStep limits the keys of a step on all givers together, and maxStepBytes the values that it reads at once.
 	maxStep      = 16 * MaxBatch

@@ -123,7 +123,7 @@ func (s *switcher) slowPass(burden string) *overrun {
 func (s *switcher) slowSeal(burden string) *overrun {
 	o := &overrun{burden: burden, limit: PauseLimit(s.MaxPause(), s.inFleet()), work: s.longestSeal}
 	if trips := sealTrips * s.roundTrip; burden == tooManyWrites && trips > s.MaxPause()/2 {
-		o.burden = fmt.Sprintf("a round trip to the servers takes up to %v, and the last changes need %d or more", s.roundTrip.Round(100*time.Microsecond), sealTrips)
+		o.burden = fmt.Sprintf("a round trip to the servers takes up to %v, and the last changes need about %d", s.roundTrip.Round(100*time.Microsecond), sealTrips)
 		o.work = max(o.work, trips)
 	}
 	if s.inFleet() {
