@@ -193,6 +193,45 @@ func TestIdleStreamsAreReadOnce(t *testing.T) {
 	}
 }
 
+func TestStreamsThatGoByTypeShareTheirRoundTrips(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 2)
+	var trips atomic.Int64
+	giver := redistest.StartRelay(t, s[0].Addr())
+	giver.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
+		return func(request []byte) []byte {
+			if bytes.Contains(request, []byte("XINFO")) {
+				trips.Add(1)
+			}
+			return request
+		}
+	})
+	taker := redistest.StartRelay(t, s[1].Addr())
+	taker.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
+		return func(request []byte) []byte { // it spoils the checksum of each DUMP
+			parts := bytes.Split(request, []byte("\r\n$6\r\nABSTTL"))
+			for _, part := range parts[:len(parts)-1] {
+				if len(part) > 0 {
+					part[len(part)-1]++
+				}
+			}
+			return request
+		}
+	})
+	p := startSole(t, durablePool, []string{nodeAt("a", giver, 1)})
+	storeStreams(t, p.Addr(), manyStreams)
+	p.change([]string{nodeAt("b", taker, 1)})
+	if n := executionsOf(t, s[1], "xclaim"); n < 2*manyStreams || trips.Load() > manyStreams/4 {
+		t.Errorf("%d pending entries have arrived by type, after %d round trips", n, trips.Load())
+	}
+	for i := range manyStreams {
+		if got := execute(t, s[1], "XPENDING", fmt.Sprint("s", i), "g").([]any)[0]; got != int64(2) {
+			t.Errorf("stream %d has %d pending entries", i, got)
+		}
+	}
+}
+
 func TestBusyConsumerGroupsMoveAlthoughAllStreamsTakeLongerThanThePause(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Newer)
