@@ -84,6 +84,7 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 		Offset:         info.Number("master_repl_offset"),
 		ForkedAt:       info.Number("second_repl_offset") - 1, // negative if it has left none
 		BacklogFrom:    info.Number("repl_backlog_first_byte_offset"),
+		BacklogSize:    info.Number("repl_backlog_size"),
 		Copied:         info.Copied(),
 		Saves:          traits.SavesOf(info),
 		ErrorReplies:   info.Count("total_error_replies"),

@@ -2,6 +2,7 @@ package replset
 
 import (
 	"log/slog"
+	"math"
 	"time"
 
 	"ringmain/internal/pools/state"
@@ -15,6 +16,11 @@ const (
 	stallTime = 3 * time.Second
 	// copyFactor multiplies stallTime if the next link needs a full copy, which the end of a short outage would spare the primary.
 	copyFactor = 3
+	// healTime replaces stallTime for a stream whose backlog may not last for backlogTime. TCP resumes such a stream after a short cut of
+	// the network, whereas a new link would need a full copy.
+	healTime, backlogTime = 20 * time.Second, time.Minute
+	// rateTime is the time constant of a writeRate.
+	rateTime = 3 * time.Second
 	// maxDoublings limits how often fruitless replacements double that time. A new handshake costs less than a new stream or copy.
 	maxDoublings, maxConnectDoublings = 4, 2
 	// maxStallStep is the most that the time between two polls counts. So a server that is busy with a command adds little to a stall.
@@ -54,6 +60,31 @@ func (s *stall) observe(now time.Time, counters [3]int64, isDue bool) (isUnchang
 	return isUnchanged
 }
 
+// writeRate is a moving average of how fast a primary's stream grows while writes flow.
+type writeRate struct {
+	offset         int64
+	polled         time.Time
+	bytes, seconds float64
+}
+
+// observe notes the primary's offset. If isHeld is set, writes have waited or failed since the last call, so that time does not count.
+func (r *writeRate) observe(now time.Time, offset int64, isHeld bool) {
+	if !r.polled.IsZero() {
+		if !isHeld {
+			elapsed := now.Sub(r.polled).Seconds()
+			weight := math.Exp(-elapsed / rateTime.Seconds())
+			r.bytes, r.seconds = r.bytes*weight, r.seconds*weight+elapsed
+		}
+		r.bytes += float64(offset - r.offset)
+	}
+	r.offset, r.polled = offset, now
+}
+
+// exceeds reports whether the stream grows by more than room bytes within d.
+func (r *writeRate) exceeds(room int64, d time.Duration) bool {
+	return r.bytes*d.Seconds() > float64(room)*r.seconds
+}
+
 // linkWatch is what a node remembers about the link between two processes. Unlike a watch, it outlasts a drop.
 type linkWatch struct {
 	replica, primary string // run ids
@@ -61,6 +92,7 @@ type linkWatch struct {
 	stream, opening stall
 	// streamFrom is the primary's first offset after the replica has last received anything, or 0.
 	streamFrom int64
+	writes     writeRate
 	// end is the latest result of InspectLink, and inspectFrom the earliest time for the next one.
 	end         LinkEnd
 	inspectFrom time.Time
@@ -109,6 +141,7 @@ func (n *Node) watchLink(e *evidence, polled time.Time) {
 	if found.Linked {
 		e.stalledFor = l.stream.length
 	}
+	l.writes.observe(polled, primary.Offset, e.entry.IsAwaited() && !e.reached || e.record.RefusesWrites())
 
 	if primary.Receivers == 0 {
 		l.end = 0
@@ -130,6 +163,18 @@ func (l *linkWatch) mayAwaitCopy(primary *Status) bool {
 // hasEnd reports whether the primary may have a link of a replica that does not get the stream yet.
 func (l *linkWatch) hasEnd(primary *Status) bool { return primary.Receivers > 0 && l.end != NoLink }
 
+// patience returns how long an open link may stall before its first replacement.
+func (l *linkWatch) patience(e *evidence) time.Duration {
+	room := e.primary.BacklogSize - (e.primary.Offset - e.found.Offset)
+	switch {
+	case e.found.Linked && !e.record.RefusesWrites() && l.writes.exceeds(room, backlogTime):
+		return healTime
+	case e.found.Linked && e.found.Offset+1 >= e.primary.BacklogFrom:
+		return stallTime
+	}
+	return stallTime * copyFactor
+}
+
 // tendLink takes the next step for the link of a joining replica that has not caught up.
 func (n *Node) tendLink(e *evidence) {
 	l, found := &n.profileOf(e.entry.Address).link, e.found
@@ -139,13 +184,10 @@ func (n *Node) tendLink(e *evidence) {
 	isOpen := found.Linked || found.Syncing || l.hasEnd(e.primary)
 	stalled, patience := l.opening.length, stallTime<<min(l.doublings, maxConnectDoublings)
 	if isOpen {
-		patience = stallTime << min(l.doublings, maxDoublings)
+		patience = l.patience(e) << min(l.doublings, maxDoublings)
 	}
 	if found.Linked {
 		stalled = l.stream.length
-	}
-	if isOpen && !(found.Linked && found.Offset+1 >= e.primary.BacklogFrom) {
-		patience *= copyFactor
 	}
 	switch {
 	case stalled >= patience:

@@ -66,6 +66,7 @@ func TestSilentLinkIsReplacedAfterAWaitThatFitsItsCost(t *testing.T) {
 	}{
 		"a stream":                    {linkScene{hasStream: true}, stream},
 		"a stream beyond the backlog": {linkScene{hasStream: true, prepare: func(a, _ *server) { a.BacklogFrom = 1 << 40 }}, copied},
+		"a stream under load":         {linkScene{hasStream: true, prepare: writeBurst, second: writeBurst}, []int{20, 60}},
 		"a transfer":                  {linkScene{prepare: func(_, b *server) { b.Syncing = true }}, copied},
 		"a full socket":               {linkScene{prepare: func(a, b *server) { a.Saving, b.Syncing, b.end = 1, true, BlockedLink }}, copied},
 		"a stream beside the copy":    {linkScene{prepare: func(a, b *server) { a.Streaming, b.Syncing = 1, true }}, copied},
@@ -74,6 +75,45 @@ func TestSilentLinkIsReplacedAfterAWaitThatFitsItsCost(t *testing.T) {
 		if got := c.replacements(t); !slices.EqualFunc(got, c.want, isNear) {
 			t.Errorf("%s: the link is replaced after %v seconds, want %v", what, got, c.want)
 		}
+	}
+}
+
+// writeBurst adds a twentieth of its backlog to a primary's stream.
+func writeBurst(a, _ *server) { a.Offset += a.BacklogSize / 20 }
+
+// Writes wait until the replica is dropped, so the backlog still has its position when the link has stalled for stallTime.
+func TestLinkOutlastsACutUnderLoadUnlessWritesAreRefused(t *testing.T) {
+	for minCopies, wantsRelink := range map[int]bool{1: false, 3: true} {
+		w := servingWorld(t)
+		w.view.MinCopies = minCopies
+		a, b := w.server("a"), w.server("b")
+		load := func(d time.Duration) {
+			for range d / time.Second {
+				if w.run(time.Second); w.writesPass {
+					writeBurst(a, b)
+				}
+			}
+		}
+		load(5 * time.Second)
+		w.run(time.Second / 2)
+		w.sent = nil
+		w.happen("b lags")
+		load(healTime - 2*time.Second)
+		if got := slices.ContainsFunc(w.sent, func(r Request) bool { return nameOf(r.Op) == "Relink b" }); got != wantsRelink {
+			t.Errorf("with min_copies %d, the link is replaced: %v", minCopies, got)
+		}
+		w.happen("b recovers")
+		w.expect("the end of the cut", "b: in_sync")
+	}
+}
+
+func TestTimeInWhichWritesWaitDoesNotLowerTheirRate(t *testing.T) {
+	var r writeRate
+	r.observe(time.Unix(1, 0), 0, false)
+	r.observe(time.Unix(2, 0), 1000, false)
+	r.observe(time.Unix(9, 0), 1000, true)
+	if !r.exceeds(999, time.Second) || r.exceeds(1001, time.Second) {
+		t.Errorf("the rate is %+v", r)
 	}
 }
 

@@ -50,7 +50,7 @@ type faults struct {
 func (w *world) newServer(address string) *server {
 	id := w.newID()
 	neverReset := state.Counters{Reset: state.ShortHash("")}
-	return &server{Status: Status{Address: address, RunID: id, ReplID: id, Counters: neverReset}, traits: traits.Traits{RunID: id}}
+	return &server{Status: Status{Address: address, RunID: id, ReplID: id, Counters: neverReset, BacklogSize: 1 << 20}, traits: traits.Traits{RunID: id}}
 }
 
 func (w *world) newID() string {

@@ -38,10 +38,10 @@ type Status struct {
 	// PreviousReplID at the offset ForkedAt.
 	ReplID, PreviousReplID string
 	Offset, ForkedAt       int64
-	// BacklogFrom is the first offset that it can still send to a replica.
-	BacklogFrom int64
-	Counters    state.Counters
-	Saves       traits.Saves
+	// BacklogFrom is the first offset that it can still send to a replica. It keeps at least the last BacklogSize bytes.
+	BacklogFrom, BacklogSize int64
+	Counters                 state.Counters
+	Saves                    traits.Saves
 	// ErrorReplies counts the errors that it has sent to any client. It is negative if the server does not tell.
 	ErrorReplies int64
 	// Failures is nil unless it was asked for. It is from the same moment as the Counters.

@@ -247,6 +247,7 @@ func (s *Server) writeReplication(text *strings.Builder) {
 	field("master_replid", s.history)
 	field("master_replid2", s.former)
 	field("master_repl_offset", offset)
+	field("repl_backlog_size", strconv.Itoa(backlogSize))
 	field("repl_backlog_first_byte_offset", strconv.FormatInt(s.offset+1-int64(len(s.backlog)), 10))
 	field("second_repl_offset", strconv.FormatInt(s.forkedAt, 10))
 }
