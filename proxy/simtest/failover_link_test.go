@@ -128,6 +128,7 @@ func linkUnitMutants() []unitMutant {
 		{"a value that is arriving is no progress", link, "{found.Received, «found.ReadOffset», found.Offset}", "0", busy, "a large value"},
 		{"a copy that is arriving is no progress", link, "{«found.Copied», found.Offset,", "0", busy, "a slow transfer"},
 		{"a replica that loads has stalled", link, "|| «found.Loading» {", "false", busy, "a load"},
+		{"a stalled disk is a dead copy", link, "&& «!found.MayAwaitDisk» &&", "true", busy, "a stalled disk"},
 		{"a full buffer is a dead stream", link, "&& «found.Buffered < smallBuffer»", "true", busy, "a full buffer"},
 		{"a slow command counts as a stall", link, "«min(now.Sub(s.polled), maxStallStep)»", "now.Sub(s.polled)",
 			"TestTimeWithoutPollsAddsLittleToAStall", "the stall is"},

@@ -116,6 +116,7 @@ func pollWith(ask remote.Asker, address string, failures bool) replset.Status {
 		s.Offset = info.Number("slave_repl_offset")
 		s.ReadOffset = max(s.Offset, info.Number("slave_read_repl_offset"))
 		s.Received, s.Buffered = info.Number("total_net_repl_input_bytes"), info.Number("replica_full_sync_buffer_size")
+		s.MayAwaitDisk = s.Syncing && traits.Traits{Release: info.Release()}.ReceivesCopyInBackground()
 		s.Upstream = net.JoinHostPort(info.Text("master_host"), info.Text("master_port"))
 		ips, _ := hostname.System.Known(s.Upstream)
 		s.FollowsName = len(ips) > 0

@@ -28,3 +28,12 @@ func TestServerThatRefusesTheHandshakeIsAlive(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyValkey9AnswersWhileItsDiskHoldsUpACopy(t *testing.T) {
+	for version, want := range map[string]bool{"valkey_version:9.0.3": true, "valkey_version:8.1.0": false, "redis_version:9.0.0": false} {
+		info := version + "\r\nrun_id:r\r\nmaster_replid:h\r\nrole:slave\r\nmaster_sync_in_progress:1\r\n"
+		if got := poll(answering(map[string]string{"INFO": bulkOf(info)}), "b"); got.Err != nil || got.MayAwaitDisk != want {
+			t.Errorf("%s: %+v", version, got)
+		}
+	}
+}

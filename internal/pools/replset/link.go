@@ -146,7 +146,8 @@ func (n *Node) watchLink(e *evidence, polled time.Time) {
 	if primary.Receivers == 0 {
 		l.end = 0
 	}
-	l.opening.observe(polled, [3]int64{found.Copied, found.Offset, primary.FullCopies}, !found.Linked && !l.mayAwaitCopy(primary))
+	isDue = !found.Linked && !found.MayAwaitDisk && !l.mayAwaitCopy(primary)
+	l.opening.observe(polled, [3]int64{found.Copied, found.Offset, primary.FullCopies}, isDue)
 }
 
 // mayAwaitCopy reports whether a replica may get nothing because its primary has yet to fork, or to save the next part of its copy.

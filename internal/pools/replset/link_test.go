@@ -50,7 +50,8 @@ func TestBusyLinkIsNotReplaced(t *testing.T) {
 		"a slow save beside the stream": {
 			prepare: func(a, b *server) { a.Streaming, b.Syncing = 1, true }, second: func(_, b *server) { b.Received++ },
 		},
-		"a full buffer": {prepare: func(a, b *server) { a.Streaming, b.Syncing, b.Buffered = 1, true, smallBuffer }},
+		"a stalled disk on Valkey 9": {prepare: func(_, b *server) { b.Syncing, b.MayAwaitDisk = true, true }},
+		"a full buffer":              {prepare: func(a, b *server) { a.Streaming, b.Syncing, b.Buffered = 1, true, smallBuffer }},
 	} {
 		if got := scene.replacements(t); len(got) > 0 {
 			t.Errorf("%s: the link is replaced after %v seconds", what, got)

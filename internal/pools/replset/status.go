@@ -16,15 +16,16 @@ type Status struct {
 	IsSilent bool
 	RunID    string
 
-	IsReplica   bool
-	Linked      bool   // it is a replica, and gets the stream
-	Syncing     bool   // it is a replica, and gets or loads a full copy
-	Loading     bool   // it loads a file or a full copy
-	NeverLinked bool   // it is a replica, and has had no link since it became one
-	Upstream    string // the address that a replica was told to follow
-	FollowsName bool   // Upstream has a host name, which the replica must resolve whenever it has lost its link
-	Followers   int    // the number of its own replicas that have lately confirmed their offsets
-	FullCopies  int64  // how many full copies it has been asked for
+	IsReplica    bool
+	Linked       bool   // it is a replica, and gets the stream
+	Syncing      bool   // it is a replica, and gets or loads a full copy
+	MayAwaitDisk bool   // it is Syncing, and would answer just the same while its disk stalls
+	Loading      bool   // it loads a file or a full copy
+	NeverLinked  bool   // it is a replica, and has had no link since it became one
+	Upstream     string // the address that a replica was told to follow
+	FollowsName  bool   // Upstream has a host name, which the replica must resolve whenever it has lost its link
+	Followers    int    // the number of its own replicas that have lately confirmed their offsets
+	FullCopies   int64  // how many full copies it has been asked for
 	// Receivers counts its replicas that wait for a full copy, get it or load it, and Tools the backups that fetch one.
 	Receivers, Tools int
 	// Of its Receivers, Saving wait for its fork or for what that has yet to save, and Streaming get the stream beside that.

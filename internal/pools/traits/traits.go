@@ -133,6 +133,9 @@ func (t Traits) isOlderThan(other Traits) bool {
 	return compareVersions(t.Compatible, other.Compatible) < 0
 }
 
+// ReceivesCopyInBackground reports whether the server keeps answering while its disk holds up a full copy that it receives.
+func (t Traits) ReceivesCopyInBackground() bool { return t.isValkeyFrom("9.0") }
+
 func (t Traits) isValkeyFrom(first string) bool {
 	version, isValkey := strings.CutPrefix(t.Release, "valkey ")
 	return isValkey && compareVersions(version, first) >= 0
