@@ -16,13 +16,13 @@ func TestJoiningReplicaThatCannotConnectGetsItsAddressAndFix(t *testing.T) {
 		},
 		"[fd00::1]:1, because it gets no answer: open port 1 between the servers, for IPv6": {Address: "[fd00::1]:1", Cause: state.NoAnswer},
 		"db1:1, because it cannot resolve that name, or is refused":                         {Address: "db1:1", Cause: state.RefusesConnections},
-		"10.0.0.1:1, because it is refused: check the primary's bind":                       {Address: "10.0.0.1:1", Cause: state.RefusesConnections},
-		"its login is rejected":              {Cause: state.WrongPassword},
-		"tls-ca-cert-file":                   {Cause: state.TLSFails},
-		"set tls-replication yes":            {Name: "tls-replication", Detail: "no"},
-		"set tls-replication no":             {Name: "tls-replication", Detail: "yes"},
-		"listens on loopback (bind ::1)":     {Name: "bind", Detail: "::1"},
-		"password, or set protected-mode no": {Name: "protected-mode", Detail: "yes"},
+		"10.0.0.1:1, because it is refused, or reaches another server there":                {Address: "10.0.0.1:1", Cause: state.RefusesConnections},
+		"the primary has lost its account":                                                  {Cause: state.WrongPassword},
+		"tls-ca-cert-file":                                                                  {Cause: state.TLSFails},
+		"set tls-replication yes":                                                           {Name: "tls-replication", Detail: "no"},
+		"set tls-replication no":                                                            {Name: "tls-replication", Detail: "yes"},
+		"listens on loopback (bind ::1)":                                                    {Name: "bind", Detail: "::1"},
+		"password, or set protected-mode no":                                                {Name: "protected-mode", Detail: "yes"},
 	} {
 		c.Code = state.CannotConnect
 		joins := inNode(func(n *api.Replication) { n.Replicas[0].Condition, n.Replicas[0].Reason = c, advice.Clause(nodeA, c) })

@@ -180,9 +180,9 @@ func cannotConnect(c state.Condition) string {
 			fix += ", for IPv6"
 		}
 	case c.Cause == state.RefusesConnections:
-		cause, fix = "it "+refused, "check the primary's bind, and the route and firewall between the servers"
+		cause, fix = "it "+refused+", or reaches another server there", "check the primary's bind, and the route and firewall between the servers"
 	case c.Cause == state.WrongPassword:
-		cause, fix = "its login is rejected", "let nothing else change its masteruser and masterauth, or the primary's accounts ringmain-replica-*"
+		cause, fix = "the primary has lost its account", "let nothing else change the primary's accounts ringmain-replica-*"
 	case c.Cause == state.TLSFails:
 		cause, fix = "it fails the TLS handshake, or "+refused, "check that each server's tls-ca-cert-file covers the other's certificate, and the firewall"
 	default:

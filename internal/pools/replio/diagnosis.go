@@ -10,41 +10,37 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
 // This file finds out why a replica cannot connect to its primary. Only its log has the error, so the evidence is indirect. A question
 // that fails merely makes the answer vaguer.
 
-// diagnose returns Result.Unfit and Result.Rejected for a Relink.
-func diagnose(replica, primary remote.Asker, op replset.Relink, list upstreams) (c state.Condition, rejected int64) {
+// diagnose returns ConnectFailure.Why for a Relink.
+func diagnose(replica, primary remote.Asker, op replset.Relink, list upstreams) state.Condition {
 	others := slices.DeleteFunc(slices.Clone(list.addresses), func(address string) bool { return address == op.Replica.Upstream })
-	c = state.Condition{Code: state.CannotConnect, Address: op.Replica.Upstream, OtherServers: strings.Join(others, ", ")}
-	if text, err := primary.Text("INFO", "errorstats"); err == nil {
-		rejected = 1 + serverinfo.Info(text).Errors("WRONGPASS")
-	}
+	c := state.Condition{Code: state.CannotConnect, Address: op.Replica.Upstream, OtherServers: strings.Join(others, ", ")}
 	usesTLS, _ := replica.Setting("tls-replication")
 	tlsPort, _ := primary.Setting("tls-port")
 	if list.own.IsValid() && usesTLS != "" && (usesTLS == "yes") != (tlsPort == strconv.Itoa(int(list.own.Port()))) {
 		c.Name, c.Detail = "tls-replication", usesTLS
-		return c, rejected
+		return c
 	}
 	if c.Name, c.Detail = barringSetting(primary, list); c.Name != "" {
-		return c, rejected
+		return c
 	}
 	switch phase := linkPhase(replica); {
 	case phase == "connecting", phase == "handshake":
 		c.Cause = state.NoAnswer
 	case phase != "connect":
-	case op.Rejected > 0 && rejected > op.Rejected, !hasLogin(primary, op.Replica.Address):
+	case !hasLogin(primary, op.Replica.Address):
 		c.Cause = state.WrongPassword
 	case usesTLS == "yes":
 		c.Cause = state.TLSFails
 	default:
 		c.Cause = state.RefusesConnections
 	}
-	return c, rejected
+	return c
 }
 
 // linkPhase returns the state of a replica's link in ROLE, or "". It is "connect" in the pause after an attempt that has failed.

@@ -62,10 +62,10 @@ func (s *Servers) relink(ctx context.Context, op replset.Relink) (r replset.Resu
 			return r
 		}
 		if upstream != nowhere { // otherwise, the last reconnect has failed halfway
-			r.Unfit, r.Rejected = diagnose(replica, primary, op, list)
+			r.Failure.Why = diagnose(replica, primary, op, list)
 		}
 		upstream = list.after(upstream)
-		r.IsPreferred, r.Wraps = op.Replica.Upstream == list.addresses[0], upstream == list.addresses[0]
+		r.Failure.IsBestAddress, r.Failure.EndsRound = op.Replica.Upstream == list.addresses[0], upstream == list.addresses[0]
 	}
 	old, _, err := linksOf(primary, op.Replica.Address)
 	if r.Err = cmp.Or(err, s.renewLogin(ctx, op.Replica, op.Primary)); r.Err != nil {

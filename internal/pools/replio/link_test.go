@@ -80,9 +80,9 @@ func TestFailureToConnectGetsItsCause(t *testing.T) {
 		"refused":           {replica: replies{"ROLE": role("connect")}, primary: replies{login: "+OK\r\n"}, cause: state.RefusesConnections},
 		"no account":        {replica: replies{"ROLE": role("connect")}, cause: state.WrongPassword},
 		"ROLE is forbidden": {},
-		"a wrong password": {
+		"another client's wrong password": {
 			replica: replies{"ROLE": role("connect")}, primary: replies{login: "+OK\r\n", "INFO": bulkOf("errorstat_WRONGPASS:count=3\r\n")},
-			cause: state.WrongPassword,
+			cause: state.RefusesConnections,
 		},
 		"a certificate": {
 			replica: replies{"ROLE": role("connect"), tls: settingOf("yes")}, primary: replies{login: "+OK\r\n", "CONFIG GET tls-port": settingOf("1")},
@@ -97,8 +97,8 @@ func TestFailureToConnectGetsItsCause(t *testing.T) {
 		}},
 	} {
 		list := upstreams{addresses: []string{"db1:1", "10.0.0.1:1"}, own: netip.MustParseAddrPort("127.0.1.1:1"), isLocalOnly: c.isLocalOnly}
-		op := replset.Relink{Replica: replset.Status{Upstream: "db1:1"}, Rejected: 1}
-		got, _ := diagnose(answering(c.replica), answering(c.primary), op, list)
+		op := replset.Relink{Replica: replset.Status{Upstream: "db1:1"}}
+		got := diagnose(answering(c.replica), answering(c.primary), op, list)
 		if got.Cause != c.cause || got.Name != c.setting || got.Address != "db1:1" || got.OtherServers != "10.0.0.1:1" {
 			t.Errorf("%s: %+v", what, got)
 		}

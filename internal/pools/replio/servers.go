@@ -1,4 +1,5 @@
-// Package replio sends the commands for the ops of package replset, and parses their replies. It decides nothing.
+// Package replio sends the commands for the ops of package replset, and parses their replies. It also chooses the address at which a
+// replica follows its primary, and infers why it cannot connect. All other decisions are replset's.
 package replio
 
 import (

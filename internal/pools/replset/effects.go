@@ -171,14 +171,12 @@ type (
 	// InspectLink sets Result.End.
 	InspectLink struct{ Replica, Primary string }
 	// Relink makes a replica connect again, with a new login. It sets Result.Skipped instead if the replica has made progress since its
-	// status. Unless the link IsOpen, it uses the primary's next address, and sets the fields of Result for a failure to connect.
+	// status. Unless the link IsOpen, it uses the primary's next address, and sets Result.Failure.
 	Relink struct {
 		Replica, Primary Status
 		// Route is as in Attach.
 		Route  string
 		IsOpen bool
-		// Rejected is that of the previous Result.
-		Rejected int64
 	}
 	// Nudge adds a message to a primary's stream, to which nobody subscribes.
 	Nudge struct{ Primary string }

@@ -77,14 +77,13 @@ type Result struct {
 	// Search is where the next Vet must go on, or zero.
 	Search KeySearch
 	// Effective is the time from which no proxy has a permit from an earlier plan.
-	Effective time.Time
-	End       LinkEnd
-	// After a failure to connect, Unfit has the cause. IsPreferred is set if that is about the primary's first address, and Wraps if the
-	// next attempt is. Rejected grows with the logins that the primary has rejected, and is 0 if it does not tell.
-	IsPreferred, Wraps bool
-	Rejected           int64
-	// UsesModules, Shielded, Skipped and Counts belong to Vet, Attach, Disarm or SaveCopy or Relink, and CheckCounter.
-	UsesModules, Shielded, Skipped, Counts bool
+	Effective   time.Time
+	End         LinkEnd        // from InspectLink
+	Failure     ConnectFailure // from Relink
+	UsesModules bool           // from Vet
+	Shielded    bool           // from Attach
+	Skipped     bool           // from Disarm, SaveCopy and Relink
+	Counts      bool           // from CheckCounter
 }
 
 // ProcessChanged says that a connection for clients has reached another process than the primary's.

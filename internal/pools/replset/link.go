@@ -41,6 +41,16 @@ const (
 	BlockedLink         // its socket is full
 )
 
+// ConnectFailure describes a replica's failed attempt to reach its primary at one of several addresses, which it tries in turn.
+type ConnectFailure struct {
+	// Why has the code state.CannotConnect, or is zero if the cause is unknown.
+	Why state.Condition
+	// IsBestAddress is set if the address is the one most likely to work. Its cause replaces that of any other in the status.
+	IsBestAddress bool
+	// EndsRound is set if the next attempt starts over with the first address.
+	EndsRound bool
+}
+
 // stall measures for how long some counters of a replica have stood still although they should have moved.
 type stall struct {
 	counters [3]int64
@@ -98,8 +108,6 @@ type linkWatch struct {
 	inspectFrom time.Time
 	// doublings counts the replacements since the replica was last in sync. Attempts to connect count once for all addresses.
 	doublings int
-	// rejected is the latest Result.Rejected.
-	rejected int64
 }
 
 // route is an address at which a replica has got in sync with the process of a primary.
@@ -203,13 +211,13 @@ func (n *Node) tendLink(e *evidence) {
 func (n *Node) relink(e *evidence, isOpen bool) {
 	address := e.entry.Address
 	l := &n.profileOf(address).link
-	op := Relink{Replica: *e.found, Primary: *e.primary, Route: n.routeTo(e.primary, address), IsOpen: isOpen, Rejected: l.rejected}
+	op := Relink{Replica: *e.found, Primary: *e.primary, Route: n.routeTo(e.primary, address), IsOpen: isOpen}
 	n.ask(op, func(r Result) {
-		l.stream, l.opening, l.end, l.rejected = stall{}, stall{}, 0, r.Rejected
+		l.stream, l.opening, l.end = stall{}, stall{}, 0
 		if r.Skipped {
 			return
 		}
-		if isOpen || r.Err != nil || r.Wraps {
+		if isOpen || r.Err != nil || r.Failure.EndsRound {
 			l.doublings++
 		}
 		switch entry := n.record.Replica(address); {
@@ -217,8 +225,8 @@ func (n *Node) relink(e *evidence, isOpen bool) {
 			n.log(slog.LevelWarn, "a replica's link cannot be replaced", "replica", address, "cause", r.Err)
 		case isOpen:
 			n.log(slog.LevelWarn, "a replica's link has carried nothing for seconds, and is replaced", "replica", address, "to", op.Replica.Upstream)
-		case entry.State == state.ReplicaJoining && !r.Unfit.IsZero() && (entry.Condition.IsZero() || r.IsPreferred):
-			if next := n.because(entry, r.Unfit); next != entry {
+		case entry.State == state.ReplicaJoining && !r.Failure.Why.IsZero() && (entry.Condition.IsZero() || r.Failure.IsBestAddress):
+			if next := n.because(entry, r.Failure.Why); next != entry {
 				n.commitReplica(next, func() { n.log(slog.LevelWarn, "replica has no link", "replica", address, "reason", "it "+next.Reason) })
 			}
 		}

@@ -164,7 +164,7 @@ func (w *world) execute(op Op) (r Result) {
 	case InspectLink:
 		r.End = cmp.Or(s.end, OpenLink)
 	case Relink: // it mends nothing
-		r.Unfit, r.IsPreferred, r.Wraps = state.Condition{Code: state.CannotConnect, Cause: state.NoAnswer}, true, true
+		r.Failure = ConnectFailure{Why: state.Condition{Code: state.CannotConnect, Cause: state.NoAnswer}, IsBestAddress: true, EndsRound: true}
 	case CatchUp:
 		if reached, _ := s.CatchesUp(op.Replica, &op.Primary); !reached {
 			r.Err = errors.New("it has not caught up")

@@ -16,7 +16,7 @@ type Condition struct {
 	Name string `json:"name,omitempty"`
 	// Node is the node that a pool or a move waits for.
 	Node string `json:"node,omitempty"`
-	// Servers and OtherServers are results of Identity.String.
+	// Servers and OtherServers are results of Identity.String. With CannotConnect, OtherServers is a list of addresses.
 	Servers      string `json:"servers,omitempty"`
 	OtherServers string `json:"other_servers,omitempty"`
 	// Cause is the condition behind this one. It uses the same fields.
