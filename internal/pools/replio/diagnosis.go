@@ -17,12 +17,16 @@ import (
 // that fails merely makes the answer vaguer.
 
 // diagnose returns ConnectFailure.Why for a Relink.
-func diagnose(replica, primary remote.Asker, op replset.Relink, list upstreams) state.Condition {
+func (s *Servers) diagnose(replica, primary remote.Asker, op replset.Relink, list upstreams) state.Condition {
 	others := slices.DeleteFunc(slices.Clone(list.addresses), func(address string) bool { return address == op.Replica.Upstream })
 	c := state.Condition{Code: state.CannotConnect, Address: op.Replica.Upstream, OtherServers: strings.Join(others, ", ")}
 	usesTLS, _ := replica.Setting("tls-replication")
-	tlsPort, _ := primary.Setting("tls-port")
-	if list.own.IsValid() && usesTLS != "" && (usesTLS == "yes") != (tlsPort == strconv.Itoa(int(list.own.Port()))) {
+	// The replica dials the same port as this proxy. A TLS terminator may listen there, of which the primary's settings say nothing.
+	mayHaveTLS, hasTLS := s.TLSAt(op.Primary.Address)
+	if tlsPort, _ := primary.Setting("tls-port"); list.own.IsValid() && tlsPort == strconv.Itoa(int(list.own.Port())) {
+		mayHaveTLS, hasTLS = true, true
+	}
+	if usesTLS == "yes" && !mayHaveTLS || usesTLS == "no" && hasTLS {
 		c.Name, c.Detail = "tls-replication", usesTLS
 		return c
 	}

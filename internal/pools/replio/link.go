@@ -62,7 +62,7 @@ func (s *Servers) relink(ctx context.Context, op replset.Relink) (r replset.Resu
 			return r
 		}
 		if upstream != nowhere { // otherwise, the last reconnect has failed halfway
-			r.Failure.Why = diagnose(replica, primary, op, list)
+			r.Failure.Why = s.diagnose(replica, primary, op, list)
 		}
 		upstream = list.after(upstream)
 		r.Failure.IsBestAddress, r.Failure.EndsRound = op.Replica.Upstream == list.addresses[0], upstream == list.addresses[0]

@@ -71,10 +71,10 @@ func TestFailureToConnectGetsItsCause(t *testing.T) {
 	type replies = map[string]string
 	const tls, login = "CONFIG GET tls-replication", "ACL DRYRUN"
 	for what, c := range map[string]struct {
-		replica, primary replies
-		isLocalOnly      bool
-		cause            state.Code
-		setting          string
+		replica, primary        replies
+		isLocalOnly, poolHasTLS bool
+		cause                   state.Code
+		setting                 string
 	}{
 		"dropped":           {replica: replies{"ROLE": role("connecting")}, cause: state.NoAnswer},
 		"refused":           {replica: replies{"ROLE": role("connect")}, primary: replies{login: "+OK\r\n"}, cause: state.RefusesConnections},
@@ -88,9 +88,14 @@ func TestFailureToConnectGetsItsCause(t *testing.T) {
 			replica: replies{"ROLE": role("connect"), tls: settingOf("yes")}, primary: replies{login: "+OK\r\n", "CONFIG GET tls-port": settingOf("1")},
 			cause: state.TLSFails,
 		},
-		"TLS is missing":    {replica: replies{tls: settingOf("no")}, primary: replies{"CONFIG GET tls-port": settingOf("1")}, setting: "tls-replication"},
-		"TLS is unexpected": {replica: replies{tls: settingOf("yes")}, primary: replies{"CONFIG GET tls-port": settingOf("0")}, setting: "tls-replication"},
-		"bound to loopback": {primary: replies{"CONFIG GET bind": settingOf("127.0.0.1 -::1")}, isLocalOnly: true, setting: "bind"},
+		"dropped before a TLS terminator": {
+			replica: replies{"ROLE": role("connecting"), tls: settingOf("yes")}, primary: replies{"CONFIG GET tls-port": settingOf("0")},
+			poolHasTLS: true, cause: state.NoAnswer,
+		},
+		"TLS is missing for a terminator": {replica: replies{tls: settingOf("no")}, poolHasTLS: true, setting: "tls-replication"},
+		"TLS is missing":                  {replica: replies{tls: settingOf("no")}, primary: replies{"CONFIG GET tls-port": settingOf("1")}, setting: "tls-replication"},
+		"TLS is unexpected":               {replica: replies{tls: settingOf("yes")}, primary: replies{"CONFIG GET tls-port": settingOf("0")}, setting: "tls-replication"},
+		"bound to loopback":               {primary: replies{"CONFIG GET bind": settingOf("127.0.0.1 -::1")}, isLocalOnly: true, setting: "bind"},
 		"protected": {isLocalOnly: true, setting: "protected-mode", primary: replies{
 			"CONFIG GET bind": settingOf("* -::*"), "CONFIG GET protected-mode": settingOf("yes"), "CONFIG GET requirepass": settingOf(""),
 			"ACL WHOAMI": bulkOf("default"),
@@ -98,7 +103,8 @@ func TestFailureToConnectGetsItsCause(t *testing.T) {
 	} {
 		list := upstreams{addresses: []string{"db1:1", "10.0.0.1:1"}, own: netip.MustParseAddrPort("127.0.1.1:1"), isLocalOnly: c.isLocalOnly}
 		op := replset.Relink{Replica: replset.Status{Upstream: "db1:1"}}
-		got := diagnose(answering(c.replica), answering(c.primary), op, list)
+		s := Servers{Settings: Settings{TLSAt: func(string) (bool, bool) { return c.poolHasTLS, c.poolHasTLS }}}
+		got := s.diagnose(answering(c.replica), answering(c.primary), op, list)
 		if got.Cause != c.cause || got.Name != c.setting || got.Address != "db1:1" || got.OtherServers != "10.0.0.1:1" {
 			t.Errorf("%s: %+v", what, got)
 		}

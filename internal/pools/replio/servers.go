@@ -34,6 +34,8 @@ type Servers struct {
 type Settings struct {
 	// HeedsStops reports whether servers can announce their stop.
 	HeedsStops func() bool
+	// TLSAt reports whether this proxy's connections to an address may use TLS, and whether they must.
+	TLSAt func(address string) (may, must bool)
 	// Shared returns the settings that clients may change.
 	Shared func() []SharedSetting
 	// Secret returns a new password.

@@ -21,6 +21,10 @@ func CopiesOf(pool Pool) *topology.Copies {
 		},
 		Settings: replio.Settings{
 			HeedsStops: func() bool { return pool.Config().HandOver },
+			TLSAt: func(address string) (may, must bool) {
+				secure := pool.Config().AccessTo(address).Secure
+				return secure.On, secure.Required()
+			},
 			Shared: func() []replio.SharedSetting {
 				if !pool.Config().AllowConfigSet {
 					return nil
