@@ -139,6 +139,7 @@ func linkUnitMutants() []unitMutant {
 		{"replacements do not back off", link, "l.patience(e) << «min(l.doublings, maxDoublings)»", "0", dead, "a stream"},
 		{"a dead link counts as missing echoes", "pools/replset/faults.go", "&& «e.stalledFor < missTime»", "true",
 			"TestReplicaWithADeadLinkIsDroppedWithoutAPause", "echoes_missing"},
-		{"loopback has no substitute", upstream, "if «isRemote» && isOnLoopback", "false", tried, "the machine's own name"},
+		{"loopback has no substitute", upstream, "if «!isRemote» || !isOnLoopback", "true", tried, "the machine's own name"},
+		{"a remote replica is told localhost", upstream, "if «isLoopbackEverywhere(name)» &&", "false", tried, "localhost"},
 	}
 }

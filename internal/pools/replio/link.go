@@ -65,7 +65,7 @@ func (s *Servers) relink(ctx context.Context, op replset.Relink) (r replset.Resu
 			r.Failure.Why = s.diagnose(replica, primary, op, list)
 		}
 		upstream = list.after(upstream)
-		r.Failure.IsBestAddress, r.Failure.EndsRound = op.Replica.Upstream == list.addresses[0], upstream == list.addresses[0]
+		r.Failure.IsBestAddress, r.Failure.EndsRound = op.Replica.Upstream == list.best, upstream == list.addresses[0]
 	}
 	old, _, err := linksOf(primary, op.Replica.Address)
 	if r.Err = cmp.Or(err, s.renewLogin(ctx, op.Replica, op.Primary)); r.Err != nil {

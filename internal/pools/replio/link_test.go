@@ -1,6 +1,7 @@
 package replio
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -34,21 +35,24 @@ func TestReplicaTriesEachAddressOfItsPrimary(t *testing.T) {
 	defer func(real func(netip.Addr) netip.Addr) { sourceFor = real }(sourceFor)
 	sourceFor = func(peer netip.Addr) netip.Addr { return peer.Prev() }
 	for what, c := range map[string]struct{ name, ips, own, route, want string }{
-		"two families":            {"db1:1", "fd00::1 10.0.0.1", "10.0.0.1:1", "", "10.0.0.1:1 db1:1 [fd00::1]:1"},
-		"a route that has worked": {"db1:1", "fd00::1 10.0.0.1", "10.0.0.1:1", "[fd00::1]:1", "[fd00::1]:1 10.0.0.1:1 db1:1"},
-		"translation":             {"db1:1", "10.0.0.1", "172.17.0.2:1", "", "db1:1 10.0.0.1:1"},
-		"the machine's own name":  {"db1:1", "127.0.1.1", "127.0.1.1:1", "", "db1:1 10.0.0.1:1 [fd00::1]:1"},
-		"loopback in the file":    {"[::1]:1", "::1", "[::1]:1", "", "[::1]:1 10.0.0.1:1 [fd00::1]:1"},
-		"an IP address":           {"10.0.0.7:1", "::1", "10.0.0.7:1", "", "10.0.0.7:1"},
+		"two families":             {"db1:1", "fd00::1 10.0.0.1", "10.0.0.1:1", "", "10.0.0.1:1 db1:1 [fd00::1]:1"},
+		"a route that has worked":  {"db1:1", "fd00::1 10.0.0.1", "10.0.0.1:1", "[fd00::1]:1", "[fd00::1]:1 10.0.0.1:1 db1:1"},
+		"translation":              {"db1:1", "10.0.0.1", "172.17.0.2:1", "", "db1:1 10.0.0.1:1"},
+		"the machine's own name":   {"db1:1", "127.0.1.1", "127.0.1.1:1", "", "db1:1 10.0.0.1:1 [fd00::1]:1"},
+		"loopback in the file":     {"[::1]:1", "::1", "[::1]:1", "", "10.0.0.1:1 [fd00::1]:1"},
+		"localhost":                {"localhost:1", "127.0.0.1", "127.0.0.1:1", "", "10.0.0.1:1 [fd00::1]:1"},
+		"loopback that has worked": {"[::1]:1", "::1", "[::1]:1", "[::1]:1", "[::1]:1 10.0.0.1:1 [fd00::1]:1"},
+		"an IP address":            {"10.0.0.7:1", "::1", "10.0.0.7:1", "", "10.0.0.7:1"},
 	} {
 		book := &hostname.Book{Resolve: func(_ context.Context, host string) (ips []netip.Addr, _ error) {
-			for ip := range strings.FieldsSeq(map[string]string{"db1": c.ips, "db2": "10.0.0.2 fd00::2"}[host]) {
+			for ip := range strings.FieldsSeq(map[string]string{"db1": c.ips, "localhost": c.ips, "db2": "10.0.0.2 fd00::2"}[host]) {
 				ips = append(ips, netip.MustParseAddr(ip))
 			}
 			return ips, nil
 		}}
 		_, _ = book.LookUp(t.Context(), "db1")
 		_, _ = book.LookUp(t.Context(), "db2")
+		_, _ = book.LookUp(t.Context(), "localhost")
 		primary := answering(map[string]string{"CLIENT ID": ":7\r\n", "CLIENT LIST": bulkOf("id=7 laddr=" + c.own + "\n")})
 		list, err := findUpstreams(book, primary, c.name, "db2:1", c.route)
 		if err != nil {
@@ -61,6 +65,18 @@ func TestReplicaTriesEachAddressOfItsPrimary(t *testing.T) {
 		if got := strings.Join(tried, " "); got != c.want {
 			t.Errorf("%s: it tries %s", what, got)
 		}
+		if want := cmp.Or(map[string]string{"the machine's own name": "10.0.0.1:1"}[what], tried[0]); list.best != want {
+			t.Errorf("%s: the status is about %s", what, list.best)
+		}
+	}
+}
+
+func TestReplicaOnThePrimarysMachineTriesLoopbackFirst(t *testing.T) {
+	defer func(real func(netip.Addr) netip.Addr) { sourceFor = real }(sourceFor)
+	sourceFor = func(peer netip.Addr) netip.Addr { return peer }
+	list, err := findUpstreams(&hostname.Book{}, answering(nil), "127.0.0.1:1", "10.0.0.1:2", "")
+	if want := []string{"127.0.0.1:1", "10.0.0.1:1"}; !slices.Equal(list.addresses, want) || err != nil {
+		t.Errorf("it tries %v: %v", list.addresses, err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
@@ -21,6 +22,8 @@ import (
 type upstreams struct {
 	// addresses is in the order in which they are tried, and not empty.
 	addresses []string
+	// best is the one most likely to work. That is the first, unless it means loopback here, and the replica is elsewhere.
+	best string
 	// own is the result of ownAddress.
 	own netip.AddrPort
 	// isLocalOnly is set if this proxy reaches the primary on loopback, and the replica is on another machine.
@@ -40,6 +43,7 @@ var sourceFor = hostname.SourceFor
 // An IP address comes first if nothing translates addresses in front of the primary. Otherwise, the name may mean something else to the
 // replica, or a TLS router may need it. The name's other addresses follow, because Redis tries only one of them. While the resolver
 // fails, the name is left out. If it means loopback here, this machine's addresses towards the replica take the place of its own.
+// They also replace the name itself if that means loopback everywhere, and the replica is on another machine.
 func findUpstreams(book *hostname.Book, primary remote.Asker, name, replica, route string) (u upstreams, err error) {
 	if u.own, err = ownAddress(primary); err != nil && !remote.IsReplyError(err) {
 		return u, err
@@ -72,14 +76,32 @@ func findUpstreams(book *hostname.Book, primary remote.Asker, name, replica, rou
 	if len(u.addresses) == 0 {
 		add(name)
 	}
-	if isRemote && isOnLoopback(book, name) {
-		u.isLocalOnly = u.own.Addr().IsLoopback()
-		peers, _ := addressesOf(book, replica)
-		for _, peer := range peers {
-			addIP(sourceFor(peer))
+	u.best = u.addresses[0]
+	if !isRemote || !isOnLoopback(book, name) {
+		return u, nil
+	}
+	u.isLocalOnly = u.own.Addr().IsLoopback()
+	peers, _ := addressesOf(book, replica)
+	isOnThisMachine := false
+	for _, peer := range peers {
+		source := sourceFor(peer)
+		isOnThisMachine = isOnThisMachine || source == peer
+		addIP(source)
+	}
+	others := slices.DeleteFunc(slices.Clone(u.addresses), func(address string) bool { return address == name })
+	if len(others) > 0 && route != name {
+		u.best = others[0]
+		if isLoopbackEverywhere(name) && !isOnThisMachine {
+			u.addresses = others
 		}
 	}
 	return u, nil
+}
+
+// isLoopbackEverywhere reports whether host:port has localhost or a loopback address, which lead a replica to its own machine.
+func isLoopbackEverywhere(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return strings.EqualFold(strings.TrimSuffix(host, "."), "localhost") || parseAddress(address).Addr().IsLoopback()
 }
 
 // addressesOf is Book.Known, also for an IP address.
