@@ -284,6 +284,9 @@ func (w *replicaWatch) describe(node state.Listed, s status, zoneOf func(address
 		}
 		if entry := record.Replica(address); entry.State != "" {
 			replica.State, replica.Reason, replica.Condition = string(entry.State), entry.Reason, entry.Condition
+			if entry.State == state.ReplicaJoining && !entry.Unconnected.IsZero() {
+				replica.Reason, replica.Condition = advice.Clause(advice.Subject{}, entry.Unconnected), entry.Unconnected
+			}
 			if replica.Stalls = stalls(entry); replica.Stalls { // the record may still call it in sync
 				replica.State = api.ReplicaAwaited
 			}

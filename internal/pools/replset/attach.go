@@ -224,7 +224,7 @@ func (a *attachment) linked(r Result) {
 	audit.Reset = a.found.Counters.Reset
 	next := state.Replica{Address: a.entry.Address, State: state.ReplicaJoining, RunID: a.found.RunID, Audit: audit, Setbacks: a.entry.Setbacks}
 	if a.entry.Condition.Code == state.CannotConnect { // until it has connected
-		next = a.n.because(next, a.entry.Condition)
+		next.Unconnected = a.entry.Condition
 	}
 	a.then(next)
 }

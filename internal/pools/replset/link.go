@@ -225,18 +225,21 @@ func (n *Node) relink(e *evidence, isOpen bool) {
 			n.log(slog.LevelWarn, "a replica's link cannot be replaced", "replica", address, "cause", r.Err)
 		case isOpen:
 			n.log(slog.LevelWarn, "a replica's link has carried nothing for seconds, and is replaced", "replica", address, "to", op.Replica.Upstream)
-		case entry.State == state.ReplicaJoining && !r.Failure.Why.IsZero() && (entry.Condition.IsZero() || r.Failure.IsBestAddress):
-			if next := n.because(entry, r.Failure.Why); next != entry {
-				n.commitReplica(next, func() { n.log(slog.LevelWarn, "replica has no link", "replica", address, "reason", "it "+next.Reason) })
+		case entry.State == state.ReplicaJoining && !r.Failure.Why.IsZero() && (entry.Unconnected.IsZero() || r.Failure.IsBestAddress):
+			if why := r.Failure.Why.Bounded(); why != entry.Unconnected {
+				entry.Unconnected = why
+				n.commitReplica(entry, func() {
+					n.log(slog.LevelWarn, "replica has no link", "replica", address, "reason", "it "+n.clause(why))
+				})
 			}
 		}
 	})
 }
 
-// hasConnected reports whether the condition of a replica is outdated, because it has reached its primary.
+// hasConnected reports whether Replica.Unconnected is outdated, because it has reached its primary.
 func (n *Node) hasConnected(e *evidence) bool {
 	end := n.profileOf(e.entry.Address).link.end
-	return e.entry.Condition.Code == state.CannotConnect && (e.found.Linked || e.found.Syncing || end == OpenLink)
+	return !e.entry.Unconnected.IsZero() && (e.found.Linked || e.found.Syncing || end == OpenLink)
 }
 
 // nudge moves the stream of a primary that has not heard from an awaited replica lately. In an idle node, a dead link would otherwise

@@ -1,6 +1,7 @@
 package replset
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -143,14 +144,18 @@ func TestFailureToConnectIsShownUntilTheReplicaHasALink(t *testing.T) {
 	w.happen("b loses its link")
 	w.run(stallTime + time.Second)
 	for range 3 * linkTime / time.Second { // across its drops
-		if got := w.entryOf("b").Condition; got.Code != state.CannotConnect || got.Cause != state.NoAnswer {
-			t.Fatalf("the replica is %s with %+v", w.entryOf("b").State, got)
+		entry := w.entryOf("b")
+		if got := cmp.Or(entry.Unconnected, entry.Condition); got.Code != state.CannotConnect || got.Cause != state.NoAnswer {
+			t.Fatalf("the replica is %s with %+v", entry.State, got)
+		}
+		if entry.State == state.ReplicaJoining && (!entry.Condition.IsZero() || entry.Reason != "") {
+			t.Fatalf("after a rollback, it would keep the condition of %+v", entry)
 		}
 		w.run(time.Second)
 	}
 	w.happen("b recovers")
 	w.expect("the repair", "b: in_sync")
-	if got := w.entryOf("b"); !got.Condition.IsZero() || got.Reason != "" {
+	if got := w.entryOf("b"); !got.Condition.IsZero() || got.Reason != "" || !got.Unconnected.IsZero() {
 		t.Errorf("it is still %+v", got)
 	}
 }

@@ -1,6 +1,7 @@
 package replset
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -106,13 +107,16 @@ func (n *Node) audit(entry state.Replica, found, primary *Status, then func(stat
 // judge drops a replica that is not out, or gives it its next state, if either is due.
 func (n *Node) judge(entry state.Replica, e *evidence) {
 	switch fault := e.fault(); {
+	case fault.Code == state.CannotConnect:
+		n.drop(entry, cmp.Or(entry.Unconnected, fault))
 	case !fault.IsZero():
 		n.drop(entry, fault)
 	case !n.watchOf(entry.Address).unstored.IsZero() || entry.Condition.Code == state.DropUnstored:
 		n.watchOf(entry.Address).unstored = time.Time{}
 		n.noteCondition(entry.Address, state.Condition{})
 	case n.hasConnected(e):
-		n.commitReplica(n.because(entry, state.Condition{}), nil)
+		entry.Unconnected = state.Condition{}
+		n.commitReplica(entry, nil)
 	case e.reached && !n.dropsName(e):
 		n.watchOf(entry.Address).rest = restAfter(e)
 		n.advance(entry, e.primary, e.since)

@@ -213,7 +213,8 @@ func (w *world) fact(name string) string {
 	case len(name) == 1:
 		entry := w.entryOf(name)
 		text := pick(entry.Unconfirmed, "unconfirmed", string(entry.State))
-		return pick(entry.Condition.IsZero(), text, fmt.Sprintf("%s (%s)", text, entry.Condition.Code))
+		why := cmp.Or(entry.Condition, entry.Unconnected)
+		return pick(why.IsZero(), text, fmt.Sprintf("%s (%s)", text, why.Code))
 	}
 	w.t.Fatalf("%q is no fact", name)
 	return ""

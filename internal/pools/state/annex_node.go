@@ -11,14 +11,15 @@ import (
 // nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of
 // the annex there. Plans have them in place.
 type nodeAnnex struct {
-	Audits     map[string]Audit     `json:"audits,omitempty"`     // by address
-	Conditions map[string]Condition `json:"conditions,omitempty"` // likewise
-	Setbacks   map[string]Setbacks  `json:"setbacks,omitempty"`   // likewise
-	Memory     traits.Memory        `json:"memory,omitzero"`
-	BusyAfter  time.Duration        `json:"busy_after,omitempty"`
-	Setups     []Setup              `json:"setups,omitempty"`
-	Settings   []string             `json:"settings,omitempty"`
-	History    *History             `json:"past,omitempty"`
+	Audits      map[string]Audit     `json:"audits,omitempty"`      // by address
+	Conditions  map[string]Condition `json:"conditions,omitempty"`  // likewise
+	Setbacks    map[string]Setbacks  `json:"setbacks,omitempty"`    // likewise
+	Unconnected map[string]Condition `json:"unconnected,omitempty"` // likewise
+	Memory      traits.Memory        `json:"memory,omitzero"`
+	BusyAfter   time.Duration        `json:"busy_after,omitempty"`
+	Setups      []Setup              `json:"setups,omitempty"`
+	Settings    []string             `json:"settings,omitempty"`
+	History     *History             `json:"past,omitempty"`
 }
 
 // splitAnnex returns a copy of a record without these fields, and the fields as a word, or "" if all are zero. r may be nil.
@@ -33,7 +34,7 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 	rest.Settings = nil
 	rest.History = nil
 	a := nodeAnnex{
-		Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Setbacks: map[string]Setbacks{},
+		Audits: map[string]Audit{}, Conditions: map[string]Condition{}, Setbacks: map[string]Setbacks{}, Unconnected: map[string]Condition{},
 		Memory: r.Memory, BusyAfter: r.BusyAfter, Setups: r.Setups, Settings: r.Settings, History: r.History,
 	}
 	for k, entry := range r.Replicas {
@@ -44,6 +45,10 @@ func (r *Replication) splitAnnex() (rest *Replication, word string) {
 		if entry.Condition != (Condition{}) {
 			a.Conditions[entry.Address] = entry.Condition
 			rest.Replicas[k].Condition = Condition{}
+		}
+		if entry.Unconnected != (Condition{}) {
+			a.Unconnected[entry.Address] = entry.Unconnected
+			rest.Replicas[k].Unconnected = Condition{}
 		}
 		if entry.Setbacks != (Setbacks{}) {
 			a.Setbacks[entry.Address] = entry.Setbacks
@@ -79,6 +84,7 @@ func (r *Replication) joinAnnex(word string) bool {
 		r.Replicas[k].Audit = a.Audits[entry.Address]
 		r.Replicas[k].Condition = a.Conditions[entry.Address]
 		r.Replicas[k].Setbacks = a.Setbacks[entry.Address]
+		r.Replicas[k].Unconnected = a.Unconnected[entry.Address]
 	}
 	return true
 }

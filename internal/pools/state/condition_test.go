@@ -115,6 +115,17 @@ func TestMarkerHasTheConditionsOfReplicasOnlyInItsAnnex(t *testing.T) {
 	}
 }
 
+func TestMarkerHasAFailureToConnectOnlyInItsAnnex(t *testing.T) {
+	joining := Replica{Address: "r", State: ReplicaJoining, Unconnected: Condition{Code: CannotConnect, Address: "a"}}
+	text := (&Marker{
+		Pool: "main", Epoch: 1, Incarnation: "i", Layout: &Layout{Servers: []Listed{{Name: "a", Address: "a", Weight: 1}}},
+		Replication: &Replication{Replicas: []Replica{joining}},
+	}).Encode()
+	if m, ok := ParseMarker(text); !ok || m.Replication.Replicas[0] != joining || strings.Contains(text, string(CannotConnect)) {
+		t.Errorf("%s is parsed as %+v", text, m.Replication)
+	}
+}
+
 func TestRecordCutsTheTextsOfServers(t *testing.T) {
 	long := strings.Repeat("ü", 5000)
 	r := &Replication{Replicas: []Replica{{Address: "r"}}}

@@ -59,7 +59,7 @@ func (r *Replication) Set(entry Replica) {
 // Bounded returns the entry as a record stores it: its texts can quote a server, so they are cut.
 func (r Replica) Bounded() Replica {
 	r.Condition, r.Reason = r.Condition.Bounded(), bounded(r.Reason)
-	r.Setbacks.Last = r.Setbacks.Last.Bounded()
+	r.Setbacks.Last, r.Unconnected = r.Setbacks.Last.Bounded(), r.Unconnected.Bounded()
 	return r
 }
 
@@ -129,6 +129,9 @@ type Replica struct {
 	// Condition says why it is out. Reason is its clause from package advice, which is all that 0.4.0 knows.
 	Condition Condition `json:"condition,omitzero"`
 	Reason    string    `json:"reason,omitempty"`
+	// Unconnected has the code CannotConnect while it is joining, and fails to reach the primary. That is no Condition, because
+	// 0.6.0 would never clear one in this state, whereas it drops this field.
+	Unconnected Condition `json:"unconnected,omitzero"`
 	// Diverged is set if it is out, and may have writes that the primary has lost in a restart. It only decides about data that is older
 	// than the History, and in 0.5.0.
 	Diverged bool `json:"kept,omitempty"`
