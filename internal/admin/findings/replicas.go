@@ -270,6 +270,9 @@ func (d *poolFindings) catchingUp(nodes []api.ServerState) action {
 		progress := d.quote(node, worst.Reason, worst.Condition).sentence("it ")
 		return join(say(text+"."), progress, history, say("Wait, and do not restart it."), d.runbook(busyRunbook))
 	}
-	return join(say(text+"."), history, say("If it does not catch up, look in the primary's log for copies that begin again and again, "+
-		"as when `client-output-buffer-limit replica` is too low.").with(advice.ReadLog|advice.ConfigureServer))
+	step := say("If it does not catch up, look in its log, and then in the primary's.").with(advice.ReadLog)
+	if worst.Setbacks != nil && worst.Setbacks.Condition.Code == state.CopyFails {
+		step = join(step, say("Its copies have broken off, as when `client-output-buffer-limit replica` is too low.").with(advice.ConfigureServer))
+	}
+	return join(say(text+"."), history, step)
 }

@@ -33,3 +33,17 @@ func TestJoiningReplicaThatCannotConnectGetsItsAddressAndFix(t *testing.T) {
 		}
 	}
 }
+
+func TestBuffersAreOnlyBlamedAfterACopyHasBrokenOff(t *testing.T) {
+	for _, last := range []state.Code{"", state.Lagging, state.CopyFails} {
+		dropped := inNode(func(n *api.Replication) {
+			if last != "" {
+				n.Replicas[1].Setbacks = &api.Setbacks{Count: 1, Condition: state.Condition{Code: last}}
+			}
+		})
+		f := Diagnose(readingAt(0), readingAt(10, durably, withReplica(api.ReplicaJoining), dropped))[0]
+		if !strings.Contains(f.Action, "look in its log") || strings.Contains(f.Action, "buffer") != (last == state.CopyFails) {
+			t.Errorf("after %q: %s", last, f.Action)
+		}
+	}
+}
