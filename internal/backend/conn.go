@@ -42,6 +42,7 @@ type Conn struct {
 	silence     silence
 	staging     staging
 	upload      upload
+	delivered   uint64 // the most bytes of requests that the server is known to have read, see countUpload
 
 	queue    queue
 	backlog  []byte // requests to send when the handshake is done
@@ -510,7 +511,7 @@ func (c *Conn) connectionLost(unsent int) {
 	}
 	errs := s.failuresAt(c.attempt.address, c.closeInfo.reason)
 	acceptedBytes := c.written - uint64(unsent)
-	c.written, c.answered, c.upload = 0, 0, upload{}
+	c.written, c.answered, c.delivered, c.upload = 0, 0, 0, upload{}
 	if c.dedicated != nil {
 		c.dedicated.lost(errs, acceptedBytes)
 		return

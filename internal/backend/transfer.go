@@ -42,9 +42,8 @@ func (d *deadlines) transferred(now time.Duration, n uint64) {
 
 // upload follows large requests that have been pending for a quarter of Options.Request. The zero value stands for none.
 type upload struct {
-	// At the latest look: Conn.answered, the bytes that the kernel had accepted, and those of incomplete requests on the server.
-	answered, accepted, held uint64
-	movedAt                  time.Duration // Elapsed time of the latest progress, or of the beginning
+	answered, accepted uint64        // Conn.answered and Conn.accepted at the latest look
+	movedAt            time.Duration // Elapsed time of the latest progress, or of the beginning
 }
 
 // reviewUpload has the witness ask for the progress of large requests. Call it at each witness.interval.
@@ -56,14 +55,18 @@ func (c *Conn) reviewUpload(now time.Duration) {
 	}
 	if c.upload == (upload{}) {
 		c.upload = upload{answered: c.answered, accepted: c.accepted(), movedAt: now}
+		c.delivered = max(c.delivered, c.answered)
 	}
 	u := &c.upload
 	if now-u.movedAt >= opt.Request && u.answered == c.answered && u.accepted >= c.accepted() {
 		return // it has arrived or is stuck, and a busy server gets no more questions
 	}
 	w := c.server.witnessAt(c.attempt.address)
+	if w.conn == nil {
+		w.forUploads = true
+	}
 	if w.lacksConnection() { // a lost SYN or a full server is no hang: a server that hangs still accepts connections
-		c.countUpload(u.held)
+		c.countUpload(0, false)
 	}
 	w.ask(c.handshake.id)
 }
@@ -84,12 +87,17 @@ func (c *Conn) hasLargeRequest() bool {
 // accepted returns how many bytes of requests the kernel has accepted from a ready connection.
 func (c *Conn) accepted() uint64 { return c.written - min(c.written, uint64(c.unsent())) }
 
-// countUpload credits the progress since its last call. held is how many bytes of incomplete requests the server has.
-func (c *Conn) countUpload(held uint64) {
+// countUpload credits the progress since its last call. If isListed is set, the server has read at least so many bytes of requests.
+// Otherwise, the kernel's progress counts.
+func (c *Conn) countUpload(read uint64, isListed bool) {
 	u, now := &c.upload, c.server.loop.Elapsed()
 	accepted := max(u.accepted, c.accepted())
-	n := max(accepted-u.accepted, c.answered-u.answered+held-min(held, u.held))
-	u.answered, u.accepted, u.held = c.answered, accepted, held
+	n := accepted - u.accepted
+	if isListed {
+		read = max(c.delivered, min(read, accepted))
+		n, c.delivered = read-c.delivered, read
+	}
+	u.answered, u.accepted = c.answered, accepted
 	if n == 0 {
 		return
 	}
@@ -118,32 +126,34 @@ func (c *witnessConn) askAboutUploads() {
 			conns = append(conns, conn)
 		}
 	})
-	if len(conns) > 0 && len(w.doubts) == 0 && !w.s.opt.Fence.overdue.any() {
-		w.began = w.s.loop.Elapsed() // otherwise, earlier answers would buy a server that hangs more time
+	if len(conns) > 0 && w.startOver() { // otherwise, earlier answers would buy a server that hangs more time
+		w.forUploads = true
 	}
 	for some := range slices.Chunk(conns, uploadsPerQuestion) {
 		question := []string{"CLIENT", "LIST", "ID"}
+		var answered []uint64 // by the time of the reply, it could include what the server reports as held
 		for _, conn := range some {
+			answered = append(answered, conn.answered)
 			question = append(question, strconv.FormatInt(conn.handshake.id, 10))
 		}
 		c.send(step{question, func(reply []byte) error {
-			w.countUploads(some, reply)
+			w.countUploads(some, answered, reply)
 			return nil
 		}})
 	}
 }
 
-// countUploads gets the reply to a question of askAboutUploads. A refusal only shows that the server is running, so that the kernel's
-// progress counts.
-func (w *witness) countUploads(conns []*Conn, reply []byte) {
+// countUploads gets the reply to a question of askAboutUploads, with each Conn.answered at the time of the question. A refusal only shows
+// that the server is running, so that the kernel's progress counts.
+func (w *witness) countUploads(conns []*Conn, answered []uint64, reply []byte) {
 	list, _ := resp.Bulk(reply)
 	held := map[string]uint64{}
 	for client := range serverinfo.Clients(string(list)) {
 		held[client.ID] = client.Input
 	}
-	for _, c := range conns {
-		if c.uploads(w) {
-			c.countUpload(held[strconv.FormatInt(c.handshake.id, 10)])
+	for i, c := range conns {
+		if n, isListed := held[strconv.FormatInt(c.handshake.id, 10)]; c.uploads(w) {
+			c.countUpload(answered[i]+n, isListed)
 		}
 	}
 }

@@ -127,12 +127,83 @@ func TestUploadThatStopsFailsAsSoonAsAnyWrite(t *testing.T) {
 	}
 }
 
+func TestHangAfterAnUploadFailsAsSoonAsAnyWrite(t *testing.T) {
+	for length := 6 * tick; length < time.Second; length += tick {
+		for pause := time.Duration(0); pause < time.Second; pause += tick {
+			s := newUploadScene(t, 0)
+			s.advance(time.Millisecond) // so that answers come later than their questions
+			s.run(length, 100_000)
+			s.expectSuccess()
+			s.run(pause, 0)
+			s.hangs = true
+			s.write(s.server.Conn(2, 0), 1)
+			if took := s.run(time.Minute, 0); took > 1250*time.Millisecond+tick {
+				t.Fatalf("%v after an upload of %v: the write fails after %v", pause, length, took)
+			}
+		}
+	}
+}
+
+func TestWriteAfterAnUploadWaitsForTheKillOfAServerThatAnswers(t *testing.T) {
+	s := newUploadScene(t, 0)
+	s.advance(time.Millisecond) // so that answers come later than their questions
+	s.run(time.Second, 100_000)
+	s.expectSuccess()
+	s.write(s.server.Conn(2, 0), 1)
+	s.advance(time.Millisecond)
+	s.run(900*time.Millisecond, 0)
+	s.hangs = true
+	if took := s.run(time.Minute, 0); took < 2*time.Second {
+		t.Errorf("the write fails after %v more: %q", took, s.got[1])
+	}
+}
+
 func TestUploadThatTricklesIsLate(t *testing.T) {
 	s := newUploadScene(t, 0)
 	s.peer.buffered = uploadSize
 	if took := s.run(time.Minute, minRate/2); took > 2500*time.Millisecond {
 		t.Errorf("the upload fails after %v", took)
 	}
+}
+
+// newPipelineScene sends n SETs of a size instead. The last one has the number 1.
+func newPipelineScene(t *testing.T, n, size int) *uploadScene {
+	s := &uploadScene{testLoop: newTestLoop(t)}
+	c := s.server.Conn(2, 0)
+	s.peer = s.ready(7, "r1")
+	for seq := n; seq > 0; seq-- {
+		c.Send(s, uint64(seq), resp.AppendCommand(nil, "SET", "k", strings.Repeat("v", size)), true, false)
+	}
+	return s
+}
+
+func TestServerThatIsSlowToAnswerWhatItHasReadGainsNoTime(t *testing.T) {
+	const n, size = 8, 100_000
+	for _, refuses := range []bool{false, true} {
+		s := newPipelineScene(t, n, size)
+		s.held, s.refuses = n*size, refuses
+		for range 3 {
+			s.run(600*time.Millisecond, 0)
+			if s.held -= size; !s.peer.aborted {
+				s.peer.send("+OK\r\n")
+			}
+		}
+		if !s.peer.aborted {
+			t.Errorf("refuses CLIENT LIST: %v: the last writes are still in time", refuses)
+		}
+	}
+}
+
+func TestPipelineBehindARelayIsNotLate(t *testing.T) {
+	const n, size = 80, 10_000
+	s := newPipelineScene(t, n, size)
+	for range n {
+		if s.run(2*tick, 0); s.peer.aborted {
+			t.Fatal("the pipeline is given up")
+		}
+		s.peer.send("+OK\r\n")
+	}
+	s.expect(1, "+OK\r\n.")
 }
 
 func TestSlowCommandThatHasArrivedCausesNoMoreQuestions(t *testing.T) {

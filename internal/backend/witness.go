@@ -29,6 +29,8 @@ type witness struct {
 	timer                ioloop.Timer  // calls review
 	due                  time.Duration // of the timer
 	deferred             bool          // the latest review was put off after a stall
+	// forUploads is set while the latest question was about uploads, see askAfresh.
+	forUploads bool
 	// rounds counts the questions that the server has answered or refused, see ask. asked is when the latest one was put, and redials
 	// counts the connections on which one has had no answer.
 	rounds, redials int
@@ -116,10 +118,36 @@ func (c *Conn) askEarly(now time.Duration) {
 	closesSoon := soon(c.queue.at(c.queue.head))
 	for p := c.queue.head; p < c.queue.tail; p++ {
 		if e := c.queue.at(p); e.mayWrite && e.to != nil && (closesSoon || soon(e)) {
-			c.server.witnessAt(c.attempt.address).connect()
+			w := c.server.witnessAt(c.attempt.address)
+			w.connect()
+			w.askAfresh()
 			return
 		}
 	}
+}
+
+// askAfresh makes a witness whose latest answer was about uploads start over. Otherwise, that answer would buy a server that has hung since
+// more time.
+func (w *witness) askAfresh() {
+	if w.listen(); !w.forUploads || w.heard <= w.began || !w.startOver() {
+		return
+	}
+	w.timer.Stop() // so that a review falls on the end of the server's time
+	w.reviewLater()
+	if c := w.conn; c.conn != nil && len(c.steps) == 0 { // otherwise, a question is under way
+		c.send(step{[]string{"PING"}, func([]byte) error { return nil }})
+		c.askAboutUploads() // ask puts no question while this one is open
+	}
+	w.forUploads = false
+}
+
+// startOver forgets the server's earlier answers, unless writes are late or in doubt. It reports whether it has done so.
+func (w *witness) startOver() bool {
+	if len(w.doubts) > 0 || w.s.opt.Fence.overdue.any() {
+		return false
+	}
+	w.began = w.s.loop.Elapsed()
+	return true
 }
 
 // confirm passes on the failures of d when the server has confirmed the kill, or cannot do so.
@@ -217,6 +245,15 @@ func (w *witness) isOutOfReach(k pendingKill) bool {
 // silent reports whether the server has not answered on any connection of this loop within Options.Request of being asked.
 // A server that has answered gets more time.
 func (w *witness) silent(now time.Duration) bool {
+	w.listen()
+	if w.heard > w.began {
+		return now >= w.heard+patience*w.s.opt.Request
+	}
+	return now >= w.began+silentPart*w.interval()
+}
+
+// listen updates heard with what the loop's other connections have received.
+func (w *witness) listen() {
 	w.s.eachConn(func(c *Conn) {
 		switch {
 		case c.attempt == nil || c.attempt.address != w.address:
@@ -226,10 +263,6 @@ func (w *witness) silent(now time.Duration) bool {
 			w.heard = max(w.heard, c.lastReply)
 		}
 	})
-	if w.heard > w.began {
-		return now >= w.heard+patience*w.s.opt.Request
-	}
-	return now >= w.began+silentPart*w.interval()
 }
 
 // end removes the witness. Writes that are still in doubt fail without a confirmation.
