@@ -30,7 +30,7 @@ type agreement struct {
 	round    int                 // see tenure.Seating
 	local    []netip.Prefix      // see tenure.Roster
 
-	dissenters string // as reportDissenters has logged them
+	dissenters, outdated string // as reportDissenters and reportOutdated have logged them
 }
 
 // cession is the return of another member's clients.
@@ -155,8 +155,10 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 	}
 	slices.SortFunc(present, func(a, b *member) int { return cmp.Compare(a.Stint, b.Stint) })
 	wasAgreed, round, local := a.agreed, a.round, a.local
-	a.local = r.localClients(listed)
+	var outdated []string
+	a.local, outdated = r.localClients(listed)
 	w.decideRule(listed)
+	w.reportOutdated(outdated)
 	w.trackCessions(present, wasAgreed && a.agreed && w.judge.hasServed, now)
 	if !a.agreed {
 		if wasAgreed {

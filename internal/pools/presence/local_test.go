@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -68,6 +69,20 @@ func TestLocalClientsKeepTheirMembersWhileOneOf060TakesPart(t *testing.T) {
 		if got := f.answersAt(a.host, b.host, c.host); got != strings.Repeat(got[:1], 3) {
 			t.Errorf("after the upgrade, the members name %s", got)
 		}
+	}
+}
+
+func TestCrashedMemberOf060IsLoggedOnce(t *testing.T) {
+	f := newFleetAt(t, 0)
+	a, c := f.proxies[0], f.proxies[2]
+	var log strings.Builder
+	a.set.Log = slog.New(slog.NewTextHandler(&log, nil))
+	c.frozen = true
+	i := strings.LastIndex(f.text, `"groups_local":true,`) // in the entry of c
+	f.text = f.text[:i] + strings.TrimPrefix(f.text[i:], `"groups_local":true,`)
+	f.run(time.Minute)
+	if got := log.String(); strings.Count(got, "0.6.0") != 1 || !strings.Contains(got, "listeners="+c.listeners.Sentinels[0]+"\n") {
+		t.Errorf("the log has:\n%s", got)
 	}
 }
 
