@@ -205,7 +205,7 @@ func (i *nutcrackerImport) leftOut(path string, from *nutcrackerPool) {
 		{"server_failure_limit", "no counterpart: health checks decide which servers are down (health.fall), and failed connections are noticed at once"},
 		{"server_connections", "no counterpart: each event loop (loops) has one connection to each server"},
 		{"backlog", "no counterpart: Ringmain uses the maximum of the system"},
-		{"tcpkeepalive", "no counterpart: it is always on"},
+		{"tcpkeepalive", "clients of all pools get keep-alives by default (timeouts.client_keepalive)"},
 		{"reuseport", "no counterpart: one process serves a port, with several event loops (loops)"},
 	} {
 		if i.given(path, k.key) {
