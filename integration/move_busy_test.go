@@ -200,8 +200,11 @@ func TestStreamsThatGoByTypeShareTheirRoundTrips(t *testing.T) {
 	var trips atomic.Int64
 	giver := redistest.StartRelay(t, s[0].Addr())
 	giver.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
+		asks := false
 		return func(request []byte) []byte {
-			if bytes.Contains(request, []byte("XINFO")) {
+			asks = asks || bytes.Contains(request, []byte("XINFO"))
+			if asks && bytes.Contains(request, []byte("end-of-batch")) {
+				asks = false
 				trips.Add(1)
 			}
 			return request
@@ -222,7 +225,7 @@ func TestStreamsThatGoByTypeShareTheirRoundTrips(t *testing.T) {
 	p := startSole(t, durablePool, []string{nodeAt("a", giver, 1)})
 	storeStreams(t, p.Addr(), manyStreams)
 	p.change([]string{nodeAt("b", taker, 1)})
-	if n := executionsOf(t, s[1], "xclaim"); n < 2*manyStreams || trips.Load() > manyStreams/4 {
+	if n := executionsOf(t, s[1], "xclaim"); n < 2*manyStreams || trips.Load() == 0 || trips.Load() > manyStreams/4 {
 		t.Errorf("%d pending entries have arrived by type, after %d round trips", n, trips.Load())
 	}
 	for i := range manyStreams {
