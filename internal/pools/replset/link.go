@@ -18,7 +18,7 @@ const (
 	copyFactor = 3
 	// healTime replaces stallTime for a stream whose backlog may not last for backlogTime. TCP resumes such a stream after a short cut of
 	// the network, whereas a new link would need a full copy.
-	healTime, backlogTime = 20 * time.Second, time.Minute
+	healTime, backlogTime = 15 * time.Second, time.Minute
 	// rateTime is the time constant of a writeRate.
 	rateTime = 3 * time.Second
 	// maxDoublings limits how often fruitless replacements double that time. A new handshake costs less than a new stream or copy.

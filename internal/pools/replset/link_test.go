@@ -68,7 +68,7 @@ func TestSilentLinkIsReplacedAfterAWaitThatFitsItsCost(t *testing.T) {
 	}{
 		"a stream":                    {linkScene{hasStream: true}, stream},
 		"a stream beyond the backlog": {linkScene{hasStream: true, prepare: func(a, _ *server) { a.BacklogFrom = 1 << 40 }}, copied},
-		"a stream under load":         {linkScene{hasStream: true, prepare: writeBurst, second: writeBurst}, []int{20, 60}},
+		"a stream under load":         {linkScene{hasStream: true, prepare: writeBurst, second: writeBurst}, []int{15, 45}},
 		"a transfer":                  {linkScene{prepare: func(_, b *server) { b.Syncing = true }}, copied},
 		"a full socket":               {linkScene{prepare: func(a, b *server) { a.Saving, b.Syncing, b.end = 1, true, BlockedLink }}, copied},
 		"a stream beside the copy":    {linkScene{prepare: func(a, b *server) { a.Streaming, b.Syncing = 1, true }}, copied},
