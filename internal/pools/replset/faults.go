@@ -172,12 +172,7 @@ func (e *evidence) condition(code state.Code) state.Condition {
 		return e.found.trouble()
 	case state.Lagging:
 		return state.Condition{Code: code, Detail: maxLag.String()}
-	case state.CannotConnect:
-		if e.entry.Condition.Code == code { // from Node.relink
-			return e.entry.Condition
-		}
-		return state.Condition{Code: code, Address: e.primary.Address}
-	case state.CopyFails:
+	case state.CannotConnect, state.CopyFails:
 		return state.Condition{Code: code, Address: e.primary.Address}
 	}
 	return state.Condition{Code: code}
