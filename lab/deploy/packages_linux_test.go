@@ -134,7 +134,7 @@ func TestPackagesInstallUpgradeAndRemove(t *testing.T) {
 	first, second := mustPackages(t), t.TempDir()
 	tree := filepath.Join(t.TempDir(), "tree")
 	copyTree(t, root, tree)
-	config := filepath.Join(tree, "config.yaml")
+	config := filepath.Join(tree, "deploy", "packages", "config.yaml")
 	write(t, config, read(t, config)+"\n# A new comment.\n")
 	if err := makePackages(tree, second, "1.1.0", "deb rpm"); err != nil {
 		t.Fatal(err)
