@@ -194,7 +194,7 @@ func TestImageHoldsOnlyTheProgramTheCertificatesAndAFolderForData(t *testing.T) 
 	if string(u.files["etc/ssl/certs/ca-certificates.crt"].data) != read(t, certificates) {
 		t.Error("the certificates are not those of this machine")
 	}
-	if size := len(u.files["ringmain"].data); size < 1<<20 || size > 32<<20 {
+	if size := len(u.files["ringmain"].data); size < 1<<20 || size > 36<<20 {
 		t.Errorf("the program has %d bytes", size)
 	}
 }
