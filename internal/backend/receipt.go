@@ -54,11 +54,12 @@ func (r *receipt) Reply(_ uint64, b []byte, last bool) {
 // Failed implements Receiver.
 func (r *receipt) Failed(uint64, *Failure) { r.asking, r.text = false, nil }
 
-// excuse credits n bytes at minRate to the replies that wait for the link. Time cannot be saved up.
+// excuse credits n bytes at minRate to the replies that wait for the link. Time cannot be saved up. A connection with an overdue write
+// gets none, because its server refuses all requests meanwhile.
 func (l *echoLink) excuse(n int64) {
 	earned, now := time.Duration(min(n, 1<<32))*(time.Second/minRate), l.server.loop.Elapsed()
 	for _, c := range l.g.holding {
-		if p := &c.passage; p.holds && p.lacking == l {
+		if p := &c.passage; p.holds && p.lacking == l && c.overdue == 0 {
 			p.excused = min(p.excused+min(earned, p.heldFor(now)), maxExcuse)
 		}
 	}

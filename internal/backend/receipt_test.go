@@ -61,6 +61,14 @@ func TestReplyWaitsForANeededReplicaThatIsReceiving(t *testing.T) {
 	s.expect(1, ":1\r\n.")
 }
 
+func TestOverdueWriteWaitsForNoReceivingReplica(t *testing.T) {
+	s := newReceiptScene(t, 2)
+	s.c.overdue++
+	if took := s.run(maxExcuse, 1<<20); took > 2*muteAfter+time.Second {
+		t.Errorf("the server refuses requests for %v", took)
+	}
+}
+
 func TestWaitForAReceivingReplicaIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		minCopies, rate int
