@@ -91,7 +91,7 @@ func (c *Copier) completeStreams(items []*item) {
 func (it *item) setLastID(about reply) {
 	if it.written == 0 {
 		const group = reserved + "creates" // the only way to make an empty stream without using up an id
-		it.writes = [][]string{{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, {"XGROUP", "DESTROY", it.name(), group}}
+		it.writes = append(it.writes, []string{"XGROUP", "CREATE", it.name(), group, "0", "MKSTREAM"}, []string{"XGROUP", "DESTROY", it.name(), group})
 	}
 	if last := about.field("last-generated-id").text(); last != "" { // its entry may have been deleted
 		setID := []string{"XSETID", it.name(), last}

@@ -17,3 +17,11 @@ func TestRangeOfAStreamContinuesWithTheNextID(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsOfAnEmptyStreamAreStillDestroyedBeforeTheyAreRenewed(t *testing.T) {
+	it := item{key: "s", to: &party{link: &link{}}}
+	it.writes = [][]string{{"XGROUP", "DESTROY", "s", "g"}}
+	if it.setLastID(nil); it.writes[0][1] != "DESTROY" || it.writes[0][3] != "g" {
+		t.Errorf("the writes are %q", it.writes)
+	}
+}
