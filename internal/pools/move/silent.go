@@ -135,7 +135,8 @@ func (c *Copier) planComparison(g *party, set map[place]silentKey, isDoubtful fu
 				c.soil(g, at.key)
 			default:
 				to := c.parties[c.job.To([]byte(at.key))]
-				plan.renewed = append(plan.renewed, &item{key: at.key, from: g, to: to, database: database, kind: "stream"})
+				it := &item{key: at.key, from: g, to: to, database: database, kind: "stream", size: pieceBytes} // XINFO shows some entries
+				plan.renewed = append(plan.renewed, it)
 			}
 		}
 	}
@@ -148,7 +149,11 @@ func (c *Copier) compareSilent(all []*comparison) {
 	for _, of := range all {
 		renewed = append(renewed, of.renewed...)
 	}
-	c.renewGroups(renewed)
+	for len(renewed) > 0 && c.failure() == nil {
+		var group []*item
+		group, renewed = c.nextGroup(renewed)
+		c.renewGroups(group)
+	}
 	c.compareDumps(all)
 }
 

@@ -116,8 +116,9 @@ func (it *item) createGroup(group reply) *groupCopy {
 
 // readGroups adds the writes for the consumers and the next pending entries of the first groups. It returns the groups that have more.
 func (c *Copier) readGroups(groups []*groupCopy) (open []*groupCopy) {
+	const entryBytes = 64
 	turn := 0
-	for entries := int64(0); turn < len(groups) && entries < maxStep; turn++ {
+	for entries := int64(0); turn < len(groups) && entries*entryBytes < c.readBudget(groups[turn].stream.from); turn++ {
 		group, it := groups[turn], groups[turn].stream
 		if group.next == "-" {
 			it.askGiver("XINFO", "CONSUMERS", it.key, group.name)
