@@ -45,6 +45,8 @@ sed -i 's/max_ttl: 2m/max_ttl: 15s/' production/*/config.yaml; production/apply.
 		e.step("new passwords", func() {
 			q.run(q.blocks["Rotate passwords"][0])
 			e.logIn()
+			// A client that has left counts until its last command is answered.
+			q.run(`for host in db1 db2 db3; do while ssh $host ringmain status --json | grep -q '"previous_password"'; do sleep 0.5; done; done`)
 			q.run(q.blocks["Rotate passwords"][1])
 			// A connection outlasts its password.
 			q.run("for host in db1 db2 db3; do ssh $host ringmain-server-cli -e -p 7201 CLIENT KILL TYPE normal; done")
