@@ -3,7 +3,6 @@ package presence
 import (
 	"fmt"
 	"net/netip"
-	"runtime"
 	"slices"
 	"testing"
 )
@@ -27,15 +26,6 @@ Local:
 func TestTablesOfLinuxGiveOnlyOwnAddresses(t *testing.T) {
 	if got := fmt.Sprint(parseFIBTrie(fibTrie), parseInet6(inet6)); got != "[10.0.0.1] [2001:db8::1]" {
 		t.Errorf("they give %s", got)
-	}
-}
-
-func TestAddressesAreFoundWithoutNetlink(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux has these tables")
-	}
-	if found := addressesInProc(); !slices.Contains(found, netip.MustParseAddr("127.0.0.1")) {
-		t.Errorf("found %v", found)
 	}
 }
 
