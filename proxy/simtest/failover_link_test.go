@@ -133,7 +133,7 @@ func linkUnitMutants() []unitMutant {
 		{"a slow command counts as a stall", link, "«min(now.Sub(s.polled), maxStallStep)»", "now.Sub(s.polled)",
 			"TestTimeWithoutPollsAddsLittleToAStall", "the stall is"},
 		{"a full socket is a slow fork", link, "&& «l.end != BlockedLink»:", "true", dead, "a full socket"},
-		{"a copy is given up as soon as a stream", link, "return stallTime * «copyFactor»", "1", dead, "a transfer"},
+		{"a copy is given up as soon as a stream", link, "return «stallTime * copyFactor»", "stallTime", dead, "a transfer"},
 		{"a cut under load costs a full copy", link, "&& «l.writes.exceeds(room, backlogTime)»:", "room < 0", cut, "min_copies 1"},
 		{"refused writes wait for a cut to heal", link, "&& «!e.record.RefusesWrites()» &&", "true", cut, "min_copies 3"},
 		{"replacements do not back off", link, "l.patience(e) << «min(l.doublings, maxDoublings)»", "0", dead, "a stream"},
