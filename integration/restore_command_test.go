@@ -77,7 +77,7 @@ func TestBadFilesLeaveThePoolUnchanged(t *testing.T) {
 		{"b.rdb", nil, `b.rdb is missing, with the keys of node "b"`},
 		{"manifest.json", nil, "has no manifest.json"},
 		{"manifest.json", manifest[:100], "manifest.json is damaged"},
-		{"manifest.json", bytes.Replace(manifest, []byte(`"format": 1`), []byte(`"format": 2`), 1), "manifest.json is too new"},
+		{"manifest.json", bytes.Replace(manifest, []byte(`"format": 1`), []byte(`"format": 3`), 1), "manifest.json is too new"},
 		{"manifest.json", bytes.Replace(manifest, []byte(`"b.rdb"`), []byte(`"../b.rdb"`), 1), "manifest.json is damaged in entry 2"},
 	} {
 		dir := filepath.Join(t.TempDir(), "backup")
