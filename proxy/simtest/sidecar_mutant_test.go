@@ -87,7 +87,7 @@ func TestMistakesOfSidecarsAreCaught(t *testing.T) {
 		{"a returning server keeps keys", withScripts((*sidecarRun).stormWithIncompleteFlushes), sidecarcheck.ErrOldValue},
 		{"locks expire early", withScripts(storm, "'PX', ARGV[2]", "'PX', math.ceil(ARGV[2] / 2)"), sidecarcheck.ErrSecondHolder},
 		{"new sidecars know of no quarantine", withScripts(witness, "tonumber(ARGV[4]) > 0", "false"), sidecarcheck.ErrSecondHolder},
-		{"a repair leaves out the counters", withScripts(storm, "__ringmain:[cr]:*", "__ringmain:r:*"), sidecarcheck.ErrRepeatedNumber},
+		{"a repair leaves out the counters", withScripts(witness, "__ringmain:[cr]:*", "__ringmain:r:*"), sidecarcheck.ErrRepeatedNumber},
 		{"a lock that is held causes an error", withScripts(storm, "return seen({0})", "error('held')"), errNeedlessRefusal},
 		{"nobody repairs the quorum", withScripts(storm, "if redis.call('EXISTS', KEYS[2]) == 1 then", "if true then"), errNeedsOperator},
 		{"a notice is never replaced", withScripts(storm, "local set = redis.pcall('SET', KEYS[1], new)", "local set = old and {} or redis.pcall('SET', KEYS[1], new)"), errNeedsOperator},
