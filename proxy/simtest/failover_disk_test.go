@@ -174,7 +174,7 @@ func diskCaseOf(seed uint64) failoverCase {
 }
 
 func TestNoFullCopyDeletesAWriteWhateverTheDisksHave(t *testing.T) {
-	seeds := failoverSeeds(200, 5_000)
+	seeds := failoverSeeds(600, 5_000) // only about one run in fifty has a rebuild
 	seen := map[string]*atomic.Int64{"returning volumes": {}, "older disks": {}, "restored stores": {}, "rebuilds": {}}
 	explore(t, seeds, func(seed uint64, trace io.Writer) error {
 		r, err := runFailover(seed, trace, diskCaseOf(seed))
