@@ -153,7 +153,8 @@ const (
 
 // judgeRelease returns the outcome for one lock. states has the state of each server. The lock counts as released if at
 // least one server had it, and if a majority had it or may have had it (releaseNoAnswer). spare is the number of
-// servers that are not needed for a majority.
+// servers that are not needed for a majority. While answers are to come, it also waits for a majority that is rid of the
+// lock, so that the next command finds it free through any proxy.
 func judgeRelease(states []releaseState, spare int) releaseOutcome {
 	count := [releaseNoAnswer + 1]int{}
 	for _, s := range states {
@@ -162,6 +163,8 @@ func judgeRelease(states []releaseState, spare int) releaseOutcome {
 	switch {
 	case count[releaseNotHeld] > spare:
 		return outcomeNotHeld
+	case count[releasePending] > 0 && count[releasePending]+count[releaseNoAnswer] > spare:
+		return outcomeOpen
 	case count[releaseDone] > 0 && count[releaseNotHeld]+count[releasePending] <= spare:
 		return outcomeReleased
 	case count[releasePending] > 0:

@@ -82,6 +82,25 @@ func forAllStates(n int, choices []releaseState, f func([]releaseState)) {
 	next(0)
 }
 
+// One server is down, and the release is late on another. After a reply without that server, the next release would find the lock there.
+func TestLockIsNotReleasedAgainThroughAnotherProxy(t *testing.T) {
+	sc := newScene(t, 3, 2)
+	sc.cutOff(0, 0)
+	sc.cutOff(1, 0)
+	sc.pass(time.Second) // until no server is being checked
+	sc.expect(0, "SET lock:a t NX PX 10000", "+OK")
+	requests := 0
+	sc.unordered = true
+	sc.holdsBack = func([]string) time.Duration {
+		if requests++; requests == 2 {
+			return 20 * time.Millisecond
+		}
+		return 0
+	}
+	sc.expect(0, "DELIFEQ lock:a t", ":1")
+	sc.expect(1, "DELIFEQ lock:a t", ":0")
+}
+
 // A proxy takes a lock, but must release it: the client has disconnected, or there is no fencing number for it. The
 // messages with this release take 10 ms. Before they arrive, another proxy releases the lock and takes it again with the
 // same token. This newer lock must stay.
