@@ -20,6 +20,8 @@ type extension struct {
 	op    string // the new op, which this extension stores
 	began voting.Instant
 	era   uint64 // see voting.Call
+	// seen has the ops that servers have reported before the client got its reply.
+	seen []string
 	// ops[s] has all ops that the locks may have on server s.
 	ops     [][]string
 	states  []extendState
@@ -156,6 +158,7 @@ func (x *extension) askAgain(server int, ops []voting.Value) bool {
 	if x.rounds[server] >= maxRounds || len(seen) == 0 {
 		return false
 	}
+	x.seen = addOps(x.seen, seen...)
 	call := voting.Call{Server: server, Script: extendScript, Keys: scriptKeys(x.r.Keys), Args: x.nextArgs(server, seen), Within: x.terms.timeout, Era: x.era}
 	x.e.servers.Call(call, func(a voting.Answer) { x.answered(server, a) })
 	return true
@@ -232,10 +235,24 @@ func (x *extension) end(result Result) {
 	if result.Verdict == No {
 		x.e.forget(x.r.Keys, x.r.Token, "") // "" removes the locks with all their ops
 	} else {
+		x.shareSeenOps()
 		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
 	}
 	if result.Verdict == Yes {
 		x.regain.begin()
 	}
 	x.done(result)
+}
+
+// shareSeenOps expects the ops that some servers have reported on those that have not answered, too. What these report after
+// the client's reply must not be used, so a far server would otherwise keep the locks beyond their release.
+func (x *extension) shareSeenOps() {
+	for server, state := range x.states {
+		if state != extendPending && state != extendUnknown {
+			continue
+		}
+		if all := addOps(x.seen, x.ops[server]...); all != nil { // older ops come first, see settleOp
+			x.ops[server] = all
+		}
+	}
 }

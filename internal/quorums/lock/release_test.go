@@ -101,6 +101,22 @@ func TestLockIsNotReleasedAgainThroughAnotherProxy(t *testing.T) {
 	sc.expect(1, "DELIFEQ lock:a t", ":0")
 }
 
+// Another proxy takes the lock over, and learns its op from the near servers. The far one answers each request after the client's reply.
+func TestReleaseAfterATakeoverReachesAFarServer(t *testing.T) {
+	for _, pause := range []time.Duration{0, time.Second} {
+		sc := newScene(t, 3, 2)
+		sc.pass(time.Second) // until no server is being checked
+		sc.expect(0, "SET lock:a t NX PX 10000", "+OK")
+		sc.pass(time.Second)
+		sc.servers[2].slowness = 10 * time.Millisecond
+		sc.expect(1, "RINGMAIN.EXTEND lock:a t PX 10000", ":")
+		sc.pass(pause)
+		sc.expect(1, "DELIFEQ lock:a t", ":1")
+		sc.pass(time.Second)
+		sc.expectHeld("lock:a", "- - -")
+	}
+}
+
 // A proxy takes a lock, but must release it: the client has disconnected, or there is no fencing number for it. The
 // messages with this release take 10 ms. Before they arrive, another proxy releases the lock and takes it again with the
 // same token. This newer lock must stay.
