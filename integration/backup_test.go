@@ -199,6 +199,9 @@ func restoreNodeWithReplicas(t *testing.T, file, commands string) {
 		if len(b.proxies) == 1 {
 			restore("systemctl stop ringmain\n" + strings.Replace(commands, "until", "systemctl start ringmain\nuntil", 1))
 		}
+		// After a full copy, Redis can hold the stream back for a second, which is longer than a switchover waits.
+		execute(t, b.Server, "SET", "later", "1")
+		execute(t, b.Server, "DEL", "later")
 		b.switchTo("l", list[1])
 		expectPlain(t, b.Addr(), list[0])
 	})
