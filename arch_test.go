@@ -74,7 +74,7 @@ var mayImport = map[string][]string{
 	"metric":      nil,
 	"misfit":      {"resp"},
 	"terms":       {"command"},
-	"voting":      {"resp", "serverinfo", "servererr", "terms"},
+	"voting":      {"resp", "serverinfo", "servererr", "terms", "wording"},
 	"record":      nil,
 	"redisconn":   {"health"},
 	"resp":        {"servererr"},

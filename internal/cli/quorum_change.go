@@ -49,11 +49,9 @@ func changeable(name string, old, cfg *config.Config) error {
 
 // quorumChange changes the settings that must be equal in all proxies of a quorum. Each server stores them.
 type quorumChange struct {
-	voting.Change
+	plan *voting.Plan
 	name string
 	cfg  *config.Config // the new configuration
-	// servers has those of cfg before the change, or nil for one that has not answered.
-	servers []*voting.Inspection
 	// pauses has the times for which the changed servers cast no vote on locks, unless they are 0.
 	pauses []time.Duration
 	agree  int // the number of servers that use the new configuration
@@ -65,13 +63,17 @@ type quorumChange struct {
 // user must do something else afterwards, changeServers returns an error. It is not an error if a minority of the
 // servers is empty and Ringmain will initialise them itself.
 func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config, force bool) error {
-	c := &quorumChange{Change: voting.Change{From: old.Shared(name), To: cfg.Shared(name)}, name: name, cfg: cfg}
-	if c.From.Equal(c.To) {
+	change := voting.Change{From: old.Shared(name), To: cfg.Shared(name)}
+	if change.From.Equal(change.To) {
 		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers: "+
 			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS", name)
 	}
+	c := &quorumChange{name: name, cfg: cfg}
 	var err error
-	if flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) { err = c.prepare(ctx, old, force) }); err != nil {
+	flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) {
+		c.plan, err = quorums.PlanChange(ctx, cfg, name, change, old.Quorums[name].Nodes, voting.ChangeOptions{Force: force})
+	})
+	if err != nil {
 		return fmt.Errorf("quorum %q: nothing was changed: %w", name, err)
 	}
 	nodes := cfg.Quorums[name].Nodes
@@ -95,14 +97,14 @@ func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 	changed, pause := false, time.Duration(0)
 	client, err := quorums.Client(c.cfg, c.name, server)
 	if err == nil {
-		changed, pause, err = c.ForLagging(c.servers, server).Apply(quorums.AskThrough(ctx, client), server)
+		changed, pause, err = c.plan.Apply(quorums.AskThrough(ctx, client), server)
 		_ = client.Close()
 	}
 	if pause > 0 {
 		c.pauses = append(c.pauses, pause)
 	}
 	willBeSetUp := c.cfg.Repairs(c.name) || !c.cfg.Quorums[c.name].Persistent()
-	if errors.Is(err, voting.ErrNoIdentity) && willBeSetUp {
+	if errors.Is(err, voting.ErrNoIdentity) && !errors.Is(err, voting.ErrUnfit) && willBeSetUp {
 		c.empty++
 		return "has no identity: if it is empty, Ringmain sets it up when it runs with the new configuration"
 	}

@@ -220,6 +220,62 @@ func TestQuorumChangeListsAReplacedServerOnlyIfItIsEmpty(t *testing.T) {
 	}
 }
 
+// copyOf starts a server with the identity that another one has now.
+func copyOf(t *testing.T, original *redistest.Server) *redistest.Server {
+	s := redistest.Start(t, durable...)
+	for _, key := range []string{"__ringmain:quorum", "__ringmain:settings"} {
+		value, _ := original.Do("GET", key)
+		do(t, s, "SET", key, value)
+	}
+	return s
+}
+
+func TestQuorumChangeRefusesACopyWhoseOriginalAnswers(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	with := func(s *redistest.Server) string { return strings.Replace(old, servers[2].Addr(), s.Addr(), 1) }
+	copies := []*redistest.Server{copyOf(t, servers[0]), copyOf(t, servers[1]), copyOf(t, servers[2])}
+	refusal := "nothing was changed: " + copies[2].Addr() + " is a copy of " + servers[2].Addr()
+	expectChange(t, "a copy", old, with(copies[2]), refusal, "--force")
+	expectChange(t, "a copy of another seat", old, with(copies[0]), "nothing was changed: "+copies[0].Addr()+" has the data of another server")
+	expectChange(t, "copies of all", old, quorumOf("fsync_always", copies[0].Addr(), copies[1].Addr(), copies[2].Addr()), "is a copy of")
+	id, _ := servers[2].Do("GET", "__ringmain:quorum")
+	do(t, servers[2], "SET", "__ringmain:quorum", fmt.Sprint(id, "2"))
+	expectChange(t, "after a repair of the original", old, with(copies[2]), refusal)
+	do(t, servers[2], "ACL", "SETUSER", "default", "-info")
+	expectChange(t, "an original that refuses", old, with(copies[2]), "may be an outdated copy")
+	do(t, servers[2], "CONFIG", "SET", "requirepass", "another")
+	expectChange(t, "an original with another password", old, with(copies[2]), "may be an outdated copy")
+	do(t, copies[2], "FLUSHALL")
+	expectChange(t, "after the advice", old, with(copies[2]), changeIsDone)
+}
+
+func TestQuorumChangeAcceptsTheDiskOfAStoppedServer(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	next := strings.Replace(old, servers[2].Addr(), copyOf(t, servers[2]).Addr(), 1)
+	servers[2].Kill()
+	expectChange(t, "a moved disk", old, next, changeIsDone)
+	if err := servers[2].Restart(); err != nil {
+		t.Fatal(err)
+	}
+	expectChange(t, "again, after the barred original has returned", old, next, changeIsDone)
+}
+
+func TestQuorumChangeRefusesAServerThatCouldNotVote(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	empty := redistest.Start(t, "appendonly", "yes", "appendfsync", "everysec")
+	next := strings.Replace(old, servers[2].Addr(), empty.Addr(), 1)
+	expectChange(t, "with everysec", old, next, "nothing was changed: "+empty.Addr()+" could not vote, because it may lose acknowledged writes: appendfsync", "--force")
+	alias := strings.Replace(servers[0].Addr(), ".1:", ".2:", 1)
+	expectChange(t, "another name of a server", old, strings.Replace(old, servers[2].Addr(), alias, 1), "nothing was changed: "+alias+" is the same server")
+	do(t, empty, "CONFIG", "SET", "appendfsync", "always")
+	do(t, servers[0], "CONFIG", "SET", "appendfsync", "everysec")
+	expectChange(t, "while another cannot vote", old, next, "only 1 of the 3")
+	do(t, servers[0], "CONFIG", "SET", "appendfsync", "always")
+	expectChange(t, "after the advice", old, next, changeIsDone)
+	do(t, empty, "CONFIG", "SET", "appendfsync", "everysec")
+	expectChange(t, "new patterns", next, strings.Replace(next, "quorum: safe", "quorum: safe, max_ttl: 2m", 1), ", and could not vote, because it")
+}
+
 func TestQuorumChangeSparesAServerThatLocksStillNeed(t *testing.T) {
 	servers, old, _ := startQuorum(t)
 	next := replacing(t, old, servers[2])

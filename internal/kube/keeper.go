@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -28,6 +29,7 @@ const (
 type Quorum interface {
 	Name() string
 	Initialise(ctx context.Context, cfg *config.Config, record voting.InitRecord) (already bool, _ error)
+	PlanChange(ctx context.Context, cfg *config.Config, change voting.Change) (*voting.Plan, error)
 	Client(cfg *config.Config, server int) (redisconn.Client, error)
 	AdminClient(cfg *config.Config, server int, password string) (redisconn.Client, error)
 	Lacking(ctx context.Context, cfg *config.Config) (int, error)
@@ -174,12 +176,16 @@ func (k *Keeper) initialiseOnce(ctx context.Context, cfg *config.Config, record 
 
 // visitServers gives all servers the settings of cfg, and returns nil if all vote with them.
 func (k *Keeper) visitServers(ctx context.Context, cfg *config.Config) error {
+	plan, err := k.planChange(ctx, cfg)
+	if err != nil {
+		return err
+	}
 	pods := k.pods(cfg)
 	errs := make([]error, len(pods))
 	var visits sync.WaitGroup
 	for i, pod := range pods {
 		visits.Go(func() {
-			if err := k.visit(ctx, cfg, i); err != nil {
+			if err := k.visit(ctx, cfg, plan, i); err != nil {
 				errs[i] = fmt.Errorf("the server in Pod %s: %w", pod, err)
 			}
 		})
@@ -187,7 +193,7 @@ func (k *Keeper) visitServers(ctx context.Context, cfg *config.Config) error {
 	visits.Wait()
 	empty := 0
 	for _, err := range errs {
-		if errors.Is(err, errEmpty) {
+		if errors.Is(err, errEmpty) || errors.Is(err, voting.ErrNoIdentity) {
 			empty++
 		}
 	}
@@ -203,15 +209,24 @@ func (k *Keeper) visitServers(ctx context.Context, cfg *config.Config) error {
 var errEmpty = errors.New("it is empty, and waits for a proxy to repair it")
 
 // visit is visitServers for the server with this index.
-func (k *Keeper) visit(ctx context.Context, cfg *config.Config, server int) error {
+func (k *Keeper) visit(ctx context.Context, cfg *config.Config, plan *voting.Plan, server int) error {
 	client, err := k.Quorum.Client(cfg, server)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = client.Close() }()
 	ask := func(args ...any) (any, error) { return client.Do(ctx, args...).Result() }
-	if err := k.change(ask, cfg, server); err != nil {
+	switch changed, _, err := plan.Apply(ask, server); {
+	case errors.Is(err, voting.ErrOtherSettings):
+		return errors.New("it has another list of servers, or patterns that are not recorded: set quorum.count, quorum.locks and quorum.counters to what it has")
+	case errors.Is(err, voting.ErrUnfit):
+		return fmt.Errorf("it %w", err)
+	case errors.Is(err, voting.ErrNoIdentity):
+		return errEmpty
+	case err != nil:
 		return err
+	case changed:
+		k.Log.Info("a server has the new patterns", "pod", k.pods(cfg)[server])
 	}
 	switch found, err := voting.Inspect(voting.FsyncAlways, ask); {
 	case err != nil:
@@ -224,21 +239,11 @@ func (k *Keeper) visit(ctx context.Context, cfg *config.Config, server int) erro
 	return nil
 }
 
-// change does what `ringmain quorum change` does, from any recorded settings. It never changes the list of servers.
-func (k *Keeper) change(ask voting.Ask, cfg *config.Config, server int) error {
+// planChange plans the change from any recorded settings to those of cfg. It never changes the list of servers.
+func (k *Keeper) planChange(ctx context.Context, cfg *config.Config) (*voting.Plan, error) {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout/3) // a server that hangs must leave time for the others
+	defer cancel()
 	to := cfg.Shared(k.Quorum.Name())
-	for hash := range k.history {
-		from := terms.Shared{Nodes: to.Nodes, Hash: hash, LockLife: k.history.quarantineBefore(to.Hash)}
-		changed, _, err := voting.Change{From: from, To: to}.Apply(ask, server)
-		switch {
-		case errors.Is(err, voting.ErrOtherSettings):
-			continue
-		case errors.Is(err, voting.ErrNoIdentity):
-			return errEmpty
-		case changed:
-			k.Log.Info("a server has the new patterns", "pod", k.pods(cfg)[server])
-		}
-		return err
-	}
-	return errors.New("it has another list of servers, or patterns that are not recorded: set quorum.count, quorum.locks and quorum.counters to what it has")
+	from := terms.Shared{Nodes: to.Nodes, Hash: to.Hash, LockLife: k.history.quarantineBefore(to.Hash)}
+	return k.Quorum.PlanChange(ctx, cfg, voting.Change{From: from, OrFrom: slices.Collect(maps.Keys(k.history)), To: to})
 }

@@ -151,6 +151,8 @@ func TestKeeperInitialisesAtOnceAndOnlyOnce(t *testing.T) {
 	w.round("with new servers", "<nil>")
 	w.do(0, "FLUSHALL")
 	w.round("with one wiped server", "shop-quorum-0: it is empty")
+	w.do(0, "CONFIG", "SET", "appendfsync", "everysec")
+	w.round("with one that no proxy would repair", "could not vote, because it may lose")
 	w.onAll("FLUSHALL")
 	w.round("with wiped servers", "kubectl -n shop exec deployment/shop-keeper -- /ringmain quorum init safe --wait 5m --config "+w.file)
 	w.configure(onlyCounters)

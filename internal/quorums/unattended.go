@@ -20,6 +20,11 @@ func (u Unattended) Initialise(ctx context.Context, cfg *config.Config, record v
 	return result.Already, err
 }
 
+// PlanChange is the function of that name, for a change that keeps the list of servers.
+func (u Unattended) PlanChange(ctx context.Context, cfg *config.Config, change voting.Change) (*voting.Plan, error) {
+	return PlanChange(ctx, cfg, u.Name(), change, cfg.Quorums[u.Name()].Nodes, voting.ChangeOptions{})
+}
+
 // Client returns a client with the quorum's login for the server with this index. The caller must close it.
 func (u Unattended) Client(cfg *config.Config, server int) (redisconn.Client, error) {
 	return Client(cfg, u.Name(), server)

@@ -9,7 +9,7 @@ func quorumMutants() []unitMutant {
 		call    = "quorums/voting/call.go"
 		change  = "quorums/voting/change.go"
 		check   = "quorums/voting/change_check.go"
-		prepare = "cli/quorum_change_check.go"
+		prepare = "quorums/voting/change_plan.go"
 		seats   = "quorums/voting/seats.go"
 		stored  = "quorums/voting/stored.go"
 
@@ -19,7 +19,7 @@ func quorumMutants() []unitMutant {
 		replaced = inLock + "TestReplacedServerIsNeverCountedAgain"
 		twoEras  = inLock + "TestVotesOfTwoErasAreNotCounted"
 		itself   = inLock + "TestServerThatInitialisesItselfWaitsForTheLocksOfTheReplacedOne"
-		spares   = "TestQuorumChangeSparesAServerThatLocksStillNeed"
+		spares   = "cli/TestQuorumChangeSparesAServerThatLocksStillNeed"
 		pauses   = "cli/TestQuorumChangeOnlyPausesLocksThatCanOutlastTheNewQuarantine"
 	)
 	return []unitMutant{
@@ -82,15 +82,17 @@ func quorumMutants() []unitMutant {
 			inLock + "TestNewServerWaitsUntilAMajorityKnowsItsTurn", "too early"},
 		{"a new server takes its seat at once", stored, "|| «q.isVacated(s.index)»)", "true", itself, "B and D:"},
 		{"a new server takes its seat without a quarantine", stored, "&& «q.initialisesItself()» {", "false", itself, "without a quarantine"},
-		{"a change may lose the majority", check, "; «members <= len(servers)/2» {", "false",
+		{"a change may lose the majority", prepare, "; «members <= len(p.servers)/2» {", "false",
 			"cli/TestQuorumChangeKeepsAMajorityWithTheData", "two servers at once:"},
-		{"a wrong address replaces a server", prepare, "if «c.servers[seat] == nil» {", "false", "TestQuorumChangeKeepsAMajorityWithTheData", "a wrong address:"},
-		{"a replaced server is listed with its data", check, "if «c.isOutdated(servers, seat)» {", "false",
+		{"a wrong address replaces a server", check, "nil && «options.StartsServers»:", "true", "cli/TestQuorumChangeKeepsAMajorityWithTheData", "a wrong address:"},
+		{"a copy replaces its running original", check, "case «former.Inspection != nil» &&", "false", "cli/TestQuorumChangeRefusesACopyWhoseOriginalAnswers", "a copy:"},
+		{"a server that cannot vote replaces another", check, `; «problem != ""» {`, "false", "cli/TestQuorumChangeRefusesAServerThatCouldNotVote", "with everysec:"},
+		{"a replaced server is listed with its data", check, "case «c.isOutdated(p.servers, seat)»:", "false",
 			"cli/TestQuorumChangeListsAReplacedServerOnlyIfItIsEmpty", "the way back:"},
-		{"a server is replaced during a quarantine", prepare, "case «voters <= len(nodes)/2»:", "false", spares, "during a quarantine:"},
+		{"a server is replaced during a quarantine", prepare, "case «voters <= len(p.servers)/2»:", "false", spares, "during a quarantine:"},
 		{"a server is replaced while another lacks locks", prepare, "&& «n > 0» {", "false", spares, "with a lacking lock:"},
-		{"a replaced server without persistence runs on", prepare, "if «!q.Persistent()» {", "false",
-			"TestQuorumChangeWithoutPersistenceNeedsTheReplacedServerStopped", "while it runs:"},
+		{"a replaced server without persistence runs on", prepare, "if «p.persistence != FsyncAlways» {", "false",
+			"cli/TestQuorumChangeWithoutPersistenceNeedsTheReplacedServerStopped", "while it runs:"},
 		{"a lagging server misses a pause", check, "«s.Quarantine()»", "0", "cli/TestQuorumChangeBringsUpAServerThatHasMissedEarlierOnes", "outlast the quarantine"},
 		{"new addresses bar a majority", seats, "if «len(replaced) > servers/2» {", "false", "TestTurnsOnlyGrowIfAMajorityKeepsItsAddresses", "xyz"},
 	}

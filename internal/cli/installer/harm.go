@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/quorums/voting"
 )
 
 // checkHarm returns an error if a valid folder would lock clients or proxies out, or put data at risk. It names all causes at once,
@@ -27,6 +28,9 @@ func (c *change) checkHarm(ctx context.Context) error {
 		return err
 	}
 	toQuorum := errors.Join(c.planQuorumUpdate(ctx), c.checkCounters(ctx))
+	if errors.Is(toQuorum, voting.ErrCopy) {
+		return toQuorum
+	}
 	if c.Force {
 		if toQuorum != nil { // Force may have been meant for something else
 			c.printf("warning: %v", toQuorum)

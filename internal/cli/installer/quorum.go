@@ -91,11 +91,13 @@ type quorumUpdate struct {
 	client        redisconn.Client // belongs to the server's update
 	index         int
 	before, after *fileSet
+	plan          *voting.Plan
 	isApplied     bool
 	pause         time.Duration // for which the server casts no vote on locks
 }
 
-// planQuorumUpdate sets c.quorumUpdate if the running server needs one. Its error is a harm, which Force accepts.
+// planQuorumUpdate sets c.quorumUpdate if the running server needs one. Its error is a harm, which Force accepts unless it wraps
+// voting.ErrCopy.
 func (c *change) planQuorumUpdate(ctx context.Context) error {
 	was, _ := c.before.quorumServer()
 	index, port := c.after.quorumServer()
@@ -116,12 +118,19 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 		return fmt.Errorf("the quorum's server on port %s cannot be examined (%w): try again", port, err)
 	case !found.Initialised(), found.Mismatch(index, to.Nodes, to.Hash, voting.FsyncAlways) == "":
 		return nil
-	case found.Mismatch(index, from.Nodes, from.Hash, voting.FsyncAlways) != "":
+	}
+	// apply.sh starts a new machine's server after all have their files, and checkMayVote has tried its settings by then.
+	plan, harm := quorums.PlanChange(ctx, c.after.config, c.after.quorumName(), voting.Change{From: from, To: to}, c.before.quorum().Nodes,
+		voting.ChangeOptions{StartsServers: true})
+	if !plan.Accepts(found, index) {
 		return fmt.Errorf("the quorum's server on port %s has neither the installed settings nor the folder's: use ringmain quorum change first", port)
 	}
-	c.quorumUpdate = &quorumUpdate{client: running.client, index: index, before: c.before, after: c.after}
-	if err := c.checkMajorityStays(ctx); err != nil || c.PauseQuorum || c.Force {
-		return err
+	c.quorumUpdate = &quorumUpdate{client: running.client, index: index, before: c.before, after: c.after, plan: plan}
+	if harm != nil {
+		return fmt.Errorf("the quorum's servers cannot change: %w", harm)
+	}
+	if c.PauseQuorum || c.Force {
+		return nil
 	}
 	if pause := (voting.Change{From: from, To: to}).Pause(); pause > 0 {
 		return fmt.Errorf("the quorum's longest max_ttl gets shorter, so no lock can be taken or extended for %v: add --pause-quorum when that suits you",
@@ -129,26 +138,6 @@ func (c *change) planQuorumUpdate(ctx context.Context) error {
 	}
 	if len(voting.Replaced(from.Addresses, to.Addresses)) > len(to.Addresses)/2 {
 		return errors.New("most of the quorum's servers get other addresses, so its locks and counters pause: add --pause-quorum when that suits you")
-	}
-	return nil
-}
-
-// checkMajorityStays returns an error if the list of servers changes, and too few of the new one have the quorum's data. A replaced
-// server never counts again, so the others alone must be able to repair its successor.
-func (c *change) checkMajorityStays(ctx context.Context) error {
-	change := voting.Change{From: c.before.sharedSettings(), To: c.after.sharedSettings()}
-	if change.From.Nodes == change.To.Nodes {
-		return nil
-	}
-	servers := make([]*voting.Inspection, len(change.To.Addresses))
-	for i := range servers {
-		if client, err := quorums.Client(c.after.config, c.after.quorumName(), i); err == nil {
-			servers[i], _ = voting.Inspect(voting.FsyncAlways, quorums.AskThrough(ctx, client)) // nil if it does not answer
-			_ = client.Close()
-		}
-	}
-	if err := change.Check(servers, c.after.quorum().Nodes); err != nil {
-		return fmt.Errorf("the quorum's servers cannot change: %w", err)
 	}
 	return nil
 }
@@ -166,19 +155,18 @@ func (u *quorumUpdate) apply(ctx context.Context) error {
 		return nil
 	}
 	u.isApplied = true // also if only the reply is lost
-	return u.set(ctx, u.before, u.after)
+	return u.set(ctx, u.plan.Apply)
 }
 
 func (u *quorumUpdate) takeBack(ctx context.Context) error {
 	if u == nil || !u.isApplied {
 		return nil
 	}
-	return u.set(ctx, u.after, u.before)
+	return u.set(ctx, voting.Change{From: u.after.sharedSettings(), To: u.before.sharedSettings()}.Apply)
 }
 
-func (u *quorumUpdate) set(ctx context.Context, from, to *fileSet) (err error) {
-	change := voting.Change{From: from.sharedSettings(), To: to.sharedSettings()}
-	if _, u.pause, err = change.Apply(quorums.AskThrough(ctx, u.client), u.index); err != nil {
+func (u *quorumUpdate) set(ctx context.Context, apply func(voting.Ask, int) (bool, time.Duration, error)) (err error) {
+	if _, u.pause, err = apply(quorums.AskThrough(ctx, u.client), u.index); err != nil {
 		return fmt.Errorf("the quorum's server: %w", err)
 	}
 	return nil

@@ -1,6 +1,8 @@
 package installer
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -150,6 +152,45 @@ func TestAddedPatternAndReplacedServerNeedNoConsentButAMajority(t *testing.T) {
 	m.expect("the update", c.quorumUpdate.apply(ctx), "")
 	if m.do(m.quorum[0], "EXISTS", voting.QuarantineKey) != int64(0) {
 		t.Error("locks pause")
+	}
+}
+
+func TestReplacedServerGetsTheChecksOfQuorumChange(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	m.expect("a new quorum", m.await(m.newRecord(), true), "")
+	before, original := m.files(someLocks), m.quorum[2]
+	m.quorum[2] = redistest.Start(t, "appendonly", "yes", "appendfsync", "everysec")
+	c := m.change(someLocks, someLocks)
+	c.before = before
+	m.expect("with everysec", c.planQuorumUpdate(ctx), "could not vote")
+	m.do(m.quorum[2], "CONFIG", "SET", "appendfsync", "always")
+	m.do(m.quorum[1], "SET", voting.QuarantineKey, 1, "EX", 100)
+	m.expect("during a quarantine", c.planQuorumUpdate(ctx), "no lock could be taken")
+	m.do(m.quorum[1], "DEL", voting.QuarantineKey)
+	m.do(m.quorum[2], "SET", voting.IdentityKey, m.do(original, "GET", voting.IdentityKey))
+	c.Force, c.Ask = true, func(context.Context, config.Admin) (*Proxy, error) { return nil, errors.New("no proxy") }
+	m.expect("a copy", c.checkHarm(ctx), "is a copy of")
+	m.quorum[2].Kill()
+	m.expect("a server that has yet to start", c.planQuorumUpdate(ctx), "")
+}
+
+func TestMachineCatchesUpWithSeveralChangesOfThePatterns(t *testing.T) {
+	m, ctx := newMachine(t), t.Context()
+	m.expect("a new quorum", m.await(m.newRecord(), true), "")
+	c := m.change(someLocks+someCounters, strings.Replace(someLocks, "lock:*", "job:*", 1))
+	for i, s := range m.quorum {
+		ask := func(args ...any) (any, error) { return s.Do(args...) }
+		if first := m.files(someLocks).sharedSettings(); i == 0 {
+			m.do(s, "SET", voting.TermsKey, first.Text)
+		} else {
+			_, _, err := voting.Change{From: first, To: c.before.sharedSettings()}.Apply(ask, i)
+			m.expect("the change that it misses", err, "")
+		}
+	}
+	m.expect("the plan", c.planQuorumUpdate(ctx), "")
+	m.expect("the update", c.quorumUpdate.apply(ctx), "")
+	if got := m.do(m.quorum[0], "GET", voting.SettingsKey); got != c.after.sharedSettings().Hash {
+		t.Errorf("the server has the settings %v", got)
 	}
 }
 

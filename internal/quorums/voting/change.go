@@ -25,12 +25,18 @@ var ErrNoIdentity = errors.New(noIdentity)
 type Change struct {
 	// From needs no Text, because servers usually have it.
 	From, To terms.Shared
+	// OrFrom has the hashes of further settings that servers may have. From.LockLife must cover their locks.
+	OrFrom []string
 	// AtLeast is the shortest pause.
 	AtLeast time.Duration
 }
 
+func (c Change) isFrom(hash string) bool {
+	return hash == c.From.Hash || slices.Contains(c.OrFrom, hash)
+}
+
 // Apply changes one server, which must have the same index in both configurations. changed is false if it has the new one already.
-// Otherwise, it casts no vote on locks for the time pause.
+// Otherwise, it casts no vote on locks for the time pause. It checks no other server: begin with Plan.
 func (c Change) Apply(ask Ask, server int) (changed bool, pause time.Duration, err error) {
 	var f facts
 	if err := f.askStored(ask); err != nil {
@@ -46,11 +52,11 @@ func (c Change) Apply(ask Ask, server int) (changed bool, pause time.Duration, e
 		return false, 0, ErrOtherSettings
 	case has.Equal(c.To):
 		return false, 0, nil
-	case !has.Equal(c.From):
+	case has.Nodes != c.From.Nodes || !c.isFrom(has.Hash):
 		return false, 0, ErrOtherSettings
 	}
-	if c.From.Text == "" {
-		c.From.Text = found.terms
+	if c.From.Text == "" || c.From.Hash != has.Hash {
+		c.From.Hash, c.From.Text = has.Hash, found.terms
 	}
 	earlier, err := askTTL(ask, earlierKey)
 	if err != nil {

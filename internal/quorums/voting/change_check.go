@@ -7,23 +7,50 @@ import (
 	"ringmain/internal/quorums/terms"
 )
 
-// This file finds out whether a change is safe, before any server gets it. Each function takes the servers of the new list, with nil for
-// one that could not be inspected.
+// This file has the checks of Change.Plan on what the servers store.
 
-// Check returns an error if a new list of servers lacks a majority with the quorum's data, or has a server with outdated data. names are
-// for the error.
-func (c Change) Check(servers []*Inspection, names []string) error {
-	if c.From.Nodes == c.To.Nodes {
+// checkCopy returns an error if the next server of a seat has got its data from the former one, which has gone on voting since.
+func (c Change) checkCopy(former, next Surveyed, seat int, force bool) error {
+	if next.Inspection == nil || next.IsSameProcess(former.Inspection) {
 		return nil
 	}
-	if members := c.members(servers); members <= len(servers)/2 {
-		return fmt.Errorf("only %d of the %d servers in the new list answer with the quorum's data and the old configuration, so it would "+
-			"lose its majority. Start the others, check the old configuration with ringmain check --servers, and replace one server at a time", members, len(servers))
+	const advice = "empty it (FLUSHALL), and Ringmain fills it from the others"
+	switch id := next.identity(); {
+	case id.Nodes != c.From.Nodes || id.Index != seat:
+		return nil
+	case former.Inspection != nil && former.identity().Set == id.Set && former.identity().Index == seat:
+		return fmt.Errorf("%s is a copy of %s, which still runs. The copy %w, even if the original stops now: %s", next.Name, former.Name, ErrCopy, advice)
+	case former.Refusal != nil && !force:
+		return fmt.Errorf("%s may be an outdated copy of %s, which answers, but cannot be checked (%w): %s. If that is another server by now, add --force",
+			next.Name, former.Name, former.Refusal, advice)
 	}
-	for _, seat := range Replaced(c.From.Addresses, c.To.Addresses) {
-		if c.isOutdated(servers, seat) {
-			return fmt.Errorf("%s has data from before it was replaced, and would repeat numbers: empty it first, which deletes only its own copy", names[seat])
+	return nil
+}
+
+// checkSuccessor returns an error if a seat's next server could not vote. The former one would be barred for good nevertheless.
+func (p *Plan) checkSuccessor(found Survey, seat int, options ChangeOptions) error {
+	c, next := p.change, found.Next[seat]
+	switch {
+	case next.Inspection == nil && options.StartsServers:
+		return nil
+	case next.Inspection == nil:
+		return fmt.Errorf("%s cannot be checked: start it first, and check its address, login and TLS", next.Name)
+	case c.isOutdated(p.servers, seat):
+		return fmt.Errorf("%s has data from before it was replaced, and would repeat numbers: empty it first, which deletes only its own copy", next.Name)
+	case next.IsSameProcess(found.Former[seat].Inspection):
+		return nil
+	}
+	for other, s := range found.Next {
+		if other != seat && next.IsSameProcess(s.Inspection) {
+			return fmt.Errorf("%s is the same server as %s: correct the address", next.Name, s.Name)
 		}
+	}
+	if problem := next.Problem(p.persistence); problem != "" {
+		return fmt.Errorf("%s %w, because it %s. Correct that first", next.Name, ErrUnfit, problem)
+	}
+	if id := next.identity(); next.Initialised() && (id.Index != seat || id.Nodes != c.From.Nodes && id.Nodes != c.To.Nodes) {
+		return fmt.Errorf("%s has the data of another server than %s: check its address. If it is a copy that nobody needs, empty it (FLUSHALL)",
+			next.Name, found.Former[seat].Name)
 	}
 	return nil
 }
@@ -48,7 +75,8 @@ func (c Change) isOutdated(servers []*Inspection, seat int) bool {
 }
 
 // members returns how many of the inspected servers will count after the change.
-func (c Change) members(servers []*Inspection) (members int) {
+func (p *Plan) members() (members int) {
+	c, servers := p.change, p.servers
 	var latest turns
 	for _, s := range servers {
 		if s != nil {
@@ -58,7 +86,8 @@ func (c Change) members(servers []*Inspection) (members int) {
 	replaced := Replaced(c.From.Addresses, c.To.Addresses)
 	for seat, s := range servers {
 		switch {
-		case s == nil, s.seats().exist() && s.seats().turns.at(seat) < latest.at(seat) && !slices.Contains(replaced, seat):
+		case s == nil, s.Problem(p.persistence) != "":
+		case s.seats().exist() && s.seats().turns.at(seat) < latest.at(seat) && !slices.Contains(replaced, seat):
 		case s.Has(seat, c.From):
 			if s.seats().exist() || latest.at(seat) == 0 || slices.Contains(replaced, seat) {
 				members++
@@ -70,23 +99,23 @@ func (c Change) members(servers []*Inspection) (members int) {
 	return members
 }
 
-// ForLagging returns the change for a server that has missed earlier changes of the settings, and otherwise c.
-func (c Change) ForLagging(servers []*Inspection, seat int) Change {
-	own := servers[seat]
-	if own == nil || own.Has(seat, c.From) || own.identity().Nodes != c.From.Nodes {
+// forSeat returns the change for one server, which differs if that has missed earlier changes of the settings.
+func (p *Plan) forSeat(seat int) Change {
+	c, servers, own := p.change, p.servers, p.servers[seat]
+	if own == nil || c.isFrom(own.facts.stored().settings) || own.identity().Nodes != c.From.Nodes {
 		return c
 	}
 	found := own.facts.stored()
 	has, isKnown := terms.Parse(found.terms, found.settings)
 	isCurrent := func(s *Inspection) bool {
-		return s != nil && slices.Contains([]string{c.From.Hash, c.To.Hash}, s.facts.stored().settings)
+		return s != nil && (c.isFrom(s.facts.stored().settings) || s.facts.stored().settings == c.To.Hash)
 	}
 	if !isKnown || !slices.ContainsFunc(servers, isCurrent) {
 		return c
 	}
 	c.From.Hash, c.From.Text = found.settings, found.terms
-	for _, p := range has.Locks() {
-		c.From.LockLife = max(c.From.LockLife, terms.LockLife(p.MaxTTL, p.Drift))
+	for _, lock := range has.Locks() {
+		c.From.LockLife = max(c.From.LockLife, terms.LockLife(lock.MaxTTL, lock.Drift))
 	}
 	for _, s := range servers {
 		if s != nil { // a change that it has missed may have needed a pause
