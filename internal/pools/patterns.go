@@ -178,6 +178,12 @@ func hasEarlierCoordinator(s *api.FleetState) bool {
 // AwaitsSettling implements quorums.Pools.
 func (all *Pools) AwaitsSettling() bool { return all.patterns.AwaitsSettling() }
 
+// RefuseClaimed implements quorums.Pools. It also waits if nothing changes, because an earlier call may not have reached the loops yet.
+func (all *Pools) RefuseClaimed(claims func() []*proxy.QuorumKeys) {
+	all.patterns.Claim(claims)
+	all.refuse(all.loops.ctx)
+}
+
 // changePatterns edits the table, and waits until the event loops have its new refusals, if any.
 func (all *Pools) changePatterns(ctx context.Context, edit func(*patterns.Table)) {
 	before := all.patterns.Refusals()

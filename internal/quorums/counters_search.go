@@ -240,12 +240,13 @@ func (all *Quorums) searchCounters(ctx context.Context, s *setup) (isFinal bool)
 		return true
 	}
 	changes, placement := all.hidden.changesSoFar(), all.pools.Placement()
+	wereRead := all.newKeys.wereReadAt(all.World.Now())
 	var isOpen atomic.Bool
 	others := all.pools.CheckProxies(ctx, false) // before the search, which then finds the last writes of proxies that are gone
 	if errors.Is(others, patterns.ErrOtherPatterns) {
 		all.voidRecords(ctx, s)
 	}
-	mayGrow := others != nil
+	mayGrow := others != nil || !wereRead
 	searched, err := all.scanPools(ctx, s, false, func(names []string) {
 		if isOpen.Load() {
 			return

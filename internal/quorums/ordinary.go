@@ -1,6 +1,7 @@
 package quorums
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -43,6 +44,9 @@ type Pools interface {
 	// AwaitPatterns waits a few seconds at most, until this proxy knows which patterns are settled, and its fleets heed the others.
 	// areNew is false if the process that this one replaces had the same patterns.
 	AwaitPatterns(areNew bool)
+	// RefuseClaimed returns when all event loops refuse the keys that claims returns, instead of those from the previous call. claims
+	// must not block.
+	RefuseClaimed(claims func() []*proxy.QuorumKeys)
 
 	CounterPools
 }
@@ -60,26 +64,23 @@ const (
 // ordinaryHolders knows whether clients may hold ordinary keys that are locks under some rules. Any goroutine may use it.
 type ordinaryHolders struct {
 	rules *rules
-	// assumedUntil is when locks end that were taken before the process started, if their TTL is not known. After a reload,
-	// moves waits for such locks.
-	assumedUntil time.Time
-	over         atomic.Bool // lookUntil has passed
+	over  atomic.Bool // lookUntil has passed
 	// countersSettled is set once the pools without a fleet have no number that a counter has yet to adopt.
 	countersSettled atomic.Bool
 
-	mu        sync.Mutex
-	lookUntil time.Time            // the end of the lookups
-	searched  bool                 // a search has found all holders, and no other proxy can add any
-	held      map[string]time.Time // the expiry of keys that were found
+	mu sync.Mutex
+	// assumedUntil is when locks end that were taken before the process started, or before other proxies read a new pattern, if their TTL
+	// is not known. After a reload, moves waits for such locks.
+	assumedUntil time.Time
+	lookUntil    time.Time            // the end of the lookups
+	searched     bool                 // a search has found all holders, and no other proxy can add any
+	held         map[string]time.Time // the expiry of keys that were found
 }
 
 // newOrdinaryHolders is called when the rules r come into force. former is for the rules before a reload, or nil.
 func newOrdinaryHolders(r *rules, former *ordinaryHolders, now time.Time) *ordinaryHolders {
-	o := &ordinaryHolders{rules: r, assumedUntil: now, lookUntil: now.Add(longestLockLife + r.poolTimeout), held: map[string]time.Time{}}
-	for _, one := range r.list {
-		o.assumedUntil = later(o.assumedUntil, now.Add(one.lockLife+r.poolTimeout))
-	}
-	o.over.Store(!slices.ContainsFunc(r.list, func(one rule) bool { return one.lock }))
+	o := &ordinaryHolders{rules: r, assumedUntil: now, held: map[string]time.Time{}}
+	o.resume(now)
 	if former != nil {
 		former.mu.Lock()
 		defer former.mu.Unlock()
@@ -87,6 +88,18 @@ func newOrdinaryHolders(r *rules, former *ordinaryHolders, now time.Time) *ordin
 		o.assumedUntil = former.assumedUntil
 	}
 	return o
+}
+
+// resume begins the lookups, because clients may take ordinary keys until the time last.
+func (o *ordinaryHolders) resume(last time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	r := o.rules
+	o.lookUntil, o.searched = later(o.lookUntil, last.Add(longestLockLife+r.poolTimeout)), false
+	for _, one := range r.list {
+		o.assumedUntil = later(o.assumedUntil, last.Add(one.lockLife+r.poolTimeout))
+	}
+	o.over.Store(!slices.ContainsFunc(r.list, func(one rule) bool { return one.lock }))
 }
 
 func later(a, b time.Time) time.Time {
@@ -133,18 +146,20 @@ func (o *ordinaryHolders) looks(world World) bool {
 	return !o.over.Load()
 }
 
-// assumed returns until when a key counts as held if its server does not answer.
-func (o *ordinaryHolders) assumed(key string) time.Time {
+// assumed returns until when a key counts as held if its server does not answer. The search says nothing about the pools that it has left
+// to a coordinator, which may await their settling.
+func (o *ordinaryHolders) assumed(key string, awaitsSettling bool) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.searched {
+	if o.searched && !awaitsSettling {
 		return o.held[key]
 	}
 	return later(o.held[key], o.assumedUntil)
 }
 
 // search searches the pools once. It returns true if the result is final.
-func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools) (final bool) {
+func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools, news *newKeys) (final bool) {
+	began := world.Now()
 	var globs []string
 	for _, one := range o.rules.list {
 		if one.lock {
@@ -167,7 +182,7 @@ func (o *ordinaryHolders) search(ctx context.Context, world World, pools Pools) 
 	})
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.searched = complete && alone; o.searched {
+	if o.searched = complete && alone && news.wereReadAt(began); o.searched {
 		o.lookUntil = last
 	}
 	return o.searched
@@ -184,12 +199,13 @@ func (all *Quorums) needsLookups(o *ordinaryHolders) bool {
 	return o.looks(all.World) || all.pools != nil && all.pools.AwaitsSettling()
 }
 
-// AwaitSearch waits until the first searches have ended, but at most for a second, and then for Pools.AwaitPatterns.
+// AwaitSearch waits until the first searches have ended and the quorums' patterns are known, but at most for a second, and then for Pools.AwaitPatterns.
 // Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
 	end := all.World.Clock() + time.Second
 	all.World.Wait(context.Background(), end, all.searched)
 	all.World.Wait(context.Background(), end, all.hidden.searched)
+	all.awaitClaims(end)
 	s := all.current.Load()
 	before, _ := inheritedRules(all.Inherited, s)
 	all.pools.AwaitPatterns(before == nil || !before.equal(s.moves.current))
@@ -203,10 +219,11 @@ func (all *Quorums) SearchPools(ctx context.Context) error {
 	defer work.Wait()
 	work.Go(func() { all.settleCounters(ctx) })
 	work.Go(func() { all.watchRemovals(ctx) })
+	work.Go(func() { all.watchClaims(ctx) })
 	searched := sync.OnceFunc(func() { close(all.searched) })
 	for o, pause := all.current.Load().ordinary, time.Second; ; {
 		again := pace.Never
-		if o.looks(all.World) && !o.search(ctx, all.World, all.pools) {
+		if o.looks(all.World) && !o.search(ctx, all.World, all.pools, all.newKeys) {
 			again = all.World.Clock() + pause
 		}
 		searched()
@@ -214,6 +231,8 @@ func (all *Quorums) SearchPools(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case changed && cmp.Or(all.toSearch.Load(), o) == o: // the lookups have resumed
+			pause = time.Second
 		case changed:
 			o, pause = all.toSearch.Load(), time.Second
 			signal(all.hidden.news)
@@ -250,12 +269,8 @@ func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done fun
 	return c.cancel
 }
 
-// assumed is ordinaryHolders.assumed, whose search says nothing about the pools that it has left to a coordinator.
 func (x *lockExecutor) assumed(key string) time.Time {
-	if x.all.pools.AwaitsSettling() {
-		return later(x.ordinary.assumed(key), x.ordinary.assumedUntil)
-	}
-	return x.ordinary.assumed(key)
+	return x.ordinary.assumed(key, x.all.pools.AwaitsSettling())
 }
 
 // maxLookups is the maximum number of keys in a command on locks. The lock engine refuses commands with more.

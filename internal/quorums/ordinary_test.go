@@ -14,7 +14,7 @@ func TestReloadAssumesNoNewHoldersOfOrdinaryKeys(t *testing.T) {
 	first := newOrdinaryHolders(locks(time.Minute), nil, start)
 	for _, after := range []time.Duration{time.Second, time.Hour} {
 		next := newOrdinaryHolders(locks(2*time.Minute), first, start.Add(after))
-		if got := next.assumed("lock:a").Sub(start); got != time.Minute {
+		if got := next.assumed("lock:a", false).Sub(start); got != time.Minute {
 			t.Errorf("after a reload at %v, a holder is assumed until %v", after, got)
 		}
 	}

@@ -53,11 +53,12 @@ type Quorums struct {
 	// OpenStore changes the map.
 	textDeadlines map[string]time.Duration
 	pools         Pools // see UsePools
-	// rulesChanged tells SearchPools that all event loops use new rules, whose holders are in toSearch.
+	// rulesChanged tells SearchPools that all event loops use new rules, whose holders are in toSearch, or that the lookups have resumed.
 	rulesChanged chan struct{}
 	toSearch     atomic.Pointer[ordinaryHolders]
 	searched     chan struct{} // closed after the first search of the pools
 	hidden       *hiddenCounters
+	newKeys      *newKeys
 }
 
 // setup is a configuration with its quorums. A reload does not change the current setup, but replaces it with a new one.
@@ -100,6 +101,8 @@ type runner struct {
 	locks    *lock.Engine
 	// place is storage.quorum if a reload has replaced some of the servers, and otherwise "".
 	place string
+	// claim is nil, or refuses the keys of the latest voting.Claim.
+	claim atomic.Pointer[proxy.QuorumKeys]
 }
 
 // New prepares the configured quorums, and starts their embedded servers. The caller must call Close, even if New returns
@@ -119,6 +122,7 @@ func New(s Settings) (*Quorums, error) {
 			return all, err
 		}
 	}
+	all.newKeys = &newKeys{changed: make(chan struct{}, 1), runners: current.runners}
 	all.findHolders(current)
 	current.assignPatterns(all)
 	return all, nil
@@ -182,6 +186,7 @@ func (all *Quorums) start(q *runner, s *setup) {
 	}
 	if q.embedded == nil {
 		settings.Terms, settings.ClientKey, settings.Proxy = cfg.Shared(q.name).Text, clientKey, all.proxyName()
+		settings.Claims, settings.KeysAreNew = func(c voting.Claim) { all.noteClaim(q, c) }, all.noteNewKeys
 	}
 	q.set = voting.New(settings)
 	q.link.set = q.set

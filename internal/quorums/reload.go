@@ -233,11 +233,13 @@ func (c *Change) Use() {
 		})
 	}
 	c.all.current.Store(c.next)
+	c.all.useClaimsOf(slices.Concat(c.former, c.next.runners))
 }
 
 // Finish ends the former runners. It must be called after all event loops have stopped using them (see Use).
 func (c *Change) Finish() {
 	c.all.flush()
+	c.all.useClaimsOf(c.next.runners)
 	work := pace.Group{World: c.all.World}
 	for _, q := range c.former {
 		work.Go(func() {

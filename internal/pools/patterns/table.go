@@ -23,7 +23,9 @@ type Table struct {
 	pools map[string]known // by name
 	// inUse has the patterns that were served when the latest reload began. A pool that it adds does not interrupt them.
 	inUse []state.Pattern
-	view  atomic.Pointer[view]
+	// claimed is the result of the latest argument of Claim.
+	claimed []*proxy.QuorumKeys
+	view    atomic.Pointer[view]
 }
 
 // known is what a proxy has heard about the patterns of one pool.
@@ -68,8 +70,9 @@ type view struct {
 	file     File
 	pools    map[string]known
 	refusals *proxy.Refusals
-	// refused describes refusals, which keep their pointer while it stays the same.
+	// refused and claimed describe refusals, which keep their pointer while these stay the same.
 	refused []refusal
+	claimed []*proxy.QuorumKeys
 	awaits  bool
 }
 
@@ -175,12 +178,17 @@ func (t *Table) UseRecord(pool string, settled []state.Pattern) {
 	})
 }
 
+// Claim replaces the refusals that come from the quorums, and not from a plan. It calls claims under a lock, so the latest result wins.
+func (t *Table) Claim(claims func() []*proxy.QuorumKeys) {
+	t.change(func() { t.claimed = claims() })
+}
+
 // change applies an edit, and publishes the next view.
 func (t *Table) change(edit func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	edit()
-	before, next := t.view.Load(), &view{file: t.files[len(t.files)-1]}
+	before, next := t.view.Load(), &view{file: t.files[len(t.files)-1], claimed: t.claimed}
 	locks := filter(next.file.Patterns, state.Pattern.IsLock)
 	for _, name := range slices.Sorted(maps.Keys(t.pools)) {
 		k := t.pools[name]
@@ -201,8 +209,8 @@ func (t *Table) change(edit func()) {
 		t.pools[name] = k
 	}
 	next.pools, next.refusals = maps.Clone(t.pools), before.refusals
-	if !reflect.DeepEqual(next.refused, before.refused) {
-		next.refusals = compile(next.refused)
+	if !reflect.DeepEqual(next.refused, before.refused) || !slices.Equal(next.claimed, before.claimed) {
+		next.refusals = compile(next.refused, next.claimed)
 	}
 	t.view.Store(next)
 }
@@ -265,8 +273,8 @@ func (r refusal) text() string {
 	return "LOCKSET the fleet keeps " + keys + ", but this proxy does not: give it that quorum and pattern, see ringmain status"
 }
 
-func compile(list []refusal) *proxy.Refusals {
-	if len(list) == 0 {
+func compile(list []refusal, claimed []*proxy.QuorumKeys) *proxy.Refusals {
+	if len(list)+len(claimed) == 0 {
 		return nil
 	}
 	var all proxy.Refusals
@@ -277,6 +285,9 @@ func compile(list []refusal) *proxy.Refusals {
 			Matches: func(key []byte) bool { return matches(key) && !isExempt(key) },
 			Refusal: r.text(),
 		})
+	}
+	for _, keys := range claimed {
+		all = append(all, *keys)
 	}
 	return &all
 }

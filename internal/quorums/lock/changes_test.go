@@ -77,6 +77,9 @@ func TestChangeOnlyCostsTheKeysThatItConcerns(t *testing.T) {
 	s.expect("at once after it", old, "SET lock:a t NX PX 500", "+OK")
 	s.expect("at once after it", old, "INCR n:a", ":2")
 	s.pass(time.Second)
+	s.expect("while the others read it", early, "SET job:a t NX PX 500", "-LOCKSET this key is new")
+	s.expect("while the others read it", early, "SET lock:b t NX PX 500", "+OK")
+	s.pass(voting.ReadingTime)
 	s.expect("after it", early, "SET job:a t NX PX 500", "+OK")
 
 	s.changeAll(withJobs, s.file, s.a, s.b, s.c)

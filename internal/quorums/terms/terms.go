@@ -154,6 +154,35 @@ func (t Terms) Differences(other Terms) func(key []byte) bool {
 	return func(key []byte) bool { return own(key) != theirs(key) }
 }
 
+// Keeps returns a function that reports whether a client's key is on the quorum. Any goroutine may call it.
+func (t Terms) Keeps() func(key []byte) bool {
+	rule := t.ruleFinder()
+	return func(key []byte) bool { return rule(key).Kind != Elsewhere }
+}
+
+// MayAddTo reports whether t may keep a key that before does not.
+func (t Terms) MayAddTo(before Terms) bool {
+	for i, p := range t.Patterns {
+		if p.Kind != Elsewhere && !before.keepsAll(p.Keys, t.Patterns[:i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepsAll reports whether t certainly keeps the keys of a glob, apart from those that match one of except.
+func (t Terms) keepsAll(glob string, except []Pattern) bool {
+	for _, p := range t.Patterns {
+		switch {
+		case p.Kind != Elsewhere && p.Keys == glob:
+			return true
+		case p.Kind == Elsewhere && MayOverlap(p.Keys, glob) && !slices.Contains(except, p):
+			return false
+		}
+	}
+	return false
+}
+
 // Locks returns the patterns of locks.
 func (t Terms) Locks() []Pattern {
 	return slices.DeleteFunc(slices.Clone(t.Patterns), func(p Pattern) bool { return p.Kind != Lock })

@@ -71,9 +71,9 @@ func (c Change) Apply(ask Ask, server int) (changed bool, pause time.Duration, e
 		places = places.after(c.From.Nodes, c.To.Nodes, len(c.To.Addresses), Replaced(c.From.Addresses, c.To.Addresses))
 		id = id.withList(c.To.Nodes)
 	}
-	done, err := ask("EVAL", change, 6, IdentityKey, SettingsKey, QuarantineKey, TermsKey, SeatsKey, earlierKey,
+	done, err := ask("EVAL", change, 7, IdentityKey, SettingsKey, QuarantineKey, TermsKey, SeatsKey, earlierKey, formerKey,
 		found.identity, found.settings, strconv.FormatInt(pause.Milliseconds(), 10), id.String(), c.To.Hash, c.To.Text, places.String(),
-		strconv.FormatInt(earlier.Milliseconds(), 10))
+		strconv.FormatInt(earlier.Milliseconds(), 10), c.former(), strconv.FormatInt(ReadingTime.Milliseconds(), 10))
 	if err == nil && done != int64(1) {
 		err = errors.New("was changed by another program at the same time")
 	}
@@ -81,6 +81,19 @@ func (c Change) Apply(ask Ask, server int) (changed bool, pause time.Duration, e
 		return false, 0, fmt.Errorf("EVAL: %w", err)
 	}
 	return true, pause, nil
+}
+
+// former returns what the change adds to formerKey, or "" if the quorum gets no further keys.
+func (c Change) former() string {
+	before, isKnown := terms.Parse(c.From.Text, c.From.Hash)
+	after, _ := terms.Parse(c.To.Text, c.To.Hash)
+	switch {
+	case c.From.Hash == c.To.Hash, isKnown && !after.MayAddTo(before):
+		return ""
+	case !isKnown:
+		return "unknown\n\n"
+	}
+	return c.From.Text + "\n"
 }
 
 // Pause returns for how long the change stops all locks, unless a recent change adds to that.
@@ -107,12 +120,13 @@ func (c Change) pause(earlier time.Duration) time.Duration {
 }
 
 // change is the script for Change. ARGV: the expected identity and hash of the settings; the quarantine in milliseconds; the new
-// identity, hash, terms and seats; the TTL of earlierKey in milliseconds.
+// identity, hash, terms and seats; the TTL of earlierKey in milliseconds; what to add to formerKey, and its TTL.
 const change = `local known = redis.call('MGET', KEYS[1], KEYS[2])
 if known[1] ~= ARGV[1] or known[2] ~= ARGV[2] then return 0 end
 redis.call('MSET', KEYS[1], ARGV[4], KEYS[2], ARGV[5], KEYS[4], ARGV[6])
 ` + lengthenQuarantine + `if ARGV[7] ~= '' then redis.call('SET', KEYS[5], ARGV[7]) else redis.call('DEL', KEYS[5]) end
 if tonumber(ARGV[8]) > 0 then redis.call('SET', KEYS[6], '1', 'PX', ARGV[8]) end
+if ARGV[9] ~= '' then redis.call('SET', KEYS[7], (redis.call('GET', KEYS[7]) or '') .. ARGV[9], 'PX', ARGV[10]) end
 return 1
 `
 

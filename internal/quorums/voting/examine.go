@@ -35,12 +35,15 @@ type facts struct {
 	terms, seats, dissenter string
 	firstQuarantine         bool
 	usage                   Usage
+	// former is the value of formerKey, or "". formerLeft is its remaining time.
+	former     string
+	formerLeft time.Duration
 	// restoring is set if the server has the work of a Restoration, but no identity yet.
 	restoring bool
 }
 
 // stateRequest reads the keys of which facts has the values.
-var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey}
+var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey, formerKey}
 
 // setState takes the reply to stateRequest.
 func (f *facts) setState(values []*string) error {
@@ -51,6 +54,7 @@ func (f *facts) setState(values []*string) error {
 	f.terms, f.seats, f.dissenter = orEmpty(values[2]), orEmpty(values[3]), orEmpty(values[4])
 	f.firstQuarantine = orEmpty(values[5]) == firstQuarantine
 	f.restoring = f.identity == nil && values[6] != nil && values[7] != nil
+	f.former = orEmpty(values[8])
 	return nil
 }
 
@@ -141,8 +145,14 @@ func (e *examination) askRest() {
 		}
 		s.askIdleTimeout()
 	}
-	e.ask(e.facts.readState, stateRequest...)
-	e.ask(e.facts.readQuarantine, "PTTL", QuarantineKey)
+	e.ask(func(reply []byte) error {
+		err := e.facts.readState(reply)
+		if e.facts.former != "" {
+			e.ask(readTTL(&e.facts.formerLeft), "PTTL", formerKey)
+		}
+		return err
+	}, stateRequest...)
+	e.ask(readTTL(&e.facts.quarantine), "PTTL", QuarantineKey)
 }
 
 // askIdleTimeout calls Settings.LearnIdleTimeout if the server tells. The examination does not depend on it.
@@ -222,8 +232,12 @@ func (s *server) conclude(f *facts) {
 	}
 	s.hasFile = true
 	s.concludeIdentity(f)
+	if f.former != "" {
+		s.noteFormer(parseFormer(f.former), f.formerLeft)
+	}
 	q.findSetName()
 	q.reviewSeats()
+	q.reviewClaim()
 	s.publish(f)
 }
 
@@ -408,11 +422,14 @@ func (f *facts) readState(reply []byte) error {
 	return f.setState(values)
 }
 
-func (f *facts) readQuarantine(reply []byte) error {
-	left, ok := resp.Integer(reply)
-	if !ok {
-		return errShape
+// readTTL returns a parser for the reply to PTTL.
+func readTTL(into *time.Duration) func(reply []byte) error {
+	return func(reply []byte) error {
+		left, ok := resp.Integer(reply)
+		if !ok {
+			return errShape
+		}
+		*into = time.Duration(left) * time.Millisecond
+		return nil
 	}
-	f.quarantine = time.Duration(left) * time.Millisecond
-	return nil
 }

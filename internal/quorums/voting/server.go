@@ -3,6 +3,8 @@ package voting
 import (
 	"fmt"
 	"time"
+
+	"ringmain/internal/quorums/terms"
 )
 
 // Reasons why a server must not take part in the quorum.
@@ -50,6 +52,8 @@ type server struct {
 	// settings is the hash that scripts expect. differs is nil if it is this proxy's, and otherwise finds the keys that it concerns.
 	settings string
 	differs  func(key []byte) bool
+	terms    terms.Terms // the server's, unless differs is nil
+	newKeys  newKeys
 	// seats belongs to identity. seatProblem is why the server must not take part according to the seats of all servers, or "".
 	seats       seats
 	seatProblem string

@@ -41,6 +41,10 @@ type Settings struct {
 	// with Terms.
 	ClientKey func(name string) (key string, ok bool)
 	Proxy     string
+	// Claims gets each new Claim. KeysAreNew is told for how much longer other proxies may take some of this proxy's keys for ordinary
+	// ones. Both may be nil.
+	Claims     func(Claim)
+	KeysAreNew func(left time.Duration)
 	// MaxTTL is the longest TTL that a lock on this quorum can have, or 0 if the quorum has no locks.
 	MaxTTL time.Duration
 	// Drift is the maximum difference in speed between clocks: 0.01 is 1 %.
@@ -88,6 +92,8 @@ type Set struct {
 	seats  seats
 	era    uint64
 	repair *repair // the repair in progress, or nil
+	// claimed has the hashes of the terms behind the latest Claim.
+	claimed string
 	// Repaired is the number of repairs that this proxy has completed.
 	Repaired uint64
 }
@@ -128,6 +134,7 @@ func (q *Set) beat() {
 	for _, s := range q.servers {
 		s.beat()
 	}
+	q.reviewClaim()
 	q.startRepair()
 }
 

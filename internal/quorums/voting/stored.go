@@ -24,28 +24,28 @@ const (
 // stored is what a server has under IdentityKey, SettingsKey, TermsKey and SeatsKey. A missing key is "".
 type stored struct{ identity, settings, terms, seats string }
 
-// differencesFrom returns nil and true if a server has this proxy's settings, and false if nothing is known about the difference.
-func (q *Set) differencesFrom(found stored) (differs func(key []byte) bool, isKnown bool) {
+// differencesFrom returns only true if a server has this proxy's settings, and false if nothing is known about the difference.
+func (q *Set) differencesFrom(found stored) (theirs terms.Terms, differs func(key []byte) bool, isKnown bool) {
 	if found.settings == q.Hash {
-		return nil, true
+		return terms.Terms{}, nil, true
 	}
 	own, hasOwn := terms.Parse(q.Terms, q.Hash)
 	theirs, hasTheirs := terms.Parse(found.terms, found.settings)
 	if !hasOwn || !hasTheirs || own.Persistent != theirs.Persistent {
-		return nil, false
+		return terms.Terms{}, nil, false
 	}
-	return own.Differences(theirs), true
+	return theirs, own.Differences(theirs), true
 }
 
 // use makes scripts expect what was found on the server, whose identity is id. It returns false, and changes nothing, if the server's
 // settings cannot be compared with those of this proxy. The caller must then call reviewSeats.
 func (s *server) use(id Identity, found stored) bool {
 	if found.settings != s.settings {
-		differs, isKnown := s.q.differencesFrom(found)
+		theirs, differs, isKnown := s.q.differencesFrom(found)
 		if !isKnown {
 			return false
 		}
-		s.settings, s.differs = found.settings, differs
+		s.settings, s.terms, s.differs = found.settings, theirs, differs
 	}
 	s.identity, s.expected, s.seats = id, found.identity, parseSeats(found.seats, id.Nodes)
 	return true
@@ -55,10 +55,15 @@ func (s *server) use(id Identity, found stored) bool {
 // still be used without an examination.
 func (s *server) follow(found stored) bool {
 	id, ok := ParseIdentity(found.identity)
+	before, wasOther := s.terms, s.differs != nil && s.settings != found.settings
 	if !ok || s.problem != "" || !id.continues(s.identity) || !s.use(id, found) {
 		return false
 	}
+	if wasOther {
+		s.followFormer(before)
+	}
 	s.q.reviewSeats()
+	s.q.reviewClaim()
 	return true
 }
 
@@ -67,13 +72,13 @@ func (s *server) agrees() bool { return s.whyBarred(Register) == "" && !s.isDiff
 
 func (s *server) isDifferent() bool { return s.differs != nil || s.identity.Nodes != s.q.Nodes }
 
-// disputes reports whether one of a script's keys has other settings on the server than in this proxy.
+// disputes reports whether one of a script's keys has other settings on the server than in this proxy, or is new there.
 func (s *server) disputes(keys []string) bool {
-	if s.differs == nil {
+	if !s.hasNewKeys() && s.differs == nil {
 		return false
 	}
 	for _, name := range keys {
-		if key, ok := s.q.ClientKey(name); ok && s.differs([]byte(key)) {
+		if key, ok := s.q.ClientKey(name); ok && (s.differs != nil && s.differs([]byte(key)) || s.newKeys.has([]byte(key))) {
 			return true
 		}
 	}
@@ -81,21 +86,26 @@ func (s *server) disputes(keys []string) bool {
 }
 
 // disputed is the Reason for a call with such a key.
-const disputed = "has other settings for this key"
+const disputed = "has other settings for this key, or has only just got them"
 
-// Dispute returns the error reply for a command if most servers have other settings for one of its keys, and otherwise "".
+// Dispute returns the error reply for a command if most servers have other settings for one of its keys or have just got it, and otherwise "".
 func (q *Set) Dispute(c *Command) string {
-	disputing := 0
+	disputing, differing := 0, 0
 	for _, s := range q.servers {
-		for i := 0; s.differs != nil && i < len(c.Keys); i++ {
+		for i := 0; (s.differs != nil || s.hasNewKeys()) && i < len(c.Keys); i++ {
 			if s.disputes([]string{string(c.Args[c.Keys[i]])}) {
-				disputing++
+				if disputing++; s.differs != nil {
+					differing++
+				}
 				break
 			}
 		}
 	}
 	if disputing <= q.Len()-q.majority() {
 		return ""
+	}
+	if differing <= q.Len()-q.majority() {
+		return q.newKeyRefusal()
 	}
 	return "LOCKSET the servers of quorum " + strconv.Quote(q.Name) + " have other settings for this key than this proxy" + giveSameConfiguration
 }
