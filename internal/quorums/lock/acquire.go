@@ -18,9 +18,8 @@ const (
 
 // acquisition takes either all locks of a request or none of them.
 type acquisition struct {
-	e     *Engine
-	r     Request
-	terms terms
+	e *Engine
+	r Request
 	acquireOptions
 	// done gets the result and the last attempt. If no server was asked, the attempt is nil.
 	done    func(Result, *attempt)
@@ -34,6 +33,8 @@ type acquireOptions struct {
 	// reportsValidity is true if the reply tells the client how long the lock is valid. In this case, the lock may be
 	// valid for less than its TTL.
 	reportsValidity bool
+	// isFenced is true if the lock gets a fencing number before the reply.
+	isFenced bool
 }
 
 // vote is one server's answer in an attempt.
@@ -66,8 +67,11 @@ const (
 type attempt struct {
 	*acquisition
 	grant, op string
-	began     voting.Instant
-	era       uint64 // see voting.Call
+	// terms, began and took belong to the latest round that has stored a lease (see prolong). took is the time of its majority.
+	terms terms
+	began voting.Instant
+	took  time.Duration
+	era   uint64 // see voting.Call
 	// before[i] has the ops that the locks may have had on server i before the attempt. Only locks with one of these ops
 	// are extended.
 	before  [][]string
@@ -78,6 +82,8 @@ type attempt struct {
 	won     bool
 	// isLimited is set once limitWait has begun to count.
 	isLimited bool
+	// lacksMajority is set if too few servers have answered to prolong the locks.
+	lacksMajority bool
 }
 
 // Acquire takes all locks of a request if they are free. If the result is No, Result.Left is the remaining time of the
@@ -103,7 +109,7 @@ func (e *Engine) acquire(r Request, options acquireOptions, done func(Result, *a
 		e.stats.acquired(result.Verdict)
 		done(result, t)
 	}
-	a := &acquisition{e: e, r: r, terms: e.terms(r), acquireOptions: options, done: countAndReport, retries: e.pattern(r).SplitRetries}
+	a := &acquisition{e: e, r: r, acquireOptions: options, done: countAndReport, retries: e.pattern(r).SplitRetries}
 	a.try()
 }
 
@@ -116,13 +122,13 @@ func (a *acquisition) try() {
 	}
 	n := e.servers.Len()
 	t := &attempt{
-		acquisition: a, grant: e.newGrant(), op: e.newOp(), began: e.clock.Now(), era: e.servers.Era(),
+		acquisition: a, grant: e.newGrant(), op: e.newOp(), terms: a.termsAfter(e.expectedRound()), began: e.clock.Now(), era: e.servers.Era(),
 		before: e.cachedOps(a.r.Keys, a.r.Token), votes: make([]vote, n), rounds: make([]int, n),
 	}
 	if a.extend {
-		t.regain = e.newRegain(a.r, a.terms, t.op)
+		t.regain = e.newRegain(a.r, t.terms, t.op)
 	}
-	e.callAll(t.script(), a.r.Keys, a.terms.timeout, t.args, t.answered)
+	e.callAll(t.script(), a.r.Keys, t.terms.timeout, t.args, t.answered)
 }
 
 // script returns the script that asks a server for its vote.
@@ -303,16 +309,32 @@ func (t *attempt) leftByToken(key int) map[string][]time.Duration {
 
 // win ends an attempt that has got a majority of the votes. If the votes took too long, the attempt still fails.
 func (t *attempt) win() {
-	elapsed := t.e.clock.Now().Since(t.began)
-	result, inTime := t.terms.grant(t.began, elapsed, t.reportsValidity)
-	if !inTime {
-		t.lose()
-		t.done(failed(fmt.Sprintf("NOQUORUM the votes took %v, which is too long for a lock of %v",
-			elapsed.Round(time.Millisecond), t.terms.ttl)), t)
-		return
-	}
-	t.decided, t.won = true, true
+	t.decided, t.won, t.took = true, true, t.e.measure(t.began)
 	t.remember()
+	t.promise(func(result Result, inTime bool) {
+		if inTime {
+			t.succeed(result)
+		} else {
+			t.giveBack()
+		}
+	})
+}
+
+// giveBack ends an attempt whose majority has come too late.
+func (t *attempt) giveBack() {
+	text := fmt.Sprintf("NOQUORUM the votes took %v, which is too long for a lock of %v",
+		t.e.clock.Now().Since(t.began).Round(time.Millisecond), t.terms.ttl)
+	if t.lacksMajority {
+		text = t.e.refusalOf(t.r.Keys)
+	}
+	t.won = false
+	t.e.forget(t.r.Keys, t.r.Token, t.op)
+	t.lose()
+	t.done(failed(text), t)
+}
+
+// succeed reports the result of an attempt that has won in time.
+func (t *attempt) succeed(result Result) {
 	result.Extended = t.heldBefore() >= t.e.majority
 	// If takenOp is set, the engine releases the locks when the client disconnects. But if t.extend is true, the token may
 	// have held the locks before, so they must stay.

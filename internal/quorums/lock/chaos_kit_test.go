@@ -67,6 +67,9 @@ func newChaos(seed uint64, mutant string) *chaos {
 	if seed%4 == 1 {
 		n.window = 1
 	}
+	if seed%11 >= 7 && seed%11 <= 9 { // late majorities get further rounds
+		n.settings.NodeTimeout, n.settings.Patterns[0].NodeTimeoutFactor = 400*time.Millisecond, 0.25
+	}
 	c.pace = []time.Duration{1, 4, 16}[random.IntN(3)]
 	switch mutant {
 	case "no quarantine":
@@ -287,7 +290,7 @@ func (c *client) upTo(most time.Duration) time.Duration {
 
 // budget is the longest time that a reply may take so that the client can count the TTL from its arrival.
 func (c *client) budget(ttl time.Duration) time.Duration {
-	return c.settings.terms(&c.settings.Patterns[0], ttl).budget
+	return c.settings.terms(&c.settings.Patterns[0], ttl, 0).budget
 }
 
 // idle waits, sometimes until just before somebody else's lock ends, and then takes another lock.

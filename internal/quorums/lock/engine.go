@@ -49,6 +49,7 @@ type Engine struct {
 	pending  int                    // number of releases that continue in the background
 	// waitingBytes and pendingBytes are the estimated memory that these clients and releases need.
 	waitingBytes, pendingBytes int
+	pace                       pace
 	stats                      Stats
 	listing                    bool // a List is in progress
 }
@@ -268,12 +269,14 @@ const textGone = "ERR the client has disconnected"
 
 func (e *Engine) pattern(r Request) *Pattern { return &e.settings.Patterns[r.Pattern] }
 
-func (e *Engine) terms(r Request) terms { return e.settings.terms(e.pattern(r), r.TTL) }
+func (e *Engine) terms(r Request, expected time.Duration) terms {
+	return e.settings.terms(e.pattern(r), r.TTL, expected)
+}
 
 // longest returns the longest lease that a lock of the request's pattern can have.
 func (e *Engine) longest(r Request) time.Duration {
 	p := e.pattern(r)
-	return e.settings.terms(p, p.MaxTTL).lease
+	return e.settings.terms(p, p.MaxTTL, e.settings.NodeTimeout).lease
 }
 
 // newOp returns a random op. Every acquisition and every extension stores a new op with the locks.

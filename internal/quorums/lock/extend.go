@@ -85,13 +85,14 @@ func (e *Engine) addToRemaining(r Request, done func(Result)) {
 // extend asks the servers to extend the locks. The caller ensures that no other operation of this proxy works on the
 // same keys (see gate.go).
 func (e *Engine) extend(r Request, done func(Result)) {
-	e.acrossEras(func(done func(Result)) { e.tryToExtend(r, done) }, countYes(&e.stats.Extended, done))
+	e.acrossEras(func(done func(Result)) { e.tryToExtend(r, e.expectedRound(), done) }, countYes(&e.stats.Extended, done))
 }
 
 // tryToExtend waits a moment for a majority, because a holder may give up after one error, and a new proxy needs time for slow servers.
-func (e *Engine) tryToExtend(r Request, done func(Result)) {
+// expected is the time for which the pad must suffice.
+func (e *Engine) tryToExtend(r Request, expected time.Duration, done func(Result)) {
 	if e.gate.capacity.awaitsMajority() {
-		e.clock.After(majorityCheckEvery, func() { e.tryToExtend(r, done) })
+		e.clock.After(majorityCheckEvery, func() { e.tryToExtend(r, expected, done) })
 		return
 	}
 	if text := e.majorityError(voting.Vote); text != "" {
@@ -100,7 +101,7 @@ func (e *Engine) tryToExtend(r Request, done func(Result)) {
 	}
 	n := e.servers.Len()
 	x := &extension{
-		e: e, r: r, terms: e.terms(r), op: e.newOp(), began: e.clock.Now(), era: e.servers.Era(), ops: e.cachedOps(r.Keys, r.Token),
+		e: e, r: r, terms: e.terms(r, expected), op: e.newOp(), began: e.clock.Now(), era: e.servers.Era(), ops: e.cachedOps(r.Keys, r.Token),
 		states: make([]extendState, n), rounds: make([]int, n), done: done,
 	}
 	x.regain = e.newRegain(r, x.terms, x.op)
@@ -202,7 +203,11 @@ func (x *extension) decide() {
 	}
 	switch {
 	case count[extendDone] >= x.e.majority:
-		elapsed := x.e.clock.Now().Since(x.began)
+		elapsed := x.e.measure(x.began)
+		if x.terms.isLate(elapsed) {
+			x.repeat(elapsed)
+			return
+		}
 		result, inTime := x.terms.grant(x.began, elapsed, false)
 		if !inTime {
 			x.end(failed(fmt.Sprintf("UNCERTAIN extending took %v, which is too long for a TTL of %v",
@@ -218,14 +223,29 @@ func (x *extension) decide() {
 	case count[extendPending] > 0: // acrossEras begins again, and need not wait for a replaced server that hangs
 		x.end(failed("UNCERTAIN a server has been replaced meanwhile"))
 	case count[extendDone] > 0 && slices.ContainsFunc(x.unasked, x.e.mayVote): // one server has returned, and another has just failed
-		x.decided = true
-		x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
-		x.e.tryToExtend(x.r, x.done)
+		x.repeat(x.e.expectedRound())
 	case count[extendDone]+count[extendUnknown] == 0:
 		x.end(failed(x.e.refusalOf(x.r.Keys)))
 	default:
-		x.end(failed("UNCERTAIN the lock may end with its old TTL or with the new one: " + x.e.servers.Missing(voting.Vote)))
+		x.end(x.uncertain())
 	}
+}
+
+// repeat begins again after servers have stored the new TTL. So no error may say that nothing has changed.
+func (x *extension) repeat(expected time.Duration) {
+	x.decided = true
+	x.shareSeenOps()
+	x.e.remember(x.r.Keys, x.r.Token, x.ops, x.terms.lease)
+	x.e.tryToExtend(x.r, expected, func(result Result) {
+		if result.Verdict == Failed {
+			result = x.uncertain()
+		}
+		x.done(result)
+	})
+}
+
+func (x *extension) uncertain() Result {
+	return failed("UNCERTAIN the lock may end with its old TTL or with the new one: " + x.e.servers.Missing(voting.Vote))
 }
 
 // end updates the cache of ops, and reports the result. If the token does not hold the locks, end removes them from the

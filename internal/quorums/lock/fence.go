@@ -1,6 +1,7 @@
 package lock
 
 import (
+	"cmp"
 	"hash/crc32"
 	"strconv"
 	"time"
@@ -34,8 +35,9 @@ func (e *Engine) AcquireFenced(r Request, done func(Result)) (cancel func()) {
 // acquireFenced takes a lock and assigns a fencing number to it. The caller ensures that no other operation of this
 // proxy works on the same key (see gate.go).
 func (e *Engine) acquireFenced(r Request, done func(Result)) {
-	e.acquire(r, acquireOptions{reportsValidity: true}, func(result Result, t *attempt) {
-		if result.Verdict != Yes || e.noFencingReason(e.pattern(r)) != "" {
+	options := acquireOptions{reportsValidity: true, isFenced: e.noFencingReason(e.pattern(r)) == ""}
+	e.acquire(r, options, func(result Result, t *attempt) {
+		if result.Verdict != Yes || !options.isFenced {
 			done(result)
 			return
 		}
@@ -47,17 +49,22 @@ func (e *Engine) acquireFenced(r Request, done func(Result)) {
 // result of assigning the number. If the lock got no number, or got it too late, finishFenced releases the lock and
 // reports an error.
 func (t *attempt) finishFenced(numbered Result, done func(Result)) {
-	granted, inTime := t.terms.grant(t.began, t.e.clock.Now().Since(t.began), true)
-	if numbered.Verdict == Yes && inTime {
-		granted.Fence, granted.takenOp = numbered.Fence, t.op
-		done(granted)
+	fail := func() {
+		text := cmp.Or(numbered.Text, "NOQUORUM assigning a fencing number took too long")
+		t.e.releaseOp(t.r, t.op, func(Result) { done(failed(text)) })
+	}
+	if numbered.Verdict != Yes {
+		fail()
 		return
 	}
-	text := numbered.Text
-	if text == "" {
-		text = "NOQUORUM assigning a fencing number took too long"
-	}
-	t.e.releaseOp(t.r, t.op, func(Result) { done(failed(text)) })
+	t.promise(func(granted Result, inTime bool) {
+		if !inTime {
+			fail()
+			return
+		}
+		granted.Fence, granted.takenOp = numbered.Fence, t.op
+		done(granted)
+	})
 }
 
 // Fence returns the fencing number of a lock in Result.Fence. The number stays the same until the lock is released. If

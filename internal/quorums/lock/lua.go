@@ -189,6 +189,25 @@ end
 return done
 `)
 
+	// prolong gives the locks the lease and the pad if they would end earlier. They keep their op. It changes nothing unless the
+	// token holds all of them with an expected op.
+	// ARGV: token, lease in ms, pad, expected ops …
+	// Returns {1} or {0}.
+	prolongScript = voting.NewScript("lock.prolong", voting.Vote, luaSeen+luaAmong+`
+local found = seen({})
+for at = 1, #found, 3 do
+  if found[at] ~= ARGV[1] or #found[at+2] < 42 or not among(found[at+2], 4) then return {0} end
+end
+for i = 1, #KEYS, 2 do
+  local at = (i-1) / 2 * 3 + 1
+  if found[at+1] < tonumber(ARGV[2]) then
+    redis.call('PEXPIRE', KEYS[i], ARGV[2])
+    redis.call('SET', KEYS[i+1], string.sub(found[at+2], 1, 34) .. ARGV[3] .. string.sub(found[at+2], 43), 'PX', ARGV[2])
+  end
+end
+return {1}
+`)
+
 	// regain takes the locks that are free, unless another token holds one. Those that the token holds get the lease and
 	// the pad if they would end earlier, and keep their op.
 	// ARGV: token, lease in ms, companion.
@@ -282,7 +301,8 @@ return reply
 
 // Scripts has all scripts that an Engine runs.
 var Scripts = []*voting.Script{
-	acquireScript, acquireOrExtendScript, extendScript, regainScript, labelScript, releaseScript, queryScript, fenceScript, scanScript,
+	acquireScript, acquireOrExtendScript, extendScript, prolongScript, regainScript, labelScript, releaseScript, queryScript, fenceScript,
+	scanScript,
 }
 
 // scriptKeys returns the keys of a call: each lock, followed by its companion.

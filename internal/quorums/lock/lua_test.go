@@ -119,6 +119,8 @@ func (w *scriptWalk) randomCall() (script *voting.Script, keys, args []string) {
 		args = []string{token, w.lease(), w.companion(), w.pick("1", strconv.Itoa(len(token)+1))}
 	case extendScript:
 		args = []string{token, w.lease(), w.op(), "0000007b", w.pick("", "11111111")}
+	case prolongScript:
+		args = []string{token, w.lease(), "0000032b"}
 	case releaseScript:
 		args = []string{w.pick(token, token, ""), w.pick("", "", w.grant())}
 	case fenceScript:

@@ -233,6 +233,8 @@ func (s *model) body(script *voting.Script, keys, args []string) []string {
 		return s.acquire(keys, args, true)
 	case extendScript:
 		return s.extend(keys, args)
+	case prolongScript:
+		return s.prolong(keys, args)
 	case regainScript:
 		return s.regain(keys, args)
 	case labelScript:
@@ -355,6 +357,24 @@ func (s *model) withCompanions(keys []string, reply ...string) []string {
 		reply = append(reply, s.bulk(keys[i]))
 	}
 	return reply
+}
+
+// prolong does what prolongScript does.
+func (s *model) prolong(keys, args []string) []string {
+	token, lease, pad, expectedOps := args[0], milliseconds(args[1]), args[2], args[3:]
+	for i := 0; i < len(keys); i += 2 {
+		holder, _ := s.get(keys[i])
+		if companion, _ := s.get(keys[i+1]); holder != token || len(companion) < companionLen || !s.among(companion, expectedOps) {
+			return []string{":0\r\n"}
+		}
+	}
+	for i := 0; i < len(keys); i += 2 {
+		if companion, _ := s.get(keys[i+1]); s.pttl(keys[i]) < lease.Milliseconds() {
+			s.set(keys[i], token, lease)
+			s.set(keys[i+1], grantIn(companion)+" "+opIn(companion)+" "+pad+companion[companionLen:], lease)
+		}
+	}
+	return []string{":1\r\n"}
 }
 
 // regain does what regainScript does.

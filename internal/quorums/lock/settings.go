@@ -47,6 +47,10 @@ const (
 	minTimeout = 5 * time.Millisecond
 	// driftSlack is added to the allowance for drift, because servers count in whole milliseconds.
 	driftSlack = 2 * time.Millisecond
+	// shortBudget is the budget on a quick quorum. A lock that is not released outlasts its TTL by its budget.
+	shortBudget = 100 * time.Millisecond
+	// replyMargin is the part of a budget that must remain for the reply to reach the client's event loop, unless the budget is the longest.
+	replyMargin = 50 * time.Millisecond
 )
 
 // terms are the times for an operation. They depend on the requested TTL and on the settings of the key's pattern.
@@ -57,20 +61,20 @@ type terms struct {
 	// longer rely on it.
 	pad time.Duration
 	// timeout is the maximum time to wait for one server's answer. If the whole operation takes no longer than budget, the
-	// client gets the full TTL.
+	// client gets the full TTL. The longest budget is twice the timeout.
 	timeout, budget time.Duration
 	padded          bool // Pattern.PadTTL
 }
 
-// terms calculates the times for an operation. ttl must be a whole number of milliseconds.
+// terms calculates the times for an operation that is expected to take so long. ttl must be a whole number of milliseconds.
 //
 // The clock of a server may be faster by the drift factor. So after the beginning of the operation, a server keeps the key
 // for at least (lease-driftSlack)/(1+drift). With PadTTL, this time is at least ttl+budget. So if the operation takes no
 // longer than its budget, the client can then use the lock for the whole TTL.
-func (s *Settings) terms(p *Pattern, ttl time.Duration) terms {
+func (s *Settings) terms(p *Pattern, ttl, expected time.Duration) terms {
 	t := terms{ttl: ttl, lease: ttl, padded: p.PadTTL}
 	t.timeout = min(max(time.Duration(float64(ttl)*p.NodeTimeoutFactor), minTimeout), max(s.NodeTimeout, time.Millisecond))
-	t.budget = 2 * t.timeout
+	t.budget = min(max(shortBudget, 2*expected+replyMargin), 2*t.timeout)
 	if t.padded {
 		t.lease = wholeMillis(ttl + t.budget + p.allowance(ttl+t.budget))
 		t.pad = t.lease - ttl
@@ -78,6 +82,11 @@ func (s *Settings) terms(p *Pattern, ttl time.Duration) terms {
 		t.pad = wholeMillis(p.allowance(ttl))
 	}
 	return t
+}
+
+// isLate reports whether an operation that has taken so long needs another round. That one gets a larger budget, up to the longest.
+func (t terms) isLate(elapsed time.Duration) bool {
+	return t.padded && t.budget < 2*t.timeout && elapsed > t.budget-replyMargin
 }
 
 // allowance returns how far the clocks of two machines can drift apart within the duration d.

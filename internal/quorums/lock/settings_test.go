@@ -31,7 +31,7 @@ func TestTermsOfATTL(t *testing.T) {
 	} {
 		s := Settings{NodeTimeout: test.nodeTimeout}
 		p := &Pattern{DriftFactor: test.drift, NodeTimeoutFactor: test.factor, PadTTL: test.padded}
-		got := s.terms(p, test.ttl)
+		got := s.terms(p, test.ttl, test.nodeTimeout)
 		if want := (terms{ttl: test.ttl, lease: test.lease, pad: test.pad, timeout: test.timeout, budget: test.budget, padded: test.padded}); got != want {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, want)
 		}
@@ -58,7 +58,7 @@ func TestReportedValidityHoldsUntilLatestReply(t *testing.T) {
 		p.PadTTL = padded
 		s := Settings{NodeTimeout: 50 * time.Millisecond, Patterns: []Pattern{p}}
 		for _, ttl := range []time.Duration{100 * time.Millisecond, time.Second, time.Minute} {
-			terms := s.terms(&p, ttl)
+			terms := s.terms(&p, ttl, 0)
 			for elapsed := time.Duration(0); elapsed < ttl+200*time.Millisecond; elapsed += 700 * time.Microsecond {
 				checkLatestReply(t, terms, elapsed, false)
 				checkLatestReply(t, terms, elapsed, true)
