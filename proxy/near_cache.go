@@ -24,6 +24,12 @@ func (s *Session) OpenGet(p router.Place, key []byte, size int) (backend.Receive
 	return s.Redirects().Follow(s, p, getCommand, resp.AppendCommand(s.Scratch(), []byte("GET"), key)), seq
 }
 
+// RecordGet implements near.Session.
+func (s *Session) RecordGet(conn *backend.Conn, key []byte) {
+	s.RecordKey(key)
+	s.core.Servers.SendRecords(conn, false)
+}
+
 var (
 	getCommand = command.ByName([]byte("get"))
 	getID      = getCommand.ID()

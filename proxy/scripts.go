@@ -22,7 +22,8 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 		return true
 	}
 	if plan.Unproven && place.Rerouted {
-		s.core.Servers.RecordUndeclared(s.core.Servers.Snapshot().Home(s.Scope(), keys.First).Server)
+		s.Unproven = true
+		defer func() { s.Unproven = false }()
 	}
 	switch {
 	case plan.Failure != nil:
@@ -134,7 +135,7 @@ func (s *Session) evalSHA(place router.Place, known *scripts.Script, cmd *comman
 	}
 	s.RememberWrite(cmd, place)
 	if place.Rerouted {
-		s.RecordWrites(conn, cmd, r.Args)
+		s.RecordKeys(conn, cmd, r.Args)
 	}
 	if load {
 		s.core.LoadScript(known, conn)

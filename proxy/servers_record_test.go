@@ -47,17 +47,30 @@ func (r *recordScene) pending() []string {
 	return r.conns[slices.IndexFunc(r.conns, func(w *serverConn) bool { return w.place == r.refuge && len(w.requests) > 0 })].requests
 }
 
-func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
+func TestFleetRecordsEveryKindOfUseFirstOnTheSameConnection(t *testing.T) {
 	const script = "return(redis.call('del',KEYS[1]))"
 	digest := scripts.DigestOf([]byte(script))
 	for _, test := range []struct{ input, first string }{
-		{"GET @a", "GET @a"},
-		{"FCALL_RO f 1 @a", "FCALL_RO f 1 @a"},
+		{"GET @a", adds("@a")},
+		{"HSCAN @a 0", adds("@a")},
+		{"EXISTS @a @up @b", adds("@a", "@b")},
+		{"XREAD BLOCK 0 STREAMS @a 0", adds("@a")},
+		{"SORT_RO @a BY nosort GET #", adds("@a")},
+		{"SORT_RO @a BY @b*", voids(record.Searched)},
+		{"SORT @a GET # GET @b*->f", voids(record.Searched)},
+		{"MULTI\r\nKEYS @a*\r\nEXEC", voids(record.Searched)},
+		{"MULTI\r\nSCAN 0 MATCH @a*\r\nEXEC", voids(record.Searched)},
+		{`EVAL_RO "return(redis.call('get',KEYS[1]))" 1 @a`, adds("@a")},
+		{`EVAL_RO "return(redis.call('get',ARGV[1]))" 1 @a @b`, voids(record.Undeclared)},
+		{`EVAL "return(redis.call('exists',ARGV[1]))" 1 @a @b`, voids(record.Undeclared)},
+		{`EVAL "return(redis.call('keys',KEYS[1]..'*'))" 1 @a`, voids(record.Undeclared)},
+		{`EVAL "return(redis.call('dbsize'))" 1 @a`, adds("@a")},
+		{"FCALL_RO f 1 @a", voids(record.Undeclared)},
 		{"SET @a 1", adds("@a")},
 		{"DEL @a @b", adds("@a", "@b")},
 		{"MSET @a 1 @up 2", adds("@a")},
 		{"BLMOVE @a @b LEFT LEFT 0", adds("@a", "@b")},
-		{"MULTI\r\nGET @a\r\nDEL @b\r\nEXEC", adds("@b")},
+		{"MULTI\r\nGET @a\r\nDEL @b\r\nEXEC", adds("@a", "@b")},
 		{`EVAL "` + script + `" 1 @a`, adds("@a")},
 		{"EVALSHA " + string(digest[:]) + " 1 @b", adds("@b")},
 		{`EVAL "return(redis.call('del',KEYS[1]..'x'))" 1 @a`, voids(record.Undeclared)},
@@ -75,8 +88,8 @@ func TestFleetRecordsEveryKindOfWriteFirstOnTheSameConnection(t *testing.T) {
 		sent := slices.DeleteFunc(r.pending(), func(request string) bool {
 			return strings.HasPrefix(request, "SCRIPT LOAD")
 		})
-		if want := keys.Replace(test.first); sent[0] != want || len(sent) == 1 && test.first != test.input {
-			t.Errorf("%q: sent %q, want %q first", test.input, sent, want)
+		if want := keys.Replace(test.first); sent[0] != want || len(sent) == 1 {
+			t.Errorf("%.80q: sent %q, want %q first", test.input, sent, want)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestTransactionFollowsItsKeys(t *testing.T) {
 		r.expects(r.placeOf(a), "MULTI", "SET "+a+" 1", "GET "+b, "EXEC").replies("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n")
 		r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n")
 		if change == "fails" {
-			r.takesRecorded(0, a)
+			r.takesRecorded(0, a, b)
 		}
 	}
 }

@@ -38,6 +38,10 @@ type serverConn struct {
 
 func newRerouteScene(t *testing.T, servers int) *rerouteScene {
 	core, loop := newUnconnectedCore(t, router.Pool{Refuge: testRefuge}, servers, nil)
+	return rerouteSceneOf(t, core, loop)
+}
+
+func rerouteSceneOf(t *testing.T, core *Core, loop *fakeLoop) *rerouteScene {
 	f := &poolScene{scene: &scene{T: t, core: core, loop: loop, client: &fakeConn{keep: true}, s: core.NewSession(1, router.ByRoutes)}}
 	r := &rerouteScene{poolScene: f}
 	r.settle()
@@ -231,7 +235,7 @@ func (r *rerouteScene) twoKeys(server int) (a, b string) {
 	return "{" + tag + "}a", "{" + tag + "}b"
 }
 
-func TestWritesInRefugesAreRecorded(t *testing.T) {
+func TestReadsAndWritesInRefugesAreRecorded(t *testing.T) {
 	r := newRerouteScene(t, 3)
 	a, b := r.twoKeys(0)
 	other := r.keyOf(1, "other")
@@ -241,7 +245,7 @@ func TestWritesInRefugesAreRecorded(t *testing.T) {
 		t.Fatalf("%q is at %v", a, refuge)
 	}
 	r.forwards(refuge, "GET "+a, "$1\r\n1\r\n")
-	r.takesRecorded(0)
+	r.takesRecorded(0, a)
 	r.forwards(refuge, "SET "+a+" 1", "+OK\r\n")
 	r.forwards(refuge, "SET "+a+" 2", "+OK\r\n")
 	r.takesRecorded(0, a)
@@ -266,12 +270,12 @@ func TestWritesInRefugesAreRecorded(t *testing.T) {
 	r.gets(":1\r\n")
 	r.takesRecorded(0, b)
 	r.forwards(refuge, "FCALL_RO f 1 "+b, ":1\r\n")
-	r.takesRecorded(0)
+	r.takesRecorded(0, b)
 	r.forwards(refuge, "DEL "+a+" "+b, ":2\r\n")
 	r.takesRecorded(0, a, b)
 }
 
-func TestWritesOfMSETInRefugesAreRecorded(t *testing.T) {
+func TestKeysOfSplitCommandsInRefugesAreRecorded(t *testing.T) {
 	r := newRerouteScene(t, 3)
 	out, up := r.keyOf(0, "k"), r.keyOf(1, "k")
 	r.takesOut(0)
@@ -284,7 +288,7 @@ func TestWritesOfMSETInRefugesAreRecorded(t *testing.T) {
 	r.expects(r.home(1), "MGET "+up).replies("*1\r\n$1\r\n2\r\n")
 	r.expects(r.placeOf(out), "MGET "+out).replies("*1\r\n$1\r\n1\r\n")
 	r.gets("*2\r\n$1\r\n2\r\n$1\r\n1\r\n")
-	r.takesRecorded(0)
+	r.takesRecorded(0, out)
 }
 
 func TestTransactionsAndBlockingCommandsAreRecordedWhenSent(t *testing.T) {
@@ -295,7 +299,7 @@ func TestTransactionsAndBlockingCommandsAreRecordedWhenSent(t *testing.T) {
 	r.sends("MULTI\r\nSET " + a + " 1\r\nGET " + b + "\r\n")
 	r.takesRecorded(0)
 	r.sends("EXEC\r\n")
-	r.takesRecorded(0, a)
+	r.takesRecorded(0, a, b)
 	r.expects(refuge, "MULTI", "SET "+a+" 1", "GET "+b, "EXEC").replies("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n")
 	r.gets("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n$-1\r\n")
 	r.forwards(refuge, "BLMOVE "+a+" "+b+" LEFT LEFT 0", "$1\r\nx\r\n")

@@ -64,9 +64,9 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 	for g := range groups {
 		part := fanout.AppendRequest(s.Scratch(), name, args, step, c.split.KeysOf(g))
 		c.KeepScratch(part)
-		if place(g).Rerouted && cmd.MayWrite() {
+		if place(g).Rerouted {
 			for _, k := range c.split.KeysOf(g) {
-				s.RecordWrite(args[int(k)*step])
+				s.RecordKey(args[int(k)*step])
 			}
 			c.Servers.SendRecords(s.ConnTo(place(g)), cmd.Slow)
 		}

@@ -41,7 +41,7 @@ func (s *Session) sendApart(p router.Place, cmd *command.Command, r *resp.Reques
 	s.Suspend()
 	s.RememberWrite(cmd, p)
 	if p.Rerouted {
-		s.RecordWrites(d.Conn(), cmd, r.Args)
+		s.RecordKeys(d.Conn(), cmd, r.Args)
 	}
 	receiver := s.ReceiverOn(d)
 	raw := s.RawRequest(r)

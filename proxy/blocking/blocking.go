@@ -127,7 +127,7 @@ func (c *Call) send(p router.Place, args [][]byte, request []byte) {
 	s, d := c.s, c.conn
 	s.RememberWrite(c.cmd, p)
 	if p.Rerouted {
-		s.RecordWrites(d.Conn(), c.cmd, args)
+		s.RecordKeys(d.Conn(), c.cmd, args)
 	}
 	if options := s.Client().Tracking; options != nil {
 		present := options.Caching

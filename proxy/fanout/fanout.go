@@ -77,6 +77,8 @@ type Part struct {
 	// Subtract is set if the reply is the number of Ringmain's own keys on the server. DBSIZE must not count these keys,
 	// so this number is subtracted from the sum.
 	Subtract bool
+	// Aside is set for a last part that must succeed, but adds nothing to the merged reply.
+	Aside bool
 	// Reply is the complete reply, in pieces. The first piece contains at least the whole first line. If Failure is set,
 	// Reply is not used.
 	Reply [][]byte
@@ -120,6 +122,9 @@ func (p *Part) firstChunk() []byte {
 
 // usable reports whether the reply has the right type.
 func (p *Part) usable(kind Kind) bool {
+	if p.Aside {
+		kind = OK
+	}
 	switch kind {
 	case Sum, Patterns:
 		_, ok := resp.Integer(p.firstChunk())

@@ -142,9 +142,9 @@ func (k *LongRequest) selectGroup(key []byte) {
 	k.lastGroup = k.snapshot.SplitKeyIn(&k.split, k.s.Scope(), k.s.Client().Database, key)
 	if int(k.lastGroup) == len(k.parts) {
 		k.parts = append(k.parts, part{})
-		// Only Session.split in package proxy records writes in a refuge, and follows the redirects of a Redis Cluster.
+		// Only Session.split in package proxy records keys in a refuge, and follows the redirects of a Redis Cluster.
 		p := k.split.Place(int(k.lastGroup))
-		k.needsWhole = k.needsWhole || p.Rerouted && k.cmd.MayWrite() || p.HashSlot != 0
+		k.needsWhole = k.needsWhole || p.Rerouted || p.HashSlot != 0
 	}
 	k.noteGroup(k.lastGroup)
 	k.parts[k.lastGroup].keys++

@@ -56,6 +56,9 @@ func (m *merger) Begin(emit func([]byte), cmd *Command, parts []Part) {
 		m.command, m.parts = *cmd, parts
 	case Arrays:
 		m.command = *cmd
+		if last := len(parts) - 1; last > 0 && parts[last].Aside {
+			parts = parts[:last]
+		}
 		m.keys = allKeys(parts)
 	case Page:
 		m.command = *cmd

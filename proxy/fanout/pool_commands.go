@@ -37,6 +37,10 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 	case command.PoolSum:
 		return dbsize(s, cmd, places, size)
 	}
+	if places.Refuge != 0 && places.Count > 0 { // KEYS
+		q := search{parts: places.Count, place: places.Place}
+		return q.send(s, cmd, places, size, func(dst []byte) []byte { return resp.AppendCommand(dst, r.Args...) })
+	}
 	return sendToPlaces(s, cmd, places, places.Count, places.Place, size, func(dst []byte, _ int) []byte { return resp.AppendCommand(dst, r.Args...) })
 }
 

@@ -10,7 +10,6 @@ import (
 	"ringmain/proxy/locate"
 	"ringmain/proxy/session"
 	"ringmain/resp"
-	"ringmain/router"
 )
 
 // Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
@@ -102,35 +101,27 @@ func ownKeys(s *session.Session) []string {
 // flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of
 // FlushHome.
 //
-// If a fleet keeps records, one more part marks them as incomplete. It goes to a refuge, because the coordinator closes the
-// connections to refuges before it reads a record: a flush that comes later than that must not succeed.
+// If a fleet keeps records, one more part marks them as incomplete, see withRefuge.
 func flushAt(s *session.Session, cmd *command.Command, size int, request []byte) (done bool) {
 	snapshot := s.Servers().Snapshot()
 	places, records := snapshot.PlacesToFlush(s.Scope()), s.Servers().RecordKeys(s.Scope())
 	parts, place := places.Count, places.Place
-	var refuge router.Place
-	if used := snapshot.UsedPlaces(s.Scope(), false); len(records) > 0 && used.Count > 0 && used.Place(used.Count-1).Rerouted {
-		refuge, parts = used.Place(used.Count-1), parts+1
-		place = func(part int) router.Place {
-			if part == places.Count {
-				return refuge
-			}
-			return places.Place(part)
-		}
+	if len(records) > 0 {
+		parts, place = withRefuge(s, parts, place)
 	}
 	switch {
 	case !s.AdmitsAll(parts, place, size):
 		return false
 	case s.FailIfRefused(parts, place):
 		return true
-	case len(records) > 0 && !refuge.Rerouted:
+	case len(records) > 0 && parts == places.Count:
 		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be flushed while its refuges are being cleared: try again")
 		return true
 	}
 	snapshot.EachOut(s.Scope(), s.Servers().RecordFlush)
 	NewParts(s, s.OpenSlot(size), cmd, places, parts, place).Send(func(dst []byte, part int) []byte {
 		if part == places.Count {
-			return resp.AppendCommand(dst, slices.Concat([]string{"EVAL", record.Void, strconv.Itoa(len(records))}, records, []string{record.Flushed})...)
+			return appendVoid(dst, records, record.Flushed)
 		}
 		return append(dst, request...)
 	})

@@ -24,13 +24,9 @@ func Scan(s *session.Session, cmd *command.Command, r *resp.Request, size int) (
 	case places.Count == 0:
 		FailNoServers(s, places)
 		return true
-	case !s.Admits(page.place, size):
-		return false
 	}
-	m := NewParts(s, s.OpenSlot(size), cmd, places, 1, func(int) router.Place { return page.place })
-	m.How.Cursors = page.cursors
-	m.Send(func(dst []byte, _ int) []byte { return AppendScanRequest(dst, r.Args, page.serverCursor) })
-	return true
+	q := search{parts: 1, place: func(int) router.Place { return page.place }, cursors: page.cursors}
+	return q.send(s, cmd, places, size, func(dst []byte) []byte { return AppendScanRequest(dst, r.Args, page.serverCursor) })
 }
 
 const errCursor = "ERR invalid cursor"

@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/wait"
@@ -139,23 +140,17 @@ func sendTransaction(s Client, conn *backend.Conn, size int) {
 	x.Send(conn)
 }
 
-// recordWrites records the keys that a transaction may write in a refuge.
-func recordWrites(s Client, tx *Transaction, conn *backend.Conn) {
+// recordKeys records the keys that a transaction may read or write in a refuge.
+func recordKeys(s Client, tx *Transaction, conn *backend.Conn) {
 	set := s.Servers()
-	owner := func(key []byte) int32 { return set.Snapshot().Home(s.Scope(), key).Server }
 	if tx.anchored && tx.Unproven {
-		set.RecordUndeclared(owner(nil))
+		set.RecordUndeclared(s.Owner(nil))
 	}
 	tx.EachServerCommand(func(cmd *command.Command, args [][]byte) {
-		if !cmd.MayWrite() {
-			return
-		}
-		keys := cmd.KeyPositions(args)
-		for i, ok := keys.Next(); ok; i, ok = keys.Next() {
-			if tx.Unproven {
-				set.RecordUndeclared(owner(args[i]))
-			}
-			set.RecordWrite(owner(args[i]), s.Client().Database, args[i])
+		s.RecordCommand(cmd, args, tx.Unproven)
+		if fanout.Searches(cmd) {
+			found, _ := searchOf(cmd, args)
+			set.RecordPattern(s.Owner(found.start))
 		}
 	})
 	set.SendRecords(conn, tx.Slow)

@@ -54,11 +54,11 @@ func newExecution(s Client, tx *Transaction, to backend.Receiver) *execution {
 	return &execution{s: s, to: to, tx: tx, execNumber: uint64(len(tx.Queued)) + 1}
 }
 
-// announce must be called before Send. It records the writes, and prepares for the redirects of a Redis Cluster.
+// announce must be called before Send. It records rerouted keys, and prepares for the redirects of a Redis Cluster.
 func (x *execution) announce(conn *backend.Conn) {
 	s, tx := x.s, x.tx
 	if tx.Place.Rerouted {
-		recordWrites(s, tx, conn)
+		recordKeys(s, tx, conn)
 	}
 	if tx.Place.HashSlot != 0 {
 		s.Redirects().SentKeys(tx.Place, 2) // 2 means several keys

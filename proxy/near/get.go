@@ -14,6 +14,8 @@ type Session interface {
 	InOrder(p router.Place) bool
 	// OpenGet opens the reply slot for a GET of size bytes that goes to p. The Receiver follows redirects.
 	OpenGet(p router.Place, key []byte, size int) (to backend.Receiver, seq uint64)
+	// RecordGet is called right before the GET of a key is sent to a refuge on conn.
+	RecordGet(conn *backend.Conn, key []byte)
 	// NextSlot returns the number that the next reply slot will get.
 	NextSlot() uint64
 	// Awaits reports whether the client has a pending command that can use this key.
@@ -59,6 +61,9 @@ func (l *Loop) Execute(s Session, p router.Place, key []byte, protocol, size int
 	}
 	l.stats.Misses++
 	read.add(s, p, key, size)
+	if p.Rerouted { // this covers later hits, too, because each new view empties the cache
+		s.RecordGet(conn, key)
+	}
 	read.send(conn)
 	return true, false
 }

@@ -25,10 +25,9 @@ type analysis struct {
 	// names has the names of the commands, as they are written. If anyName is set, there may be others.
 	names   []string
 	anyName bool
-	// writes is set if one of the commands in names can change data.
-	writes bool
-	// searches is set if one of them concerns keys that it does not name, see search.go.
-	searches bool
+	// searches is set if one of the commands in names concerns keys that it does not name, see search.go. sweeps is set if it lists
+	// or deletes them.
+	searches, sweeps bool
 	// leavesDatabase is set if one of them names a database, see databases.go.
 	leavesDatabase bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
@@ -466,9 +465,9 @@ func (w *walker) command(list []ast.Expr) {
 		return
 	}
 	w.names = append(w.names, string(args.texts[0]))
-	w.writes = w.writes || cmd.IsContainer() || cmd.MayWrite()
 	w.leavesDatabase = w.leavesDatabase || namesDatabase(cmd, args.texts)
 	w.searches = w.searches || isSearch(cmd)
+	w.sweeps = w.sweeps || isSearch(cmd) && cmd.Policy != command.PoolSum && cmd.Policy != command.PoolRandom
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	if !w.branches {
 		w.sureFlushes = w.flushes

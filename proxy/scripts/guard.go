@@ -286,8 +286,8 @@ func (s *Script) proven(keyless bool) bool {
 	return s.analysed().onlyKEYS
 }
 
-// MayWrite reports whether a script or library may call a command that changes data.
-func (s *Script) MayWrite() bool { return s.analysed().anyName || s.analysed().writes }
+// reachesUndeclared reports whether a script or library may read or change keys that are not in KEYS. Counting them is not reading.
+func (s *Script) reachesUndeclared() bool { return !s.analysed().onlyKEYS || s.analysed().sweeps }
 
 // reports says whether a guard that does not refuse can be added to the script (some), and whether it then sees all
 // commands of the script (all).

@@ -37,7 +37,7 @@ type Plan struct {
 	// Original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
 	// clients of other proxies.
 	Original *Script
-	// Unproven is set if a call with keys may write others, too.
+	// Unproven is set if a call with keys may read or write others, too.
 	Unproven bool
 	// LeavesDatabase is set if the script's text names a database, see MayLeaveDatabase.
 	LeavesDatabase bool
@@ -169,7 +169,7 @@ func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushS
 	if isProven && !script.analysed().searches {
 		return
 	}
-	plan.Unproven = !isProven && keys.Found && cmd.MayWrite() && (script == nil || script.MayWrite())
+	plan.Unproven = keys.Found && (script == nil || script.reachesUndeclared())
 	c := s.Checker()
 	pool, rule := g.ruleFor(s, keys)
 	plan.pool = pool

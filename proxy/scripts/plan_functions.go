@@ -164,7 +164,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		}
 	}
 	if l == nil || !rule.Refuse && !searches && rule.Barred == 0 {
-		plan.Unproven = keys.Found && cmd.MayWrite()
+		plan.Unproven = keys.Found
 		return
 	}
 	f, readOnly := &l.function, readOnlyFunction(cmd)
@@ -178,7 +178,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		}
 		rule.OnlySearches, rule.Refuse = !rule.Refuse, true
 		guarded, name := g.known.guardedFunction(f, rule), bytes.Clone(f.Name)
-		plan.Unproven = keys.Found && !f.ReadOnly() && g.known.Library(f).MayWrite()
+		plan.Unproven = keys.Found && g.known.Library(f).reachesUndeclared()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}

@@ -1,25 +1,29 @@
 package servers
 
-import "ringmain/internal/dbkey"
+import (
+	"ringmain/internal/dbkey"
+	"ringmain/internal/pools/record"
+)
 
-// While a server is out, other servers store its keys. Missed describes which writes the server has missed during this
-// time.
+// Missed describes what clients have done with the keys of a server that is out. Reads count like writes, because a key that a
+// client has seen missing must not come back with the server.
 type Missed struct {
-	// Keys are this server's keys for which writes were sent to other servers since the last call of TakeMissed,
-	// as results of dbkey.Name.
+	// Keys are this server's keys that were used on other servers since the last call of TakeMissed, as results of dbkey.Name.
 	Keys []string
 	// Incomplete is set if there were too many keys to record them all.
 	Incomplete bool
 	// Flushed is set if there was a FLUSHALL or FLUSHDB.
 	Flushed bool
-	// Undeclared is set if a script may have written keys that it has not declared.
+	// Undeclared is set if a script may have used keys that it has not declared.
 	Undeclared bool
+	// Searched is set if a client has looked for keys by a pattern.
+	Searched bool
 }
 
 // missed is the record of what a server misses. TakeMissed returns it as a Missed.
 type missed struct {
-	keys                            map[string]struct{}
-	incomplete, flushed, undeclared bool
+	keys                                      map[string]struct{}
+	incomplete, flushed, undeclared, searched bool
 }
 
 const (
@@ -29,11 +33,11 @@ const (
 	keyOverhead = 48
 )
 
-// RecordWrite must be called before a key is written on a server that is not its owner. owner is the number of
-// the key's owner, and database the client's. If the owner is out, RecordWrite records the key. SendRecords must follow.
-func (s *Set) RecordWrite(owner int32, database int, key []byte) {
+// RecordKey must be called before a key is read or written on a server that is not its owner. owner is the number of
+// the key's owner, and database the client's. If the owner is out, RecordKey records the key. SendRecords must follow.
+func (s *Set) RecordKey(owner int32, database int, key []byte) {
 	if r := s.records[owner]; r != nil {
-		s.recordShared(r, key) // each refuge has its own part
+		s.recordShared(r, database, key)
 		return
 	}
 	m := s.missed[owner]
@@ -61,13 +65,25 @@ func (s *Set) RecordFlush(server int32) {
 	}
 }
 
-// RecordUndeclared must be called before RecordWrite for a script that may write any of the owner's keys.
+// RecordUndeclared is RecordKey for a script that may use any of the owner's keys.
 func (s *Set) RecordUndeclared(owner int32) {
-	if r := s.records[owner]; r != nil {
-		r.undeclared = true
-	}
+	s.voidShared(owner, record.Undeclared)
 	if m := s.missed[owner]; m != nil {
 		m.undeclared = true
+	}
+}
+
+// RecordPattern is RecordKey for a command that looks for the owner's keys by a pattern, in one refuge.
+func (s *Set) RecordPattern(owner int32) {
+	s.voidShared(owner, record.Searched)
+	s.RecordSearch(owner)
+}
+
+// RecordSearch must be called before a pool is searched, for each of its servers that is out. In a fleet, the caller must also void
+// the records that RecordKeys names.
+func (s *Set) RecordSearch(server int32) {
+	if m := s.missed[server]; m != nil {
+		m.searched = true
 	}
 }
 
@@ -78,7 +94,7 @@ func (s *Set) TakeMissed(server int) Missed {
 	if m == nil {
 		return Missed{}
 	}
-	taken := Missed{Incomplete: m.incomplete, Flushed: m.flushed, Undeclared: m.undeclared}
+	taken := Missed{Incomplete: m.incomplete, Flushed: m.flushed, Undeclared: m.undeclared, Searched: m.searched}
 	for key := range m.keys {
 		taken.Keys = append(taken.Keys, key)
 		s.recorded.bytes.Add(-int64(len(key) + keyOverhead))

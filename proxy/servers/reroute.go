@@ -24,8 +24,8 @@ type Use struct {
 	Heir backend.Replica
 }
 
-// TakeOut stops using a server. Commands for it fail with the given reason. From now on, writes to its keys
-// on other servers are recorded, see TakeMissed.
+// TakeOut stops using a server. Commands for it fail with the given reason. From now on, the use of its keys
+// on other servers is recorded, see TakeMissed.
 func (s *Set) TakeOut(server int, reason string) {
 	n := s.servers[server]
 	n.SetDown(reason)

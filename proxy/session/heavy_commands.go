@@ -89,7 +89,7 @@ func (s *Session) SendHeavy(p router.Place, cmd *command.Command, r *resp.Reques
 	receiver, wait := s.reserveHeavy(p, cmd, r, size)
 	if receiver != nil {
 		if p.Rerouted {
-			s.RecordWrites(receiver.conn.Conn(), cmd, r.Args)
+			s.RecordKeys(receiver.conn.Conn(), cmd, r.Args)
 		}
 		s.Transmit(receiver, receiver.conn.Conn(), cmd, r, size)
 	}
@@ -111,7 +111,7 @@ func (s *Session) EvalHeavy(p router.Place, known *scripts.Script, cmd *command.
 	}
 	s.RememberWrite(cmd, p)
 	if p.Rerouted {
-		s.RecordWrites(receiver.conn.Conn(), cmd, r.Args)
+		s.RecordKeys(receiver.conn.Conn(), cmd, r.Args)
 	}
 	s.Loop.LoadScript(known, receiver.conn.Conn())
 	s.Transmit(receiver, receiver.conn.Conn(), cmd, r, size)

@@ -72,25 +72,6 @@ func (s *Session) maySwitch(p router.Place) bool {
 	return true
 }
 
-// RecordWrites is called right before a command is sent to a refuge on conn. If the command can write, RecordWrites records
-// its keys. The owner of these keys is out, and still has their old values. Ringmain must remove the old values before the
-// owner returns to service.
-func (s *Session) RecordWrites(conn *backend.Conn, cmd *command.Command, args [][]byte) {
-	if !cmd.MayWrite() {
-		return
-	}
-	keys := cmd.KeyPositions(args)
-	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
-		s.RecordWrite(args[i])
-	}
-	s.Loop.Servers.SendRecords(conn, cmd.Slow)
-}
-
-// RecordWrite records a key that is about to be written in a refuge, see RecordWrites.
-func (s *Session) RecordWrite(key []byte) {
-	s.Loop.Servers.RecordWrite(s.Loop.Servers.Snapshot().Home(s.scope, key).Server, s.client.Database, key)
-}
-
 // SendRerouted sends an unchanged request to a refuge that has admitted it.
 func (s *Session) SendRerouted(p router.Place, cmd *command.Command, r *resp.Request, size int) (done bool) {
 	if s.Loop.Heavy.Any() || size >= HugeRequest {
@@ -99,7 +80,7 @@ func (s *Session) SendRerouted(p router.Place, cmd *command.Command, r *resp.Req
 		}
 	}
 	conn := s.ConnTo(p)
-	s.RecordWrites(conn, cmd, r.Args)
+	s.RecordKeys(conn, cmd, r.Args)
 	s.Transmit(s, conn, cmd, r, size)
 	return true
 }

@@ -134,6 +134,7 @@ type mode struct {
 	EndsTurn   bool // the last command took long, so it ends the client's turn
 	guarded    bool // currentEdit is for a script with a guard, see slot.guarded
 	monitoring bool // the client has sent MONITOR
+	Unproven   bool // the current command goes to a refuge, and has this flag in its scripts.Plan
 	Announcing bool // the client has new subscriptions, but not their confirmation yet
 	// switches is the result of servers.Set.Switches at a time when the session had no pending replies. If the result is
 	// different now, a spare connection has replaced a shared one since then. In this case, commands of the session are

@@ -116,21 +116,25 @@ func (s *cacheScene) awaitRefusal(text string) {
 	}))
 }
 
-// twoOutages writes the key in database 1 before, during and between two outages of its server. Database 0 keeps its own.
+// twoOutages writes the key in database 1 before, during and between two outages of its server. Database 0 keeps its own until it is read.
 func twoOutages(s *cacheScene) {
 	p := s.processes[0]
 	s.in(1).write(p)
 	s.takeAway(nodeA)
 	s.write(p)
-	s.in(0).read(p)
 	s.bringBack(nodeA)
-	s.in(1).read(p)
+	s.read(p)
 	s.require("database 0 keeps its key", s.has(nodeA, 0))
 	s.write(p)
+	s.servers[nodeA].Set(1, s.key+"cold", "cold")
 	s.takeAway(nodeA)
 	s.read(p)
+	s.write(p)
+	s.in(0).read(p)
 	s.bringBack(nodeA)
-	s.require("database 1 keeps its key", s.has(nodeA, 1))
+	s.require("the key that was seen missing stays so", !s.has(nodeA, 0))
+	_, kept := s.servers[nodeA].Get(1, s.key+"cold")
+	s.require("database 1 keeps its other key", kept)
 }
 
 func addAndRemoveDatabase(s *cacheScene) {

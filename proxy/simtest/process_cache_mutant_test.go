@@ -244,7 +244,7 @@ func recordMutant(name string, loses func(s *cacheScene, loop int, m servers.Mis
 		s.mistake.steps = func(loop int, set *servers.Set, step func()) {
 			m := set.TakeMissed(nodeA)
 			for _, key := range m.Keys {
-				set.RecordWrite(nodeA, 0, []byte(key))
+				set.RecordKey(nodeA, 0, []byte(key))
 			}
 			if loses(s, loop, m) {
 				set.ForgetMissed(nodeA)

@@ -93,7 +93,7 @@ func TestReturningServerOfASoleProxyHasNoOldValues(t *testing.T) {
 		}},
 		{name: "the record overflows", catches: []cacheMutant{ignoresOverflow, ignoresOneOverflow}, play: func(s *cacheScene) {
 			s.writeInOutage()
-			s.main.cores[1].Servers.RecordWrite(nodeA, 0, make([]byte, 16<<20)) // stands for the names of many keys
+			s.main.cores[1].Servers.RecordKey(nodeA, 0, make([]byte, 16<<20)) // stands for the names of many keys
 			s.readAfterReturn()
 		}},
 		{name: "a client flushes", catches: []cacheMutant{ignoresFlush}, play: func(s *cacheScene) {

@@ -1,4 +1,4 @@
-// Package record defines how the proxies of a fleet record the keys that clients write while their owner is out. Event
+// Package record defines how the proxies of a fleet record the keys that clients read or write while their owner is out. Event
 // loops add to a record, and the coordinator begins and reads it. See "The record" in ../topology/DESIGN.md.
 //
 // Each refuge has its own part of a record, in one key. The key is a hash whose fields are the names, or a string with
@@ -17,10 +17,11 @@ const Room = "__ringmain:room"
 // The reasons why a record is incomplete.
 const (
 	Flushed    = "a client has flushed the pool in the meantime"
-	TooLarge   = "too many keys were written in the meantime"
-	Undeclared = "a script may have written undeclared keys in the meantime"
+	TooLarge   = "too many keys were used in the meantime"
+	Undeclared = "a script may have used undeclared keys in the meantime"
+	Searched   = "a client has searched for keys in the meantime"
 	// Refused is followed by the server's error.
-	Refused = "a server has refused to record the keys that were written in the meantime: "
+	Refused = "a server has refused to record the keys that were used in the meantime: "
 )
 
 // Begin is the script that starts the empty record KEYS[1], with room for ARGV[1] bytes. Like Void, it works on a full

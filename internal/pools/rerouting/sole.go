@@ -451,7 +451,7 @@ func TakeMissed(ctx context.Context, loops Loops, server int) state.Missed {
 		p := <-parts
 		whole.Keys = append(whole.Keys, p.Keys...)
 		whole.Incomplete, whole.Flushed = whole.Incomplete || p.Incomplete, whole.Flushed || p.Flushed
-		whole.Undeclared = whole.Undeclared || p.Undeclared
+		whole.Undeclared, whole.Searched = whole.Undeclared || p.Undeclared, whole.Searched || p.Searched
 	}
 	return whole
 }

@@ -70,10 +70,10 @@ type Use struct {
 	Replication *Replication
 }
 
-// Missed says which changes a server has missed while it was out. Keys has the names of the server's keys that clients
-// have written on other servers in the meantime, see dbkey.Name. Incomplete is set if there were too many keys to record. Flushed is set
-// if a client has flushed the pool, and Undeclared if a script may have written keys that are not in Keys.
+// Missed says what clients have done with a server's keys while it was out. Keys has the names of those that they have read or
+// written on other servers, see dbkey.Name. Incomplete is set if there were too many to record. Flushed is set if a client has
+// flushed the pool, Undeclared if a script may have used further keys, and Searched if a client has searched by a pattern.
 type Missed struct {
-	Keys                            []string
-	Incomplete, Flushed, Undeclared bool
+	Keys                                      []string
+	Incomplete, Flushed, Undeclared, Searched bool
 }

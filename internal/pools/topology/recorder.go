@@ -50,11 +50,12 @@ const (
 	flushedByClient = record.Flushed
 	tooManyKeys     = record.TooLarge
 	undeclaredKeys  = record.Undeclared
+	searchedKeys    = record.Searched
 )
 
 const (
 	// maxRecord limits the record of a server, in bytes. The record can grow for a long time: if an
-	// attempt to bring the server back fails, Ringmain continues to add the keys that clients write on
+	// attempt to bring the server back fails, Ringmain continues to add the keys that clients use on
 	// other servers.
 	maxRecord = 16 << 20
 	// keyCost is approximately how much memory a key takes in the record, besides its own bytes.
@@ -69,6 +70,8 @@ func (s *server) note(missed state.Missed) {
 	case s.recordLost != "":
 	case missed.Undeclared:
 		s.recordLost = undeclaredKeys
+	case missed.Searched:
+		s.recordLost = searchedKeys
 	case missed.Incomplete || !s.remember(missed.Keys):
 		s.recordLost = tooManyKeys
 	}
