@@ -120,7 +120,7 @@ func TestLateMajorityLeavesTheWholeTTL(t *testing.T) {
 					t.Errorf("%s fails", what)
 				}
 				sc.expectTTL(what, runTTL)
-				if longest := sc.proxies[0].engine.terms(Request{TTL: runTTL}, time.Hour).lease; sc.lasts() > longest {
+				if sc.lasts() > 60_400*ms { // the TTL, two timeouts, and the drift
 					t.Errorf("%s: the lock lasts %v, longer than quarantines allow for", what, sc.lasts())
 				}
 				sc.slowDown(0)
