@@ -122,6 +122,9 @@ func describe(cfg *config.Config, name string, found []serverCheck) (warnings, n
 		if !server.inspection.Initialised() {
 			uninitialised = append(uninitialised, q.Nodes[i])
 		}
+		if slices.ContainsFunc(found, func(other serverCheck) bool { return server.inspection.IsSuperseded(other.inspection) }) {
+			warnings = append(warnings, server.path+": "+voting.Superseded)
+		}
 		w, n := server.describe(cfg, name, i)
 		warnings, notes = append(warnings, w...), append(notes, n...)
 	}

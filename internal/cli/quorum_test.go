@@ -3,10 +3,12 @@ package cli
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -258,6 +260,18 @@ func TestQuorumChangeAcceptsTheDiskOfAStoppedServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectChange(t, "again, after the barred original has returned", old, next, changeIsDone)
+}
+
+func TestCheckAndChangeDoNotCountASupersededServer(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	do(t, servers[0], "SET", voting.RepairsKey, "0,0,1")
+	if lines, _ := checkOutput(t, old); !slices.Contains(lines, "warning: quorums.safe.nodes[2]: "+voting.Superseded) {
+		t.Errorf("check prints %q", lines)
+	}
+	expectChange(t, "another server is replaced", old, replacing(t, old, servers[1]), "nothing was changed: only 1 of the 3")
+	next := strings.Replace(old, servers[2].Addr(), copyOf(t, servers[2]).Addr(), 1)
+	servers[2].Kill()
+	expectChange(t, "its disk is moved", old, next, "has data from before its last repair")
 }
 
 func TestQuorumChangeRefusesAServerThatCouldNotVote(t *testing.T) {

@@ -135,13 +135,14 @@ func TestBackupCountsNoServerThatMayLackWrites(t *testing.T) {
 	id, _ := voting.ParseIdentity(stored.(string))
 	other := id
 	other.Set = "other"
-	for want, keys := range map[string][]any{
-		"has been replaced": {voting.SeatsKey, id.Nodes + " 1 0,0,2", voting.IdentityKey, id.String()},
-		"another quorum":    {voting.IdentityKey, other.String()},
+	for _, c := range []struct{ key, value, want string }{
+		{voting.SeatsKey, id.Nodes + " 1 0,0,2", "has been replaced"},
+		{voting.RepairsKey, "0,0,1", "has been replaced"},
+		{voting.IdentityKey, other.String(), "another quorum"},
 	} {
-		if _, err := servers[0].Do(append([]any{"MSET"}, keys...)...); err != nil {
-			t.Fatal(err)
-		}
+		do(t, servers[0], "DEL", voting.SeatsKey, voting.RepairsKey)
+		do(t, servers[0], "SET", c.key, c.value)
+		want := c.want
 		if code, _, stderr := callHere(t, append([]string{"backup", "b", "--wait", "0s"}, flags...)...); code != ExitError || !strings.Contains(stderr, want) {
 			t.Errorf("exit code %d, %s, want %q", code, stderr, want)
 		}

@@ -12,6 +12,7 @@ func quorumMutants() []unitMutant {
 		prepare = "quorums/voting/change_plan.go"
 		seats   = "quorums/voting/seats.go"
 		stored  = "quorums/voting/stored.go"
+		repairs = "quorums/voting/superseded.go"
 
 		reboot   = "TestExtendedLockOutlastsARollingReboot"
 		inLock   = "quorums/lock/"
@@ -50,14 +51,14 @@ func quorumMutants() []unitMutant {
 			"TestManySidecarsShareACounter", "for each round trip"},
 
 		// A change only costs the keys that it concerns.
-		{"a changed server is given up", call, "|| «!s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text})» {", "true",
+		{"a changed server is given up", call, "|| «!s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text, values[4].Text})» {", "true",
 			onlyKeys, "at once after it:"},
 		{"a changed server gets all keys", call, "case «s.disputes(keys)»:", "false", onlyKeys, "a removed counter:"},
 		{"a disputed key gets no clear error", stored, "if «disputing <= q.Len()-q.majority()» {", "true", onlyKeys, "before the change:"},
 		{"nobody stores the terms", stored, "if «found.terms != q.Terms» ||", "false", onlyKeys, "before the change:"},
 		{"any proxy repairs", seats, "&& «s.agrees()» &&", `s.whyBarred(Register) == ""`,
 			inLock + "TestOnlyAProxyWithTheSettingsOfTheMajorityRepairs", "has repaired the server"},
-		{"a repair outlasts a change", "quorums/voting/repair.go", "r.era || «!q.isVacated(s.index)»:", "false",
+		{"a repair outlasts a change", "quorums/voting/repair.go", "r.turns) || «!q.isVacated(s.index)»:", "false",
 			inLock + "TestRepairEndsIfTheSettingsChangeMeanwhile", "has got the old settings"},
 		{"any proxy initialises", "quorums/voting/examine.go", "«!q.isOutvoted()»", "true",
 			inLock + "TestOutvotedProxyInitialisesNoServer", "has got the old settings"},
@@ -65,6 +66,22 @@ func quorumMutants() []unitMutant {
 			inLock + "TestShorterMaxTTLWaitsForTheLongerLocks", "the rival:"},
 		{"a removed pattern pauses the others", change, "&& «terms.MayOverlap(p.Keys, next.Keys)»", "true", pauses, "it is removed:"},
 		{"a removed pattern is forgotten", change, "if «earlier > c.To.LockLife» &&", "false", pauses, "with a shorter TTL:"},
+
+		// A repair supersedes the earlier server of its seat.
+		{"a superseded server counts", seats, "«s.repairedBy < q.repairs.at(s.index)»", "false",
+			inLock + "TestNewProxyDoesNotCountASupersededServer", "A and C:"},
+		{"a repair begins no era", repairs, "«q.era++»", "", inLock + "TestVoteOfASupersededServerIsNotCounted", "A and C:"},
+		{"a repair copies before it has told the others", repairs, "«done func(told []int, err error)) {»",
+			"done func(told []int, err error)) { done([]int{0, 1}, nil); done = func([]int, error) {}",
+			inLock + "TestRepairShutsOutTheEarlierServerBeforeItCopies", "B and D:"},
+		{"a repair resumes after a later one", repairs, "if «q.repairs.at(server) > number» {", "false",
+			inLock + "TestRepairBeginsAnewAfterAnotherServerHadTheSeat", "A and D:"},
+		{"nobody spreads the repair of an earlier release", repairs, "; «!known.covers(s.q.repairs)» {", "known == nil",
+			inLock + "TestRepairByAnEarlierReleaseCounts", "A and D:"},
+		{"a repaired server forgets the other repairs", "quorums/voting/repair.go", "«q.repairs.String()»", `""`,
+			inLock + "TestRepairedServerKnowsOfEarlierRepairs", "A and C:"},
+		{"a change counts a superseded server", check, "«slices.ContainsFunc(servers, s.IsSuperseded)»", "false",
+			"cli/TestCheckAndChangeDoNotCountASupersededServer", "another server is replaced:"},
 
 		// A replaced server never counts again.
 		{"a replaced server counts", seats, "case «s.seats.turns.at(s.index) >= q.seats.turns.at(s.index)»:", "true", replaced, "A and C:"},

@@ -1,6 +1,7 @@
 package counter
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -40,6 +41,23 @@ func (c *reliableServers) Missing(voting.Kind) string {
 }
 func (c *reliableServers) StragglerWait(took time.Duration) time.Duration {
 	return 3*took + time.Millisecond
+}
+
+func (c *reliableServers) Supersede(server, _ int, done func([]int, error)) {
+	done(otherVoters(c, server))
+}
+
+// otherVoters returns a majority without one server, for models whose seats never have two servers.
+func otherVoters(all voting.Servers, server int) (voters []int, err error) {
+	for i := range all.Len() {
+		if i != server && all.Barred(i, voting.Register) == "" {
+			voters = append(voters, i)
+		}
+		if len(voters) > all.Len()/2 {
+			return voters, nil
+		}
+	}
+	return nil, errors.New("too few of the other servers can vote")
 }
 
 func (c *reliableServers) Era() uint64 { return 1 }

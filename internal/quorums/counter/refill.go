@@ -2,6 +2,7 @@ package counter
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -63,7 +64,7 @@ func (e *Engine) Refill(server int, mark string, done func(error)) *Refill {
 	r.call(server, begunScript, nil, []string{mark}, func(v []voting.Value) {
 		if len(v) > 0 && len(v[0].Text) == ballotLen {
 			r.floor = v[0].Text
-			r.chooseSources(1)
+			r.chooseSources(true, 1)
 			return
 		}
 		r.allocateEpoch(1)
@@ -135,26 +136,30 @@ func (r *Refill) allocateEpoch(tries int) {
 			r.end(errors.New("there are no more epochs"))
 		default:
 			r.floor, r.e.stats.Epochs = ballot{uint64(n.n) << epochBits, 0}.String(), int(n.n)
-			r.call(r.server, floorScript, nil, []string{r.floor, r.mark}, func([]voting.Value) { r.chooseSources(1) })
+			r.call(r.server, floorScript, nil, []string{r.floor, r.mark}, func([]voting.Value) { r.chooseSources(false, 1) })
 		}
 	}})
 }
 
-// chooseSources selects the servers to copy from, the sources, and begins with the first of them. Every majority must
-// include at least one source. So together, the sources have every register that a majority has stored.
-func (r *Refill) chooseSources(tries int) {
-	need := r.e.servers.Len() - r.e.majority + 1
-	r.sources = r.sources[:0]
-	for i := range r.e.servers.Len() {
-		if i != r.server && len(r.sources) < need && r.e.servers.Barred(i, voting.Register) == "" {
-			r.sources = append(r.sources, i)
+// chooseSources shuts out the earlier servers of the seat, and begins to copy from the servers that it has told: the sources. Every
+// majority includes one of them, and an earlier server only counts with the votes that this source has given before. So together, the
+// sources have every register that a majority has stored. isResumed is set if the floor is that of an earlier attempt.
+func (r *Refill) chooseSources(isResumed bool, tries int) {
+	floor, _ := parseBallot(r.floor)
+	r.e.servers.Supersede(r.server, int(floor.n>>epochBits), func(told []int, err error) {
+		switch {
+		case r.ended:
+		case err == nil:
+			r.sources = slices.Sorted(slices.Values(told))
+			r.nextSource()
+		case !errors.Is(err, voting.ErrLaterRepair):
+			r.retry(tries, err.Error(), func() { r.chooseSources(isResumed, tries+1) })
+		case isResumed: // the other server may have voted since, and a higher floor has all registers copied again
+			r.allocateEpoch(1)
+		default:
+			r.end(err)
 		}
-	}
-	if len(r.sources) < need {
-		r.retry(tries, "too few of the other servers can vote", func() { r.chooseSources(tries + 1) })
-		return
-	}
-	r.nextSource()
+	})
 }
 
 // nextSource begins to copy from the first of the remaining sources. If no source remains, all registers have been

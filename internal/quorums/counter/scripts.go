@@ -12,7 +12,7 @@ const (
 	// ordinary key, and not a register. It contains the floor: the ballot that a repaired server has promised for all
 	// registers.
 	epochRegister = "__ringmain:r:epoch"
-	floorKey      = "__ringmain:r:floor"
+	floorKey      = voting.FloorKey
 	// refillKey contains the same ballot as floorKey, but only while the server is under repair. If the repair fails,
 	// the next repair uses this ballot again. This is safe, because the server promises no other ballot until a repair
 	// has succeeded.

@@ -16,7 +16,7 @@ import (
 // runOnServer runs a script on a real server, as voting.Set does. The keys that guard the script have the expected values.
 func runOnServer(t *testing.T, server *redistest.Conn, s *voting.Script, keys, args []string) []voting.Value {
 	t.Helper()
-	guards, expected := []string{voting.IdentityKey, voting.SettingsKey}, []string{"identity", "settings"}
+	guards, expected := []string{voting.IdentityKey, voting.SettingsKey}, []string{"identity", "settings", ""}
 	if s.Kind == voting.Refill {
 		guards, expected = []string{voting.RepairKey}, []string{"mark"}
 	}

@@ -193,6 +193,8 @@ func (p *simProxy) After(d time.Duration, f func()) voting.Timer {
 func (p *simProxy) Len() int                                       { return len(p.s.servers) }
 func (p *simProxy) StragglerWait(took time.Duration) time.Duration { return 3*took + time.Millisecond }
 
+func (p *simProxy) Supersede(server, _ int, done func([]int, error)) { done(otherVoters(p, server)) }
+
 func (p *simProxy) Era() uint64 { return 1 }
 
 func (p *simProxy) Persistent() bool           { return true }

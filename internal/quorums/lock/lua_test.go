@@ -147,14 +147,14 @@ func (w *scriptWalk) randomBatch(script *voting.Script) (keys, args []string) {
 }
 
 // run runs a script on both sides, and returns the lines of the encoded replies. Sometimes the server does not have the
-// identity or the settings that the script expects.
+// identity, the settings or the repairs that the script expects.
 func (w *scriptWalk) run(script *voting.Script, keys, args []string) (real, modelled []string) {
 	w.t.Helper()
 	allKeys := append(scriptKeys(keys), voting.IdentityKey, voting.SettingsKey)
 	if script.Kind == voting.Vote {
 		allKeys = append(allKeys, voting.QuarantineKey)
 	}
-	guards := []string{w.pick("me", "me", "me", "me", "you"), w.pick("hash", "hash", "hash", "dash")}
+	guards := []string{w.pick("me", "me", "me", "me", "you"), w.pick("hash", "hash", "hash", "dash"), w.pick("0,2", "0,2", "0,2", "0,2", "0,2", "0,2", "0,2", "")}
 	words := slices.Concat([]string{"EVAL", script.Text, strconv.Itoa(len(allKeys))}, allKeys, args, guards)
 	var request []any
 	for _, word := range words {
@@ -174,6 +174,7 @@ func TestModelMatchesScriptsOnRealServer(t *testing.T) {
 	w := &scriptWalk{t: t, conn: conn, model: model, random: rand.New(rand.NewPCG(7, 7))}
 	w.set(voting.IdentityKey, "me", 0)
 	w.set(voting.SettingsKey, "hash", 0)
+	w.set(voting.RepairsKey, "0,2", 0)
 	outcomes := map[string]int{}
 	for i := range steps(6000) {
 		simulated.now = time.Since(began)

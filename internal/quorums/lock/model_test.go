@@ -18,6 +18,7 @@ import (
 type model struct {
 	*machine
 	index   int
+	address string // only on a site
 	runID   string
 	started time.Duration // by the wall clock
 	keys    map[string]entry
@@ -83,6 +84,9 @@ func (s *model) dump() map[string]entry {
 }
 
 func (s *model) get(key string) (string, bool) {
+	if floor, ok := s.registers.Keys[key]; ok && key == voting.FloorKey {
+		return floor, true
+	}
 	e, ok := s.keys[key]
 	if ok && e.expires != 0 && e.expires <= s.Now().Wall {
 		delete(s.keys, key)
@@ -171,7 +175,7 @@ func findScript(sha, text string) *voting.Script {
 var (
 	// probe and renew are the scripts of voting.Set that have a guard.
 	probe, renew = voting.NewScript("probe", voting.Vote, "return {}"), voting.NewScript("renew", voting.Refill, "return {}")
-	ownScripts   = slices.Concat([]*voting.Script{probe, renew}, Scripts)
+	ownScripts   = slices.Concat([]*voting.Script{probe, renew, voting.RepairsScript}, Scripts)
 	// otherScripts has those of package counter that have been sent, by their digests.
 	otherScripts sync.Map
 	// batchedScripts has, for each batch among them, the script that it repeats.
@@ -190,8 +194,8 @@ func (s *model) script(script *voting.Script, args []string) string {
 		guards = 3
 	}
 	keys = keys[:n-guards]
-	identity, settings := args[len(args)-2], args[len(args)-1]
-	args = args[:len(args)-2]
+	identity, settings, repairs := args[len(args)-3], args[len(args)-2], args[len(args)-1]
+	args = args[:len(args)-3]
 	var reply []string
 	if script.Kind == voting.Vote {
 		now := s.Now().Wall
@@ -205,6 +209,8 @@ func (s *model) script(script *voting.Script, args []string) string {
 		reply = slices.Concat([]string{encodeBulk("identity"), encodeBulk(storedIdentity)}, reply, s.stored())
 	case storedSettings != settings:
 		reply = slices.Concat([]string{encodeBulk("settings"), encodeBulk(storedSettings)}, reply, s.stored())
+	case s.value(voting.RepairsKey) != repairs:
+		reply = slices.Concat([]string{encodeBulk("repairs"), encodeBulk(s.value(voting.RepairsKey))}, reply, s.stored())
 	case inQuarantine && script.Kind == voting.Vote:
 		reply = append([]string{encodeBulk("quarantine"), fmt.Sprintf(":%d\r\n", s.pttl(voting.QuarantineKey))}, reply...)
 	default:
@@ -213,9 +219,9 @@ func (s *model) script(script *voting.Script, args []string) string {
 	return "*" + strconv.Itoa(len(reply)) + "\r\n" + strings.Join(reply, "")
 }
 
-// stored returns what a guard adds to its reply after a wrong identity or wrong settings.
+// stored returns what a guard adds to its reply after an unexpected value.
 func (s *model) stored() (reply []string) {
-	for _, key := range []string{voting.IdentityKey, voting.SettingsKey, voting.TermsKey, voting.SeatsKey} {
+	for _, key := range []string{voting.IdentityKey, voting.SettingsKey, voting.TermsKey, voting.SeatsKey, voting.RepairsKey} {
 		value, _ := s.get(key)
 		reply = append(reply, encodeBulk(value))
 	}
@@ -226,6 +232,9 @@ func (s *model) stored() (reply []string) {
 func (s *model) body(script *voting.Script, keys, args []string) []string {
 	switch script {
 	case probe, renew:
+		return nil
+	case voting.RepairsScript:
+		s.store(voting.RepairsKey, args[0])
 		return nil
 	case acquireScript:
 		return s.acquire(keys, args, false)

@@ -83,7 +83,7 @@ func (s *model) finishRepair(args []string) string {
 	if s.value(voting.IdentityKey) != "" || s.value(voting.RepairKey) != args[0] {
 		return ":0\r\n"
 	}
-	s.store(voting.IdentityKey, args[1], voting.SettingsKey, args[2], voting.TermsKey, args[4], voting.SeatsKey, args[5])
+	s.store(voting.IdentityKey, args[1], voting.SettingsKey, args[2], voting.TermsKey, args[4], voting.SeatsKey, args[5], voting.RepairsKey, args[6])
 	s.lengthen(voting.QuarantineKey, args[3])
 	delete(s.keys, voting.RepairKey)
 	delete(s.keys, mendingKey)

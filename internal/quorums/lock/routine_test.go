@@ -46,6 +46,9 @@ var routineJobs = []struct {
 	{"replace", (*routine).replace},
 	{"replace", (*routine).replace},
 	{"wipe", func(r *routine, seat int) { r.file.servers[seat].wipe() }},
+	{"volumes", (*routine).swapVolumes},
+	{"volumes", (*routine).swapVolumes},
+	{"volumes", (*routine).swapVolumes},
 }
 
 // Each seed is a site with a few jobs. RINGMAIN_TRACE_SEED=N prints the events of one seed.

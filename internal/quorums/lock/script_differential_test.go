@@ -38,6 +38,8 @@ func (s *realServers) StragglerWait(took time.Duration) time.Duration {
 	return 3*took + time.Millisecond
 }
 
+func (s *realServers) Supersede(int, int, func([]int, error)) { s.t.Error("a lock begins a repair") }
+
 func (s *realServers) Era() uint64 { return 1 }
 
 func (s *realServers) Persistent() bool { return true }
@@ -51,7 +53,7 @@ func (s *realServers) Call(c voting.Call, done func(voting.Answer)) {
 		headers = 3 // and the time in two parts
 	}
 	request := []any{"EVAL", c.Script.Text, strconv.Itoa(len(keys))}
-	for _, word := range slices.Concat(keys, c.Args, []string{"identity", "settings"}) {
+	for _, word := range slices.Concat(keys, c.Args, []string{"identity", "settings", ""}) {
 		request = append(request, word)
 	}
 	reply, err := s.conns[c.Server].Do(request...)

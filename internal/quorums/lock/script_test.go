@@ -21,6 +21,8 @@ func (unreachable) Dispute(*voting.Command) string                 { return "" }
 func (unreachable) Refusal(voting.Kind) string                     { return "" }
 func (unreachable) StragglerWait(took time.Duration) time.Duration { return 3*took + time.Millisecond }
 
+func (u unreachable) Supersede(int, int, func([]int, error)) { u.t.Error("a lock begins a repair") }
+
 func (unreachable) Era() uint64 { return 1 }
 
 func (unreachable) Persistent() bool { return true }

@@ -62,7 +62,7 @@ func (st *site) shared(f siteFile) (shared common.Shared) {
 		add("serial:*", common.Rule{Kind: common.Counter})
 	}
 	for _, s := range f.servers {
-		shared.Addresses = append(shared.Addresses, fmt.Sprint("s", slices.Index(st.servers, s)))
+		shared.Addresses = append(shared.Addresses, s.address)
 	}
 	shared.Nodes, shared.Text = strings.Join(shared.Addresses, "+"), t.String()
 	shared.Hash, shared.LockLife = common.Hash(shared.Text), common.LockLife(max(siteTTL, f.jobTTL), 0.01)
@@ -96,6 +96,7 @@ func (st *site) clockRate() float64 { return 1 + (fastest-1)*st.random.Float64()
 
 func (st *site) newServer(seat int) *model {
 	s := newModel(newMachine(st.world, st.clockRate(), st.now+time.Duration(st.random.Int64N(int64(time.Hour)))), seat)
+	s.address = fmt.Sprint("s", len(st.servers))
 	st.servers = append(st.servers, s)
 	return s
 }

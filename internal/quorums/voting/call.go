@@ -91,7 +91,7 @@ func (c *call) send() {
 	s := c.s
 	q := s.q
 	b := q.out[:0]
-	guardKeys, guardArgs := guardKeys[c.script.Kind], 2 // the arguments are the expected identity and the hash of the settings
+	guardKeys, guardArgs := guardKeys[c.script.Kind], 3 // the arguments are the expected identity, hash of the settings and repairs
 	if c.script.Kind == Refill {
 		guardArgs = 0 // the only argument of this guard is the mark of the repair, and the caller has already added it
 	}
@@ -112,7 +112,7 @@ func (c *call) send() {
 		b = appendBulk(b, a)
 	}
 	if guardArgs > 0 {
-		b = appendBulk(appendBulk(b, s.expected), s.settings)
+		b = appendBulk(appendBulk(appendBulk(b, s.expected), s.settings), s.repairs)
 	}
 	q.out = b
 	c.sent = s.now()
@@ -234,11 +234,11 @@ func (c *call) mayRepeat() bool {
 // maxRepeats limits call.repeats.
 const maxRepeats = 2
 
-// followChange is called with what a guard has found instead of the expected identity and settings. It returns false unless the server has
+// followChange is called with what a guard has found instead of the expected values. It returns false unless the server has
 // only been changed. The call is then repeated if that is allowed, so that clients do not notice the change.
 func (c *call) followChange(values []Value) bool {
 	s := c.s
-	if len(values) != 4 || !s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text}) {
+	if len(values) != 5 || !s.follow(stored{values[0].Text, values[1].Text, values[2].Text, values[3].Text, values[4].Text}) {
 		return false
 	}
 	if c.repeats++; c.repeats <= maxRepeats && c.mayRepeat() {
@@ -313,6 +313,8 @@ func (c *call) refusedByGuard(word string, seen Value) {
 	case guardSettings:
 		c.end(Answer{Outcome: NotDone, Reason: otherSettings})
 		s.exclude(otherSettings, true)
+	case guardRepairs: // the server already has a problem, or followChange would have handled this
+		c.end(Answer{Outcome: NotDone, Reason: s.whyBarred(Register)})
 	case guardRepair:
 		c.end(Answer{Outcome: NotDone, Reason: RepairLost})
 	case guardQuarantine:

@@ -48,6 +48,9 @@ func (p *Plan) checkSuccessor(found Survey, seat int, options ChangeOptions) err
 	if problem := next.Problem(p.persistence); problem != "" {
 		return fmt.Errorf("%s %w, because it %s. Correct that first", next.Name, ErrUnfit, problem)
 	}
+	if slices.ContainsFunc(p.servers, next.IsSuperseded) {
+		return fmt.Errorf("%s %s", next.Name, Superseded)
+	}
 	if id := next.identity(); next.Initialised() && (id.Index != seat || id.Nodes != c.From.Nodes && id.Nodes != c.To.Nodes) {
 		return fmt.Errorf("%s has the data of another server than %s: check its address. If it is a copy that nobody needs, empty it (FLUSHALL)",
 			next.Name, found.Former[seat].Name)
@@ -86,7 +89,7 @@ func (p *Plan) members() (members int) {
 	replaced := Replaced(c.From.Addresses, c.To.Addresses)
 	for seat, s := range servers {
 		switch {
-		case s == nil, s.Problem(p.persistence) != "":
+		case s == nil, s.Problem(p.persistence) != "", slices.ContainsFunc(servers, s.IsSuperseded):
 		case s.seats().exist() && s.seats().turns.at(seat) < latest.at(seat) && !slices.Contains(replaced, seat):
 		case s.Has(seat, c.From):
 			if s.seats().exist() || latest.at(seat) == 0 || slices.Contains(replaced, seat) {

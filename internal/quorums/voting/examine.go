@@ -31,10 +31,12 @@ type facts struct {
 	// is the remaining TTL of QuarantineKey, or negative if this key does not exist.
 	identity, settings *string
 	quarantine         time.Duration
-	// terms, seats and dissenter are the values of TermsKey, SeatsKey and DissentKey, or "".
-	terms, seats, dissenter string
-	firstQuarantine         bool
-	usage                   Usage
+	// terms, seats, repairs and dissenter are the values of TermsKey, SeatsKey, RepairsKey and DissentKey, or "".
+	terms, seats, repairs, dissenter string
+	// repairedBy is the number in FloorKey.
+	repairedBy      int
+	firstQuarantine bool
+	usage           Usage
 	// former is the value of formerKey, or "". formerLeft is its remaining time.
 	former     string
 	formerLeft time.Duration
@@ -43,7 +45,8 @@ type facts struct {
 }
 
 // stateRequest reads the keys of which facts has the values.
-var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey, formerKey}
+var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey, formerKey,
+	RepairsKey, FloorKey}
 
 // setState takes the reply to stateRequest.
 func (f *facts) setState(values []*string) error {
@@ -55,11 +58,12 @@ func (f *facts) setState(values []*string) error {
 	f.firstQuarantine = orEmpty(values[5]) == firstQuarantine
 	f.restoring = f.identity == nil && values[6] != nil && values[7] != nil
 	f.former = orEmpty(values[8])
+	f.repairs, f.repairedBy = orEmpty(values[9]), repairNumber(orEmpty(values[10]))
 	return nil
 }
 
 func (f *facts) stored() stored {
-	return stored{orEmpty(f.identity), orEmpty(f.settings), f.terms, f.seats}
+	return stored{orEmpty(f.identity), orEmpty(f.settings), f.terms, f.seats, f.repairs}
 }
 
 func orEmpty(text *string) string {
@@ -239,6 +243,7 @@ func (s *server) conclude(f *facts) {
 	q.reviewSeats()
 	q.reviewClaim()
 	s.publish(f)
+	s.spreadRepairs()
 }
 
 // concludeIdentity checks the identity of the server. It is only called if the server's configuration is suitable. If
@@ -270,7 +275,7 @@ func (s *server) concludeIdentity(f *facts) {
 		if s.lastIdentity != (Identity{}) && !id.continues(s.lastIdentity) {
 			s.quarantine(q.quarantineTime(), "has a new identity")
 		}
-		s.lastIdentity = id
+		s.lastIdentity, s.repairedBy = id, f.repairedBy
 	}
 }
 

@@ -8,13 +8,13 @@ const (
 	RepairKey     = "__ringmain:repair"
 )
 
-// A guard is Lua code that runs before the body of a script, in the same execution. It checks the server's identity and
-// settings. For Vote, it also checks that the server stores no quarantine. For Refill, it checks only the mark of the
+// A guard is Lua code that runs before the body of a script, in the same execution. It checks the server's identity, its
+// settings, and the repairs that it knows of. For Vote, it also checks that the server stores no quarantine. For Refill, it checks only the mark of the
 // repair (RepairKey), which the caller has added as the last argument. The Set appends the keys and arguments that the
 // guard needs to those of the call. The guard removes them again, so that the body does not see them.
 //
 // The reply of a script is a flat array. If a check fails, the body does not run, and the first element names this check
-// (guardIdentity and so on). After a wrong identity or wrong settings, the last four elements are the fields of stored. Otherwise,
+// (guardIdentity and so on). After a wrong identity, settings or repairs, the last five elements are the fields of stored. Otherwise,
 // the array has these elements:
 //   - "ok"
 //   - for Vote, the server's time, as seconds and microseconds
@@ -37,33 +37,32 @@ var guardKeys = [...][]string{
 	Refill:   {RepairKey},
 }
 
-const registerGuard = `local settings, identity = table.remove(ARGV), table.remove(ARGV)
-local keys = #KEYS
-local known = redis.call('MGET', KEYS[keys-1], KEYS[keys])
+const registerGuard = takeExpected + `local known = redis.call('MGET', KEYS[keys-1], KEYS[keys], '` + RepairsKey + `')
 KEYS[keys], KEYS[keys-1] = nil, nil
-if known[1] ~= identity or known[2] ~= settings then
 ` + findMismatch + `  return {word, seen, ` + storedValues + `}
 end
 `
 
-const voteGuard = `local settings, identity = table.remove(ARGV), table.remove(ARGV)
-local keys = #KEYS
-local known = redis.call('MGET', KEYS[keys-2], KEYS[keys-1], KEYS[keys])
+const voteGuard = takeExpected + `local known = redis.call('MGET', KEYS[keys-2], KEYS[keys-1], '` + RepairsKey + `', KEYS[keys])
 KEYS[keys], KEYS[keys-1], KEYS[keys-2] = nil, nil, nil
 local time = redis.call('TIME')
-if known[1] ~= identity or known[2] ~= settings then
 ` + findMismatch + `  return {word, seen, time[1], time[2], ` + storedValues + `}
 end
-if known[3] then return {'quarantine', redis.call('PTTL', '__ringmain:quarantine'), time[1], time[2]} end
+if known[4] then return {'quarantine', redis.call('PTTL', '__ringmain:quarantine'), time[1], time[2]} end
 `
 
-// findMismatch and storedValues are the parts of the guards that report a wrong identity or wrong settings.
+// The parts that both guards share. findMismatch opens a block that reports an unexpected value.
 const (
-	findMismatch = `  local word, seen = 'settings', known[2] or ''
+	takeExpected = `local repairs, settings, identity = table.remove(ARGV), table.remove(ARGV), table.remove(ARGV)
+local keys = #KEYS
+`
+	findMismatch = `if known[1] ~= identity or known[2] ~= settings or (known[3] or '') ~= repairs then
+  local word, seen = 'repairs', known[3] or ''
+  if known[2] ~= settings then word, seen = 'settings', known[2] or '' end
   if known[1] ~= identity then word, seen = 'identity', known[1] or '' end
   local more = redis.call('MGET', '` + TermsKey + `', '` + SeatsKey + `')
 `
-	storedValues = `known[1] or '', known[2] or '', more[1] or '', more[2] or ''`
+	storedValues = `known[1] or '', known[2] or '', more[1] or '', more[2] or '', known[3] or ''`
 )
 
 // refillGuard checks the mark of a repair. The expected mark is the last argument of the call. 10000 is RepairHold in
@@ -81,6 +80,7 @@ const (
 	guardOK         = "ok"
 	guardIdentity   = "identity"
 	guardSettings   = "settings"
+	guardRepairs    = "repairs"
 	guardQuarantine = "quarantine"
 	guardRepair     = "repair"
 )

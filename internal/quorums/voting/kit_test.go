@@ -284,8 +284,8 @@ func (m *model) run(f *fixture, text string, args []string) string {
 	if !slices.Equal(keys[n-len(guardKeys):], guardKeys) {
 		f.t.Fatalf("guard's keys are %q", keys)
 	}
-	identity, settings := args[len(args)-2], args[len(args)-1]
-	args = args[:len(args)-2]
+	identity, settings, repairs := args[len(args)-3], args[len(args)-2], args[len(args)-1]
+	args = args[:len(args)-3]
 	var reply []string
 	passed := false
 	switch {
@@ -293,6 +293,8 @@ func (m *model) run(f *fixture, text string, args []string) string {
 		reply = []string{bulk("identity"), bulk(m.keys[IdentityKey])}
 	case m.keys[SettingsKey] != settings:
 		reply = []string{bulk("settings"), bulk(m.keys[SettingsKey])}
+	case m.keys[RepairsKey] != repairs:
+		reply = []string{bulk("repairs"), bulk(m.keys[RepairsKey])}
 	case isVote && m.quarantineLeft(f) > 0:
 		reply = []string{bulk("quarantine"), fmt.Sprintf(":%d\r\n", m.quarantineLeft(f).Milliseconds())}
 	default:
@@ -302,7 +304,14 @@ func (m *model) run(f *fixture, text string, args []string) string {
 		now := f.clock.now + m.clockAhead
 		reply = append(reply, bulk(strconv.Itoa(int(now.Seconds()))), bulk(strconv.Itoa(int(now.Microseconds()%1e6))))
 	}
-	if passed && m.body != nil {
+	switch {
+	case reply[0] == bulk("repairs"):
+		for _, key := range []string{IdentityKey, SettingsKey, TermsKey, SeatsKey, RepairsKey} {
+			reply = append(reply, bulk(m.keys[key]))
+		}
+	case passed && text == RepairsScript.Text:
+		m.keys[RepairsKey] = args[0]
+	case passed && m.body != nil:
 		reply = append(reply, m.body(args))
 	}
 	return string(appendHeader(nil, '*', len(reply))) + strings.Join(reply, "")
@@ -347,7 +356,7 @@ var (
 
 // digest returns the digest of a script that the tests use.
 func digest(text string) string {
-	for _, s := range []*Script{vote, read, probe, renewScript} {
+	for _, s := range []*Script{vote, read, probe, renewScript, RepairsScript} {
 		if s.Text == text {
 			return s.SHA
 		}

@@ -163,8 +163,12 @@ type Servers interface {
 	Barred(server int, kind Kind) string
 	// Missing describes why there is no majority: `1/3 servers of quorum "safe" can vote: 127.0.0.1:7202 is down; …`.
 	Missing(kind Kind) string
-	// Era changes when this proxy learns that a server has been replaced. Answers from two eras must not be counted together, so calls
-	// with an earlier Call.Era are refused. An operation that has failed while the era changed may succeed at once.
+	// Supersede makes sure that no proxy counts the earlier servers of a seat again. A repair calls it with its number, at most MaxEpochs,
+	// after it has written FloorKey and before it copies. done is called as by Call. told is a majority, without the server itself.
+	// err is ErrLaterRepair, or may pass.
+	Supersede(server, number int, done func(told []int, err error))
+	// Era changes when this proxy learns that a server has been replaced or repaired. Answers from two eras must not be counted together, so
+	// calls with an earlier Call.Era are refused. An operation that has failed while the era changed may succeed at once.
 	Era() uint64
 	// StragglerWait returns how much longer to wait for the other servers if a majority has answered after the time took, without
 	// deciding anything. A new attempt is then faster than waiting for a server that may hang.

@@ -13,7 +13,7 @@ type Reader struct {
 	Set             string
 	identity, runID string
 	server          int
-	turns           turns
+	found           *Inspection
 	ask             Ask
 }
 
@@ -32,13 +32,14 @@ func NewReader(ask Ask, server int, nodes string) (*Reader, error) {
 		return nil, errors.New(problem)
 	}
 	id, _ := ParseIdentity(*i.facts.identity) // Mismatch has checked it
-	return &Reader{Set: id.Set, identity: *i.facts.identity, runID: i.RunID(), server: server, turns: i.seats().turns, ask: ask}, nil
+	return &Reader{Set: id.Set, identity: *i.facts.identity, runID: i.RunID(), server: server, found: i, ask: ask}, nil
 }
 
-// IsReplaced reports whether another server of the quorum knows of a later turn for this one's seat. It has then missed writes, although
-// the list may have been changed back.
-func (r *Reader) IsReplaced(witness *Reader) bool {
-	return witness != nil && witness.Set == r.Set && witness.turns.at(r.server) > r.turns.at(r.server)
+// IsReplaced reports whether another server of the quorum knows of a later turn or repair for this one's seat. It has then missed writes,
+// although the list may have been changed back. other may be nil.
+func (r *Reader) IsReplaced(other *Reader) bool {
+	return other != nil && other.Set == r.Set &&
+		(other.found.seats().turns.at(r.server) > r.found.seats().turns.at(r.server) || r.found.IsSuperseded(other.found))
 }
 
 // readerGuard lets only the examined process answer, and only while it has its data.

@@ -1,6 +1,7 @@
 package voting
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -34,7 +35,7 @@ const (
 type repair struct {
 	s     *server
 	epoch uint64        // server.epoch when the repair began; if server.epoch is different now, the server was restarted
-	era   uint64        // Set.era when the repair began
+	turns turns         // those of Set.seats when the repair began
 	mark  string        // random; stored on the server under RepairKey
 	began time.Duration // monotonic time
 	copy  RefillTask
@@ -63,7 +64,7 @@ func (q *Set) startRepair() {
 	if lost == nil {
 		return
 	}
-	r := &repair{s: lost, epoch: lost.epoch, era: q.era, mark: q.Random(), began: lost.now()}
+	r := &repair{s: lost, epoch: lost.epoch, turns: q.seats.turns, mark: q.Random(), began: lost.now()}
 	q.repair = r
 	q.send(lost.index, r.handleMark, "EVAL", takeMark, "5", RepairKey, IdentityKey, SettingsKey, initKey, unfinishedRepairKey,
 		r.mark, strconv.FormatInt(RepairHold.Milliseconds(), 10), q.Hash, q.set)
@@ -162,19 +163,19 @@ func (r *repair) endCopy(err error) {
 	case s.epoch != r.epoch:
 		r.fail(restarted)
 		return
-	case q.era != r.era || !q.isVacated(s.index):
+	case !slices.Equal(q.seats.turns, r.turns) || !q.isVacated(s.index):
 		r.fail("the other servers have been changed or lost meanwhile")
 		return
 	}
 	id := Identity{Set: q.set, Index: s.index, Nodes: q.Nodes, Generation: q.Random()}
 	q.send(s.index, r.finished, "EVAL", finish, "7", RepairKey, IdentityKey, SettingsKey, QuarantineKey, unfinishedRepairKey, TermsKey, SeatsKey,
-		r.mark, id.String(), q.Hash, strconv.FormatInt(q.quarantineTime().Milliseconds(), 10), q.Terms, q.seats.String())
+		r.mark, id.String(), q.Hash, strconv.FormatInt(q.quarantineTime().Milliseconds(), 10), q.Terms, q.seats.String(), q.repairs.String())
 }
 
 // The script finish gives a server its new identity if the mark of the repair is still there. ARGV: the mark; the
-// identity; the hash of the settings; the quarantine in milliseconds; the terms; the seats, or "".
+// identity; the hash of the settings; the quarantine in milliseconds; the terms; the seats, or ""; the repairs.
 const finish = `if redis.call('GET', KEYS[1]) ~= ARGV[1] or redis.call('EXISTS', KEYS[2]) == 1 then return 0 end
-redis.call('MSET', KEYS[2], ARGV[2], KEYS[3], ARGV[3], KEYS[6], ARGV[5])
+redis.call('MSET', KEYS[2], ARGV[2], KEYS[3], ARGV[3], KEYS[6], ARGV[5], '` + RepairsKey + `', ARGV[7])
 if ARGV[6] ~= '' then redis.call('SET', KEYS[7], ARGV[6]) end
 if tonumber(ARGV[4]) > 0 then redis.call('SET', KEYS[4], '1', 'PX', ARGV[4]) end
 redis.call('DEL', KEYS[1], KEYS[5])

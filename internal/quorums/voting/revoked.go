@@ -1,21 +1,20 @@
 package voting
 
+import "slices"
+
 // Reasons why a server must not take part in the quorum, although it has an identity.
 const (
 	emptyIt            = "empty it (FLUSHALL) to have it repaired, which deletes only its own copy of the locks and counters"
-	rolledBack         = "has data from before its last repair, such as a backup: " + emptyIt
 	startedWithoutFile = "was started without appendonly and may lack acknowledged writes: " + emptyIt
 )
 
 // maxRevoked is the maximum number of invalid identities that a proxy remembers for one server.
 const maxRevoked = 64
 
-// revokedIdentities has those identities of one server that are no longer valid. A server with old data cannot know
-// that its identity is outdated. So each proxy remembers the outdated identities that it has seen.
+// revokedIdentities has those identities of one server that are no longer valid, because it has overwritten its append-only
+// file. The server cannot know that, so each proxy remembers what it has seen.
 type revokedIdentities struct {
-	list []revokedIdentity
-	// current is the Generation of the latest valid identity (see Identity), or "" if there was none.
-	current string
+	list []string // results of Identity.origin
 	// If the server's current process was started without appendonly, unpersisted is the Generation of the server's
 	// identity. Otherwise, unpersisted is "".
 	//
@@ -25,8 +24,6 @@ type revokedIdentities struct {
 	// is no longer valid.
 	unpersisted string
 }
-
-type revokedIdentity struct{ generation, why string }
 
 // processStarted records that the server has a new process with this identity. appendOnly says whether the process
 // was started with appendonly.
@@ -42,28 +39,12 @@ func (r *revokedIdentities) processStarted(id Identity, appendOnly bool) {
 func (r *revokedIdentities) check(id Identity) string {
 	if id.origin() == r.unpersisted {
 		r.unpersisted = ""
-		r.add(id.origin(), startedWithoutFile)
-	}
-	for _, known := range r.list {
-		if known.generation == id.origin() {
-			return known.why
+		if !slices.Contains(r.list, id.origin()) {
+			r.list = append(r.list[max(0, len(r.list)+1-maxRevoked):], id.origin())
 		}
 	}
-	if r.current != "" && r.current != id.origin() { // the server has got a new identity, because it was repaired
-		r.add(r.current, rolledBack)
+	if slices.Contains(r.list, id.origin()) {
+		return startedWithoutFile
 	}
-	r.current = id.origin()
 	return ""
-}
-
-func (r *revokedIdentities) add(generation, why string) {
-	for _, known := range r.list {
-		if known.generation == generation {
-			return
-		}
-	}
-	if len(r.list) == maxRevoked {
-		r.list = append(r.list[:0], r.list[1:]...)
-	}
-	r.list = append(r.list, revokedIdentity{generation, why})
 }

@@ -21,31 +21,10 @@ type seats struct {
 	nodes string
 	// changes counts those of the list.
 	changes int
-	turns   turns
+	// turns says how often each seat has got another address.
+	turns turns
 	// former has the hashes of earlier lists, the latest last. Proxies with these lists may go on with the servers that have stayed.
 	former []string
-}
-
-// turns says how often each seat has got another address. It can be nil, and is immutable.
-type turns []int
-
-func (t turns) at(seat int) int {
-	if seat >= len(t) {
-		return 0
-	}
-	return t[seat]
-}
-
-// latest returns the larger turn of each seat.
-func (t turns) latest(other turns) turns {
-	if len(other) == 0 {
-		return t
-	}
-	both := make(turns, max(len(t), len(other)))
-	for seat := range both {
-		both[seat] = max(t.at(seat), other.at(seat))
-	}
-	return both
 }
 
 func (s seats) exist() bool { return s.nodes != "" }
@@ -55,34 +34,23 @@ func (s seats) String() string {
 	if !s.exist() {
 		return ""
 	}
-	var numbers []string
-	for _, turn := range s.turns {
-		numbers = append(numbers, strconv.Itoa(turn))
-	}
-	return strings.Join(append([]string{s.nodes, strconv.Itoa(s.changes), strings.Join(numbers, ",")}, s.former...), " ")
+	return strings.Join(append([]string{s.nodes, strconv.Itoa(s.changes), s.turns.String()}, s.former...), " ")
 }
 
 // parseSeats returns the zero value unless text is valid, and belongs to the list with the hash nodes. Earlier releases change a list
 // without its seats.
 func parseSeats(text, nodes string) seats {
-	const maxSeats, leadingWords = 5, 3
+	const leadingWords = 3
 	words := strings.SplitN(text, " ", leadingWords+maxFormerLists+1)
 	if len(words) < leadingWords || len(words) > leadingWords+maxFormerLists || words[0] != nodes || nodes == "" {
 		return seats{}
 	}
 	changes, err := strconv.ParseUint(words[1], 10, 30)
-	if err != nil {
+	found, ok := parseTurns(words[2])
+	if err != nil || !ok {
 		return seats{}
 	}
-	s := seats{nodes: nodes, changes: int(changes), former: words[leadingWords:]}
-	for _, number := range strings.SplitN(words[2], ",", maxSeats) {
-		turn, err := strconv.ParseUint(number, 10, 30)
-		if err != nil {
-			return seats{}
-		}
-		s.turns = append(s.turns, int(turn))
-	}
-	return s
+	return seats{nodes: nodes, changes: int(changes), turns: found, former: words[leadingWords:]}
 }
 
 // Replaced returns the seats that have another address in the list to. Both lists have the same length.
@@ -124,6 +92,7 @@ func (q *Set) reviewSeats() {
 		if !s.isInQuorum() {
 			continue
 		}
+		q.learnRepairs(knownRepairs(s.repairs, s.index, s.repairedBy))
 		known.turns = known.turns.latest(s.seats.turns)
 		if s.seats.nodes == q.Nodes && s.seats.changes >= known.changes {
 			known.nodes, known.changes, known.former = q.Nodes, s.seats.changes, s.seats.former
@@ -135,6 +104,9 @@ func (q *Set) reviewSeats() {
 	q.seats = known
 	for _, s := range q.servers {
 		s.seatProblem = s.findSeatProblem()
+		if s.seatProblem == "" && s.repairedBy < q.repairs.at(s.index) {
+			s.seatProblem = Superseded
+		}
 		if s.problem == "" {
 			s.otherConfig = s.seatProblem == otherServers || s.seatProblem == wasReplaced
 		}
@@ -180,4 +152,4 @@ func (q *Set) isVacated(seat int) bool {
 func (q *Set) Era() uint64 { return q.era }
 
 // serverReplaced is the Reason for a call from an earlier era.
-const serverReplaced = "has learned meanwhile that a server was replaced"
+const serverReplaced = "has learned meanwhile that a server was replaced or repaired"

@@ -57,6 +57,9 @@ type server struct {
 	// seats belongs to identity. seatProblem is why the server must not take part according to the seats of all servers, or "".
 	seats       seats
 	seatProblem string
+	// repairs is the value of RepairsKey that scripts expect. repairedBy is the number of the repair that has given the server its identity, or 0.
+	repairs    string
+	repairedBy int
 	// dissenter is the latest value of DissentKey, which counts until the monotonic time dissentUntil.
 	dissenter    string
 	dissentUntil time.Duration

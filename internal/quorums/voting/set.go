@@ -88,10 +88,12 @@ type Set struct {
 	free  []*call // finished calls for reuse
 	out   []byte  // buffer for requests
 	ended bool
-	// seats has the latest turns on any server, and the former lists of those that have this proxy's list. era grows when the turns change.
-	seats  seats
-	era    uint64
-	repair *repair // the repair in progress, or nil
+	// seats has the latest turns on any server, and the former lists of those that have this proxy's list. repairs has the number of each
+	// seat's latest repair. era grows when the turns or these numbers change.
+	seats   seats
+	repairs turns
+	era     uint64
+	repair  *repair // the repair in progress, or nil
 	// claimed has the hashes of the terms behind the latest Claim.
 	claimed string
 	// Repaired is the number of repairs that this proxy has completed.

@@ -431,19 +431,21 @@ func TestRestoredOldDataIsDetected(t *testing.T) {
 	old := maps.Clone(f.models[1].keys)
 	f.restart(1, map[string]string{})
 	f.clock.pass(beat)
+	f.models[1].keys[FloorKey] = "0001000000000000.0000000000000000"
 	f.copies[0].done(nil)
 	f.expectBarred(1, Register, "")
 	repaired := maps.Clone(f.models[1].keys)
 	f.restart(1, old)
-	f.expectBarred(1, Register, rolledBack)
-	f.expectBarred(1, Vote, rolledBack)
+	f.expectBarred(1, Register, Superseded)
+	f.expectBarred(1, Vote, Superseded)
 	f.restart(1, repaired)
 	f.expectBarred(1, Register, "")
 	f.models[1].keys = old // for example after SWAPDB
 	f.call(1, read)
-	f.expectBarred(1, Register, rolledBack)
+	f.expectBarred(1, Register, Superseded)
 	f.models[1].keys = map[string]string{}
 	f.clock.pass(minRepairPause + time.Second)
+	f.models[1].keys[FloorKey] = "0002000000000000.0000000000000000"
 	f.copies[1].done(nil)
 	f.expectBarred(1, Register, "")
 }

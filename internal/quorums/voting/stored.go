@@ -21,8 +21,8 @@ const (
 	maxDissenter = 128
 )
 
-// stored is what a server has under IdentityKey, SettingsKey, TermsKey and SeatsKey. A missing key is "".
-type stored struct{ identity, settings, terms, seats string }
+// stored is what a server has under IdentityKey, SettingsKey, TermsKey, SeatsKey and RepairsKey. A missing key is "".
+type stored struct{ identity, settings, terms, seats, repairs string }
 
 // differencesFrom returns only true if a server has this proxy's settings, and false if nothing is known about the difference.
 func (q *Set) differencesFrom(found stored) (theirs terms.Terms, differs func(key []byte) bool, isKnown bool) {
@@ -47,12 +47,12 @@ func (s *server) use(id Identity, found stored) bool {
 		}
 		s.settings, s.terms, s.differs = found.settings, theirs, differs
 	}
-	s.identity, s.expected, s.seats = id, found.identity, parseSeats(found.seats, id.Nodes)
+	s.identity, s.expected, s.seats, s.repairs = id, found.identity, parseSeats(found.seats, id.Nodes), found.repairs
 	return true
 }
 
-// follow takes what a guard has found on the server. It reports whether that is the result of `ringmain quorum change`, and the server can
-// still be used without an examination.
+// follow takes what a guard has found on the server. It reports whether that is the result of `ringmain quorum change` or of another server's
+// repair, and the server can still be used without an examination.
 func (s *server) follow(found stored) bool {
 	id, ok := ParseIdentity(found.identity)
 	before, wasOther := s.terms, s.differs != nil && s.settings != found.settings
