@@ -14,7 +14,7 @@ import (
 // Each checker of the sidecars has a mutant that the random runs catch. Rarer harm has a scene. The mistakes are in what the servers
 // execute, so they need no other build.
 
-// cacheHangsForAWhile lets a server return under the same coordinator, so it keeps the keys that nobody has written.
+// cacheHangsForAWhile lets a server return under the same coordinator, so it keeps the keys that nobody has used.
 func (r *sidecarRun) cacheHangsForAWhile() {
 	r.startFleet(4)
 	r.director.sleep(2 * time.Second)
@@ -28,9 +28,14 @@ func (r *sidecarRun) cacheHangsForAWhile() {
 func (r *sidecarRun) stormWithIncompleteFlushes() {
 	for i, host := range r.cache {
 		host.OnExecute = func(_ int64, args [][]byte) {
-			key := sidecarTags()[i] + "1"
-			if value, found := host.Get(1, key); found && strings.EqualFold(string(args[0]), "flushall") {
-				host.after = func() { host.Set(1, key, value) }
+			if !strings.EqualFold(string(args[0]), "flushall") {
+				return
+			}
+			for _, key := range []string{sidecarTags()[i] + "2", sidecarTags()[i] + "1", sidecarTags()[i] + "0"} {
+				if value, found := host.Get(1, key); found {
+					host.after = func() { host.Set(1, key, value) }
+					return
+				}
 			}
 		}
 	}
@@ -83,7 +88,7 @@ func TestMistakesOfSidecarsAreCaught(t *testing.T) {
 		run  func(uint64, io.Writer) error
 		harm error
 	}{
-		{"rerouted writes are not recorded", withScripts(hang, "if not room then return end", "if true then return end"), sidecarcheck.ErrOldValue},
+		{"rerouted keys are not recorded", withScripts(hang, "if not room then return end", "if true then return end"), sidecarcheck.ErrKeyCameBack},
 		{"a returning server keeps keys", withScripts((*sidecarRun).stormWithIncompleteFlushes), sidecarcheck.ErrOldValue},
 		{"locks expire early", withScripts(storm, "'PX', ARGV[2]", "'PX', math.ceil(ARGV[2] / 2)"), sidecarcheck.ErrSecondHolder},
 		{"new sidecars know of no quarantine", withScripts(witness, "tonumber(ARGV[4]) > 0", "false"), sidecarcheck.ErrSecondHolder},

@@ -10,20 +10,26 @@ import (
 )
 
 func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing.T) {
-	var runs, hits, grants, denials, numbers atomic.Int64
+	var runs, hits, misses, searches, grants, denials, numbers atomic.Int64
 	explore(t, costlySeeds(40, 5000), func(seed uint64, trace io.Writer) error {
 		r, err := runSidecars(seed, trace, nil, (*sidecarRun).storm)
 		counts := r.audit.Counts()
 		runs.Add(1)
 		hits.Add(int64(counts.Hits))
+		misses.Add(int64(counts.Misses))
+		searches.Add(int64(counts.Searches))
 		grants.Add(int64(counts.Grants))
 		denials.Add(int64(counts.Denials))
 		numbers.Add(int64(counts.Numbers))
 		return err
 	})
-	t.Logf("%d hits, %d locks granted and %d denied, %d numbers", hits.Load(), grants.Load(), denials.Load(), numbers.Load())
-	if n := runs.Load(); n > 1 && min(hits.Load(), grants.Load(), denials.Load(), numbers.Load()) < 3*n {
+	t.Logf("%d hits, %d misses, %d searches, %d locks granted and %d denied, %d numbers",
+		hits.Load(), misses.Load(), searches.Load(), grants.Load(), denials.Load(), numbers.Load())
+	if n := runs.Load(); n > 1 && min(hits.Load(), misses.Load(), grants.Load(), denials.Load(), numbers.Load()) < 3*n {
 		t.Error("the applications get too few replies to prove anything")
+	}
+	if n := runs.Load(); n > 10 && searches.Load() < n { // only half of the runs have any
+		t.Error("the applications complete too few searches to prove anything")
 	}
 }
 

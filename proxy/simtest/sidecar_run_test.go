@@ -25,7 +25,8 @@ import (
 	"ringmain/router"
 )
 
-// sidecarFile is the set-up of docs/sidecar.md, with the default timeouts. Only max_ttl is shorter, and with it each quarantine.
+// sidecarFile is the set-up of docs/sidecar.md, with two shorter times: max_ttl, and with it each quarantine, and timeouts.slow, for which a
+// pending KEYS or script keeps a hanging server in use.
 var sidecarFile = sync.OnceValue(func() *config.Config {
 	cfg, err := config.Parse("simulation", []byte(`loops: 2
 topology: {store: quorum, quorum: safe, max_members: 3}
@@ -33,6 +34,7 @@ databases: [0, 1]
 pools:
   main:
     on_node_down: reroute
+    timeouts: {slow: 4s}
     nodes: [{name: a, address: '10.0.1.1:6379'}, {name: b, address: '10.0.1.2:6379'}, {name: c, address: '10.0.1.3:6379'}]
 quorums: {safe: {nodes: ['10.0.1.4:6379', '10.0.1.5:6379', '10.0.1.6:6379'], node_timeout: 400ms}}
 locks: [{keys: 'lock:*', quorum: safe, max_ttl: 3s}]

@@ -81,6 +81,7 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 // kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns.
 func (r *sidecarRun) storm() {
 	rng := r.w.Rand()
+	r.audit.SetSearching(rng.IntN(2) == 0)
 	for range []int{1, 1, 2, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 5, 5, 10}[rng.IntN(16)] {
 		r.addSidecar()
 	}

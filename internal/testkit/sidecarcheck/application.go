@@ -21,6 +21,8 @@ type Work int
 const (
 	Caching Work = iota
 	LockingAndCounting
+	// CachingUnrecorded is Caching through a release before 0.8.0, where a key that is read as missing can come back.
+	CachingUnrecorded
 )
 
 // application is a Client that never finishes.
@@ -32,6 +34,8 @@ type application struct {
 	rng      *rand.Rand
 	commands int
 	held     *heldLock // or nil
+	own      string    // a key of the cache that only this application names
+	sequel   request   // the next step of what it does with the cache, or nil
 
 	pending []string
 	handle  handler // of the pending command
@@ -58,7 +62,7 @@ func (c *application) Next(now time.Duration) []string {
 	defer c.mu.Unlock()
 	c.commands++
 	switch {
-	case c.work == Caching:
+	case c.work != LockingAndCounting:
 		c.pending, c.handle = c.useCache(now)
 	case c.rng.IntN(5) < 2:
 		c.pending, c.handle = c.increment()
@@ -81,7 +85,7 @@ func (c *application) Done(now time.Duration, reply any) {
 		if reply != ErrLost {
 			c.counts.Errors++
 		}
-		valid = code == "UNCERTAIN" || code == "CLUSTERDOWN" && c.work == Caching || code == "NOQUORUM" && c.work == LockingAndCounting
+		valid = code == "UNCERTAIN" || code == "CLUSTERDOWN" && c.work != LockingAndCounting || code == "NOQUORUM" && c.work == LockingAndCounting
 	}
 	if !valid {
 		c.reject(c.pending, reply)
@@ -98,25 +102,6 @@ func (c *application) skewed(n int) (i int) {
 
 // unique returns a text that no other command has.
 func (c *application) unique() string { return fmt.Sprint("v", c.number, ".", c.commands) }
-
-func (c *application) useCache(now time.Duration) ([]string, handler) {
-	tag := c.options.Tags[c.rng.IntN(len(c.options.Tags))]
-	command := []string{"GET", fmt.Sprint(tag, c.rng.IntN(cacheKeysPerTag))}
-	switch key, kind := fmt.Sprint(tag, c.skewed(cacheKeysPerTag)), c.rng.IntN(20); {
-	case kind == 0:
-		command = []string{"DEL", key}
-	case kind < 7:
-		command = []string{"SET", key, c.unique()}
-	}
-	call := c.cache.Send(now, c.number, command...)
-	return command, func(now time.Duration, reply any) bool {
-		call.Reply(now, reply)
-		if _, found := reply.(string); found && command[0] == "GET" {
-			c.counts.Hits++
-		}
-		return true // the history judges it
-	}
-}
 
 func (c *application) increment() ([]string, handler) {
 	i := c.skewed(counterKeys)

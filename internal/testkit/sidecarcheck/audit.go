@@ -19,6 +19,7 @@ import (
 // The errors of Check wrap these.
 var (
 	ErrOldValue       = errors.New("an old value")
+	ErrKeyCameBack    = fmt.Errorf("%w after a miss", ErrOldValue)
 	ErrSecondHolder   = errors.New("a second holder")
 	ErrRepeatedNumber = errors.New("a repeated number")
 	ErrWrongReply     = errors.New("a wrong reply")
@@ -51,14 +52,16 @@ type Audit struct {
 	options   Options
 	databases []*database
 
-	mu      sync.Mutex // also guards the databases
-	clients int
-	counts  Counts
-	wrong   error // the first reply that no rule allows
+	mu       sync.Mutex // also guards the databases
+	clients  int
+	counts   Counts
+	searches bool  // see SetSearching
+	wrong    error // the first reply that no rule allows
 }
 
 type database struct {
 	cache    *history.History
+	absences absences
 	locks    *lockcheck.Log
 	counters [counterKeys]counter
 }
@@ -67,6 +70,8 @@ type database struct {
 type Counts struct {
 	// Hits is the number of reads that found a value, and Denials that of attempts to take a lock that was held.
 	Hits, Grants, Denials, Numbers int
+	// Misses is the number of reads that found no value, and Searches that of KEYS and whole iterations of SCAN.
+	Misses, Searches int
 	// Errors does not include ErrLost.
 	Errors int
 }
@@ -76,11 +81,19 @@ func New(o Options) *Audit {
 	a := &Audit{options: o}
 	fromRequest := func(time.Duration) time.Duration { return 0 } // holders count the TTL from before their request
 	for range o.Databases {
-		d := &database{cache: history.New(), locks: lockcheck.New(fromRequest)}
+		d := &database{cache: history.New(), absences: absences{}, locks: lockcheck.New(fromRequest)}
 		d.cache.Forget(0, math.MaxInt64) // a Probe shows that the cache keeps anything at all
 		a.databases = append(a.databases, d)
 	}
 	return a
+}
+
+// SetSearching decides whether applications also search the cache, and read keys that their scripts do not declare. At first they do not,
+// because a server that is out then returns empty, which hides any gap in the record of named keys.
+func (a *Audit) SetSearching(on bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.searches = on
 }
 
 // Counts returns the numbers so far.
@@ -104,6 +117,7 @@ func (a *Audit) Check() error {
 		if err := d.cache.Check(); err != nil {
 			report(ErrOldValue, err.Error())
 		}
+		report(ErrKeyCameBack, d.absences.returns()...)
 		report(ErrSecondHolder, d.locks.Overlaps()...)
 		report(ErrRepeatedNumber, d.locks.FencesOutOfOrder()...)
 		for _, c := range d.counters {

@@ -1,0 +1,202 @@
+package sidecarcheck
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file has what an application does with the cache.
+
+const (
+	// deleteIfScript returns whether its key has existed.
+	deleteIfScript = `if redis.call("exists",KEYS[1]) == 1 then return redis.call("del",KEYS[1]) end return 0`
+	readScript     = `return redis.call("get",KEYS[1])`
+	// undeclaredScript reads a key that it does not declare.
+	undeclaredScript = `return redis.call("get",ARGV[1])`
+)
+
+// request returns a command that is sent now, and the handler of its reply.
+type request func(now time.Duration) ([]string, handler)
+
+func (c *application) useCache(now time.Duration) ([]string, handler) {
+	if next := c.sequel; next != nil {
+		c.sequel = nil
+		return next(now)
+	}
+	tag := c.anyTag()
+	if c.own == "" { // other applications never name it, so a search can be the only one to see it missing
+		c.own = fmt.Sprint(tag, "own", c.number)
+		return c.set(now, c.own)
+	}
+	changed, read := fmt.Sprint(tag, c.skewed(cacheKeysPerTag)), c.anyKey(tag)
+	if c.searches && c.rng.IntN(12) == 0 {
+		return c.search(now, tag)
+	}
+	switch kind := c.rng.IntN(40); {
+	case kind < 2:
+		return c.delete(changed)(now)
+	case kind < 14:
+		return c.set(now, changed)
+	case kind < 16:
+		return c.deleteIfExists(now, changed)
+	case kind < 17:
+		return c.deleteByScript(now, changed)
+	case kind < 19:
+		return c.getAll(now, read, c.anyKey(c.anyTag()))
+	case kind < 20:
+		return c.get(now, read, "EVAL", readScript, "1", read)
+	case kind < 21: // these must cost a returning server no key
+		return c.send(now, []string{[]string{"DBSIZE", "RANDOMKEY"}[c.rng.IntN(2)]}, func(sighting, any) bool { return true })
+	case kind < 22:
+		read = c.own
+	}
+	return c.get(now, read, "GET", read)
+}
+
+func (c *application) anyTag() string { return c.options.Tags[c.rng.IntN(len(c.options.Tags))] }
+
+func (c *application) anyKey(tag string) string { return fmt.Sprint(tag, c.rng.IntN(cacheKeysPerTag)) }
+
+// send enters a command into the history. take gets a reply that is no error, and returns what a handler does.
+func (c *application) send(sent time.Duration, command []string, take func(s sighting, reply any) (valid bool)) ([]string, handler) {
+	call := c.cache.Send(sent, c.number, command...)
+	return command, func(now time.Duration, reply any) bool {
+		call.Reply(now, reply)
+		return errorCode(reply) != "" || take(sighting{command: command, start: sent, end: now}, reply)
+	}
+}
+
+// see records whether a read has found a key.
+func (c *application) see(key string, s sighting, exists bool) {
+	if exists || c.work != CachingUnrecorded {
+		c.absences.see(key, s, exists)
+	}
+}
+
+// seeValue is see for a reply like that to GET. It returns false for any other.
+func (c *application) seeValue(key string, s sighting, reply any) (valid bool) {
+	value, exists := reply.(string)
+	if s.value = value; exists {
+		c.counts.Hits++
+	} else {
+		c.counts.Misses++
+	}
+	c.see(key, s, exists)
+	return exists || reply == nil
+}
+
+func (c *application) set(now time.Duration, key string) ([]string, handler) {
+	value := c.unique()
+	written := c.absences.set(now, key, value)
+	command, handle := c.send(now, []string{"SET", key, value}, func(_ sighting, reply any) bool { return reply == "OK" })
+	return command, func(now time.Duration, reply any) bool {
+		written(now, reply)
+		return handle(now, reply)
+	}
+}
+
+func (c *application) get(now time.Duration, key string, command ...string) ([]string, handler) {
+	return c.send(now, command, func(s sighting, reply any) bool { return c.seeValue(key, s, reply) })
+}
+
+func (c *application) getAll(now time.Duration, keys ...string) ([]string, handler) {
+	return c.send(now, append([]string{"MGET"}, keys...), func(s sighting, reply any) bool {
+		values, _ := reply.([]any)
+		valid := len(values) == len(keys)
+		for i := 0; valid && i < len(keys); i++ {
+			valid = c.seeValue(keys[i], s, values[i])
+		}
+		return valid
+	})
+}
+
+func (c *application) delete(keys ...string) request {
+	return func(now time.Duration) ([]string, handler) {
+		return c.send(now, append([]string{"DEL"}, keys...), func(_ sighting, reply any) bool {
+			_, valid := reply.(int64)
+			return valid
+		})
+	}
+}
+
+func (c *application) deleteIfExists(now time.Duration, key string) ([]string, handler) {
+	return c.send(now, []string{"EXISTS", key}, func(s sighting, reply any) bool {
+		if c.see(key, s, reply == int64(1)); reply == int64(1) {
+			c.sequel = c.delete(key)
+		}
+		return isZeroOrOne(s.end, reply)
+	})
+}
+
+func (c *application) deleteByScript(now time.Duration, key string) ([]string, handler) {
+	return c.send(now, []string{"EVAL", deleteIfScript, "1", key}, func(s sighting, reply any) bool {
+		if reply == int64(1) {
+			c.see(key, s, true)
+		}
+		c.see(key, s, false)
+		return isZeroOrOne(s.end, reply)
+	})
+}
+
+// search looks for the keys with a tag or for all, or reads one without declaring it.
+func (c *application) search(now time.Duration, tag string) ([]string, handler) {
+	l := &listing{prefix: []string{tag, "{"}[c.rng.IntN(2)], start: now, listed: map[string]bool{}}
+	switch c.rng.IntN(5) {
+	case 0:
+		keys := append(c.absences.withPrefix(tag), c.anyKey(tag))
+		key := keys[c.rng.IntN(len(keys))]
+		return c.get(now, key, "EVAL", undeclaredScript, "1", tag+"declared", key)
+	case 1, 2:
+		return c.send(now, []string{"KEYS", l.prefix + "*"}, func(s sighting, reply any) bool { return c.takePage(l, s, reply, true) })
+	}
+	return c.scan(l, "0")(now)
+}
+
+// listing is a KEYS, or a whole iteration of SCAN.
+type listing struct {
+	prefix string
+	start  time.Duration
+	listed map[string]bool
+}
+
+// scan asks for a page until it gets it, so that iterations span outages.
+func (c *application) scan(l *listing, cursor string) request {
+	return func(now time.Duration) ([]string, handler) {
+		c.sequel = c.scan(l, cursor)
+		return c.send(now, []string{"SCAN", cursor, "MATCH", l.prefix + "*"}, func(s sighting, reply any) bool {
+			page, _ := reply.([]any)
+			if len(page) != 2 {
+				return false
+			}
+			next, _ := page[0].(string)
+			c.sequel = c.scan(l, next)
+			return c.takePage(l, s, page[1], next == "0")
+		})
+	}
+}
+
+// takePage takes a list of keys. After the last one, all others count as missing, and some applications delete what they have found.
+func (c *application) takePage(l *listing, s sighting, reply any, isLast bool) (valid bool) {
+	names, valid := reply.([]any)
+	for _, name := range names {
+		key, _ := name.(string)
+		l.listed[key] = true
+		c.see(key, s, true)
+	}
+	if !isLast {
+		return valid
+	}
+	c.counts.Searches++
+	s.start, c.sequel = l.start, nil
+	keys := c.absences.withPrefix(l.prefix) // those of probes must stay
+	for _, key := range keys {
+		if !l.listed[key] {
+			c.see(key, s, false)
+		}
+	}
+	if keys = slices.DeleteFunc(keys, func(key string) bool { return !l.listed[key] }); len(keys) > 0 && c.rng.IntN(3) == 0 {
+		c.sequel = c.delete(keys...)
+	}
+	return valid
+}
