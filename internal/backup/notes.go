@@ -29,8 +29,8 @@ type Note struct {
 // notes belongs to a file, and is shared by the copies of its Input.
 type notes struct {
 	list []Note
-	// inspection adds to the list when the file is first loaded.
-	inspection sync.Once
+	// These add to the list when the file is first loaded.
+	inspection, clock sync.Once
 }
 
 func (n *notes) add(isLoss bool, format string, args ...any) {

@@ -42,6 +42,7 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 	var unlisted error // then the server reads all keys
 	if o.content, unlisted = rdb.Open(o.file, o.info.Size()); unlisted == nil {
 		o.facts.Memory = o.content.Memory
+		o.facts.TTLExcess = in.writerAhead(o.content.Began, o.info.ModTime(), time.Now()).Milliseconds()
 		indexing.Go(func() { o.index, unlisted = o.content.Index(ctx) })
 	}
 	o.server, err = l.load(ctx, in, password)
@@ -54,6 +55,21 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 	loaded, err := os.Stat(in.location())
 	o.facts.Lists = unlisted == nil && err == nil && o.isSame(loaded) && o.serverAgrees(ctx, password)
 	return o, nil
+}
+
+// writerAhead returns by how much the clock that has written a file was ahead at least, and adds a note unless that is 0. recorded is
+// the time in the file, and changed that of its last write.
+func (in Input) writerAhead(recorded, changed, now time.Time) time.Duration {
+	if in.backup != nil && changed.After(in.backup.Began) && changed.Before(now) { // other files can have any time
+		now = changed
+	}
+	ahead := max(0, serverinfo.ClockError(recorded, now, now))
+	if ahead > 0 && in.notes != nil {
+		in.notes.clock.Do(func() {
+			in.notes.add(false, "%s was written by a clock that was at least %v ahead of this machine's, so its TTLs are shortened.", in.Path, ahead)
+		})
+	}
+	return ahead
 }
 
 func (o *offered) close() {
@@ -108,7 +124,7 @@ func (p *pager) read(database int, cursor int64, count int, withValues bool) (ne
 	s := p.scanner
 	s.MoveTo(max(start, cursor))
 	p.keys = p.keys[:0]
-	now := time.Now().UnixMilli()
+	now := time.Now().UnixMilli() + p.file.facts.TTLExcess
 	for bytes := int64(0); count > 0 && bytes < pageBytes; count-- {
 		if next = 0; !s.Next() {
 			break

@@ -74,6 +74,10 @@ func describeRestore(pool api.PoolState, inputs backup.Inputs, r *move.Strays, p
 		hasLoss = hasLoss || note.IsLoss
 		hasCounters = hasCounters || note.OfCounters
 	}
+	for _, clock := range r.Clocks {
+		fmt.Fprintf(&b, "The clock of node %s is %s this machine's, which decides what has expired, and how long the other keys have left. %s\n",
+			printable(clock.Node), api.AheadOrBehind(time.Duration(clock.AheadSeconds)*time.Second), api.ClockAdvice)
+	}
 	for _, doubt := range doubts {
 		fmt.Fprintln(&b, doubt)
 	}

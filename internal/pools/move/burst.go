@@ -63,6 +63,7 @@ func (h *Homing) sendBurst() {
 	c := h.c
 	b := &burst{h: h, lanes: h.lanes(), homes: make([]burstHome, len(c.parties))}
 	b.left = make([][]string, len(b.lanes))
+	h.compareClocks()
 	b.examineHomes()
 	end := c.host.World.Clock() + limitAge
 	for goesOn := true; goesOn; {
@@ -143,6 +144,9 @@ func (b *burst) ship(lane int) {
 			b.left[lane] = append(b.left[lane], string(k.Name))
 			return
 		}
+		if k.Expires != 0 {
+			k.Expires = max(1, k.Expires+file.server.shiftTo(t))
+		}
 		t.sendRestore(k)
 		s.parcels = append(s.parcels, parcel{k.Name, t, len(k.Dump)})
 	})
@@ -164,6 +168,9 @@ func (b *burst) admit(file *savedFile, k SavedKey) *party {
 		return nil
 	}
 	t := c.parties[home]
+	if file.server.shiftsFieldsFor(t) && mayHaveFieldTTLs(k.Dump) {
+		return nil
+	}
 	if file.reads[home] == formatUnknown {
 		file.reads[home] = formatAccepted
 		if t.formatRefusal(traits.FormatOfPayload(k.Dump)) != "" {

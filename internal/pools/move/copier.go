@@ -74,6 +74,9 @@ type party struct {
 	blind           bool
 	// noFieldTTLs is set if the fields of its hashes cannot expire.
 	noFieldTTLs bool
+	// In a restore, savesFieldTTLs is set if its file has fields that expire, and ttlExcess is FileFacts.TTLExcess.
+	savesFieldTTLs bool
+	ttlExcess      int64
 	// noRanks is set if the account lacks ZRANGE.
 	noRanks bool
 	// usage is the result of usageFor.
@@ -90,6 +93,8 @@ type party struct {
 	evicted int64
 	// clockLag is how much more than clock it may have shown.
 	clockLag time.Duration
+	// aheadOfFiles is how far its clock is ahead in a restore, see compareClocks.
+	aheadOfFiles time.Duration
 	// foreign has the givers whose DUMP it does not accept.
 	foreign map[*party]bool
 	// ownCalls counts the Copier's commands that are part of activity.streams.

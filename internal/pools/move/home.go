@@ -129,6 +129,7 @@ func (h *Homing) Round() *Round {
 // Report returns what the rounds so far have found. None may be running.
 func (h *Homing) Report() *Strays {
 	report := h.report
+	report.Clocks = h.wrongClocks()
 	for i, home := range h.homes {
 		if h.restorePreview != nil {
 			h.estimate(i, &home)
@@ -196,6 +197,7 @@ func (h *Homing) beginRestore() {
 		t.room.restores, t.room.isWide = true, t.widen()
 	}
 	h.greetFiles()
+	h.compareClocks()
 	if h.isDisjoint() { // see lanes
 		slices.SortStableFunc(h.turns, func(a, b turn) int { return a.database - b.database })
 	}
@@ -332,11 +334,19 @@ func (h *Homing) inspect(at *turn, keys []string) (items []*item) {
 		} else {
 			g.send("MEMORY", "USAGE", key)
 		}
+		if g.ttlExcess > 0 {
+			g.send("PTTL", key)
+		}
 	}
 	for _, it := range items {
 		it.kind = g.expect("TYPE").text()
 		it.size = g.expect("MEMORY USAGE").number()
 		it.ownSize = it.size
+		if g.ttlExcess > 0 {
+			if ttl := g.expect("PTTL").number(); ttl >= 0 && ttl <= g.ttlExcess {
+				it.kind = "none"
+			}
+		}
 	}
 	items = slices.DeleteFunc(items, func(it *item) bool { return it.kind == "none" })
 	for _, it := range items {

@@ -387,7 +387,7 @@ func (p *party) deadline(ttl int64, asked time.Duration) int64 {
 // setTTL takes the reply to PTTL, and reports whether the key exists.
 func (it *item) setTTL(ttl int64, asked time.Duration) bool {
 	if it.expires = 0; ttl >= 0 {
-		it.expires = it.to.deadline(ttl, asked)
+		it.expires = it.to.deadline(ttl-it.from.ttlExcess, asked)
 	}
 	return ttl != -2
 }

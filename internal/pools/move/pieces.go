@@ -256,7 +256,7 @@ func addFieldTTLs(items []*item, asked time.Duration) {
 		for i, ttl := range r.list() {
 			if ms := ttl.number(); ms != -1 && 2*i < len(pairs) { // -2: it has just expired
 				it.expiring = true
-				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms, asked)), "FIELDS", "1", pairs[2*i]})
+				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms-p.ttlExcess, asked)), "FIELDS", "1", pairs[2*i]})
 			}
 		}
 	}

@@ -32,6 +32,8 @@ type FileFacts struct {
 	LimitOf string `json:"limit_of"`
 	// Largest is the length of its longest element or string that goes in one piece, or 0 if that is not known.
 	Largest int64 `json:"largest"`
+	// TTLExcess is by how many milliseconds its TTLs are too long at least, because the clock of its writer was ahead.
+	TTLExcess int64 `json:"ttl_excess"`
 	// Encodings is those of the server that has loaded it.
 	Encodings Encodings `json:"encodings"`
 	// Overdrafts has the results of StrayHome.Overdraft, by node.
@@ -110,6 +112,7 @@ func (h *Homing) greetFiles() {
 			f.FileFacts = FileFacts{}
 		}
 		g.stop(f.command.err)
+		g.ttlExcess, g.savesFieldTTLs = max(0, f.TTLExcess), hasFieldTTLs(g.info("keyspace"))
 	}
 }
 

@@ -32,6 +32,8 @@ type Strays struct {
 	Unsearched []string `json:"unsearched,omitempty"`
 	// LeftOut has clauses about what a restore does not copy, up to maxLeftOut.
 	LeftOut []string `json:"left_out,omitempty"`
+	// Clocks has the nodes whose clocks a restore has made up for.
+	Clocks []NodeClock `json:"clocks,omitempty"`
 	// Withdrawn is the whole answer if an operator has taken back the earlier orders.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }
@@ -106,6 +108,9 @@ func (s *Strays) leaveOut(clause string) {
 // Add adds the report about further sources. Of two figures for the room of a home, the later one counts.
 func (s *Strays) Add(more *Strays) {
 	s.Sources = append(s.Sources, more.Sources...)
+	if more.Clocks != nil {
+		s.Clocks = more.Clocks
+	}
 	for _, clause := range more.LeftOut {
 		s.leaveOut(clause)
 	}
