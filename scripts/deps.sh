@@ -35,6 +35,7 @@ if wants lint; then
 fi
 if wants all; then
   need gcc gcc
+  need_file /usr/share/i18n/locales/da_DK locales
   need nc netcat-openbsd
   need nutcracker nutcracker
   need stunnel4 stunnel4

@@ -10,9 +10,8 @@ type ballot struct {
 	by uint64 // the incarnation of the Engine that the proposer belongs to
 }
 
-// ballotLen is the length of an encoded ballot: two hexadecimal numbers of fixed width, in lower case. Scripts compare
-// ballots as strings. Lua compares strings in the order of the server's locale, and these digits have the same order in
-// every locale.
+// ballotLen is the length of an encoded ballot: two hexadecimal numbers of fixed width, in lower case. So scripts can
+// compare ballots by their bytes (voting.LuaAbove).
 const ballotLen = 16 + 1 + 16
 
 // noBallot is the encoded zero value of ballot. A register contains it until the server accepts a state for the first

@@ -40,7 +40,7 @@ const (
 // ballot that was promised. A promise to nobody does not return an existing register.
 //
 // The function following works with two halves of the number, because Lua cannot convert more than 32 bits on every machine.
-var prepareScript = voting.NewBatchedScript("counter prepare", voting.Register, `
+var prepareScript = voting.NewBatchedScript("counter prepare", voting.Register, voting.LuaAbove+`
 local function following(ballot, by)
   local high, low = tonumber(string.sub(ballot, 5, 10), 16), tonumber(string.sub(ballot, 11, 16), 16)
   if not high or not low then return nil end
@@ -51,7 +51,7 @@ end
 local r, ballot = redis.call('GET', KEYS[1]), ARGV[1]
 if not r then
   local floor = redis.call('GET', '__ringmain:r:floor')
-  if floor and floor >= ballot then return {0, floor} end
+  if floor and not above(ballot, floor) then return {0, floor} end
   if ARGV[3] ~= '0' and redis.call('DBSIZE') >= tonumber(ARGV[3]) then return {2} end
   r = ballot .. '`+noBallot+`'
   redis.call('SET', KEYS[1], r)
@@ -59,8 +59,8 @@ if not r then
 end
 local promise, accepted = string.sub(r, 1, 33), string.sub(r, 34, 66)
 local isOpen = promise ~= following(accepted, accepted) and string.sub(promise, 18) ~= '0000000000000000'
-if isOpen and promise > ARGV[2] then return {0, promise} end
-if promise >= ballot then ballot = following(promise, ballot) end
+if isOpen and above(promise, ARGV[2]) then return {0, promise} end
+if not above(ballot, promise) then ballot = following(promise, ballot) end
 if not ballot then return {0, promise} end
 redis.call('SETRANGE', KEYS[1], 0, ballot)
 if string.sub(ballot, 18) == '0000000000000000' then return {1} end
@@ -69,23 +69,23 @@ return {1, ballot .. string.sub(r, 34)}
 
 // acceptScript accepts a state, unless the server has promised a higher ballot. ARGV: the new content of
 // the register, which consists of the next promised ballot, the accepted ballot and the state.
-var acceptScript = voting.NewScript("counter accept", voting.Register, `
+var acceptScript = voting.NewScript("counter accept", voting.Register, voting.LuaAbove+`
 local promise = redis.call('GETRANGE', KEYS[1], 0, 32)
 if promise == '' then promise = redis.call('GET', '__ringmain:r:floor') or '' end
-if promise > string.sub(ARGV[1], 34, 66) then return {0, promise} end
+if above(promise, string.sub(ARGV[1], 34, 66)) then return {0, promise} end
 redis.call('SET', KEYS[1], ARGV[1])
 return {1}
 `).WithBatch(acceptMany)
 
 // acceptMany is acceptScript for a batch. Each command costs a script more than a register does, so it reads all registers with one
 // command, and writes them with another. The table written is for a register that is in the batch twice.
-const acceptMany = `
+const acceptMany = voting.LuaAbove + `
 local keys, args, sub = KEYS, ARGV, string.sub
 local found, written, changes, changed, reply, size = redis.call('MGET', unpack(keys)), {}, {}, 0, {}, 0
 for i = 1, #keys do
   local name, content = keys[i], args[3*i]
   local promise = sub(written[name] or found[i] or redis.call('GET', '__ringmain:r:floor') or '', 1, 33)
-  if promise > sub(content, 34, 66) then
+  if above(promise, sub(content, 34, 66)) then
     reply[size+1], reply[size+2], reply[size+3], size = 2, 0, promise, size + 3
   else
     reply[size+1], reply[size+2], size = 1, 1, size + 2
@@ -113,13 +113,13 @@ return {1, redis.call('GETRANGE', KEYS[1], 33, -1)}
 
 // promiseScript promises exactly one ballot for many registers, whatever the number of keys, and even in place of an open promise.
 // ARGV: the ballot. For each register, it returns a code, and after success one string with the accepted ballot and the state.
-var promiseScript = voting.NewScript("counter promise", voting.Register, `
+var promiseScript = voting.NewScript("counter promise", voting.Register, voting.LuaAbove+`
 local floor = redis.call('GET', '__ringmain:r:floor') or ''
 local answer = {}
 for i, name in ipairs(KEYS) do
   local r = redis.call('GET', name)
   local promise = r and string.sub(r, 1, 33) or floor
-  if promise >= ARGV[1] then
+  if not above(ARGV[1], promise) then
     answer[2*i-1], answer[2*i] = 0, promise
   elseif r then
     redis.call('SETRANGE', name, 0, ARGV[1])
@@ -134,13 +134,13 @@ return answer
 
 // proposeScript accepts the states of many registers. For each register, it does the same as acceptScript, but promises
 // no higher ballot. ARGV: the ballot; then, for each register, one string with the same ballot and the state.
-var proposeScript = voting.NewScript("counter propose", voting.Register, `
+var proposeScript = voting.NewScript("counter propose", voting.Register, voting.LuaAbove+`
 local floor = redis.call('GET', '__ringmain:r:floor') or ''
 local answer = {}
 for i, name in ipairs(KEYS) do
   local promise = redis.call('GETRANGE', name, 0, 32)
   if promise == '' then promise = floor end
-  if promise > ARGV[1] then
+  if above(promise, ARGV[1]) then
     answer[i] = 0
   else
     redis.call('SET', name, ARGV[1] .. ARGV[i+1])
@@ -182,10 +182,10 @@ return found
 
 // missingScript is for a server under repair. It returns the registers in KEYS that must still be copied to this
 // server. ARGV: the floor of the server.
-var missingScript = voting.NewScript("counter missing", voting.Refill, `
+var missingScript = voting.NewScript("counter missing", voting.Refill, voting.LuaAbove+`
 local missing = {}
 for _, name in ipairs(KEYS) do
-  if redis.call('GETRANGE', name, 0, 32) < ARGV[1] then table.insert(missing, name) end
+  if above(ARGV[1], redis.call('GETRANGE', name, 0, 32)) then table.insert(missing, name) end
 end
 return missing
 `)
@@ -193,10 +193,10 @@ return missing
 // copyScript writes registers to a server under repair. It leaves out a register if the server has already accepted a
 // newer state of it. ARGV: the floor, which becomes the promised ballot of each register; then, for each register, one
 // string with the accepted ballot and the state.
-var copyScript = voting.NewScript("counter copy", voting.Refill, `
+var copyScript = voting.NewScript("counter copy", voting.Refill, voting.LuaAbove+`
 for i, name in ipairs(KEYS) do
   local accepted = ARGV[i+1]
-  if redis.call('GETRANGE', name, 33, 65) <= string.sub(accepted, 1, 33) then
+  if not above(redis.call('GETRANGE', name, 33, 65), string.sub(accepted, 1, 33)) then
     redis.call('SET', name, ARGV[1] .. accepted)
   end
 end

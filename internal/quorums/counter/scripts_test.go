@@ -90,8 +90,57 @@ func randomCall(rng *rand.Rand, model *registers.Acceptor, step int, last *state
 }
 
 // This test runs the same scripts on a real server and on the model, and compares the replies and then all keys.
-func TestModelMatchesScriptsOnRealServer(t *testing.T) {
-	server, err := redistest.Start(t).Dial()
+func TestModelMatchesScriptsOnRealServer(t *testing.T) { compareModelWith(t, redistest.Start(t)) }
+
+func TestScriptsIgnoreTheLanguageOfTheServer(t *testing.T) {
+	s := redistest.StartInDanish(t)
+	compareModelWith(t, s)
+	server, err := s.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	// Each script gets each pair of these ballots, as the one that the server has and as that of the request.
+	ballots := []string{ballot{0xaa, 1}.String(), ballot{0xab, 1}.String(), ballot{0xb0, 0xaa}.String(), ballot{0xb0, 0xf0}.String()}
+	for _, has := range ballots {
+		for _, b := range ballots {
+			for script, args := range map[*voting.Script][]string{
+				prepareScript: {b, b, "0"}, acceptScript: {b + b + "1 1"}, promiseScript: {b}, proposeScript: {b, b + "1 1"},
+				missingScript: {b}, copyScript: {b, b + "1 1"}, acceptScript.Batch: {"1", "1", b + b + "1 1"},
+			} {
+				compareOnce(t, server, script, args, floorKey, has)
+				compareOnce(t, server, script, args, "k", has+has+"2 2")
+			}
+			compareOnce(t, server, prepareScript, []string{b, ballots[1], "0"}, "k", has+noBallot)
+			compareOnce(t, server, prepareScript, []string{b, ballot{math.MaxUint64, 0}.String(), "0"}, "k", has+noBallot)
+		}
+	}
+}
+
+// compareOnce runs a script on the register k, while both sides have only one key.
+func compareOnce(t *testing.T, server *redistest.Conn, script *voting.Script, args []string, key, value string) {
+	t.Helper()
+	model := registers.New()
+	model.Keys[key] = value
+	for _, command := range [][]any{{"DEL", "k", floorKey}, {"MSET", key, value, voting.RepairKey, "mark"}} {
+		if _, err := server.Do(command...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	got, want := runOnServer(t, server, script, []string{"k"}, args), []voting.Value(nil)
+	if script == acceptScript.Batch {
+		got, want = got[1:], model.Run(acceptScript, []string{"k"}, args[2:])
+	} else {
+		want = model.Run(script, []string{"k"}, args)
+	}
+	reply, _ := server.Do("GET", "k")
+	if stored, _ := reply.(string); !slices.Equal(got, want) || stored != model.Keys["k"] {
+		t.Errorf("%s %q with %s: the server says %v and has %q, want %v and %q", script.Name, args, value, got, stored, want, model.Keys["k"])
+	}
+}
+
+func compareModelWith(t *testing.T, s *redistest.Server) {
+	server, err := s.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}

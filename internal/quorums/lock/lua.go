@@ -165,14 +165,14 @@ return done
 	// ARGV: token, lease in ms, new op, pad, earliest time of acquisition (see oldestGrant), expected ops …
 	// Returns {1, companion, …}; {0, token, remaining ms, companion, …} if the token does not hold all locks; {2, op, …} if a
 	// lock has an unexpected op; {3} if a lock was taken before the earliest time.
-	extendScript = voting.NewScript("lock.extend", voting.Vote, luaSeen+luaAmong+`
+	extendScript = voting.NewScript("lock.extend", voting.Vote, luaSeen+luaAmong+voting.LuaAbove+`
 local stale, old = false, false
 local ops, companions = {2}, {}
 for i = 1, #KEYS, 2 do
   local token, companion = look(i)
   if token ~= ARGV[1] then return seen({0}) end
   stale = stale or not among(companion, 6)
-  old = old or string.sub(companion, 1, 8) < ARGV[5]
+  old = old or above(ARGV[5], string.sub(companion, 1, 8))
   ops[#ops+1] = string.sub(companion, 18, 33)
   companions[i] = companion
 end

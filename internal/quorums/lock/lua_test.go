@@ -68,7 +68,7 @@ func (w *scriptWalk) delete(keys ...string) {
 
 func (w *scriptWalk) pick(all ...string) string { return all[w.random.IntN(len(all))] }
 func (w *scriptWalk) op() string                { return strings.Repeat(w.pick("a", "b", "c"), 16) }
-func (w *scriptWalk) grant() string             { return strings.Repeat(w.pick("0", "1", "2"), 16) }
+func (w *scriptWalk) grant() string             { return strings.Repeat(w.pick("0", "a", "b"), 16) }
 func (w *scriptWalk) companion() string {
 	return fmt.Sprintf("%s %s %08x", w.grant(), w.op(), w.random.IntN(200))
 }
@@ -118,7 +118,7 @@ func (w *scriptWalk) randomCall() (script *voting.Script, keys, args []string) {
 		token += w.pick("", "", "+", "-")
 		args = []string{token, w.lease(), w.companion(), w.pick("1", strconv.Itoa(len(token)+1))}
 	case extendScript:
-		args = []string{token, w.lease(), w.op(), "0000007b", w.pick("", "11111111")}
+		args = []string{token, w.lease(), w.op(), "0000007b", w.pick("", "aaaaaaaa")}
 	case prolongScript:
 		args = []string{token, w.lease(), "0000032b"}
 	case releaseScript:
@@ -164,8 +164,14 @@ func (w *scriptWalk) run(script *voting.Script, keys, args []string) (real, mode
 }
 
 // This test runs random scripts on a real server and on the model, and compares the replies and the keys.
-func TestModelMatchesScriptsOnRealServer(t *testing.T) {
-	conn, err := redistest.Start(t).Dial()
+func TestModelMatchesScriptsOnRealServer(t *testing.T) { compareModelWith(t, redistest.Start(t)) }
+
+func TestScriptsIgnoreTheLanguageOfTheServer(t *testing.T) {
+	compareModelWith(t, redistest.StartInDanish(t))
+}
+
+func compareModelWith(t *testing.T, server *redistest.Server) {
+	conn, err := server.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}

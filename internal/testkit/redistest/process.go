@@ -21,8 +21,8 @@ type process struct {
 	done chan struct{}
 }
 
-// startProcess runs the program at path in the folder dir. It appends the output of the program to logFile.
-func startProcess(path string, args []string, dir, logFile string) (*process, error) {
+// startProcess runs the program at path in the folder dir. env adds to its environment. It appends the output of the program to logFile.
+func startProcess(path string, args, env []string, dir, logFile string) (*process, error) {
 	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -30,6 +30,7 @@ func startProcess(path string, args []string, dir, logFile string) (*process, er
 	defer log.Close()
 	cmd := exec.Command(path, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	cmd.Env = append(cmd.Environ(), env...)
 	cmd.SysProcAttr = childAttributes()
 	if err := spawn(cmd); err != nil {
 		return nil, err

@@ -36,6 +36,8 @@ type Program struct {
 	// Args returns the command-line arguments with which the program listens on port. The function Args may write files into dir,
 	// the program's own working directory. Args is called for each start of the program, always with the same dir.
 	Args func(port int, dir string) ([]string, error)
+	// Env has further variables of the environment, as NAME=VALUE.
+	Env []string
 	// Ready returns nil if the program at addr is ready. If there is no function Ready, the program is ready as soon as it
 	// listens on its port.
 	Ready func(ctx context.Context, addr string) error
@@ -139,7 +141,7 @@ func (s *Server) start() error {
 	if err != nil {
 		return err
 	}
-	p, err := startProcess(s.path, args, s.dir, s.logFile())
+	p, err := startProcess(s.path, args, s.program.Env, s.dir, s.logFile())
 	if err != nil {
 		return err
 	}
