@@ -67,13 +67,15 @@ func quorumMutants() []unitMutant {
 		{"a removed pattern pauses the others", change, "&& «terms.MayOverlap(p.Keys, next.Keys)»", "true", pauses, "it is removed:"},
 		{"a removed pattern is forgotten", change, "if «earlier > c.To.LockLife» &&", "false", pauses, "with a shorter TTL:"},
 
+		{"ballots are compared in the server's language", "quorums/counter/scripts.go", `"counter accept", voting.Register, «voting.LuaAbove»`,
+			`"local function above(a, b) return a > b end"`, "TestScriptsIgnoreTheLanguageOfTheServer", "counter accept"},
+
 		// A repair supersedes the earlier server of its seat.
 		{"a superseded server counts", seats, "«s.repairedBy < q.repairs.at(s.index)»", "false",
 			inLock + "TestNewProxyDoesNotCountASupersededServer", "A and C:"},
-		{"a repair begins no era", repairs, "«q.era++»", "", inLock + "TestVoteOfASupersededServerIsNotCounted", "A and C:"},
-		{"a repair copies before it has told the others", repairs, "«done func(told []int, err error)) {»",
-			"done func(told []int, err error)) { done([]int{0, 1}, nil); done = func([]int, error) {}",
-			inLock + "TestRepairShutsOutTheEarlierServerBeforeItCopies", "B and D:"},
+		{"a repair begins no era", repairs, "«q.era+1»", "q.era", inLock + "TestVoteOfASupersededServerIsNotCounted", "A and C:"},
+		{"a repair copies before it has told the others", repairs, "q.repairs.raised(server, «number»)", "0",
+			inLock + "TestRepairShutsOutTheEarlierServerBeforeItCopies", "after the copy:"},
 		{"a repair resumes after a later one", repairs, "if «q.repairs.at(server) > number» {", "false",
 			inLock + "TestRepairBeginsAnewAfterAnotherServerHadTheSeat", "A and D:"},
 		{"nobody spreads the repair of an earlier release", repairs, "; «!known.covers(s.q.repairs)» {", "known == nil",

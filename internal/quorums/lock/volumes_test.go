@@ -178,7 +178,7 @@ func TestVoteOfASupersededServerIsNotCounted(t *testing.T) {
 	}
 }
 
-// Another proxy goes on counting on A and C. Whatever it gets until they are told, the copy must have.
+// Another proxy goes on counting on A and C. Whatever it gets until A is told, the copy must have.
 func TestRepairShutsOutTheEarlierServerBeforeItCopies(t *testing.T) {
 	s := newStage(t, voting.FsyncAlways)
 	old := s.proxyWith(s.file)
@@ -195,10 +195,15 @@ func TestRepairShutsOutTheEarlierServerBeforeItCopies(t *testing.T) {
 	current := s.proxyWith(s.file.with(2, d))
 	s.until(func() bool { return d.value(voting.FloorKey) != "" })
 	s.pass(100 * time.Millisecond)
-	s.expect("A and C", old, "INCR n:a", ":2")
+	s.expect("before the copy", old, "INCR n:a", ":2")
+	s.until(func() bool { return d.registers.Keys["__ringmain:c:n:a"] != "" })
+	current.pause()
+	s.expect("after the copy", old, "INCR n:a", "-")
+	current.resume()
+	s.pass(voting.RepairHold)
 	s.settle()
 	s.cut(current, s.a)
-	s.expect("B and D", current, "INCR n:a", ":3")
+	s.expect("B and D", current, "GET n:a", "$1\r\n2")
 }
 
 // D is half repaired when E takes its place. E votes, and is lost. What D has copied is outdated by then.

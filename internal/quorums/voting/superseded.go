@@ -37,8 +37,7 @@ func knownRepairs(record string, seat, own int) turns {
 // learnRepairs adds to what this proxy knows. It never forgets a repair, and begins a new era for each.
 func (q *Set) learnRepairs(found turns) {
 	if !q.repairs.covers(found) {
-		q.repairs = q.repairs.latest(found)
-		q.era++
+		q.repairs, q.era = q.repairs.latest(found), q.era+1
 	}
 }
 
