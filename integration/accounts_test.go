@@ -188,7 +188,7 @@ func TestOtherScriptsOfAnAccountThatMayNotFlushReplyAsOnRedis(t *testing.T) {
 
 func TestAccountsWithAKeyPrefixUseLockScriptsButNoOthers(t *testing.T) {
 	t.Parallel()
-	const release = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end`
+	const release = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`
 	r := startFrom(t, keysConfig(startRedis(t, 2), "hash: fnv1a_64")+`users:
   - {name: a, password: p, access: write, key_prefix: 'a:'}
   - {name: b, password: p, access: write, key_prefix: 'b:'}
@@ -196,7 +196,7 @@ func TestAccountsWithAKeyPrefixUseLockScriptsButNoOthers(t *testing.T) {
 `)
 	a, b, boss := loggedIn(t, r.addr, "a"), loggedIn(t, r.addr, "b"), loggedIn(t, r.addr, "boss")
 	expect(t, "b's lock", b.do("SET", "lock", "me"), "+OK\r\n")
-	reworded := "-- ours\n" + strings.ReplaceAll(release, `"`, "'")
+	reworded := "-- ours\n" + strings.ReplaceAll(release, "'", `"`)
 	digest := strings.Fields(dial(t, redistest.Start(t).Addr()).do("SCRIPT", "LOAD", reworded))[1]
 	expectBeginning(t, "an unknown digest", a.do("EVALSHA", digest, "1", "lock", "me"), "-NOSCRIPT ")
 	expect(t, "SCRIPT LOAD", a.do("SCRIPT", "LOAD", reworded), "$40\r\n"+digest+"\r\n")

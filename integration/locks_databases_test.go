@@ -34,8 +34,7 @@ func TestEachDatabaseHasItsOwnLocksAndCounters(t *testing.T) {
 	answersWith(t, zero, "GET __ringmain:db1:lock:a", "reserved")
 	answersWith(t, zero, "RINGMAIN LOCKS lock:a", "lock:a\r\n$5\r\ntoken\r\n$6\r\nsecond")
 	answersWith(t, zero, "RINGMAIN LOCKS lock:a", "database\r\n:1")
-	const release = "if redis.call(\"get\",KEYS[1]) == ARGV[1] then\n    return redis.call(\"del\",KEYS[1])\nelse\n    return 0\nend"
-	expect(t, "the release", one.do("EVAL", release, "1", "lock:a", "second"), ":1\r\n")
+	expect(t, "the release", one.do("EVAL", releaseText, "1", "lock:a", "second"), ":1\r\n")
 	answersWith(t, zero, "GET lock:a", "first")
 
 	answersWith(t, zero, "INCRBY counter:a 10", ":10")

@@ -27,14 +27,10 @@ type lockService interface {
 	release(key, token string) error
 }
 
-// releaseText is the release script from the documentation of Redis.
-const releaseText = `if redis.call("get",KEYS[1]) == ARGV[1] then
-    return redis.call("del",KEYS[1])
-else
-    return 0
-end`
+// releaseText is the usual script for a release.
+const releaseText = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`
 
-const extendText = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("pexpire", KEYS[1], ARGV[2]) else return 0 end`
+const extendText = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) else return 0 end`
 
 // proxyLocks uses locks through a proxy, in the way of most clients.
 type proxyLocks struct{ *reconnectingClient }

@@ -64,7 +64,7 @@ func (a lockApplication) run(t *testing.T, key string, first, second *redistest.
 		t.Fatalf("the manual's key %s in database %d: %q", key, a.database, reply)
 	}
 	t.Cleanup(func() {
-		const release = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0"
+		const release = "local lock, token = KEYS[1], ARGV[1] if redis.call('GET', lock) == token then return redis.call('DEL', lock) end return 0"
 		expect(t, "the release", w.do("EVAL", release, "1", key, reply[1]), ":1\r\n")
 	})
 }

@@ -3,23 +3,12 @@ package integration
 import (
 	"crypto/sha1"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
 
 	"ringmain/internal/testkit/tier"
 )
-
-// lockText returns a script of a library.
-func lockText(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile("../internal/quorums/lock/scripts/testdata/" + file + ".lua")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
 
 // Digests of scripts of libraries. No server has loaded these scripts.
 const (
@@ -58,7 +47,7 @@ locks: [{keys: 'lock:*', quorum: safe, node_timeout_factor: 0.25}]
 		say(t, ":0\r\n", "EVALSHA", nodeRelease, "2", "lock:a", "lock:b", "bob")
 		say(t, ":1\r\n", "EVALSHA", nodeRelease, "2", "lock:a", "lock:c", "alice")
 		say(t, "$5\r\nalice\r\n", "GET", "lock:b")
-		say(t, ":1\r\n", "EVAL", lockText(t, nodeRelease), "2", "lock:a", "lock:b", "alice")
+		say(t, ":1\r\n", "EVALSHA", nodeRelease, "2", "lock:a", "lock:b", "alice")
 		say(t, nothing, "GET", "lock:b")
 	})
 	t.Run("several resources of bsm/redislock", func(t *testing.T) {

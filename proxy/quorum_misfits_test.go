@@ -91,7 +91,7 @@ func TestCommandsOfRateLimitersOnCountersNameModeOwner(t *testing.T) {
 
 const (
 	compareAndDelete = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`
-	addIfMissing     = `return redis.call('exists',KEYS[1])<1 and redis.call('setex',KEYS[1],ARGV[2],ARGV[1])`
+	addIfMissing     = "a08c9c69b7c07ae2485190873b90d128a23e502d" // the digest of Laravel's Cache::add
 )
 
 func evalOn(script, key string) string { return `EVAL "` + script + `" 1 ` + key + " t 1\r\n" }
@@ -112,7 +112,7 @@ func TestOnlyLockScriptsInACacheBesideAQuorumSuggestAPattern(t *testing.T) {
 		"in a durable pool": {durable, evalOn(compareAndDelete, "mutex:a"), 0},
 		"with mode: owner":  {cache, evalOn(compareAndDelete, "owned-lock:a"), 0},
 		"another script":    {cache, evalOn("return 1", "mutex:a"), 0},
-		"a cached value":    {cache, evalOn(addIfMissing, "mutex:a"), 0},
+		"a cached value":    {cache, "EVALSHA " + addIfMissing + " 1 mutex:a t 1\r\n", 0},
 		"without a key":     {cache, `EVAL "` + compareAndDelete + "\" 0\r\n", 0},
 	} {
 		sc := newQuorumScene(t, 1)

@@ -29,12 +29,8 @@ const (
 	lockNames = 100
 )
 
-// release is the script from the documentation of Redis that releases a lock.
-var release = goredis9.NewScript(`if redis.call("get",KEYS[1]) == ARGV[1] then
-    return redis.call("del",KEYS[1])
-else
-    return 0
-end`)
+// release is the usual script that releases a lock.
+var release = goredis9.NewScript(`if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`)
 
 func lockName(client, n int) string { return fmt.Sprintf("lock:%d:%d", client, n%lockNames) }
 

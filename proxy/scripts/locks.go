@@ -47,9 +47,14 @@ func isLockDigest(digest []byte) bool {
 func (s *Script) isLock() bool {
 	if !s.provenLock {
 		entry, isKnown := locks.Recognise(s.Body)
-		s.provenLock = isKnown && !entry.Publishes && s.analysed().onlyKEYS && !slices.ContainsFunc(s.analysed().names, reachesBeyondKeys)
+		s.provenLock = isKnown && s.keepsToKeys(entry)
 	}
 	return s.provenLock
+}
+
+// keepsToKeys reports whether a script that is recognised as entry, and its library's release, use nothing but their KEYS.
+func (s *Script) keepsToKeys(entry *locks.Entry) bool {
+	return !entry.Publishes && s.analysed().onlyKEYS && !slices.ContainsFunc(s.analysed().names, reachesBeyondKeys)
 }
 
 // reachesBeyondKeys reports whether the command with this name could concern others than the owner of its keys, as PUBLISH does.

@@ -29,7 +29,7 @@ func lockScriptMutants() []unitMutant {
 		{"a script may have any number of variables", scope, "«b.declared > maxVariables»", "false", refused, "more than Lua permits: "},
 		{"a script may go on after its end", scope, "if b.failed || «b.at < len(tokens)» {", "false", "TestTextAfterTheLastStatementIsNoScript", "has a normal form"},
 		{"a command may have foreign letters", "quorums/lock/scripts/normal.go", "if «len(upper) != len(s)» {", "false",
-			"TestSimilarScriptsAreNotRecognised", "acquire/laravel"},
+			"TestSimilarScriptsAreNotRecognised", "is recognised as extend"},
 
 		{"a script gets the locks of another database", "quorums/lock/script.go", "«int64(database) != selected»", "database < 0",
 			"TestScriptThatSelectsADatabaseOnlyGetsItsLocks", "lock:b in database 7"},

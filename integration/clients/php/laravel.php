@@ -24,11 +24,15 @@ $first = store();
 $second = store();
 $redis = $first->connection();
 
-// Newer versions of Laravel than the one in Debian can extend a lock, with a script that does the same as this one.
-$refresh = 'if (redis.call("get", KEYS[1]) == ARGV[1]) then
-    if tonumber(ARGV[2]) > 0 then return redis.call("expire", KEYS[1], ARGV[2]) end
-    redis.call("persist", KEYS[1]) return 1
-else return 0 end';
+// Newer versions of Laravel than the one in Debian can extend a lock. A quorum knows the digest of their script. Redis gets one of our own.
+$refresh = function (string $key, string $token, int $seconds) use ($redis) {
+    $client = $redis->client();
+    $reply = $client->evalSha('d5f94f1848f0c54fff99d99dbc4d54184a157c02', [$key, $token, $seconds], 1);
+    if ($reply !== false || !str_starts_with($client->getLastError(), 'NOSCRIPT')) {
+        return $reply;
+    }
+    return $redis->eval("return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('EXPIRE', KEYS[1], ARGV[2]) or 0", 1, $key, $token, $seconds);
+};
 
 run([
     'acquire' => function () use ($first, $redis) {
@@ -65,9 +69,9 @@ run([
     'extend' => function () use ($first, $redis, $refresh) {
         $lock = $first->lock('extend', 5);
         same($lock->get(), true);
-        same($redis->eval($refresh, 1, 'lock:laravel:extend', $lock->owner(), 10), 1);
+        same($refresh('lock:laravel:extend', $lock->owner(), 10), 1);
         between(6000, $redis->pttl('lock:laravel:extend'), 10000);
-        same($redis->eval($refresh, 1, 'lock:laravel:extend', 'another token', 10), 0);
+        same($refresh('lock:laravel:extend', 'another token', 10), 0);
         same($lock->release(), true);
     },
 

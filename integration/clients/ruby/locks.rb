@@ -14,18 +14,18 @@ $stdout.sync = true
 LOCK = {
   sha: "ceb2b2062e40c51a2b3963fd078bc71f11bdc65c",
   text: <<~LUA
-    if (redis.call('EXISTS', KEYS[1]) == 0 and ARGV[3] == 'yes') or redis.call('GET', KEYS[1]) == ARGV[1] then
-      return redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
-    end
+    local token, ms, may_take = unpack(ARGV)
+    local holder = redis.call('GET', KEYS[1]) or may_take == 'yes' and token
+    return holder == token and redis.call('PSETEX', KEYS[1], ms, token)
   LUA
 }.freeze
 UNLOCK = {
   sha: "8e4905cee18e7c3188d10f2b8b170e403baed34f",
-  text: "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) else return 0 end"
+  text: "return redis.call('GET', KEYS[1]) == ARGV[1] and redis.call('DEL', KEYS[1]) or 0"
 }.freeze
 TTL = {
   sha: "78d2ca48a6dc9ef6892059792a3a0c5237733d64",
-  text: "return { redis.call('GET', KEYS[1]), redis.call('PTTL', KEYS[1]) }"
+  text: "local left = redis.call('PTTL', KEYS[1]) return {left ~= -2 and redis.call('GET', KEYS[1]), left}"
 }.freeze
 
 # A client that uses locks.

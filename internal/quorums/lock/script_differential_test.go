@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +13,7 @@ import (
 	"ringmain/internal/quorums/lock/scripts"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/difftest"
+	"ringmain/internal/testkit/lockscripts"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -93,8 +92,6 @@ type comparison struct {
 	conn   net.Conn
 	reader *difftest.Reader
 	engine *Engine
-	// seen has the scripts that the proxy has seen, by their digests.
-	seen map[string]string
 }
 
 const testPattern = `locks[0], "lock:*"`
@@ -126,7 +123,7 @@ func startComparison(t testing.TB) *comparison {
 		Name: testPattern, MinTTL: time.Millisecond, MaxTTL: 10 * testTTL, DriftFactor: 0.01, NodeTimeoutFactor: 0.05, PadTTL: true, AllowDel: true,
 	}}}
 	engine := New(settings, servers, realClock{time.Now()}, rand.New(rand.NewPCG(1, 2)), nil)
-	return &comparison{t: t, conn: conn, reader: difftest.NewReader(conn), engine: engine, seen: map[string]string{}}
+	return &comparison{t: t, conn: conn, reader: difftest.NewReader(conn), engine: engine}
 }
 
 func (w *comparison) onRedis(args ...string) difftest.Reply {
@@ -154,9 +151,6 @@ func (w *comparison) onEngine(protocol, first, n int, args ...string) difftest.R
 			c.Keys = append(c.Keys, i)
 		}
 	}
-	if text, ok := w.seen[args[1]]; ok {
-		c.Text = []byte(text)
-	}
 	var raw []byte
 	w.engine.Do(c, func(reply []byte) { raw = reply })
 	reply, err := difftest.NewReader(strings.NewReader(string(raw))).Read()
@@ -166,11 +160,18 @@ func (w *comparison) onEngine(protocol, first, n int, args ...string) difftest.R
 	return reply
 }
 
-// compare runs a script on both sides, and compares the replies and then the keys.
-func (w *comparison) compare(what string, protocol int, keys []string, script, text string, argv []string) {
+// compare runs a script on both sides with a command, EVAL or EVALSHA, and compares the replies and then the keys.
+func (w *comparison) compare(what string, protocol int, keys []string, script string, k knownText, argv []string) {
 	w.t.Helper()
-	args := slices.Concat([]string{script, text, strconv.Itoa(len(keys))}, keys, argv)
-	got, want := w.onEngine(protocol, 3, len(keys), args...), w.onRedis(args...)
+	args := slices.Concat([]string{script, k.text, strconv.Itoa(len(keys))}, keys, argv)
+	if script == "EVALSHA" {
+		args[1] = w.onRedis("SCRIPT", "LOAD", k.text).Text
+	}
+	want := w.onRedis(args...)
+	if k.original != "" {
+		args[0], args[1] = "EVALSHA", k.original
+	}
+	got := w.onEngine(protocol, 3, len(keys), args...)
 	// Remaining times differ by the duration of the test.
 	if diff := difftest.Within(testTTL.Milliseconds()/2, 8)(&got, &want); diff != "" {
 		w.t.Errorf("%s: %s %q on %v: %q, where Redis says %q: %s", what, script, argv, keys, got.Raw, want.Raw, diff)
@@ -205,28 +206,34 @@ func (w *comparison) hold(key, token string) {
 	}
 }
 
-// knownText is a script from the test data of package scripts.
+// knownText is a script that the single Redis runs. The engine gets the same text, or for a double the digest of the original.
 type knownText struct {
 	name, text string
 	*scripts.Entry
+	original string // "" unless text is a double
 }
 
-func knownTexts(t testing.TB) (all []knownText) {
-	for _, pattern := range []string{"scripts/testdata/*.lua", "scripts/testdata/composed/*.lua"} {
-		files, err := filepath.Glob(pattern)
-		if err != nil || len(files) == 0 {
-			t.Fatalf("%s: %v %v", pattern, files, err)
+// doubles returns a double for each entry that a quorum supports.
+func doubles(t testing.TB) (all []knownText) {
+	for _, d := range lockscripts.Doubles() {
+		e, ok := scripts.BySHA(d.Digest)
+		if !ok {
+			t.Fatalf("%s is not known", d.Digest)
 		}
-		for _, file := range files {
-			b, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			e, ok := scripts.Recognise(string(b))
-			if !ok {
-				t.Fatalf("%s is not recognised", file)
-			}
-			all = append(all, knownText{e.Libraries[0] + " " + filepath.Base(file), string(b), e})
+		all = append(all, knownText{d.Name, d.Text, e, d.Digest})
+	}
+	return all
+}
+
+// installedTexts returns the scripts of the installed libraries that a quorum supports.
+func installedTexts(t testing.TB) (all []knownText) {
+	for _, o := range lockscripts.Installed(t) {
+		e, ok := scripts.Recognise(o.Text)
+		if !ok {
+			t.Fatalf("%s of %s is not recognised", o.Digest, o.Library)
+		}
+		if e.Class != scripts.Unsupported {
+			all = append(all, knownText{name: o.Library + " " + o.Digest, text: o.Text, Entry: e})
 		}
 	}
 	return all
@@ -312,21 +319,14 @@ func (w *comparison) compareCase(k knownText, protocol int, c lockCase, variant 
 	w.t.Helper()
 	keys := w.prepare(c)
 	what := fmt.Sprintf("%s, held by %q", k.name, c.holders)
-	w.compare(what, protocol, keys, "EVAL", k.text, k.argv(alice, variant))
-	digest := w.onRedis("SCRIPT", "LOAD", k.text).Text
-	if _, ok := scripts.BySHA(digest); !ok {
-		w.seen[digest] = k.text
-	}
-	w.compare(what+", again", protocol, keys, "EVALSHA", digest, k.argv(alice, variant))
+	w.compare(what, protocol, keys, "EVAL", k, k.argv(alice, variant))
+	w.compare(what+", again", protocol, keys, "EVALSHA", k, k.argv(alice, variant))
 }
 
 func TestKnownScriptsGetRepliesOfSingleRedis(t *testing.T) {
 	tier.Long(t)
 	w := startComparison(t)
-	for _, k := range knownTexts(t) {
-		if k.Class == scripts.Unsupported {
-			continue
-		}
+	for _, k := range append(doubles(t), installedTexts(t)...) {
 		for _, protocol := range []int{2, 3} {
 			w.setProtocol(protocol)
 			for _, c := range k.lockCases() {
@@ -344,7 +344,7 @@ func TestKnownScriptsGetRepliesOfSingleRedis(t *testing.T) {
 // Clients of all libraries compete for a few locks.
 func TestMixedLibrariesGetRepliesOfSingleRedis(t *testing.T) {
 	w := startComparison(t)
-	texts := slices.DeleteFunc(knownTexts(t), func(k knownText) bool { return k.Class == scripts.Unsupported })
+	texts := doubles(t)
 	rng := rand.New(rand.NewPCG(7, 1))
 	tokens := []string{alice, alices, bob}
 	granted := 0
@@ -356,7 +356,7 @@ func TestMixedLibrariesGetRepliesOfSingleRedis(t *testing.T) {
 		}
 		token := tokens[rng.IntN(len(tokens))]
 		variant := rng.IntN(2) | 2 // never adds a TTL to the remaining time: the sum would soon exceed max_ttl
-		w.compare(fmt.Sprintf("step %d: %s", step, k.name), 2, keys, "EVAL", k.text, k.argv(token, variant))
+		w.compare(fmt.Sprintf("step %d: %s", step, k.name), 2, keys, "EVAL", k, k.argv(token, variant))
 		if w.onRedis("GET", keys[0]).Text == token {
 			granted++
 		}
@@ -371,10 +371,7 @@ func TestMixedLibrariesGetRepliesOfSingleRedis(t *testing.T) {
 
 func TestExpiredLockIsGoneForEveryScript(t *testing.T) {
 	w := startComparison(t)
-	for i, k := range knownTexts(t) {
-		if k.Class == scripts.Unsupported {
-			continue
-		}
+	for i, k := range doubles(t) {
 		key := fmt.Sprintf("lock:%d", i)
 		args := []string{"SET", key, alice, "NX", "PX", "5"}
 		w.onEngine(2, 1, 1, args...)
@@ -386,6 +383,6 @@ func TestExpiredLockIsGoneForEveryScript(t *testing.T) {
 			}
 			time.Sleep(2 * time.Millisecond)
 		}
-		w.compare(k.name+", after expiry", 2, []string{key}, "EVAL", k.text, k.argv(alice, 0))
+		w.compare(k.name+", after expiry", 2, []string{key}, "EVAL", k, k.argv(alice, 0))
 	}
 }

@@ -68,15 +68,12 @@ func TestScriptsWithConfusedNamesAreRefusedOrGetRepliesOfSingleRedis(t *testing.
 	rng := rand.New(rand.NewPCG(90, 1))
 	tried := map[string]bool{}
 	recognised, refused := 0, 0
-	for _, k := range knownTexts(t) {
-		if k.Class == scripts.Unsupported {
-			continue
-		}
+	for _, k := range installedTexts(t) {
 		original := withAliases(luaComment.ReplaceAllString(k.text, ""))
 		if e, _ := scripts.Recognise(original); e != k.Entry {
 			t.Fatalf("%s is not recognised with aliases:\n%s", k.name, original)
 		}
-		for range 60 {
+		for range 120 {
 			text := withConfusedNames(original, rng)
 			if tried[text] {
 				continue
@@ -88,9 +85,9 @@ func TestScriptsWithConfusedNamesAreRefusedOrGetRepliesOfSingleRedis(t *testing.
 				continue
 			}
 			recognised++
-			mutant := knownText{text, text, e}
+			mutant := knownText{name: text, text: text, Entry: e}
 			for _, holder := range []string{nobody, alice, bob} {
-				w.compare(text, 2, w.prepare(lockCase{holders: []string{holder}}), "EVAL", text, mutant.argv(alice, 0))
+				w.compare(text, 2, w.prepare(lockCase{holders: []string{holder}}), "EVAL", mutant, mutant.argv(alice, 0))
 			}
 			if t.Failed() {
 				return
@@ -105,7 +102,7 @@ func TestScriptsWithConfusedNamesAreRefusedOrGetRepliesOfSingleRedis(t *testing.
 
 func TestScriptThatSelectsADatabaseOnlyGetsItsLocks(t *testing.T) {
 	w := startComparison(t)
-	texts := knownTexts(t)
+	texts := doubles(t)
 	k := texts[slices.IndexFunc(texts, func(k knownText) bool { return k.Selects && k.Class == scripts.Acquire })]
 	for _, c := range []struct{ key, database, want string }{
 		{"lock:a", "0", ":1\r\n"},
@@ -114,7 +111,7 @@ func TestScriptThatSelectsADatabaseOnlyGetsItsLocks(t *testing.T) {
 		{"__ringmain:db1:lock:b", "0", "selects database 0"},
 		{"lock:b", "first", "takes the number of a database"},
 	} {
-		if got := w.onEngine(2, 3, 1, "EVAL", k.text, "1", c.key, c.database, alice, "60000").Raw; !strings.Contains(got, c.want) {
+		if got := w.onEngine(2, 3, 1, "EVALSHA", k.original, "1", c.key, c.database, alice, "60000").Raw; !strings.Contains(got, c.want) {
 			t.Errorf("%s in database %s: %q, want %q", c.key, c.database, got, c.want)
 		}
 	}

@@ -2,7 +2,6 @@ package lock
 
 import (
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -38,14 +37,11 @@ const (
 	obtainSHA   = "eb0c00d98f6f33b4262419a509002884540f30be" // bsm/redislock's, with the length of a token
 	addSHA      = "a4e8783852e6b949f9ef3a97212805108459a890" // redis-py's extend, which adds to the remaining time
 	untilSHA    = "3875d208d9e377969d2022550302cc83ad17b584" // rueidislock's, with a time of expiry
+	signalSHA   = "90da91872223f85eb1376a17e3c4df21ace8c54b" // python-redis-lock's
 	redissonSHA = "149c5a8bf18676fd99e9e6e24923bd64d9b62f94"
 )
 
 func TestUnsupportedScriptsGetErrorsAndReachNoServer(t *testing.T) {
-	signal, err := os.ReadFile("scripts/testdata/composed/unsupported_python-redis-lock.lua")
-	if err != nil {
-		t.Fatal(err)
-	}
 	const allow = ` is not supported on lock keys (locks[0], "lock:*"): they allow SET key token NX PX ms,`
 	past := strconv.FormatInt(time.Now().Add(-time.Minute).UnixMilli(), 10)
 	for _, c := range []struct {
@@ -60,7 +56,7 @@ func TestUnsupportedScriptsGetErrorsAndReachNoServer(t *testing.T) {
 		{[]string{"EVALSHA", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "1", "lock:a"}, "-NOSCRIPT No matching script. Please use EVAL.\r\n"},
 		{[]string{"EVALSHA", "release", "1", "lock:a"}, "-NOSCRIPT No matching script. Please use EVAL.\r\n"},
 		// Known scripts that a quorum does not support.
-		{[]string{"EVAL", string(signal), "2", "lock:a", "lock:signal", "t"}, "-ERR the script of python-redis-lock is not supported on lock keys (locks[0], \"lock:*\"): it wakes waiting clients through a second key"},
+		{[]string{"EVALSHA", signalSHA, "2", "lock:a", "lock:signal", "t"}, "-ERR the script of python-redis-lock is not supported on lock keys (locks[0], \"lock:*\"): it wakes waiting clients through a second key"},
 		{[]string{"EVALSHA", redissonSHA, "1", "lock:a", "1000", "t"}, "-ERR the script of Redisson is not supported on lock keys"},
 		// Arguments that the library would not send.
 		{[]string{"EVAL", releaseText, "2", "lock:a", "lock:b", "t"}, "-ERR the script of the documentation of Redis is for 1 key, not 2\r\n"},

@@ -12,7 +12,7 @@ import (
 const (
 	lockKey, counterKey = "lock:invoices", "counter:invoices"
 	lockTTL             = 10 * time.Second
-	release             = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end`
+	release             = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end`
 )
 
 // takeTurns competes for one lock until the process is ended. It prints "turn FIRST SECOND" with two numbers that it has drawn while it held

@@ -90,6 +90,9 @@ func TestNormalFormFollowsTheScopesOfLua(t *testing.T) {
 		{"the value in a table", "local ok = ARGV[1] return {ok = ok}", "return {ok = ARGV[1]}", true},
 		{"a field", "local a = f() return a.a", "local b = f() return b.b", false},
 		{"a method", "local a = f() return a:a()", "local b = f() return b:b()", false},
+		{"the case of a value", "return ARGV[3] == 'yes'", "return ARGV[3] == 'YES'", false},
+		{"a further variable", "local a = f() return a", "local a = f() local b return a", false},
+		{"a global for a local", "local a = f() return a", "local a = f() return b", false},
 		{"the order of calls", "local a = f() g() return a", "g() return f()", false},
 	} {
 		a, errA := fingerprint(c.a)

@@ -10,35 +10,6 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-func TestScriptsMatchNormalFormsOfTheirEntries(t *testing.T) {
-	for _, s := range samples(t) {
-		form, err := fingerprint(s.text)
-		if err != nil {
-			t.Errorf("%s: %v\n%s", s.id, err, s.text)
-			continue
-		}
-		if e := byForm[form]; e == nil || e.id != s.id {
-			t.Errorf("%s: its normal form %s belongs to %+v\n%s", s.id, form, e, s.text)
-		}
-		if e, ok := Recognise(s.text); !ok || e.id != s.id {
-			t.Errorf("%s: recognised as %+v", s.id, e)
-		}
-	}
-}
-
-func TestEveryNormalFormHasAScript(t *testing.T) {
-	seen := map[string]bool{}
-	for _, s := range samples(t) {
-		form, _ := fingerprint(s.text)
-		seen[form] = true
-	}
-	for form, e := range byForm {
-		if !seen[form] {
-			t.Errorf("known.txt: no text has the normal form %s of %s", form, e.id)
-		}
-	}
-}
-
 // The numbers of lines and entries are fixed, so that no line gets lost.
 func TestKnownListIsComplete(t *testing.T) {
 	lines := 0
@@ -187,12 +158,7 @@ func TestSimilarScriptsAreNotRecognised(t *testing.T) {
 		"if redis.call([[get]],KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end",
 		"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end --[[",
 		"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end '",
-		"return redis.call('exiſts',KEYS[1])<1 and redis.call('setex',KEYS[1],ARGV[2],ARGV[1])",
-		// The case of values that are compared matters.
-		"if (redis.call('EXISTS', KEYS[1]) == 0 and ARGV[3] == 'YES') or redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end",
-		// The known script compares a different local variable.
-		"local a = redis.call('get', KEYS[1]) local b if a == ARGV[1] then redis.call('unlink', KEYS[1]) return true end return false",
-		"local a = redis.call('get', KEYS[1]) if b == ARGV[1] then redis.call('unlink', KEYS[1]) return true end return false",
+		"if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('pexpıre',KEYS[1],ARGV[2]) else return 0 end",
 	} {
 		if e, ok := Recognise(text); ok {
 			t.Errorf("%q is recognised as %s", text, e.id)
@@ -324,7 +290,7 @@ func TestAScriptWithOneWordChangedIsRefused(t *testing.T) {
 			}
 		}
 	}
-	if mutants < 50_000 {
+	if mutants < 10_000 || tier.IsAll() && mutants < 50_000 {
 		t.Errorf("only %d mutants", mutants)
 	}
 }
@@ -340,7 +306,7 @@ func TestRecogniseTakesLinearTime(t *testing.T) {
 			t.Errorf("%q repeated: %v for 20 texts", piece, spent)
 		}
 	}
-	if _, ok := Recognise(strings.Repeat(" ", maxText) + samples(t)[0].text); ok {
+	if _, ok := Recognise(strings.Repeat(" ", maxText) + release("KEYS[1]", "ARGV[1]")); ok {
 		t.Error("a text over the limit is recognised")
 	}
 }
