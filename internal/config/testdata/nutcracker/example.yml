@@ -1,24 +1,23 @@
-alpha:
-  listen: 127.0.0.1:22121
-  hash: fnv1a_64
+pages:
+  listen: 127.0.0.1:7400
+  redis: true
   distribution: ketama
+  hash: fnv1a_64
+  servers:
+    - 10.1.0.5:6379:1
   auto_eject_hosts: true
-  redis: true
-  server_retry_timeout: 2000
-  server_failure_limit: 1
-  servers:
-   - 127.0.0.1:6379:1
+  server_failure_limit: 3
+  server_retry_timeout: 15000
 
-beta:
-  listen: 127.0.0.1:22122
-  hash: fnv1a_64
-  hash_tag: "{}"
-  distribution: ketama
-  auto_eject_hosts: false
-  timeout: 400
+carts:
+  listen: 127.0.0.1:7401
   redis: true
+  distribution: ketama
+  hash_tag: "{}"
+  hash: fnv1a_64
   servers:
-   - 127.0.0.1:6380:1 server1
-   - 127.0.0.1:6381:1 server2
-   - 127.0.0.1:6382:1 server3
-   - 127.0.0.1:6383:1 server4
+    - 10.1.1.1:6379:1 north
+    - 10.1.1.2:6379:1 east
+    - 10.1.1.3:6379:1 south
+  timeout: 250
+  auto_eject_hosts: false
