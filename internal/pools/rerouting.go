@@ -69,6 +69,11 @@ func (p *pool) endRerouting(c *Change) (final *topology.Final) {
 			placed = nil
 		}
 		final = topology.WithoutMarkers(final, l.Servers, placed, func(s state.Listed) bool { return slices.Contains(c.Unsearched[p.name], s.Name) })
+		if !before.IsManaged() { // a managed pool also reaches servers that it does not use
+			for _, m := range p.members() {
+				final.HasReached(m.facts.Process())
+			}
+		}
 	}
 	return final
 }

@@ -27,13 +27,13 @@ func RemedyOf(c state.Condition) Remedy {
 	case state.OtherLayout, state.MixedPools, state.StrangeRecord, state.MixedNodes:
 		return Restart
 	case state.OtherPool, state.ReusedByOtherPool, state.ForeignData, state.ForeignRefuge, state.OtherNodesData, state.PossiblyStale,
-		state.Stale, state.UnconfirmedSilent, state.UnconfirmedRestarted, state.HasLaterTerm, state.Diverged, state.DivergedWithGap,
+		state.Stranger, state.Stale, state.UnconfirmedSilent, state.UnconfirmedRestarted, state.HasLaterTerm, state.Diverged, state.DivergedWithGap,
 		state.RefusesInspection, state.ForbidsCommand, state.AwaitsFullCopy:
 		return Command
 	case state.CannotConnect, state.AboutToStop, state.AttachFailed, state.SameAsPrimary, state.OfOtherNode, state.UnrelatedData,
 		state.GapAgain, state.IncompatibleCopy, state.OldVersion, state.LacksCommand, state.WatchedBySentinel, state.DeletesBeforeLoad,
 		state.HidesStaleData, state.NeedsOwnReplicas, state.HasReplicaofInFile, state.CannotSave, state.EchoesMissing, state.CopyFails,
-		state.DropUnstored, state.FirstFileFails, state.NeedsRewrite, state.RewriteFails:
+		state.QuorumServer, state.DropUnstored, state.FirstFileFails, state.NeedsRewrite, state.RewriteFails:
 		return Hint
 	}
 	if c.SuggestsAdoption() {

@@ -91,6 +91,8 @@ func ofUse(_ Subject, c state.Condition) string {
 		return "has loaded other data"
 	case state.TakenByOtherPool:
 		return belongsTo(c)
+	case state.QuorumServer:
+		return "has an address that leads to a server of a quorum, which no pool uses or empties. Bring back the node's own server, or correct the address"
 	case state.OtherLayout:
 		return "has another record of the pool's servers than this proxy, so other servers may have its keys now. " +
 			"List all servers of the pool in nodes, then restart Ringmain"
@@ -124,6 +126,9 @@ func ofData(about Subject, c state.Condition) string {
 		return takeFromOtherPool(c, adopt)
 	case state.ReusedByOtherPool:
 		return takeFromOtherPool(c, empty)
+	case state.Stranger:
+		return "has an address that leads to another server now, with keys but without this pool's marker. " +
+			"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
 	case state.ForeignData:
 		others := "delete the others"
 		if isDurable {

@@ -41,6 +41,8 @@ var clauseSteps = map[state.Code]Steps{
 	state.SameAsPrimary:      EditNodes,
 	state.OtherPool:          EditNodes,
 	state.ReusedByOtherPool:  EditNodes,
+	state.Stranger:           EditNodes,
+	state.QuorumServer:       EditNodes,
 	state.OfOtherNode:        EditNodes | SendCommand,
 	state.UnrelatedData:      SendCommand,
 	state.AwaitsOwnSnapshot:  SendCommand,

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
+	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
 
@@ -109,12 +110,24 @@ func (c *Coordinator) forgetNotice(server int) {
 	c.slots[server].losses++
 }
 
-// getsNotices reports whether the plan may be written to the server in a slot.
+// getsNotices reports whether the plan may be written to the server in a slot, unless that is a stranger.
 func (c *Coordinator) getsNotices(server int) bool {
 	if server >= len(c.plan.Servers) || c.slots[server].handsOver || c.Lost() {
 		return false
 	}
-	return c.plan.Servers[server].Name != "" && !c.plan.Servers[server].Foreign
+	s := &c.plan.Servers[server]
+	return s.Name != "" && (!s.Foreign || s.Condition.StrangerID != "")
+}
+
+// mayBeStranger reports whether the stranger in the plan may still have the address of a slot. Its successor must get notices before the
+// controller has judged it, because that may be waiting for a majority.
+func (c *Coordinator) mayBeStranger(ctx context.Context, server int) bool {
+	stranger := c.plan.Servers[server].Condition.StrangerID
+	if stranger == "" {
+		return false
+	}
+	info, err := c.inSlot(ctx, server, 0).Text("INFO", "server")
+	return err != nil || serverinfo.Info(info).RunID() == stranger
 }
 
 // renewNotices is sendNotices, and twice in a permit also checks the servers that have the plan.
@@ -152,7 +165,11 @@ func (c *Coordinator) sendNotice(server int) {
 	c.mon.Go(func() {
 		for s.due && c.getsNotices(server) {
 			s.due = false
-			c.writeNotice(c.ctx, server)
+			if epoch := c.plan.Epoch; c.mayBeStranger(c.ctx, server) {
+				s.confirmed, s.tried = 0, max(s.tried, epoch)
+			} else if c.getsNotices(server) {
+				c.writeNotice(c.ctx, server)
+			}
 		}
 		s.writing = false
 		c.mon.Changed()

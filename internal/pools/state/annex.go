@@ -22,6 +22,8 @@ type Annex struct {
 	Routes RouteHistory
 	// Backups is as in Declaration.
 	Backups *BackupRecord
+	// Processes has hashes of the run ids of a cache's servers. By them, a start tells one that has lost its marker from a stranger.
+	Processes []string
 
 	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
 	Moves  MoveNames
@@ -66,6 +68,7 @@ func (a Annex) String() string {
 	add(a.Allowed != 0, "allowed="+strconv.Itoa(a.Allowed))
 	add(a.Backups != nil, "backups="+a.Backups.word())
 	add(len(a.Routes) > 0, "routes="+a.Routes.word())
+	add(len(a.Processes) > 0, "runs="+strings.Join(a.Processes, ","))
 	add(a.node != "", "node="+a.node)
 	return text.String()
 }
@@ -87,6 +90,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Moves = slices.Clone(names[:min(len(names), MaxMoveNames)])
 		case "awaited":
 			a.Awaited = strings.Split(value, ",")
+		case "runs":
+			a.Processes = strings.Split(value, ",")
 		case "from":
 			a.Pending.Sources = strings.Split(value, ",")
 		case "to":

@@ -33,6 +33,8 @@ type Condition struct {
 	Refuge int `json:"refuge,omitempty"`
 	// Claimed is set if the other pool's marker must be deleted before the server can be adopted.
 	Claimed bool `json:"claimed,omitempty"`
+	// StrangerID is the run id of the stranger that the node's address has last led to, until another process is found there.
+	StrangerID string `json:"stranger_id,omitempty"`
 	// Unadopted is the result of AwaitsAdoption.
 	Unadopted bool `json:"awaits_adoption,omitempty"`
 	// Gap is that of the replica itself, or of the one at GapAt.

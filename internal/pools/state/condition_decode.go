@@ -14,6 +14,7 @@ var codes = []Code{
 	IsSentinel, IsReplica, OrphanedReplica, RoleUnchecked, RoleUnknown, IsPrimary, StillCopying, LostItsPrimary, NoPermit,
 	PlanUnconfirmed, ChangeUnfinished, ListUnfinished, InUse, Back, NotInUseYet, Drained, Undrained, Refilling, TakeoverRefused,
 	MarkerUnconfirmed, LoadedOtherData, TakenByOtherPool, OtherLayout, OtherPool, ReusedByOtherPool, ForeignData, ForeignRefuge,
+	Stranger, QuorumServer,
 	OtherNodesData, PossiblyStale, Stale, MarkerMissing, NeverMarked, Replaced, UnprovenCopy, ReplacesOutServer, MayHaveMissedMove,
 	TooFewMarkers, OutAtLastRun, OutAtStart, OutWithoutRecord, OutWithFlush, KeysOfOtherNode, Relisted, UnusedBeforeReload,
 	OtherServerAtReload, UnsweptLeftovers, NewInPool, Unsearched, UnsweptAtNewRefuge, FailedAtNewRefuge, ExposesHiddenKeys, LeftWithData,

@@ -52,6 +52,7 @@ const (
 	MarkerUnconfirmed Code = "marker_unconfirmed"
 	LoadedOtherData   Code = "loaded_other_data"
 	TakenByOtherPool  Code = "taken_by_other_pool" // which has the Name and the Servers
+	QuorumServer      Code = "quorum_server"       // its address leads to one
 	OtherLayout       Code = "other_layout"        // its marker has a layout that this proxy does not know to be outdated
 )
 
@@ -60,6 +61,7 @@ const (
 const (
 	OtherPool         Code = "other_pool"           // which has the Name and the Servers; it can be Claimed
 	ReusedByOtherPool Code = "reused_by_other_pool" // the same after a cache has used it, so it can only be emptied
+	Stranger          Code = "stranger"             // it has taken the address of a cache's server
 	ForeignData       Code = "foreign_data"
 	ForeignRefuge     Code = "foreign_refuge"
 	OtherNodesData    Code = "other_nodes_data" // that node has the Name

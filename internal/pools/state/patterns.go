@@ -35,6 +35,9 @@ func (p *Plan) IsRestoring() bool { return p.Backups != nil && len(p.Backups.Res
 func (p *Plan) UnsettleCounters(before *Plan) {
 	getsKeys := p.IsRestoring()
 	for i := range min(len(before.Servers), len(p.Servers)) {
+		if before.Servers[i].Condition.Code == Stranger && !p.Servers[i].Leftovers { // it has left, or was emptied
+			continue
+		}
 		getsKeys = getsKeys || before.Servers[i].Condition.AwaitsAdoption() && !p.Servers[i].Condition.AwaitsAdoption()
 	}
 	if !getsKeys || p.Patterns == nil {

@@ -53,6 +53,8 @@ type succession interface {
 	renewLimits()
 	// wrote reports whether a marker is from this Controller, or from a predecessor whose state it has.
 	wrote(*state.Marker) bool
+	// isOwnNotice reports whether a notice is from this fleet.
+	isOwnNotice(state.NoticeHead) bool
 	// predecessorOf returns replset.Begin.IsByPredecessor for the record with which a node begins.
 	predecessorOf(*state.Replication) func(*state.Marker) bool
 	// mayHaveMarker reports whether a text other than server.marker can still be the right marker of a server.

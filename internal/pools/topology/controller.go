@@ -191,7 +191,8 @@ func (c *Controller) mayReturn(i int) bool {
 // them.
 func (c *Controller) mayReroute(i int) bool {
 	s := &c.servers[i]
-	return s.Weight > 0 && !s.vacated && s.state == unserved && !s.unknownData && c.ended == "" && !c.frozen && c.countOut() <= c.maxOut()
+	mayHaveOwnKeys := s.unknownData && !s.stranger && !(s.foreign && c.known[c.member(i)])
+	return s.Weight > 0 && !s.vacated && s.state == unserved && !mayHaveOwnKeys && c.ended == "" && !c.frozen && c.countOut() <= c.maxOut()
 }
 
 func (c *Controller) log(i int) *slog.Logger {

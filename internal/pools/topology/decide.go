@@ -33,7 +33,7 @@ type situation struct {
 	ended, tooMany string
 	frozen         bool
 
-	// For an arrival: marked, hasData and refugeKeys are as in findings.
+	// For an arrival: marked, hasData and refugeKeys are as in findings. A comeback has refugeKeys and keys, too.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
 	unclaimed                   int   // as in findings
@@ -42,6 +42,8 @@ type situation struct {
 	// operator may take it.
 	otherPool state.Condition
 	adoptable bool
+	// For an arrival or a comeback: quorum is as in findings. stranger is set if a cache has used the address, see isStranger.
+	quorum, stranger bool
 	// For an arrival or a comeback: sameProcess is set if the server has not been restarted since its last use. recordLost is as
 	// in server.
 	sameProcess bool
@@ -139,7 +141,17 @@ func because(text string) func(situation) string {
 
 const adoptedEmpty = "an operator has run ringmain adopt --empty"
 
-// otherPoolsServer is the first row for an arrival in any kind of pool.
+// quorumsServer returns the first row for a server that is about to be used. No operator overrules it.
+func quorumsServer(on occasion) row {
+	return row{
+		on: on, name: "a quorum's",
+		when:  func(s situation) bool { return s.quorum },
+		do:    awaitOperator,
+		waits: func(situation) state.Condition { return state.Condition{Code: state.QuorumServer} },
+	}
+}
+
+// otherPoolsServer is the next row for an arrival in any kind of pool.
 var otherPoolsServer = row{
 	on: arrival, name: "another pool's",
 	when:  func(s situation) bool { return !s.otherPool.IsZero() && !(s.adoptable && s.adopted != notAdopted) },
@@ -167,6 +179,11 @@ func (s situation) possiblyStale(doubt state.Condition) state.Condition {
 // doubting returns a row.waits with a fixed doubt.
 func doubting(doubt state.Code) func(situation) state.Condition {
 	return func(s situation) state.Condition { return s.possiblyStale(state.Condition{Code: doubt}) }
+}
+
+// ofStranger is the condition for a server that has taken the address of a cache's.
+func (s situation) ofStranger() state.Condition {
+	return s.withData(state.Condition{Code: state.Stranger})
 }
 
 // foreignData is the condition for data that may belong to another application.

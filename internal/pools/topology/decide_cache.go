@@ -1,9 +1,13 @@
 package topology
 
 import (
+	"cmp"
+
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/state"
 )
+
+const recordBegunLate = "the keys that were written in the meantime are not known"
 
 // cacheTable decides about the servers of a cache. It empties a server whose data may be old, but only one that is known to be
 // the pool's.
@@ -37,12 +41,19 @@ var cacheTable = table{
 		do: rerouteKeys,
 	},
 
+	quorumsServer(arrival),
 	otherPoolsServer,
 	{
 		on: arrival, name: "has left with its data",
 		when:  func(s situation) bool { return s.keptData && s.adopted == notAdopted },
 		do:    awaitOperator,
 		waits: doubting(state.LeftWithData),
+	},
+	{
+		on: arrival, name: "a stranger",
+		when:  func(s situation) bool { return s.stranger && s.adopted == notAdopted && !s.doubt.IsZero() },
+		do:    awaitOperator,
+		waits: situation.ofStranger,
 	},
 	{
 		on: arrival, name: "adopted with foreign keys in the refuge",
@@ -116,6 +127,7 @@ var cacheTable = table{
 		waits: situation.foreignData,
 	},
 
+	quorumsServer(comeback),
 	{
 		on: comeback, name: "another pool's",
 		when:  func(s situation) bool { return !s.otherPool.IsZero() && !(s.adoptable && s.adopted == adoptEmpty) },
@@ -129,10 +141,31 @@ var cacheTable = table{
 		why:  because(adoptedEmpty),
 	},
 	{
+		on: comeback, name: "a stranger",
+		when:  func(s situation) bool { return s.stranger && s.adopted == notAdopted },
+		do:    awaitOperator,
+		waits: situation.ofStranger,
+	},
+	{
 		on: comeback, name: "used by others meanwhile",
-		when:  func(s situation) bool { return s.foreignMarker },
+		when:  func(s situation) bool { return s.foreignMarker || s.stranger && s.refugeKeys },
 		do:    awaitOperator,
 		waits: situation.foreignRefuge,
+	},
+	{
+		on: comeback, name: "adopted without a record",
+		when: func(s situation) bool {
+			return s.stranger && s.recordLost != flushedByClient && (s.recordLost != "" || !s.complete)
+		},
+		do: awaitOperator,
+		waits: func(s situation) state.Condition {
+			return s.withData(state.Condition{Code: state.Stale, Detail: cmp.Or(s.recordLost, recordBegunLate)})
+		},
+	},
+	{
+		on: comeback, name: "adopted",
+		when: func(s situation) bool { return s.stranger && s.recordLost == "" },
+		do:   useAndSweep,
 	},
 	{
 		on: comeback, name: "flush on return",
@@ -162,7 +195,7 @@ var cacheTable = table{
 		on: comeback, name: "record begun late",
 		when: func(s situation) bool { return !s.complete },
 		do:   emptyOutdated,
-		why:  because("the keys that were written in the meantime are not known"),
+		why:  because(recordBegunLate),
 	},
 	{
 		on: comeback, name: "any other",

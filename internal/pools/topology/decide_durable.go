@@ -10,6 +10,7 @@ var durableTable = table{
 		why: because("on_node_down is not reroute"),
 	},
 
+	quorumsServer(arrival),
 	otherPoolsServer,
 	{
 		on: arrival, name: "adopted empty",

@@ -57,6 +57,8 @@ func TestEachRowForCaches(t *testing.T) {
 			{"any other", situation{}, rerouteKeys, ""},
 		},
 		arrival: {
+			{"a quorum's", situation{quorum: true, marked: true, hasData: true, adopted: adoptEmpty}, awaitOperator, "server of a quorum"},
+			{"a stranger", situation{stranger: true, doubt: doubt, hasData: true, known: true}, awaitOperator, "without this pool's marker"},
 			{"another pool's", situation{otherPool: poolX, marked: true, hasData: true, known: true}, awaitOperator, `another pool, which is called "x"`},
 			{"another pool's", situation{otherPool: poolX, adoptable: true, keys: 7}, awaitOperator, "deletes those of its 7 keys"},
 			{"adopted with foreign keys in the refuge", situation{adopted: adoptData, hasData: true, refugeKeys: true},
@@ -83,6 +85,12 @@ func TestEachRowForCaches(t *testing.T) {
 			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},
 		},
 		comeback: {
+			{"a quorum's", situation{quorum: true, stranger: true, adopted: adoptEmpty}, awaitOperator, "server of a quorum"},
+			{"a stranger", situation{stranger: true, foreignMarker: true, flush: true, keys: 7}, awaitOperator, "--empty (to delete its 7 keys"},
+			{"used by others meanwhile", situation{stranger: true, adopted: adoptData, refugeKeys: true}, awaitOperator, "foreign keys"},
+			{"adopted without a record", situation{stranger: true, adopted: adoptData, flush: true}, awaitOperator, recordBegunLate},
+			{"adopted", situation{stranger: true, adopted: adoptData, flush: true, complete: true}, useAndSweep, ""},
+			{"restarted", situation{stranger: true, adopted: adoptData, recordLost: flushedByClient}, emptyOutdated, "restarted"},
 			{"another pool's", situation{otherPool: poolX, adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
 			{"another pool's", situation{otherPool: poolX, adoptable: true, adopted: adoptData, keys: 7},
 				awaitOperator, "--empty (to delete its 7 keys"},
@@ -110,6 +118,7 @@ func TestEachRowForDurablePools(t *testing.T) {
 		failure: {{"any", situation{}, refuseKeys, "on_node_down is not reroute"}},
 		arrival: {
 			{"another pool's", situation{otherPool: poolX, adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},
+			{"a quorum's", situation{quorum: true, hasData: true, adopted: adoptEmpty}, awaitOperator, "server of a quorum"},
 			{"another pool's", situation{otherPool: poolX, adoptable: true}, awaitOperator, "gone, run: ringmain adopt main"},
 			{"adopted empty", situation{adopted: adoptEmpty, otherPool: poolX, adoptable: true}, emptyAdopted, "adopt --empty"},
 			{"adopted", restarted(situation{adopted: adoptData, otherAddress: true, exposes: true}), useAndSearch, ""},

@@ -11,11 +11,20 @@ import (
 
 // eraser returns the means to delete keys in a database of a server. It expects integer replies.
 func (c *Controller) eraser(server, database int) erase.Server {
-	send := func(args ...string) error {
+	return c.eraserWith(server, func(args ...string) error {
 		_, err := c.callInteger(server, database, args...)
 		return err
-	}
-	return erase.Server{Durable: c.isDurable(), Send: send}
+	})
+}
+
+// eraserWith is eraser for a way to send commands. In a cache, each is pinned. The callers in a durable pool pin whole steps.
+func (c *Controller) eraserWith(server int, send func(args ...string) error) erase.Server {
+	return erase.Server{Durable: c.isDurable(), Send: func(args ...string) error {
+		if !c.isDurable() {
+			defer c.pin(server)()
+		}
+		return send(args...)
+	}}
 }
 
 // flushAll deletes all data of a server. It logs the cause first, because the command can take effect without a reply.
@@ -26,11 +35,10 @@ func (c *Controller) flushAll(server int, why erase.Reason, cause string) error 
 	}
 	s.marker = unknownMarker
 	s.emptying = cause
-	eraser := c.eraser(server, homeDatabase)
-	eraser.Send = func(args ...string) error { // the reply is a status
+	eraser := c.eraserWith(server, func(args ...string) error { // the reply is a status
 		_, err := c.call(server, homeDatabase, args...)
 		return err
-	}
+	})
 	if err := eraser.All(why); err != nil {
 		return err
 	}

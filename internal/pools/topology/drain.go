@@ -129,6 +129,9 @@ func (c *Controller) undrain(i int) error {
 		return state.Refused("is no longer drained, but stays out: it " + c.clause(i))
 	}
 	if s.state != up && !c.putBack(i) {
+		if s.unknownData {
+			return state.Refused("is no longer drained, but stays out: it " + c.clause(i))
+		}
 		return fmt.Errorf("node %q is no longer drained, but not in use yet: Ringmain keeps trying", s.Name)
 	}
 	if !s.vacated {

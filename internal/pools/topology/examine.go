@@ -21,6 +21,7 @@ type findings struct {
 	refuge bool  // some of these keys are in a refuge
 	keys   int64 // their number
 	notice bool  // it has a notice in the refuge
+	quorum bool  // it has one of state.QuorumKeys
 	// unclaimed is a further refuge that has keys although the marker does not claim it, or 0.
 	unclaimed int
 	// counting is how many of state.CountingKeys it has.
@@ -155,7 +156,7 @@ func (c *Controller) examineMember(i int) (*findings, error) {
 	return g, nil
 }
 
-// findKeys sets the fields data and refuge, and looks for a record in the other databases if the refuge has none.
+// findKeys sets the fields data, refuge and quorum, and looks for a record in the other databases if the refuge has none.
 func (c *Controller) findKeys(server int, g *findings) error {
 	var err error
 	if c.isDurable() { // first, so that no client's key counts as one
@@ -177,6 +178,11 @@ func (c *Controller) findKeys(server int, g *findings) error {
 			return err
 		}
 		if database.Keys > own {
+			if database.Number == homeDatabase && !(c.isDurable() && g.marked) {
+				if g.quorum, err = c.hasAnyKey(server, state.QuorumKeys...); err != nil {
+					return err
+				}
+			}
 			g.data = true
 			g.keys += database.Keys - own
 			g.refuge = g.refuge || c.refuges().Has(database.Number)

@@ -37,7 +37,12 @@ type Final struct {
 	layout *state.Layout
 	// unmarked is set if the servers in known have no markers, see WithoutMarkers.
 	unmarked bool
+	// reached has the arguments of HasReached.
+	reached []string
 }
+
+// HasReached names a process that the pool has used without markers, so that it does not count as a stranger. Call it before New.
+func (f *Final) HasReached(runID string) { f.reached = append(f.reached, runID) }
 
 // handed is what a Controller hands over about a server.
 type handed struct {
@@ -84,7 +89,7 @@ func (c *Controller) inherit(s *server) {
 func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
 		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true,
-			routes: previous.routes}
+			routes: previous.routes, reached: previous.reached}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {

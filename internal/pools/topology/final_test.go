@@ -96,7 +96,7 @@ func TestServersWithPossiblyOldDataAreEmptied(t *testing.T) {
 		s.begin()
 		s.end()
 		final := s.controller().Final()
-		for _, server := range s.servers {
+		for _, server := range s.servers[1:] { // only its marker shows that the restarted one is no stranger
 			server.data.marker = ""
 		}
 		s.servers[0].runID = "another"

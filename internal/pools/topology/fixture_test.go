@@ -62,6 +62,8 @@ func (s *fakeServer) execute(args []string) []byte {
 		return fakeBulk(d.marker)
 	case is("GET", state.NoticeKey):
 		return fakeBulk(d.notice)
+	case is("GET") && slices.Contains(state.QuorumKeys, args[1]):
+		return fakeBulk(strings.Repeat("x", d.home[args[1]]))
 	case is("HGET"): // each record is empty
 		return fakeBulk(strconv.Itoa(maxRecord))
 	case is("SCAN"): // no key is a leftover

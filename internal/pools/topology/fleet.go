@@ -91,7 +91,8 @@ func (a *fleet) resume() bool {
 		s.unsearched = p.Unsearched
 		s.emptiedAt = p.EmptiedAt
 		s.restartedAt = p.RestartedAt
-		s.foreign = p.Foreign
+		s.judged, s.stranger = p.Condition.StrangerID, p.Condition.StrangerID != ""
+		s.foreign = p.Foreign && !s.stranger
 		s.keepsData = p.KeepsData
 		s.hadKeys = p.Weight == 0 && p.Leftovers && a.resumed.Intent == nil
 		switch {
@@ -148,6 +149,10 @@ func (*fleet) findLimits([]*findings) outLimits { return noLimits }
 func (*fleet) renewLimits()                     {}
 func (*fleet) wrote(*state.Marker) bool         { return true }
 func (a *fleet) lost() bool                     { return a.set.Coordinator.Lost() }
+
+func (a *fleet) isOwnNotice(head state.NoticeHead) bool {
+	return head.Fleet == a.set.Coordinator.Plan().Fleet
+}
 
 // mayHaveMarker accepts any marker of the same process while the coordinator does not know which to expect: it has not inspected
 // the server yet, or the server has failed while it got a new marker.

@@ -48,7 +48,7 @@ func (c *Controller) approach(g state.Goal) (rest *state.Goal, err error) {
 	if next := (state.Layout{Hashing: g.Hashing, Servers: c.list()}); g.Hashing != c.hashing && (!more || c.checkValid(next) == nil) {
 		step, more = state.ListChange{Action: state.Rehash, Name: g.Hashing.String(), Hashing: g.Hashing}, true // first, if the weights allow it
 	}
-	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && state.Entry(g.To, s.Name).Has(s.Address) }); {
+	switch undecided := slices.IndexFunc(c.servers, func(s server) bool { return s.unknownData && !s.stranger && state.Entry(g.To, s.Name).Has(s.Address) }); {
 	case undecided >= 0: // each further step could leave more keys without a server
 		err = state.Refused(fmt.Sprintf("node %q is not in use: it %s", c.servers[undecided].Name, c.clause(undecided)))
 	case c.hasLeftovers() && more, !more && c.sweeper.swept != nil && c.keptKeys():

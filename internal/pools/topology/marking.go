@@ -111,6 +111,9 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 		if name := c.member(i); c.known[name] {
 			m.Servers = append(m.Servers, name)
 		}
+		if runID := c.servers[i].runID; runID != "" && !c.isDurable() {
+			m.Processes = append(m.Processes, processHash(runID))
+		}
 	}
 	if !c.records() {
 		return &markers{common: m}
@@ -170,11 +173,11 @@ func (c *Controller) markOthers(skipped int, epoch uint64) error {
 // errOtherProcess is the error for a server in use that has been restarted. The next call of takeOutFailed takes it out.
 var errOtherProcess = errors.New("it has been restarted or replaced")
 
-// checkAfterFailedMarker returns an error if a server of a durable pool has not confirmed its latest marker, and is another process now.
+// checkAfterFailedMarker returns an error if a server has not confirmed its latest marker, and is another process now.
 // Each pinned write to that process would close its connection, so that no inspection could notice the restart.
 func (c *Controller) checkAfterFailedMarker(i int) error {
 	s := &c.servers[i]
-	if !c.isDurable() || s.marker != unknownMarker {
+	if s.marker != unknownMarker {
 		return nil
 	}
 	runID, err := c.runID(i)

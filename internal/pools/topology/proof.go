@@ -155,15 +155,19 @@ func (c *Controller) confirmMarkers(slots []int) error {
 	return nil
 }
 
-// pin makes the calls to servers of a durable pool fail unless they reach the processes that the Controller has examined, until unpin
-// is called. A server that has just loaded a backup must get neither a deletion, nor a marker that hides the age of its data. Calls of pin
-// do not nest.
+// pin makes the calls to servers fail unless they reach the processes that the Controller has examined, until unpin
+// is called. A server that has just loaded a backup must get neither a deletion, nor a marker that hides the age of its data, and a
+// stranger nothing at all. Calls of pin do not nest.
 func (c *Controller) pin(slots ...int) (unpin func()) {
-	if !c.isDurable() || c.set.Pin == nil {
+	if c.set.Pin == nil {
 		return func() {}
 	}
 	for _, i := range slots {
-		c.set.Pin(i, c.servers[i].runID)
+		if s := &c.servers[i]; s.state == up || c.isDurable() {
+			c.set.Pin(i, s.runID)
+		} else {
+			c.set.Pin(i, s.judged)
+		}
 	}
 	return func() {
 		for _, i := range slots {

@@ -106,7 +106,9 @@ func (r *refugeRecords) beginParts(i int) (lost string) {
 		}
 		parts[k], holder.refugeUsed = holder.runID, true
 		for _, refuge := range c.refuges().List() {
-			if _, err := c.callInteger(k, refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord)); err != nil {
+			unpin := c.pin(k)
+			_, err := c.callInteger(k, refuge, "EVAL", record.Begin, "1", record.Key(i), strconv.Itoa(maxRecord))
+			if unpin(); err != nil {
 				return r.unusablePart(k, err)
 			}
 		}

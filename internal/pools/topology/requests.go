@@ -95,7 +95,7 @@ func (c *Controller) adopt(empty bool) (failed error) {
 		}
 	}
 	if len(judged) == 0 {
-		return state.Refused("no server holds data that is not known to be this pool's, so there is nothing to adopt")
+		return c.refuseAdoption()
 	}
 	for _, i := range slices.Sorted(maps.Keys(judged)) {
 		if s := &c.servers[i]; s.unknownData && s.judged == judged[i] {

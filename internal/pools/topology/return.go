@@ -52,6 +52,9 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if s.stranger = false; before.holdings().Foreign && !c.isDurable() {
+		c.serve() // so that it gets notices: the announcement may need it for a majority
+	}
 	if prepared := c.prepareReturn(i, runID); !c.isDurable() { // otherwise, no key changes its place
 		c.world.Hold(i, prepared, c.refugesOfOthers(i))
 		if err := c.deleteLateKeys(i, &emptied); err != nil {
@@ -74,6 +77,9 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 // takeOverAgain examines a server that is out, and deletes what must not be served. record is that of its node, or nil.
 func (c *Controller) takeOverAgain(i int, record *state.Replication) (runID, emptied string, err error) {
 	s := &c.servers[i]
+	if !c.isDurable() {
+		return c.takeOverCacheAgain(i)
+	}
 	if err := c.killOthers(i); err != nil {
 		return "", "", err
 	}
@@ -83,13 +89,30 @@ func (c *Controller) takeOverAgain(i int, record *state.Replication) (runID, emp
 	if err := s.checkPrimary(record, runID); err != nil {
 		return "", "", err
 	}
-	c.recorder.collect(i)
-	if s.runID == "" || c.isDurable() {
-		emptied, err = c.takeOverLate(i)
-	} else {
-		emptied, err = c.cleanUp(i, runID)
-	}
+	emptied, err = c.takeOverLate(i)
 	return runID, emptied, err
+}
+
+// takeOverCacheAgain is takeOverAgain for a cache. It closes no connection to a server of others.
+func (c *Controller) takeOverCacheAgain(i int) (runID, emptied string, err error) {
+	s := &c.servers[i]
+	g, err := c.examineMember(i)
+	if err != nil {
+		return "", "", err
+	}
+	s.examined(g.runID)
+	if isOfOthers := g.foreign || c.isStranger(i, g); !g.quorum && (!isOfOthers || s.adopted != notAdopted) {
+		if err := c.killOthers(i); err != nil {
+			return "", "", err
+		}
+	}
+	c.recorder.collect(i)
+	if s.runID != "" {
+		emptied, err = c.cleanUp(i, g)
+	} else if emptied, err = c.takeOverLate(i); err == nil && s.judged != g.runID {
+		err = errOtherProcess
+	}
+	return g.runID, emptied, err
 }
 
 // completeReturn serves a server that is up, and has confirmed its marker.
@@ -153,7 +176,7 @@ func (c *Controller) deleteLateKeys(i int, emptied *string) error {
 		}
 	}
 	if s.recordLost != known {
-		if *emptied == "" && !c.known[c.member(i)] {
+		if *emptied == "" && (!c.known[c.member(i)] || s.adopted == adoptData) {
 			return errors.New(s.recordLost) // takeOver decides at the next attempt
 		}
 		*emptied = s.recordLost

@@ -206,15 +206,14 @@ func (s *scene) restarted(address string) *scene {
 	return next
 }
 
-// The first server is replaced by another process with a key but without a marker, and then Ringmain is restarted. At
-// the same address, this is a server of the pool with old data, which is deleted. At another address, the data may
-// belong to another application, so the server is left alone.
+// The first server is replaced by another process with a dump, and then Ringmain is restarted. At the same address, this is a
+// server of the pool with old data, which is deleted. At another address, it may be the only current copy, so it is left alone.
 func TestServerAtAnotherAddressIsAnotherServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for address, foreign := range map[string]bool{"host:0": false, "elsewhere:0": true} {
 			s := newScene(t)
 			s.begin()
-			s.servers[0].data, s.servers[0].runID = noData(), "another"
+			s.servers[0].runID = "another"
 			s.servers[0].data.home["old"] = 1
 			next := s.restarted(address)
 			next.begin()

@@ -69,10 +69,10 @@ type server struct {
 	killed bool
 	// unknownData is set if the server has data that Ringmain neither uses nor deletes on its own. It is never up then.
 	unknownData bool
-	// judged is the run id of the process that a durable pool has examined last.
+	// judged is the run id of the process that was examined last.
 	judged string
-	// foreign is as in Holdings. The server is never up then.
-	foreign bool
+	// foreign is set if it is another pool's, and stranger if the process judged is one, see strangers.go. The server is never up then.
+	foreign, stranger bool
 	// adopted is what the operator has decided about this data with "ringmain adopt". It is reset when the server is in use.
 	adopted adoption
 	// emptying is the logged reason of a FLUSHALL that the server has not confirmed yet.
@@ -135,6 +135,12 @@ const (
 func (s *server) published() state.Condition {
 	c := s.condition
 	c.Unadopted = s.unknownData
+	if c.StrangerID = ""; s.stranger {
+		c.StrangerID = s.judged
+	}
+	if c.Code == state.QuorumServer {
+		c.Unadopted = false
+	}
 	return c
 }
 

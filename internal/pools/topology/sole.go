@@ -30,6 +30,7 @@ func (*sole) awaitPlan()                          {}
 func (*sole) resume() bool                        { return false }
 func (*sole) arrange(l state.Layout) state.Layout { return l }
 func (*sole) mayHaveMarker(*server, string) bool  { return false }
+func (*sole) isOwnNotice(state.NoticeHead) bool   { return false }
 func (*sole) lost() bool                          { return false }
 
 func (a *sole) wrote(m *state.Marker) bool {

@@ -32,6 +32,8 @@ type startup struct {
 	founding founding
 	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
 	formerCache map[string]uint64
+	// processes has the results of processHash for the processes that earlier Controllers have used.
+	processes map[string]bool
 	// hadDetour is set if another pool has served keys of that cache since.
 	hadDetour bool
 }
@@ -50,7 +52,7 @@ func (u *startup) run() bool {
 		}
 		return false
 	}
-	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.foreign }) {
+	if slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && (g.foreign || g.quorum) }) {
 		c.agreement.hush(true) // only the plan of the first view says which server to leave out
 	}
 	u.findAnchor(seen)
@@ -64,6 +66,7 @@ func (u *startup) run() bool {
 		return false
 	}
 	c.ensureID()
+	u.learnProcesses(seen)
 	last := lastView(seen, c.enough)
 	if u.isSuperseded(last, seen) {
 		last = nil
@@ -212,7 +215,7 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 			return nil, err
 		}
 	}
-	if !c.isForeign(s.Address, peeked) {
+	if !c.isForeign(s.Address, peeked) && !peeked.quorum {
 		if err := c.killOthers(i); err != nil {
 			return nil, err
 		}

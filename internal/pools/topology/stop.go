@@ -95,6 +95,10 @@ func (c *Controller) permitStop(i int) {
 	if runID, err := c.runID(i); err != nil || runID != cmp.Or(s.runID, s.stop.runID) {
 		return
 	}
+	if c.set.Pin != nil {
+		c.set.Pin(i, cmp.Or(s.runID, s.stop.runID))
+		defer c.set.Pin(i, "")
+	}
 	lifetime := 2*c.set.Interval + time.Second
 	_, _ = c.call(i, c.set.Refuge, "SET", state.MayStopKey, "1", "PX", strconv.FormatInt(lifetime.Milliseconds(), 10)) // renewed in each interval
 }

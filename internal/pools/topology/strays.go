@@ -14,7 +14,8 @@ import (
 
 func (s *server) holdings() state.Holdings {
 	return state.Holdings{
-		Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign, KeepsData: s.keepsData,
+		Strays: s.strays, Unsearched: s.unsearched, EmptiedAt: s.emptiedAt, RestartedAt: s.restartedAt, Foreign: s.foreign || s.stranger,
+		KeepsData: s.keepsData,
 	}
 }
 

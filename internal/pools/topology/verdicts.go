@@ -47,6 +47,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.sameProcess = g.runID == s.runID
 	at.recordLost = s.recordLost
 	at.keys = g.keys
+	at.quorum = g.quorum
 	at.keptData = g.retired && g.hasKeptData() && (c.started || !c.startup.operatorDecides)
 	if g.foreign {
 		at.otherPool = foreignCondition(g.record)
@@ -55,6 +56,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	if !c.isDurable() {
 		at.doubt = doubt
 		at.known = c.known[c.member(i)]
+		at.stranger = (at.known || at.keyless) && c.isStranger(i, g)
 		at.neverRerouted = c.startup.unmarked && !c.started
 		return at
 	}
@@ -74,16 +76,23 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	return at
 }
 
-// comebackOf describes a server by the run id and the value of MarkerKey that it has now.
-func (c *Controller) comebackOf(i int, runID, markerText string) situation {
+// comebackOf describes a server that has just been examined. markerText is the value of MarkerKey that it has now.
+func (c *Controller) comebackOf(i int, g *findings, markerText string) situation {
 	s := &c.servers[i]
 	at := c.situationOf(i, comeback)
-	at.sameProcess = runID == s.runID
+	at.sameProcess = g.runID == s.runID
+	at.quorum, at.stranger = g.quorum, c.isStranger(i, g)
+	at.keys, at.refugeKeys = g.keys, g.refuge
 	at.recordLost = s.recordLost
 	at.foreignMarker = markerText != "" && !state.IsMarker(markerText, c.set.Pool)
 	at.otherMarker = markerText != s.marker && !c.agreement.mayHaveMarker(s, markerText)
 	at.flush = c.set.Flush
 	at.complete = s.complete
+	// This cache has used the address, so a durable pool has come later, even one that has no other server.
+	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.IsIdle()
+	if c.set.Seed != "" && (!at.sameProcess || at.otherMarker) && (g.foreign || takenOver) {
+		at.otherPool, at.adoptable, at.stranger = foreignCondition(g.record), c.mayAdoptForeign(g), false
+	}
 	return at
 }
 
@@ -101,6 +110,9 @@ func (c *Controller) obey(i int, at situation) (verdict, error) {
 	case emptyAdopted:
 		return v, c.flushAll(i, erase.AdoptedEmpty, v.why)
 	case awaitOperator:
+		s := &c.servers[i]
+		s.stranger = at.stranger || at.quorum
+		s.killed = s.killed && !s.stranger // the pool's own server may return with its connections
 		return v, c.keepForOperator(i, v.waits)
 	}
 	return v, nil
@@ -116,11 +128,11 @@ func (v verdict) emptied() string {
 
 // takeOver prepares a server on its arrival. doubt is from trust.go. emptied is the reason why all data was deleted, or "".
 func (c *Controller) takeOver(i int, g *findings, doubt state.Condition) (emptied string, err error) {
-	at := c.arrivalOf(i, g, doubt)
 	if c.isDurable() {
-		emptied, err = c.takeOverDurable(i, g, at)
+		emptied, err = c.takeOverDurable(i, g, c.arrivalOf(i, g, doubt))
 	} else {
-		emptied, err = c.takeOverCache(i, g, at)
+		c.servers[i].examined(g.runID)
+		emptied, err = c.takeOverCache(i, g, c.arrivalOf(i, g, doubt))
 	}
 	c.servers[i].foreign = g.foreign && err != nil
 	if err != nil {
@@ -144,7 +156,7 @@ func (c *Controller) takeOverLate(i int) (emptied string, err error) {
 
 func (c *Controller) takeOverDurable(i int, g *findings, at situation) (emptied string, err error) {
 	s := &c.servers[i]
-	s.judged = g.runID
+	s.judged, s.stranger = g.runID, false
 	if s.node == nil && c.nodes.world != nil && g.hasValidMarker() && g.marker.Replication != nil && g.marker.Node().Has(s.Address) {
 		s.Replicas = g.marker.Node().WithPrimary(s.Address).Replicas // one of them may have replaced it
 		return "", errNoPrimary
@@ -207,18 +219,15 @@ func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied st
 }
 
 // cleanUp deletes all that may be old on a server on its comeback. emptied is as in takeOver.
-func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
+func (c *Controller) cleanUp(i int, g *findings) (emptied string, err error) {
 	markerText, err := c.markerText(i)
 	if err != nil {
 		return "", err
 	}
-	at := c.comebackOf(i, runID, markerText)
-	if err := c.findOtherPool(i, &at); err != nil {
-		return "", err
-	}
+	at := c.comebackOf(i, g, markerText)
 	v, err := c.obey(i, at)
 	c.servers[i].foreign = !at.otherPool.IsZero() && err != nil
-	if err == nil && v.do == use {
+	if err == nil && v.emptied() == "" {
 		err = c.deleteRecorded(i)
 	}
 	// After rerouting has ended, a refuge that Ringmain has never used may have keys of another
@@ -227,26 +236,6 @@ func (c *Controller) cleanUp(i int, runID string) (emptied string, err error) {
 		err = c.flushRefuge(i, "")
 	}
 	return v.emptied(), err
-}
-
-// findOtherPool completes the situation of a comeback if the address now leads to a server of another pool.
-func (c *Controller) findOtherPool(i int, at *situation) error {
-	if c.set.Seed == "" || at.sameProcess && !at.otherMarker {
-		return nil
-	}
-	g, err := c.examineMember(i)
-	if err != nil {
-		return err
-	}
-	// This cache has used the address, so a durable pool has come later, even one that has no other server.
-	takenOver := g.isLive() && g.recordIn == homeDatabase && !g.record.IsIdle()
-	if g.foreign || takenOver {
-		at.otherPool = foreignCondition(g.record)
-		at.adoptable = c.mayAdoptForeign(g)
-		at.keys = g.keys
-		c.servers[i].judged = g.runID
-	}
-	return nil
 }
 
 // checkOwnKeys returns an error unless all keys on a server without a marker belong there. The server then waits for an operator.

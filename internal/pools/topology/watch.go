@@ -13,7 +13,9 @@ func (c *Controller) watch(i int) {
 	case s.state == up && s.isHandingOver():
 	case s.state == up:
 		c.inspect(i)
-	case s.unknownData && (c.isDurable() || s.foreign):
+	case s.unknownData && s.stranger:
+		c.watchStranger(i)
+	case s.unknownData:
 		c.reconsider(i)
 	case !c.isDurable():
 		c.watchStop(i)
@@ -44,7 +46,7 @@ func (c *Controller) inspect(i int) {
 		c.inspectDurable(i)
 		return
 	}
-	if !c.agreement.inspect(i) {
+	if !c.inspectOwner(i) || !c.agreement.inspect(i) {
 		return
 	}
 	c.recorder.inspect(i)

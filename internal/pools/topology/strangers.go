@@ -1,0 +1,131 @@
+package topology
+
+import (
+	"maps"
+	"slices"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+)
+
+// Containers reuse addresses, so the process at a node's address can be a *stranger*: the server of another application, or of a quorum.
+// A cache treats its node as down, and leaves the stranger alone.
+
+// examined notes the process that has been examined in a slot. Whatever was found or decided about another one is void.
+func (s *server) examined(runID string) {
+	if s.judged != "" && s.judged != runID {
+		s.adopted, s.stranger = notAdopted, false
+	}
+	s.judged = runID
+}
+
+// processHash returns the name of a process in Annex.Processes.
+func processHash(runID string) string { return state.ShortHash(runID)[:12] }
+
+// learnProcesses collects the processes that the markers or the previous Controller name.
+func (u *startup) learnProcesses(seen []*findings) {
+	c := u.c
+	u.processes = map[string]bool{}
+	for i, g := range seen {
+		if g != nil && c.isOwnRecord(g.record, c.servers[i].Address) {
+			for _, hash := range g.record.Processes {
+				u.processes[hash] = true
+			}
+		}
+	}
+	if previous := c.set.Previous; previous != nil {
+		for _, runID := range slices.AppendSeq(slices.Clone(previous.reached), maps.Values(previous.runIDs)) {
+			u.processes[processHash(runID)] = true
+		}
+	}
+}
+
+// isStranger reports whether a server of a cache has keys, although nothing shows that it is the pool's. A stranger stays one while
+// its process runs, even without keys.
+func (c *Controller) isStranger(i int, g *findings) bool {
+	s := &c.servers[i]
+	switch {
+	case g.foreign:
+		return false
+	case s.stranger:
+		return true
+	case !g.data || g.runID == s.runID || c.startup.processes[processHash(g.runID)]:
+		return false
+	}
+	return !c.isOwnRecord(g.record, s.Address)
+}
+
+// isOwnRecord reports whether a marker, which may be nil, is this pool's. It may have come to the address with a dump. Other pools can
+// have the same name, and even the same host names.
+func (c *Controller) isOwnRecord(m *state.Marker, address string) bool {
+	switch {
+	case m == nil || m.Pool != c.set.Pool:
+		return false
+	case m.ID != "" && c.id != "":
+		return m.ID == c.id
+	}
+	return !m.Identity().Differs(c.identity(), false, address)
+}
+
+// hasAnyKey reports whether a server has one of some strings in database 0. Those that the account may not read count as missing.
+func (c *Controller) hasAnyKey(server int, keys ...string) (bool, error) {
+	calls := make([]remote.Call, len(keys))
+	for n, key := range keys {
+		calls[n] = remote.Call{Server: server, Database: homeDatabase, Args: []string{"GET", key}}
+	}
+	c.callAll(calls)
+	for _, k := range calls {
+		if value, err := k.Text(); value != "" || err != nil && !remote.IsRefusal(err) {
+			return value != "", err
+		}
+	}
+	return false, nil
+}
+
+// inspectOwner takes a server of a cache out if a quorum has begun to use it, which can happen while its database 0 is empty. It
+// reports whether the server is still in use.
+func (c *Controller) inspectOwner(i int) bool {
+	taken, _ := c.hasAnyKey(i, state.QuorumIdentityKey) // the next inspection asks again
+	if taken {
+		c.takeOut(i, state.Condition{Code: state.QuorumServer})
+	}
+	return !taken
+}
+
+// watchStranger lets a node return once the stranger has left its address, or its quorum. Until then, it deletes the notices that the
+// stranger got before it was recognised.
+func (c *Controller) watchStranger(i int) {
+	s := &c.servers[i]
+	why := c.latest[i].down
+	if why.IsZero() {
+		g, err := c.examine(i)
+		if err != nil {
+			return
+		}
+		if g.runID == s.judged && g.quorum == (s.condition.Code == state.QuorumServer) {
+			if g.notice {
+				c.withdrawNotice(i)
+			}
+			return
+		}
+		why = state.Condition{Code: state.AnswersAgain}
+	}
+	s.unknownData, s.adopted, s.retry = false, notAdopted, c.world.Now()
+	c.explainAbsence(i, why)
+}
+
+// withdrawNotice deletes the notice on a stranger if it is from this fleet. The next inspection repeats it after a failure.
+func (c *Controller) withdrawNotice(i int) {
+	notice, _ := c.callString(i, c.set.Refuge, "GET", state.NoticeKey)
+	if head, ok := state.HeadOf(notice); ok && c.agreement.isOwnNotice(head) {
+		_ = c.eraser(i, c.set.Refuge).Own(state.NoticeKey)
+	}
+}
+
+// refuseAdoption returns the Refusal for ringmain adopt if no server waits for it.
+func (c *Controller) refuseAdoption() error {
+	if i := slices.IndexFunc(c.servers, func(s server) bool { return s.condition.Code == state.QuorumServer }); i >= 0 {
+		return state.Refused("there is nothing to adopt: node " + c.servers[i].Name + " " + c.clause(i))
+	}
+	return state.Refused("no server holds data that is not known to be this pool's, so there is nothing to adopt")
+}
