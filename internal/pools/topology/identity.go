@@ -56,6 +56,7 @@ func (c *Controller) setForeign(address string, g *findings) {
 		g.marked = false
 		g.marker = state.Marker{}
 	}
+	c.disown(g)
 }
 
 // mayAdoptForeign reports whether an operator may take a server from another pool. That is not so if nothing would show a
@@ -112,7 +113,9 @@ func (u *startup) identify(peeked []*findings) *state.Condition {
 	if len(active) == 0 {
 		return nil
 	}
-	newest := slices.MaxFunc(active, func(a, b int) int { return cmp.Compare(peeked[a].marker.Epoch, peeked[b].marker.Epoch) })
+	newest := slices.MaxFunc(active, func(a, b int) int {
+		return cmp.Or(c.compareClaims(peeked, a, b), cmp.Compare(peeked[a].marker.Epoch, peeked[b].marker.Epoch))
+	})
 	found := peeked[newest].marker.Identity()
 	for _, i := range active {
 		other := peeked[i].marker.Identity()
@@ -122,6 +125,9 @@ func (u *startup) identify(peeked []*findings) *state.Condition {
 		found.ID = cmp.Or(found.ID, other.ID)
 	}
 	u.found = &found
+	for _, i := range active {
+		c.disown(peeked[i])
+	}
 	if l, _ := u.findRecord(peeked); l != nil && c.records() && state.LeadsAway(l.Servers, c.list()) {
 		u.found = nil
 		return new(state.StrangeRecordOf(c.servers[newest].Listed, l.Servers))

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -65,6 +66,39 @@ func (c *Controller) isOwnRecord(m *state.Marker, address string) bool {
 		return m.ID == c.id
 	}
 	return !m.Identity().Differs(c.identity(), false, address)
+}
+
+// disown voids a marker with another id and other servers than the cache has. That pool has merely got one of its addresses, so the
+// marker must not lead a start to its view or its layout.
+func (c *Controller) disown(g *findings) {
+	if c.isDurable() || !g.marked {
+		return
+	}
+	own, other := c.identity(), g.marker.Identity()
+	if own.ID != "" && other.ID != "" && own.ID != other.ID && !slices.Equal(own.Addresses, other.Addresses) {
+		g.marked, g.marker = false, state.Marker{}
+	}
+}
+
+// compareClaims orders the ids in the markers of two servers of a cache by how likely they are its own: first by the number of their
+// servers, and then by whether the marker lists exactly those in the file. Epochs say nothing across pools.
+func (c *Controller) compareClaims(seen []*findings, a, b int) int {
+	claim := func(i int) (weight int) {
+		m := &seen[i].marker
+		for _, g := range seen {
+			if g != nil && g.marked && g.marker.ID == m.ID {
+				weight += 2
+			}
+		}
+		if slices.Equal(m.Identity().Addresses, state.IdentityOf("", c.list()).Addresses) {
+			weight++
+		}
+		return weight
+	}
+	if one, other := seen[a].marker.ID, seen[b].marker.ID; c.isDurable() || one == other || one == "" || other == "" {
+		return 0
+	}
+	return cmp.Compare(claim(a), claim(b))
 }
 
 // hasAnyKey reports whether a server has one of some strings in database 0. Those that the account may not read count as missing.

@@ -194,6 +194,38 @@ func TestDumpNeedsAnOperatorOnlyWithAnotherPoolsMarker(t *testing.T) {
 	}
 }
 
+// The other pool has the same name, has written its marker at this address, and has seen more views.
+func TestStartIsNotMisledByAnotherPoolThatHasGotAnAddress(t *testing.T) {
+	for name, servers := range map[string][]string{
+		"its only server": {"a host:0"},
+		"one of three":    {"a host:0", "b elsewhere:1", "c elsewhere:2"},
+		"the same hosts":  {"n0 host:0", "n1 host:1", "n2 host:2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene(t)
+				s.set.Seed = "seed"
+				s.begin()
+				s.end()
+				s.servers[1].data.home["kept"] = 1
+				theirs := state.Marker{Pool: "main", Epoch: 1000, Incarnation: "x", RunID: "stranger", Servers: servers, MaxOut: len(servers) / 2}
+				theirs.ID = "other"
+				intact := s.takeAddress("session", theirs.Encode())
+				next := s.restarted("host:0")
+				next.set.Seed = "next"
+				next.begin()
+				next.settles()
+				if got := next.status[0]; !got.Rerouted || !got.Condition.AwaitsAdoption() || !intact() {
+					t.Errorf("the other pool's server has %+v, and the status %+v", s.servers[0].data, got)
+				}
+				if !next.status[1].InUse || len(s.servers[1].data.home) == 0 {
+					t.Errorf("the own server has %v, and the status %+v", s.servers[1].data.home, next.status[1])
+				}
+			})
+		})
+	}
+}
+
 // withStranger returns a scene in which the first server's keys are rerouted because of a stranger. own is that server as it was.
 func withStranger(t *testing.T) (s *scene, own fakeServer) {
 	s = newPinnedScene(newScene(t)).scene
