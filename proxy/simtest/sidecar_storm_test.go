@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"ringmain/internal/pools/pace"
@@ -114,6 +115,9 @@ func (r *sidecarRun) storm() {
 // disturbUntil gives one server after the other a fault. Half of the faults last until the fleet serves everything in spite of them.
 func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery func()) {
 	faults := []serverFault{(*sidecarRun).hang, (*sidecarRun).crash, (*sidecarRun).wipe}
+	if slices.Contains(r.cache, servers[0]) {
+		faults = append(faults, (*sidecarRun).loseAddress)
+	}
 	for rng := r.w.Rand(); !*enough; awaitRecovery() {
 		host := servers[rng.IntN(len(servers))]
 		host.saved = host.Snapshot()
