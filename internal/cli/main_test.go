@@ -15,5 +15,6 @@ func TestMain(m *testing.M) {
 	for _, name := range advice.SiteVariables() {
 		_ = os.Unsetenv(name) // only fails for an invalid name
 	}
+	readingTime = 0
 	m.Run()
 }

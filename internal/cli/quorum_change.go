@@ -16,6 +16,9 @@ import (
 // changeTimeout is the maximum time that `quorum change` takes for all servers together.
 const changeTimeout = 20 * time.Second
 
+// readingTime is only a variable for tests.
+var readingTime = voting.ReadingTime
+
 // changeQuorum changes the settings of a quorum on its servers, from those in oldFile to those in cfg.
 func changeQuorum(ctx context.Context, flags *Flags, name, oldFile string, cfg *config.Config, force bool) error {
 	old, err := config.LoadWithoutSecrets(oldFile)
@@ -57,6 +60,8 @@ type quorumChange struct {
 	agree  int // the number of servers that use the new configuration
 	empty  int // the number of servers without an identity; Ringmain will initialise these servers
 	others int // the number of servers that use neither configuration
+	// changed is set once a server has got the new configuration.
+	changed bool
 }
 
 // changeServers applies the new configuration to the servers one by one, and prints the result for each server. If the
@@ -84,6 +89,14 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 	}
 	if err := changeError(name, len(nodes), c.agree, c.empty, c.others); err != nil {
 		return err
+	}
+	if c.changed && change.AddsKeys() { // so that the next step of a script can use them
+		flags.waitFor(ctx, "running proxies to read the new patterns", func(ctx context.Context) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(readingTime):
+			}
+		})
 	}
 	if len(c.pauses) > len(nodes)/2 {
 		fmt.Fprintf(flags.stdout, "locks are granted again in %v; ", slices.Max(c.pauses).Round(time.Millisecond))
@@ -116,6 +129,7 @@ func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 	}
 	c.agree++
 	if changed {
+		c.changed = true
 		return "uses the new configuration"
 	}
 	return "uses the new configuration already"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/quorums/voting"
@@ -346,5 +347,16 @@ func TestQuorumChangeRefusesUnsuitableConfigurations(t *testing.T) {
 		if code, stdout, stderr := callChange(t, three, to); code != ExitError || stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, %s%s", want, code, stdout, stderr)
 		}
+	}
+}
+
+func TestQuorumChangeReturnsWhenProxiesHaveHadTimeToReadNewPatterns(t *testing.T) {
+	defer func(before time.Duration) { readingTime = before }(readingTime)
+	readingTime = 300 * time.Millisecond
+	_, old, _ := startQuorum(t)
+	began := time.Now()
+	expectChange(t, "counters are added", old, old+"counters: [{keys: 'n:*', quorum: safe}]\n", changeIsDone)
+	if took := time.Since(began); took < readingTime {
+		t.Errorf("the command returns after %v", took)
 	}
 }

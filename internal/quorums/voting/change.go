@@ -96,6 +96,9 @@ func (c Change) former() string {
 	return c.From.Text + "\n"
 }
 
+// AddsKeys reports whether the quorum may get further keys, which are refused for ReadingTime.
+func (c Change) AddsKeys() bool { return c.former() != "" }
+
 // Pause returns for how long the change stops all locks, unless a recent change adds to that.
 func (c Change) Pause() time.Duration { return c.pause(0) }
 
