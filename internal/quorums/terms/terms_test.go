@@ -50,3 +50,23 @@ func FuzzParseOnlyAcceptsWhatStringWrites(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyFurtherKeysCountAsAdded(t *testing.T) {
+	longer := Pattern{locks.Keys, Rule{Kind: Lock, MaxTTL: time.Hour}}
+	for name, c := range map[string]struct {
+		before, after []Pattern
+		adds          bool
+	}{
+		"another TTL":                {[]Pattern{locks}, []Pattern{longer}, false},
+		"a further pattern":          {[]Pattern{locks}, []Pattern{locks, counters}, true},
+		"a pattern less":             {[]Pattern{locks, counters}, []Pattern{locks}, false},
+		"a new exception":            {[]Pattern{counters}, []Pattern{rates, counters}, false},
+		"an exception that stays":    {[]Pattern{rates, counters, locks}, []Pattern{longer, rates, counters}, false},
+		"an exception less":          {[]Pattern{rates, counters}, []Pattern{counters}, true},
+		"an exception that is later": {[]Pattern{rates, counters}, []Pattern{counters, rates}, true},
+	} {
+		if got := (Terms{Patterns: c.after}).MayAddTo(Terms{Patterns: c.before}); got != c.adds {
+			t.Errorf("%s: adds keys: %v", name, got)
+		}
+	}
+}
