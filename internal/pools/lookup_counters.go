@@ -38,6 +38,8 @@ func (p *pool) hasFleet() bool {
 type counterPlace struct {
 	router.Place
 	inFleet bool
+	// ofNewcomer is set if the key's home is one, which is not asked like other servers.
+	ofNewcomer bool
 }
 
 func (all *Pools) coreOf(loop ioloop.Loop) *proxy.Core {
@@ -49,7 +51,10 @@ func (all *Pools) counterPlaces(placed *router.Snapshot, name string, reach patt
 	pools := all.current.Load().pools
 	for _, scope := range copies.Scopes(placed, all.cfg()) {
 		pool := placed.PoolOf(scope, key).Name
-		at := counterPlace{placed.PickIn(scope, database, key), pools[pool] != nil && pools[pool].hasFleet()}
+		at := counterPlace{placed.PickIn(scope, database, key), pools[pool] != nil && pools[pool].hasFleet(), pools[pool].isNewcomer(placed.Home(scope, key).Server)}
+		if at.ofNewcomer && !at.Rerouted {
+			continue
+		}
 		isSettled := reach == patterns.UnsettledFleets
 		if at.inFleet {
 			isSettled = reach != patterns.AllPools && all.patterns.IsCounterSettled(pool, key)
@@ -84,7 +89,7 @@ func (all *Pools) askForNumber(loop ioloop.Loop, name string, reach patterns.Rea
 	}
 	l := &numberLookup{places: places, replies: make([][]byte, 2*len(places)), pending: 2*len(places) + 1, done: done}
 	for i, at := range places {
-		if at.Rerouted {
+		if at.Rerouted && !at.ofNewcomer {
 			l.fail(at, errors.New("its server is out, and may return with a number"))
 		}
 		for k, request := range requests {
@@ -197,7 +202,7 @@ func (all *Pools) FindCounters(ctx context.Context, everywhere bool, match strin
 func (all *Pools) CheckProxies(ctx context.Context, everywhere bool) error {
 	inFleet := map[string]bool{}
 	for _, p := range all.counterPools() {
-		if inFleet[p.name] = p.hasFleet(); !inFleet[p.name] || !everywhere {
+		if inFleet[p.name] = p.hasFleet() && !p.holdsMisplacedKeys(); !inFleet[p.name] || !everywhere {
 			continue
 		}
 		unbound := all.patterns.Unbound(p.name)

@@ -119,6 +119,11 @@ func (o *operator) Adopt(ctx context.Context, name string, empty bool) error {
 	if err != nil {
 		return err
 	}
+	if p := o.pools.pool(name); p != nil {
+		if err := p.checkNumbers(ctx, empty); err != nil {
+			return api.Refused("%v", err)
+		}
+	}
 	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.adoptCosts(ctx, empty) })
 	if !empty {
 		defer o.pools.expectKeys(ctx)()

@@ -1,6 +1,7 @@
 package quorums
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -22,6 +23,10 @@ type CounterPools interface {
 	// place. Both must be called on the event loop.
 	Number(loop ioloop.Loop, name string, reach patterns.Reach, done func(patterns.Number))
 	MayHaveNumber(loop ioloop.Loop, name string, reach patterns.Reach) bool
+	// Newcomer names a server that waits for its adoption, and may have the number of a counter whatever the key's place, or returns "".
+	// It must be called on the event loop. Number leaves such servers out, and NumbersOfNewcomers returns what they have for each name.
+	Newcomer(loop ioloop.Loop, name string) (pool, node string)
+	NumbersOfNewcomers(ctx context.Context, names []string) []patterns.Number
 	// FindCounters is like Pools.FindKeys. It returns how many pools it has searched, and an error if it may have missed keys. Unless
 	// everywhere is set, it leaves out the pools of fleets, and fails for very large databases.
 	FindCounters(ctx context.Context, everywhere bool, match string, wanted func(key []byte) bool, found func(name string)) (searched int, err error)
@@ -78,7 +83,17 @@ func (k *counterKeys) reach() patterns.Reach {
 
 // MayExist implements counter.Ordinary.
 func (k *counterKeys) MayExist(name string) bool {
-	return k.all.pools != nil && k.all.pools.MayHaveNumber(k.quorum.loop, name, k.reach())
+	return k.all.pools != nil && (k.all.pools.MayHaveNumber(k.quorum.loop, name, k.reach()) || k.newcomerRefusal(name) != "")
+}
+
+// newcomerRefusal returns the error for an unused counter while a server of its pool awaits its first use, and otherwise "".
+func (k *counterKeys) newcomerRefusal(name string) string {
+	pool, node := k.all.pools.Newcomer(k.quorum.loop, name)
+	if pool == "" {
+		return ""
+	}
+	return "NOQUORUM this counter is new, and its number may be on node " + node + ", which the pool has not adopted yet. " +
+		"Run: ringmain quorum adopt, and then: ringmain adopt " + pool
 }
 
 // lookupPause is the time between two attempts to ask a slow pool.
@@ -87,6 +102,10 @@ const lookupPause = 50 * time.Millisecond
 // LookUp implements counter.Ordinary. It leaves half of the deadline for the quorum. The record of a settled pattern may be outdated, so a
 // slow pool gets all of the other half, unless an earlier lookup has just waited for it in vain.
 func (k *counterKeys) LookUp(name string, done func(refusal string)) {
+	if refusal := k.newcomerRefusal(name); refusal != "" {
+		done(refusal)
+		return
+	}
 	l, loop, limit := &counterLookup{counterKeys: k, name: name, done: done}, k.quorum.loop, k.settings.Deadline/2
 	l.isPatient = k.quorum.embedded == nil && !k.all.hidden.poolIsSilent.Load()
 	l.timers = [2]ioloop.Timer{
@@ -162,6 +181,6 @@ func (l *counterLookup) end(refusal string) {
 		l.done = nil
 		l.timers[0].Stop()
 		l.timers[1].Stop()
-		done(refusal)
+		done(cmp.Or(l.newcomerRefusal(l.name), refusal)) // the pool may have started meanwhile
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -154,17 +155,21 @@ func (c *counterPair) doubt() error {
 // compare reads some counters and their ordinary keys. It leaves out the names that are no counters, and only fails if ctx ends.
 func (all *Quorums) compare(ctx context.Context, s *setup, names []string, reach patterns.Reach) ([]*counterPair, error) {
 	var list []*counterPair
+	var valid []string
 	for _, name := range names {
 		if k := s.countersOf(name); k != nil && counter.IsName(name) {
-			list = append(list, &counterPair{name: name, keys: k})
+			list, valid = append(list, &counterPair{name: name, keys: k}), append(valid, name)
 		}
+	}
+	for i, n := range all.pools.NumbersOfNewcomers(ctx, valid) {
+		list[i].number = n
 	}
 	return list, all.onQuorums(ctx, list, func(c *counterPair, done func()) {
 		q := c.keys.quorum
 		q.counters.Inspect(&c.keys.settings, c.name, func(r counter.Register, err error) {
 			c.register, c.err = r, err
 			all.pools.Number(q.loop, c.name, reach, func(n patterns.Number) {
-				c.number = n
+				c.number = n.With(c.number)
 				done()
 			})
 		})
@@ -203,6 +208,30 @@ func (all *Quorums) FindUnadopted(ctx context.Context, names []string) (found bo
 		}
 	}
 	return found, cmp.Or(doubt, all.noteBehind(ctx, list))
+}
+
+// FindLacking implements patterns.Quorums.
+func (all *Quorums) FindLacking(ctx context.Context, names []string) (advice string, doubt error) {
+	list, err := all.compare(ctx, all.current.Load(), names, patterns.AllPools)
+	if err != nil {
+		return "", err
+	}
+	for _, c := range list {
+		if doubt = cmp.Or(doubt, c.err); c.isUnadopted() {
+			all.addUnadopted(c.name)
+			return fmt.Sprintf("Quorum %s lacks the counter %s (%d): run ringmain quorum adopt", c.keys.quorum.name, describeKey(c.name), c.number.N), nil
+		}
+		if !c.number.Found {
+			doubt = cmp.Or(doubt, c.number.Err)
+		}
+	}
+	behind, err := all.findBehind(ctx, list)
+	if len(behind) > 0 {
+		c := behind[0]
+		return fmt.Sprintf("The counter %s is at %d, not %d: raise those that ringmain quorum adopt names with INCRBY, or accept them with --force there",
+			describeKey(c.name), c.register.N, c.number.N), nil
+	}
+	return "", cmp.Or(doubt, err)
 }
 
 // scanPools calls each with the ordinary keys of all counters, in batches and perhaps from several goroutines. everywhere and the results

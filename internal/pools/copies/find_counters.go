@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/router"
 )
 
 // FindCounters is FindKeys for the ordinary keys of counters, which must not be missed. It returns the first reason why it may have. With
@@ -38,6 +40,12 @@ func (g *Guard) FindCounters(ctx context.Context, pools []string, anySize bool, 
 		return errors.New("the servers in use have changed during the search")
 	}
 	return err
+}
+
+// FindCountersOn is FindCounters for one server of the pool p, whatever its size. listed are the databases that have counters.
+func FindCountersOn(ctx context.Context, client redisconn.Client, p *config.Pool, listed router.Databases, match string,
+	wanted func(key []byte) bool, found func(name string)) error {
+	return findKeys(ctx, client, p, listed, math.MaxInt, match, wanted, func(name string, _ int64) { found(name) })
 }
 
 // CheckPatterns returns an error unless all other proxies on the servers of some pools have the patterns with this digest. ignorersIn
@@ -68,7 +76,8 @@ func (g *Guard) CheckPatterns(ctx context.Context, pools []string, digest string
 func (g *Guard) otherPatternsIn(list, digest string, a *direct.Access, now *Present) (address string, found bool) {
 	conns, badges, placement := remote.ConnsIn(list), follow.BadgesIn(list, g.Incarnation), follow.PlacementOf(now.Config)
 	for _, proxy := range slices.Compact(slices.Sorted(slices.Values(follow.ProxiesIn(list)))) {
-		if g.isOwn(proxy, a, now.Config) || badges[proxy].Placement == placement {
+		onlyReads := proxy == remote.FollowerName && a.Config.IsManaged() // as do the members of a fleet that has not started
+		if g.isOwn(proxy, a, now.Config) || onlyReads || badges[proxy].Placement == placement {
 			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(conns), func(c remote.Conn) bool { return !strings.HasPrefix(c.Name, remote.NamePrefix+proxy) })

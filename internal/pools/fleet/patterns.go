@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
+	"ringmain/internal/pools/topology"
 	"ringmain/resp"
 )
 
@@ -20,6 +21,8 @@ type PatternHost interface {
 	PatternTable() *patterns.Table
 	// Refuse makes all event loops use the refusals of the table, and waits for them.
 	Refuse(ctx context.Context)
+	// CheckNumbers returns a state.Refusal if an adoption would lose numbers of counters.
+	CheckNumbers(ctx context.Context, empty bool) error
 	patterns.Finder
 }
 
@@ -62,6 +65,16 @@ func (f *Fleet) heedStoredPatterns(ctx context.Context, p *state.Plan) {
 	if table.Heed(f.pool, found); table.Refusals() != before {
 		host.Refuse(ctx)
 	}
+}
+
+// adopt executes that order. The proxy that has sent it has checked the numbers, unless the start waits, which only the coordinator knows.
+func (f *Fleet) adopt(ctx context.Context, c *topology.Controller, empty bool) error {
+	if host := f.patterns.host; host != nil && c.StartAwaitsAdoption() {
+		if err := host.CheckNumbers(ctx, empty); err != nil {
+			return err
+		}
+	}
+	return c.Adopt(ctx, empty)
 }
 
 // hasBound is coordination.CoordinatorSettings.HasBound.

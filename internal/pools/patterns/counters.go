@@ -25,6 +25,15 @@ type Number struct {
 	IsSlow bool
 }
 
+// With adds what further places have.
+func (n Number) With(other Number) Number {
+	if other.Found && (!n.Found || other.N > n.N) {
+		n.N, n.Found = other.N, true
+	}
+	n.Expires, n.IsOther, n.Err = n.Expires || other.Expires, n.IsOther || other.IsOther, cmp.Or(n.Err, other.Err)
+	return n
+}
+
 // ErrOtherPatterns means that a proxy may serve counters as ordinary keys. Its text lacks the subject.
 var ErrOtherPatterns = errors.New("does not show the same patterns")
 

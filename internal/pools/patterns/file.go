@@ -49,6 +49,8 @@ type Quorums interface {
 	// keys until that is over, and does not block. The keys are results of dbkey.Name.
 	FindUnadopted(ctx context.Context, names []string) (bool, error)
 	Unadopted() []string
+	// FindLacking returns "" if the counters have the numbers in these ordinary keys. Otherwise, it names one, and says what to do.
+	FindLacking(ctx context.Context, names []string) (advice string, err error)
 	// ExpectKeys is called before an operation that may bring keys into a pool, and done after it. Until a later search, no pattern of
 	// counters is settled in the pools without a fleet.
 	ExpectKeys(ctx context.Context) (done func())

@@ -36,6 +36,7 @@ type known struct {
 	hasPlan, canBind bool
 	// unfollowed has those of a plan that this proxy has found, but does not follow. They only count without a plan.
 	unfollowed Unfollowed
+	newcomers  []state.Listed // of the plan
 	// isKnown is set by the first Follow or Heed.
 	isKnown bool
 	// recorded has the patterns that the quorums call settled. They only count without a plan.
@@ -141,7 +142,7 @@ func (t *Table) Identify(file File) {
 func (t *Table) Follow(pool string, plan *state.Plan) {
 	t.change(func() {
 		k := t.meet(pool)
-		k.hasPlan, k.canBind = true, plan.KnowsPatterns
+		k.hasPlan, k.canBind, k.newcomers = true, plan.KnowsPatterns, plan.Newcomers()
 		if plan.Patterns != nil {
 			k.planned = plan.Patterns.List
 		} else {
@@ -311,6 +312,9 @@ func (t *Table) Planned(pool string) (list []state.Pattern, hasPlan bool) {
 	k := t.view.Load().pools[pool]
 	return k.planned, k.hasPlan
 }
+
+// Newcomers returns those in the plan of a pool, which must not be changed.
+func (t *Table) Newcomers(pool string) []state.Listed { return t.view.Load().pools[pool].newcomers }
 
 // FleetSearches reports whether the coordinator searches a pool for the holders of all this proxy's locks, or has done so.
 func (t *Table) FleetSearches(pool string) bool { return t.view.Load().pools[pool].wasCovered }

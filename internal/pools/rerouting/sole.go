@@ -56,6 +56,7 @@ type Sole struct {
 	backups atomic.Pointer[state.BackupRecord]
 	// awaitsOperator is set while a server stays out until Adopt.
 	awaitsOperator atomic.Bool
+	newcomers      atomic.Pointer[[]state.Listed]
 }
 
 // Handover is what a reload tells the rerouter that it starts. It is empty when the process starts.
@@ -337,6 +338,7 @@ func (r *Sole) Serve(hurry context.Context, next router.View, uses []state.Use) 
 	if r.ctx.Err() != nil {
 		return
 	}
+	r.noteNewcomers(uses)
 	plan, l := LoopPlan(r.first, uses, r.refuge, 1), r.declared
 	plan.View, plan.Keeping.Stamp = next, l.Stamp()
 	plan.Keeping.Layout = plan.Keeping.Stamp
