@@ -13,6 +13,7 @@ const (
 	release040 = "a2e056a9"
 	release050 = "0c6de66c"
 	release060 = "4d384a23"
+	release070 = "c979c85b"
 )
 
 // buildRelease returns the path of a release's program, which all tests share. Unless scripts/build-tests.sh has done so, the first
