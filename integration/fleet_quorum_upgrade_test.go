@@ -55,7 +55,17 @@ func coordinatorLast(t *testing.T, members []*auditedProxy) []*auditedProxy {
 func TestReleasedFleetWithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	released, current := buildRelease(t, release060), currentProgram(t)
+	upgradeFleetWithAQuorum(t, release060)
+}
+
+func TestFleetOf070WithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upgradeFleetWithAQuorum(t, release070)
+}
+
+func upgradeFleetWithAQuorum(t *testing.T, release string) {
+	released, current := buildRelease(t, release), currentProgram(t)
 	f := startAuditedFleet(t, released, 1)
 	members := f.add(3, released, "topology: {store: quorum, quorum: safe}")
 	follower := f.add(1, released, "topology: {store: follow}")[0]
@@ -67,8 +77,8 @@ func TestReleasedFleetWithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) 
 
 	members = coordinatorLast(t, members)
 	f.restartWith(current, members...)
-	f.outlasts("with a follower of 0.6.0", f.crash(f.cache[0]), f.wipe(f.quorum[0]))
-	if members[0].isSettled() {
+	f.outlasts("with a follower of the release", f.crash(f.cache[0]), f.wipe(f.quorum[0]))
+	if release == release060 && members[0].isSettled() {
 		t.Error("the patterns are settled, although a proxy of 0.6.0 may ignore them")
 	}
 	f.restartWith(current, follower)
@@ -78,7 +88,7 @@ func TestReleasedFleetWithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) 
 	f.restartWith(released, members[:2]...)
 	f.outlasts("with members of both releases", f.hang(f.cache[1]), f.crash(f.quorum[1]))
 	f.restartWith(released, members[2])
-	f.outlasts("under a coordinator of 0.6.0", f.crash(f.cache[2]), f.wipe(f.quorum[2]))
+	f.outlasts("under a coordinator of the release", f.crash(f.cache[2]), f.wipe(f.quorum[2]))
 	f.restartWith(released, follower)
 
 	if now := fleetNameOn(t, f.cache[0]); now != name {

@@ -4,7 +4,11 @@ package integration
 
 import (
 	"bytes"
+	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"testing"
 
 	"ringmain/internal/pools/state"
@@ -85,6 +89,44 @@ func TestArchiveAndLastBackupOf060OutlastAnUpgradeAndARollback(t *testing.T) {
 		p.runOwnProgram(archive, "restore", "-", "--yes", "--server", server)
 		expectPlain(t, p.Addr(), list...)
 	}
+}
+
+// 0.7.0 stores a fleet's patterns, format 5, the seats after a change, and a backup with counters.
+func TestSidecarAndBackupOf070OutlastAnUpgradeAndARollback(t *testing.T) {
+	tier.Long(t)
+	tier.Needs(t, tier.Quiet)
+	t.Parallel()
+	released, current, cache := buildRelease(t, release070), currentProgram(t), startRedis(t, 2)
+	s := newCountersSite(t, quorumMember+"pools: {main: {on_node_down: reroute, nodes: "+yamlList([]string{cache[0].Addr(), cache[1].Addr()})+"}}")
+	voters := s.newQuorum("old.yaml", 3)
+	s.run(released, "ringmain quorum init --at-once --config old.yaml", 0, "is initialised")
+	text, err := os.ReadFile(filepath.Join(s.dir, "old.yaml"))
+	succeed(t, err)
+	next := s.newQuorum("spare.yaml", 1)[0]
+	succeed(t, os.WriteFile(filepath.Join(s.dir, "config.yaml"), bytes.Replace(text, []byte(voters[2].Addr()), []byte(next.Addr()), 1), 0o600))
+	s.run(released, "ringmain quorum change safe --from old.yaml", 0, "")
+
+	isSettled, takesPart := regexp.MustCompile(`"settled": ?true`), regexp.MustCompile(`"state": ?"(votes|quarantine)"`)
+	for i, program := range []string{released, current, released} {
+		proxy := s.serve(program, "config.yaml")
+		expectFirstReply(t, proxy, int64(i+1), "INCR", "counter:a")
+		w := dialDatabase(t, proxy.Addr(), 1)
+		awaitPrefix(t, w, fmt.Sprint(":", i+1), "INCR", "cached")
+		eventually(t, "the patterns are settled, and all servers have their identities", func() bool {
+			out, _ := s.command(program, "ringmain status --json").Output() // a finding is no failure here
+			return isSettled.Match(out) && len(takesPart.FindAll(out, -1)) == 3
+		})
+		s.run(program, "ringmain format main", 0, "5")
+		if i == 0 {
+			s.run(released, "ringmain backup saved --only-counters", 0, "1 counter")
+		}
+		succeed(t, proxy.Terminate(testTimeout))
+	}
+
+	killEach(voters[0], voters[1], voters[2], next)
+	s.newQuorum("config.yaml", 3)
+	s.run(current, "ringmain restore saved --only-counters --skip 100 --yes", 0, "")
+	expectFirstReply(t, s.serve(current, "config.yaml", "topology:", "#", "\npools:", "\npools: {main: {embedded: 1}}\n#"), int64(102), "INCR", "counter:a")
 }
 
 // runOwnProgram runs a command with the proxy's program, whereas begin always uses the current one. It returns the standard output.

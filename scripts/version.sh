@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # version.sh [time]: prints the version of this tree, or the time of its commit in Unix seconds. The version is VERSION
 # if it is set. Before the release in internal/app/version.go has its tag, it is that number with the commit's time and
-# hash, such as 0.7.0-20260102150405-1fcad0e12345. Then it is the last tag and the commits since, such as 0.7.0-5-g1fcad0e.
-# Archives made by git have the same data in scripts/revision. Without any of them, it is 0.7.0-dev, and the time is 0.
+# hash, such as 0.8.0-20260102150405-1fcad0e12345. Then it is the last tag and the commits since, such as 0.8.0-5-g1fcad0e.
+# Archives made by git have the same data in scripts/revision. Without any of them, it is 0.8.0-dev, and the time is 0.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

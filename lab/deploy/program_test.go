@@ -32,7 +32,7 @@ func mustProgram(t *testing.T) string {
 	return path
 }
 
-// releaseNumber returns the number of the release that the sources lead to, such as 0.7.0.
+// releaseNumber returns the number of the release that the sources lead to, such as 0.8.0.
 func releaseNumber(t *testing.T) string {
 	t.Helper()
 	const source = "internal/app/version.go"
