@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
@@ -42,11 +41,11 @@ func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
 
 // supplyScripts gives the servers that have come into use the scripts that clients have loaded.
 func (c *Core) supplyScripts() {
-	var inUse []*backend.Server
+	var inUse []int32
 	for number, listed := range c.Servers.Snapshot().Servers {
-		if server := c.Servers.Server(int32(number)); listed.Name != "" && server.Address() != "" {
-			inUse = append(inUse, server)
+		if listed.Name != "" && c.Servers.Server(int32(number)).Address() != "" {
+			inUse = append(inUse, int32(number))
 		}
 	}
-	c.Scripts.Supply(inUse)
+	c.guards.Supply(inUse)
 }

@@ -144,6 +144,20 @@ func TestScriptIsLoadedAgainIfLoadWasNotSent(t *testing.T) {
 	sc.callsScript(0, true)
 }
 
+func TestServersOnlyGetTheGuardedFormOfAScriptThatSearches(t *testing.T) {
+	const search = "return redis.call('keys', ARGV[1])"
+	sc, digest := newScriptScene(t, 2), scripts.DigestOf([]byte(search))
+	sc.sends(request("SCRIPT", "LOAD", search))
+	sc.sends(request("EVALSHA", string(digest[:]), "1", sc.keyOf(0, "k"), "k*"))
+	if sent := sc.sent[0].takeOutput(); strings.Contains(sent, request("SCRIPT", "LOAD", search)) || !strings.Contains(sent, "evalsha") {
+		t.Errorf("the server is sent %.200q", sent)
+	}
+	sc.sends(request("EVALSHA", sha, "1", sc.keyOf(0, "k"), "KEYS", "k*"))
+	if sent := sc.sent[0].takeOutput(); !strings.Contains(sent, scripts.UnknownDigest) {
+		t.Errorf("an unknown script may search: %q", sent)
+	}
+}
+
 func TestUnknownScriptsAreNotLoaded(t *testing.T) {
 	sc := newScriptScene(t, 1)
 	large := "--" + strings.Repeat("x", scripts.MaxBody)

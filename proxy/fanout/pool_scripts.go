@@ -76,7 +76,11 @@ func noteKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
 	case command.ScriptLoad:
 		m.How.Stored = append(m.How.Stored, kept)
 	case command.ScriptExists:
-		for _, digest := range args[2:] {
+		m.How.Withheld = map[int]bool{}
+		for n, digest := range args[2:] {
+			if s.Loop.Scripts.Shared.ConfirmWithheld(digest) {
+				m.How.Withheld[n] = true
+			}
 			m.How.Stored = append(m.How.Stored, s.Loop.Scripts.FindText(digest) != nil)
 		}
 		for i := range m.Parts {

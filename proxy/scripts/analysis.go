@@ -28,6 +28,8 @@ type analysis struct {
 	// searches is set if one of the commands in names concerns keys that it does not name, see search.go. sweeps is set if it lists
 	// or deletes them.
 	searches, sweeps bool
+	// patterns has those of these commands, see patternOf. If anyName is set, it has "*" for a command that the text has in quotes.
+	patterns []string
 	// leavesDatabase is set if one of them names a database, see databases.go.
 	leavesDatabase bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
@@ -61,6 +63,9 @@ func analyse(body string) *analysis {
 	a := analyseCode(body)
 	if a.anyName {
 		a.flushes |= flushesQuotedIn(body)
+	}
+	if a.anyName && a.parsed && quotesSearch(body) {
+		a.patterns = append(a.patterns, "*")
 	}
 	return a
 }
@@ -466,7 +471,9 @@ func (w *walker) command(list []ast.Expr) {
 	}
 	w.names = append(w.names, string(args.texts[0]))
 	w.leavesDatabase = w.leavesDatabase || namesDatabase(cmd, args.texts)
-	w.searches = w.searches || isSearch(cmd)
+	if isSearch(cmd) {
+		w.searches, w.patterns = true, append(w.patterns, patternOf(cmd, list))
+	}
 	w.sweeps = w.sweeps || isSearch(cmd) && cmd.Policy != command.PoolSum && cmd.Policy != command.PoolRandom
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	if !w.branches {

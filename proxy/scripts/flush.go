@@ -55,15 +55,17 @@ func flushesAmong(args [][]byte) flushSet {
 
 // flushesQuotedIn returns the flushes whose names stand in quotes in a text, also in code within a string.
 func flushesQuotedIn(text string) flushSet {
-	return flushesWhere(func(cmd *command.Command) bool {
-		for i := range max(0, len(text)-len(cmd.Name)-1) {
-			if c, end := text[i], i+1+len(cmd.Name); (c == '\'' || c == '"' || c == '[') &&
-				strings.IndexByte(`'"]\`, text[end]) >= 0 && strings.EqualFold(text[i+1:end], cmd.Name) {
-				return true
-			}
+	return flushesWhere(func(cmd *command.Command) bool { return isQuotedIn(text, cmd.Name) })
+}
+
+func isQuotedIn(text, name string) bool {
+	for i := range max(0, len(text)-len(name)-1) {
+		if c, end := text[i], i+1+len(name); (c == '\'' || c == '"' || c == '[') &&
+			strings.IndexByte(`'"]\`, text[end]) >= 0 && strings.EqualFold(text[i+1:end], name) {
+			return true
 		}
-		return false
-	})
+	}
+	return false
 }
 
 // mayFlush reports whether a call needs a guard if its account may not flush. args are its keys and further arguments. A script that
@@ -73,16 +75,16 @@ func (s *Script) mayFlush(args [][]byte) bool {
 	return a.flushes != 0 || a.anyName && (a.parsed || flushesAmong(args) != 0)
 }
 
-// IsWithheld reports whether each call of a script reaches a flush that the account of a session may not use. Servers must not get it
+// IsWithheld reports whether each call of a script is refused for a flush that the account of a session may not use. Servers must not get it
 // from that session: a proxy that has not seen the text would let the account call it by its digest.
 func (s *Script) IsWithheld(from Session) bool {
-	sure := s.analysed().sureFlushes
+	sure := s.analysed().sureFlushes | s.hiddenFlushes()
 	return sure != 0 && sure&barredFor(from) != 0
 }
 
 // WithheldText returns the error for a command that would give servers a script for which IsWithheld is true.
 func (s *Script) WithheldText(from Session) string {
-	return barredText((s.analysed().sureFlushes & barredFor(from)).names()[0])
+	return barredText(((s.analysed().sureFlushes | s.hiddenFlushes()) & barredFor(from)).names()[0])
 }
 
 // flushLogPause is the least time between two lines in the log about a script whose flush depends on a condition.

@@ -35,7 +35,7 @@ type Plan struct {
 	// Called is the script that an EVALSHA calls, if Ringmain has it.
 	Called *Script
 	// Original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
-	// clients of other proxies.
+	// clients of other proxies, unless it is withheld.
 	Original *Script
 	// Unproven is set if a call with keys may read or write others, too.
 	Unproven bool
@@ -149,7 +149,7 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 		}
 		plan.Flushes = script.flushesToLog(flushesAmong(args[3:]), barred, g.loop.Elapsed())
 	}
-	if script == nil && flushesAmong(args[3:])&barredFor(s) != 0 {
+	if script == nil && (flushesAmong(args[3:])&barredFor(s) != 0 || spellsSearch(args[3:]) && g.refusesSearches(s, keys)) {
 		plan.askForText(cmd)
 		return
 	}
@@ -160,6 +160,16 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	if !isStored || plan.Original != nil && script.IsWithheld(s) {
 		plan.Original = nil
 	}
+	if plan.Original != nil && g.WithholdsSearch(s.Checker(), script, keys.First) {
+		plan.Original = nil
+		g.known.Withhold(script)
+	}
+}
+
+// refusesSearches reports whether the guard of a call with these keys would check its searches.
+func (g *Planner) refusesSearches(s Session, keys *locate.Keys) bool {
+	pool, rule := g.ruleFor(s, keys)
+	return rule.Several && !g.codeFor(s.Checker(), pool, keys.First).isWhole
 }
 
 // checkKeys gives a script a guard if its keys or searches must be checked. That guard then also refuses the barred flushes. script is

@@ -65,6 +65,7 @@ type Script struct {
 	guards                   []guard
 	reused                   bool          // Keep has found the script in the store
 	pinned                   bool          // a client has loaded it or called it by its digest, and may never send the text again
+	withheld                 bool          // see Withhold
 	nextFlushLog             time.Duration // see flushesToLog
 	provenLock               bool          // isLock has returned true
 	recognised, suggestsLock bool          // see Plan.SuggestsLock

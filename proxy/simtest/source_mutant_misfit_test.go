@@ -37,6 +37,10 @@ func misfitMutants() []unitMutant {
 		{"any script leaves an unlisted database", "../proxy/quorumkeys/match.go", "«c.databaseOf(cmd.Name, args) == c.s.Client().Database»", "false",
 			"../proxy/TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt", "EVALSHA"},
 		{"locks in a cache are logged again and again", cached, "«count == 1»", "count > 0", "../proxy/TestLocksInACacheAreLoggedOnceForEachSource", "the log is"},
+		{"servers get a script that a guard refuses", "../proxy/scripts/withhold.go", "return «pool.Servers > 1» &&", "false",
+			"../proxy/TestServersOnlyGetTheGuardedFormOfAScriptThatSearches", "the server is sent"},
+		{"an unknown script takes a search from its arguments", "../proxy/scripts/plan.go", "|| «spellsSearch(args[3:])» &&", "false",
+			"../proxy/TestServersOnlyGetTheGuardedFormOfAScriptThatSearches", "may search"},
 		{"a removed pattern is a missing majority", "quorums/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
 			"TestFirstCommandOnARemovedPatternGetsTheReason", "NOQUORUM"},
 	}
