@@ -24,6 +24,10 @@ func TestAnnouncedStopOfACachesServerFailsNoCommand(t *testing.T) {
 				s.undisturbedFor(3 * time.Second)
 				s.restartServer(nodeA, dump)
 				s.unreachable[nodeA] = false
+				key := s.key
+				s.key += "other" // a read during the return would have the old value deleted, even if the server is not emptied
+				s.readAfterStop()
+				s.key = key
 				s.readAfterStop()
 			}},
 			cacheScript{name: name + ", it takes the stop back", fleet: fleet, play: func(s *cacheScene) {
