@@ -46,8 +46,8 @@ func (c *application) useCache(now time.Duration) ([]string, handler) {
 		return c.getAll(now, read, c.anyKey(c.anyTag()))
 	case kind < 20:
 		return c.get(now, read, "EVAL", readScript, "1", read)
-	case kind < 21: // these must cost a returning server no key
-		return c.send(now, []string{[]string{"DBSIZE", "RANDOMKEY"}[c.rng.IntN(2)]}, func(sighting, any) bool { return true })
+	case kind < 21: // not RANDOMKEY: the proxy picks its server at random, not by the seed
+		return c.send(now, []string{"DBSIZE"}, func(sighting, any) bool { return true })
 	case kind < 22:
 		read = c.own
 	}
