@@ -5,6 +5,7 @@ import "testing"
 func TestRestoreAndAdoptionUnsettleOnlyCounters(t *testing.T) {
 	settled := &Patterns{List: []Pattern{{Stage: StageSettled}, {Stage: StageSettled, MaxTTL: 1}}}
 	inUse, waiting := []Planned{{}}, []Planned{{Condition: Condition{Unadopted: true}}}
+	taken := []Planned{{Condition: Condition{Code: Stranger, Unadopted: true}}}
 	for name, c := range map[string]struct {
 		before, next Plan
 		want         Stage
@@ -13,6 +14,9 @@ func TestRestoreAndAdoptionUnsettleOnlyCounters(t *testing.T) {
 		"restore":  {Plan{}, Plan{Backups: &BackupRecord{Backups: Backups{Restores: []OpenRestore{{}}}}}, StageBinding},
 		"stranger": {Plan{Servers: inUse}, Plan{Servers: waiting}, StageSettled},
 		"adoption": {Plan{Servers: waiting}, Plan{Servers: inUse}, StageBinding},
+
+		"a stranger leaves":         {Plan{Servers: taken}, Plan{Servers: inUse}, StageSettled},
+		"a stranger keeps its data": {Plan{Servers: taken}, Plan{Servers: []Planned{{Leftovers: true}}}, StageBinding},
 	} {
 		c.next.Patterns = settled
 		c.next.UnsettleCounters(&c.before)
