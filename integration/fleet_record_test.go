@@ -32,10 +32,14 @@ func (o *outages) expect(w *wire, want string, args ...string) {
 // change runs a command for b, and waits until all proxies serve its keys in the wanted state.
 func (o *outages) change(command, state string) {
 	newOperator(o.t, o.proxies[1]).submit(command, "b")
+	probe := []string{"MGET"} // at the same places as the keys, which a read would record
+	for _, key := range o.keys {
+		probe = append(probe, "{"+key+"}probe")
+	}
 	for _, r := range o.proxies {
 		w := dial(o.t, r.Addr())
 		eventually(o.t, "b is "+state, func() bool {
-			return r.poolState(o.t).Servers[1].State == state && w.do(append([]string{"MGET"}, o.keys...)...)[0] == '*'
+			return r.poolState(o.t).Servers[1].State == state && w.do(probe...)[0] == '*'
 		})
 	}
 }
@@ -57,12 +61,12 @@ func (o *outages) expectReason(reason string) {
 	}
 }
 
-func TestServerOfAFleetOnlyLosesTheKeysThatWereWrittenWhileItWasOut(t *testing.T) {
+func TestServerOfAFleetOnlyLosesTheKeysThatWereUsedWhileItWasOut(t *testing.T) {
 	t.Parallel()
 	o := &outages{fleet: newFleet(t, forgetting), t: t}
 	member, follower := dial(t, o.proxies[0].Addr()), dial(t, o.proxies[2].Addr())
 	keys, err := o.servers[1].Client().Keys(t.Context(), "key*").Result()
-	if succeed(t, err); len(keys) < 7 {
+	if succeed(t, err); len(keys) < 9 {
 		t.Fatalf("server b only has the keys %q", keys)
 	}
 	o.keys = keys
@@ -75,12 +79,18 @@ func TestServerOfAFleetOnlyLosesTheKeysThatWereWrittenWhileItWasOut(t *testing.T
 		o.expect(follower, "x", "BLPOP", keys[4], "1")
 		visible := fleetKeys - len(keys) + 1
 		o.expect(follower, fmt.Sprintf(":%d\r\n", visible), "DBSIZE")
-		o.expect(follower, fmt.Sprintf("*%d\r\n", visible), "KEYS", "*")
+		o.expect(member, "$-1", "GET", keys[5])
+		o.expect(follower, "$-1", "EVAL_RO", "return redis.call('GET', KEYS[1])", "1", keys[6])
 		o.expect(follower, fmt.Sprintf("db0:keys=%d,", visible), "INFO", "keyspace")
 		o.expect(follower, "key", "RANDOMKEY")
 	}, func() {
-		o.expect(follower, ":0\r\n", append([]string{"EXISTS"}, keys[:5]...)...)
-		o.expect(member, fmt.Sprintf(":%d\r\n", len(keys)-5), append([]string{"EXISTS"}, keys...)...)
+		o.expect(follower, ":0\r\n", append([]string{"EXISTS"}, keys[:7]...)...)
+		o.expect(member, fmt.Sprintf(":%d\r\n", len(keys)-7), append([]string{"EXISTS"}, keys...)...)
+	})
+
+	o.play(func() { o.expect(follower, fmt.Sprintf("*%d\r\n", fleetKeys-len(keys)), "KEYS", "*") }, func() {
+		o.expect(member, ":0\r\n", append([]string{"EXISTS"}, keys...)...)
+		o.expectReason(record.Searched)
 	})
 
 	o.play(func() { o.expect(follower, "+OK", "FLUSHALL") }, func() {
