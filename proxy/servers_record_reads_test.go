@@ -5,9 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/command"
 	"ringmain/internal/pools/record"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
+	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -158,4 +160,19 @@ func TestFleetVoidsTheRecordForAScriptThatDeclaresNoKeys(t *testing.T) {
 			t.Errorf("%q: sent %.60q", input, sent)
 		}
 	}
+}
+
+func TestTenantsKeysAreRecordedWithTheirPrefixAndItsCountsAreNoSearch(t *testing.T) {
+	core, loop := newUnconnectedCore(t, router.Pool{Refuge: testRefuge}, 3, nil)
+	set := users.New(nil)
+	set.Add(users.User{Name: "a", Access: command.AccessAdmin, KeyPrefix: "a:"}, "p", "")
+	core.Users, core.Local.Users = set, set
+	r := rerouteSceneOf(t, core, loop)
+	key, _ := r.twoKeys(0)
+	r.takesOut(0)
+	r.sends("AUTH a p\r\nGET " + key + "\r\nDBSIZE\r\n")
+	if m := r.core.Servers.TakeMissed(0); !slices.Equal(m.Keys, []string{"a:" + key}) || m.Searched {
+		t.Errorf("the record is %+v", m)
+	}
+	r.expects(r.home(1), "SCAN 0 COUNT 1000 MATCH a:*")
 }
