@@ -162,7 +162,10 @@ func TestLockThatLeavesItsQuorumInARestartKeepsItsHolder(t *testing.T) {
 	r := startFrom(t, before)
 	takesLock(t, dial(t, r.addr), "lock:held")
 	r.stop()
+	current := before
 	for _, after := range []string{strings.Replace(before, "'lock:*'", "'other:*'", 1), strings.Replace(before, "quorum: safe", "quorum: toy", 1)} {
+		changeQuorum(t, current, after)
+		current = after
 		eventually(t, "the quorum answers during a start", func() bool {
 			r.stop()
 			r = startFrom(t, after)
@@ -174,6 +177,7 @@ func TestLockThatLeavesItsQuorumInARestartKeepsItsHolder(t *testing.T) {
 		w.do("DEL", "lock:free")
 		r.stop()
 	}
+	changeQuorum(t, current, before)
 	w := dial(t, startFrom(t, before).addr)
 	eventually(t, "the holder releases its lock", func() bool { return w.do("RINGMAIN.UNLOCK", "lock:held", "taken") == ":1\r\n" })
 }
