@@ -119,9 +119,12 @@ func failureOfGet(err error) error {
 }
 
 // checkNumbers returns a state.Refusal if ringmain adopt would delete or hide a number that the quorums lack.
-func (p *pool) checkNumbers(ctx context.Context, empty bool) error {
-	all, list := p.all, p.newcomers()
-	if len(list) == 0 || all.patternWatch == nil {
+func (all *Pools) checkNumbers(ctx context.Context, p *pool, empty bool) error {
+	if p == nil || all.patternWatch == nil {
+		return nil
+	}
+	list := p.newcomers()
+	if len(list) == 0 {
 		return nil
 	}
 	planned, _ := all.patterns.Planned(p.name)
@@ -181,4 +184,6 @@ func (p *pool) findLacking(ctx context.Context, s state.Listed, empty bool) (lac
 	return "", nil
 }
 
-func (h host) CheckNumbers(ctx context.Context, empty bool) error { return h.checkNumbers(ctx, empty) }
+func (h host) CheckNumbers(ctx context.Context, empty bool) error {
+	return h.all.checkNumbers(ctx, h.pool, empty)
+}

@@ -119,10 +119,8 @@ func (o *operator) Adopt(ctx context.Context, name string, empty bool) error {
 	if err != nil {
 		return err
 	}
-	if p := o.pools.pool(name); p != nil {
-		if err := p.checkNumbers(ctx, empty); err != nil {
-			return api.Refused("%v", err)
-		}
+	if err := o.pools.checkNumbers(ctx, o.pools.pool(name), empty); err != nil {
+		return api.Refused("%v", err)
 	}
 	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.adoptCosts(ctx, empty) })
 	if !empty {

@@ -28,6 +28,9 @@ func TestCountersOfAWarmServerGoOnWhereverTheirKeysBelong(t *testing.T) {
 			}
 		}
 		each(func(key string) { warm.Set(0, key, "4711") })
+		if rng.IntN(2) == 0 { // the server can then only be emptied
+			warm.Set(refuge, "foreign", "1")
+		}
 		expectRefusals := func() {
 			for range 1 + rng.IntN(3) {
 				r.awaitStart(r.addSidecar())
@@ -46,7 +49,8 @@ func TestCountersOfAWarmServerGoOnWhereverTheirKeysBelong(t *testing.T) {
 			}
 			expectRefusals()
 		}
-		p, empty := r.present()[0], rng.IntN(2) == 0
+		_, hasRefugeKey := warm.Get(refuge, "foreign")
+		p, empty := r.present()[0], hasRefugeKey || rng.IntN(2) == 0
 		r.awaitMembers()
 		if err := r.adoptPool(p, empty); err == nil || !strings.Contains(err.Error(), "run ringmain quorum adopt") {
 			r.abort(fmt.Errorf("%w: before the counters, the pool is adopted with %v", errStartsOver, err))
@@ -57,5 +61,22 @@ func TestCountersOfAWarmServerGoOnWhereverTheirKeysBelong(t *testing.T) {
 		r.awaitCache()
 		each(func(key string) { r.expectReply(p, "INCR "+key, ":4712") })
 		r.expectReply(p, "INCR counter:cold", ":1")
+	}))
+}
+
+func TestOnlyAServerThatWasNeverUsedStopsNewCounters(t *testing.T) {
+	explore(t, costlySeeds(mutantSeeds, 100), withScripts(func(r *sidecarRun) {
+		r.startFleet(2)
+		r.awaitSettled()
+		r.settled = false
+		host := r.cache[0]
+		r.replaceAll(func() {
+			r.wipe(host)()
+			host.Set(0, "counter:foreign", "4711")
+		})
+		r.awaitAll(func(p *sidecar) bool { return p.pools.Status("main", 0).Condition.AwaitsAdoption() }, "does not report the stranger")
+		p := r.serving()[0]
+		r.expectReply(p, "INCR counter:cold"+sidecarTags()[1], ":1")
+		r.await(func() string { return strings.TrimPrefix(fmt.Sprint(r.adoptPool(p, true)), "<nil>") })
 	}))
 }

@@ -35,6 +35,8 @@ type Condition struct {
 	Claimed bool `json:"claimed,omitempty"`
 	// StrangerID is the run id of the stranger that the node's address has last led to, until another process is found there.
 	StrangerID string `json:"stranger_id,omitempty"`
+	// Newcomer is set from when the server has become one until its first use, see IsOfNewcomer.
+	Newcomer bool `json:"newcomer,omitempty"`
 	// Unadopted is the result of AwaitsAdoption.
 	Unadopted bool `json:"awaits_adoption,omitempty"`
 	// Gap is that of the replica itself, or of the one at GapAt.

@@ -5,7 +5,8 @@ package state
 
 // IsOfNewcomer reports whether a server that is out is one. runID is that of its latest use, or "".
 func (c Condition) IsOfNewcomer(runID string) bool {
-	return runID == "" && c.Code == ForeignData && c.Refuge != 0
+	inEarlierCache := runID == "" && c.Code == ForeignData && c.Refuge != 0 // a coordinator of 0.7.0 sets no flag
+	return c.Newcomer || inEarlierCache
 }
 
 // Newcomers returns those in a plan.

@@ -93,7 +93,7 @@ func (a *fleet) resume() bool {
 		s.restartedAt = p.RestartedAt
 		s.judged, s.stranger = p.Condition.StrangerID, p.Condition.StrangerID != ""
 		s.foreign = p.Foreign && !s.stranger
-		s.keepsData = p.KeepsData
+		s.keepsData, s.newcomer = p.KeepsData, p.Condition.Newcomer
 		s.hadKeys = p.Weight == 0 && p.Leftovers && a.resumed.Intent == nil
 		switch {
 		case p.Rerouted:

@@ -69,6 +69,8 @@ type server struct {
 	killed bool
 	// unknownData is set if the server has data that Ringmain neither uses nor deletes on its own. It is never up then.
 	unknownData bool
+	// newcomer is set if it has waited with data of others before the pool has ever used its address. It only counts without a runID.
+	newcomer bool
 	// judged is the run id of the process that was examined last.
 	judged string
 	// foreign is set if it is another pool's, and stranger if the process judged is one, see strangers.go. The server is never up then.
@@ -134,7 +136,7 @@ const (
 // published returns the condition for plans and operators.
 func (s *server) published() state.Condition {
 	c := s.condition
-	c.Unadopted = s.unknownData
+	c.Unadopted, c.Newcomer = s.unknownData, s.newcomer && s.runID == ""
 	if c.StrangerID = ""; s.stranger {
 		c.StrangerID = s.judged
 	}

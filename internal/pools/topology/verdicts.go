@@ -301,6 +301,13 @@ func (c *Controller) doubtValues(i int, doubt state.Code) error {
 	return c.keepForOperator(i, doubting(doubt)(c.situationOf(i, arrival)))
 }
 
+// isNewcomer reports whether a server that waits for a reason brings data into the pool, and does not just have the address of a former one.
+func (c *Controller) isNewcomer(i int, why state.Condition) bool {
+	isOfOthers := why.Code == state.ForeignData || why.Code == state.ForeignRefuge || why.Code == state.OtherPool
+	wasUsed := c.known[c.member(i)] || c.set.Previous != nil && c.set.Previous.known[c.member(i)]
+	return isOfOthers && !wasUsed && c.servers[i].Weight > 0
+}
+
 // keepForOperator keeps a server out of use, with its data, until an operator adopts it. It returns the reason as an error.
 func (c *Controller) keepForOperator(i int, why state.Condition) error {
 	s, reason := &c.servers[i], advice.Clause(c.subject(i), why)
@@ -309,6 +316,7 @@ func (c *Controller) keepForOperator(i int, why state.Condition) error {
 	}
 	s.adopted = notAdopted
 	s.unknownData = true
+	s.newcomer = c.isNewcomer(i, why)
 	s.condition = why
 	s.since = c.world.Now()
 	return errors.New(reason)
