@@ -1,7 +1,7 @@
 package backend
 
 // Require sends a request on which the next request depends, without waiting for its reply. If this reply is an error, even a
-// late one, the connection is closed before any later reply is passed on. So a write that is sent next is only acknowledged
+// late one, the connection is closed before any later reply is passed on. So the request that is sent next only succeeds
 // if the server has executed this request first. The Receiver is not called if the connection refuses requests. Set slow as
 // for the next request, because the server may send both replies together.
 func (c *Conn) Require(to Receiver, request []byte, slow bool) {
@@ -12,4 +12,4 @@ func (c *Conn) Require(to Receiver, request []byte, slow bool) {
 }
 
 // reasonRequired is the reason that errors give after an error in reply to Require.
-const reasonRequired = "has refused to record a write"
+const reasonRequired = "has refused to record a rerouted key"

@@ -24,7 +24,7 @@ server. With moves.keys: forget, the keys are rerouted instead, and are missing 
 		Name: "undrain", Arguments: "NODE [--config FILE]",
 		Summary: "Put a drained server back into use",
 		Details: `NODE is written as for drain. The node's keys move back to it. If they were rerouted instead,
-Ringmain deletes those on the server that clients have written in the meantime, or all keys if it
+Ringmain deletes those on the server that clients have used in the meantime, or all keys if it
 does not know which.` + operatorDetails,
 	}
 	adoptCommand = Command{

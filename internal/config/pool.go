@@ -80,7 +80,7 @@ type Pool struct {
 	// else: see docs/caches.md. In a managed pool with `replicas`, the default is `wait`.
 	OnNodeDown string `yaml:"on_node_down" reload:"outage"`
 	// OnNodeReturn is what Ringmain deletes from a server that is back. This is only for pools with on_node_down:
-	// reroute. `invalidate`: the keys that were written on other servers in the meantime, or everything if Ringmain
+	// reroute. `invalidate`: the keys that clients have read or written in the meantime, or everything if Ringmain
 	// does not know all these keys. `flush`: always everything.
 	OnNodeReturn string `yaml:"on_node_return" reload:"replace"`
 	// RefugeDatabase is the database in which each server stores the keys that it has taken over from other

@@ -33,7 +33,7 @@ type Peers struct {
 	intercepting atomic.Int32
 	pause        pause.Shared
 	monitors     monitor.Shared
-	recorded     servers.Recorded // the size of all loops' lists of keys that were written while their owner was out
+	recorded     servers.Recorded // the size of all loops' lists of keys that were used while their owner was out
 	floods       fairness.Floods
 }
 

@@ -13,7 +13,7 @@ import (
 type Reason string
 
 const (
-	// Outdated keys are on a server that was out of use or had lost their route, and clients may have written them elsewhere since.
+	// Outdated keys are on a server that was out of use or had lost their route, and clients may have used them elsewhere since.
 	Outdated Reason = "Outdated"
 	// Rerouted keys are in a refuge, and may have another place by now.
 	Rerouted Reason = "Rerouted"

@@ -189,7 +189,7 @@ type Planned struct {
 	// values. A dirty refuge is not used.
 	Rerouted bool `json:"rerouted,omitempty"`
 	Dirty    bool `json:"dirty,omitempty"`
-	// Recorded is set if proxies must add the keys that they write in refuges to the server's record. The text of such a plan
+	// Recorded is set if proxies must add the keys that they use in refuges to the server's record. The text of such a plan
 	// lacks Rerouted, so releases without records do not serve these keys at all.
 	Recorded bool `json:"recorded,omitempty"`
 	// Drained is set if the server stays out until an operator undrains it.

@@ -83,7 +83,7 @@ func (c *Controller) deleteRecorded(server int) error {
 	keys := c.servers[server].record
 	if len(keys) > 0 {
 		c.log(server).Info("old values are deleted", "keys", len(keys),
-			"reason", "clients have written these keys elsewhere while the server was out")
+			"reason", "clients have read or written these keys elsewhere while the server was out")
 	}
 	byDatabase := map[int][]string{}
 	for name := range keys {

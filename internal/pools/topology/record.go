@@ -67,7 +67,7 @@ func (r *refugeRecords) resume(s *server, p *state.Planned, plan []state.Planned
 	}
 }
 
-// isRecorded reports whether the refuges have the names of all keys that clients have written since the server went out.
+// isRecorded reports whether the refuges have the names of all keys that clients have used since the server went out.
 func (s *server) isRecorded() bool { return s.shared != nil && s.complete && s.recordLost == "" }
 
 // prepare must be called before a view is served. It gives each server in use a part of each record, and deletes the
@@ -255,7 +255,7 @@ func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err erro
 	if down := c.latest[k].down; !down.IsZero() && c.servers[k].state != up {
 		return "", errors.New("it " + advice.Clause(c.subject(k), down))
 	}
-	// A write that is still on its way must not be acknowledged after the part was read.
+	// A command that is still on its way must not be answered after the part was read.
 	if err := c.killConns(k, c.set.Refuge); err != nil {
 		return "", err
 	}
