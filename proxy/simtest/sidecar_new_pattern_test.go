@@ -128,15 +128,17 @@ func TestOnlyNewKeysWaitAndOnlyWhileOthersMayReadThem(t *testing.T) {
 // The direct client stands for a sidecar that does not show itself.
 func TestKeysThatWereWrittenBeforeOthersReadTheirPatternAreFound(t *testing.T) {
 	for _, startsFirst := range []bool{false, true} {
-		withAddition(t, 2, func(a *addition) {
+		withAddition(t, 6, func(a *addition) {
 			if startsFirst {
 				a.start(a.after)
-				a.director.sleep(8 * time.Second)
+				a.director.sleep(a.between(8*time.Second, 10*time.Second))
 			}
+			lastMoment := a.w.Now() + voting.ReadingTime*19/20
 			if a.change(a.before, a.after, 0, 1, 2); !startsFirst {
+				a.director.sleep(a.between(0, 2*time.Second))
 				a.start(a.after)
 			}
-			a.director.sleep(voting.ReadingTime * 5 / 8)
+			a.director.sleep(lastMoment - a.w.Now())
 			key := sidecarTags()[0]
 			a.ask(a.cache[0].Address(), "SET mutex:"+key+" first PX 20000")
 			a.ask(a.cache[0].Address(), "SET serial:"+key+" 4711")

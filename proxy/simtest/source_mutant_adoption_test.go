@@ -49,7 +49,7 @@ func adoptionMutants() []unitMutant {
 		{"adoption: a search ends the lookups before it", search, "|| «isOpen.Load()» ||", "false", needs, "INCR n:old: got [1]"},
 		{"adoption: a search ignores other proxies", search, "|| «mayGrow» ||", "false", waits, "INCR n:a: got [1]"},
 		{"adoption: a failed lookup counts", lookup, "case «n.Err != nil»:", "false", needs, "INCR n:old: got [1]"},
-		{"adoption: a refuge speaks for its home", pools, "if «at.Rerouted» {", "false", "app/TestReroutedCounterDoesNotStartOver", "got [1]"},
+		{"adoption: a refuge speaks for its home", pools, "if «at.Rerouted» &&", "false", "app/TestReroutedCounterDoesNotStartOver", "got [1]"},
 		{"adoption: the record outlasts a number", search, "if «c.isUnadopted()» && !slices", "false", record, `"{}" is missing`},
 		{"adoption: a fleet's counters are never looked up", pools, "&& «all.patterns.IsCounterSettled(pool, key)»", "true", fleet, startsOver},
 		{"adoption: nobody reads the record", lookup, "case «err == nil» &&", "false", plain, "fails needlessly"},
