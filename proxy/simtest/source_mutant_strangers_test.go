@@ -1,0 +1,33 @@
+package simtest
+
+// strangerMutants break the rules by which a cache leaves a stranger alone.
+func strangerMutants() []sourceMutant {
+	const rules, notices = "pools/topology/strangers.go", "pools/coordination/notices.go"
+	outlasts := withScripts((*sidecarRun).strangerOutlastsTheSidecars)
+	return []sourceMutant{
+		{"any process at a known address is the pool's", rules, "return «!c.isOwnRecord(g.record, s.Address)»", "false",
+			withScripts((*sidecarRun).storm), errStrangerHarmed},
+		{"a stranger keeps getting notices", notices, "|| «serverinfo.Info(info).RunID() == stranger»", "false", outlasts, errNeedsOperator},
+		{"a stranger's successor gets no notices", notices, "|| «s.Condition.StrangerID != \"\"»)", "false",
+			withScripts((*sidecarRun).serverReturnsAfterAStrangerWhileAnotherIsDead), errNeedsOperator},
+		{"an adopted stranger gets no announcement", "pools/topology/return.go", "«before.holdings().Foreign» &&", "false",
+			withScripts((*sidecarRun).operatorAdoptsTwoStrangers), errNeedsOperator},
+	}
+}
+
+func strangerUnitMutants() []unitMutant {
+	const rules = "pools/topology/strangers.go"
+	return []unitMutant{
+		{"a cache deletes on any process", "pools/topology/deletions.go", "if «!c.isDurable()» {\n\t\t\tdefer", "false",
+			"TestAddressChangesHandsAtAnyStepOfAReturn", "the server has"},
+		{"a cache marks any process", "pools/topology/proof.go", "if «c.set.Pin == nil» {", "c.set.Pin == nil || !c.isDurable()",
+			"TestStrangerStaysOutUntilAnOperatorEmptiesIt", "the server has"},
+		{"a quorum's server can be adopted", "pools/topology/decide.go", "return «s.quorum» }", "false",
+			"TestNoOperatorGivesAQuorumsServerToACache", "adopt answers"},
+		{"a name identifies a pool", rules, "return «m.ID == c.id»", "true", "TestDumpNeedsAnOperatorOnlyWithAnotherPoolsMarker", "the server has"},
+		{"the highest epoch names the pool", rules, "return «cmp.Compare(claim(a), claim(b))»", "0",
+			"TestStartIsNotMisledByAnotherPoolThatHasGotAnAddress", "server has"},
+		{"an adoption holds for the next process", rules, "&& «s.judged != runID» {", "false",
+			"TestAdoptionOnlyEmptiesTheStrangerThatTheStatusHasShown", "it is adopted"},
+	}
+}
