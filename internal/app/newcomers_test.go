@@ -49,7 +49,9 @@ func TestCountersSurviveTheAdoptionOfAWarmServer(t *testing.T) {
 			proxy.await("has not adopted yet", func() string { return proxy.reply("GET", "n:cold") })
 			proxy.expectWarmCounters("has not adopted yet")
 			proxy.expectPoolStaysUnadopted(false, "run ringmain quorum adopt")
-			proxy.expectPoolStaysUnadopted(true, "run ringmain quorum adopt")
+			if kind != "new fleet" { // which refuses --empty anyway
+				proxy.expectPoolStaysUnadopted(true, "run ringmain quorum adopt")
+			}
 			if got := proxy.adopt(false); got.Adopted.Count != warmCounters+1 || got.Others.Count != 2 {
 				t.Fatalf("the adoption reports %+v", got)
 			}

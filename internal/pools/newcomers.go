@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -118,12 +119,18 @@ func failureOfGet(err error) error {
 	return err
 }
 
-// checkNumbers returns a state.Refusal if ringmain adopt would delete or hide a number that the quorums lack.
-func (all *Pools) checkNumbers(ctx context.Context, p *pool, empty bool) error {
-	if p == nil || all.patternWatch == nil {
-		return nil
+// planPatience is how long a coordinator waits until it follows its own plan.
+const planPatience = 5 * time.Second
+
+// checkNumbers is topology.Settings.CheckNumbers.
+func (p *pool) checkNumbers(ctx context.Context, expected []state.Listed, empty bool) error {
+	all, list := p.all, p.newcomers()
+	isMissing := func(s state.Listed) bool { return !state.HasAddress(list, s.Address) }
+	for end := all.world.Clock() + planPatience; slices.ContainsFunc(expected, isMissing); list = p.newcomers() {
+		if all.world.Wait(ctx, all.world.Clock()+startPoll, nil); ctx.Err() != nil || all.world.Clock() > end {
+			return state.Refused("nothing was changed, because the pool is just starting: run the command again")
+		}
 	}
-	list := p.newcomers()
 	if len(list) == 0 {
 		return nil
 	}
@@ -131,8 +138,8 @@ func (all *Pools) checkNumbers(ctx context.Context, p *pool, empty bool) error {
 	if i := slices.IndexFunc(planned, func(one state.Pattern) bool {
 		return !one.IsLock() && !one.Leaving && !all.patterns.File().Serves(one)
 	}); i >= 0 {
-		return state.Refused(fmt.Sprintf("nothing was changed: node %s may have numbers of the counters %q, which this proxy lacks. "+
-			"Run the command beside a proxy that has the pattern", list[0].Name, planned[i].Keys))
+		return state.Refused(fmt.Sprintf("nothing was changed: node %s may have numbers of the counters %q, which the coordinator lacks. "+
+			"Give all members the same patterns, and run the command again", list[0].Name, planned[i].Keys))
 	}
 	for _, s := range list {
 		lacking, err := p.findLacking(ctx, s, empty)
@@ -184,6 +191,6 @@ func (p *pool) findLacking(ctx context.Context, s state.Listed, empty bool) (lac
 	return "", nil
 }
 
-func (h host) CheckNumbers(ctx context.Context, empty bool) error {
-	return h.all.checkNumbers(ctx, h.pool, empty)
+func (h host) CheckNumbers(ctx context.Context, newcomers []state.Listed, empty bool) error {
+	return h.checkNumbers(ctx, newcomers, empty)
 }

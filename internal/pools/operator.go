@@ -119,9 +119,6 @@ func (o *operator) Adopt(ctx context.Context, name string, empty bool) error {
 	if err != nil {
 		return err
 	}
-	if err := o.pools.checkNumbers(ctx, o.pools.pool(name), empty); err != nil {
-		return api.Refused("%v", err)
-	}
 	o.pools.tellCostsIn(ctx, name, func(p *pool) []api.Cost { return p.adoptCosts(ctx, empty) })
 	if !empty {
 		defer o.pools.expectKeys(ctx)()

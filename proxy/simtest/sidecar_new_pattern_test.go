@@ -64,8 +64,8 @@ func (a *addition) change(from, to *config.Config, servers ...int) {
 	a.note("the quorum is changed")
 }
 
-func (a *addition) ask(address, command string) string {
-	reply, end := a.sendTo(address, command)
+func (r *sidecarRun) ask(address, command string) string {
+	reply, end := r.sendTo(address, command)
 	_ = end()
 	return reply
 }

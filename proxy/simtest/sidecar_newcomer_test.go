@@ -80,3 +80,25 @@ func TestOnlyAServerThatWasNeverUsedStopsNewCounters(t *testing.T) {
 		r.await(func() string { return strings.TrimPrefix(fmt.Sprint(r.adoptPool(p, true)), "<nil>") })
 	}))
 }
+
+func TestAdoptionThatPrecedesThePoolsStartDeletesNoNumber(t *testing.T) {
+	explore(t, costlySeeds(mutantSeeds, 100), withScripts(func(r *sidecarRun) {
+		key := "counter:warm" + sidecarTags()[1]
+		r.cache[0].Set(0, key, "4711")
+		p := r.addSidecar()
+		r.await(func() string {
+			if len(p.cores) == 0 {
+				return "the sidecar is not built"
+			}
+			if err := r.adoptPool(p, true); err != nil && !strings.Contains(err.Error(), "numbers that would be lost") {
+				return err.Error()
+			}
+			return ""
+		})
+		if _, isKept := r.cache[0].Get(0, key); !isKept {
+			r.abort(fmt.Errorf("%w: its number is deleted", errStartsOver))
+		}
+		r.ask(r.cache[0].Address(), "DEL "+key)
+		r.await(func() string { return strings.TrimPrefix(fmt.Sprint(r.adoptPool(p, true)), "<nil>") })
+	}))
+}

@@ -194,7 +194,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 		PinAt:          func(address, runID string) { control.PinAt(ctx, address, runID) },
 		Log:            f.log, StatusChanged: c.Explain, Ended: func(reason string) { f.ended.Store(&reason) },
 		Pace: f.world,
-		Ask:  f.host.Ask, Routing: f.routes.routing, NeedsRewrite: f.needsRewrite,
+		Ask:  f.host.Ask, Routing: f.routes.routing, NeedsRewrite: f.needsRewrite, CheckNumbers: f.checkNumbers,
 	}
 }
 

@@ -206,7 +206,7 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (
 	case o.Action == undrain:
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server))
 	case o.Action == adopt, o.Action == adoptEmpty:
-		err = f.adopt(ctx, c, o.Action == adoptEmpty)
+		err = c.Adopt(ctx, o.Action == adoptEmpty)
 	case o.Action == recordBackup:
 		err = executeBackupOrder(ctx, c, o)
 	case o.isAboutStrays():

@@ -10,7 +10,6 @@ import (
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/store"
-	"ringmain/internal/pools/topology"
 	"ringmain/resp"
 )
 
@@ -21,8 +20,8 @@ type PatternHost interface {
 	PatternTable() *patterns.Table
 	// Refuse makes all event loops use the refusals of the table, and waits for them.
 	Refuse(ctx context.Context)
-	// CheckNumbers returns a state.Refusal if an adoption would lose numbers of counters.
-	CheckNumbers(ctx context.Context, empty bool) error
+	// CheckNumbers is that of topology.Settings.
+	CheckNumbers(ctx context.Context, newcomers []state.Listed, empty bool) error
 	patterns.Finder
 }
 
@@ -67,14 +66,12 @@ func (f *Fleet) heedStoredPatterns(ctx context.Context, p *state.Plan) {
 	}
 }
 
-// adopt executes that order. The proxy that has sent it has checked the numbers, unless the start waits, which only the coordinator knows.
-func (f *Fleet) adopt(ctx context.Context, c *topology.Controller, empty bool) error {
-	if host := f.patterns.host; host != nil && c.StartAwaitsAdoption() {
-		if err := host.CheckNumbers(ctx, empty); err != nil {
-			return err
-		}
+// checkNumbers is topology.Settings.CheckNumbers.
+func (f *Fleet) checkNumbers(ctx context.Context, newcomers []state.Listed, empty bool) error {
+	if f.patterns.host == nil {
+		return nil
 	}
-	return c.Adopt(ctx, empty)
+	return f.patterns.host.CheckNumbers(ctx, newcomers, empty)
 }
 
 // hasBound is coordination.CoordinatorSettings.HasBound.

@@ -85,9 +85,10 @@ type Settings struct {
 	Sentinels topology.Sentinels
 	// MaxMembers is topology.max_members.
 	MaxMembers int
-	// Routing and NeedsRewrite are for topology.Settings.
+	// Routing, NeedsRewrite and CheckNumbers are for topology.Settings.
 	Routing      func() *state.Routing
 	NeedsRewrite func(address string) bool
+	CheckNumbers func(ctx context.Context, newcomers []state.Listed, empty bool) error
 }
 
 // Loops are the event loops of the process. If ctx ends, the methods return early.

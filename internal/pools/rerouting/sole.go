@@ -96,6 +96,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Ask:            s.Pool.Ask,
 		Routing:        s.Routing,
 		NeedsRewrite:   s.NeedsRewrite,
+		CheckNumbers:   s.CheckNumbers,
 	}, r)
 	return r
 }

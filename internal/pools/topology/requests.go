@@ -36,6 +36,11 @@ func (c *Controller) Adopt(ctx context.Context, empty bool) error {
 		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
+		if o != nil && c.set.CheckNumbers != nil {
+			if err := c.set.CheckNumbers(ctx, nil, false); err != nil {
+				return err
+			}
+		}
 		return c.earlyRequest(ctx, func(c *Controller) error {
 			c.startup.operatorDecides = true
 			return nil
@@ -97,6 +102,9 @@ func (c *Controller) adopt(empty bool) (failed error) {
 	if len(judged) == 0 {
 		return c.refuseAdoption()
 	}
+	if err := c.checkNumbers(empty); err != nil {
+		return err
+	}
 	for _, i := range slices.Sorted(maps.Keys(judged)) {
 		if s := &c.servers[i]; s.unknownData && s.judged == judged[i] {
 			failed = cmp.Or(c.adoptServer(i, empty), failed)
@@ -105,6 +113,23 @@ func (c *Controller) adopt(empty bool) (failed error) {
 		}
 	}
 	return failed
+}
+
+// checkNumbers asks Settings.CheckNumbers about the newcomers, if there are any. The turn ends meanwhile.
+func (c *Controller) checkNumbers(empty bool) (refusal error) {
+	var newcomers []state.Listed
+	for i := range c.servers {
+		if s := &c.servers[i]; s.published().Newcomer {
+			newcomers = append(newcomers, s.Listed)
+		}
+	}
+	if newcomers == nil || c.set.CheckNumbers == nil {
+		return nil
+	}
+	if err := c.aside(func() { refusal = c.set.CheckNumbers(c.ctx, newcomers, empty) }); err != nil {
+		return err
+	}
+	return refusal
 }
 
 func (c *Controller) adoptServer(i int, empty bool) error {

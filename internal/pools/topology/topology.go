@@ -74,6 +74,9 @@ type Settings struct {
 	Routing func() *state.Routing
 	// NeedsRewrite reports whether the append-only file of the server at an address may not load. It must not wait, and may be nil.
 	NeedsRewrite func(address string) bool
+	// CheckNumbers returns a state.Refusal if an adoption would lose numbers of counters. It must cover the newcomers in its argument, and
+	// any others that the pool has published. It may wait, and may be nil.
+	CheckNumbers func(ctx context.Context, newcomers []state.Listed, empty bool) error
 	// StatusChanged is called whenever the status of a server changes. It may wait. Calls for different servers can overlap.
 	StatusChanged func(server int, s state.Status)
 	// Ended is called when rerouting ends. It must not wait, and may be nil.
