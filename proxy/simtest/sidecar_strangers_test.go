@@ -151,19 +151,17 @@ func (r *sidecarRun) strangerOutlastsTheSidecars() {
 	host := r.cache[1]
 	restart := r.crash(host)
 	check := r.startStranger(host, otherApplication)
-	r.awaitCondition(1, state.Stranger)
-	r.await(func() string {
+	expectNoNotice := func() {
+		r.director.sleep(5 * time.Second)
 		if _, found := host.Get(refuge, state.NoticeKey); found {
-			return "the stranger has a notice"
+			r.abort(fmt.Errorf("%w: it has a notice", errStrangerHarmed))
 		}
-		return ""
-	})
+	}
+	r.awaitCondition(1, state.Stranger)
+	expectNoNotice()
 	r.replaceAll(func() {})
 	r.awaitService()
-	r.director.sleep(5 * time.Second)
-	if _, found := host.Get(refuge, state.NoticeKey); found {
-		r.abort(fmt.Errorf("%w: it has a notice again", errStrangerHarmed))
-	}
+	expectNoNotice()
 	check()
 	restart()
 }

@@ -5,9 +5,8 @@ func strangerMutants() []sourceMutant {
 	const rules, notices = "pools/topology/strangers.go", "pools/coordination/notices.go"
 	outlasts := withScripts((*sidecarRun).strangerOutlastsTheSidecars)
 	return []sourceMutant{
-		{"any process at a known address is the pool's", rules, "return «!c.isOwnRecord(g.record, s.Address)»", "false",
-			withScripts((*sidecarRun).storm), errStrangerHarmed},
-		{"a stranger keeps getting notices", notices, "|| «serverinfo.Info(info).RunID() == stranger»", "false", outlasts, errNeedsOperator},
+		{"any process at a known address is the pool's", rules, "return «!c.isOwnRecord(g.record, s.Address)»", "false", outlasts, errStrangerHarmed},
+		{"a stranger keeps getting notices", notices, "|| «serverinfo.Info(info).RunID() == stranger»", "false", outlasts, errStrangerHarmed},
 		{"a stranger's successor gets no notices", notices, "|| «s.Condition.StrangerID != \"\"»)", "false",
 			withScripts((*sidecarRun).serverReturnsAfterAStrangerWhileAnotherIsDead), errNeedsOperator},
 		{"an adopted stranger gets no announcement", "pools/topology/return.go", "«before.holdings().Foreign» &&", "false",
