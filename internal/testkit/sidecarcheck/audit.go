@@ -42,6 +42,8 @@ type Options struct {
 	Databases int
 	// Tags has hash tags with their braces, at least one for each server of the cache.
 	Tags []string
+	// NoCacheScripts is for the default timeouts.slow, for which a pending script keeps a hanging server of the cache in use.
+	NoCacheScripts bool
 	// MaxTTL is max_ttl of the locks.
 	MaxTTL time.Duration
 	Seed   uint64

@@ -40,12 +40,13 @@ func (c *application) useCache(now time.Duration) ([]string, handler) {
 		return c.set(now, changed)
 	case kind < 16:
 		return c.deleteIfExists(now, changed)
+	case kind < 18 && c.options.NoCacheScripts: // a GET instead
 	case kind < 17:
 		return c.deleteByScript(now, changed)
-	case kind < 19:
-		return c.getAll(now, read, c.anyKey(c.anyTag()))
-	case kind < 20:
+	case kind < 18:
 		return c.get(now, read, "EVAL", readScript, "1", read)
+	case kind < 20:
+		return c.getAll(now, read, c.anyKey(c.anyTag()))
 	case kind < 21: // not RANDOMKEY: the proxy picks its server at random, not by the seed
 		return c.send(now, []string{"DBSIZE"}, func(sighting, any) bool { return true })
 	case kind < 22:
