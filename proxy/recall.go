@@ -1,13 +1,14 @@
 package proxy
 
 import (
+	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
 
 // scriptReady is called before an EVALSHA is executed or queued. If no loop has the text of the script, it asks the servers that
-// can tell, because the key's own server may lack the script. It returns false if the session has to wait.
+// can tell, because the key's own server may lack the script, and then reads its notes. It returns false if the session has to wait.
 func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
 	c, digest := s.core, args[1]
 	if script := c.Scripts.FindText(digest); script != nil {
@@ -35,17 +36,18 @@ func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
 	}
 	if !recall.Ended {
 		s.AwaitWritable()
+		return false
 	}
-	return recall.Ended
+	return c.guards.NotesReady(&s.Session, &s.function, d, cmd.FirstKey(args), args)
 }
 
 // supplyScripts gives the servers that have come into use the scripts that clients have loaded.
 func (c *Core) supplyScripts() {
-	var inUse []int32
+	var inUse []*backend.Server
 	for number, listed := range c.Servers.Snapshot().Servers {
-		if listed.Name != "" && c.Servers.Server(int32(number)).Address() != "" {
-			inUse = append(inUse, int32(number))
+		if server := c.Servers.Server(int32(number)); listed.Name != "" && server.Address() != "" {
+			inUse = append(inUse, server)
 		}
 	}
-	c.guards.Supply(inUse)
+	c.Scripts.Supply(inUse)
 }

@@ -46,28 +46,23 @@ func (s *Session) notePlan(plan *scripts.Plan, keys *locate.Keys, cmd *command.C
 	}
 }
 
-// withholds answers SCRIPT LOAD and returns true if no server may get the script. Its calls then get any error, as in Redis. Only
+// withholds answers SCRIPT LOAD and returns true if no server may get the script. Its calls then get the error, as in Redis. Only
 // servers can answer within a transaction, so that gets the error at once.
 func (s *Session) withholds(cmd *command.Command, body []byte) bool {
 	if len(body) > scripts.MaxBody {
 		return false
 	}
 	script := s.core.Scripts.Peek(body) // a transaction may yet be discarded
-	switch isBarred := script.IsWithheld(&s.Session); {
-	case isBarred && s.tx().Queues(cmd):
+	switch {
+	case !script.IsWithheld(&s.Session):
+		return false
+	case s.tx().Queues(cmd):
 		s.AbortTransaction()
 		s.Fail(script.WithheldText(&s.Session))
-		return true
-	case isBarred:
-		s.core.Scripts.Keep(body)
-	case s.tx().Queues(cmd), !s.core.guards.WithholdsSearch(s.Checker(), script, nil): // several nodes refuse it in a transaction
-		return false
 	default:
-		script = s.core.Scripts.Keep(body)
-		s.core.Scripts.Shared.ClientLoads(script)
-		s.core.Scripts.Withhold(script)
+		s.core.Scripts.Keep(body)
+		s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
 	}
-	s.Answer(redcon.AppendBulk(s.Scratch(), script.Digest[:]))
 	return true
 }
 
@@ -78,7 +73,7 @@ func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command
 		s.core.guards.Function(&s.Session, s.function, plan, keys, cmd)
 	} else {
 		s.core.guards.Script(&s.Session, plan, keys, cmd, args)
-		s.core.guards.NoteSearch(&s.Session, plan)
+		s.core.guards.NoteSearch(&s.Session, plan, cmd, args)
 	}
 	if plan.Edit != nil {
 		s.SetCurrentEdit(plan.Edit, true)

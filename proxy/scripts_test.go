@@ -144,17 +144,38 @@ func TestScriptIsLoadedAgainIfLoadWasNotSent(t *testing.T) {
 	sc.callsScript(0, true)
 }
 
-func TestServersOnlyGetTheGuardedFormOfAScriptThatSearches(t *testing.T) {
-	const search = "return redis.call('keys', ARGV[1])"
-	sc, digest := newScriptScene(t, 2), scripts.DigestOf([]byte(search))
-	sc.sends(request("SCRIPT", "LOAD", search))
-	sc.sends(request("EVALSHA", string(digest[:]), "1", sc.keyOf(0, "k"), "k*"))
-	if sent := sc.sent[0].takeOutput(); strings.Contains(sent, request("SCRIPT", "LOAD", search)) || !strings.Contains(sent, "evalsha") {
-		t.Errorf("the server is sent %.200q", sent)
-	}
-	sc.sends(request("EVALSHA", sha, "1", sc.keyOf(0, "k"), "KEYS", "k*"))
-	if sent := sc.sent[0].takeOutput(); !strings.Contains(sent, scripts.UnknownDigest) {
-		t.Errorf("an unknown script may search: %q", sent)
+// noNotes is the reply of a server that has neither a script nor notes on it.
+const noNotes = "*5\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n"
+
+func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
+	sc := newScriptScene(t, 2)
+	for _, step := range []struct {
+		what, digest, argument string
+		notes                  string // the reply about the script and its notes, or "" if the proxy must not ask
+		runs                   bool
+	}{
+		{"a missing script", "1", "x", "00000", true},
+		{"a plain script", "1", "x", "10000", true},
+		{"the same again", "1", "k*", "", true},
+		{"a command as an argument", "1", "DBSIZE", "10001", false},
+		{"a narrow search", "2", "{t}*", "11000", true},
+		{"a wide search", "2", "k*", "11000", false},
+		{"a search that may not be reached", "2", "k", "11000", true},
+		{"after a refusal", "2", "k", "11001", false},
+		{"a certain search", "3", "k", "11100", false},
+	} {
+		call := request("EVALSHA", strings.Repeat(step.digest, 40), "1", sc.keyOf(0, "k"), step.argument)
+		if left := sc.sends(call); (left != "") != (step.notes != "") {
+			t.Fatalf("%s: the session has left %q", step.what, left)
+		} else if left != "" {
+			sc.sent[0].takeOutput()
+			sc.answers(0, "*5\r\n:"+strings.Join(strings.Split(step.notes, ""), "\r\n:")+"\r\n")
+			sc.sends(left)
+		}
+		if sent := sc.sent[0].takeOutput(); (sent == call) != step.runs {
+			t.Fatalf("%s: the server is sent %q", step.what, sent)
+		}
+		sc.answers(0, ":1\r\n")
 	}
 }
 
@@ -225,14 +246,17 @@ func TestScriptFlushClearsScriptsOfAllLoops(t *testing.T) {
 	if other.Scripts.Find(d) == nil {
 		t.Error("another loop does not know the script")
 	}
-	sc.sends(request("SCRIPT", "FLUSH") + request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
-	sc.receives(0, request("SCRIPT", "FLUSH"), request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
+	left := sc.sends(request("SCRIPT", "FLUSH") + request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
+	sc.sent[0].takeOutput()
+	sc.answers(0, "+OK\r\n"+noNotes)
+	sc.sends(left)
+	sc.receives(0, request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
 	if other.Scripts.Find(d) != nil {
 		t.Error("another loop still knows the script")
 	}
 	// Scripts that are loaded before all servers have answered SCRIPT FLUSH may be flushed, too.
 	sc.sends(request("EVAL", body, "1", sc.keyOf(0, "k")) + request("EVALSHA", sha, "1", sc.keyOf(0, "k")))
-	sc.answers(0, "+OK\r\n-NOSCRIPT x\r\n$1\r\n1\r\n$1\r\nx\r\n$1\r\n2\r\n")
+	sc.answers(0, "-NOSCRIPT x\r\n$1\r\n1\r\n$1\r\nx\r\n$1\r\n2\r\n")
 	sc.answers(1, "+OK\r\n")
 	sc.gets("+OK\r\n-NOSCRIPT x\r\n$1\r\n1\r\n$1\r\n2\r\n")
 	sc.sent[0].takeOutput()

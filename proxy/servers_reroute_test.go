@@ -84,6 +84,8 @@ func (w *serverConn) handlesRequests() {
 		text = rest
 		request := strings.Join(words, " ")
 		switch {
+		case strings.HasPrefix(request, "SCRIPT EXISTS ") && len(words) == 7: // for the notes on an unknown script
+			w.replies(noNotes)
 		case request == "HELLO 3":
 			w.replies("%0\r\n")
 		case strings.HasPrefix(request, "CLIENT SETNAME"):
@@ -393,7 +395,14 @@ func TestCommandsForHeldServerContinueAtNewPlace(t *testing.T) {
 			} else {
 				r.serves(r.view())
 			}
-			if !blocks && r.resumes(left) != "" {
+			if !blocks {
+				left = r.resumes(left)
+			}
+			if strings.HasPrefix(left, "EVALSHA") { // it waits for its notes
+				r.settle()
+				left = r.resumes(left)
+			}
+			if left != "" {
 				t.Fatalf("%s still waits", request)
 			}
 			if r.placeOf(key).Rerouted != drain {

@@ -341,14 +341,6 @@ func (s *Server) closeConns() {
 	s.wake()
 }
 
-// Facts returns Options.Facts, or nil before Use.
-func (s *Server) Facts() *Facts {
-	if s.opt == nil {
-		return nil
-	}
-	return s.opt.Facts
-}
-
 // Closed reports whether Close was called.
 func (s *Server) Closed() bool { return s.closed }
 

@@ -66,8 +66,6 @@ type Command struct {
 	// Stored says for each script in the command whether Ringmain has a copy. If so, Ringmain can later load the script on
 	// servers that lack it. Stored is only used if Kind is Exist or Loaded.
 	Stored []bool
-	// Withheld has the indexes in Stored of the scripts that exist although no server has them.
-	Withheld map[int]bool
 }
 
 // Part is the part of a command that one server executes.

@@ -33,6 +33,11 @@ func Script(s *session.Session, cmd *command.Command, r *resp.Request, size int)
 	m := NewParts(s, s.OpenSlot(size), cmd, places, places.Count, places.Place)
 	changeKeptScripts(s, cmd, r.Args)
 	noteKeptScripts(s, m.Merge, r.Args, kept)
+	if cmd.Policy == command.ScriptLoad {
+		for script, i := s.Loop.Scripts.Peek(r.Args[2]), 0; i < places.Count; i++ {
+			s.Loop.Scripts.LoadNotes(script, s.ConnTo(places.Place(i)))
+		}
+	}
 	args := r.Args
 	if cmd.Policy == command.ScriptExists {
 		args = hideUnknownScripts(s, args)
@@ -76,11 +81,7 @@ func noteKeptScripts(s *session.Session, m *Merge, args [][]byte, kept bool) {
 	case command.ScriptLoad:
 		m.How.Stored = append(m.How.Stored, kept)
 	case command.ScriptExists:
-		m.How.Withheld = map[int]bool{}
-		for n, digest := range args[2:] {
-			if s.Loop.Scripts.Shared.ConfirmWithheld(digest) {
-				m.How.Withheld[n] = true
-			}
+		for _, digest := range args[2:] {
 			m.How.Stored = append(m.How.Stored, s.Loop.Scripts.FindText(digest) != nil)
 		}
 		for i := range m.Parts {

@@ -33,7 +33,7 @@ func (p *Part) errorKind() servererr.Kind {
 // emitExist emits 1 for each script that exists, and 0 for the others. A script exists if all
 // servers have it. If Ringmain has a copy, it is enough that one server has the script, because
 // Ringmain can load it on the others. A script that only Ringmain has does not count, because no
-// server has checked yet that it is valid, unless it is withheld.
+// server has checked yet that it is valid.
 func emitExist(emit func([]byte), cmd *Command, parts []Part) {
 	replies := make([]elements, len(parts))
 	for i := range parts {
@@ -41,15 +41,15 @@ func emitExist(emit func([]byte), cmd *Command, parts []Part) {
 		replies[i].line()
 	}
 	out := redcon.AppendArray(nil, len(cmd.Stored))
-	for n, stored := range cmd.Stored {
+	for _, stored := range cmd.Stored {
 		having := 0 // the number of servers that have the script
 		for i := range replies {
-			if has, ok := resp.Integer(replies[i].next()); ok && has == 1 {
+			if n, ok := resp.Integer(replies[i].next()); ok && n == 1 {
 				having++
 			}
 		}
 		var exists int64
-		if having == len(parts) || stored && having > 0 || cmd.Withheld[n] {
+		if having == len(parts) || stored && having > 0 {
 			exists = 1
 		}
 		out = redcon.AppendInt(out, exists)

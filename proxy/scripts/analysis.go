@@ -28,8 +28,8 @@ type analysis struct {
 	// searches is set if one of the commands in names concerns keys that it does not name, see search.go. sweeps is set if it lists
 	// or deletes them.
 	searches, sweeps bool
-	// patterns has those of these commands, see patternOf. If anyName is set, it has "*" for a command that the text has in quotes.
-	patterns []string
+	// alwaysSearches is set if every call reaches such a command, unless it fails before. KEYS only counts with a * in the text.
+	alwaysSearches bool
 	// leavesDatabase is set if one of them names a database, see databases.go.
 	leavesDatabase bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
@@ -63,9 +63,6 @@ func analyse(body string) *analysis {
 	a := analyseCode(body)
 	if a.anyName {
 		a.flushes |= flushesQuotedIn(body)
-	}
-	if a.anyName && a.parsed && quotesSearch(body) {
-		a.patterns = append(a.patterns, "*")
 	}
 	return a
 }
@@ -471,19 +468,32 @@ func (w *walker) command(list []ast.Expr) {
 	}
 	w.names = append(w.names, string(args.texts[0]))
 	w.leavesDatabase = w.leavesDatabase || namesDatabase(cmd, args.texts)
-	if isSearch(cmd) {
-		w.searches, w.patterns = true, append(w.patterns, patternOf(cmd, list))
-	}
+	w.searches = w.searches || isSearch(cmd)
 	w.sweeps = w.sweeps || isSearch(cmd) && cmd.Policy != command.PoolSum && cmd.Policy != command.PoolRandom
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	if !w.branches {
 		w.sureFlushes = w.flushes
+		w.alwaysSearches = w.alwaysSearches || isSearch(cmd) && (cmd.Name != "keys" || slices.ContainsFunc(list, hasWildcard))
 	}
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)
 	}
 	w.onlyKEYS = w.onlyKEYS && cmd != nil && !(cmd.IsContainer() && !keyless(cmd)) && !slices.ContainsFunc(cmd.Keys, args.mayBeUndeclared)
+}
+
+// hasWildcard reports whether an expression is a constant with *, or joins one with others.
+func hasWildcard(e ast.Expr) bool {
+	for { // the operator groups to the right
+		joined, isJoined := e.(*ast.StringConcatOpExpr)
+		if isJoined {
+			e = joined.Lhs
+		}
+		if text, _ := literal(e); strings.Contains(text, "*") || !isJoined {
+			return strings.Contains(text, "*")
+		}
+		e = joined.Rhs
+	}
 }
 
 // mayBeUndeclared reports whether one of the keys that spec describes may not be in KEYS.

@@ -118,9 +118,11 @@ func (s *Script) hiddenFlushes() flushSet {
 	return 0
 }
 
+const barredReason = "a script can only call it if the account's allow_commands has it."
+
 // barredText returns the error for a flush in a script.
 func barredText(name string) string {
-	return command.Named(name).Denied("a script can only call it if the account's allow_commands has it.")
+	return command.Named(name).Denied(barredReason)
 }
 
 // barredReply returns the error reply for the first command of a set, which must not be empty.

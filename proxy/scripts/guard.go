@@ -322,6 +322,7 @@ func (k *Known) derive(s *Script, g guard, build func() string) *Script {
 		}
 	}
 	built := k.keepHere([]byte(build()))
+	built.isDerived = true
 	k.Shared.noteDerived(built.Digest)
 	if g.digest = built.Digest; i < 0 {
 		s.guards = append(s.guards[max(0, len(s.guards)+1-maxGuards):], g)

@@ -6,8 +6,9 @@ import (
 	"ringmain/resp"
 )
 
-// Load sends SCRIPT LOAD on a connection. It builds the request in buffer, and returns it.
+// Load sends SCRIPT LOAD for a script and its notes on a connection. It builds the request in buffer, and returns it.
 func (k *Known) Load(buffer []byte, script *Script, conn *backend.Conn) (request []byte) {
+	k.LoadNotes(script, conn)
 	request = resp.AppendCommand(buffer, "SCRIPT", "LOAD", script.Body)
 	script.Loading(conn)
 	conn.Send(&scriptLoad{k, script, conn}, 0, request, false, true)

@@ -65,8 +65,19 @@ func (c Checker) NoteNeed(pool string, kind metric.Mixed, cmd *command.Command, 
 }
 
 // NoteSearch adds the Need of a script that searches. plan is the result of Script for the same call.
-func (g *Planner) NoteSearch(s Session, plan *Plan) {
-	if script := plan.script; plan.pool != "" && script != nil { // without a pool, it only uses KEYS
+func (g *Planner) NoteSearch(s Session, plan *Plan, cmd *command.Command, args [][]byte) {
+	if plan.pool == "" { // it only uses KEYS
+		return
+	}
+	script := plan.Original
+	switch {
+	case script != nil:
+	case ByDigest(cmd):
+		script = plan.Called
+	default:
+		script = g.known.current().findBody(args[1])
+	}
+	if script != nil && script.analysed().searches {
 		s.Checker().noteSearch(plan.pool, metric.MixedScript, script.Digest[:], script)
 	}
 }

@@ -35,7 +35,7 @@ type Plan struct {
 	// Called is the script that an EVALSHA calls, if Ringmain has it.
 	Called *Script
 	// Original is the client's script if a guarded form is called. The server gets it, too, for SCRIPT EXISTS and for the
-	// clients of other proxies, unless it is withheld.
+	// clients of other proxies.
 	Original *Script
 	// Unproven is set if a call with keys may read or write others, too.
 	Unproven bool
@@ -149,9 +149,14 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 		}
 		plan.Flushes = script.flushesToLog(flushesAmong(args[3:]), barred, g.loop.Elapsed())
 	}
-	if script == nil && (flushesAmong(args[3:])&barredFor(s) != 0 || spellsSearch(args[3:]) && g.refusesSearches(s, keys)) {
-		plan.askForText(cmd)
-		return
+	if script == nil {
+		digest, _ := ParseDigest(args[1])
+		noted := g.known.noted[digest]
+		if flushesAmong(args[3:])&barredFor(s) != 0 || g.needsText(s.Checker(), noted, keys, args[3:]) {
+			plan.askForText(cmd)
+			return
+		}
+		plan.LeavesDatabase = noted&noteLeavesDatabase != 0
 	}
 	g.checkKeys(s, plan, script, barred, keys, cmd, args)
 	if barred != 0 && plan.Name == "" {
@@ -160,16 +165,6 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	if !isStored || plan.Original != nil && script.IsWithheld(s) {
 		plan.Original = nil
 	}
-	if plan.Original != nil && g.WithholdsSearch(s.Checker(), script, keys.First) {
-		plan.Original = nil
-		g.known.Withhold(script)
-	}
-}
-
-// refusesSearches reports whether the guard of a call with these keys would check its searches.
-func (g *Planner) refusesSearches(s Session, keys *locate.Keys) bool {
-	pool, rule := g.ruleFor(s, keys)
-	return rule.Several && !g.codeFor(s.Checker(), pool, keys.First).isWhole
 }
 
 // checkKeys gives a script a guard if its keys or searches must be checked. That guard then also refuses the barred flushes. script is
@@ -256,6 +251,9 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 			s.Checker().Count(pool, metric.MixedScript, script.Digest[:], func() string {
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
+		}
+		if rule.Several {
+			g.noteRefusal(pool, script, own)
 		}
 		if servererr.OfReply(own) == servererr.NoScript { // the server has been flushed, but may have the original again
 			guarded.loadAgain()

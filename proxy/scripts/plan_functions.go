@@ -92,6 +92,7 @@ const librariesFor = time.Second
 type Call struct {
 	// Recall is the search for the text of the script if the command is an EVALSHA, or nil.
 	Recall    *Recall
+	notes     *noteReading // see NotesReady
 	libraries *libraries
 	flags     map[string]*libraries // for Planner.OnlyReads, by the name in the call
 }

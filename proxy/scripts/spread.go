@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ringmain/internal/backend"
-	"ringmain/proxy/locate"
 	"ringmain/resp"
 )
 
@@ -24,17 +23,14 @@ func remember[K comparable](set map[K]bool, key K) map[K]bool {
 	return set
 }
 
-// Supply is called with the numbers of all servers in use. It sends the pinned scripts to each, unless any loop has done so since its
-// address and process came into use.
-func (g *Planner) Supply(numbers []int32) {
-	k, snapshot, inUse := g.known, g.servers.Snapshot(), map[string]bool{}
-	for _, number := range numbers {
-		server := g.servers.Server(number)
+// Supply is called with all servers in use. It sends the pinned scripts to each, unless any loop has done so since its address and
+// process came into use.
+func (k *Known) Supply(servers []*backend.Server) {
+	inUse := map[string]bool{}
+	for _, server := range servers {
 		name := server.Address() + " " + server.RunID()
 		inUse[name] = true
-		scope, _ := snapshot.ScopeOf(snapshot.Servers[number].Pool)
-		pool := Checker{Finder: locate.Finder{Snapshot: snapshot, Scope: scope}}
-		k.supply(server, name, func(s *Script) bool { return g.WithholdsSearch(pool, s, nil) })
+		k.supply(server, name)
 	}
 	k.Shared.mu.Lock()
 	defer k.Shared.mu.Unlock()
@@ -42,10 +38,11 @@ func (g *Planner) Supply(numbers []int32) {
 }
 
 // supply is Supply for one server. name is its key in Shared.supplied.
-func (k *Known) supply(server *backend.Server, name string, withholds func(*Script) bool) {
+func (k *Known) supply(server *backend.Server, name string) {
 	for _, d := range k.Shared.beginSupply(name) {
 		conn := server.Conn(2, 0)
-		if script := k.Find(d); script != nil && !script.LoadedOn(conn) && !withholds(script) {
+		if script := k.Find(d); script != nil && !script.LoadedOn(conn) {
+			k.LoadNotes(script, conn)
 			script.Loading(conn)
 			request := resp.AppendCommand(nil, "SCRIPT", "LOAD", script.Body)
 			conn.Send(&supply{scriptLoad{k, script, conn}, name}, 0, request, false, true)
@@ -102,7 +99,7 @@ func (sh *Shared) pin(s *Script) {
 	}
 }
 
-// noteDerived records a guarded form for Digests.
+// noteDerived records a guarded form or a note for Digests.
 func (sh *Shared) noteDerived(d Digest) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

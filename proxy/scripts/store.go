@@ -65,8 +65,9 @@ type Script struct {
 	guards                   []guard
 	reused                   bool          // Keep has found the script in the store
 	pinned                   bool          // a client has loaded it or called it by its digest, and may never send the text again
-	withheld                 bool          // see Withhold
+	isDerived                bool          // it is a guarded form
 	nextFlushLog             time.Duration // see flushesToLog
+	nextRefusalNote          time.Duration // see noteRefusal
 	provenLock               bool          // isLock has returned true
 	recognised, suggestsLock bool          // see Plan.SuggestsLock
 	loads                    uint32        // for a guarded form: Shared.loadsOf its original when it was last used
@@ -182,9 +183,10 @@ type Shared struct {
 	loads          [256]atomic.Uint32 // see loadsOf
 	mu             sync.Mutex
 	store          store
-	// supplied has the servers that have got the pinned scripts, see Supply. derived has the guarded forms of all loops.
+	// supplied has the servers that have got the pinned scripts, see Supply. derived has the guarded forms and notes of all loops.
 	supplied map[string]bool
 	derived  map[Digest]bool
+	refused  map[Digest]bool // see noteRefused
 }
 
 // loadsOf returns the counter of ClientLoads for a script. Many scripts share one.
@@ -233,7 +235,7 @@ func (sh *Shared) remove(d Digest) {
 func (sh *Shared) Flush() {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	sh.store = store{}
+	sh.store, sh.refused = store{}, nil
 	sh.flushes.Add(1)
 }
 
@@ -251,6 +253,8 @@ type Known struct {
 	// refusesShow has the run ids of servers, and tooLarge the scripts, for which a Recall would delay each EVALSHA in vain.
 	refusesShow map[string]bool
 	tooLarge    map[Digest]bool
+	// noted has the notes that were last read for scripts whose text is unknown.
+	noted map[Digest]notes
 }
 
 // current returns the loop's scripts. If a client of any loop has sent SCRIPT FLUSH since the last call, current first

@@ -54,6 +54,8 @@ func TestRefusedScriptDoesNotRunThroughAProxyThatHasNotSeenIt(t *testing.T) {
 			{"return redis.call('KEYS', KEYS[1] .. '*')", "1", "k"},
 			{"if ARGV[1] then return redis.call('SCAN', 0, 'MATCH', 'k*') end", "1", "k1", "yes"},
 			{"return redis.call('DBSIZE')", "1", "k1"},
+			{"return redis.call('KEYS', '{t}*')", "1", "{u}"},
+			{"if ARGV[1] then return redis.call('DBSIZE') end", "1", "{u}", "yes"},
 			{"local name = 'keys' return redis.call(name, 'k*')", "1", "k1"},
 			{"return redis.call(unpack(ARGV))", "1", "k1", "KEYS", "k*"},
 			{"return redis.call(unpack(ARGV))", "1", "k1", "scan", "0"},
@@ -64,10 +66,7 @@ func TestRefusedScriptDoesNotRunThroughAProxyThatHasNotSeenIt(t *testing.T) {
 			}
 			expect(t, script+": SCRIPT EXISTS", first.do("SCRIPT", "EXISTS", scripts.UnknownDigest, shaOf(script)), "*2\r\n:0\r\n:1\r\n")
 			for _, name := range []string{"EVALSHA", "EVALSHA_RO"} {
-				got := second.do(append([]string{name, shaOf(script)}, args...)...)
-				if !strings.HasPrefix(got, "-NOSCRIPT ") && !strings.Contains(got, errSearch) { // the latter if the servers show the text
-					t.Errorf("%s, at the second proxy: %.100q", script, got)
-				}
+				expectUnrun(t, script, second.do(append([]string{name, shaOf(script)}, args...)...))
 			}
 		}
 	}
@@ -81,6 +80,11 @@ func TestWorkingScriptsRunThroughAProxyThatHasNotSeenThem(t *testing.T) {
 			{"return redis.call('INCRBY', KEYS[1], 60)", "1", "new?*", "*"},
 			{"return redis.call('INCRBY', KEYS[1] .. ':undeclared', 60)", "1", "{u}"},
 			{"return #redis.call('KEYS', '{t}*')", "1", "{t}"},
+			{countMatches, "1", "{t}", "{t}*"},
+			{"local prefix = KEYS[1] return #redis.call('KEYS', prefix .. '*')", "1", "{t}"},
+			{"return #redis.call('KEYS', '{' .. KEYS[1] .. '}*')", "1", "t"},
+			{"if ARGV[1] then return redis.call('KEYS', '*') end return 60", "1", "k1"},
+			{"return #redis.call(unpack(ARGV))", "1", "{t}", "KEYS", "{t}*"},
 			{"return #redis.call('SCAN', 0, 'COUNT', 1000, 'match', '{' .. ARGV[1] .. '}*')[2]", "1", "{t}", "t"},
 		},
 		`spread: ["cache:"]`: {{"return #redis.call('KEYS', 'k' .. ARGV[1])", "1", "k1", "*"}},
@@ -94,34 +98,52 @@ func TestWorkingScriptsRunThroughAProxyThatHasNotSeenThem(t *testing.T) {
 	}
 }
 
-func TestWithheldScriptWorksThroughEachProxyThatHasItsText(t *testing.T) {
+func TestScriptThatHasWorkedElsewhereStopsThereWhenItIsRefused(t *testing.T) {
 	t.Parallel()
 	first, second := twoProxies(t, "")
-	call := []string{"EVALSHA", shaOf(countMatches), "1", "{t}", "{t}*"}
-	for _, w := range []*wire{first, second} {
-		w.do("SCRIPT", "LOAD", countMatches)
-		expect(t, "a narrow search", w.do(call...), ":60\r\n")
+	const byPrefix = "return #redis.call('KEYS', ARGV[1] .. '*')"
+	first.do("SCRIPT", "LOAD", byPrefix)
+	expect(t, "a narrow search", second.do("EVALSHA", shaOf(byPrefix), "1", "{t}", "{t}"), ":60\r\n")
+	first.refused(errSearch, "EVALSHA", shaOf(byPrefix), "1", "{t}", "k")
+	for _, key := range []string{"{t}", "{u}", "{v}", "{w}", "{x}", "{y}"} { // on all servers
+		expectUnrun(t, key, second.do("EVALSHA", shaOf(byPrefix), "1", key, "k"))
 	}
-	second.do("SCRIPT", "FLUSH")
-	expect(t, "after a flush", second.do("SCRIPT", "EXISTS", shaOf(countMatches)), "*1\r\n:0\r\n")
-	if first.do("SCRIPT", "EXISTS", shaOf(countMatches)) == "*1\r\n:0\r\n" {
-		first.do("SCRIPT", "LOAD", countMatches)
-	}
-	expect(t, "after a flush through another proxy", first.do(call...), ":60\r\n")
+	second.do("SCRIPT", "LOAD", byPrefix)
+	expect(t, "with the text", second.do("EVALSHA", shaOf(byPrefix), "1", "{t}", "{t}"), ":60\r\n")
 }
 
-func TestNewServerGetsNoScriptThatItsPoolMayRefuse(t *testing.T) {
+func TestScriptThatWouldBeRefusedDoesNotRunAfterALoadElsewhere(t *testing.T) {
+	t.Parallel()
+	first, second := twoProxies(t, "")
+	for _, call := range [][]string{
+		{countMatches, "1", "k1", "k*"},
+		{"return redis.call('KEYS', KEYS[1] .. '*')", "1", "k"},
+		{"return redis.call('DBSIZE')", "1", "k1"},
+		{"return redis.call(unpack(ARGV))", "1", "k1", "KEYS", "k*"},
+	} {
+		first.do("SCRIPT", "LOAD", call[0])
+		expectUnrun(t, call[0], second.do(append([]string{"EVALSHA", shaOf(call[0])}, call[1:]...)...))
+	}
+}
+
+// expectUnrun accepts the guard's error, too, because Valkey shows the text to each proxy.
+func expectUnrun(t *testing.T, what, reply string) {
+	t.Helper()
+	if !strings.HasPrefix(reply, "-NOSCRIPT ") && !strings.Contains(reply, errSearch) {
+		t.Errorf("%s, at the second proxy: %.100q", what, reply)
+	}
+}
+
+func TestNewServerGetsTheNotesWithAScript(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
-	if strings.Contains(fmt.Sprint(execute(t, list[0], "INFO", "server")), "valkey_version") {
-		t.Skip("Valkey shows the text to each proxy")
-	}
 	p := startSole(t, durablePool, nodesAt(list[:2]...))
 	execute(t, p.Server, "SCRIPT", "LOAD", countMatches)
-	execute(t, p.Server, "SCRIPT", "LOAD", limiterScript) // is supplied last
+	dial(t, p.Addr()).refused(errSearch, "EVALSHA", shaOf(countMatches), "1", "{t}", "k*")
 	p.change(nodesAt(list...))
-	awaitScript(t, list[2], shaOf(limiterScript))
-	expect(t, "the new server", fmt.Sprint(execute(t, list[2], "SCRIPT", "EXISTS", shaOf(countMatches))), "[0]")
+	awaitScript(t, list[2], shaOf(countMatches))
+	note := shaOf("-- Ringmain, script " + shaOf(countMatches) + " was refused\nreturn")
+	expect(t, "the note on the new server", fmt.Sprint(execute(t, list[2], "SCRIPT", "EXISTS", note)), "[1]")
 }
 
 func TestEachProxyGuardsAScriptThatValkeyShows(t *testing.T) {
