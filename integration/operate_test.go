@@ -44,6 +44,8 @@ func expectDrainInAPIAndInfo(t *testing.T, meanwhile string, options ...option) 
 	st := newSceneTest(t, 3, append(options, rerouting(soon), withAdminToken)...)
 	o, w := newOperator(t, st.proxy), dial(t, st.proxy.addr)
 	key := st.keyOn(t, 1)
+	unused := "{" + key + "}unused"
+	expect(t, "SET", w.do("SET", unused, "v"), "+OK\r\n")
 	o.must("drain", "b")
 	if b := st.proxy.poolState(t).Servers[1]; b.State != "rerouted" || b.Reason != "is drained" {
 		t.Errorf("after drain: %+v", b)
@@ -63,7 +65,8 @@ func expectDrainInAPIAndInfo(t *testing.T, meanwhile string, options ...option) 
 	if b := st.proxy.poolState(t).Servers[1]; b.State != "up" || b.Reason != "is back" {
 		t.Errorf("after undrain: %+v", b)
 	}
-	expect(t, "a key that was not written during the drain", w.do("GET", key), "$1\r\nv\r\n")
+	expect(t, "the key that was read during the drain", w.do("GET", key), meanwhile)
+	expect(t, "a key that was not used during the drain", w.do("GET", unused), "$1\r\nv\r\n")
 }
 
 // The controller checks servers in turn, also while one of them hangs.
