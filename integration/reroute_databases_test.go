@@ -290,3 +290,17 @@ func TestNewFleetWithFurtherDatabasesTakesOverFromASidecarOf060(t *testing.T) {
 	earlier.Kill()
 	member.awaitText("format main", "has format 5")
 }
+
+func TestScriptThatARestartedProxyLacksStaysOutOfTheRefuge(t *testing.T) {
+	t.Parallel()
+	c := startDatabaseCache(t, soleProxy)
+	c.reloadDatabases(twoDatabases, 5)
+	const script = "redis.call('select',0)"
+	execute(t, c.Server, "SCRIPT", "LOAD", script)
+	c.restart()
+	c.serves()
+	w, call := dialDatabase(t, c.Addr(), 1), "EVALSHA "+shaOf(script)+" 1 "+c.key
+	answersWith(t, w, call, "$-1")
+	c.must("drain", "a")
+	answersWith(t, w, call, "-CLUSTERDOWN a script")
+}
