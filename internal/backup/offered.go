@@ -42,7 +42,7 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 	var unlisted error // then the server reads all keys
 	if o.content, unlisted = rdb.Open(o.file, o.info.Size()); unlisted == nil {
 		o.facts.Memory = o.content.Memory
-		o.facts.TTLExcess = in.writerAhead(o.content.Began, o.info.ModTime(), time.Now()).Milliseconds()
+		o.facts.TTLExcess = in.writerAhead(o.content.Began, time.Now()).Milliseconds()
 		indexing.Go(func() { o.index, unlisted = o.content.Index(ctx) })
 	}
 	o.server, err = l.load(ctx, in, password)
@@ -58,11 +58,8 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 }
 
 // writerAhead returns by how much the clock that has written a file was ahead at least, and adds a note unless that is 0. recorded is
-// the time in the file, and changed that of its last write.
-func (in Input) writerAhead(recorded, changed, now time.Time) time.Duration {
-	if in.backup != nil && changed.After(in.backup.Began) && changed.Before(now) { // other files can have any time
-		now = changed
-	}
+// the time in the file. The time of its last write proves nothing, because the machine that made the backup may have been behind.
+func (in Input) writerAhead(recorded, now time.Time) time.Duration {
 	ahead := max(0, serverinfo.ClockError(recorded, now, now))
 	if ahead > 0 && in.notes != nil {
 		in.notes.clock.Do(func() {
