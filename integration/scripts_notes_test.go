@@ -84,6 +84,9 @@ func TestWorkingScriptsRunThroughAProxyThatHasNotSeenThem(t *testing.T) {
 			{"local prefix = KEYS[1] return #redis.call('KEYS', prefix .. '*')", "1", "{t}"},
 			{"return #redis.call('KEYS', '{' .. KEYS[1] .. '}*')", "1", "t"},
 			{"if ARGV[1] then return redis.call('KEYS', '*') end return 60", "1", "k1"},
+			{"if ARGV[2] then return redis.call('KEYS', ARGV[1]) end return 60", "1", "page?", "k*"},
+			{"return 60 + #redis.call('KEYS', 'user:{' .. KEYS[1] .. '}:*')", "1", "t"},
+			{"return 60 * redis.call('HSET', KEYS[1], unpack(ARGV))", "1", "hash", "keys", "*"},
 			{"return #redis.call(unpack(ARGV))", "1", "{t}", "KEYS", "{t}*"},
 			{"return #redis.call('SCAN', 0, 'COUNT', 1000, 'match', '{' .. ARGV[1] .. '}*')[2]", "1", "{t}", "t"},
 		},
@@ -119,10 +122,29 @@ func TestScriptThatWouldBeRefusedDoesNotRunAfterALoadElsewhere(t *testing.T) {
 		{countMatches, "1", "k1", "k*"},
 		{"return redis.call('KEYS', KEYS[1] .. '*')", "1", "k"},
 		{"return redis.call('DBSIZE')", "1", "k1"},
-		{"return redis.call(unpack(ARGV))", "1", "k1", "KEYS", "k*"},
+		{"repeat local page = redis.pcall('SCAN', 0, 'MATCH', ARGV[1] .. '*') until true", "1", "k1", "k"},
+		{"for _, key in ipairs(redis.call('KEYS', KEYS[1])) do redis.call('DEL', key) end", "1", "k*"},
 	} {
 		first.do("SCRIPT", "LOAD", call[0])
 		expectUnrun(t, call[0], second.do(append([]string{"EVALSHA", shaOf(call[0])}, call[1:]...)...))
+	}
+}
+
+func TestRefusedFlushDoesNotRunThroughAnotherProxyOfOneServer(t *testing.T) {
+	t.Parallel()
+	text := keysConfig(startRedis(t, 1), "") + "users: [{name: default, password: secret, access: write}]\n"
+	first, second := dial(t, startFrom(t, text).Addr()), dial(t, startFrom(t, text).Addr())
+	for _, w := range []*wire{first, second} {
+		expect(t, "AUTH", w.do("AUTH", "secret"), "+OK\r\n")
+	}
+	first.do("SET", "k", "kept")
+	for keys, script := range []string{"if ARGV[1] then redis.call('FLUSHDB') end", "if ARGV[1] then redis.call('FLUSHALL') end"} {
+		call := append([]string{"EVALSHA", shaOf(script), fmt.Sprint(keys)}, []string{"k"}[:keys]...)
+		first.do("SCRIPT", "LOAD", script)
+		expect(t, "without the flush", second.do(call...), "$-1\r\n")
+		first.refused("NOPERM", append(call, "yes")...)
+		second.do(append(call, "yes")...)
+		expect(t, "the key", first.do("GET", "k"), "$4\r\nkept\r\n")
 	}
 }
 

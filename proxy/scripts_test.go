@@ -158,12 +158,16 @@ func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
 		{"a plain script", "1", "x", "10000", true},
 		{"the same again", "1", "k*", "", true},
 		{"a command as an argument", "1", "DBSIZE", "10001", false},
-		{"a narrow search", "2", "{t}*", "11000", true},
-		{"a wide search", "2", "k*", "11000", false},
-		{"a search that may not be reached", "2", "k", "11000", true},
+		{"a search that may not be reached", "2", "k*", "11000", true},
 		{"after a refusal", "2", "k", "11001", false},
 		{"a certain search", "3", "k", "11100", false},
+		{"the same with a hash tag", "3", "{t}*", "11100", true},
+		{"another plain script", "4", "x", "10000", true},
+		{"the same, later", "4", "x", "10001", false},
 	} {
+		if strings.HasSuffix(step.what, "later") {
+			sc.loop.now = sc.loop.now.Add(time.Second)
+		}
 		call := request("EVALSHA", strings.Repeat(step.digest, 40), "1", sc.keyOf(0, "k"), step.argument)
 		if left := sc.sends(call); (left != "") != (step.notes != "") {
 			t.Fatalf("%s: the session has left %q", step.what, left)

@@ -28,7 +28,7 @@ type analysis struct {
 	// searches is set if one of the commands in names concerns keys that it does not name, see search.go. sweeps is set if it lists
 	// or deletes them.
 	searches, sweeps bool
-	// alwaysSearches is set if every call reaches such a command, unless it fails before. KEYS only counts with a * in the text.
+	// alwaysSearches is set if every call reaches such a command, unless it fails before.
 	alwaysSearches bool
 	// leavesDatabase is set if one of them names a database, see databases.go.
 	leavesDatabase bool
@@ -200,11 +200,13 @@ func (w *walker) block(statements []ast.Stmt) {
 	}
 }
 
+// branch visits a block that may not run, or may end the script.
+func (w *walker) branch(statements []ast.Stmt) {
+	w.branches = true
+	w.block(statements)
+}
+
 func (w *walker) statement(statement ast.Stmt) {
-	switch statement.(type) {
-	case *ast.IfStmt, *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt, *ast.DoBlockStmt:
-		w.branches = true
-	}
 	switch s := statement.(type) {
 	case *ast.LocalAssignStmt:
 		w.local(s)
@@ -224,21 +226,21 @@ func (w *walker) statement(statement ast.Stmt) {
 	case *ast.FuncCallStmt:
 		w.use(s.Expr)
 	case *ast.DoBlockStmt:
-		w.block(s.Stmts)
+		w.branch(s.Stmts)
 	case *ast.WhileStmt:
 		w.use(s.Condition)
-		w.block(s.Stmts)
+		w.branch(s.Stmts)
 	case *ast.RepeatStmt: // the condition sees the variables of the block
 		w.block(append(slices.Clone(s.Stmts), &ast.WhileStmt{Condition: s.Condition}))
 	case *ast.IfStmt:
 		w.use(s.Condition)
-		w.block(s.Then)
+		w.branch(s.Then)
 		w.block(s.Else)
 	case *ast.NumberForStmt:
 		w.use(s.Init, s.Limit, s.Step)
 		defer w.leave(len(w.scope))
 		w.declare(s.Name, value{})
-		w.block(s.Stmts)
+		w.branch(s.Stmts)
 	case *ast.GenericForStmt:
 		w.forIn(s)
 	case *ast.ReturnStmt:
@@ -296,7 +298,7 @@ func (w *walker) forIn(s *ast.GenericForStmt) {
 			w.declare(name, value{})
 		}
 	}
-	w.block(s.Stmts)
+	w.branch(s.Stmts)
 }
 
 func (w *walker) returning(s *ast.ReturnStmt) {
@@ -473,27 +475,13 @@ func (w *walker) command(list []ast.Expr) {
 	w.flushes |= flushesWhere(func(flush *command.Command) bool { return flush == cmd })
 	if !w.branches {
 		w.sureFlushes = w.flushes
-		w.alwaysSearches = w.alwaysSearches || isSearch(cmd) && (cmd.Name != "keys" || slices.ContainsFunc(list, hasWildcard))
+		w.alwaysSearches = w.alwaysSearches || isSearch(cmd)
 	}
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {
 		cmd = command.Lookup(args.texts)
 	}
 	w.onlyKEYS = w.onlyKEYS && cmd != nil && !(cmd.IsContainer() && !keyless(cmd)) && !slices.ContainsFunc(cmd.Keys, args.mayBeUndeclared)
-}
-
-// hasWildcard reports whether an expression is a constant with *, or joins one with others.
-func hasWildcard(e ast.Expr) bool {
-	for { // the operator groups to the right
-		joined, isJoined := e.(*ast.StringConcatOpExpr)
-		if isJoined {
-			e = joined.Lhs
-		}
-		if text, _ := literal(e); strings.Contains(text, "*") || !isJoined {
-			return strings.Contains(text, "*")
-		}
-		e = joined.Rhs
-	}
 }
 
 // mayBeUndeclared reports whether one of the keys that spec describes may not be in KEYS.

@@ -2,15 +2,14 @@ package scripts
 
 import (
 	"bytes"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
 	"ringmain/resp"
-	"ringmain/router"
 )
 
 // A proxy that lacks the text of a digest cannot guard it, and Redis can neither show nor drop a script. So proxies that have the text
@@ -39,6 +38,9 @@ func (set notes) scripts(d Digest) (texts []string) {
 	return texts
 }
 
+// mayMakeTag matches each text with a brace in a string, and a few others.
+var mayMakeTag = regexp.MustCompile(`(['"]|\[=*\[)[^'"\n]*\{`)
+
 // notesOn returns those that go to a server before a script.
 func (k *Known) notesOn(s *Script) (set notes) {
 	if s.isDerived {
@@ -48,7 +50,7 @@ func (k *Known) notesOn(s *Script) (set notes) {
 	if a.searches || a.anyName && quotesSearch(s.Body) {
 		set |= noteSearches
 	}
-	if a.alwaysSearches && !strings.Contains(s.Body, `'{`) && !strings.Contains(s.Body, `"{`) {
+	if a.alwaysSearches && !mayMakeTag.MatchString(s.Body) {
 		set |= noteAlwaysSearches
 	}
 	if a.leavesDatabase {
@@ -66,7 +68,7 @@ func (k *Known) LoadNotes(s *Script, conn *backend.Conn) { k.loadNotes(k.notesOn
 func (k *Known) loadNotes(set notes, d Digest, conn *backend.Conn) {
 	for _, text := range set.scripts(d) {
 		k.Shared.noteDerived(DigestOf([]byte(text)))
-		conn.Send(ignored{}, 0, resp.AppendCommand(nil, "SCRIPT", "LOAD", text), false, false)
+		conn.Send(ignored{}, 0, resp.AppendCommand(nil, "SCRIPT", "LOAD", text), false, true)
 	}
 }
 
@@ -76,16 +78,16 @@ type ignored struct{}
 func (ignored) Reply(uint64, []byte, bool)      {}
 func (ignored) Failed(uint64, *backend.Failure) {}
 
-// refusalPause is the least time between two notes of a loop that the same script was refused.
-const refusalPause = time.Second
+// notesFor is how long a loop relies on the notes that it has read or written for a script.
+const notesFor = time.Second
 
-// noteRefusal tells all servers of a pool if the reply of a guarded script is a refusal of a search or a flush.
+// noteRefusal tells all servers of a pool if the error reply of a guarded script is a refusal of a search or a flush.
 func (g *Planner) noteRefusal(pool string, s *Script, reply []byte) {
-	isRefusal := resp.IsError(reply) && (bytes.Contains(reply, []byte(missesKeys)) || bytes.Contains(reply, []byte(barredReason)))
+	isRefusal := bytes.Contains(reply, []byte(missesKeys)) || bytes.Contains(reply, []byte(barredReason))
 	if !isRefusal || g.loop.Elapsed() < s.nextRefusalNote {
 		return
 	}
-	s.nextRefusalNote = g.loop.Elapsed() + refusalPause
+	s.nextRefusalNote = g.loop.Elapsed() + notesFor
 	g.known.Shared.refuse(s.Digest)
 	for number, listed := range g.servers.Snapshot().Servers {
 		if server := g.servers.Server(int32(number)); listed.Pool == pool && server.Address() != "" {
@@ -106,30 +108,37 @@ func (sh *Shared) wasRefused(d Digest) bool {
 	return sh.refused[d]
 }
 
+// readNotes are the notes on a script whose text is unknown. expires is by Loop.Elapsed.
+type readNotes struct {
+	notes   notes
+	expires time.Duration
+}
+
 // noteReading asks a server for a script and its notes. It implements backend.Receiver.
 type noteReading struct {
 	known           *Known
 	digest          Digest
+	asked           time.Duration // by Loop.Elapsed
 	reply           []byte
 	ended, isFailed bool
 	then            func() // may be nil
 }
 
 // NotesReady is called before an EVALSHA whose text no loop has is executed or queued. It returns false if the session has to wait for the
-// notes. These are read once, but before each call that may search, because another proxy may just have refused one.
+// notes. These are read before each call that may search, because another proxy may just have refused one. key is nil without keys.
 func (g *Planner) NotesReady(s Session, call *Call, d Digest, key []byte, args [][]byte) bool {
 	c, k := s.Checker(), g.known
 	if call.notes == nil || call.notes.digest != d {
-		set, isRead := k.noted[d]
-		if key == nil || !g.refusesSearches(c, key) || isRead && set&^noteLeavesDatabase == 0 && !spellsSearch(args[3:]) {
+		last, now := k.noted[d], g.loop.Elapsed()
+		if now < last.expires && last.notes&^noteLeavesDatabase == 0 && !spellsSearch(args[3:]) || !g.mayRefuse(s, key) {
 			return true
 		}
 		place, request := c.Snapshot.Pick(c.Scope, key), notesRequest(d)
 		if !s.Admits(place, len(request)) {
 			return false
 		}
-		call.notes = &noteReading{known: k, digest: d}
-		s.ConnTo(place).Send(call.notes, 0, request, false, false)
+		call.notes = &noteReading{known: k, digest: d, asked: now}
+		s.ConnTo(place).Send(call.notes, 0, request, false, true) // it may take as long as the call
 		call.notes.then = s.Writable
 	}
 	reading := call.notes
@@ -167,13 +176,13 @@ func (r *noteReading) Reply(_ uint64, b []byte, last bool) {
 			found |= 1 << bit
 		}
 	}
-	if k := r.known; found&1 == 0 {
+	k := r.known
+	if k.noted == nil || len(k.noted) >= maxRemembered {
+		k.noted = map[Digest]readNotes{}
+	}
+	k.noted[r.digest] = readNotes{found >> 1, r.asked + notesFor}
+	if found&1 == 0 && !resp.IsError(r.reply) { // the script may arrive at any moment
 		delete(k.noted, r.digest)
-	} else {
-		if k.noted == nil || len(k.noted) >= maxRemembered {
-			k.noted = map[Digest]notes{}
-		}
-		k.noted[r.digest] = found >> 1
 	}
 	r.end()
 }
@@ -196,26 +205,22 @@ func (g *Planner) refusesSearches(c Checker, key []byte) bool {
 	return pool.Servers > 1 && !g.codeFor(c, pool.Name, key).isWhole
 }
 
+// mayRefuse reports whether the guard of a call with this first key would check its searches or flushes.
+func (g *Planner) mayRefuse(s Session, key []byte) bool {
+	return key != nil && g.refusesSearches(s.Checker(), key) || barredFor(s) != 0
+}
+
 // needsText reports whether a call of a script with these notes must not run without a guard: one has refused the script, or would
 // refuse this call, which has no hash tag to search within. args are its keys and further arguments.
-func (g *Planner) needsText(c Checker, set notes, keys *locate.Keys, args [][]byte) bool {
-	switch {
-	case !keys.Found || set == 0 && !spellsSearch(args) || !g.refusesSearches(c, keys.First):
-		return false
-	case set&noteRefused != 0:
-		return true
-	case c.Snapshot.IsAnchored(c.Scope, keys.First) || slices.ContainsFunc(args, hasTagIn(c.Snapshot, c.Scope)):
-		return false
+func (g *Planner) needsText(s Session, set notes, keys *locate.Keys, args [][]byte) bool {
+	if set&noteRefused != 0 {
+		return g.mayRefuse(s, keys.First)
 	}
-	return set&noteAlwaysSearches != 0 || (set&noteSearches != 0 || spellsSearch(args)) && slices.ContainsFunc(args, isPattern)
+	c := s.Checker()
+	hasTag := func(arg []byte) bool { return len(c.Snapshot.HashedPart(c.Scope, arg)) < len(arg) }
+	return set&noteAlwaysSearches != 0 && keys.Found && g.refusesSearches(c, keys.First) &&
+		!c.Snapshot.IsAnchored(c.Scope, keys.First) && !slices.ContainsFunc(args, hasTag)
 }
-
-func hasTagIn(snapshot *router.Snapshot, scope router.Scope) func([]byte) bool {
-	return func(arg []byte) bool { return len(snapshot.HashedPart(scope, arg)) < len(arg) }
-}
-
-// isPattern tells a pattern of keys from most other arguments, such as JSON.
-func isPattern(arg []byte) bool { return bytes.ContainsAny(arg, "*?") && !bytes.ContainsAny(arg, ` "`) }
 
 // spellsSearch reports whether a script that takes its commands from these arguments may search.
 func spellsSearch(args [][]byte) bool {

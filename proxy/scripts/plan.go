@@ -12,6 +12,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/servers"
+	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -151,8 +152,8 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	}
 	if script == nil {
 		digest, _ := ParseDigest(args[1])
-		noted := g.known.noted[digest]
-		if flushesAmong(args[3:])&barredFor(s) != 0 || g.needsText(s.Checker(), noted, keys, args[3:]) {
+		noted := g.known.noted[digest].notes
+		if flushesAmong(args[3:])&barredFor(s) != 0 || g.needsText(s, noted, keys, args[3:]) {
 			plan.askForText(cmd)
 			return
 		}
@@ -232,7 +233,10 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 	if plan.Called != nil || !g.known.generated(script) {
 		plan.Original = script
 	}
-	finder, place := c.Finder, keys.Place
+	finder, place, runsIn := c.Finder, keys.Place, pool
+	if runsIn == "" { // the guard only checks flushes
+		runsIn = c.Snapshot.PoolOf(c.Scope, keys.First).Name
+	}
 	plan.Edit = func(reply []byte) []byte {
 		own, r := cutReport(reply, s.Client().Protocol)
 		if use, words := bytes.TrimSpace(r.use), r.words; r.use != nil {
@@ -252,8 +256,8 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 				return fmt.Sprintf("calls %q; the script begins with %.64q", use, script.Body)
 			})
 		}
-		if rule.Several {
-			g.noteRefusal(pool, script, own)
+		if resp.IsError(own) {
+			g.noteRefusal(runsIn, script, own)
 		}
 		if servererr.OfReply(own) == servererr.NoScript { // the server has been flushed, but may have the original again
 			guarded.loadAgain()

@@ -254,7 +254,7 @@ type Known struct {
 	refusesShow map[string]bool
 	tooLarge    map[Digest]bool
 	// noted has the notes that were last read for scripts whose text is unknown.
-	noted map[Digest]notes
+	noted map[Digest]readNotes
 }
 
 // current returns the loop's scripts. If a client of any loop has sent SCRIPT FLUSH since the last call, current first

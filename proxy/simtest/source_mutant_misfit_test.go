@@ -37,10 +37,10 @@ func misfitMutants() []unitMutant {
 		{"any script leaves an unlisted database", "../proxy/quorumkeys/match.go", "«c.databaseOf(cmd.Name, args) == c.s.Client().Database»", "false",
 			"../proxy/TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt", "EVALSHA"},
 		{"locks in a cache are logged again and again", cached, "«count == 1»", "count > 0", "../proxy/TestLocksInACacheAreLoggedOnceForEachSource", "the log is"},
-		{"a refused script runs through another proxy", "../proxy/scripts/notes.go", "case «set&noteRefused != 0»:", "false",
+		{"a refused script runs through another proxy", "../proxy/scripts/notes.go", "if «set&noteRefused != 0» {", "false",
 			"../proxy/TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches", "a command as an argument:"},
-		{"the notes of a search are read once", "../proxy/scripts/notes.go", "«set&^noteLeavesDatabase == 0»", "(set == 0 || true)",
-			"../proxy/TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches", "a wide search:"},
+		{"the notes of a search are read once", "../proxy/scripts/notes.go", "«last.notes&^noteLeavesDatabase == 0»", "true",
+			"../proxy/TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches", "after a refusal:"},
 		{"a removed pattern is a missing majority", "quorums/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
 			"TestFirstCommandOnARemovedPatternGetsTheReason", "NOQUORUM"},
 	}
