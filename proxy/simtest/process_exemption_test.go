@@ -9,7 +9,7 @@ var (
 	cacheServerRestarted = exempt("the key's owner in a cache restarts", "docs/caches.md",
 		"It is emptied if it has restarted")
 	emptiedAtStart = exempt("a starting proxy empties the key's owner", "docs/caches.md",
-		"It empties the others, except those with a new name or address, and logs why.")
+		"It empties the others, except [strangers](#another-server-takes-an-address) and those with a new name or address, and logs why.")
 	evictedKey = exempt("a server evicts the key", "docs/guarantees.md",
 		"*missing*: keys may be gone, as if they were evicted.")
 	nearCacheLags = exempt("a key in the near cache changes without a reply to a client of this proxy", "docs/guarantees.md",

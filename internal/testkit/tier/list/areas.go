@@ -21,7 +21,7 @@ var areas = map[string]area{
 		paths:  "internal/backup/ internal/disk/",
 	},
 	"caches": {
-		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign leftovers near mixed process_run",
+		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign strangers leftovers near mixed process_run",
 		paths:  "health/ internal/dbkey/ internal/pools/rerouting/ internal/pools/record/ internal/pools/topology/ proxy/near/",
 	},
 	"clients": {
