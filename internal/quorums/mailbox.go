@@ -121,9 +121,13 @@ func (m *mailbox) newCommand() *remoteCommand {
 }
 
 // finish passes the reply to the client's session. If the command has a promise and the reply is now too late, the
-// client gets promise.Instead. If the quorum no longer uses the command, finish frees it for reuse.
+// command goes back to be renewed, or else the client gets promise.Instead. A session waits for each command on a lock, so none
+// overtakes it. If the quorum no longer uses the command, finish frees it for reuse.
 func (m *mailbox) finish(c *remoteCommand) {
 	if !c.synchronous && c.promise.Broken(m.clock.Now()) {
+		if renew := c.promise.Renew; renew != nil && m.to.Post(renew) {
+			return
+		}
 		c.reply = c.promise.Instead
 		m.cancel(c)
 	}

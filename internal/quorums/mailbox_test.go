@@ -82,6 +82,52 @@ func TestLateReplyIsReplacedByError(t *testing.T) {
 	}
 }
 
+// renewingEngine is a grantingEngine that can renew its promise so many times.
+type renewingEngine struct {
+	grantingEngine
+	renewals int
+}
+
+func (g *renewingEngine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
+	return g.grantingEngine.Do(c, func(reply []byte) {
+		if g.renewals > 0 {
+			c.Promise.Renew = func() { g.renewals--; g.Do(c, done) }
+		}
+		done(reply)
+	})
+}
+
+func TestLateReplyGoesBackToBeRenewed(t *testing.T) {
+	for _, test := range []struct {
+		pauses, renewals int
+		want             string
+		cancelled        int
+	}{
+		{0, 2, "+OK\r\n", 0},
+		{1, 2, "+OK\r\n", 0},
+		{2, 2, "+OK\r\n", 0},
+		{3, 2, "-NOQUORUM too late\r\n", 1},
+	} {
+		clock := &manualClock{}
+		engine := &renewingEngine{grantingEngine{clock: clock, promises: time.Second}, test.renewals}
+		from, to := &manualLoop{}, &manualLoop{}
+		q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: clock}}}
+		x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
+		got := ""
+		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte) { got += string(reply) })
+		for round := range 5 {
+			from.run()
+			to.run()
+			if round < test.pauses {
+				clock.now = clock.now.Plus(2 * time.Second)
+			}
+		}
+		if renewed := test.renewals - engine.renewals; got != test.want || engine.cancelled != test.cancelled || renewed != min(test.pauses, test.renewals) {
+			t.Errorf("%+v: the client gets %q, renewed %d times, cancelled %d times", test, got, renewed, engine.cancelled)
+		}
+	}
+}
+
 func TestGrantIsCancelledIfClientDisconnects(t *testing.T) {
 	engine := &grantingEngine{clock: &manualClock{}}
 	from, to := &manualLoop{}, &manualLoop{}

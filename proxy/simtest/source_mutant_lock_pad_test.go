@@ -6,6 +6,10 @@ func lockPadMutants() []unitMutant {
 		settings = "quorums/lock/settings.go"
 		prolong  = "quorums/lock/prolong.go"
 		extend   = "quorums/lock/extend.go"
+		command  = "quorums/lock/command.go"
+		renew    = "quorums/lock/renew.go"
+		paused   = "TestPausedProxyGrantsTheWholeTTL"
+		changed  = "TestLateReplyGrantsNoLockThatHasChangedHands"
 		onTime   = "TestJobThatLocksFor59SecondsRunsEachMinute"
 		wholeTTL = "TestLateMajorityLeavesTheWholeTTL"
 	)
@@ -18,5 +22,11 @@ func lockPadMutants() []unitMutant {
 		{"a minority prolongs a lock", prolong, "case «stored >= e.majority» && t.terms", "stored > 0", "TestLockThatCannotBeProlongedIsGivenBack", "the reply is"},
 		{"a lock is prolonged after its end", prolong, "&& «t.terms.validity(e.clock.Now().Since(t.began)) > 0»:", "true", "TestLockIsNotProlongedAfterItsEnd", "-NOQUORUM"},
 		{"a shortened lock counts as unchanged", extend, "if «result.Verdict == Failed» {", "false", "TestRepeatedExtensionThatFailsIsUncertain", "has been shortened"},
+		{"a late reply does not go back", "quorums/mailbox.go", "«renew != nil» && m.to.Post(renew)", "false", "TestLateReplyGoesBackToBeRenewed", "the client gets"},
+		{"a late reply is not renewed", command, "if «r.Verdict != Yes» {", "true", paused, "too slow"},
+		{"a reply is renewed for ever", command, "if «r.lease.terms.canGrow()» {", "true", "TestRenewalsEndWithTheLongestBudget", "is not answered"},
+		{"a renewal gets the longest pad", renew, "took: «e.clock.Now().Since(l.began)»,", "l.terms.timeout", paused, "outlasts the minute"},
+		{"a refused renewal is repeated", renew, "if «prolonged.Verdict != Yes» {", "false", changed, "is not answered"},
+		{"a refused renewal grants the lock", prolong, "case «a.Values[0].Int == statusDone»:", "true", changed, "a second holder"},
 	}
 }

@@ -346,6 +346,10 @@ func (c *client) execute(p *proxy, line string, reply func(r string)) {
 		p.acceptLiveMajority()
 	}
 	ttl, isAgain := strings.CutPrefix(line, "again ")
+	if !isAgain && c.settings.NodeTimeout > shortBudget { // late replies get further rounds
+		p.remotely(line, func(arrive func()) { p.After(3*c.delay(), arrive) }, reply)
+		return
+	}
 	if !isAgain {
 		p.command(line, reply)
 		return

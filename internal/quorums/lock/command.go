@@ -156,9 +156,23 @@ func (c *command) answer(reply func(Result) []byte) func(Result) {
 		}
 		if c.Promise != nil && r.latest != (voting.Instant{}) {
 			*c.Promise = voting.Promise{Latest: r.latest, Instead: errorReply(c.late(r))}
+			if r.lease.terms.canGrow() {
+				c.Promise.Renew = func() { c.renew(r, reply) }
+			}
 		}
 		c.done(reply(r))
 	}
+}
+
+// renew implements voting.Promise.Renew. If it fails, the promise stays broken, so the caller cancels the command.
+func (c *command) renew(late Result, reply func(Result) []byte) {
+	c.Promise.Renew = nil
+	c.e.renew(late, func(r Result) {
+		if r.Verdict != Yes {
+			r = failed(c.late(late))
+		}
+		c.answer(reply)(r)
+	})
 }
 
 // late returns the error that the client gets if the reply would arrive too late. By then, the lock has already been

@@ -119,6 +119,8 @@ type Result struct {
 	// If the Verdict is Yes, latest is the latest time at which the reply may be sent. After that, the client would rely
 	// on the lock for too long.
 	latest voting.Instant
+	// lease is what the servers have stored. It is set together with latest.
+	lease *lease
 	// overtaken is true if a fencing number was not stored because the lock already has a larger number.
 	overtaken bool
 }

@@ -214,6 +214,7 @@ func (x *extension) decide() {
 				elapsed.Round(time.Millisecond), x.terms.ttl)))
 			return
 		}
+		result.lease = &lease{r: x.r, op: x.op, terms: x.terms, began: x.began}
 		x.end(result)
 	case count[extendNotHeld]+count[extendTooOld] > x.e.spare() && count[extendTooOld] > 0:
 		x.end(failed(fmt.Sprintf("ERR the lock has been held for longer than max_hold, %v", x.e.pattern(x.r).MaxHold)))

@@ -46,7 +46,11 @@ func (a *acquisition) termsAfter(round time.Duration) terms {
 // promise calls done with what the client of an attempt that has won can rely on from now on, as in terms.grant. If the pad is used up,
 // it prolongs the locks first.
 func (t *attempt) promise(done func(result Result, inTime bool)) {
-	grant := func() { done(t.terms.grant(t.began, t.e.clock.Now().Since(t.began), t.reportsValidity)) }
+	grant := func() {
+		result, inTime := t.terms.grant(t.began, t.e.clock.Now().Since(t.began), t.reportsValidity)
+		result.lease = &lease{r: t.r, op: t.op, terms: t.terms, began: t.began, reportsValidity: t.reportsValidity}
+		done(result, inTime)
+	}
 	if !t.terms.isLate(t.e.clock.Now().Since(t.began)) {
 		grant()
 		return

@@ -86,8 +86,11 @@ func (s *Settings) terms(p *Pattern, ttl, expected time.Duration) terms {
 
 // isLate reports whether an operation that has taken so long needs another round. That one gets a larger budget, up to the longest.
 func (t terms) isLate(elapsed time.Duration) bool {
-	return t.padded && t.budget < 2*t.timeout && elapsed > t.budget-replyMargin
+	return t.canGrow() && elapsed > t.budget-replyMargin
 }
+
+// canGrow reports whether another round could get a larger budget.
+func (t terms) canGrow() bool { return t.padded && t.budget < 2*t.timeout }
 
 // allowance returns how far the clocks of two machines can drift apart within the duration d.
 func (p *Pattern) allowance(d time.Duration) time.Duration {

@@ -26,6 +26,9 @@ type Promise struct {
 	Latest Instant
 	// Instead is the reply to send if Latest has passed.
 	Instead []byte
+	// Renew, if not nil, gives a late reply another chance. Call it on the engine's event loop, and drop that reply. The engine then
+	// calls the command's done again, with a new Promise, or with the broken one without Renew.
+	Renew func()
 }
 
 // Broken reports whether it is too late to send the original reply.
@@ -33,9 +36,9 @@ func (p *Promise) Broken(now Instant) bool { return p.Latest != (Instant{}) && n
 
 // Engine executes commands. It must only be used on one event loop.
 type Engine interface {
-	// Do executes a command or refuses it. done is called exactly once, on the event loop, perhaps before Do returns.
-	// reply is the complete encoded reply, and done owns its bytes. Commands of one client on one key are executed in
-	// the order of the calls.
+	// Do executes a command or refuses it. done is called on the event loop, perhaps before Do returns: exactly once, and
+	// once more for each Promise.Renew. reply is the complete encoded reply, and done owns its bytes. Commands of one client
+	// on one key are executed in the order of the calls.
 	//
 	// The caller calls cancel if the client will not get the reply: because the client has disconnected, or because the
 	// reply was too late for its Promise. The engine then need not execute the command. If the command has already taken
