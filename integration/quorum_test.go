@@ -248,14 +248,17 @@ func TestQuorumWithoutPersistenceNeedsNoInitAndWaitsUntilLostLocksExpire(t *test
 	}
 }
 
-// No proxy has told the servers what their hash stands for. So they refuse all keys of a proxy with another max_ttl, and one that lists the
-// servers in another order.
+// The servers do not know what their hash stands for, as after an initialisation by an earlier release. So they refuse all keys of a proxy with
+// another max_ttl, and one that lists the servers in another order.
 func TestProxiesWithOtherSettingsAreRefused(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	text := quorumConfig(servers, "") + quorumCounters
 	if code, said := quorumInit(t, text, "--at-once"); code != 0 {
 		t.Fatal(said)
+	}
+	for _, s := range servers {
+		onServer(t, s, "DEL", "__ringmain:terms")
 	}
 	for _, test := range []struct{ text, want string }{
 		{strings.Replace(text, "max_ttl: 1s", "max_ttl: 2s", 1), "has the settings of other proxies"},

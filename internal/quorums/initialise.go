@@ -89,7 +89,7 @@ func needsInitialisation(cfg *config.Config, name string) error {
 
 // newInitialisation returns one without a quarantine.
 func newInitialisation(cfg *config.Config, name string) voting.Initialisation {
-	return voting.Initialisation{Nodes: cfg.Quorums[name].SetHash(), Hash: cfg.SettingsHash(name), Random: randomIdentity}
+	return voting.Initialisation{Nodes: cfg.Quorums[name].SetHash(), Hash: cfg.SettingsHash(name), Terms: cfg.Shared(name).Text, Random: randomIdentity}
 }
 
 // patientClient is Client with at least initCommandTimeout for each command.

@@ -180,7 +180,7 @@ func (r *sidecarRun) initialiseQuorum() {
 		}
 		servers = append(servers, voting.NewServer{Name: host.Address(), Inspection: inspection, Ask: ask})
 	}
-	setup := voting.Initialisation{Nodes: r.file.Quorums["safe"].SetHash(), Hash: r.file.SettingsHash("safe"),
+	setup := voting.Initialisation{Nodes: r.file.Quorums["safe"].SetHash(), Hash: r.file.SettingsHash("safe"), Terms: r.file.Shared("safe").Text,
 		Random: func() string { return fmt.Sprintf("%016x", world.Uint64()) }}
 	if _, err := setup.Run(servers); err != nil {
 		panic(err)

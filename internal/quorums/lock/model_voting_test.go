@@ -24,7 +24,7 @@ func (s *model) unguarded(text string, words []string) (reply string, ok bool) {
 		return s.takeMark(args), true
 	case keys[0] == voting.RepairKey:
 		return s.finishRepair(args), true
-	case n == 3:
+	case n == 4:
 		return s.initialise(args), true
 	case s.value(voting.IdentityKey) != args[0] || s.value(voting.SettingsKey) != args[1]:
 		return ":0\r\n", true
@@ -65,7 +65,7 @@ func (s *model) initialise(args []string) string {
 	if s.value(voting.IdentityKey) != "" {
 		return ":0\r\n"
 	}
-	s.store(voting.IdentityKey, args[0], voting.SettingsKey, args[1])
+	s.store(voting.IdentityKey, args[0], voting.SettingsKey, args[1], voting.TermsKey, args[4])
 	s.lengthen(voting.QuarantineKey, args[2])
 	return ":1\r\n"
 }

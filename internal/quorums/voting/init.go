@@ -17,8 +17,8 @@ const initKey = "__ringmain:init"
 // all servers have the settings, it gives each server its identity. If the initialisation is interrupted, at least one
 // server has settings but no identity. From this, the next attempt knows that the initialisation was not completed.
 type Initialisation struct {
-	// Nodes and Hash are the same as in Settings.
-	Nodes, Hash string
+	// Nodes, Hash and Terms are the same as in Settings.
+	Nodes, Hash, Terms string
 	// Quarantine is how long the servers do not vote on locks after the initialisation. Somebody may just have emptied
 	// them, and clients may still hold locks that the servers stored before that.
 	Quarantine time.Duration
@@ -157,11 +157,12 @@ func (f *Initialisation) write(servers []NewServer) error {
 	return nil
 }
 
-// identify is the second step, for the server with this index.
+// identify is the second step, for the server with this index. The terms come with the identity, so that a proxy with other patterns
+// can read them before any proxy has used the server.
 func (f *Initialisation) identify(s NewServer, index int, set string) error {
 	id := Identity{Set: set, Index: index, Nodes: f.Nodes, Generation: f.Random()}
-	return expectOne(s.Ask("EVAL", initSecondStep, 3, initKey, IdentityKey, QuarantineKey, set, id.String(),
-		strconv.FormatInt(f.Quarantine.Milliseconds(), 10)))
+	return expectOne(s.Ask("EVAL", initSecondStep, 4, initKey, IdentityKey, QuarantineKey, TermsKey, set, id.String(),
+		strconv.FormatInt(f.Quarantine.Milliseconds(), 10), f.Terms))
 }
 
 const (
@@ -173,7 +174,7 @@ redis.call('DEL', KEYS[1], KEYS[2])
 return 1`
 	initSecondStep = `if redis.call('GET', KEYS[1]) ~= ARGV[1] or redis.call('EXISTS', KEYS[2]) == 1 then return 0 end
 redis.call('DEL', KEYS[1])
-redis.call('SET', KEYS[2], ARGV[2])
+redis.call('MSET', KEYS[2], ARGV[2], KEYS[4], ARGV[4])
 if tonumber(ARGV[3]) > 0 then redis.call('SET', KEYS[3], '` + firstQuarantine + `', 'PX', ARGV[3]) end
 return 1`
 )

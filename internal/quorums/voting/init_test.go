@@ -33,7 +33,7 @@ func newInitTest(t *testing.T) *initTest {
 	for range 3 {
 		s.servers = append(s.servers, redistest.Start(t, durable...))
 	}
-	s.initialisation = &voting.Initialisation{Nodes: "n1", Hash: "h1", Random: func() string { s.numbers++; return fmt.Sprintf("%016x", s.numbers) }}
+	s.initialisation = &voting.Initialisation{Nodes: "n1", Hash: "h1", Terms: "t1", Random: func() string { s.numbers++; return fmt.Sprintf("%016x", s.numbers) }}
 	return s
 }
 
@@ -97,9 +97,9 @@ func TestInitialisationHappensOnce(t *testing.T) {
 	if already, err := s.initialisation.Run(s.inspect()); already || err != nil {
 		t.Fatal(already, err)
 	}
-	want := "s0 __ringmain:quorum=0000000000000001 0 n1 0000000000000002\ns0 __ringmain:settings=h1\n" +
-		"s1 __ringmain:quorum=0000000000000001 1 n1 0000000000000003\ns1 __ringmain:settings=h1\n" +
-		"s2 __ringmain:quorum=0000000000000001 2 n1 0000000000000004\ns2 __ringmain:settings=h1"
+	want := "s0 __ringmain:quorum=0000000000000001 0 n1 0000000000000002\ns0 __ringmain:settings=h1\ns0 __ringmain:terms=t1\n" +
+		"s1 __ringmain:quorum=0000000000000001 1 n1 0000000000000003\ns1 __ringmain:settings=h1\ns1 __ringmain:terms=t1\n" +
+		"s2 __ringmain:quorum=0000000000000001 2 n1 0000000000000004\ns2 __ringmain:settings=h1\ns2 __ringmain:terms=t1"
 	if got := s.contents(); got != want {
 		t.Errorf("the servers have\n%s\nwant\n%s", got, want)
 	}

@@ -204,7 +204,7 @@ func (m *model) execute(f *fixture, args []string) string {
 		return fmt.Sprintf(":%d\r\n", m.quarantineLeft(f)/time.Millisecond)
 	case "EVAL":
 		if args[1] == initialiseScript {
-			return m.initialise(f, args[6:])
+			return m.initialise(f, args[7:])
 		}
 		switch args[1] {
 		case takeMark:
@@ -230,6 +230,7 @@ func (m *model) initialise(f *fixture, args []string) string {
 		return ":0\r\n"
 	}
 	m.keys[IdentityKey], m.keys[SettingsKey], m.quarantineValue = args[0], args[1], args[3]
+	m.keys[TermsKey] = args[4]
 	if ms, _ := strconv.Atoi(args[2]); ms > 0 {
 		m.quarantine = f.clock.now + time.Duration(ms)*time.Millisecond
 	}

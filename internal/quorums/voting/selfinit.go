@@ -35,14 +35,14 @@ func (s *server) initialise() {
 			}
 			s.lastError = failed
 		}
-	}, "EVAL", initialiseScript, "3", IdentityKey, SettingsKey, QuarantineKey,
-		id.String(), q.Hash, strconv.FormatInt(int64(q.quarantineTime()/time.Millisecond), 10), quarantine)
+	}, "EVAL", initialiseScript, "4", IdentityKey, SettingsKey, QuarantineKey, TermsKey,
+		id.String(), q.Hash, strconv.FormatInt(int64(q.quarantineTime()/time.Millisecond), 10), quarantine, q.Terms)
 }
 
-// initialiseScript writes the identity, the settings and the quarantine, unless the server already has an
+// initialiseScript writes the identity, the settings, their terms and the quarantine, unless the server already has an
 // identity.
 const initialiseScript = `if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
-redis.call('MSET', KEYS[1], ARGV[1], KEYS[2], ARGV[2])
+redis.call('MSET', KEYS[1], ARGV[1], KEYS[2], ARGV[2], KEYS[4], ARGV[5])
 if tonumber(ARGV[3]) > 0 then redis.call('SET', KEYS[3], ARGV[4], 'PX', ARGV[3]) end
 return 1
 `
