@@ -275,6 +275,34 @@ func TestCheckAndChangeDoNotCountASupersededServer(t *testing.T) {
 	expectChange(t, "its disk is moved", old, next, "has data from before its last repair")
 }
 
+func TestQuorumChangeAcceptsTheRepairedDataBesideTheEarlierVolume(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	repaired := copyOf(t, servers[2])
+	do(t, repaired, "SET", voting.FloorKey, "0001")
+	do(t, servers[0], "SET", voting.RepairsKey, "0,0,1")
+	do(t, servers[0], "SET", voting.QuarantineKey, "1", "EX", "100") // the earlier volume cannot make up for that
+	do(t, repaired, "SET", voting.QuarantineKey, "1", "EX", "100")
+	next := strings.Replace(old, servers[2].Addr(), repaired.Addr(), 1)
+	do(t, servers[1], "SET", voting.RepairsKey, "0,0,2")
+	expectChange(t, "after a further repair", old, next, "has data from before its last repair")
+	do(t, servers[1], "SET", voting.RepairsKey, "0,0,1")
+	expectChange(t, "the repaired data", old, next, changeIsDone)
+}
+
+func TestQuorumChangeRefusesAServerWithUnknownData(t *testing.T) {
+	for _, begun := range []string{"__ringmain:mending", "__ringmain:init"} {
+		servers, old, _ := startQuorum(t)
+		other := redistest.Start(t, durable...)
+		next, refusal := strings.Replace(old, servers[2].Addr(), other.Addr(), 1), "nothing was changed: "+other.Addr()+" has no identity, but unknown data"
+		do(t, other, "SET", "theirs", "1")
+		expectChange(t, "another application's server", old, next, refusal, "--force")
+		do(t, other, "SET", begun, "another")
+		expectChange(t, "another quorum's "+begun, old, next, refusal)
+		do(t, other, "SET", begun, "set")
+		expectChange(t, "this quorum's "+begun, old, next, changeIsDone)
+	}
+}
+
 func TestQuorumChangeRefusesAServerThatCouldNotVote(t *testing.T) {
 	servers, old, _ := startQuorum(t)
 	empty := redistest.Start(t, "appendonly", "yes", "appendfsync", "everysec")

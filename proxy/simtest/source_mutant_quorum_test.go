@@ -84,6 +84,8 @@ func quorumMutants() []unitMutant {
 			inLock + "TestRepairedServerKnowsOfEarlierRepairs", "A and C:"},
 		{"a change counts a superseded server", check, "«slices.ContainsFunc(servers, s.IsSuperseded)»", "false",
 			"cli/TestCheckAndChangeDoNotCountASupersededServer", "another server is replaced:"},
+		{"a change accepts another application's server", check, "if «p.hasUnknownData(next.Inspection)» {", "false",
+			"cli/TestQuorumChangeRefusesAServerWithUnknownData", "another application's server:"},
 
 		// A replaced server never counts again.
 		{"a replaced server counts", seats, "case «s.seats.turns.at(s.index) >= q.seats.turns.at(s.index)»:", "true", replaced, "A and C:"},

@@ -18,6 +18,8 @@ func (c Change) checkCopy(former, next Surveyed, seat int, force bool) error {
 	switch id := next.identity(); {
 	case id.Nodes != c.From.Nodes || id.Index != seat:
 		return nil
+	case former.Inspection != nil && former.IsSuperseded(next.Inspection) && !next.IsSuperseded(former.Inspection):
+		return nil // the former one has an earlier volume, and the next one the repaired data
 	case former.Inspection != nil && former.identity().Set == id.Set && former.identity().Index == seat:
 		return fmt.Errorf("%s is a copy of %s, which still runs. The copy %w, even if the original stops now: %s", next.Name, former.Name, ErrCopy, advice)
 	case former.Refusal != nil && !force:
@@ -48,14 +50,31 @@ func (p *Plan) checkSuccessor(found Survey, seat int, options ChangeOptions) err
 	if problem := next.Problem(p.persistence); problem != "" {
 		return fmt.Errorf("%s %w, because it %s. Correct that first", next.Name, ErrUnfit, problem)
 	}
-	if slices.ContainsFunc(p.servers, next.IsSuperseded) {
+	if p.IsSuperseded(seat) {
 		return fmt.Errorf("%s %s", next.Name, Superseded)
+	}
+	if p.hasUnknownData(next.Inspection) {
+		return fmt.Errorf("%s %s", next.Name, hasData)
 	}
 	if id := next.identity(); next.Initialised() && (id.Index != seat || id.Nodes != c.From.Nodes && id.Nodes != c.To.Nodes) {
 		return fmt.Errorf("%s has the data of another server than %s: check its address. If it is a copy that nobody needs, empty it (FLUSHALL)",
 			next.Name, found.Former[seat].Name)
 	}
 	return nil
+}
+
+// IsSuperseded reports whether a server of the new list was found with data from before its last repair.
+func (p *Plan) IsSuperseded(seat int) bool {
+	return p.servers[seat] != nil && slices.ContainsFunc(p.servers, p.servers[seat].IsSuperseded)
+}
+
+// hasUnknownData reports whether the script takeMark would refuse to repair a server.
+func (p *Plan) hasUnknownData(server *Inspection) bool {
+	hasBegun := func(s *Inspection) bool {
+		return s != nil && s.identity().Set != "" && slices.Contains(server.facts.begunBy[:], s.identity().Set)
+	}
+	keys, _ := server.Keys()
+	return p.persistence == FsyncAlways && !server.Initialised() && keys > 0 && !slices.ContainsFunc(p.servers, hasBegun)
 }
 
 // isOutdated reports whether a server has the new list from an earlier time. Proxies up to 0.6.0 would count it.

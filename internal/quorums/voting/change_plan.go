@@ -80,7 +80,8 @@ func (c Change) Plan(found Survey, options ChangeOptions) (*Plan, error) {
 // checkLeaving returns an error if the quorum still needs a replaced server, or must not leave it running.
 func (p *Plan) checkLeaving(found Survey, replaced []int, force bool) error {
 	i := slices.IndexFunc(replaced, func(seat int) bool {
-		return found.Former[seat].Inspection != nil && !found.Former[seat].IsSameProcess(p.servers[seat])
+		former := found.Former[seat]
+		return former.Inspection != nil && !former.IsSameProcess(p.servers[seat]) && !slices.ContainsFunc(p.servers, former.IsSuperseded)
 	})
 	if i < 0 {
 		return nil

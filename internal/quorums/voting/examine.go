@@ -42,11 +42,13 @@ type facts struct {
 	formerLeft time.Duration
 	// restoring is set if the server has the work of a Restoration, but no identity yet.
 	restoring bool
+	// begunBy has the values of initKey and unfinishedRepairKey, or "": the quorums whose unfinished work the server has.
+	begunBy [2]string
 }
 
 // stateRequest reads the keys of which facts has the values.
 var stateRequest = []string{"MGET", IdentityKey, SettingsKey, TermsKey, SeatsKey, DissentKey, QuarantineKey, initKey, restoreKey, formerKey,
-	RepairsKey, FloorKey}
+	RepairsKey, FloorKey, unfinishedRepairKey}
 
 // setState takes the reply to stateRequest.
 func (f *facts) setState(values []*string) error {
@@ -59,6 +61,7 @@ func (f *facts) setState(values []*string) error {
 	f.restoring = f.identity == nil && values[6] != nil && values[7] != nil
 	f.former = orEmpty(values[8])
 	f.repairs, f.repairedBy = orEmpty(values[9]), repairNumber(orEmpty(values[10]))
+	f.begunBy = [2]string{orEmpty(values[6]), orEmpty(values[11])}
 	return nil
 }
 
