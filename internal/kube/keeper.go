@@ -216,6 +216,10 @@ func (k *Keeper) visit(ctx context.Context, cfg *config.Config, plan *voting.Pla
 	}
 	defer func() { _ = client.Close() }()
 	ask := func(args ...any) (any, error) { return client.Do(ctx, args...).Result() }
+	if plan.IsSuperseded(server) {
+		_, _ = ask("EVAL", keepJoining, 2, voting.IdentityKey, joiningKey) // the next round tries again
+		return errors.New("it " + voting.Superseded)
+	}
 	switch changed, _, err := plan.Apply(ask, server); {
 	case errors.Is(err, voting.ErrOtherSettings):
 		return errors.New("it has another list of servers, or patterns that are not recorded: set quorum.count, quorum.locks and quorum.counters to what it has")

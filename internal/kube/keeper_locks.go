@@ -13,7 +13,7 @@ import (
 
 // A server that has been away lacks the held locks, so its Pod must not be ready yet. When the chart's readiness probe first finds a
 // process voting, it stores its run id under both of these keys, and fails while joiningKey exists. That expires after the longest
-// TTL, so nothing depends on the Keeper, which only shortens the wait.
+// TTL, so a healthy server does not depend on the Keeper, which only shortens its wait.
 const (
 	seenKey    = "__ringmain:seen"
 	joiningKey = "__ringmain:joining"
@@ -24,6 +24,10 @@ const (
 	markSeen = `if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
 redis.call('SET', KEYS[2], string.match(redis.call('INFO', 'server'), 'run_id:(%x+)'))
 return redis.call('DEL', KEYS[3])`
+	// keepJoining keeps the Pod of a superseded server unready, because the probe cannot ask the others. The key goes with the outdated data.
+	// Like markSeen, it leaves an empty server empty. KEYS: identity, joiningKey.
+	keepJoining = `if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end
+return redis.call('SET', KEYS[2], 'superseded')`
 	// endJoining ends the wait of the process ARGV[1]. KEYS: joiningKey.
 	endJoining = `if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 return redis.call('DEL', KEYS[1])`

@@ -243,6 +243,30 @@ func TestKeeperAdmitsAReturnedServerOnceItHasTheHeldLocks(t *testing.T) {
 	}
 }
 
+func TestKeeperKeepsThePodOfASupersededServerUnready(t *testing.T) {
+	w := newQuorumWorld(t, locksFor("1h"))
+	w.round("with new servers", "<nil>")
+	w.do(0, "SET", voting.RepairsKey, "0,0,1")
+	w.do(2, "SET", joiningKey, "process", "EX", 3600) // as the probe does
+	w.round("with an earlier volume", "shop-quorum-2: it "+voting.Superseded)
+	if got := w.onAll("PTTL", joiningKey); got != "[-2 -2 -1]" {
+		t.Errorf("the Pods wait for %s ms", got)
+	}
+	w.do(2, "FLUSHALL")
+	w.round("after the advice", "shop-quorum-2: it is empty")
+	if w.do(2, "EVAL", keepJoining, 2, voting.IdentityKey, joiningKey); w.do(2, "DBSIZE") != int64(0) {
+		t.Error("a server that was emptied during a round could not be repaired")
+	}
+}
+
+func TestKeeperInitialisesServersWithTheirTerms(t *testing.T) {
+	w := newQuorumWorld(t, locksFor("1h"))
+	w.round("with new servers", "<nil>")
+	if got := w.onAll("MGET", voting.TermsKey); strings.Count(got, `lock "lock:*"`) != 3 {
+		t.Errorf("the servers have the terms %s", got)
+	}
+}
+
 func TestKeeperRotatesBothLoginsAtOnce(t *testing.T) {
 	w, now := newQuorumWorld(t, onlyCounters), time.Now()
 	w.onAll("CONFIG", "SET", "requirepass", "admin-1")
