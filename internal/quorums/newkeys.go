@@ -42,6 +42,10 @@ func (all *Quorums) noteClaim(q *runner, c voting.Claim) {
 			Refusal: fmt.Sprintf("LOCKSET the servers of quorum %q keep this key as a lock or counter, but this proxy lacks its pattern; "+
 				"give all proxies the same configuration (to change that of the servers: ringmain quorum change)", q.name),
 		}
+		if c.IsDoubtful {
+			refusal.Refusal = fmt.Sprintf("LOCKSET only some servers of quorum %q keep this key as a lock or counter, and too few others answer "+
+				"to outvote them; repeat the latest ringmain quorum change", q.name)
+		}
 	}
 	if q.claim.Swap(refusal) != refusal {
 		signal(all.newKeys.changed)

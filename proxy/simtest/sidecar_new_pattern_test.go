@@ -159,3 +159,21 @@ func TestServerThatMissesTheRemovalOfAPatternStopsNoKeys(t *testing.T) {
 		a.expectReply(p, "SET mutex:a 1", "+OK")
 	})
 }
+
+// The proxy cannot tell this from an addition that has also reached the stopped server.
+func TestRefusalForAServerThatMissedAChangeNamesTheCure(t *testing.T) {
+	withAddition(t, 3, func(a *addition) {
+		a.change(a.before, a.after, 0, 1, 2)
+		a.change(a.after, a.before, 0, 1)
+		p := a.start(a.before)
+		a.director.sleep(time.Second)
+		a.quorum[0].Crash()
+		a.director.sleep(voting.ReadingTime)
+		if reply := a.ask(p.address(0), "GET mutex:a"); !strings.Contains(reply, "repeat the latest ringmain quorum change") {
+			a.fail("the cure is missing in %q", reply)
+		}
+		a.change(a.after, a.before, 1, 2)
+		a.director.sleep(voting.ReadingTime)
+		a.expectReply(p, "SET mutex:a 1", "+OK")
+	})
+}

@@ -94,10 +94,13 @@ type Claim struct {
 	Own terms.Terms
 	// Theirs has the terms of the servers, each once. It is empty if there are no such keys.
 	Theirs []terms.Terms
+	// IsDoubtful is set if only a minority is known to have these terms, and another server has this proxy's: a change has missed a server.
+	IsDoubtful bool
 }
 
 // reviewClaim calls Settings.Claims if the claim has changed. A minority's terms count unless a majority is known to have this proxy's
-// settings, because the servers that are out of reach may have been changed, too.
+// settings, because the servers that are out of reach may have been changed, too. That also holds for terms that were outvoted before: one
+// more server makes them a majority.
 func (q *Set) reviewClaim() {
 	var hashes string
 	var theirs []terms.Terms
@@ -110,12 +113,17 @@ func (q *Set) reviewClaim() {
 	if hashes != "" && q.count(hasOwn) >= q.majority() {
 		hashes, theirs = "", nil
 	}
+	others := q.count(func(s *server) bool { return s.differs != nil && s.isInQuorum() })
+	isDoubtful := hashes != "" && others < q.majority() && others < q.count((*server).isInQuorum)
+	if isDoubtful {
+		hashes += "?"
+	}
 	if hashes == q.claimed || q.Claims == nil {
 		return
 	}
 	q.claimed = hashes
 	own, _ := terms.Parse(q.Terms, q.Hash) // valid, or no server would differ
-	q.Claims(Claim{own, slices.DeleteFunc(theirs, func(t terms.Terms) bool { return !t.MayAddTo(own) })})
+	q.Claims(Claim{own, slices.DeleteFunc(theirs, func(t terms.Terms) bool { return !t.MayAddTo(own) }), isDoubtful})
 }
 
 // HasReadTerms reports whether a majority of the servers has been examined, or cannot be.
