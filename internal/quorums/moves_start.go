@@ -118,7 +118,7 @@ func (all *Quorums) findStrays(s *setup, m *moves) {
 		isStray := func(key string) bool { return m.current.ruleFor([]byte(key)).servers != own }
 		work.Go(func() {
 			if !askMajority(context.Background(), straysLimit, s, q, func(ctx context.Context, client redisconn.Client) bool {
-				return all.scanStrays(ctx, client, isStray, add)
+				return all.scanStrays(ctx, q, client, isStray, add)
 			}) {
 				all.Log.Warn("cannot read the locks of a quorum: if this start has moved locks away from it, they can have a second holder", "quorum", q.name)
 			}
@@ -156,7 +156,7 @@ func askMajority(ctx context.Context, limit time.Duration, s *setup, q *runner, 
 }
 
 // scanStrays calls add for the strays on a server. It reports whether it has passed on all of them.
-func (all *Quorums) scanStrays(ctx context.Context, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
+func (all *Quorums) scanStrays(ctx context.Context, q *runner, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
 	const page = 1000
 	prefix := lock.CompanionOf("")
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
@@ -164,7 +164,9 @@ func (all *Quorums) scanStrays(ctx context.Context, client redisconn.Client, isS
 		if err != nil {
 			return false
 		}
-		cursor = next
+		if cursor = next; first {
+			q.answered.Add(1)
+		}
 		left := map[string]*redis.DurationCmd{}
 		if _, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
 			for _, name := range names {

@@ -81,13 +81,14 @@ func (all *Quorums) watchClaims(ctx context.Context) {
 	}
 }
 
-// awaitClaims keeps a proxy that starts with an outdated file from serving the keys that it lacks. end is on World.Clock.
-func (all *Quorums) awaitClaims(end time.Duration) {
-	ctx, cancel := all.World.WithTimeout(context.Background(), end-all.World.Clock())
+// awaitClaims keeps a proxy that starts with an outdated file from serving the keys that it lacks. A slow quorum needs several round
+// trips. One that was down or hung during findStrays ends the wait with its first failures.
+func (all *Quorums) awaitClaims() {
+	ctx, cancel := all.World.WithTimeout(context.Background(), usableLimit)
 	defer cancel()
 	for _, q := range all.current.Load().runners {
 		if q.embedded == nil {
-			q.await(ctx, q.set.HasReadTerms)
+			q.await(ctx, func() bool { return q.set.HasReadTerms(int(q.answered.Load())) })
 		}
 	}
 	all.pools.RefuseClaimed(all.newKeys.claims)

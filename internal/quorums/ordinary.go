@@ -199,13 +199,13 @@ func (all *Quorums) needsLookups(o *ordinaryHolders) bool {
 	return o.looks(all.World) || all.pools != nil && all.pools.AwaitsSettling()
 }
 
-// AwaitSearch waits until the first searches have ended and the quorums' patterns are known, but at most for a second, and then for Pools.AwaitPatterns.
+// AwaitSearch waits up to a second for the first searches, then for the quorums' patterns, and then for Pools.AwaitPatterns.
 // Call it before clients can connect.
 func (all *Quorums) AwaitSearch() {
 	end := all.World.Clock() + time.Second
 	all.World.Wait(context.Background(), end, all.searched)
 	all.World.Wait(context.Background(), end, all.hidden.searched)
-	all.awaitClaims(end)
+	all.awaitClaims()
 	s := all.current.Load()
 	before, _ := inheritedRules(all.Inherited, s)
 	all.pools.AwaitPatterns(before == nil || !before.equal(s.moves.current))

@@ -103,6 +103,8 @@ type runner struct {
 	place string
 	// claim is nil, or refuses the keys of the latest voting.Claim.
 	claim atomic.Pointer[proxy.QuorumKeys]
+	// answered counts the servers that have replied to findStrays.
+	answered atomic.Int64
 }
 
 // New prepares the configured quorums, and starts their embedded servers. The caller must call Close, even if New returns

@@ -23,17 +23,15 @@ type addition struct {
 	before, after *config.Config
 }
 
+const threeServers = "quorums: {safe: {nodes: ['10.0.1.4:6379', '10.0.1.5:6379', '10.0.1.6:6379'], node_timeout: 400ms}}\n"
+
 func withAddition(t *testing.T, seeds int, play func(*addition)) {
-	const text = "quorums: {safe: {nodes: ['10.0.1.4:6379', '10.0.1.5:6379', '10.0.1.6:6379'], node_timeout: 400ms}}\n" +
-		"locks: [{keys: 'lock:*', quorum: safe, max_ttl: 3s}%s]\ncounters: [{keys: 'counter:*', quorum: safe}%s]"
+	const text = threeServers + "locks: [{keys: 'lock:*', quorum: safe, max_ttl: 3s}%s]\ncounters: [{keys: 'counter:*', quorum: safe}%s]"
 	explore(t, seeds, withScripts(func(r *sidecarRun) {
 		d := &deployment{sidecarRun: r}
 		a := &addition{r, d.parse(fmt.Sprintf(text, "", "")),
 			d.parse(fmt.Sprintf(text, ", {keys: 'mutex:*', quorum: safe, max_ttl: 3s}", ", {keys: 'serial:*', quorum: safe}"))}
 		r.file = a.before
-		for _, host := range r.quorum { // as after the first start of a sidecar
-			host.Set(0, voting.TermsKey, a.before.Shared("safe").Text)
-		}
 		play(a)
 	}))
 }
@@ -175,5 +173,46 @@ func TestRefusalForAServerThatMissedAChangeNamesTheCure(t *testing.T) {
 		a.change(a.after, a.before, 1, 2)
 		a.director.sleep(voting.ReadingTime)
 		a.expectReply(p, "SET mutex:a 1", "+OK")
+	})
+}
+
+func TestOutdatedSidecarReadsASlowQuorumBeforeItListens(t *testing.T) {
+	for _, delay := range []float64{150, 240, 350} { // in ms, below node_timeout
+		withAddition(t, 3, func(a *addition) {
+			a.change(a.before, a.after, 0, 1, 2)
+			a.w.SetRoundTrip(2 * time.Millisecond)
+			p := a.addSidecar()
+			for _, host := range a.quorum {
+				a.w.Slow(host.Loop.Host(), p.host, delay)
+			}
+			a.awaitStart(p)
+			a.expectReply(p, "SET mutex:a t NX PX 3000", "-LOCKSET the servers")
+		})
+	}
+}
+
+func TestStartDoesNotWaitForTheTermsOfALostQuorum(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		withAddition(t, 3, func(a *addition) {
+			for _, host := range a.quorum[1:] {
+				if hangs {
+					host.Loop.Pause()
+				} else {
+					host.Crash()
+				}
+			}
+			began := a.w.Now()
+			if a.start(a.before); a.w.Now()-began > 4*time.Second {
+				a.fail("the start takes %v", a.w.Now()-began)
+			}
+		})
+	}
+}
+
+func TestSidecarReadsThePatternsOfAQuorumThatNobodyHasUsed(t *testing.T) {
+	withAddition(t, 3, func(a *addition) {
+		lacking := (&deployment{sidecarRun: a.sidecarRun}).parse(threeServers + "counters: [{keys: 'counter:*', quorum: safe}]")
+		a.expectReply(a.start(lacking), "SET lock:a t NX PX 3000", "-LOCKSET the servers")
+		a.expectReply(a.start(a.before), "SET lock:a t NX PX 3000", "+OK")
 	})
 }

@@ -14,11 +14,16 @@ func newKeyMutants() []unitMutant {
 		waits   = here + "TestOnlyNewKeysWaitAndOnlyWhileOthersMayReadThem"
 		found   = here + "TestKeysThatWereWrittenBeforeOthersReadTheirPatternAreFound"
 		removal = here + "TestServerThatMissesTheRemovalOfAPatternStopsNoKeys"
+		slow    = here + "TestOutdatedSidecarReadsASlowQuorumBeforeItListens"
 		warm    = here + "TestCountersOfAWarmServerGoOnWhereverTheirKeysBelong"
 	)
 	return []unitMutant{
 		{"new keys: a proxy serves a pattern that it lacks", quorums, "if «len(c.Theirs) > 0» {", "false", oneOnly, "has two holders"},
 		{"new keys: a minority stops them for good", voting, "«q.count(hasOwn) >= q.majority()» {", "false", removal, "want +OK"},
+		{"new keys: a start does not wait for a slow quorum", quorums, "Background(), «usableLimit»)", "time.Second/10", slow, "want -LOCKSET"},
+		{"new keys: a slow quorum counts as dead", voting, "&& «examined >= min(alive, q.majority())»", "true", slow, "want -LOCKSET"},
+		{"new keys: an initialisation stores no terms", "quorums/voting/init.go", "10), «f.Terms»))", `""`,
+			here + "TestSidecarReadsThePatternsOfAQuorumThatNobodyHasUsed", "want -LOCKSET"},
 		{"new keys: a new proxy does not wait", "quorums/voting/change.go", "10), «c.former()», ", `""`, waits, "want -LOCKSET this key is new"},
 		{"new keys: a running proxy does not wait", "quorums/voting/stored.go", "if «wasOther» {", "false",
 			"quorums/lock/TestChangeOnlyCostsTheKeysThatItConcerns", "while the others read it:"},

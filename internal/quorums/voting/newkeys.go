@@ -126,9 +126,10 @@ func (q *Set) reviewClaim() {
 	q.Claims(Claim{own, slices.DeleteFunc(theirs, func(t terms.Terms) bool { return !t.MayAddTo(own) }), isDoubtful})
 }
 
-// HasReadTerms reports whether a majority of the servers has been examined, or cannot be.
-func (q *Set) HasReadTerms() bool {
+// HasReadTerms reports whether a majority of the servers has been examined, or cannot be. alive is the number of servers that are known
+// to answer. Their failures do not count, because the first request to a slow server times out while it connects.
+func (q *Set) HasReadTerms(alive int) bool {
 	examined := q.count(func(s *server) bool { return s.examined })
 	failed := q.count(func(s *server) bool { return !s.examined && s.lastError != "" })
-	return q.set != "" && examined >= q.majority() || examined+failed == q.Len()
+	return q.set != "" && examined >= q.majority() || examined+failed == q.Len() && examined >= min(alive, q.majority())
 }
