@@ -106,7 +106,7 @@ func quorumMutants() []unitMutant {
 		{"a change may lose the majority", prepare, "; «members <= len(p.servers)/2» {", "false",
 			"cli/TestQuorumChangeKeepsAMajorityWithTheData", "two servers at once:"},
 		{"a wrong address replaces a server", check, "nil && «options.StartsServers»:", "true", "cli/TestQuorumChangeKeepsAMajorityWithTheData", "a wrong address:"},
-		{"a copy replaces its running original", check, "case «former.Inspection != nil» &&", "false", "cli/TestQuorumChangeRefusesACopyWhoseOriginalAnswers", "a copy:"},
+		{"a copy replaces its running original", check, "case «former.Inspection != nil» && former.identity().Set", "false", "cli/TestQuorumChangeRefusesACopyWhoseOriginalAnswers", "a copy:"},
 		{"a server that cannot vote replaces another", check, `; «problem != ""» {`, "false", "cli/TestQuorumChangeRefusesAServerThatCouldNotVote", "with everysec:"},
 		{"a replaced server is listed with its data", check, "case «c.isOutdated(p.servers, seat)»:", "false",
 			"cli/TestQuorumChangeListsAReplacedServerOnlyIfItIsEmpty", "the way back:"},
