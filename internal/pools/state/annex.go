@@ -24,6 +24,8 @@ type Annex struct {
 	Backups *BackupRecord
 	// Processes has hashes of the run ids of a cache's servers. By them, a start tells one that has lost its marker from a stranger.
 	Processes []string
+	// Newcomers has hashes of their names and addresses, so that a start knows those that are down.
+	Newcomers []string
 
 	// The other fields are only set in a durable pool. moves is as in Controller, and the rest as in server.
 	Moves  MoveNames
@@ -69,6 +71,7 @@ func (a Annex) String() string {
 	add(a.Backups != nil, "backups="+a.Backups.word())
 	add(len(a.Routes) > 0, "routes="+a.Routes.word())
 	add(len(a.Processes) > 0, "runs="+strings.Join(a.Processes, ","))
+	add(len(a.Newcomers) > 0, "new="+strings.Join(a.Newcomers, ","))
 	add(a.node != "", "node="+a.node)
 	return text.String()
 }
@@ -92,6 +95,8 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 			a.Awaited = strings.Split(value, ",")
 		case "runs":
 			a.Processes = strings.Split(value, ",")
+		case "new":
+			a.Newcomers = strings.Split(value, ",")
 		case "from":
 			a.Pending.Sources = strings.Split(value, ",")
 		case "to":

@@ -39,6 +39,8 @@ type Final struct {
 	unmarked bool
 	// reached has the arguments of HasReached.
 	reached []string
+	// newcomers is as in state.Annex.
+	newcomers []string
 }
 
 // HasReached names a process that the pool has used without markers, so that it does not count as a stranger. Call it before New.
@@ -89,7 +91,7 @@ func (c *Controller) inherit(s *server) {
 func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
 		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true,
-			routes: previous.routes, reached: previous.reached}
+			routes: previous.routes, reached: previous.reached, newcomers: previous.newcomers}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
 	for _, s := range servers {
@@ -113,6 +115,7 @@ func (c *Controller) Final() *Final {
 	l, _ := c.layout().Compact()
 	f.layout = &l
 	f.id = c.id
+	f.newcomers = c.newcomers()
 	f.allowed = c.allowed
 	f.backups = c.ownBackups()
 	f.routes = c.routes.history

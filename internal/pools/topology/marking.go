@@ -115,6 +115,7 @@ func (c *Controller) markersOf(epoch uint64) *markers {
 			m.Processes = append(m.Processes, processHash(runID))
 		}
 	}
+	m.Newcomers = c.newcomers()
 	if !c.records() {
 		return &markers{common: m}
 	}

@@ -73,6 +73,7 @@ func (u *startup) run() bool {
 	}
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
 	c.limits, c.known = c.agreement.findLimits(seen), u.knownAtStart(seen, last)
+	u.recallNewcomers(seen)
 	c.epoch = max(c.epoch, latestEpoch(seen)) + 1
 	now := c.world.Now()
 	for i, g := range seen {
