@@ -46,7 +46,7 @@ func (g guarded) Present() *copies.Present {
 		now.Access[name] = p.access.Load()
 	}
 	for _, m := range s.members() {
-		server := copies.Server{Replica: m.replica, Down: m.label() == "down"}
+		server := copies.Server{Replica: m.replica, Down: m.label() == "down", Condition: m.condition}
 		if m.pool != nil {
 			server.Server = router.Server{Pool: m.pool.name, Name: m.Name, Address: m.Address, Weight: m.Weight}
 			server.Process = m.facts.Process()

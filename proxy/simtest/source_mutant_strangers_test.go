@@ -23,6 +23,8 @@ func strangerUnitMutants() []unitMutant {
 			"TestStrangerStaysOutUntilAnOperatorEmptiesIt", "the server has"},
 		{"a quorum's server can be adopted", "pools/topology/decide.go", "return «s.quorum» }", "false",
 			"TestNoOperatorGivesAQuorumsServerToACache", "adopt answers"},
+		{"clean deletes on a server of others", "pools/copies/search.go", "s.checkOwner(ctx, conn, n.Address); «err != nil»", "false",
+			"app/TestCleanDeletesNothingOnAServerOfOthers", "of its 2 keys are left"},
 		{"a name identifies a pool", rules, "return «m.ID == c.id»", "true", "TestDumpNeedsAnOperatorOnlyWithAnotherPoolsMarker", "the server has"},
 		{"the highest epoch names the pool", rules, "return «cmp.Compare(claim(a), claim(b))»", "0",
 			"TestStartIsNotMisledByAnotherPoolThatHasGotAnAddress", "server has"},

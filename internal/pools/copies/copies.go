@@ -12,6 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/router"
 )
 
@@ -41,6 +42,8 @@ type Server struct {
 	Replica bool
 	Down    bool
 	Process string // the last known run id, or ""
+	// Condition is why it is out of use.
+	Condition state.Condition
 }
 
 // Primaries returns the servers of a pool, without replicas.

@@ -79,6 +79,9 @@ func (s *copySearch) searchAll(ctx context.Context, nodes []router.Server) ([]ap
 				errs[i] = s.change.Access[s.pool].Do(ctx, n.Address, func(client redisconn.Client) error {
 					conn := client.Conn() // a client would silently reconnect, and then use another database
 					defer func() { _ = conn.Close() }()
+					if err := s.checkOwner(ctx, conn, n.Address); err != nil {
+						return err
+					}
 					return f(i, conn)
 				})
 			})
