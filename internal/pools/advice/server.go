@@ -92,7 +92,7 @@ func ofUse(_ Subject, c state.Condition) string {
 	case state.TakenByOtherPool:
 		return belongsTo(c)
 	case state.QuorumServer:
-		return "has an address that leads to a server of a quorum, which no pool uses or empties. Bring back the node's own server, or correct the address"
+		return "has an address that leads to a server of a quorum, which no cache or durable pool uses or empties. Bring back the node's own server, or correct the address"
 	case state.OtherLayout:
 		return "has another record of the pool's servers than this proxy, so other servers may have its keys now. " +
 			"List all servers of the pool in nodes, then restart Ringmain"
@@ -127,6 +127,10 @@ func ofData(about Subject, c state.Condition) string {
 	case state.ReusedByOtherPool:
 		return takeFromOtherPool(c, empty)
 	case state.Stranger:
+		if c.Keys == 0 {
+			return "has an address that leads to another server now, which is empty, but has had keys without this pool's marker. " +
+				"Bring back the node's own server, or correct the address. If no other application uses that one, run: " + empty
+		}
 		return "has an address that leads to another server now, with keys but without this pool's marker. " +
 			"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
 	case state.ForeignData:

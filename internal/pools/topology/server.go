@@ -75,6 +75,8 @@ type server struct {
 	judged string
 	// foreign is set if it is another pool's, and stranger if the process judged is one, see strangers.go. The server is never up then.
 	foreign, stranger bool
+	// recount is the earliest time at which a stranger's condition gets another number of keys.
+	recount time.Time
 	// adopted is what the operator has decided about this data with "ringmain adopt". It is reset when the server is in use.
 	adopted adoption
 	// emptying is the logged reason of a FLUSHALL that the server has not confirmed yet.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
@@ -42,7 +43,7 @@ func (u *startup) learnProcesses(seen []*findings) {
 }
 
 // isStranger reports whether a server of a cache has keys, although nothing shows that it is the pool's. A stranger stays one while
-// its process runs, even without keys.
+// its process runs, even without keys: its application would lose those that it stores next.
 func (c *Controller) isStranger(i int, g *findings) bool {
 	s := &c.servers[i]
 	switch {
@@ -140,12 +141,25 @@ func (c *Controller) watchStranger(i int) {
 			if g.notice {
 				c.withdrawNotice(i)
 			}
+			c.recountStranger(i, g.keys)
 			return
 		}
 		why = state.Condition{Code: state.AnswersAgain}
 	}
 	s.unknownData, s.adopted, s.retry = false, notAdopted, c.world.Now()
 	c.explainAbsence(i, why)
+}
+
+// recountPause limits how often a busy stranger costs a new plan.
+const recountPause = 10 * time.Second
+
+// recountStranger updates the number of keys that an adoption would delete.
+func (c *Controller) recountStranger(i int, keys int64) {
+	s, now := &c.servers[i], c.world.Now()
+	if why := s.condition; why.Code != state.QuorumServer && why.Keys != keys && !now.Before(s.recount) {
+		why.Keys, s.recount = keys, now.Add(recountPause)
+		c.explainAbsence(i, why)
+	}
 }
 
 // withdrawNotice deletes the notice on a stranger if it is from this fleet. The next inspection repeats it after a failure.

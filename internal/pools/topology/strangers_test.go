@@ -256,6 +256,27 @@ func TestNodeReturnsUnaskedWhenTheStrangerHasLeft(t *testing.T) {
 	})
 }
 
+func TestStatusFollowsTheNumberOfAStrangersKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := withStranger(t)
+		expect := func(want string) {
+			t.Helper()
+			if s.settles(); !strings.Contains(s.status[0].Reason, want) {
+				t.Fatalf("the status lacks %q: %s", want, s.status[0].Reason)
+			}
+		}
+		s.servers[0].data.home["another"] = 1
+		expect("its 2 keys")
+		clear(s.servers[0].data.home)
+		expect("its 2 keys")
+		s.pace.Advance(recountPause)
+		expect("which is empty")
+		if err := s.adopt(true); err != nil || !s.status[0].InUse {
+			t.Errorf("adopted (%v), it has the status %+v", err, s.status[0])
+		}
+	})
+}
+
 func TestAdoptedStrangerKeepsItsDataOnlyWithACompleteRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := withStranger(t)
