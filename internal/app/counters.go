@@ -8,7 +8,9 @@ import (
 )
 
 // HiddenCounters implements api.Counters.
-func (a *App) HiddenCounters() []api.HiddenCounters { return a.quorums.HiddenCounters() }
+func (a *App) HiddenCounters() []api.HiddenCounters {
+	return append(a.quorums.HiddenCounters(), a.pools.BlockedCounters()...)
+}
 
 // AdoptCounters implements api.Counters. Reloads and upgrades wait until it has returned. It continues when ctx ends, because the search
 // through a large pool can outlast a request.

@@ -48,6 +48,10 @@ func TestCountersSurviveTheAdoptionOfAWarmServer(t *testing.T) {
 			proxy := runApp(t, "databases: [0, 1]\n"+topology+pool+counters)
 			proxy.await("has not adopted yet", func() string { return proxy.reply("GET", "n:cold") })
 			proxy.expectWarmCounters("has not adopted yet")
+			if status := proxy.status(); !strings.Contains(status, "New counters are refused") ||
+				strings.Index(status, awaitsAdoption) > strings.Index(status, "ringmain adopt") {
+				t.Errorf("the status does not begin with the counters: %s", status)
+			}
 			proxy.expectPoolStaysUnadopted(false, "run ringmain quorum adopt")
 			if kind != "new fleet" { // which refuses --empty anyway
 				proxy.expectPoolStaysUnadopted(true, "run ringmain quorum adopt")
@@ -83,4 +87,24 @@ func TestAdoptDeletesNoNumberThatIsAheadOfItsCounter(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxy.expect("INCR", "n:3", "[4722]")
+}
+
+// The server has no number yet, but its clients may still count there.
+func TestNoSearchSettlesCountersWhileANewcomerWaits(t *testing.T) {
+	servers, cache, counters := cacheAndCounters(t)
+	for i := range warmCounters {
+		do(t, servers[0].Addr(), fmt.Sprintf("SET ordinary:%d 1", i))
+	}
+	proxy := runApp(t, "topology: {sole_proxy: true}\n"+cache+counters)
+	proxy.await("New counters are refused", proxy.status)
+	if _, err := proxy.pools.FindCounters(t.Context(), false, "n:*", func([]byte) bool { return true }, func(string) {}); err == nil {
+		t.Error("the search counts as complete")
+	}
+	if got := proxy.record(); strings.Contains(got, "pattern") {
+		t.Errorf("the pattern is settled: %s", got)
+	}
+	if err := proxy.pools.Operator().Adopt(t.Context(), "main", true); err != nil {
+		t.Fatal(err)
+	}
+	proxy.await("pattern", proxy.record)
 }

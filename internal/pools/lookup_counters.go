@@ -195,6 +195,9 @@ func (all *Pools) FindCounters(ctx context.Context, everywhere bool, match strin
 	if err == nil && mayLoseFleet && !everywhere {
 		err = errors.New("a pool may have no fleet")
 	}
+	if err == nil && !everywhere && slices.ContainsFunc(all.counterPools(), (*pool).mayHaveNewcomers) {
+		err = errors.New("clients may still count on a server that its pool has not adopted")
+	}
 	return len(names), err
 }
 

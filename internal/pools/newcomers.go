@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
@@ -41,6 +42,12 @@ func (p *pool) newcomers() []state.Listed {
 	return p.all.patterns.Newcomers(p.name)
 }
 
+// mayHaveNewcomers reports whether the pool of a sole proxy has some, or has yet to examine its servers.
+func (p *pool) mayHaveNewcomers() bool {
+	sole, ok := p.rerouter.(*rerouting.Sole)
+	return ok && (!sole.IsServed() || len(sole.Newcomers()) > 0)
+}
+
 // holdsMisplacedKeys reports whether a new fleet does not start because of its servers' keys. Only its coordinator knows that.
 func (p *pool) holdsMisplacedKeys() bool {
 	f, inFleet := p.rerouter.(*fleet.Fleet)
@@ -68,6 +75,16 @@ func (all *Pools) Newcomer(loop ioloop.Loop, name string) (pool, node string) {
 		}
 	}
 	return "", ""
+}
+
+// BlockedCounters names a newcomer of each pool that has any, if counters are routed there.
+func (all *Pools) BlockedCounters() (list []api.HiddenCounters) {
+	for _, p := range all.counterPools() {
+		if waiting := p.newcomers(); len(waiting) > 0 {
+			list = append(list, api.HiddenCounters{Newcomer: api.Newcomer{Pool: p.name, Node: waiting[0].Name}})
+		}
+	}
+	return list
 }
 
 // NumbersOfNewcomers implements quorums.CounterPools.

@@ -161,19 +161,22 @@ func (all *Quorums) compare(ctx context.Context, s *setup, names []string, reach
 			list, valid = append(list, &counterPair{name: name, keys: k}), append(valid, name)
 		}
 	}
-	for i, n := range all.pools.NumbersOfNewcomers(ctx, valid) {
-		list[i].number = n
-	}
-	return list, all.onQuorums(ctx, list, func(c *counterPair, done func()) {
+	if err := all.onQuorums(ctx, list, func(c *counterPair, done func()) {
 		q := c.keys.quorum
 		q.counters.Inspect(&c.keys.settings, c.name, func(r counter.Register, err error) {
 			c.register, c.err = r, err
 			all.pools.Number(q.loop, c.name, reach, func(n patterns.Number) {
-				c.number = n.With(c.number)
+				c.number = n
 				done()
 			})
 		})
-	})
+	}); err != nil {
+		return nil, err
+	}
+	for i, n := range all.pools.NumbersOfNewcomers(ctx, valid) { // last, because Number skips a server as soon as it is one
+		list[i].number = list[i].number.With(n)
+	}
+	return list, nil
 }
 
 // onQuorums calls begin for each counter on the event loop of its quorum, and waits until all have called done. If ctx ends first, the

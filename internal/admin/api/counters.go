@@ -23,7 +23,12 @@ type HiddenCounters struct {
 	Quorum string
 	// Pool is set instead of all others if its proxies have had counters lately, and this one has none.
 	Pool string
+	// Newcomer is set instead of all others if new counters are refused until a pool has adopted a server.
+	Newcomer Newcomer
 }
+
+// Newcomer names a node with data that its pool has never used.
+type Newcomer struct{ Pool, Node string }
 
 // Adoption is the result of AdoptCounters.
 type Adoption struct {

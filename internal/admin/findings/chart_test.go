@@ -121,7 +121,8 @@ func troublesOfKinds() []func(*Reading) {
 			r.Pools[0].Servers[0].Limits = []api.ServerLimit{{Text: "refuses HELLO.", StopsMove: true}, {Text: "does not show some settings."}}
 		},
 		func(r *Reading) {
-			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}, Behind: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"}}
+			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}, Behind: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"},
+				{Newcomer: api.Newcomer{Pool: "main", Node: "a"}}}
 		},
 		func(r *Reading) {
 			reporting("a", ServerReading{OOM: 1})(r)

@@ -67,6 +67,7 @@ func Diagnose(before, r *Reading) (list []Finding) {
 	}
 	list = append(list, diagnoseStalls(r.Stalls, steps)...) // first among equals, because it can be the cause of the others
 	list = append(list, diagnoseStore(r)...)
+	list = append(list, diagnoseNewcomers(r)...) // before the pools, whose advice is refused until then
 	for _, p := range r.Pools {
 		list = append(list, diagnosePool(before, r, p)...)
 	}

@@ -35,6 +35,18 @@ func diagnoseHiddenCounters(r *Reading) (list []Finding) {
 	return list
 }
 
+// diagnoseNewcomers finds the servers that keep new counters from starting.
+func diagnoseNewcomers(r *Reading) (list []Finding) {
+	for _, h := range r.HiddenCounters {
+		if n := h.Newcomer; n.Pool != "" {
+			list = append(list, Finding{Level: LevelCritical, Kind: KindCountersUnadopted, Pool: n.Pool, Nodes: []string{n.Node},
+				Text: fmt.Sprintf("New counters are refused: their numbers may be on node %s, which pool %s has not adopted yet.", n.Node, n.Pool),
+				todo: say("While that node answers, first run " + r.Site.Command("quorum adopt") + ", and then " + r.Site.MemberCommand("adopt "+n.Pool) + ".")})
+		}
+	}
+	return list
+}
+
 func enumerateGlobs(globs []string) string {
 	var quoted []string
 	for _, glob := range globs {
