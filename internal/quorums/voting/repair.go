@@ -90,6 +90,8 @@ func (r *repair) handleMark(reply []byte, failed string) {
 		r.s.unknownData, r.s.problem = true, hasData
 		r.end()
 		r.s.logState()
+	case q.Refill == nil: // a reload has turned repairs off meanwhile
+		r.end()
 	case answer != markTaken: // another proxy is repairing the server, or has repaired it
 		r.end()
 		r.s.examine()

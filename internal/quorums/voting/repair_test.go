@@ -148,6 +148,18 @@ func TestServerIsNotRepairedIfRepairIsOff(t *testing.T) {
 	f.expectBarred(1, Register, noIdentity)
 }
 
+func TestRepairEndsIfItIsTurnedOffBeforeItCopies(t *testing.T) {
+	f := newRepairFixture(t, 3)
+	f.restart(1, map[string]string{})
+	f.models[1].silent = true
+	f.set.startRepair()
+	f.set.Refill = nil
+	f.models[1].answer()
+	if f.models[1].keys[RepairKey] == "" || f.set.repair != nil {
+		t.Errorf("the server has %q, and the repair is %+v", f.models[1].keys, f.set.repair)
+	}
+}
+
 // Two of five servers have lost their data. One of them cannot be repaired, but the other one must be.
 func TestFailingRepairDoesNotBlockOthers(t *testing.T) {
 	for _, test := range []struct {
