@@ -266,6 +266,15 @@ func TestExtensionWaitsForAMajorityThatIsJustBeingExamined(t *testing.T) {
 	s.expect("a new proxy", s.startSidecar(s.file), "RINGMAIN.EXTEND lock:a t PX 1000", ":1")
 }
 
+func TestExtensionOfANewProxyWaitsForTheSlowServerThatHasTheLock(t *testing.T) {
+	s := newStage(t, voting.FsyncAlways)
+	first := s.proxyWith(s.file)
+	s.cut(first, s.c)
+	s.expect("A and B", first, "SET lock:a t NX PX 1000", "+OK")
+	s.b.slowness = 80 * time.Millisecond
+	s.expect("a proxy that has only examined A and C", s.proxyWith(s.file), "RINGMAIN.EXTEND lock:a t PX 1000", ":1")
+}
+
 func TestHeldLockOutlastsTheNewsOfAReplacedServer(t *testing.T) {
 	for line, want := range map[string]string{"RINGMAIN.EXTEND lock:a t PX 1000": ":1", "GET lock:a": "$1\r\nt", "DELIFEQ lock:a t": ":1"} {
 		s := newStage(t, voting.FsyncAlways)

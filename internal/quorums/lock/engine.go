@@ -50,6 +50,7 @@ type Engine struct {
 	// waitingBytes and pendingBytes are the estimated memory that these clients and releases need.
 	waitingBytes, pendingBytes int
 	pace                       pace
+	started                    time.Duration // monotonic
 	stats                      Stats
 	listing                    bool // a List is in progress
 }
@@ -58,7 +59,7 @@ type Engine struct {
 // If fences is nil, locks have no fencing numbers.
 func New(s Settings, servers Servers, clock voting.Clock, random *rand.Rand, fences Fences) *Engine {
 	e := &Engine{
-		settings: s, servers: servers, clock: clock, random: random, fences: fences, majority: servers.Len()/2 + 1,
+		started: clock.Now().Monotonic, settings: s, servers: servers, clock: clock, random: random, fences: fences, majority: servers.Len()/2 + 1,
 		cache: map[string]*cachedLock{}, waiters: map[string]*waitQueue{},
 	}
 	e.gate = gate{queues: map[string][]*task{}, capacity: newCapacity(clock, func() bool { return e.hasMajority(voting.Vote) })}

@@ -225,12 +225,27 @@ func (x *extension) decide() {
 		x.end(failed("UNCERTAIN a server has been replaced meanwhile"))
 	case count[extendDone] > 0 && slices.ContainsFunc(x.unasked, x.e.mayVote): // one server has returned, and another has just failed
 		x.repeat(x.e.expectedRound())
+	case count[extendDone] > 0 && len(x.unasked) > 0 && x.e.isStarting(): // the first servers to answer may include one that lacks the lock
+		x.decided = true
+		x.awaitUnasked()
 	case count[extendDone]+count[extendUnknown] == 0:
 		x.end(failed(x.e.refusalOf(x.r.Keys)))
 	default:
 		x.end(x.uncertain())
 	}
 }
+
+// awaitUnasked repeats the extension when a new proxy has examined a further server, or has had the time.
+func (x *extension) awaitUnasked() {
+	if x.e.isStarting() && !slices.ContainsFunc(x.unasked, x.e.mayVote) {
+		x.e.clock.After(majorityCheckEvery, x.awaitUnasked)
+		return
+	}
+	x.repeat(x.e.expectedRound())
+}
+
+// isStarting reports whether a healthy server may not have been examined yet.
+func (e *Engine) isStarting() bool { return e.clock.Now().Monotonic-e.started < voting.ReconnectTime }
 
 // repeat begins again after servers have stored the new TTL. So no error may say that nothing has changed.
 func (x *extension) repeat(expected time.Duration) {
