@@ -145,7 +145,7 @@ func TestScriptIsLoadedAgainIfLoadWasNotSent(t *testing.T) {
 }
 
 // noNotes is the reply of a server that has neither a script nor notes on it.
-const noNotes = "*5\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n"
+const noNotes = "*6\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n"
 
 func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
 	sc := newScriptScene(t, 2)
@@ -154,16 +154,16 @@ func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
 		notes                  string // the reply about the script and its notes, or "" if the proxy must not ask
 		runs                   bool
 	}{
-		{"a missing script", "1", "x", "00000", true},
-		{"a plain script", "1", "x", "10000", true},
+		{"a missing script", "1", "x", "000000", true},
+		{"a plain script", "1", "x", "100000", true},
 		{"the same again", "1", "k*", "", true},
-		{"a command as an argument", "1", "DBSIZE", "10001", false},
-		{"a search that may not be reached", "2", "k*", "11000", true},
-		{"after a refusal", "2", "k", "11001", false},
-		{"a certain search", "3", "k", "11100", false},
-		{"the same with a hash tag", "3", "{t}*", "11100", true},
-		{"another plain script", "4", "x", "10000", true},
-		{"the same, later", "4", "x", "10001", false},
+		{"a command as an argument", "1", "DBSIZE", "100010", false},
+		{"a search that may not be reached", "2", "k*", "110000", true},
+		{"after a refusal", "2", "k", "110010", false},
+		{"a certain search", "3", "k", "111000", false},
+		{"the same with a hash tag", "3", "{t}*", "111000", true},
+		{"another plain script", "4", "x", "100000", true},
+		{"the same, later", "4", "x", "100010", false},
 	} {
 		if strings.HasSuffix(step.what, "later") {
 			sc.loop.now = sc.loop.now.Add(time.Second)
@@ -173,7 +173,7 @@ func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
 			t.Fatalf("%s: the session has left %q", step.what, left)
 		} else if left != "" {
 			sc.sent[0].takeOutput()
-			sc.answers(0, "*5\r\n:"+strings.Join(strings.Split(step.notes, ""), "\r\n:")+"\r\n")
+			sc.answers(0, "*6\r\n:"+strings.Join(strings.Split(step.notes, ""), "\r\n:")+"\r\n")
 			sc.sends(left)
 		}
 		if sent := sc.sent[0].takeOutput(); (sent == call) != step.runs {

@@ -84,7 +84,7 @@ func (w *serverConn) handlesRequests() {
 		text = rest
 		request := strings.Join(words, " ")
 		switch {
-		case strings.HasPrefix(request, "SCRIPT EXISTS ") && len(words) == 7: // for the notes on an unknown script
+		case strings.HasPrefix(request, "SCRIPT EXISTS ") && len(words) == 8: // for the notes on an unknown script
 			w.replies(noNotes)
 		case request == "HELLO 3":
 			w.replies("%0\r\n")

@@ -28,8 +28,9 @@ type analysis struct {
 	// searches is set if one of the commands in names concerns keys that it does not name, see search.go. sweeps is set if it lists
 	// or deletes them.
 	searches, sweeps bool
-	// alwaysSearches is set if every call reaches such a command, unless it fails before.
-	alwaysSearches bool
+	// alwaysSearches is set if every call reaches such a command, unless it fails before. alwaysWide is set if that has no pattern, or a
+	// constant one without a hash tag.
+	alwaysSearches, alwaysWide bool
 	// leavesDatabase is set if one of them names a database, see databases.go.
 	leavesDatabase bool
 	// flushes has the flushes in names, see flush.go. If anyName is set, it has all that the text has in quotes.
@@ -476,6 +477,7 @@ func (w *walker) command(list []ast.Expr) {
 	if !w.branches {
 		w.sureFlushes = w.flushes
 		w.alwaysSearches = w.alwaysSearches || isSearch(cmd)
+		w.alwaysWide = w.alwaysWide || isSearch(cmd) && isWide(cmd, args.texts)
 	}
 	w.anyServer = w.anyServer && keyless(cmd) && runsAnywhere(cmd)
 	if cmd.IsContainer() && !keyless(cmd) {

@@ -23,10 +23,11 @@ const (
 	noteAlwaysSearches                   // each call searches, and the text makes no hash tag
 	noteLeavesDatabase                   // see databases.go
 	noteRefused                          // a guard has refused one of its searches or flushes
+	noteAlwaysWide                       // each call searches keys with any hash tag
 )
 
 // noteWords has the text of each note, by the number of its bit. All releases must agree on them.
-var noteWords = [...]string{"searches", "always searches", "names a database", "was refused"}
+var noteWords = [...]string{"searches", "always searches", "names a database", "was refused", "always searches widely"}
 
 // scripts returns the texts of the notes on a digest.
 func (set notes) scripts(d Digest) (texts []string) {
@@ -52,6 +53,9 @@ func (k *Known) notesOn(s *Script) (set notes) {
 	}
 	if a.alwaysSearches && !mayMakeTag.MatchString(s.Body) {
 		set |= noteAlwaysSearches
+	}
+	if a.alwaysWide {
+		set |= noteAlwaysWide
 	}
 	if a.leavesDatabase {
 		set |= noteLeavesDatabase
@@ -211,15 +215,15 @@ func (g *Planner) mayRefuse(s Session, key []byte) bool {
 }
 
 // needsText reports whether a call of a script with these notes must not run without a guard: one has refused the script, or would
-// refuse this call, which has no hash tag to search within. args are its keys and further arguments.
+// refuse this call, whose search no hash tag narrows. args are its keys and further arguments.
 func (g *Planner) needsText(s Session, set notes, keys *locate.Keys, args [][]byte) bool {
 	if set&noteRefused != 0 {
 		return g.mayRefuse(s, keys.First)
 	}
 	c := s.Checker()
 	hasTag := func(arg []byte) bool { return len(c.Snapshot.HashedPart(c.Scope, arg)) < len(arg) }
-	return set&noteAlwaysSearches != 0 && keys.Found && g.refusesSearches(c, keys.First) &&
-		!c.Snapshot.IsAnchored(c.Scope, keys.First) && !slices.ContainsFunc(args, hasTag)
+	isWide := set&noteAlwaysWide != 0 || set&noteAlwaysSearches != 0 && !slices.ContainsFunc(args, hasTag)
+	return isWide && keys.Found && g.refusesSearches(c, keys.First) && !c.Snapshot.IsAnchored(c.Scope, keys.First)
 }
 
 // spellsSearch reports whether a script that takes its commands from these arguments may search.

@@ -1,6 +1,7 @@
 package scripts
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -41,6 +42,14 @@ var (
 func isSearch(cmd *command.Command) bool {
 	_, found := searchPatterns[cmd.Name]
 	return found
+}
+
+// isWide reports whether a command that searches can match keys with any hash tag. args has nil for unknown arguments.
+func isWide(cmd *command.Command, args [][]byte) bool {
+	if cmd.Name != "keys" {
+		return searchPatterns[cmd.Name] == ""
+	}
+	return len(args) > 1 && bytes.Contains(args[1], []byte("*")) && !bytes.Contains(args[1], []byte("{"))
 }
 
 // searchCheck returns the check for a command that searches, and "" for others.
