@@ -4,7 +4,7 @@ import "slices"
 
 // Reasons why a server must not take part in the quorum, although it has an identity.
 const (
-	emptyIt            = "empty it (FLUSHALL) to have it repaired, which deletes only its own copy of the locks and counters"
+	emptyIt            = "empty it (FLUSHALL, or start it without its appendonlydir) to have it repaired, which deletes only its own copy of the locks and counters"
 	startedWithoutFile = "was started without appendonly and may lack acknowledged writes: " + emptyIt
 )
 
