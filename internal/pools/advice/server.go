@@ -131,7 +131,11 @@ func ofData(about Subject, c state.Condition) string {
 			return "has an address that leads to another server now, which is empty, but has had keys without this pool's marker. " +
 				"Bring back the node's own server, or correct the address. If no other application uses that one, run: " + empty
 		}
-		return "has an address that leads to another server now, with keys but without this pool's marker. " +
+		refused := ""
+		if c.Detail != "" {
+			refused = "They cannot be adopted: " + c.Detail + ". "
+		}
+		return "has an address that leads to another server now, with keys but without this pool's marker. " + refused +
 			"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
 	case state.ForeignData:
 		others := "delete the others"

@@ -186,6 +186,14 @@ func (s situation) ofStranger() state.Condition {
 	return s.withData(state.Condition{Code: state.Stranger})
 }
 
+// withoutRecord is the condition after a refused adoption. A stranger stays one, so that nobody takes its keys for the pool's.
+func (s situation) withoutRecord(why string) state.Condition {
+	if s.stranger {
+		return s.withData(state.Condition{Code: state.Stranger, Detail: why})
+	}
+	return s.withData(state.Condition{Code: state.Stale, Detail: why})
+}
+
 // foreignData is the condition for data that may belong to another application.
 func (s situation) foreignData() state.Condition {
 	if s.refugeKeys {

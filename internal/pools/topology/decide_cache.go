@@ -96,7 +96,7 @@ var cacheTable = table{
 		when: func(s situation) bool { return s.adopted == adoptData && s.recordLost != "" },
 		do:   awaitOperator,
 		waits: func(s situation) state.Condition {
-			return s.withData(state.Condition{Code: state.Stale, Detail: s.recordLost})
+			return s.withoutRecord(s.recordLost)
 		},
 	},
 	{
@@ -159,7 +159,7 @@ var cacheTable = table{
 		},
 		do: awaitOperator,
 		waits: func(s situation) state.Condition {
-			return s.withData(state.Condition{Code: state.Stale, Detail: cmp.Or(s.recordLost, recordBegunLate)})
+			return s.withoutRecord(cmp.Or(s.recordLost, recordBegunLate))
 		},
 	},
 	{

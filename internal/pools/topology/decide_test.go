@@ -88,7 +88,7 @@ func TestEachRowForCaches(t *testing.T) {
 			{"a quorum's", situation{quorum: true, stranger: true, adopted: adoptEmpty}, awaitOperator, "server of a quorum"},
 			{"a stranger", situation{stranger: true, foreignMarker: true, flush: true, keys: 7}, awaitOperator, "--empty (to delete its 7 keys"},
 			{"used by others meanwhile", situation{stranger: true, adopted: adoptData, refugeKeys: true}, awaitOperator, "foreign keys"},
-			{"adopted without a record", situation{stranger: true, adopted: adoptData, flush: true}, awaitOperator, recordBegunLate},
+			{"adopted without a record", situation{stranger: true, adopted: adoptData, flush: true, keys: 7}, awaitOperator, recordBegunLate},
 			{"adopted", situation{stranger: true, adopted: adoptData, flush: true, complete: true}, useAndSweep, ""},
 			{"restarted", situation{stranger: true, adopted: adoptData, recordLost: flushedByClient}, emptyOutdated, "restarted"},
 			{"another pool's", situation{otherPool: poolX, adopted: adoptEmpty}, awaitOperator, "delete the key " + state.MarkerKey},

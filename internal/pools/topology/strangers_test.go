@@ -290,7 +290,7 @@ func TestAdoptedStrangerKeepsItsDataOnlyWithACompleteRecord(t *testing.T) {
 		if s.adopt(false) == nil {
 			t.Error("it is adopted without a record")
 		}
-		s.expectOut(state.Stale, func() bool { return len(s.servers[0].data.home) == 1 })
+		s.expectOut(state.Stranger, func() bool { return len(s.servers[0].data.home) == 1 })
 	})
 }
 
