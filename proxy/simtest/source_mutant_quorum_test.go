@@ -37,8 +37,10 @@ func quorumMutants() []unitMutant {
 		{"a new vote hides an extension", acquire, "; «before == 0» ||", "true", reboot, "is not extended"},
 		{"an extension does not wait for a majority", extend, "if «e.gate.capacity.awaitsMajority()» {", "false",
 			"TestExtensionWaitsForAMajorityThatIsJustBeingExamined", "a new proxy:"},
-		{"an extension does without a server that has returned", extend, "«slices.ContainsFunc(x.unasked, x.e.mayVote)»", "false",
+		{"an extension does without a server that has returned", extend, "&& «slices.ContainsFunc(x.unasked, x.e.mayVote)»:", "false",
 			"TestExtensionTurnsToAServerThatHasJustReturned", "while C returns"},
+		{"a new proxy's extension does without a slow server", extend, "&& «x.e.isStarting()»:", "false",
+			"TestExtensionOfANewProxyWaitsForTheSlowServerThatHasTheLock", "only examined"},
 		{"a server votes although it has dropped writes", "quorums/voting/examine.go", "if «f.hasDroppedWrites» {", "false",
 			"TestServerThatHasDroppedWritesFromItsFileWaitsForTheirLocks", "is barred because"},
 

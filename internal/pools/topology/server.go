@@ -138,7 +138,8 @@ const (
 // published returns the condition for plans and operators.
 func (s *server) published() state.Condition {
 	c := s.condition
-	c.Unadopted, c.Newcomer = s.unknownData, s.newcomer && s.runID == ""
+	c.Unadopted = s.unknownData
+	c.Newcomer = s.newcomer && s.runID == ""
 	if c.StrangerID = ""; s.stranger {
 		c.StrangerID = s.judged
 	}

@@ -304,6 +304,7 @@ func TestCountersDoNotWaitForAHangingServer(t *testing.T) {
 func TestExtensionTurnsToAServerThatHasJustReturned(t *testing.T) {
 	s := newStage(t, voting.FsyncAlways)
 	p := s.proxyWith(s.file)
+	s.pass(voting.ReconnectTime)
 	s.expect("all servers", p, "SET lock:a t NX PX 1000", "+OK")
 	s.pass(time.Millisecond)
 	s.stopServer(s.c)
