@@ -297,7 +297,7 @@ func TestGuardedScriptWorksWhenItIsLoadedAgainAfterAFlushElsewhere(t *testing.T)
 	expect(t, "EVALSHA in a transaction", got, "*1\r\n:2\r\n")
 }
 
-func TestUndeclaredKeyWrittenInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T) {
+func TestUndeclaredKeyUsedInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	incr := []string{"EVAL", incrArgument, "1", "{x}", "{x}n"}
@@ -312,12 +312,16 @@ func TestUndeclaredKeyWrittenInAnOutageIsNotOldWhenItsOwnerReturns(t *testing.T)
 		"script":              {[][]string{incr}, true, true},
 		"transaction":         {[][]string{{"MULTI"}, incr, {"EXEC"}}, true, true},
 		"function":            {[][]string{function}, true, true},
-		"no undeclared write": {[][]string{get, declared, {"FCALL", "peek", "1", "{x}", "get", "{x}n"}}, true, false},
+		"script that reads":   {[][]string{get}, true, true},
+		"function that reads": {[][]string{{"FCALL", "peek", "1", "{x}", "get", "{x}n"}}, true, true},
+		"declared keys":       {[][]string{declared}, true, false},
 
 		"script without strict_keys":              {[][]string{incr}, false, true},
 		"transaction without strict_keys":         {[][]string{{"MULTI"}, incr, {"EXEC"}}, false, true},
 		"function without strict_keys":            {[][]string{function}, false, true},
-		"no undeclared write without strict_keys": {[][]string{get, declared, {"FCALL_RO", "peek", "1", "{x}", "get", "{x}n"}}, false, false},
+		"script that reads without strict_keys":   {[][]string{get}, false, true},
+		"function that reads without strict_keys": {[][]string{{"FCALL_RO", "peek", "1", "{x}", "get", "{x}n"}}, false, true},
+		"declared keys without strict_keys":       {[][]string{declared}, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newOutageTest(t, func(cfg *config.Config) { mainPool(cfg).StrictKeys = c.strict })
