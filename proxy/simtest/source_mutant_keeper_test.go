@@ -19,7 +19,7 @@ func keeperMutants() []unitMutant {
 			"TestKeeperRestoresADeletedRecord", "the servers were initialised"},
 		{"the keeper changes servers without a record", keeper, "record.store(ctx, k.history); «err != nil» {", "false", changes, "settings that are not recorded"},
 		{"the keeper waits for the new max_ttl", record, "if «other != hash» {", "other == hash", changes, "has a quarantine of"},
-		{"the keeper forgets settings that a server has", keeper, "«err != nil || len(k.history) == 1» {", "len(k.history) == 1", changes, "has a quarantine of"},
+		{"the keeper forgets settings that a server has", keeper, "«err != nil || len(k.history) == 1» {", "len(k.history) == 1", changes, "while a server misses the change"},
 		{"the keeper is ready during a quarantine", keeper, "case «found.Quarantine() > 0»:", "false", changes, "after a further change"},
 		{"a change without locks sets a quarantine", "quorums/voting/change.go", "«change», 7,", `"redis.call('SET', KEYS[3], '1', 'PX', ARGV[3]) " + change`,
 			"kube/" + changes, "without earlier locks"},

@@ -51,9 +51,12 @@ func (s *stage) cut(p *sidecar, server *model) {
 	w.lose(w.connection)
 }
 
-// replaceC returns the file in which a new server has the seat of C.
+// replaceC returns the file in which a new server has the seat of C. Its repair alone would bar C, and so hide faults of the change.
 func (s *stage) replaceC() (next siteFile, d *model) {
 	d = s.newServer(2)
+	for _, server := range s.servers {
+		server.hidesRepairs = true
+	}
 	return s.file.with(2, d), d
 }
 

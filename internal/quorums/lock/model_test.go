@@ -32,6 +32,8 @@ type model struct {
 	registers *registers.Acceptor
 	// isStopped is set while the server refuses connections.
 	isStopped bool
+	// hidesRepairs keeps the numbers of repairs from the proxies, so that only the turns of a change can bar a server.
+	hidesRepairs bool
 
 	// Faults for mutants.
 	plainDelete bool // release deletes any lock
@@ -84,6 +86,9 @@ func (s *model) dump() map[string]entry {
 }
 
 func (s *model) get(key string) (string, bool) {
+	if s.hidesRepairs && (key == voting.FloorKey || key == voting.RepairsKey) {
+		return "", false
+	}
 	if floor, ok := s.registers.Keys[key]; ok && key == voting.FloorKey {
 		return floor, true
 	}
