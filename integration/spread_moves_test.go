@@ -56,7 +56,10 @@ func changeSpreadAndNodes(t *testing.T, p *managedPool, s []*redistest.Server) {
 	load.during("a node joins after a restart", s, func() { p.change(all, more) })
 	p.expectAnchor(anchor, s)
 	rest := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return strings.HasPrefix(n, anchor) })
-	load.during("the anchor leaves", s, func() { p.change(rest, "spread: []") })
+	load.during("the anchor leaves", s, func() {
+		p.change(rest, "spread: []") // after quick restarts, a fleet begins the move only some seconds later
+		p.await("another node is the anchor", func() bool { return p.http.poolState(t).Spread.Anchor != anchor })
+	})
 	p.expectAnchor(p.http.poolState(t).Spread.Anchor, s)
 	load.during("all keys are spread", s, func() { p.change(rest) })
 	if got := serversWith(t, s, 0, "list:"); len(got) != 3 {
