@@ -155,7 +155,14 @@ func (u *quorumUpdate) apply(ctx context.Context) error {
 		return nil
 	}
 	u.isApplied = true // also if only the reply is lost
-	return u.set(ctx, u.plan.Apply)
+	err := u.set(ctx, u.plan.Apply)
+	if err == nil && (voting.Change{From: u.before.sharedSettings(), To: u.after.sharedSettings()}).AddsKeys() {
+		select { // so that the new keys can be used when the installation has ended
+		case <-ctx.Done():
+		case <-time.After(voting.ReadingTime):
+		}
+	}
+	return err
 }
 
 func (u *quorumUpdate) takeBack(ctx context.Context) error {
