@@ -143,7 +143,7 @@ func (c *Coordinator) Resumed() state.Declaration { return c.declarationOf(c.Pla
 
 func (c *Coordinator) declarationOf(p *state.Plan) state.Declaration {
 	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed, Backups: p.Backups,
-		Routes: p.Routes, DeletesOutdated: p.DeletesOutdated}
+		Routes: p.Routes, DeletesOutdated: p.DeletesOutdated, Rosters: p.Rosters}
 }
 
 // Lost reports whether this proxy is no longer the coordinator.
@@ -175,7 +175,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 	c.storePlan(func(p *state.Plan) {
 		p.Servers = state.UnusedServers(l)
 		p.Change = nil
-		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups, Routes: p.Routes}
+		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups, Routes: p.Routes, Rosters: p.Rosters}
 		p.Declare(c.declared, c.set.Refuge)
 	})
 }

@@ -33,8 +33,11 @@ func OutsidersIn(clientList string) (found []state.Outsider) {
 // under the name of an earlier release, and outsiders, which do not tell their release.
 func EarlierProxiesIn(clientList string, format int) (hosts []string) {
 	knowing := remote.CountingPlansName
-	if format >= state.DatabasesFormat {
+	switch {
+	case format >= state.RosterFormat:
 		knowing = remote.PlansName
+	case format >= state.DatabasesFormat:
+		knowing = remote.DatabasesPlansName
 	}
 	var addresses []string
 	for _, conn := range remote.ConnsIn(clientList) {

@@ -122,6 +122,9 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	// Terms and epochs continue to grow, because they show which connections are older.
 	next := state.Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: state.UnusedServers(l)}
 	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed, Backups: latest.Backups, Routes: latest.Routes}, set.Refuge)
+	if set.Refuge != 0 {
+		next.Rosters = latest.Rosters.Inherited()
+	}
 	next.Patterns = latest.Patterns
 	next.KnowsPatterns = latest.KnowsPatterns
 	if latest.Suits(set.Hashing, set.Refuge) { // a proxy that is cut off may still get permits from these

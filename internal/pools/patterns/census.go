@@ -49,7 +49,7 @@ func takeCensus(clientLists []string) census {
 		proxies := 0
 		for _, conn := range remote.ConnsIn(list) {
 			switch host := hostOf(conn.Address); {
-			case strings.HasPrefix(conn.Name, remote.PlansName):
+			case strings.HasPrefix(conn.Name, remote.DatabasesPlansName):
 				proxies++
 				c.addObjections(conn.Name, host)
 			case strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName:

@@ -17,7 +17,10 @@ const (
 )
 
 // PlansName states the latest format that the proxy knows. To all releases, it is a claim without slots, and further slots can follow.
-const PlansName = CountingPlansName + "+5"
+const PlansName = DatabasesPlansName + "+6"
+
+// DatabasesPlansName is the PlansName of 0.7.0, which recognises later releases by this prefix.
+const DatabasesPlansName = CountingPlansName + "+5"
 
 // CountingPlansName is the PlansName of 0.5.0 and 0.6.0, which recognise later releases by this prefix.
 const CountingPlansName = ClaimPrefix + "format-3"

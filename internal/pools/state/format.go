@@ -2,7 +2,7 @@ package state
 
 // Format is the latest version of all that this release stores about a pool: markers, plans and registers. 1 is the format of 0.3.0, and
 // of all that states no version. A pool only gets a higher one when it uses a feature that the former format cannot describe.
-const Format = DatabasesFormat
+const Format = RosterFormat
 
 const (
 	// ReplicasFormat is the first Format with replicas.
@@ -13,6 +13,8 @@ const (
 	SpreadFormat = 4
 	// DatabasesFormat is that of a cache for as long as it reroutes further databases than 0.
 	DatabasesFormat = 5
+	// RosterFormat is that of a cache whose proxies give their permits back, see RosterPhase. It includes formats 4 and 5.
+	RosterFormat = 6
 )
 
 // CountingRelease is the first release that knows CountingFormat.

@@ -204,6 +204,8 @@ type Declaration struct {
 	Epoch uint64
 	// Allowed is the highest format that the pool may use, or 0 for ReplicasFormat.
 	Allowed int
+	// Rosters is NoRosters, except in a cache of a fleet.
+	Rosters RosterPhase
 	// Backups is nil until the first backup or restore. It is shared, and must not be changed.
 	Backups *BackupRecord
 	// Routes has the routes with which the pool has been used. DeletesOutdated is set while a cache deletes keys after a Detour.

@@ -37,6 +37,8 @@ type Plan struct {
 	Recorded uint64 `json:"recorded,omitempty"`
 	// Allowed is as in Declaration. A coordinator of 0.4.0 leaves it out.
 	Allowed int `json:"allowed,omitempty"`
+	// Rosters is as in Declaration.
+	Rosters RosterPhase `json:"rosters,omitempty"`
 	// Backups is as in Declaration. A coordinator of 0.5.0 leaves it out.
 	Backups *BackupRecord `json:"backups,omitempty"`
 	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
@@ -154,7 +156,7 @@ func (p *Plan) Suits(own Hashing, refuge int) bool {
 func (p *Plan) Declare(d Declaration, refuge int) {
 	p.ID = d.ID
 	p.Recorded = d.Epoch
-	p.Allowed = d.Allowed
+	p.Allowed, p.Rosters = d.Allowed, d.Rosters
 	p.Backups = d.Backups
 	p.Routes, p.DeletesOutdated = d.Routes, d.DeletesOutdated
 	p.Anchor = d.Layout.AnchorName()

@@ -25,6 +25,14 @@ func (p *Plan) HasReplicas() bool {
 
 // NeededFormat returns the earliest format that can describe the plan.
 func (p *Plan) NeededFormat() int {
+	if p.HasRosters() {
+		return RosterFormat
+	}
+	return p.FormatWithoutRosters()
+}
+
+// FormatWithoutRosters is NeededFormat without regard to Plan.Rosters.
+func (p *Plan) FormatWithoutRosters() int {
 	if p.anyDatabases(func(d router.Databases) bool { return d != 0 }) {
 		return DatabasesFormat
 	}

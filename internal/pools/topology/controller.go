@@ -43,6 +43,8 @@ type Controller struct {
 	started bool   // the first view is in use
 	// allowed is as in state.Declaration. Operators can change it, see format.go.
 	allowed int
+	// rosters is as in state.Declaration. Operators can change it, see format_rosters.go.
+	rosters state.RosterPhase
 	// backups is as in state.Declaration, but may be of another pool. Requests replace it, see backups.go.
 	backups *state.BackupRecord
 
@@ -96,7 +98,7 @@ func New(set Settings, world World) *Controller {
 		c.recorder = &refugeRecords{c: c}
 		resumed := set.Fleet.Coordinator.Resumed()
 		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
-		c.backups = resumed.Backups
+		c.backups, c.rosters = resumed.Backups, resumed.Rosters
 		c.routes.history = resumed.Routes
 		for _, i := range resumed.Layout.Vacated {
 			c.servers[i].vacated = true

@@ -60,13 +60,7 @@ func (u *startup) deferDatabases(seen []*findings) bool {
 	if c.hashing.Databases == 0 || slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.marker.Databases != 0 }) {
 		return true
 	}
-	var reached []int
-	for i, g := range seen {
-		if g != nil {
-			reached = append(reached, i)
-		}
-	}
-	hosts, err := c.agreement.earlierProxies(reached, state.DatabasesFormat)
+	hosts, err := c.agreement.earlierProxies(reachedIn(seen), state.DatabasesFormat)
 	if len(hosts) > 0 {
 		c.hashing.Databases = 0
 		c.set.Log.Warn("the pool only reroutes database 0 while proxies of an earlier release may use it", "pool", c.set.Pool, "proxies", hosts)

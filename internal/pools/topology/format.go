@@ -40,16 +40,10 @@ func (u *startup) findFormat(seen []*findings) bool {
 		c.allowed = m.Allowed
 	case isNew:
 		c.allowed = state.CountingFormat
-		var reached []int
-		for i, g := range seen {
-			if g != nil {
-				reached = append(reached, i)
-			}
-		}
 		if !c.hasReplicas() {
 			break
 		}
-		if err := c.spareEarlierProxies(reached); err != nil {
+		if err := c.spareEarlierProxies(reachedIn(seen)); err != nil {
 			c.set.Log.Info("the pool does not start yet, because its format depends on which proxies are connected", "pool", c.set.Pool, "cause", err)
 			return false
 		}

@@ -63,7 +63,7 @@ func (c *Controller) declare() {
 	if lists := c.world.lists; lists != nil {
 		lists.Declare(state.Declaration{
 			Layout: c.layout(), Copies: c.phase() != state.Settled, Intent: c.intent, ID: c.id, Epoch: c.epoch, Allowed: c.allowed,
-			Backups: c.ownBackups(), Routes: c.routes.history, DeletesOutdated: c.routes.isDeleting,
+			Backups: c.ownBackups(), Routes: c.routes.history, DeletesOutdated: c.routes.isDeleting, Rosters: c.rosters,
 		})
 	}
 }

@@ -62,7 +62,7 @@ func (u *startup) run() bool {
 	c.learnBackups(seen)
 	c.routes.learn(seen)
 	u.hadDetour = len(u.formerCache) > 0 && c.routes.wouldDeleteAsCache()
-	if !u.findFormat(seen) || !u.deferDatabases(seen) {
+	if !u.findFormat(seen) || !u.deferDatabases(seen) || !u.findRosters(seen) {
 		return false
 	}
 	c.ensureID()
