@@ -24,6 +24,7 @@ type client struct {
 
 	replica *downstream // nil unless the client has sent PSYNC
 	refusal string      // of a write in the present script, or ""
+	wrote   bool        // the present script has called a write, so it may exceed the memory
 
 	multi    *transaction // nil outside MULTI
 	watched  map[place]bool
@@ -123,6 +124,8 @@ func (c *client) execute(args [][]byte) {
 	case c.redirected(cmd, args):
 	case c.subscriptions() > 0 && c.proto == 2 && !cmd.subscriber:
 		c.reject(cmd, "ERR Can't execute '"+cmd.name+"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case c.lacksMemoryFor(cmd):
+		c.reject(cmd, errNoMemory)
 	case c.s.DiskFull && cmd.name == "ping":
 		c.reject(cmd, errDiskFull)
 	case c.s.writeRefusal() != "" && (cmd.writes || cmd.name == "exec" && c.multi.writes()):

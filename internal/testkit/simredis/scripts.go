@@ -126,7 +126,7 @@ func scriptArguments(args [][]byte) (keys, argv [][]byte, fault string) {
 
 // script executes a script and sends its reply.
 func (c *client) script(body string, keys, argv [][]byte) {
-	c.refusal = ""
+	c.refusal, c.wrote = "", false
 	if effect := c.s.effects[body]; effect != nil {
 		db := c.db
 		reply := effect(c.callFromScript, keys, argv)
@@ -210,6 +210,10 @@ func (c *client) callFromScript(args ...string) []byte {
 func (c *client) capture(cmd command, args [][]byte) (reply []byte) {
 	if cmd.writes {
 		c.refusal = c.s.writeRefusal()
+		if c.refusal == "" && !c.wrote && c.s.OutOfMemory && cmd.needsMemory() {
+			c.refusal = errNoMemory
+		}
+		c.wrote = c.wrote || c.refusal == ""
 	}
 	if c.refusal != "" {
 		return []byte("-" + c.refusal + "\r\n")

@@ -57,6 +57,8 @@ type Server struct {
 	// DiskFull makes the server answer writes and PING with MISCONF. A real replica would also exit at the next write in its stream,
 	// which is left to the test.
 	DiskFull bool
+	// OutOfMemory makes the server refuse the commands that need memory, as above maxmemory with nothing to evict.
+	OutOfMemory bool
 	// RewriteTime, if set, gives the server an append-only file, and is how long a rewrite takes. See OnDisk.
 	RewriteTime time.Duration
 	// SyncsAlways makes CONFIG GET tell of an append-only file with appendfsync always, as a quorum demands.
