@@ -52,6 +52,12 @@ func (s *Session) Dispatch(r *resp.Request, size int) (done bool) {
 	return s.dispatchSpecial(cmd, r, size)
 }
 
+// GiveUp implements session.Handler.
+func (s *Session) GiveUp(text string) {
+	s.function = scripts.Call{}
+	multi.GiveUp(s.multi(), s.Last, text)
+}
+
 // dispatchSpecial executes the commands that are not simply forwarded. If a client is in a special state, for example
 // in a transaction, dispatchSpecial executes all its commands (see Session.FastPath).
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {

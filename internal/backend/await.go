@@ -45,10 +45,14 @@ func (c *Conn) givesUpAt(e *entry) time.Duration {
 // had better wait: if the server fails over, only those that were not sent are certain to have had no effect.
 func (c *Conn) Silent() bool { return c.silence.noticed }
 
+// Silence returns the error for a request that is not sent, because the server does not answer.
+func (s *Server) Silence() *Failure { return s.failure(reasonSilent) }
+
 // reviewAwaited does for late requests all that a deadline does besides failing them, so that awaiting them delays no failover and no
 // drain. It closes the connection if that is dead.
 func (c *Conn) reviewAwaited(now time.Duration) {
 	s := c.server
+	c.noteSilence(now)
 	anyLate := false
 	for p := c.queue.head; p < c.queue.tail && c.queue.at(p).sent+s.opt.Request <= now; p++ {
 		e := c.queue.at(p)

@@ -66,8 +66,9 @@ type Conn struct {
 	onClosed   []func() // called when the aborted connection is closed
 	epoch      uint64   // how often this connection was lost, see the method Epoch
 	// control is set if the connection is only for SCRIPT KILL and FUNCTION KILL, see Server.Control.
-	control bool
-	nearby  bool // see Nearby
+	control   bool
+	nearby    bool // see Nearby
+	exhausted bool // see Exhausted
 	// counted is set while the connection counts in Facts.connected.
 	counted bool
 	// usesPermit is set while the connection is in permitUse.users.

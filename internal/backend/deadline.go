@@ -234,6 +234,9 @@ func (d *deadlines) expire(position uint64, slow bool, now time.Duration) uint64
 			errs = c.server.lateFailures(c.timeout(e) + c.grace(e))
 		}
 		c.server.stats.Errors[metric.ErrorDeadline]++
+		if c.server.opt.Reroutes && c.awaits() {
+			c.exhaust()
+		}
 		if e.mayWrite && !c.addOverdue(e) {
 			c.abort(errs.unknown.Reason, nil)
 			break

@@ -67,6 +67,11 @@ type Options struct {
 	Request, Slow time.Duration
 	// Wait is how long clients' commands wait while the server is down or late. If it is 0, they fail.
 	Wait time.Duration
+	// Reroutes is set in a cache, whose commands get an error when their wait ends. Other pools close the client's connection.
+	Reroutes bool
+	// Waiting, if not nil, is called again and again while clients' commands wait for the server: every 100 ms if they have not been
+	// sent, and every quarter of Request if the server is silent. It must not block.
+	Waiting func()
 	// Username and Password are for the login on the server. Password is called on every loop, for each connection, and
 	// must return at once. If Password is nil or returns "", Ringmain connects without a login.
 	Username string
@@ -150,6 +155,7 @@ type Facts struct {
 	processes      processes
 	role           role
 	moduleRefusals atomic.Int64
+	undecided      atomic.Bool // see SetUndecided
 }
 
 // Version returns the server's version from INFO, or "" before the first handshake.
@@ -219,10 +225,12 @@ type Server struct {
 	refusesKill bool
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
 	// Options.Address was "", it is also set until Move is called.
-	markedDown *Failure
-	awaitsHeir bool // see AwaitHeir
-	held       bool // see Hold
-	pauses     int8 // see Pause
+	markedDown   *Failure
+	awaitsHeir   bool // see AwaitHeir
+	stranded     bool // see SetStranded
+	anyExhausted bool // a shared connection may be Exhausted
+	held         bool // see Hold
+	pauses       int8 // see Pause
 	// If clientName is not "", it replaces Options.ClientName. renaming counts the calls of Rename that still wait for
 	// pending requests.
 	clientName string

@@ -46,6 +46,9 @@ func (s *Server) hasWaiters() bool { return s.waiters != nil && s.waiters.Len() 
 
 // wake calls Writable for everybody who has called Wait.
 func (s *Server) wake() {
+	if s.anyExhausted {
+		s.renewPatience()
+	}
 	waiters := s.waiters
 	s.waiters = nil
 	for waiters != nil && waiters.Len() > 0 {

@@ -68,7 +68,7 @@ func TestImportedPoolKeepsItsSettings(t *testing.T) {
 	got := fmt.Sprint(p.Distribution, p.Hash, p.HashTag, p.Database, p.Preconnect, p.Timeouts, p.Nodes, c.Limits.Clients, c.Listeners, c.Users)
 	// want has the values in the same order as got. Between two values, fmt.Sprint writes a space only if neither is a
 	// string.
-	want := "modula" + "murmur" + "$$" + "0 true {500ms 1m 1m 30s} " +
+	want := "modula" + "murmur" + "$$" + "0 true {500ms 1m 1m 30s 10s} " +
 		"[{redis-1.example:6379 redis-1.example:6379  1 []} {one [::1]:6379  2 []} {10.0.0.1 10.0.0.1:11211  3 []} {sock unix:/run/redis.sock  4 []} {/run/other.sock: unix:/run/other.sock  1 []}] " +
 		"500 [{0.0.0.0:22121 standalone [] false { ***   ***  } false   {false    false} false}]" +
 		" [{default ***   ***   admin []  }]"

@@ -207,8 +207,8 @@ type PoolTimeouts struct {
 	// Connect is the maximum time to connect to a server and to log in: 10ms to 1m. It grows while handshakes are slow.
 	Connect Duration `yaml:"connect" reload:"section"`
 	// Request is the maximum time that a client waits for a server's reply: 1ms to 10m. Then the client gets an
-	// error. With on_node_down: wait, the reply is awaited for up to Wait instead. A large value gets more time while its
-	// transfer makes progress.
+	// error. With on_node_down: wait or reroute, the reply is awaited for up to Wait or Reroute instead. A large value gets more
+	// time while its transfer makes progress.
 	Request Duration `yaml:"request" reload:"section"`
 	// Slow is the maximum time that a client waits for the reply to a slow command, such as KEYS or EVAL: from
 	// Request to 24h.
@@ -216,11 +216,14 @@ type PoolTimeouts struct {
 	// Wait is the maximum time that a command waits for a server that is down or slow: 1ms to 24h. Then Ringmain closes the
 	// client's connection. This is only for pools with on_node_down: wait.
 	Wait Duration `yaml:"wait" reload:"live"`
+	// Reroute is the maximum time that a command [waits](caches.md#commands-wait) for a slow server, or until another one has taken
+	// over: 0s to 24h. Then the client gets an error, and with 0s at once. This is only for pools with on_node_down: reroute.
+	Reroute Duration `yaml:"reroute" reload:"live"`
 }
 
 // Health is how Ringmain checks whether the servers of the pool work. For this, Ringmain has a separate connection to
 // each server, on which it sends PING and ROLE. While a server is down, commands for this server return the error
-// CLUSTERDOWN at once, unless the pool has on_node_down: wait.
+// CLUSTERDOWN at once, unless the pool has on_node_down: wait or reroute.
 type Health struct {
 	// Interval is the time from the start of a check to the start of the next one: 50ms to 10m.
 	Interval Duration `yaml:"interval" reload:"section"`
@@ -264,6 +267,7 @@ func DefaultPool() *Pool {
 			Request: Second,
 			Slow:    30 * Second,
 			Wait:    30 * Second,
+			Reroute: 10 * Second,
 		},
 		Health: Health{
 			Interval: Second, Timeout: 500 * Millisecond, Fall: 3, Rise: 2, Hold: Second, HoldMax: Minute,

@@ -24,10 +24,13 @@ func (p *Pool) Reroutes() bool { return p.OnNodeDown == reroute }
 // MaxWait returns how long a command waits for a server that is down, or 0 if it fails at once. In all other respects,
 // on_node_down: wait is the same as fail.
 func (p *Pool) MaxWait() Duration {
-	if p.OnNodeDown != wait {
-		return 0
+	switch p.OnNodeDown {
+	case wait:
+		return p.Timeouts.Wait
+	case reroute:
+		return p.Timeouts.Reroute
 	}
-	return p.Timeouts.Wait
+	return 0
 }
 
 // MaxDown returns the maximum number of servers that can be out of use at the same time, in a pool that reroutes.

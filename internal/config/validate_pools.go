@@ -78,6 +78,7 @@ func (v *validator) pool(path string, p *Pool) {
 	inRange(v, path+".timeouts.request", t.Request, Millisecond, 10*Minute)
 	inRange(v, path+".timeouts.slow", t.Slow, max(t.Request, Millisecond), 24*Hour)
 	inRange(v, path+".timeouts.wait", t.Wait, Millisecond, 24*Hour)
+	inRange(v, path+".timeouts.reroute", t.Reroute, 0, 24*Hour)
 	v.health(path+".health", &p.Health)
 	v.auth(path+".auth", &p.Auth)
 	if p.Embedded != 0 && p.Auth.source().given() == 1 {

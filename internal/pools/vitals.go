@@ -31,7 +31,7 @@ func (all *Pools) Vitals(names []string) Vitals {
 			continue
 		}
 		v.Serves = v.Serves || p.reach().Serves
-		v.Waits = v.Waits || p.Config().MaxWait() > 0
+		v.Waits = v.Waits || p.Config().MaxWait() > 0 && !p.Config().Reroutes()
 		f, inFleet := p.rerouter.(*fleet.Fleet)
 		if inFleet {
 			v.Quorum = len(now.Config.Topology.Raft.Members)/2 + 1

@@ -118,6 +118,20 @@ func End(s Client) {
 	}
 }
 
+// GiveUp answers a command that has waited for its server in vain with an error. cmd may be nil.
+func GiveUp(s Client, cmd *command.Command, text string) {
+	switch tx := s.Transaction(); {
+	case cmd == nil || tx == nil:
+	case cmd.ID() == execID:
+		End(s)
+	case cmd.ID() == watchID:
+		tx.WatchLost = true // the keys are not watched, so EXEC must not execute anything
+	default:
+		s.AbortTransaction()
+	}
+	s.Fail(text)
+}
+
 // Refuse answers with an error, because the client must not use this command now. If the command is EXEC, the
 // transaction ends, as in Redis.
 func Refuse(s Client, cmd *command.Command, text string) {

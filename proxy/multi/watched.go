@@ -65,15 +65,20 @@ func (tx *Transaction) leaveWatch() {
 	}
 }
 
-// reportsLoss reports whether the client watches keys in a pool that waits.
+// reportsLoss reports whether the client watches keys in a pool with on_node_down: wait.
 func (tx *Transaction) reportsLoss(s Client) bool {
+	return tx.watchesWaiting(s) && !s.Options(s.Place(tx.watched.keys[0]).Server).Reroutes
+}
+
+// watchesWaiting reports whether the client watches keys in a pool whose commands wait.
+func (tx *Transaction) watchesWaiting(s Client) bool {
 	return len(tx.watched.keys) > 0 && s.Options(s.Place(tx.watched.keys[0]).Server).Wait > 0
 }
 
 // onlyLosesWatch reports whether a failure of WATCH or EXEC counts as a lost watch. A pool that waits would otherwise close the client's
 // connection, and some libraries then send the transaction again without its WATCH.
 func (tx *Transaction) onlyLosesWatch(s Client, f *backend.Failure) bool {
-	return !s.Gone() && f.Outage && tx.reportsLoss(s)
+	return !s.Gone() && f.Outage && tx.watchesWaiting(s)
 }
 
 // lostReply returns the reply to EXEC if nobody knows whether the watched keys have changed.

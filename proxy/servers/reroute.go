@@ -16,6 +16,8 @@ type Use struct {
 	Address, RunID string
 	// Recorded is set if a fleet keeps a record for the server in the refuges.
 	Recorded bool
+	// Pending is set if the server is out and not rerouted, but its keys are about to get a place.
+	Pending bool
 	// Replication says what the server's replies wait for. It is nil unless the server is the primary of a node with replicas.
 	Replication *backend.Replication
 	// Held is set while the commands for the server wait for a planned failover, even if Down is set.
@@ -164,6 +166,7 @@ func (s *Set) applyUses(p *Plan) {
 		if !s.snapshot.Has(int32(server)) { // an empty server slot
 			continue
 		}
+		s.servers[server].SetStranded(p.strands(i))
 		s.applyUse(server, use)
 		if p.ConnName != "" {
 			s.servers[server].Rename(p.ConnName)
@@ -173,6 +176,21 @@ func (s *Set) applyUses(p *Plan) {
 			s.servers[server].Release()
 		}
 	}
+}
+
+// strands reports whether the server in a slot is out, and no later plan is about to serve the commands that still lead to it. While
+// it is rerouted, these are the commands whose refuge is dirty.
+func (p *Plan) strands(slot int) bool {
+	v := &p.View
+	if !v.Rerouted.Has(slot) {
+		return v.Out.Has(slot) && !p.Uses[slot].Pending
+	}
+	for i := range p.Uses {
+		if v.Dirty.Has(i) && !v.Out.Has(i) {
+			return false
+		}
+	}
+	return true
 }
 
 // applyUse changes how the loop uses a server. It takes the server out, or connects to the server's process.

@@ -43,7 +43,7 @@ type Config struct {
 	Hedges map[string]replica.HedgeSettings
 	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
 	StrictKeys, SplitTransactions map[string]bool
-	// Waits is set if any pool has `on_node_down: wait`, see backend.Options.Wait.
+	// Waits is set if the commands of any pool wait for a server that is down, see backend.Options.Wait.
 	Waits bool
 	// AllowConfigSet is the setting `allow_config_set`, by pool name. It can change.
 	AllowConfigSet map[string]bool

@@ -12,8 +12,8 @@ import (
 	"ringmain/router"
 )
 
-// In a pool with on_node_down: wait, a command whose server is down stays in the client's input until the server is back. resend.go
-// is about the commands that were already sent. See "Outages" in proxy/DESIGN.md.
+// In a pool that waits, a command whose server is down stays in the client's input until the server is back, or another one has its
+// keys. resend.go is about the commands that were already sent, and cache_waits.go about caches. See "Outages" in proxy/DESIGN.md.
 
 // attempt describes the command that the loop is executing, if any pool waits. It is zero between commands.
 type attempt struct {
@@ -28,6 +28,8 @@ type attempt struct {
 	options *backend.Options // of one of these servers
 
 	replicated bool // one of the servers is a node with replicas
+	cache      bool // one of them belongs to a cache
+	hopeless   bool // one of a cache refuses the command, and nothing will take over
 
 	delay delay
 }
@@ -38,6 +40,9 @@ type delay struct {
 	server *backend.Server // may be nil
 	limit  time.Duration
 	down   bool // otherwise, a connection is just being opened
+	// If cache is set, reason is the client's error after limit, and conn is what the command waits for, unless limit is 0.
+	cache bool
+	conn  *backend.Conn
 }
 
 // outage is the state of a session that waits for a server. It implements backend.Waiter.
@@ -57,6 +62,11 @@ type outage struct {
 	// overtaken is set if pushes can have overtaken replies in the queue.
 	overtaken bool
 	suspect   bool // see RepeatsSuspect
+	// avoids and failure are those of the keptRequest that is being executed again.
+	avoids  uint64
+	failure string
+	// closes is set if a command has waited in a pool that ends a wait by closing the connection.
+	closes bool
 	// end is the reason to close the connection once the queue is empty, or "".
 	end string
 }
@@ -75,6 +85,9 @@ func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done b
 	done = execute()
 	d, needs := a.delay, a.servers
 	*a = attempt{}
+	if d.cache && s.failsInstead(&d) {
+		d, done = delay{}, true
+	}
 	switch {
 	case d.reason != "":
 		s.awaitServer(d)
@@ -93,6 +106,7 @@ func (a *attempt) uses(server int32, opt *backend.Options) {
 	if opt.Wait > 0 {
 		a.servers |= serverBit(server)
 		a.options = opt
+		a.cache = a.cache || opt.Reroutes
 	}
 	if !a.placed || opt.Wait < a.limit {
 		a.limit = opt.Wait
@@ -129,6 +143,9 @@ func (s *Session) serverReady(p router.Place) bool {
 		return true
 	}
 	conn, server := s.SharedConn(p), s.Loop.Servers.Server(p.Server)
+	if opt.Reroutes {
+		return conn.Ready() && s.outage == nil && !s.abandoned || s.cacheReady(p, conn)
+	}
 	a.replicated = a.replicated || server.Replicated()
 	f := conn.Refusal()
 	switch {
@@ -157,6 +174,9 @@ func (s *Session) Postpones(text string) bool {
 		return false
 	}
 	a.place()
+	if a.limit > 0 && a.cache {
+		return s.awaitsPlan(text)
+	}
 	if a.limit > 0 {
 		a.delay = delay{reason: text, limit: a.limit, down: true}
 	}
@@ -192,7 +212,10 @@ func (s *Session) awaitServer(d delay) {
 	if o.since == 0 {
 		o.since = now
 	}
-	o.down = d.down
+	o.down, o.closes = d.down, o.closes || !d.cache
+	if d.server != nil && d.down {
+		d.server.NoteWaiting()
+	}
 	if now-o.since >= d.limit {
 		o.giveUp(waitedFor(now-o.since, d.reason))
 		o.reviewAfter(0)
@@ -255,7 +278,7 @@ func (o *outage) review() {
 		o.rewind()
 	}
 	// A client that has left may already be repeating its commands on another connection. These must not follow them.
-	if s.drained || s.eof && (o.down || len(o.queue) > 0) {
+	if o.closes && (s.drained || s.eof && (o.down || len(o.queue) > 0)) {
 		o.dropQueue()
 		s.closing = true
 	}

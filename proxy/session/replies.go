@@ -35,7 +35,7 @@ type slot struct {
 	// key is one of the command's keys, chosen at random. Ringmain needs it to find the keys with the most traffic. It
 	// is nil if the stored beginning of the request (noteOf) is enough for this.
 	key  *hotkeys.Choice
-	kept *keptRequest // nil unless the command uses a pool with on_node_down: wait
+	kept *keptRequest // nil unless the command uses a pool that waits
 }
 
 // replyQueue has the slots of a session's commands, in the order of the commands. Each new slot gets the next higher
@@ -156,7 +156,7 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 	}
 	sl := s.replies.at(seq)
 	if s.partlySent(seq) {
-		if sl.kept != nil {
+		if sl.kept != nil && !sl.kept.cache {
 			s.stallInReply(sl, f)
 			return
 		}

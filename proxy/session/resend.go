@@ -12,7 +12,7 @@ import (
 	"ringmain/resp"
 )
 
-// In a pool with on_node_down: wait, a command that fails without having changed anything is executed again. Its reply slot
+// In a pool that waits, a command that fails without having changed anything is executed again. Its reply slot
 // *stalls*. When no server can answer any slot any more, the session removes all of them, and goes through their commands again:
 // it executes those that have failed, and passes on the replies that the others have got.
 
@@ -26,6 +26,8 @@ type keptRequest struct {
 	limit    time.Duration    // see attempt
 	since    time.Duration    // when the command first had to wait, by the loop's Elapsed; 0 if it has not
 	options  *backend.Options // see attempt
+	cache    bool             // see attempt
+	avoids   uint64           // the servers that must not get the command again, see overtakenOnKey
 	blocks   bool             // the server delays the reply on purpose
 	// See suspect.go. If mayKeepBusy is set, sent is the loop's runningTime when the command was executed.
 	mayKeepBusy, suspect bool
@@ -91,14 +93,17 @@ func (s *Session) keepRequest() *keptRequest {
 		return nil
 	}
 	k := s.Loop.keptRequests.Get()
-	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit, options: a.options}
+	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit, options: a.options, cache: a.cache}
+	if a.hopeless {
+		k.limit = 0
+	}
 	k.mayKeepBusy, k.blocks = MayKeepBusy(cmd), cmd.Policy == command.WaitReplicas
 	if k.mayKeepBusy {
 		k.sent = s.Loop.useRunningClock()
 	}
 	k.mayWrite = cmd.MayWrite() || cmd.ID() == execID && s.tx != nil && s.tx.MayWrite()
 	if s.outage != nil {
-		k.since, k.suspect = s.outage.since, s.outage.suspect
+		k.since, k.suspect, k.avoids = s.outage.since, s.outage.suspect, s.outage.avoids
 	}
 	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
 	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
@@ -169,7 +174,7 @@ func (s *Session) stalls(sl *slot) bool {
 // stall is called instead of completing a slot whose command has failed.
 func (s *Session) stall(k *keptRequest) {
 	o := s.inOutage()
-	k.stalled = true
+	k.stalled, o.closes = true, o.closes || !k.cache
 	if k.since == 0 {
 		k.since = s.Loop.Elapsed()
 	}
@@ -201,7 +206,7 @@ func (s *Session) settled() bool {
 }
 
 // rewind moves the commands and replies from the slots, which must be settled, to the front of the queue. The queue ends before the
-// first command that cannot be executed again.
+// first command that cannot be executed again, unless that is a cache's, which gets its error.
 func (o *outage) rewind() {
 	s, q := o.s, &o.s.replies
 	var front []*keptRequest
@@ -215,7 +220,14 @@ func (o *outage) rewind() {
 			}
 			continue
 		}
-		if reason := s.obstacle(seq); reason != "" {
+		if sl.kept.cache {
+			if text := s.cacheObstacle(seq); text != "" {
+				if k := s.errorFor(seq, text); k != nil {
+					front = append(front, k)
+				}
+				continue
+			}
+		} else if reason := s.obstacle(seq); reason != "" {
 			s.count(seq, sl)
 			o.giveUp(reason)
 			break
@@ -264,7 +276,7 @@ func (s *Session) overtaken(seq uint64) bool {
 	return false
 }
 
-// stoppedWaiting reports whether a reload has ended on_node_down: wait for one of the servers, see serverBit.
+// stoppedWaiting reports whether a reload has ended the waiting for one of the servers, see serverBit.
 func (s *Session) stoppedWaiting(servers uint64) bool {
 	for number, opt := range s.Loop.Backends {
 		if serverBit(int32(number))&servers != 0 && opt.Wait == 0 {
@@ -314,9 +326,9 @@ func (o *outage) executeAgain(k *keptRequest) (done bool) {
 	if s.InMulti() { // a later MULTI
 		s.tx = nil
 	}
-	o.since, o.suspect = k.since, k.suspect
+	o.since, o.suspect, o.avoids, o.failure = k.since, k.suspect, k.avoids, k.failure
 	done = s.execute(&s.Loop.Request, n)
-	o.suspect = false
+	o.suspect, o.avoids = false, 0
 	c.ReplyOff = off
 	c.ReplySkip = skip
 	s.setCaching(caching)

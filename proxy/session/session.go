@@ -77,6 +77,8 @@ type Session struct {
 type Handler interface {
 	// Dispatch executes a request that takes size bytes of the input. It owns r until it returns.
 	Dispatch(r *resp.Request, size int) (done bool)
+	// GiveUp answers the request that Dispatch has just put off with an error, so it is not executed.
+	GiveUp(text string)
 	// BeginLong begins to process a request with very many keys, of which b has arrived. It returns how many bytes of b it has
 	// processed, or nil if the request must be parsed in one piece.
 	BeginLong(b []byte, limits *resp.Limits) (k LongRequest, used int)
@@ -144,11 +146,12 @@ type mode struct {
 
 // ending says whether the session is about to end, or has ended.
 type ending struct {
-	eof      bool // the client has closed its sending side
-	closing  bool // the session executes no more commands, and ends when it has sent all replies
-	gone     bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
-	drained  bool // closing, and not even commands that have failed in an outage are executed again
-	aborting bool // the connection was aborted, but is not closed yet
+	abandoned bool // no further command is sent to a cache, see noteHalfClose
+	eof       bool // the client has closed its sending side
+	closing   bool // the session executes no more commands, and ends when it has sent all replies
+	gone      bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
+	drained   bool // closing, and not even commands that have failed in an outage are executed again
+	aborting  bool // the connection was aborted, but is not closed yet
 }
 
 // Opened implements ioloop.Handler.
@@ -179,6 +182,7 @@ func (s *Session) Drained() {
 // HalfClosed implements ioloop.Handler.
 func (s *Session) HalfClosed() {
 	s.eof = true
+	s.outage.noteHalfClose()
 	if s.waits.has(inBlockingCommand) && !s.gone {
 		s.disconnectBlocked()
 		return

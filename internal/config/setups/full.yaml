@@ -361,6 +361,8 @@ pools:
       slow: 30s
       # With on_node_down: wait, how long a command waits for a server that is down (1ms to 24h).
       wait: 30s
+      # With on_node_down: reroute, how long a command waits for a slow server, or until another one has taken over. 0s: not at all.
+      reroute: 10s
     # Health checks. Each server has a connection of its own for them. While a server is
     # down, commands for it return an error at once, or wait (on_node_down).
     health:

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"slices"
+	"time"
 )
 
 // maxCauses limits the lines that one outage of the store adds to the log.
@@ -13,7 +14,11 @@ const maxCauses = 8
 type outage struct {
 	logged []string
 	latest string
+	began  time.Duration // by the world's clock
 }
+
+// storeLostAfter is for how long the store must have failed before commands stop waiting for decisions. That outlasts an election.
+const storeLostAfter = 2 * time.Second
 
 func (o *outage) hasBegun() bool { return len(o.logged) > 0 }
 
@@ -28,9 +33,19 @@ func (o *outage) isNews(cause string) bool {
 	return true
 }
 
-// logOutage takes the result of a request to the store, and logs what is new about it.
+// logOutage takes the result of a request to the store, and logs what is new about it. While the store is lost, commands do not
+// wait for a reroute.
 func (f *Fleet) logOutage(ctx context.Context, o *outage, err error) {
-	switch fails := err != nil && ctx.Err() == nil; {
+	fails := err != nil && ctx.Err() == nil
+	if fails && !o.hasBegun() {
+		o.began = f.world.Clock()
+	}
+	if isLost := fails && f.world.Clock()-o.began >= storeLostAfter; isLost || err == nil {
+		for _, opt := range f.options {
+			opt.Facts.SetUndecided(isLost)
+		}
+	}
+	switch {
 	case fails && o.isNews(err.Error()):
 		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
 	case !fails && o.hasBegun():

@@ -75,7 +75,7 @@ const (
 func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	p, old := cfg.Pools[opt.Pool], *opt
 	opt.Connect, opt.Request, opt.Slow = time.Duration(p.Timeouts.Connect), time.Duration(p.Timeouts.Request), time.Duration(p.Timeouts.Slow)
-	opt.Wait = time.Duration(p.MaxWait())
+	opt.Wait, opt.Reroutes = time.Duration(p.MaxWait()), p.Reroutes()
 	opt.Username = p.Auth.Username
 	opt.Queue = int(cfg.Limits.NodeQueue) / cfg.Loops                     // each event loop gets an equal part
 	opt.Dedicated = max(leastDedicated, 2*cfg.Limits.Clients) / cfg.Loops // a client that tracks keys in RESP2 needs two
@@ -88,7 +88,7 @@ func applySettings(opt *backend.Options, cfg *config.Config) (changed bool) {
 	}
 	zoned := opt.ZoneOf != nil || old.ZoneOf != nil // functions cannot be compared
 	return zoned || opt.Zone != old.Zone || opt.Connect != old.Connect || opt.Request != old.Request || opt.Slow != old.Slow || opt.Wait != old.Wait ||
-		opt.Username != old.Username || opt.Queue != old.Queue || opt.Dedicated != old.Dedicated
+		opt.Reroutes != old.Reroutes || opt.Username != old.Username || opt.Queue != old.Queue || opt.Dedicated != old.Dedicated
 }
 
 // Hedges returns the value of proxy.Config.Hedges for a configuration.

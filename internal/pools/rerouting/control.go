@@ -290,6 +290,10 @@ func ControlOptions(options []*backend.Options) []*backend.Options {
 	for _, opt := range options {
 		own := *opt
 		own.Suspect, own.Changed, own.Permit, own.FailAtOnce = nil, nil, nil, true
+		own.Waiting = nil
+		if own.Reroutes {
+			own.Wait = 0 // it is for clients' commands
+		}
 		own.HasLeft = hostname.System.HasLeft
 		list = append(list, &own)
 	}

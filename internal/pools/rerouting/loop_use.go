@@ -13,7 +13,7 @@ const busyMargin = time.Second
 
 // loopUse returns what event loops must know about one server slot.
 func loopUse(u state.Use) proxyservers.Use {
-	use := proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded}
+	use := proxyservers.Use{Down: u.Down, RunID: u.RunID, Address: u.Address, Recorded: u.Recorded, Pending: u.Pending}
 	r := u.Replication
 	if r == nil {
 		return use

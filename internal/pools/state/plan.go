@@ -194,6 +194,9 @@ type Planned struct {
 	// Recorded is set if proxies must add the keys that they use in refuges to the server's record. The text of such a plan
 	// lacks Rerouted, so releases without records do not serve these keys at all.
 	Recorded bool `json:"recorded,omitempty"`
+	// Pending is set if the server of a cache is out and not rerouted, but the coordinator is about to give its keys a place. Commands
+	// wait for that. A coordinator of 0.7.0 leaves it out.
+	Pending bool `json:"pending,omitempty"`
 	// Drained is set if the server stays out until an operator undrains it.
 	Drained bool `json:"drained,omitempty"`
 	// Leftovers is set if the server may still have keys that a change of the list has given to other servers.
@@ -223,7 +226,7 @@ func (s *Planned) UnmarshalJSON(text []byte) error {
 
 func (s *Planned) use() Use {
 	return Use{Listed: s.Listed, Down: s.Down, RunID: s.RunID, Drained: s.Drained, Leftovers: s.Leftovers, Recorded: s.Recorded,
-		Condition: s.Condition, Holdings: s.Holdings, Replication: s.Replication}
+		Condition: s.Condition, Holdings: s.Holdings, Replication: s.Replication, Pending: s.Pending}
 }
 
 // PlanServers returns a list for Plan.Servers. For each server, it combines the information from the parameters uses and v.
@@ -234,6 +237,7 @@ func PlanServers(uses []Use, v router.View) []Planned {
 			servers[i] = Planned{Listed: u.Listed, Down: u.Down, RunID: u.RunID, Rerouted: v.Rerouted.Has(i), Dirty: v.Dirty.Has(i), Drained: u.Drained, Leftovers: u.Leftovers, Recorded: u.Recorded}
 			servers[i].Condition = u.Condition.Bounded()
 			servers[i].Holdings = u.Holdings
+			servers[i].Pending = u.Pending
 			servers[i].Replication = u.Replication
 		}
 	}
@@ -248,7 +252,7 @@ func WithView(servers []Planned, v router.View) []Planned {
 		s := &next[i]
 		s.Rerouted, s.Dirty = v.Rerouted.Has(i), v.Dirty.Has(i)
 		if !v.Out.Has(i) {
-			s.Down, s.Condition = "", Condition{}
+			s.Down, s.Condition, s.Pending = "", Condition{}, false
 		}
 	}
 	return next

@@ -63,6 +63,8 @@ type Use struct {
 	Listed
 	Down, RunID                  string
 	Drained, Leftovers, Recorded bool
+	// Pending is as in Planned.
+	Pending bool
 	// Condition is what Down describes.
 	Condition Condition
 	Holdings

@@ -46,9 +46,26 @@ func (c *Controller) serverUses() []state.Use {
 		uses[i].Replication = s.replication
 		if s.state != up && s.Name != "" {
 			uses[i].Condition, uses[i].Down = s.published(), c.clause(i)
+			uses[i].Pending = c.getsPlaceSoon(i)
 		}
 	}
 	return uses
+}
+
+// getsPlaceSoon reports whether the keys of a cache's server have no place, but get one without an operator or a repair: they can be
+// rerouted, perhaps after the return of another server that already answers, or their own server can return.
+func (c *Controller) getsPlaceSoon(i int) bool {
+	if c.isDurable() || c.servers[i].state != unserved {
+		return false
+	}
+	returning := 0
+	for k := range c.servers {
+		if c.servers[k].Name != "" && c.mayReturn(k) {
+			returning++
+		}
+	}
+	makesRoom := returning > 0 && c.ended == "" && !c.servers[i].unknownData && c.countOut()-returning <= c.maxOut()
+	return c.mayReroute(i) || c.mayReturn(i) || makesRoom
 }
 
 // takeOut takes a failed server out of use. Its keys are rerouted only if all other servers have
