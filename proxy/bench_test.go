@@ -18,6 +18,14 @@ func BenchmarkSession(b *testing.B) {
 	benchmarkGets(b, core, loop)
 }
 
+// BenchmarkSessionInCache is BenchmarkSession with the bookkeeping of a cache, whose commands may have to be repeated.
+func BenchmarkSessionInCache(b *testing.B) {
+	core, loop := newTestCore(b, 1)
+	core.Waits = true
+	core.Backends[0].Wait, core.Backends[0].Reroutes = 10*time.Second, true
+	benchmarkGets(b, core, loop)
+}
+
 // BenchmarkSessionInCluster measures GETs of one client of a Redis Cluster.
 func BenchmarkSessionInCluster(b *testing.B) {
 	core, loop := newUnconnectedCore(b, router.Pool{Cluster: true, Slots: 2}, 2, nil)

@@ -16,9 +16,9 @@ var (
 	// quorumFlags decide what the servers of a quorum store.
 	quorumFlags = []string{"quorum", "locks", "counters", "max-ttl", "databases"}
 	// sidecarFlags are all flags of this file, and sidecarVariables their variables.
-	sidecarFlags     = append([]string{"reroute", "split-transactions"}, quorumFlags...)
+	sidecarFlags     = append([]string{"reroute", "reroute-timeout", "split-transactions"}, quorumFlags...)
 	sidecarVariables = []string{"RINGMAIN_REROUTE", "RINGMAIN_QUORUM", "RINGMAIN_LOCKS", "RINGMAIN_COUNTERS", "RINGMAIN_MAX_TTL", "RINGMAIN_DATABASES",
-		"RINGMAIN_SPLIT_TRANSACTIONS"}
+		"RINGMAIN_SPLIT_TRANSACTIONS", "RINGMAIN_REROUTE_TIMEOUT"}
 )
 
 // sidecarSetting is a flag with a value, and the variable that it overrides.
@@ -29,6 +29,12 @@ type sidecarSetting struct {
 }
 
 var sidecarSettings = []sidecarSetting{
+	{"reroute-timeout", "RINGMAIN_REROUTE_TIMEOUT", "in a cache: the longest `DURATION` that a command waits for a server, or 0 to fail at once; by default 10s",
+		func(in *config.Inline, text string, _ bool) error {
+			limit, err := config.TypedLimit(text)
+			in.RerouteTimeout = &limit
+			return err
+		}},
 	{"quorum", "RINGMAIN_QUORUM", "instead of a file: the `URL` of a server for locks and counters, repeated for three or five",
 		func(in *config.Inline, text string, isVariable bool) error {
 			return addAll(&in.Quorum, config.TypedNodes(text, isVariable), "has no server: give it three URLs")

@@ -88,6 +88,25 @@ func TestTransactionsAreOnlySplitOnRequest(t *testing.T) {
 	}
 }
 
+func TestSidecarTakesItsRerouteTimeout(t *testing.T) {
+	for more, want := range map[string]config.Duration{"": 10 * config.Second, " RINGMAIN_REROUTE_TIMEOUT=0": 0,
+		" RINGMAIN_REROUTE_TIMEOUT=0s --reroute-timeout 3s": 3 * config.Second} {
+		t.Run(more, func(t *testing.T) {
+			cfg, complaint := loadOffline(t, threeNodes+threeVoters+" --reroute"+more)
+			if cfg == nil {
+				t.Fatal(complaint)
+			}
+			file, err := config.Parse("printed", []byte(config.InlineText(cfg)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, printed := cfg.Pools["main"].MaxWait(), file.Pools["main"].MaxWait(); got != want || printed != want {
+				t.Errorf("got %v, and %v in the printed file", got, printed)
+			}
+		})
+	}
+}
+
 func TestPrintedFileKeepsTheQuorumButNotItsPassword(t *testing.T) {
 	t.Setenv("QUORUM_PASSWORD", "s3cret")
 	const quorum = " --quorum rediss://u:s3cret@a:1 --quorum rediss://u:s3cret@b:1 --quorum rediss://u:s3cret@c:1"
@@ -133,6 +152,8 @@ func TestMistakesInASidecarsFlagsNameTheFlag(t *testing.T) {
 		both + " --locks none,a:*":                      "has both none and patterns",
 		both + " --counters lock:*":                     `--counters or RINGMAIN_COUNTERS: "lock:*" is the pattern of --locks too`,
 		both + " --max-ttl 120":                         "--max-ttl must be a positive duration with a unit",
+		both + " RINGMAIN_REROUTE_TIMEOUT=5":            "RINGMAIN_REROUTE_TIMEOUT must be 0, or a duration with a unit",
+		both + " --reroute-timeout 25h":                 "--reroute-timeout or RINGMAIN_REROUTE_TIMEOUT: must be",
 		both + " --max-ttl 2h":                          "--max-ttl or RINGMAIN_MAX_TTL: must be",
 		both + " --databases 1":                         "--databases or RINGMAIN_DATABASES: must include 0",
 		both + " RINGMAIN_DATABASES=0-3":                "RINGMAIN_DATABASES must be numbers with commas",

@@ -39,6 +39,8 @@ type Inline struct {
 	Members      []string
 	// Reroute makes the pool a cache. Its proxies agree on the quorum, unless Data is set.
 	Reroute bool
+	// RerouteTimeout is Reroute in PoolTimeouts. It also applies to the cache of a fleet that this proxy comes to follow.
+	RerouteTimeout *Duration
 	// SplitTransactions is as in Pool.
 	SplitTransactions bool
 	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
@@ -82,6 +84,9 @@ func (in Inline) Load() (*Config, error) {
 		p.Discovery = byCluster
 	}
 	p.SplitTransactions = in.SplitTransactions
+	if in.RerouteTimeout != nil {
+		p.Timeouts.Reroute = *in.RerouteTimeout
+	}
 	in.addQuorum(c)
 	c, err := d.finish(c, "", os.DirFS("/"))
 	if problems, is := err.(Problems); is {
@@ -212,6 +217,7 @@ var inlineNames = strings.NewReplacer(
 	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
 	"; to use one server for both nodes, give each node a name", ": remove one of them",
 	"put its certificate into ca_file, and set verify: ca", "name its certificate with ssl_ca_certs instead",
+	"pools.main.timeouts.reroute", "--reroute-timeout or RINGMAIN_REROUTE_TIMEOUT",
 	"pools.main.on_node_down", "--reroute or RINGMAIN_REROUTE", "with on_node_down: reroute", "with --reroute",
 	"quorums.safe.nodes", "--quorum or RINGMAIN_QUORUM", "quorums.safe.tls.verify", "the check of the quorum's certificates",
 	"quorums.safe.tls.ca_file", "the quorum's ssl_ca_certs", "quorums.safe.tls.cert_file", "the quorum's ssl_certfile",
@@ -304,6 +310,9 @@ func InlineText(c *Config) string {
 	fmt.Fprintf(&b, "pools:\n  %s:\n", name)
 	if p.Reroutes() {
 		fmt.Fprintf(&b, "    on_node_down: %s\n    refuge_database: %d\n", reroute, p.RefugeDatabase)
+	}
+	if p.Timeouts.Reroute != DefaultPool().Timeouts.Reroute {
+		fmt.Fprintf(&b, "    timeouts: {reroute: %v}\n", p.Timeouts.Reroute)
 	}
 	if p.FromPlan {
 		fmt.Fprintf(&b, "    distribution: %s\n    hash: %s\n    hash_tag: %s\n", p.Distribution, p.Hash, quoteYAML(p.HashTag))

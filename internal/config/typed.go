@@ -187,6 +187,15 @@ func TypedDuration(text string) (Duration, error) {
 	return Duration(d), nil
 }
 
+// TypedLimit is TypedDuration for a setting that 0 turns off.
+func TypedLimit(text string) (Duration, error) {
+	d, err := time.ParseDuration(unwrap(text))
+	if err != nil || d < 0 {
+		return 0, errors.New("must be 0, or a duration with a unit, such as 500ms or 5s")
+	}
+	return Duration(d), nil
+}
+
 // mistakes are what people paste by accident, in the order in which to look for it.
 var mistakes = []struct {
 	pattern *regexp.Regexp
