@@ -123,11 +123,11 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet}, nodes, nil)
 	p.await("the member has stated its release and its format", func() bool {
 		state := p.http.poolState(t).Fleet
-		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 5 })
+		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 6 })
 	})
 	p.uses(nodes)
 	p.Kill()
-	if !changeNotices(t, list, `{"format":1,`, `{"format":99,`) {
+	if !changeNotices(t, list, `{"format":6,`, `{"format":99,`) {
 		t.Fatal("the plan states no format")
 	}
 	follower := deploy(t, currentProgram(t), inFleet(nil), nodes)

@@ -165,6 +165,7 @@ func hasMarker(ctx context.Context, client redisconn.Client, database int, drops
 	}
 	return false, direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		_ = direct.Eraser(ctx, p).Own(state.NoticeKey) // the pipeline has the errors
+		_ = direct.Eraser(ctx, p).Own(state.RosterKey)
 		_ = direct.Eraser(ctx, p).Own(state.MarkerKey)
 	})
 }

@@ -48,8 +48,8 @@ func Execute(s *session.Session, cmd *command.Command, r *resp.Request, size int
 // key of a client about once in a million times.
 func randomDraws(s *session.Session, places router.PoolPlaces) int {
 	for i := range places.Count {
-		if s.Servers().Server(places.Place(i).Server).CountsWrites() {
-			return 64 // Counter and Format double the hidden keys
+		if s.Servers().Server(places.Place(i).Server).CountsWrites() || keepingOf(s).Rosters {
+			return 64 // Counter and Format, or a record and the Roster, double the hidden keys
 		}
 	}
 	return 32
@@ -106,7 +106,11 @@ func sharesDatabase(s *session.Session) bool {
 
 // appendCountOwnKeys appends the request that counts Ringmain's own keys at a place.
 func appendCountOwnKeys(dst []byte, s *session.Session) []byte {
-	return resp.AppendCommand(dst, append([]string{"EXISTS"}, ownKeys(s)...)...)
+	words := append([]string{"EXISTS"}, ownKeys(s)...)
+	if keeping := keepingOf(s); keeping.Shared && keeping.OwnKeys == 0 { // it can outlast the plan that has it
+		words = append(words, Roster)
+	}
+	return resp.AppendCommand(dst, words...)
 }
 
 // sendToPlaces sends several requests for one command, and merges the replies. Each of these requests is called a part,

@@ -20,6 +20,9 @@ const Marker = locate.Reserved + "marker"
 // servers (see "notice" in the glossary).
 const Notice = locate.Reserved + "plan"
 
+// Roster is beside the Notice of a cache, and lists the proxies. A flush may delete it.
+const Roster = locate.Reserved + "roster"
+
 // Counter and Format are further keys of a node with replicas, in database 0: its write counter, and the statement of its format.
 const Counter, Format = locate.Reserved + "writes", locate.Reserved + "format"
 
@@ -93,7 +96,7 @@ func validFlush(args [][]byte) bool {
 	return len(args) == 1 || len(args) == 2 && (bytes.EqualFold(args[1], []byte("async")) || bytes.EqualFold(args[1], []byte("sync")))
 }
 
-// ownKeys returns the keys that Ringmain itself can have in a refuge.
+// ownKeys returns the keys that Ringmain itself can have in a refuge, except for the Roster.
 func ownKeys(s *session.Session) []string {
 	return append([]string{Marker, Notice, Counter, Format}, s.Servers().RecordKeys(s.Scope())...)
 }

@@ -100,6 +100,8 @@ func refugeKeys(s *session.Session, places router.PoolPlaces) int64 {
 	switch {
 	case places.Refuge == 0:
 		return 0
+	case keepingOf(s).Rosters:
+		return int64(3 + len(s.Servers().RecordKeys(s.Scope()))) // Marker, Notice, Roster and the records
 	case s.Options(places.First).Permit != nil: // several proxies reroute
 		return int64(2 + len(s.Servers().RecordKeys(s.Scope()))) // Marker, Notice and the records
 	}

@@ -18,8 +18,8 @@ type Keeping struct {
 	Stamp uint64
 	// Layout is that hash, too, but never 0.
 	Layout uint64
-	// Shared is set in a fleet.
-	Shared bool
+	// Shared is set in a fleet, and Rosters if each main refuge has a roster.
+	Shared, Rosters bool
 	// Next has the places of the keys after the switch that a fleet has announced, or is nil. Resting has the number of the server
 	// whose commands wait for the next plan of a fleet, if there is one. Follow sets both.
 	Next    *router.Snapshot

@@ -33,6 +33,7 @@ type cacheScene struct {
 	database int // the one that new clients select
 	mistake  cacheMistake
 	log      strings.Builder
+	fault    error // what a check within an event has found
 
 	unreachable                [5]bool     // by server: each command breaks its connection
 	rules                      []queryRule // nil for those that have ended
@@ -61,8 +62,10 @@ type cacheScript struct {
 	durable     bool   // the pool is no cache, so no key may be lost
 	servers     int    // in the first list; three if it is 0
 	databases   string // as in poolRun
-	play        func(*cacheScene)
-	catches     []cacheMutant
+	// begin, if not nil, is called before the pool is in use.
+	begin   func(*cacheScene)
+	play    func(*cacheScene)
+	catches []cacheMutant
 }
 
 // scriptStuck is the panic that ends a script.
@@ -99,8 +102,11 @@ func (c cacheScript) run(seed uint64, trace io.Writer, mutate func(*cacheScene))
 		if p != nil && !isStuck {
 			panic(p)
 		}
-		err = cmp.Or(s.history.Check(), stuck.error)
+		err = cmp.Or(s.history.Check(), s.fault, stuck.error)
 	}()
+	if c.begin != nil {
+		c.begin(s)
+	}
 	s.until("the pool is in use", s.healthy)
 	s.settle()
 	s.write(s.main)
@@ -285,8 +291,8 @@ func (s *cacheScene) noticeOn(server int) string {
 // parseNotice returns the plan in a notice, and the words before it. The plan is nil if there is none.
 func parseNotice(text string) (head string, plan *state.Plan) {
 	head, rest, _ := strings.Cut(text, "{")
-	if json.Unmarshal([]byte("{"+rest), &plan) != nil {
+	if json.Unmarshal([]byte("{"+strings.TrimSuffix(rest, "]")), &plan) != nil {
 		return text, nil
 	}
-	return head, plan
+	return strings.TrimSuffix(head, "["), plan
 }

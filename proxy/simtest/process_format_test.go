@@ -24,7 +24,7 @@ func TestNoMemberTakesOverAPlanInALaterFormat(t *testing.T) {
 		t.Fatal("the pool does not start")
 	}
 	r.run(time.Second)
-	later := strings.Replace(r.store.texts["plan/main"], `"format":1,`, fmt.Sprintf(`"format":%d,`, state.Format+1), 1)
+	later := strings.Replace(r.store.texts["plan/main"], fmt.Sprintf(`"format":%d,`, state.RosterFormat), fmt.Sprintf(`"format":%d,`, state.Format+1), 1)
 	if later == r.store.texts["plan/main"] {
 		t.Fatalf("the plan states no format: %s", later)
 	}

@@ -72,7 +72,7 @@ func sourceMutants() []sourceMutant {
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
-	return slices.Concat(leaseMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), databaseMutants(), absenceMutants(), distanceMutants(), []sourceMutant{
+	return slices.Concat(leaseMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), databaseMutants(), formatMutants(), absenceMutants(), distanceMutants(), []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
@@ -121,7 +121,7 @@ func sourceMutants() []sourceMutant {
 		{"a stand-in confirms despite a later notice", standIns, "«head.Epoch <= p.Epoch»", "true", strandedStandInsScene(false).run, errOldValue},
 		{"silence counts as an earlier proxy", "pools/topology/format.go", "(slots, state.CountingFormat)\n\tif «len(hosts) > 0» {", "err != nil",
 			runFoundingInDoubt, errEarlierFormat},
-		{"silence counts as an earlier proxy", "pools/topology/format.go", "(reached); «err != nil» {", "false", nil, nil},
+		{"silence counts as an earlier proxy", "pools/topology/format.go", "(reachedIn(seen)); «err != nil» {", "false", nil, nil},
 
 		{"a replica without echoes stays", faults, "«e.missedFor >= missTime»", "false", muteReplicaScene.run, errStalled},
 		{"a hung primary counts against its replica", faults, "«w.missed.Before(n.answersSince)»", "false", muteAndHungScene.run, errNeedlessChange},

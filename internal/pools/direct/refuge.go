@@ -63,7 +63,7 @@ func foreignKeys(ctx context.Context, conn redisconn.Conn, pool string) (n int64
 	if err != nil || marker != "" { // another pool or another program has written this marker
 		return all, false, err
 	}
-	own, err := conn.Exists(ctx, state.NoticeKey, state.CounterKey, state.FormatKey).Result()
+	own, err := conn.Exists(ctx, state.NoticeKey, state.RosterKey, state.CounterKey, state.FormatKey).Result()
 	return all - own, false, err
 }
 
@@ -87,15 +87,16 @@ func TryRefuge(ctx context.Context, client redisconn.Client, refuge int, pool st
 	return 0, eraser.Refuge(erase.Rerouted, erase.Kept{MarkerKey: state.MarkerKey})
 }
 
-// HasOnlyANotice reports whether a fleet's notice is the only key in a database. A fleet writes it to a new server before the marker.
-// The result is false if the server does not tell.
+// HasOnlyANotice reports whether a fleet's notice, with its roster, is all that a database has. A fleet writes them to a new server before
+// the marker. The result is false if the server does not tell.
 func HasOnlyANotice(ctx context.Context, client redisconn.Client, database int) bool {
-	var all, notices *redis.IntCmd
+	var all, notices, rosters *redis.IntCmd
 	err := InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		all = p.DBSize(ctx)
 		notices = p.Exists(ctx, state.NoticeKey)
+		rosters = p.Exists(ctx, state.RosterKey)
 	})
-	return err == nil && all.Val() == notices.Val()
+	return err == nil && all.Val() == notices.Val()+rosters.Val()
 }
 
 // Marker returns the value of a server's marker, or "" if it has none or does not tell.

@@ -27,7 +27,7 @@ func (f *Fleet) planFor(p *state.Plan) (made *proxyservers.Plan, err error) {
 	view, uses, held := p.Apply(f.refuge)
 	made = rerouting.LoopPlan(f.first, uses, f.refuge, ownKeys)
 	made.View, made.Held, made.ConnName = view, held, remote.NamePrefix+remote.DataName(f.incarnation, p.Moved)
-	made.Keeping.Shared = true
+	made.Keeping.Shared, made.Keeping.Rosters = true, p.TrustsRosters()
 	made.Keeping.Layout = p.Layout(f.hashing).Stamp()
 	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases
 		made.Keeping.Stamp = made.Keeping.Layout

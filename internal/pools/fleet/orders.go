@@ -65,21 +65,26 @@ const (
 	rebuildReplica = "rebuild"
 	raiseFormat    = "raise format to 3"
 	lowerFormat    = "lower format to 2"
+	// A coordinator of 0.7.0 refuses these.
+	beginRosters = "raise format to 6"
+	endRosters   = "lower format to 5"
 )
 
 // formatOf has the format that each of these actions sets.
-var formatOf = map[string]int{raiseFormat: state.CountingFormat, lowerFormat: state.ReplicasFormat}
+var formatOf = map[string]int{
+	raiseFormat: state.CountingFormat, lowerFormat: state.ReplicasFormat, beginRosters: state.RosterFormat, endRosters: state.DatabasesFormat,
+}
 
 // orderFor returns the order that carries a change.
 func orderFor(change state.ListChange) order {
 	o := order{Action: changeList, Change: &change}
-	switch {
-	case change.Action == state.Rebuild:
+	if change.Action == state.Rebuild {
 		o.Action = rebuildReplica
-	case change.Action == state.SetFormat && change.Format == state.CountingFormat:
-		o.Action = raiseFormat
-	case change.Action == state.SetFormat && change.Format == state.ReplicasFormat:
-		o.Action = lowerFormat
+	}
+	for action, format := range formatOf {
+		if change.Action == state.SetFormat && change.Format == format {
+			o.Action = action
+		}
 	}
 	return o
 }

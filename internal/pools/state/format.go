@@ -17,6 +17,10 @@ const (
 	RosterFormat = 6
 )
 
+// Choices are the formats that operators can choose: two for a durable pool, and two for a cache of a fleet. There, DatabasesFormat stands
+// for the one that its settings need. The slice must not be changed.
+var Choices = []int{ReplicasFormat, CountingFormat, DatabasesFormat, RosterFormat}
+
 // CountingRelease is the first release that knows CountingFormat.
 const CountingRelease = "0.5.0"
 

@@ -28,11 +28,6 @@ func (p *Plan) NeededFormat() int {
 	if p.HasRosters() {
 		return RosterFormat
 	}
-	return p.FormatWithoutRosters()
-}
-
-// FormatWithoutRosters is NeededFormat without regard to Plan.Rosters.
-func (p *Plan) FormatWithoutRosters() int {
 	if p.anyDatabases(func(d router.Databases) bool { return d != 0 }) {
 		return DatabasesFormat
 	}

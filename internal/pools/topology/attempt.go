@@ -142,6 +142,9 @@ func (c *Controller) removeServer(i int) bool {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}
 	c.serve()
+	if gone.state == up && c.rosters != state.NoRosters {
+		_ = c.deleteRoster(i) // only earlier releases would take it for data
+	}
 	c.world.Connect(i, state.Listed{})
 	if c.records() {
 		_ = c.markOthers(-1, c.epoch) // inspect tries again

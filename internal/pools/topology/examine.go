@@ -177,6 +177,11 @@ func (c *Controller) findKeys(server int, g *findings) error {
 		if err != nil {
 			return err
 		}
+		if database.Keys > own && database.Number == c.set.Refuge && c.mayHaveRosters() {
+			if database.Keys, err = c.keysBesideRoster(server, database.Keys); err != nil {
+				return err
+			}
+		}
 		if database.Keys > own {
 			if database.Number == homeDatabase && !(c.isDurable() && g.marked) {
 				if g.quorum, err = c.hasAnyKey(server, state.QuorumKeys...); err != nil {
@@ -213,7 +218,7 @@ func (c *Controller) countOwnKeys(server, database int, g *findings) (own int64,
 	if err != nil || !g.retired {
 		return 0, err
 	}
-	return c.callInteger(server, database, "EXISTS", state.MarkerKey, state.NoticeKey)
+	return c.callInteger(server, database, "EXISTS", state.MarkerKey, state.NoticeKey, state.RosterKey)
 }
 
 // databases returns the databases of a server that have keys, except for the refuges.

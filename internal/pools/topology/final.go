@@ -283,6 +283,11 @@ func (c *Controller) leave(i int) error {
 			return err
 		}
 	}
+	if c.rosters != state.NoRosters {
+		if err := c.deleteRoster(i); err != nil {
+			return err
+		}
+	}
 	s.marker = unknownMarker
 	return c.eraser(i, c.set.Refuge).Own(state.MarkerKey)
 }

@@ -86,6 +86,9 @@ const formatTime = 20 * time.Second
 
 // setFormat carries out a ListChange with the action SetFormat. If forced is set, proxies of earlier releases do not prevent it.
 func (c *Controller) setFormat(format int, forced bool) error {
+	if c.mayHaveRosters() {
+		return c.setCacheFormat(format, forced)
+	}
 	if err := c.maySetFormat(format, forced); err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ func (c *Controller) setFormat(format int, forced bool) error {
 func (c *Controller) maySetFormat(format int, forced bool) error {
 	switch {
 	case !c.isDurable() || c.set.Copies == nil:
-		return state.Refused("only a durable pool has a choice of formats")
+		return state.Refused("only a durable pool, or the cache of a fleet, has a choice of formats")
 	case format != state.ReplicasFormat && format != state.CountingFormat:
 		return state.Refused(fmt.Sprintf("there is no format %d to choose: use %d or %d", format, state.ReplicasFormat, state.CountingFormat))
 	}

@@ -248,7 +248,7 @@ func (c *Controller) retire(slot int) bool {
 func (c *Controller) clearTraces(i int, g *findings) error {
 	if g.retired && g.recordIn != c.set.Refuge {
 		eraser := c.eraser(i, g.recordIn)
-		if err := cmp.Or(eraser.Own(state.NoticeKey), eraser.Own(state.MarkerKey)); err != nil {
+		if err := cmp.Or(eraser.Own(state.NoticeKey), eraser.Own(state.RosterKey), eraser.Own(state.MarkerKey)); err != nil {
 			return err
 		}
 	}

@@ -30,6 +30,8 @@ type startup struct {
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[state.Condition]
 	founding founding
+	// choosesRosters is set if the start is that of a new fleet, see findRosters.
+	choosesRosters bool
 	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
 	formerCache map[string]uint64
 	// processes has the results of processHash for the processes that earlier Controllers have used.
@@ -111,6 +113,7 @@ func (u *startup) run() bool {
 	}
 	c.serve()
 	c.agreement.hush(false)
+	u.reviewRosters()
 	c.started = true
 	c.sweeper.secureInherited()
 	for i := range c.servers {

@@ -162,11 +162,11 @@ func (c *Controller) recountStranger(i int, keys int64) {
 	}
 }
 
-// withdrawNotice deletes the notice on a stranger if it is from this fleet. The next inspection repeats it after a failure.
+// withdrawNotice deletes the notice on a stranger if it is from this fleet, and the roster. The next inspection repeats it after a failure.
 func (c *Controller) withdrawNotice(i int) {
 	notice, _ := c.callString(i, c.set.Refuge, "GET", state.NoticeKey)
 	if head, ok := state.HeadOf(notice); ok && c.agreement.isOwnNotice(head) {
-		_ = c.eraser(i, c.set.Refuge).Own(state.NoticeKey)
+		_ = c.eraser(i, c.set.Refuge).Own(state.NoticeKey, state.RosterKey)
 	}
 }
 

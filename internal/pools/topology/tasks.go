@@ -205,6 +205,7 @@ func (c *Controller) step() {
 			}
 		}
 		c.recorder.watch()
+		c.tendRosters()
 		c.tick = c.world.Now().Add(c.set.Interval)
 	}
 	for i := 0; i < len(c.servers); i++ {

@@ -255,7 +255,7 @@ func (c *Controller) checkOwnKeys(i int, at situation) error {
 	}
 	for _, database := range databases {
 		if database != c.set.Refuge { // it is from a time with another on_node_down, and its record would be followed again one day
-			if err := c.eraser(i, database).Own(state.MarkerKey); err != nil {
+			if err := c.eraser(i, database).Own(state.MarkerKey, state.RosterKey); err != nil {
 				return err
 			}
 		}

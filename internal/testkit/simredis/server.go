@@ -199,6 +199,9 @@ func (s *Server) Get(db int, key string) (string, bool) {
 	return string(v.text), true
 }
 
+// Has reports whether a key of any type exists, without a command.
+func (s *Server) Has(db int, key string) bool { return s.lookup(place{db, key}) != nil }
+
 // Set sets a key directly, without a command.
 func (s *Server) Set(db int, key, text string) {
 	s.database(db)[key] = &value{text: []byte(text)}
