@@ -31,6 +31,8 @@ type server struct {
 	// refused is set if Ringmain could not open a connection to the server, and no probe has succeeded since. In this
 	// case, a single failed probe is enough to mark the server as down.
 	refused bool
+	// isSilent is set if the latest probe has got no answer, and nothing excuses that.
+	isSilent bool
 	// unproven is set if the server counts as down only because no probe of it has ended yet. The result of the first
 	// probe then decides whether the server is up.
 	unproven bool
@@ -127,6 +129,31 @@ func (d *Detector) Suspect(now time.Time, server int, refused bool) {
 	}
 }
 
+// Hurry may follow Probed if commands wait for the server, and it has answered nothing for about a second. If the probe was silent, the
+// next one then begins at once, and counts. So the server goes down sooner, but only if it stays silent through Settings.Fall probes.
+func (d *Detector) Hurry(now time.Time, server int) {
+	if s := &d.servers[server]; s.isSilent && s.verdict.State == Up {
+		s.next, s.regular = now, time.Time{}
+	}
+}
+
+// Trust reports that others have just found the server well, so that its failed probes are outdated. It counts as up, and is probed at
+// once if any had failed. Unlike Replaced, Trust remembers how often it has fallen. The results are those of Probed.
+func (d *Detector) Trust(now time.Time, server int) (Change, bool) {
+	s := &d.servers[server]
+	isDown := s.verdict.State == Down
+	if s.retired || s.unproven || !isDown && s.failures == 0 && !s.refused {
+		return Change{}, false
+	}
+	s.next, s.regular = now, time.Time{}
+	s.failures, s.refused, s.isSilent, s.heard = 0, false, false, now
+	if !isDown {
+		return Change{}, false
+	}
+	s.verdict.State, s.verdict.Since, s.verdict.Reason = Up, now, "answers again"
+	return Change{server, s.verdict}, true
+}
+
 // Retire reports that there is no server at this index any more. Due does not return this index again until Replaced is
 // called. If a probe of the old server is still in progress, the caller must not call Probed for it.
 func (d *Detector) Retire(server int) {
@@ -140,7 +167,7 @@ func (d *Detector) Replaced(now time.Time, server int, reason string) Verdict {
 	s.verdict = Verdict{Since: now, Reason: reason}
 	s.next, s.probing, s.refused, s.unproven, s.retired = now, false, false, false, false
 	s.failures, s.successes, s.busy, s.heard = 0, 0, time.Time{}, now
-	s.regular = time.Time{}
+	s.regular, s.isSilent = time.Time{}, false
 	return s.verdict
 }
 
@@ -157,7 +184,7 @@ func (d *Detector) ReplacedByUnproven(now time.Time, server int, reason string) 
 // and true.
 func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Change, bool) {
 	s := &d.servers[server]
-	s.probing = false
+	s.probing, s.isSilent = false, isSilence(o) && !slow
 	if o.Kind != Failed {
 		s.heard = now
 	}

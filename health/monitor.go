@@ -16,10 +16,13 @@ type Monitor struct {
 	Slow func(server int) bool
 	// Changed is called when the state of a server has changed. The goroutine of the method Run calls it.
 	Changed func(Change)
+	// Awaited, if not nil, reports whether to call Detector.Hurry after a probe. The goroutine of the method Run calls it.
+	Awaited func(server int) bool
 
 	settings chan Settings
 	detector *Detector
 	signals  chan signal
+	trusted  chan int
 	outcomes chan probed
 	// replacements has the requests from the methods Replace and Retire.
 	replacements chan replacement
@@ -58,6 +61,7 @@ func NewMonitor(d *Detector, n int) *Monitor {
 	return &Monitor{
 		detector: d, signals: make(chan signal, maxSignals), outcomes: make(chan probed, n),
 		settings: make(chan Settings), replacements: make(chan replacement), generation: make([]int, n),
+		trusted: make(chan int, n),
 	}
 }
 
@@ -118,6 +122,14 @@ func (m *Monitor) Suspect(server int, refused bool) {
 	}
 }
 
+// Trust leads to a call of Detector.Trust. It only waits if many such calls are pending, and until ctx ends at most. Any goroutine may call it.
+func (m *Monitor) Trust(ctx context.Context, server int) {
+	select {
+	case m.trusted <- server:
+	case <-ctx.Done():
+	}
+}
+
 // Run probes the servers until ctx ends. Then it waits until all probes have ended.
 func (m *Monitor) Run(ctx context.Context) error {
 	var probes sync.WaitGroup
@@ -143,6 +155,10 @@ func (m *Monitor) Run(ctx context.Context) error {
 			m.detector.Configure(time.Now(), s)
 		case s := <-m.signals:
 			m.detector.Suspect(time.Now(), s.server, s.refused)
+		case server := <-m.trusted:
+			if change, changed := m.detector.Trust(time.Now(), server); changed {
+				m.Changed(change)
+			}
 		case r := <-m.replacements:
 			m.takeReplacement(r)
 		case p := <-m.outcomes:
@@ -174,6 +190,9 @@ func (m *Monitor) takeOutcome(p probed) {
 	}
 	if change, changed := m.detector.Probed(time.Now(), p.server, p.outcome, m.Slow(p.server)); changed {
 		m.Changed(change)
+	}
+	if m.Awaited != nil && m.Awaited(p.server) {
+		m.detector.Hurry(time.Now(), p.server)
 	}
 }
 
