@@ -61,6 +61,7 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 			c.cancelReturn(i, before, dirty)
 			return "", err
 		}
+		c.takeChanged(i) // such a report is about the restart that this return ends, or the marker fails
 	}
 	switch got, err := c.markBack(i); got {
 	case refused:
