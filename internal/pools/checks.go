@@ -83,6 +83,7 @@ func newChecks(p *pool) *checks {
 			return detector.Silence(p.all.world.Now(), slot) < p.Options[slot].Facts.Excuse(time.Duration(p.Config().Timeouts.Slow))
 		},
 		Changed: func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
+		Awaited: func(slot int) bool { return p.rerouter != nil && p.rerouter.Awaits(slot) },
 	})
 	return h
 }

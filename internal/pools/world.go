@@ -29,13 +29,14 @@ type World interface {
 type Monitor interface {
 	Run(ctx context.Context) error
 	Suspect(slot int, refused bool)
+	Trust(ctx context.Context, slot int)
 	Configure(ctx context.Context, s health.Settings)
 	Replace(ctx context.Context, slot int, reason string, apply func(health.Verdict))
 	ReplaceUnproven(ctx context.Context, slot int, reason string, apply func(health.Verdict))
 	Retire(ctx context.Context, slot int)
 }
 
-// Checked is a pool as its Monitor sees it. The last three fields are those of health.Monitor.
+// Checked is a pool as its Monitor sees it. The last four fields are those of health.Monitor.
 type Checked struct {
 	Detector *health.Detector
 	Slots    int
@@ -44,6 +45,7 @@ type Checked struct {
 	Probe   func(ctx context.Context, slot int) health.Outcome
 	Slow    func(slot int) bool
 	Changed func(health.Change)
+	Awaited func(slot int) bool
 }
 
 // Real is the real World.
@@ -58,6 +60,7 @@ func (Real) NewMonitor(c Checked) Monitor {
 	m.Probe = c.Probe
 	m.Slow = c.Slow
 	m.Changed = c.Changed
+	m.Awaited = c.Awaited
 	return m
 }
 

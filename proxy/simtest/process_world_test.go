@@ -35,7 +35,7 @@ func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
 	if w.monitor != nil {
 		return w.monitor(c)
 	}
-	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address}
+	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address, awaited: c.Awaited}
 	checker.changed = func(slot int, _ string) { c.Changed(health.Change{Server: slot, Verdict: c.Detector.Verdict(slot)}) }
 	return &simMonitor{checker: checker, world: w, slots: c.Slots}
 }
@@ -70,6 +70,16 @@ func (m *simMonitor) Suspect(slot int, refused bool) {
 	if m.runs {
 		m.checker.suspect(slot, refused)
 	}
+}
+
+func (m *simMonitor) Trust(_ context.Context, slot int) {
+	if !m.runs {
+		return
+	}
+	if _, changed := m.checker.detector.Trust(m.world.Now(), slot); changed {
+		m.checker.changed(slot, "")
+	}
+	m.checker.schedule()
 }
 
 func (m *simMonitor) Configure(_ context.Context, s health.Settings) {

@@ -37,7 +37,7 @@ func startTimed(p *process) {
 	})
 }
 
-// timedMonitor is health.Monitor for a durable pool, with tasks of the process in place of goroutines. It implements pools.Monitor.
+// timedMonitor is health.Monitor with tasks of the process in place of goroutines. It implements pools.Monitor.
 type timedMonitor struct {
 	pools.Checked
 	world   *simWorld
@@ -73,6 +73,9 @@ func (m *timedMonitor) probed(slot int, by *timedProber, o health.Outcome) {
 	if change, changed := m.Detector.Probed(m.world.Now(), slot, o, m.Slow(slot)); changed {
 		m.Changed(change)
 	}
+	if m.Awaited(slot) {
+		m.Detector.Hurry(m.world.Now(), slot)
+	}
 }
 
 // dropProber is called when a slot loses its server.
@@ -93,6 +96,13 @@ func (m *timedMonitor) notify() {
 func (m *timedMonitor) Suspect(slot int, refused bool) {
 	m.Detector.Suspect(m.world.Now(), slot, refused)
 	m.notify()
+}
+
+func (m *timedMonitor) Trust(_ context.Context, slot int) {
+	m.notify()
+	if change, changed := m.Detector.Trust(m.world.Now(), slot); changed {
+		m.Changed(change)
+	}
 }
 
 func (m *timedMonitor) Configure(_ context.Context, s health.Settings) {

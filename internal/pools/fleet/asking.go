@@ -122,6 +122,7 @@ type notice struct {
 	// asked is the time of the request. isPrompt is set if the answer has counted for the vigil.
 	asked    time.Duration
 	isPrompt bool
+	isPoll   bool // the request belongs to no round
 }
 
 // request collects the reply to a command. It implements backend.Receiver.
@@ -164,20 +165,40 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 		for _, address := range slices.Sorted(maps.Keys(addresses)) {
 			conn := a.server(address).Conn(2, database)
 			a.showClaims(address, conn, name)
-			var marker []byte
+			n := &notice{address: address, asked: asked}
 			if readsMarkers {
-				send(conn, func(reply []byte, _ *backend.Failure) { marker, _ = resp.Bulk(reply) }, "GET", state.MarkerKey)
+				send(conn, func(reply []byte, _ *backend.Failure) {
+					marker, _ := resp.Bulk(reply)
+					n.marker = string(marker)
+				}, "GET", state.MarkerKey)
 			}
-			a.readNotice(address, conn, func(text string, reply []byte, failure *backend.Failure) {
-				n := notice{address: address, asked: asked, rebuffed: failure != nil && failure.Rebuffed}
-				n.isPrompt = a.tellVigil(address, reply, failure, due)
-				if _, ok := resp.Bulk(reply); failure == nil {
-					n.runID, n.text, n.marker = conn.RunID(), text, string(marker)
-					n.answered = ok || resp.IsNull(reply)
-				}
-				a.inbox.add(n)
-			})
+			a.request(conn, n, due)
 		}
+	})
+}
+
+// poll is ask for requests between two rounds, to some servers of the latest one.
+func (a *planConns) poll(ctx context.Context, database int, addresses []string, asked, prompt time.Duration) {
+	ioloop.PostWithRetry(ctx, a.loop, func() {
+		due := a.world.Clock() + prompt
+		for _, address := range addresses {
+			a.request(a.server(address).Conn(2, database), &notice{address: address, asked: asked, isPoll: true}, due)
+		}
+	})
+}
+
+// request completes n with its server's answer, and adds it to the inbox. due is as in tellVigil. It must be called on the loop.
+func (a *planConns) request(conn *backend.Conn, n *notice, due time.Duration) {
+	a.readNotice(n.address, conn, func(text string, reply []byte, failure *backend.Failure) {
+		n.rebuffed = failure != nil && failure.Rebuffed
+		n.isPrompt = a.tellVigil(n.address, reply, failure, due)
+		if _, ok := resp.Bulk(reply); failure == nil {
+			n.runID, n.text = conn.RunID(), text
+			n.answered = ok || resp.IsNull(reply)
+		} else {
+			n.marker = ""
+		}
+		a.inbox.add(*n)
 	})
 }
 

@@ -90,7 +90,7 @@ func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !maps.Equal(f.told, f.unexcused(f.agreed)) {
+	if !maps.Equal(f.told, f.verdicts()) {
 		f.tellController()
 	}
 }

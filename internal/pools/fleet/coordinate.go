@@ -31,7 +31,7 @@ type membership struct {
 	mu           sync.Mutex
 	down         map[int]state.Condition  // servers that this proxy's health checks consider down, and why
 	agreed       map[int]state.Condition  // servers that most proxies consider down, and why
-	told         map[int]state.Condition  // those of them that no slow command excuses
+	told         map[int]state.Condition  // see verdicts
 	silent       []string                 // the addresses of the replicas that do not answer this proxy
 	silences     map[string]time.Duration // how long each server that is late has left its requests unanswered
 	agreedSilent []string                 // the replicas that do not answer most proxies
@@ -242,11 +242,19 @@ func (f *Fleet) HealthChanged(_ context.Context, server int, down state.Conditio
 		f.down[server] = down
 	}
 	notify(f.checked)
+	if !f.isDurable() { // its commands wait, so no step waits for the next round
+		f.countFindings()
+		f.tellController()
+		notify(f.planConns.inbox.arrived)
+	}
 }
 
 // The plan has the run id of each server's process. processChanged is called when a new connection to a server has
 // reached a process with another run id.
 func (f *Fleet) processChanged(server int) {
+	if p := f.applied.Load(); !f.isDurable() && p != nil && processIn(p, server) == "" {
+		return // the report could arrive after the return, and would take the new process out
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.controller != nil {

@@ -79,6 +79,8 @@ type Fleet struct {
 	roundBegan atomic.Int64
 	unattended unattended
 	routes     routeGate
+	polls      polls
+	failures   failures
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
@@ -137,6 +139,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 		f.permits[i].Clock = set.World.Clock
 		opt.Permit = &f.permits[i].Permit
 		opt.Changed = func() { f.processChanged(i) }
+		opt.Waiting = f.noteWaiting
 	}
 	if shared != nil {
 		f.openRegisters(shared)
@@ -176,6 +179,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 			f.countMissed(f.world.Clock())
 			f.standby.noteRound(f.awaited.Load())
 		}
+		f.pollUntil(ctx, tick.Next())
 		tick.Wait(ctx, nil)
 	}
 	work.Wait()
@@ -234,6 +238,7 @@ func (f *Fleet) ask(ctx context.Context) {
 	f.countReached(now)
 	f.noteContacts(reached, max(asked, now-askInterval))
 	f.suspectSilentPrimaries()
+	f.findAwaited(now)
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.
@@ -257,6 +262,7 @@ func (f *Fleet) suspect(address string) {
 	if p := f.applied.Load(); p != nil {
 		if slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == address && s.Down == "" }); slot >= 0 {
 			f.options[slot].Suspect(true)
+			f.expectChange()
 		}
 	}
 }
@@ -325,7 +331,7 @@ func (f *Fleet) apply(ctx context.Context) {
 			f.report("this proxy cannot use the list of servers that "+p.By+" has decided: "+err.Error(), steps)
 			return
 		}
-		f.applied.Store(p)
+		f.trustReturns(f.applied.Swap(p), p)
 		f.since = f.world.Clock()
 	}
 	if f.file() != f.compared {

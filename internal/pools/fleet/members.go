@@ -232,12 +232,12 @@ func (f *Fleet) onlyReports() bool {
 // voteTime is for how long the coordinator looks closely for the votes of the others after a new finding of its own.
 const voteTime = 3 * time.Second
 
-// awaitsVotes reports whether this proxy is the coordinator, and has just found a failure on which the members do not agree yet.
+// awaitsVotes reports whether this proxy is the coordinator, and has just found or suspects a failure on which the members do not agree yet.
 func (f *Fleet) awaitsVotes() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	isOpen := len(f.unrefuted()) > len(f.agreed) || len(f.silent) > len(f.agreedSilent)
-	return f.controller != nil && isOpen && f.world.Clock()-f.found.since < voteTime
+	return f.controller != nil && (isOpen && f.world.Clock()-f.found.since < voteTime || f.failures.isUndecided.Load())
 }
 
 // findings counts the failures that this proxy has found. since is when the number has last changed.
@@ -250,6 +250,11 @@ type findings struct {
 func (f *Fleet) noteFindings() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.countFindings()
+}
+
+// countFindings is noteFindings while mu is locked.
+func (f *Fleet) countFindings() {
 	if count := len(f.unrefuted()) + len(f.silent); count != f.found.count {
 		f.found = findings{count, f.world.Clock()}
 		notify(f.checked)
@@ -318,10 +323,12 @@ func (f *Fleet) setAgreed(down map[int]state.Condition) {
 
 // tellController tells the controller, if this proxy has one, which servers are down. mu must be locked.
 func (f *Fleet) tellController() {
-	f.told = f.unexcused(f.agreed)
+	before := f.told
+	f.told = f.verdicts()
 	if f.controller == nil {
 		return
 	}
+	f.abandonCalls(before)
 	for i := range state.MaxSlots {
 		f.controller.HealthChanged(i, f.told[i])
 	}

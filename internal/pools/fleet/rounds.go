@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
 )
 
@@ -40,10 +39,10 @@ func (b *inbox) add(n notice) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.notices = append(b.notices, n)
-	if n.asked == b.round {
+	if n.asked == b.round && !n.isPoll {
 		b.missing--
 	}
-	if b.missing == 0 || b.isEager {
+	if b.missing == 0 || b.isEager || n.isPoll {
 		notify(b.arrived)
 	}
 }
@@ -103,6 +102,14 @@ func (all hearings) answer(n notice) {
 	all[n.address] = h
 }
 
+// excuse forgets the requests that a server has left unanswered while it was out.
+func (all hearings) excuse(address string) {
+	if h, isAsked := all[address]; isAsked {
+		h.open, h.runID = nil, ""
+		all[address] = h
+	}
+}
+
 // silenceOf returns for how long a server has left a request unanswered. The time in which this process has stood still, and has asked
 // nothing, is no silence.
 func (all hearings) silenceOf(address string, now time.Duration) time.Duration {
@@ -129,18 +136,13 @@ func (f *Fleet) runRound(ctx context.Context, addresses map[string]bool, asked t
 	if f.seat.isLimited() {
 		f.planConns.suffix += "," + f.tag.of(f.file()).Word()
 	}
-	f.planConns.ask(ctx, f.refuge, addresses, asked, time.Duration(f.file().Health.Timeout)+f.stalls.Slack(asked))
+	f.planConns.ask(ctx, f.refuge, addresses, asked, f.promptTime(asked))
+	f.polls.last = asked
 	reached = map[string]bool{}
 	for {
-		hasNews := pace.WaitForAnswer(ctx, f.world, asked+askInterval, answers.arrived)
+		hasNews := f.awaitAnswers(ctx, asked+askInterval)
 		notices, isComplete := answers.take()
-		for _, n := range notices {
-			if addresses[n.address] && n.asked >= f.heard[n.address].answered {
-				reached[n.address] = reached[n.address] || n.answered || n.rebuffed
-				f.takeAnswer(n)
-				seen = keepLatest(seen, n)
-			}
-		}
+		seen = f.takeAnswers(notices, seen, reached)
 		if isComplete || !hasNews {
 			f.excuseUnasked()
 			return seen, reached
@@ -150,6 +152,26 @@ func (f *Fleet) runRound(ctx context.Context, addresses map[string]bool, asked t
 			seen = nil
 		}
 	}
+}
+
+// promptTime returns how long an answer may take to count for the vigil.
+func (f *Fleet) promptTime(now time.Duration) time.Duration {
+	return time.Duration(f.file().Health.Timeout) + f.stalls.Slack(now)
+}
+
+// takeAnswers adds answers to the results of runRound.
+func (f *Fleet) takeAnswers(notices []notice, seen []coordination.Sighting, reached map[string]bool) []coordination.Sighting {
+	for _, n := range notices {
+		if n.isPoll {
+			delete(f.polls.pending, n.address)
+		}
+		if h, isAsked := f.heard[n.address]; isAsked && n.asked >= h.answered {
+			reached[n.address] = reached[n.address] || n.answered || n.rebuffed
+			f.takeAnswer(n)
+			seen = keepLatest(seen, n)
+		}
+	}
+	return seen
 }
 
 // keepLatest adds an answer to those of other servers. A failure does not replace an answer.
@@ -168,6 +190,7 @@ func keepLatest(seen []coordination.Sighting, n notice) []coordination.Sighting 
 func (f *Fleet) takeAnswer(n notice) {
 	if n.answered {
 		f.heard.answer(n)
+		f.noteProcess(n)
 	}
 	if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
 		c.MissesNotice(n.address)

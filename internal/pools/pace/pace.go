@@ -102,6 +102,9 @@ func Every(w World, interval time.Duration) *Ticker {
 	return &Ticker{w, interval, w.Clock() + interval}
 }
 
+// Next returns the time of the next tick, on World.Clock.
+func (t *Ticker) Next() time.Duration { return t.next }
+
 // Wait waits for the next tick, or until it has received from signal, which can be nil. It returns false if ctx has ended.
 func (t *Ticker) Wait(ctx context.Context, signal <-chan struct{}) bool {
 	if !t.world.Wait(ctx, t.next, signal) {

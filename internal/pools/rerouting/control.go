@@ -64,6 +64,15 @@ func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Serv
 	})
 }
 
+// Abandon makes the pending calls to the server in a slot fail. It never waits, so it does nothing if the loop accepts no more work.
+func (c *Control) Abandon(server int, reason string) {
+	c.Loop.Post(func() {
+		if c.servers != nil {
+			c.servers[server].DiscardRequests(reason)
+		}
+	})
+}
+
 // Connect implements topology.Lists.
 func (c *Control) Connect(ctx context.Context, server int, to state.Listed) {
 	c.OnServer(ctx, server, func(s *backend.Server) {

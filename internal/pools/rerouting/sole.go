@@ -32,6 +32,7 @@ type Sole struct {
 	host       Pool
 	log        *slog.Logger
 	options    []*backend.Options
+	waits      []Wait // by server slot
 	controller *topology.Controller
 	scope      router.Scope
 	first      int // index of the pool's first server
@@ -76,8 +77,10 @@ func NewSole(s Settings, from Handover) *Sole {
 	r.used.Store(&file)
 	r.goal.file = file
 	r.goal.due(from.Forced)
+	r.waits = make([]Wait, len(r.options))
 	for i, opt := range r.options {
 		opt.Changed = func() { r.controller.ProcessChanged(i) }
+		opt.Waiting = func() { r.waits[i].Note(s.Pool.Config(), s.World.Clock()) }
 	}
 	r.controller = topology.New(topology.Settings{
 		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
@@ -140,6 +143,17 @@ func (r *Sole) HealthChanged(ctx context.Context, server int, down state.Conditi
 		}
 	})
 	r.controller.HealthChanged(server, down)
+}
+
+// Awaits implements Rerouter.
+func (r *Sole) Awaits(server int) bool {
+	pool := r.host.Config()
+	least, hurries := HurryAfter(pool)
+	if !hurries || server >= len(r.waits) {
+		return false
+	}
+	length, _ := r.waits[server].Length(pool, r.control.World.Clock())
+	return length >= least
 }
 
 // Reached implements Rerouter. It makes the controller's connection lead to the new process, too.

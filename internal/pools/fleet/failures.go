@@ -1,0 +1,147 @@
+package fleet
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/pools/state"
+)
+
+// This file shortens the steps from the failure of a cache's server to the votes, and keeps old votes from undoing its return. It relies on
+// the requests for the plan, so that a member without clients is as quick as any other.
+
+// verdictSilence is the silence from which the members' verdict can come at any moment.
+const verdictSilence = 5 * askInterval
+
+// failures is what a cache's proxy knows about the servers in use besides the results of its health checks.
+type failures struct {
+	// awaited has the results of Awaits, by slot.
+	awaited [state.MaxSlots]atomic.Bool
+	// isUndecided is set for voteTime while seesFailure holds.
+	isUndecided atomic.Bool
+	// returned says when this proxy has learnt of the latest return to each slot, or is 0. membership.mu guards it.
+	returned [state.MaxSlots]time.Duration
+}
+
+// processIn returns the run id of the process that a plan uses in a slot, or is bringing back there. It is "" if the server is out or going out.
+func processIn(p *state.Plan, slot int) string {
+	servers := p.Servers
+	switch {
+	case p.Held() == slot:
+		servers = p.Change.Next
+	case p.Change != nil && p.Change.Down != "" && p.Change.Server == slot:
+		return ""
+	}
+	if slot >= len(servers) || servers[slot].Down != "" {
+		return ""
+	}
+	return servers[slot].RunID
+}
+
+// Awaits implements rerouting.Rerouter. The waiting commands may be those of any proxy.
+func (f *Fleet) Awaits(server int) bool {
+	return server < len(f.failures.awaited) && f.failures.awaited[server].Load()
+}
+
+// findAwaited updates the results of Awaits after a round, and has each server probed that has just become awaited.
+func (f *Fleet) findAwaited(now time.Duration) {
+	p := f.applied.Load()
+	if p == nil || f.isDurable() {
+		return
+	}
+	least, hurries := rerouting.HurryAfter(f.file())
+	for slot := range f.failures.awaited {
+		isAwaited := hurries && slot < len(p.Servers) && processIn(p, slot) != "" && f.heard.silenceOf(p.Servers[slot].Address, now) >= least-askInterval/8
+		if was := f.failures.awaited[slot].Swap(isAwaited); isAwaited && !was {
+			f.options[slot].Suspect(false)
+		}
+	}
+}
+
+// noteProcess is called for each answer. A coordinator without clients would otherwise only notice a restart at its next inspection.
+func (f *Fleet) noteProcess(n notice) {
+	p := f.applied.Load()
+	if p == nil || f.isDurable() {
+		return
+	}
+	slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == n.address })
+	if slot < 0 {
+		return
+	}
+	f.failures.awaited[slot].Store(false)
+	if p.Change == nil && n.asked > f.since && isOtherProcess(p, slot, n.runID) {
+		f.processChanged(slot)
+	}
+}
+
+func isOtherProcess(p *state.Plan, slot int, runID string) bool {
+	planned := processIn(p, slot)
+	return planned != "" && runID != "" && runID != planned
+}
+
+// seesFailure reports whether this proxy has reason to expect that a server in use is taken out now.
+func (f *Fleet) seesFailure(p *state.Plan, now time.Duration) bool {
+	if rebuffed := time.Duration(f.polls.rebuffed.Load()); rebuffed > f.since && now-rebuffed < 2*askInterval {
+		return true
+	}
+	own := f.ownFindings()
+	for slot, s := range p.Servers {
+		isFailing := !own[slot].IsZero() || f.heard.silenceOf(s.Address, now) >= verdictSilence || isOtherProcess(p, slot, f.heard[s.Address].runID)
+		if isFailing && processIn(p, slot) != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// trustReturns withdraws this proxy's findings about the servers that the plan p brings back. before is the previous plan, or nil. If the
+// findings were right, the next probes repeat them.
+func (f *Fleet) trustReturns(before, p *state.Plan) {
+	if before == nil || f.isDurable() {
+		return
+	}
+	for slot := range p.Servers {
+		if process := processIn(p, slot); process == "" || process == processIn(before, slot) {
+			continue
+		}
+		f.failures.awaited[slot].Store(false)
+		f.heard.excuse(p.Servers[slot].Address)
+		f.mu.Lock()
+		f.failures.returned[slot] = f.world.Clock()
+		f.mu.Unlock()
+		f.HealthChanged(context.Background(), slot, state.Condition{})
+		f.host.Trust(slot)
+	}
+}
+
+// verdicts returns the servers that the controller must consider down. For a permit's time after a return, the votes in the store may be
+// older than that, so the coordinator must share them. mu must be locked.
+func (f *Fleet) verdicts() map[int]state.Condition {
+	down, now := f.unexcused(f.agreed), f.world.Clock()
+	maps.DeleteFunc(down, func(slot int, _ state.Condition) bool {
+		if slot < 0 || slot >= state.MaxSlots {
+			return false
+		}
+		returned := f.failures.returned[slot]
+		return returned > 0 && now-returned < fleetPermit && f.down[slot].IsZero()
+	})
+	return down
+}
+
+// abandonCalls ends the controller's calls to the servers that have been found silent since the verdicts before. It could not take such a
+// server out until they had timed out. mu must be locked.
+func (f *Fleet) abandonCalls(before map[int]state.Condition) {
+	control := f.leading.Load()
+	if control == nil || f.isDurable() {
+		return
+	}
+	for slot := range state.MaxSlots {
+		if f.told[slot].Code == state.NoAnswer && before[slot].IsZero() {
+			control.Abandon(slot, "does not answer")
+		}
+	}
+}
