@@ -187,6 +187,7 @@ func (e emitter) server(s *ServerStats, name api.Server) {
 	e.gauge(descs.up, oneIf(!s.Down), name.Pool, name.Node)
 	e.gauge(descs.inFlight, float64(s.InFlight), name.Pool, name.Node)
 	e.waits(s.Waits, name)
+	e.waited(&s.Waited, name)
 	e.gauge(descs.queued, float64(s.Queued), name.Pool, name.Node)
 	e.gauge(descs.dedicated, float64(s.Dedicated), name.Pool, name.Node)
 	e.counter(descs.reconnects, s.Reconnects, name.Pool, name.Node)

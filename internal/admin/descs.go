@@ -19,7 +19,7 @@ type descriptions struct {
 
 	serverFailed, memory, memoryLimit, fill, keys, hits, misses, evictions *prometheus.Desc
 
-	waiting, longestWait *prometheus.Desc
+	waiting, longestWait, waitEnds, waitDuration *prometheus.Desc
 
 	replyDuration, replicaSlow, replicaDelay, proxySlow, stalled, storeSlow, slowDisk, storeUnwritable, storeDuration *prometheus.Desc
 
@@ -86,6 +86,9 @@ func describe() *descriptions {
 	d.inFlight = d.add("server_requests_in_flight", "Requests without a reply yet.", "pool", "node")
 	d.waiting = d.add("node_commands_waiting", "Commands that have waited for the node for a second or more, by cause.", "pool", "node", "cause")
 	d.longestWait = d.add("node_longest_wait_seconds", "How long the oldest of these commands has waited; 0 if there is none.", "pool", "node", "cause")
+	d.waitEnds = d.add("node_waits_total", "Commands that have waited because the node had failed or was silent, by their end. "+
+		"served: after 0.1 s or more; forgotten: a plain write to a cache has succeeded without the node; failed.", "pool", "node", "end")
+	d.waitDuration = d.add("node_wait_seconds", "How long these commands have waited.", "pool", "node")
 	d.queued = d.add("server_queue_bytes", "Bytes of requests that are not sent yet.", "pool", "node")
 	d.dedicated = d.add("server_leases", "Dedicated connections, for clients that wait for elements, watch keys or use client-side caching.", "pool", "node")
 	d.serverErrors = d.add("server_errors_total", "Errors of the server and its connections, by kind.", "pool", "node", "kind")

@@ -71,6 +71,7 @@ func (a *Admin) readFigures() api.Figures {
 		counted := &total.Servers[i]
 		one := api.ServerFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
 			Causes: map[string]uint64{}, Full: usages[s].Reaches(1), Usage: usages[s], Waits: waitsOf(counted.Waits)}
+		one.Outage = outageOf(counted.Waited.Latest, f.At)
 		one.Replies = durationsOf(&counted.Replies)
 		for _, r := range counted.Replicas {
 			one.Replicas = append(one.Replicas, api.ReplicaFigures{Address: r.Address, Delay: durationsOf(&r.Delay)})

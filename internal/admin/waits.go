@@ -33,3 +33,22 @@ func (e emitter) waits(waits metric.Waits, name api.Server) {
 		e.gauge(descs.longestWait, oldest.Seconds(), name.Pool, name.Node, string(cause))
 	}
 }
+
+// outageShown is for how long after its end the status has an outage.
+const outageShown = 15 * time.Minute
+
+// outageOf converts a node's latest outage for the API. It returns nil unless that is recent.
+func outageOf(o *metric.Outage, now time.Time) *api.Outage {
+	if o == nil || now.Sub(o.Ended) > outageShown {
+		return nil
+	}
+	return &api.Outage{Began: o.Began, Ended: o.Ended, Commands: o.Commands(), LongestSeconds: o.Longest.Seconds(),
+		Failed: o.Ends[metric.WaitFailed], Forgotten: o.Ends[metric.WaitForgotten]}
+}
+
+func (e emitter) waited(w *metric.Waited, name api.Server) {
+	for i, n := range w.Ends {
+		e.counter(descs.waitEnds, n, name.Pool, name.Node, metric.WaitEnd(i).String())
+	}
+	e.histogram(descs.waitDuration, &w.Duration, coarse, name.Pool, name.Node)
+}

@@ -154,6 +154,7 @@ type Facts struct {
 	idle           idleTimeout
 	processes      processes
 	role           role
+	outages        outages
 	moduleRefusals atomic.Int64
 	undecided      atomic.Bool // see SetUndecided
 }
@@ -431,6 +432,7 @@ func (s *Server) Down() bool {
 func (s *Server) Stats() metric.Server {
 	stats := s.stats
 	stats.Replicas = s.replicaDelays()
+	stats.Waited.Latest = s.opt.Facts.outages.get()
 	for _, reader := range s.Readers() {
 		if reader != s {
 			addReads(&stats, reader)

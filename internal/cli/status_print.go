@@ -29,6 +29,11 @@ func (v verdict) describe() string {
 	}
 	for _, p := range v.Pools {
 		printTable(&b, fmt.Sprintf("Pool %s (%s)", p.Name, p.Setup), v.serverRows(p))
+		for _, s := range p.Servers {
+			if s.Outage != nil {
+				fmt.Fprintf(&b, "  %s\n", printable(describeOutage(s.Node, s.Outage)))
+			}
+		}
 		if p.Spread != nil {
 			fmt.Fprintf(&b, "  %s\n", printable(describeSpread(p.Spread)))
 		}
@@ -52,6 +57,21 @@ func (v verdict) describe() string {
 		printTable(&b, fmt.Sprintf("Quorum %s (%d must agree)", q.Name, q.Majority), rows)
 	}
 	return b.String()
+}
+
+// describeOutage says how long commands have waited for a node, and what has become of them.
+func describeOutage(node string, o *api.Outage) string {
+	text := fmt.Sprintf("Until %s UTC, %s waited for node %s, for up to %.1f s. ",
+		o.Ended.UTC().Format(time.TimeOnly), wording.Count(int(o.Commands), "command"), node, o.LongestSeconds)
+	if o.Failed == 0 {
+		text += "None failed."
+	} else {
+		text += fmt.Sprintf("%d failed.", o.Failed)
+	}
+	if o.Forgotten > 0 {
+		text += " The cache forgot " + wording.Count(int(o.Forgotten), "write") + "."
+	}
+	return text
 }
 
 // describeSpread says where the keys are that a pool does not spread.

@@ -29,11 +29,13 @@ func TestStatusPrintsTheVerdictThenPoolsMembersAndQuorums(t *testing.T) {
 		{"name": "main", "setup": "durable", "servers": [
 			{"node": "a", "address": "10.0.0.1:1", "state": "up", "strays": 2,
 				"replication": {"replicas": [{"address": "10.0.0.2:1", "state": "in_sync"}, {"address": "10.0.0.4:1", "state": "in_sync"}]}},
-			{"node": "b", "address": "10.0.0.3:1", "state": "up"}],
+			{"node": "b", "address": "10.0.0.3:1", "state": "up",
+				"outage": {"ended": "2026-03-01T10:00:00Z", "commands": 1, "longest_seconds": 10, "failed": 1}}],
 		"fleet": {"members": [
 			{"name": "one", "state": "live", "self": true, "coordinator": true, "release": "0.4.0"}, {"name": "two", "state": "gone"}]}},
 		{"name": "rest", "setup": "cache", "view": {"coordinator": "one"}, "servers": [
-			{"node": "b", "state": "rerouted", "reason": "is drained"}]}],
+			{"node": "b", "state": "rerouted", "reason": "is drained",
+				"outage": {"ended": "2026-03-01T13:04:05+01:00", "commands": 41, "longest_seconds": 0.62, "forgotten": 2}}]}],
 	"quorums": [{"name": "safe", "majority": 1, "servers": [{"node": "x", "state": "votes"}]}]}`})
 	want := `WARNING: Server b is slow.
   Look?.
@@ -46,6 +48,7 @@ Pool main (durable)
   a     10.0.0.2:1  replica  in sync
   a     10.0.0.4:1  replica  in sync, slow
   b     10.0.0.3:1  primary  up, slow
+  Until 10:00:00 UTC, 1 command waited for node b, for up to 10.0 s. 1 failed.
 
 Fleet of pool main
   MEMBER  RELEASE  STATE
@@ -55,6 +58,7 @@ Fleet of pool main
 Pool rest (cache)
   NODE  ADDRESS  STATE
   b     -        drained
+  Until 12:04:05 UTC, 41 commands waited for node b, for up to 0.6 s. None failed. The cache forgot 2 writes.
 
 This proxy follows the fleet of pool rest. Its members list each other.
 

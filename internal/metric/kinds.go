@@ -162,6 +162,7 @@ type Server struct {
 	Hedges   Hedges
 	// Failed counts commands, whereas Errors counts events of connections.
 	Failed [Failures]uint64
+	Waited Waited
 }
 
 // Add adds the counters of o.
@@ -177,6 +178,7 @@ func (s *Server) Add(o *Server) {
 		s.Replicas.Add(o.Replicas[i].Address, &o.Replicas[i].Delay)
 	}
 	s.Hedges.Add(&o.Hedges)
+	s.Waited.Add(&o.Waited)
 }
 
 // Hedges has an event loop's counters for the late reads of a server. A read is late if the server takes unusually long

@@ -53,3 +53,55 @@ func (list *Waits) Add(w Wait) {
 	same.Commands += w.Commands
 	same.Oldest = max(same.Oldest, w.Oldest)
 }
+
+// NoticedWait is the time from which a wait that has ended is counted, unless its command has failed or was forgotten.
+const NoticedWait = 100 * time.Millisecond
+
+// WaitEnd says how the wait of a command for a failed or silent server has ended.
+type WaitEnd uint8
+
+// The ends of a wait.
+const (
+	WaitServed    WaitEnd = iota // a server has answered the command
+	WaitForgotten                // a plain write was acknowledged without its server's reply
+	WaitFailed                   // the client got an error, or lost its connection
+	WaitEnds      int     = iota // the number of ends
+)
+
+var waitEndNames = [WaitEnds]string{"served", "forgotten", "failed"}
+
+// String returns the value for the label of the metric.
+func (e WaitEnd) String() string { return waitEndNames[e] }
+
+// Waited has an event loop's counters for the waits for one server that have ended.
+type Waited struct {
+	Ends     [WaitEnds]uint64
+	Duration Histogram
+	// Latest covers all loops. It is nil until a wait has ended, and never changes.
+	Latest *Outage
+}
+
+// Add adds the counters of another loop.
+func (w *Waited) Add(o *Waited) {
+	addEach(w.Ends[:], o.Ends[:])
+	w.Duration.Add(&o.Duration)
+	if w.Latest == nil || o.Latest != nil && o.Latest.Ended.After(w.Latest.Ended) {
+		w.Latest = o.Latest
+	}
+}
+
+// Outage sums up waits for one server that have ended shortly after each other.
+type Outage struct {
+	// Began is when the first of these waits began, and Ended when the last one ended.
+	Began, Ended time.Time
+	Ends         [WaitEnds]uint64
+	Longest      time.Duration
+}
+
+// Commands returns the number of waits.
+func (o *Outage) Commands() (n uint64) {
+	for _, ends := range o.Ends {
+		n += ends
+	}
+	return n
+}

@@ -136,6 +136,10 @@ var alertCases = []alertCase{
 		{`ringmain_quorum_server_slow{` + ofVoter + `}`, one, "0+0x13 1 0+0x120"},
 		{`ringmain_proxy_slow{}`, zero, zero},
 	}},
+	{alert: "RingmainWritesForgotten", labels: ofNode, samples: []sample{
+		{`ringmain_node_waits_total{` + ofNode + `,end="forgotten"}`, growing, one},
+		{`ringmain_node_waits_total{` + ofNode + `,end="served"}`, growing, growing},
+	}},
 	{alert: "RingmainOutcomeUnknown", samples: []sample{
 		{`ringmain_commands_total{family="hash",result="uncertain"}`, growing, one},
 		{`ringmain_commands_total{family="list",result="uncertain"}`, growing, zero},

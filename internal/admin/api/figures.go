@@ -52,6 +52,8 @@ type ServerFigures struct {
 	Full bool `json:"full,omitempty"`
 	// Waits has the longest wait first.
 	Waits []Wait `json:"waits,omitempty"`
+	// Outage is nil unless commands have waited for the server in the last 15 minutes.
+	Outage *Outage `json:"outage,omitempty"`
 	Usage
 }
 
@@ -69,6 +71,18 @@ type Wait struct {
 	Commands int    `json:"commands"`
 	// Seconds is how long the oldest has waited.
 	Seconds float64 `json:"seconds"`
+}
+
+// Outage sums up the latest waits of this proxy's commands for a node that had failed or was silent.
+type Outage struct {
+	// Began is when the first wait began, and Ended when the latest one ended.
+	Began          time.Time `json:"began"`
+	Ended          time.Time `json:"ended"`
+	Commands       uint64    `json:"commands"`
+	LongestSeconds float64   `json:"longest_seconds"`
+	// Of the commands, Failed have got an error, and Forgotten were plain writes that have succeeded without the node.
+	Failed    uint64 `json:"failed"`
+	Forgotten uint64 `json:"forgotten"`
 }
 
 // Durations is a metric.Histogram of durations, for JSON.

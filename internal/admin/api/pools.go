@@ -166,8 +166,9 @@ type ServerState struct {
 	Unusable *Unusable `json:"unusable,omitempty"`
 	// Limits is what an old or hosted server of a durable pool cannot do for a move.
 	Limits []ServerLimit `json:"limits,omitempty"`
-	// Waits is as in ServerFigures. Only /api/status has it.
-	Waits []Wait `json:"waits,omitempty"`
+	// Waits and Outage are as in ServerFigures. Only /api/status has them.
+	Waits  []Wait  `json:"waits,omitempty"`
+	Outage *Outage `json:"outage,omitempty"`
 }
 
 // ServerLimit is something that a server cannot do.

@@ -66,6 +66,7 @@ type ServerReading struct {
 	falls         int
 	OOM           uint64 // commands that it refused because it was full
 	Waits         []api.Wait
+	Outage        *api.Outage
 	// Replies and Replicas are as in metric.Server.
 	Replies  metric.Histogram
 	Replicas []api.ReplicaFigures
@@ -88,7 +89,7 @@ func (r *Reading) AddStates() {
 				s.State = "starting"
 			}
 			one := r.Servers[api.Server{Pool: p.Name, Node: s.Node}]
-			s.Waits = one.Waits
+			s.Waits, s.Outage = one.Waits, one.Outage
 			one.Address, one.Word, one.falls, one.InFleet = s.Address, s.Word(), s.Falls, p.View != nil
 			r.Servers[api.Server{Pool: p.Name, Node: s.Node}] = one
 		}

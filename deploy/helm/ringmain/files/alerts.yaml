@@ -250,6 +250,15 @@ groups:
           summary: Clients of {{ $labels.instance }} got UNCERTAIN errors
           action: Find out from the log which server failed. Applications must check whether these writes were executed.
 
+      # Applications do not notice this failure, and it can be over before RingmainServerDown fires.
+      - alert: RingmainWritesForgotten
+        expr: sum without (end) (increase(ringmain_node_waits_total{end="forgotten"}[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Server {{ $labels.node }} of pool {{ $labels.pool }} failed while {{ $labels.instance }} was writing to it
+          action: The cache has forgotten these keys. Find out from the server's log why it failed. `ringmain status` says how long commands waited.
+          runbook: docs/runbooks.md#a-server-is-down
+
       # All proxies report the same figures of a server, hence max. A server that evicts is meant to be full.
       - alert: RingmainServerNearlyFull
         expr: |
