@@ -20,6 +20,8 @@ type Failure struct {
 	Outage bool
 	// Node is the name of the server in the configuration.
 	Node string
+	// RunID identifies the server process if the request was pending on a connection that was lost. Otherwise, it is "".
+	RunID string
 	// Text is the error for the client, without '-' and CRLF.
 	Text string
 	// Reason is the part of Text that says what is wrong, such as "did not answer within 1s".
@@ -68,6 +70,13 @@ func (l failures) errorFor(e *entry) *Failure {
 	return l.notExecuted
 }
 
+// of returns copies of the errors that name the server process.
+func (l failures) of(runID string) failures {
+	notExecuted, unknown := *l.notExecuted, *l.unknown
+	notExecuted.RunID, unknown.RunID = runID, runID
+	return failures{&notExecuted, &unknown}
+}
+
 // label returns the text that describes the server in errors. address is a current or former address of the server, or
 // "" if the address is not known. If s has no name, it is not a real server. It stands for the next server of keys that
 // are about to move, until Ringmain knows which server this is.
@@ -110,6 +119,9 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 	c.inspection = inspection{}
 	c.held = nil
 	c.leaveGate()
+	if c.queue.len() > 0 && acceptedBytes > 0 {
+		l = l.of(c.handshake.runID)
+	}
 	var held []heldFailure
 	writes := false
 	for n := c.queue.len(); n > 0; n-- {

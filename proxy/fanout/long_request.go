@@ -51,6 +51,8 @@ type LongRequest struct {
 	chosen    int            // the number of arguments before the key in choice, without the name
 	lastGroup int32          // the group of the latest key
 	reserved  bool           // the request has one of Ringmain's own keys
+	keepsKeys bool           // see Keys
+	keys      session.KeyList
 	// needsWhole is set if the request must be put together again and executed like an ordinary one.
 	needsWhole bool
 	whole      []byte // the complete request, if needsWhole
@@ -88,6 +90,9 @@ func BeginLong(s *session.Session, b []byte, limits *resp.Limits) (k *LongReques
 	if s.Finder().Place(r.Args[1]).HashSlot != 0 { // a Redis Cluster can redirect the parts, and only whole requests can follow it
 		return nil, 0
 	}
+	if s.Loop.Waits {
+		_, k.keepsKeys = k.cmd.PlainWrite(nil)
+	}
 	k.head = bytes.Clone(b[:min(len(b), headSize)])
 	k.firstArgs = [][]byte{bytes.Clone(r.Args[0]), bytes.Clone(r.Args[1])}
 	k.snapshot.BeginSplit(&k.split)
@@ -114,6 +119,9 @@ func (k *LongRequest) Command() (cmd *command.Command, head []byte) { return k.c
 
 // Choice returns one of the keys, chosen at random.
 func (k *LongRequest) Choice() hotkeys.Choice { return k.choice }
+
+// Keys returns the keys of a plain write, if any pool waits.
+func (k *LongRequest) Keys() session.KeyList { return k.keys }
 
 // Release frees the memory of the parts.
 func (k *LongRequest) Release() {
@@ -148,6 +156,9 @@ func (k *LongRequest) selectGroup(key []byte) {
 	}
 	k.noteGroup(k.lastGroup)
 	k.parts[k.lastGroup].keys++
+	if k.keepsKeys {
+		k.keys.Add(key)
+	}
 	k.reserved = k.reserved || locate.IsReserved(key)
 	k.needsWhole = k.needsWhole || k.s.IsQuorumKey(key)
 }

@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/session"
+	"ringmain/resp"
 )
 
 // SliceUnits is roughly the number of keys that are processed in one slice of a session.Task. This takes a few tenths of a
@@ -28,11 +29,12 @@ type Merge struct {
 	// Finish takes over when the slot has got all bytes of the merged reply. It must complete the slot.
 	Finish func()
 
-	s       *session.Session
-	pool    *MergePool  // keeps the Merge afterwards, or nil
-	seq     uint64      // the slot of the merged reply
-	held    heldReplies // the replies to the parts
-	pending int         // the number of parts without a complete reply
+	s        *session.Session
+	pool     *MergePool         // keeps the Merge afterwards, or nil
+	seq      uint64             // the slot of the merged reply
+	held     heldReplies        // the replies to the parts
+	pending  int                // the number of parts without a complete reply
+	failures []*backend.Failure // by part; nil unless one has failed
 	// emitter is the method value m.emit. It is kept because each use of m.emit as a value allocates memory.
 	emitter func([]byte)
 	merging merger // the merged reply that is being sent
@@ -91,6 +93,8 @@ func (m *Merge) Reply(part uint64, b []byte, last bool) {
 func (m *Merge) Failed(part uint64, f *backend.Failure) {
 	p := &m.Parts[part]
 	p.Failure, p.Uncertain, p.Unconfirmed = f.Text, f.Uncertain, f.Unconfirmed
+	m.failures = append(m.failures, make([]*backend.Failure, len(m.Parts)-len(m.failures))...)
+	m.failures[part] = f
 	m.partDone()
 }
 
@@ -107,6 +111,9 @@ func (m *Merge) partDone() {
 		for i := range m.Parts {
 			m.Parts[i].Reply = m.held.Chunks(i, m.Parts[i].Reply)
 		}
+		if m.failures != nil {
+			m.reportFailures()
+		}
 		if m.Instead != nil {
 			m.emit(m.Instead(m.Parts))
 		} else if m.merging.Begin(m.emitter, &m.How, m.Parts); !m.merging.Step(SliceUnits) {
@@ -115,6 +122,21 @@ func (m *Merge) partDone() {
 		}
 	}
 	m.finish()
+}
+
+// reportFailures tells the session which parts have failed, unless a server has refused its part.
+func (m *Merge) reportFailures() {
+	var sum int64
+	for i := range m.Parts {
+		if p := &m.Parts[i]; p.Failure == "" {
+			if !p.usable(m.How.Kind) {
+				return
+			}
+			n, _ := resp.Integer(p.firstChunk())
+			sum += n
+		}
+	}
+	m.s.PartsFailed(m.seq, m.failures, sum)
 }
 
 // Slice implements session.Task. It sends the next piece of a long reply.

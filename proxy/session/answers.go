@@ -17,6 +17,7 @@ func (s *Session) answerWith(result metric.Result, reply []byte) {
 	if s.Loop.attempt.s == s && s.withholds(reply) {
 		return
 	}
+	s.outage.countWait(waitEndOf(result))
 	index := commandIndex(s.Last)
 	s.Loop.families[index].Results[result]++
 	s.Loop.countAnswer(index, s.Last, result)

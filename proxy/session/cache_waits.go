@@ -23,7 +23,7 @@ func (s *Session) cacheReady(p router.Place, conn *backend.Conn) bool {
 	switch {
 	case s.abandoned || s.drained:
 		d.reason, d.limit = "CLUSTERDOWN the connection has ended while its commands waited for a server", 0
-	case conn.Ready() && s.outage != nil && s.outage.avoids&serverBit(p.Server) != 0:
+	case conn.Ready() && s.outage != nil && s.outage.avoids&serverBit(p.Server) != 0 && !s.outage.hasRestarted(server, conn):
 		d.reason, d.limit = s.outage.failure, 0
 	case conn.Ready(), a.hopeless:
 		return true

@@ -16,6 +16,8 @@ type LongRequest interface {
 	// Command returns the command, and the beginning of the request. Choice returns one of the keys, chosen at random.
 	Command() (cmd *command.Command, head []byte)
 	Choice() hotkeys.Choice
+	// Keys returns the keys of a plain write, if any pool waits. The list stays valid after Release.
+	Keys() KeyList
 	// Send executes a Complete request, unless NeedsWhole is true. Then the result of Whole is executed like any other request.
 	Send() (done bool)
 	NeedsWhole() bool

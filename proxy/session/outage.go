@@ -2,11 +2,13 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/metric"
 	"ringmain/internal/servererr"
 	"ringmain/resp"
 	"ringmain/router"
@@ -63,8 +65,10 @@ type outage struct {
 	overtaken bool
 	suspect   bool // see RepeatsSuspect
 	// avoids and failure are those of the keptRequest that is being executed again.
-	avoids  uint64
-	failure string
+	avoids   uint64
+	failure  string
+	failures []*backend.Failure
+	culprit  *backend.Server // see keptRequest; only valid if since is set
 	// closes is set if a command has waited in a pool that ends a wait by closing the connection.
 	closes bool
 	// end is the reason to close the connection once the queue is empty, or "".
@@ -90,8 +94,8 @@ func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done b
 	}
 	switch {
 	case d.reason != "":
+		s.inOutage().needs = needs
 		s.awaitServer(d)
-		s.outage.needs = needs
 		return false
 	case done && s.outage != nil:
 		s.outage.since = 0
@@ -210,7 +214,10 @@ func (s *Session) inOutage() *outage {
 func (s *Session) awaitServer(d delay) {
 	o, now := s.inOutage(), s.Loop.Elapsed()
 	if o.since == 0 {
-		o.since = now
+		o.since, o.culprit = now, nil
+	}
+	if o.culprit == nil {
+		o.culprit = cmp.Or(d.server, s.likeliestServer(o.needs))
 	}
 	o.down, o.closes = d.down, o.closes || !d.cache
 	if d.server != nil && d.down {
@@ -324,6 +331,7 @@ func (o *outage) release() {
 	if o.timer != nil {
 		o.timer.Stop()
 	}
+	o.countWait(metric.WaitFailed) // the client has left, or was disconnected
 	o.cancelWait()
 	o.dropQueue()
 	o.s.outage = nil

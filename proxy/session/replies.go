@@ -163,6 +163,9 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 		s.Cut(metric.CutLostReply, "a server was lost in the middle of a reply")
 		return
 	}
+	if sl.kept != nil {
+		s.PartsFailed(seq, []*backend.Failure{f}, 0)
+	}
 	s.release(sl)
 	sl.received, sl.edit, sl.ownError = 0, nil, true
 	s.Reply(seq, f.AppendReply(nil), true)
@@ -202,6 +205,9 @@ func (s *Session) complete(seq uint64, sl *slot) {
 	if s.waits.has(inputPaused) {
 		s.ResumeInput()
 	}
+	if s.outage != nil && s.replies.empty() && s.outage.awaitsDoubt() {
+		s.outage.reviewAfter(0)
+	}
 	if s.tracker != nil {
 		s.tracker.Replied()
 	}
@@ -223,6 +229,9 @@ func (s *Session) count(seq uint64, sl *slot) {
 		s.record(seq, took, true, l.slowLog.Samples.Due())
 	case l.slowLog.Samples.Due():
 		s.record(seq, took, false, true)
+	}
+	if k := sl.kept; k != nil && (k.culprit != nil || took >= metric.NoticedWait) {
+		s.countWaited(sl, took)
 	}
 	stats := l.families[sl.command]
 	stats.Results[sl.result]++

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/resp"
 )
@@ -29,6 +30,8 @@ type keptRequest struct {
 	cache    bool             // see attempt
 	avoids   uint64           // the servers that must not get the command again, see overtakenOnKey
 	blocks   bool             // the server delays the reply on purpose
+	sentBy   locate.Finder    // has found the places of the keys; only set in a cache
+	culprit  *backend.Server  // the server for which the command first had to wait, or nil
 	// See suspect.go. If mayKeepBusy is set, sent is the loop's runningTime when the command was executed.
 	mayKeepBusy, suspect bool
 	sent                 time.Duration
@@ -37,6 +40,10 @@ type keptRequest struct {
 	failure    string // the error that the client does not get; "" unless the slot stalls
 	uncertain  bool   // the command may have changed data, or the client has a part of its reply
 	stalled    bool   // nothing more arrives for the slot
+
+	failures []*backend.Failure // see PartsFailed
+	doubt    *doubt             // nil unless the command is a plain write that has failed or is large
+	forgets  bool               // the command is not executed again, see mayForget
 }
 
 // clientState has the state of a client that the meaning of a command depends on, and that later commands can change.
@@ -104,11 +111,19 @@ func (s *Session) keepRequest() *keptRequest {
 	k.mayWrite = cmd.MayWrite() || cmd.ID() == execID && s.tx != nil && s.tx.MayWrite()
 	if s.outage != nil {
 		k.since, k.suspect, k.avoids = s.outage.since, s.outage.suspect, s.outage.avoids
+		if k.since != 0 {
+			k.culprit = s.outage.culprit
+		}
 	}
 	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
 	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
 		k.text = append(k.text, a.request...)
 		s.CountCopy(len(k.text))
+	}
+	if k.cache {
+		if k.sentBy = s.Finder(); k.mayWrite && len(k.text) == 0 {
+			s.keepKeys(k, cmd)
+		}
 	}
 	return k
 }
@@ -119,6 +134,10 @@ func (s *Session) releaseKept(k *keptRequest) {
 		return
 	}
 	s.CountCopy(-len(k.text))
+	if k.doubt != nil {
+		s.CountCopy(-k.doubt.copied)
+		k.doubt = nil
+	}
 	if k.mayKeepBusy {
 		s.Loop.running.users--
 	}
@@ -178,6 +197,9 @@ func (s *Session) stall(k *keptRequest) {
 	if k.since == 0 {
 		k.since = s.Loop.Elapsed()
 	}
+	if k.culprit == nil {
+		k.culprit = s.likeliestServer(s.failedServers(k))
+	}
 	o.began = min(o.began, k.since)
 	o.stalled++
 	o.reviewSoon()
@@ -221,7 +243,7 @@ func (o *outage) rewind() {
 			continue
 		}
 		if sl.kept.cache {
-			if text := s.cacheObstacle(seq); text != "" {
+			if text := s.cacheObstacle(seq); text != "" && !s.mayForget(seq, front) {
 				if k := s.errorFor(seq, text); k != nil {
 					front = append(front, k)
 				}
@@ -291,6 +313,9 @@ func (o *outage) replay() bool {
 	s := o.s
 	for len(o.queue) > 0 && o.stalled == 0 && !s.gone {
 		k := o.queue[0]
+		if k.forgets && !o.forget(k) {
+			break
+		}
 		if k.isReply {
 			s.NoReply = false
 			s.replyInOrder(k.text)
@@ -327,6 +352,7 @@ func (o *outage) executeAgain(k *keptRequest) (done bool) {
 		s.tx = nil
 	}
 	o.since, o.suspect, o.avoids, o.failure = k.since, k.suspect, k.avoids, k.failure
+	o.failures, o.culprit = k.failures, k.culprit
 	done = s.execute(&s.Loop.Request, n)
 	o.suspect, o.avoids = false, 0
 	c.ReplyOff = off

@@ -1,0 +1,350 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/command"
+	"ringmain/internal/metric"
+	"ringmain/proxy/locate"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// A plain write that was under way when a server of a cache failed is not sent again. It succeeds once another process serves its keys,
+// and has no older values of them: the cache has then merely forgotten the write. See "Writes under way" in proxy/DESIGN.md.
+
+// forgetBatch is how many keys a doubt examines at a time.
+const forgetBatch = 1024
+
+// doubt is a plain write without the replies of some servers. It keeps its place in the queue of its outage until the client can get
+// its reply, so no later command overtakes it. It implements backend.Receiver.
+type doubt struct {
+	s       *Session
+	command uint16 // see commandIndex
+	write   command.PlainWrite
+	copied  int // bytes that count as the session's copies
+
+	sentBy   locate.Finder      // see keptRequest
+	split    router.Split       // finds the part of each key again
+	failures []*backend.Failure // by part; nil for those that were executed
+	existed  int64              // the sum of the replies to these
+	// wasRead is set if an earlier command of the client is repeated, and may read one of the keys.
+	wasRead bool
+
+	keys  KeyList       // those that were not examined yet
+	batch []doubtfulKey // those that were, and need a confirmation
+
+	asked   int  // the first keys of batch that a server has been asked about; 0 unless its reply is pending
+	trusted bool // any value that this server has is newer than the write
+	deletes bool // the next or pending request deletes the keys
+	reply   []byte
+	lost    bool // the write stays UNCERTAIN
+}
+
+type doubtfulKey struct {
+	name    []byte
+	sentTo  int32 // the number of the server
+	failure *backend.Failure
+}
+
+// keepKeys is called for a write to a cache whose request is too large to be kept. It copies the keys of a plain write.
+func (s *Session) keepKeys(k *keptRequest, cmd *command.Command) {
+	args := s.Loop.Request.Args // nil for a LongRequest
+	w, ok := cmd.PlainWrite(args)
+	switch {
+	case !ok:
+	case args == nil:
+		k.doubt = s.newDoubt(k, cmd, w, s.manyKeys.Keys())
+	default:
+		k.doubt = s.newDoubt(k, cmd, w, keysOf(cmd, args, nil))
+	}
+}
+
+func keysOf(cmd *command.Command, args [][]byte, prefix []byte) (keys KeyList) {
+	positions := cmd.KeyPositions(args)
+	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
+		key := args[i]
+		if len(prefix) > 0 {
+			key = slices.Concat(prefix, key)
+		}
+		keys.Add(key)
+	}
+	return keys
+}
+
+// newDoubt returns nil if the keys were too many to be kept.
+func (s *Session) newDoubt(k *keptRequest, cmd *command.Command, w command.PlainWrite, keys KeyList) *doubt {
+	if keys.empty() {
+		return nil
+	}
+	d := &doubt{s: s, command: commandIndex(cmd), write: w, sentBy: k.sentBy, keys: keys, copied: len(keys.packed)}
+	s.CountCopy(d.copied)
+	return d
+}
+
+// PartsFailed is called before the error for a command reaches its slot, if each part has either failed or succeeded. failures has
+// nil for the latter, and existed is the sum of their integers. A command that was not split has one part. The slice is kept.
+func (s *Session) PartsFailed(seq uint64, failures []*backend.Failure, existed int64) {
+	k := s.replies.at(seq).kept
+	if k == nil || !k.cache {
+		return
+	}
+	k.failures = failures
+	if k.mayWrite && k.doubt == nil {
+		k.doubt = s.doubtAbout(k)
+	}
+	if k.doubt != nil {
+		k.doubt.failures, k.doubt.existed = failures, existed
+	}
+}
+
+// doubtAbout returns nil unless the kept request is a plain write.
+func (s *Session) doubtAbout(k *keptRequest) *doubt {
+	var p resp.Parser
+	var r resp.Request
+	n := len(k.text)
+	if _, err := p.Next(k.text, &resp.Limits{Request: n, Arguments: n, Bulk: n, Inline: n}, &r); err != nil || len(r.Args) == 0 {
+		return nil
+	}
+	cmd := command.Lookup(r.Args)
+	if cmd == nil {
+		return nil
+	}
+	w, ok := cmd.PlainWrite(r.Args)
+	if !ok {
+		return nil
+	}
+	var prefix []byte
+	if s.tenant != nil { // it only changes while no reply is pending
+		prefix = s.tenant.Prefix()
+	}
+	return s.newDoubt(k, cmd, w, keysOf(cmd, r.Args, prefix))
+}
+
+// mayForget reports whether the command of a stalled slot is a plain write that cannot be sent again, but may still succeed. earlier has
+// what precedes it in the queue.
+func (s *Session) mayForget(seq uint64, earlier []*keptRequest) bool {
+	k := s.replies.at(seq).kept
+	d := k.doubt
+	if d == nil || d.failures == nil || !k.uncertain && len(k.text) > 0 || s.showsOlderValue(seq) {
+		return false
+	}
+	var keys keySet
+	d.wasRead = slices.ContainsFunc(earlier, func(e *keptRequest) bool { return !e.isReply && !e.forgets && keys.meets(k.text, e.text) })
+	k.forgets = true
+	return true
+}
+
+// showsOlderValue reports whether the reply to a later command can have a value from before the write in a stalled slot. The client
+// must not get that reply after an OK.
+func (s *Session) showsOlderValue(seq uint64) bool {
+	q := &s.replies
+	k, failed := q.at(seq).kept, s.failedServers(q.at(seq).kept)
+	var keys keySet
+	for seq++; seq != q.tail; seq++ {
+		later := q.at(seq).kept
+		if later == nil || later.stalled || !keys.meets(k.text, later.text) {
+			continue
+		}
+		if later.servers&failed != 0 || later.sentBy != k.sentBy && k.doubt.anyAtNewHome(later.sentBy) {
+			return true
+		}
+	}
+	return false
+}
+
+// anyAtNewHome reports whether a key has left its place for one that is no refuge.
+func (d *doubt) anyAtNewHome(by locate.Finder) bool {
+	for keys := d.keys; !keys.empty(); {
+		key := keys.take()
+		if p := by.Place(key); !p.Rerouted && p != d.sentBy.Place(key) {
+			return true
+		}
+	}
+	return false
+}
+
+// failedServers returns those of a command's servers whose parts have failed, or all if that is not known. See serverBit.
+func (s *Session) failedServers(k *keptRequest) (set uint64) {
+	for number, server := range s.Loop.Servers.Servers() {
+		if slices.ContainsFunc(k.failures, func(f *backend.Failure) bool { return f != nil && f.Node == server.Name() }) {
+			set |= serverBit(int32(number))
+		}
+	}
+	return cmp.Or(set&k.servers, k.servers)
+}
+
+// hasRestarted reports whether conn leads to another process of a server than the one at which the repeated command has failed.
+func (o *outage) hasRestarted(server *backend.Server, conn *backend.Conn) bool {
+	return slices.ContainsFunc(o.failures, func(f *backend.Failure) bool {
+		return f != nil && f.Node == server.Name() && f.RunID != "" && f.RunID != conn.RunID()
+	})
+}
+
+// forget takes the next step for a write in doubt, at the front of the queue. done is set when k has become the client's reply.
+func (o *outage) forget(k *keptRequest) (done bool) {
+	s, d := o.s, k.doubt
+	o.since, o.culprit = k.since, k.culprit
+	late := s.Loop.Elapsed()-k.since >= k.limit
+	if d.asked > 0 && (!late || d.deletes) {
+		return false
+	}
+	if !d.lost && len(d.batch) == 0 && !d.examine() {
+		o.reviewAfter(0)
+		return false
+	}
+	switch {
+	case d.lost:
+	case len(d.batch) == 0:
+		reply := ReplyOK
+		if d.write.Counts {
+			reply = redcon.AppendInt(nil, d.existed)
+		}
+		o.answer(k, reply, metric.WaitForgotten)
+		return true
+	case late:
+		k.failure = waitedInVain(k.failure, k.limit)
+	case o.ask(k):
+		return false
+	}
+	o.answer(k, redcon.AppendError(nil, k.failure), metric.WaitFailed)
+	return true
+}
+
+// examine fills the batch with keys of the parts that have failed. It returns false if it has found none, but keys are left.
+func (d *doubt) examine() bool {
+	by := d.sentBy
+	if d.split.Groups() == 0 {
+		by.Snapshot.BeginSplit(&d.split)
+	}
+	for n := 0; n < forgetBatch && !d.keys.empty(); n++ {
+		key := d.keys.take()
+		part := int(by.Snapshot.SplitKeyIn(&d.split, by.Scope, by.Database, key))
+		if f := d.failures[part]; f != nil {
+			d.batch = append(d.batch, doubtfulKey{key, d.split.Place(part).Server, f})
+		}
+	}
+	return len(d.batch) > 0 || d.keys.empty()
+}
+
+// ask asks the present place of the batch's first key whether it has this key and the others that it serves, or waits until that is
+// possible. It returns false if the write must stay UNCERTAIN.
+func (o *outage) ask(k *keptRequest) (hopes bool) {
+	s, d := o.s, k.doubt
+	by := s.Finder()
+	by.Database = d.sentBy.Database // a later SELECT may have been executed
+	p := by.Place(d.batch[0].name)
+	server := s.Loop.Servers.Server(p.Server)
+	if !s.Options(p.Server).Reroutes || !by.Snapshot.RefugesOf(p.Server).Databases.Has(by.Database) || s.abandoned || s.drained {
+		return false
+	}
+	conn := server.Conn(s.client.Protocol, by.Snapshot.DatabaseAt(p, by.Database))
+	if admits := server.Admits(0); !admits || !conn.Ready() {
+		if f := conn.Refusal(); admits && (conn.Exhausted() || f != nil && (f.Lasting() || s.eof || server.Stranded())) {
+			return false
+		}
+		s.awaitServer(delay{server: server, limit: k.limit, down: true, cache: true})
+		return true
+	}
+	if !s.replies.empty() { // the earlier reads come first, see complete
+		return true
+	}
+	for i, key := range d.batch {
+		if by.Place(key.name) != p {
+			continue
+		}
+		if !key.isOutOfReach(p, conn) || s.Owner(key.name) != d.sentBy.Snapshot.Home(d.sentBy.Scope, key.name).Server { // moves copy keys
+			return false
+		}
+		d.batch[d.asked], d.batch[i] = key, d.batch[d.asked]
+		d.asked++
+	}
+	d.trusted = p.Rerouted && !d.wasRead
+	d.send(p, conn)
+	return true
+}
+
+// isOutOfReach reports whether the write cannot have changed, and cannot change, what conn leads to.
+func (key *doubtfulKey) isOutOfReach(p router.Place, conn *backend.Conn) bool {
+	if key.failure.RunID == "" {
+		return p.Server != key.sentTo && !key.failure.Uncertain
+	}
+	return conn.RunID() != key.failure.RunID
+}
+
+// send sends the request about the asked keys. Like any command for a refuge, it only succeeds if they are recorded.
+func (d *doubt) send(p router.Place, conn *backend.Conn) {
+	s, name := d.s, "EXISTS"
+	if d.deletes {
+		name = "UNLINK"
+	}
+	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+d.asked), name)
+	for _, key := range d.batch[:d.asked] {
+		request = redcon.AppendBulk(request, key.name)
+		if p.Rerouted {
+			s.Loop.Servers.RecordKey(s.Owner(key.name), d.sentBy.Database, key.name)
+		}
+	}
+	s.Loop.Servers.SendRecords(conn, false)
+	conn.Send(d, 0, request, d.deletes, false)
+}
+
+// Reply implements backend.Receiver.
+func (d *doubt) Reply(_ uint64, b []byte, last bool) {
+	if d.reply = append(d.reply, b[:min(len(b), MaxReason-len(d.reply))]...); !last {
+		return
+	}
+	found, ok := resp.Integer(d.reply)
+	switch {
+	case !ok:
+		d.lost = !backend.Unavailable(d.reply)
+	case found > 0 && !d.trusted && !d.deletes:
+		d.deletes = true
+	default:
+		if near := d.s.Loop.Near; d.deletes && near != nil {
+			near.Invalidate()
+		}
+		d.batch, d.deletes = d.batch[d.asked:], false
+	}
+	d.answered(ok)
+}
+
+// Failed implements backend.Receiver.
+func (d *doubt) Failed(_ uint64, f *backend.Failure) {
+	d.lost = !f.Outage
+	d.answered(false)
+}
+
+// answered lets the session go on: at once, or after a pause if the request must be repeated.
+func (d *doubt) answered(atOnce bool) {
+	d.asked, d.reply = 0, d.reply[:0]
+	if o := d.s.outage; atOnce && o.awaitsDoubt() {
+		o.reviewAfter(0)
+	}
+}
+
+// awaitsDoubt reports whether a write in doubt is at the front of the queue. o may be nil.
+func (o *outage) awaitsDoubt() bool { return o.hasQueue() && o.queue[0].forgets }
+
+// answer counts a write in doubt, and turns it into its reply.
+func (o *outage) answer(k *keptRequest, reply []byte, end metric.WaitEnd) {
+	l, index, result := o.s.Loop, k.doubt.command, resultOf(reply)
+	took := l.Elapsed() - k.since
+	l.families[index].Results[result]++
+	l.families[index].Duration.Observe(took)
+	l.countReply(index, result, took)
+	if result != metric.ResultOK {
+		l.countError(reply)
+	}
+	o.countWait(end)
+	o.since, o.down = 0, false
+	if k.state.noReply {
+		reply = nil
+	}
+	o.s.CountCopy(len(reply) - len(k.text))
+	k.text, k.isReply, k.forgets = append(k.text[:0], reply...), true, false
+}
