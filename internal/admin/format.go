@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"ringmain/internal/pools/state"
@@ -16,8 +17,8 @@ func (a *Admin) setFormat(w http.ResponseWriter, r *http.Request, pool string) {
 	}
 	to, force, err := valueAndSwitch(r.URL.RawQuery, "to", "force")
 	format, _ := strconv.Atoi(to) // 0 is refused
-	if err == nil && format != state.ReplicasFormat && format != state.CountingFormat {
-		err = errors.New("the parameter to must be 2 or 3")
+	if err == nil && !slices.Contains(state.Choices, format) {
+		err = errors.New("the parameter to must be 2, 3, 5 or 6")
 	}
 	if err != nil {
 		refuse(w, http.StatusBadRequest, err)

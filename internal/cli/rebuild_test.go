@@ -27,6 +27,8 @@ func TestRebuildAndFormatReachTheRunningProgram(t *testing.T) {
 		"format main":              {"", "Pool main"},
 		"format main 2":            {"format main 2 false", "0.4.0 can serve it"},
 		"format main 3 --force":    {"format main 3 true", "uses format 3"},
+		"format main 5":            {"format main 5 false", "0.7.0 can serve it"},
+		"format main 6 --force":    {"format main 6 true", "has format 6"},
 	} {
 		t.Run(line, func(t *testing.T) {
 			f := &fakeOperator{}
@@ -42,7 +44,7 @@ func TestRebuildAndFormatReachTheRunningProgram(t *testing.T) {
 func TestIncompleteRebuildOrFormatSendsNothing(t *testing.T) {
 	f := &fakeOperator{}
 	startAPI(t, f, token, token)
-	for _, line := range []string{"rebuild", "rebuild a --yes", "rebuild main a h:2 h:3", "format 3", "format main 1", "format main --force"} {
+	for _, line := range []string{"rebuild", "rebuild a --yes", "rebuild main a h:2 h:3", "format 3", "format main 1", "format main --force", "format main 5 --force"} {
 		if code, _, stderr := callHere(t, strings.Fields(line)...); code != ExitUsage {
 			t.Errorf("%s: exit code %d, %q", line, code, stderr)
 		}

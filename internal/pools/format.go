@@ -1,6 +1,7 @@
 package pools
 
 import (
+	"cmp"
 	"context"
 
 	"ringmain/internal/admin/api"
@@ -15,8 +16,13 @@ func (o *operator) SetFormat(ctx context.Context, pool string, format int, force
 	switch {
 	case p == nil:
 		return api.NoPool(pool, o.pools.cfg().Pools)
+	case p.isCacheOfFleet() && format != state.DatabasesFormat && format != state.RosterFormat:
+		return api.Refused("pool %q is a cache, which has no format %d: use 5 or 6", pool, format)
+	case p.isCacheOfFleet():
 	case !p.Config().MayReplicate():
-		return api.Refused("pool %q has no choice of formats: only a durable pool in which Ringmain can set up replicas does", pool)
+		return api.Refused("pool %q has no choice of formats: only the cache of a fleet does, and a durable pool in which Ringmain can set up replicas", pool)
+	case format != state.ReplicasFormat && format != state.CountingFormat:
+		return api.Refused("pool %q is durable, so it has no format %d: use 2 or 3", pool, format)
 	}
 	r, err := o.controls(pool)
 	if err != nil {
@@ -26,6 +32,24 @@ func (o *operator) SetFormat(ctx context.Context, pool string, format int, force
 		return api.Refused("pool %q is not in use yet: see ringmain status", pool)
 	}
 	return r.ChangeList(ctx, state.ListChange{Action: state.SetFormat, Format: format, Stopped: force})
+}
+
+func (p *pool) isCacheOfFleet() bool {
+	_, inFleet := p.rerouter.(*fleet.Fleet)
+	return inFleet && p.Config().Reroutes()
+}
+
+// rosters returns the value for api.PoolState.Rosters.
+func (p *pool) rosters() string {
+	f, inFleet := p.rerouter.(*fleet.Fleet)
+	if !inFleet || !p.Config().Reroutes() {
+		return ""
+	}
+	plan := f.Plan()
+	if plan == nil || plan.IsUnused() {
+		return ""
+	}
+	return cmp.Or(string(plan.Rosters), api.RostersOff)
 }
 
 // formats returns the values for Format and AllowedFormat of api.PoolState.

@@ -46,6 +46,7 @@ func (p *pool) state() api.PoolState {
 	}
 	pool.Outlook, pool.OutlookAsks, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Asks, outlook.Retries, outlook.Unconfirmed
 	pool.Format, pool.AllowedFormat = p.formats()
+	pool.Rosters = p.rosters()
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
 	pool.Patterns, pool.OtherPatterns = p.patternStates(), p.dissentersBy(true)

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -40,13 +41,18 @@ func (w *CounterWatch) Observe(r *Reading) {
 	w.since = r.uncounted
 }
 
-// checkFormat reports a pool with replicas that could have a later format, and the nodes that do not get its benefit.
+// checkFormat reports a pool that could have a later format, and the nodes that do not get its benefit.
 func (d *poolFindings) checkFormat() {
 	isEarlier := d.Format == state.ReplicasFormat || d.Format == state.SpreadFormat && d.AllowedFormat == state.ReplicasFormat
 	if isEarlier && slices.ContainsFunc(d.Servers, hasReplicas) {
 		d.add(LevelNotice, KindEarlierFormat, "Pool "+d.Name+" has format 2, which needs an operator more often than format 3.",
 			say("In format 3, "+api.FormatGains+". First upgrade all proxies to "+state.CountingRelease+" or later, including followers. Then run "+
 				d.command("format %s 3", d.Name)+"."))
+	}
+	if d.Rosters == api.RostersOff {
+		d.add(LevelNotice, KindEarlierFormat, fmt.Sprintf("Pool %s has format %d, which reroutes more slowly than format 6.", d.Name, d.Format),
+			say("In format 6, "+api.RosterGains+". First upgrade all proxies to "+state.RosterRelease+" or later, including followers and sidecars. "+
+				"Then run "+d.command("format %s 6", d.Name)+" on a member."))
 	}
 	var nodes []string
 	for _, s := range d.Servers {

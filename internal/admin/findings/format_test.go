@@ -26,6 +26,15 @@ func TestFormatTwoIsANotice(t *testing.T) {
 	}
 }
 
+func TestCacheOfAFleetWithoutFormat6IsANotice(t *testing.T) {
+	for rosters, isNotice := range map[string]bool{api.RostersOff: true, "": false, string(state.RostersUsed): false, string(state.RostersEnd): false} {
+		f := Diagnose(readingAt(0), readingAt(10, inPool(func(p *api.PoolState) { p.Format, p.Rosters = 1, rosters })))[0]
+		if got := f.Level == LevelNotice && strings.Contains(f.Action, "`ringmain format "+f.Pool+" 6`"); got != isNotice {
+			t.Errorf("%q: %+v", rosters, f)
+		}
+	}
+}
+
 func TestMissingWriteCounterIsAWarningOnceItLasts(t *testing.T) {
 	var watch CounterWatch
 	start := readingAt(0).At
