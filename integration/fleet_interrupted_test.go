@@ -25,8 +25,8 @@ type sharedPlan struct {
 func planOn(c *redistest.Conn) (p sharedPlan) {
 	text, _ := c.Do("GET", "__ringmain:plan")
 	if s, ok := text.(string); ok {
-		_, plan, _ := strings.Cut(s, " {")
-		_ = json.Unmarshal([]byte("{"+plan), &p)
+		_, plan, _ := strings.Cut(s, "{")
+		_ = json.Unmarshal([]byte("{"+strings.TrimSuffix(plan, "]")), &p) // from format 2 on, it is in an array
 	}
 	return p
 }

@@ -39,6 +39,9 @@ func TestReleasedSidecarFromURLsStopsAMoveUntilItIsUpgraded(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode string) {
 		list := startRedis(t, 4)
 		member := startMemberOf(t, mode, nodesAt(list[:3]...))
+		if mode == cachePool {
+			member.must("format", "5")
+		}
 		follower := deployWith(t, released, inFleet(nil), nodesAt(list[:3]...), mode) // which stops nothing
 		follower.await("the follower serves", func() bool { _, err := follower.Do("DBSIZE"); return err == nil })
 		storePlain(t, member.Addr())
