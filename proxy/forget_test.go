@@ -366,3 +366,14 @@ func TestWaitsOfReadsAreCountedForTheServerThatHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartCostsNoCommandIfNoPlanReroutes(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("GET @a", "SET @a 1", "GET @a")
+	f.follows(servers.Use{Address: "d"}, f.view()) // whose run id is another one
+	restarted := router.Place{Server: 3}
+	f.expects(restarted, "GET "+f.a).replies("$-1\r\n")
+	f.expects(restarted, "EXISTS "+f.a).replies(":0\r\n")
+	f.expects(restarted, "GET "+f.a).replies("$-1\r\n")
+	f.gets("$-1\r\n+OK\r\n$-1\r\n")
+}
