@@ -214,11 +214,13 @@ func TestSidecarDemoOutlivesAServerOfEachKind(t *testing.T) {
 	for row, isZero := range map[string]bool{
 		"Reads of the cache": false, "Forgotten values": false, "Locks granted": false, "Numbers drawn": false,
 		"Old or wrong values": true, "Second holders": true, "Repeated numbers": true,
+		`Old or wrong values.*\n +Failed commands`: true,
 	} {
 		if n := d.count(row + ` +([\d,]+)`); (n == 0) != isZero {
 			t.Errorf("%s: %d", row, n)
 		}
 	}
+	d.shows(`Longest wait +[1-9][\d.]* m?s`)
 }
 
 func TestDemoFollowsEnterAndFailsIfKeysAreLost(t *testing.T) {

@@ -180,15 +180,21 @@ func (d *sidecarDemo) finish(ctx context.Context) error {
 func (d *sidecarDemo) report() error {
 	c := d.load.checker.counts()
 	row := func(name string, n int64) { d.screen.say("  %-24s%9s", name, number(n)) }
+	noticed := func(u use) {
+		row("  Failed commands", c.failed[u])
+		d.screen.say("  %-24s%9s", "  Longest wait", duration(c.longestWait[u]))
+	}
 	d.screen.heading("4. The result")
 	row("Reads of the cache", c.reads)
 	row("  Forgotten values", c.forgotten)
 	row("  Old or wrong values", c.wrong)
+	noticed(cacheUse)
 	row("Locks granted", c.grants)
 	row("  Second holders", c.secondHolders)
+	noticed(lockUse)
 	row("Numbers drawn", c.numbers)
 	row("  Repeated numbers", c.repeated)
-	row("Errors during pauses", c.failed)
+	noticed(counterUse)
 	d.screen.say("\nAll servers have ended. To set this up with your own, see docs/sidecar.md, or:")
 	d.screen.say("  ringmain generate config sidecar > config.yaml")
 	return c.verdict()
@@ -196,7 +202,8 @@ func (d *sidecarDemo) report() error {
 
 func (d *sidecarDemo) sayPauses() {
 	pauses := d.load.checker.takePauses()
-	d.screen.say("The longest pauses: cache %s, lock %s, counter %s.", duration(pauses[cacheUse]), duration(pauses[lockUse]), duration(pauses[counterUse]))
+	d.screen.say("Failed commands so far: %s.", number(d.load.checker.counts().failures()))
+	d.screen.say("The longest waits: cache %s, lock %s, counter %s.", duration(pauses[cacheUse]), duration(pauses[lockUse]), duration(pauses[counterUse]))
 }
 
 // awaitAllServers waits until both sidecars use all six servers.

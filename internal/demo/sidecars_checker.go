@@ -23,10 +23,16 @@ type sidecarCounts struct {
 	reads, forgotten, wrong int64
 	grants, secondHolders   int64
 	numbers, repeated       int64
-	failed                  int64 // commands with an error, or without a reply
+	// failed counts the commands with an error or without a reply, and longestWait is that of the whole run. Both are by use.
+	failed      [useCount]int64
+	longestWait [useCount]time.Duration
 }
 
 func (c sidecarCounts) violations() int64 { return c.wrong + c.secondHolders + c.repeated }
+
+func (c sidecarCounts) failures() int64 {
+	return c.failed[cacheUse] + c.failed[lockUse] + c.failed[counterUse]
+}
 
 func (c sidecarCounts) brief() string {
 	return fmt.Sprintf("%s reads, %s locks, %s numbers, %s wrong", number(c.reads), number(c.grants), number(c.numbers), number(c.violations()))
@@ -104,12 +110,19 @@ func (c *sidecarChecker) drawn(client int, n int64) {
 	c.overlapping[1-client] = append(c.overlapping[1-client], n)
 }
 
+// failed notes an attempt without a reply, or with an error.
+func (c *sidecarChecker) failed(u use) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen.failed[u]++
+}
+
 // answered notes how long a command has taken, with all its failed attempts.
-func (c *sidecarChecker) answered(u use, took time.Duration, failures int64) {
+func (c *sidecarChecker) answered(u use, took time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pauses[u] = max(c.pauses[u], took)
-	c.seen.failed += failures
+	c.seen.longestWait[u] = max(c.seen.longestWait[u], took)
 }
 
 // takePauses returns the longest pauses that have ended since the last call.

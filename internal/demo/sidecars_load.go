@@ -65,15 +65,16 @@ func (l *sidecarLoad) close() {
 // do repeats a command until it gets a reply that is no error. It returns false if the load ends first.
 func (l *sidecarLoad) do(u use, sidecar int, args ...any) (reply any, ok bool) {
 	began := time.Now()
-	for failures := int64(0); ; failures++ {
+	for {
 		reply, err := l.sidecars[sidecar].Do(l.ctx, args...).Result()
 		if err == nil || errors.Is(err, redis.Nil) {
-			l.checker.answered(u, time.Since(began), failures)
+			l.checker.answered(u, time.Since(began))
 			return reply, true
 		}
-		if !sleep(l.ctx, retryPause) {
+		if !sleep(l.ctx, retryPause) { // so the end of the load counts as no failure
 			return nil, false
 		}
+		l.checker.failed(u)
 	}
 }
 

@@ -1,7 +1,9 @@
 package demo
 
 import (
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,6 +28,34 @@ func TestLoadCatchesSidecarsThatShareNothing(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+func TestLoadCountsFailedCommandsByUseAndKeepsTheLongestWait(t *testing.T) {
+	m := miniredis.RunT(t)
+	var refusals atomic.Int64
+	m.Server().SetPreHook(func(c *server.Peer, command string, _ ...string) bool {
+		refuses := command == "GET" && refusals.Add(1) <= 3
+		if refuses {
+			c.WriteError("CLUSTERDOWN not now")
+		} else if command == "RINGMAIN.UNLOCK" {
+			c.WriteInt(1)
+			return true
+		}
+		return refuses
+	})
+	l := startSidecarLoad(t.Context(), m.Addr(), m.Addr())
+	defer l.close()
+	succeed(t, await(t.Context(), "a round of both clients", func() error {
+		if l.rounds[cacheUse][0].Load() == 0 || l.rounds[cacheUse][1].Load() == 0 {
+			return errors.New("it has not ended")
+		}
+		return nil
+	}))
+	l.close()
+	l.checker.takePauses()
+	if c := l.checker.counts(); c.failed != [useCount]int64{cacheUse: 3} || c.longestWait[cacheUse] < 2*retryPause || c.verdict() != nil {
+		t.Errorf("%+v", c)
+	}
 }
 
 func TestCacheMayForgetButNotGoBack(t *testing.T) {
