@@ -35,7 +35,7 @@ SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-sidecars bench-replicas bench-delay bench-features bench-ab profile
+.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-outages bench-sidecars bench-replicas bench-delay bench-features bench-ab profile
 .PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
@@ -203,6 +203,9 @@ bench-restore: deps ## measures a restore, beside redis-cli --pipe; needs 16 GB 
 
 bench-failover: deps ## measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
 	$(GO) run -C lab ./bench -failover $(BENCHFLAGS)
+
+bench-outages: deps ## measures failed commands, old values and waits when a server of a cache fails, beside twemproxy
+	$(GO) run -C lab ./bench -outages $(BENCHFLAGS)
 
 bench-sidecars: deps ## measures the idle load and the time to reroute of 5, 30 and 1,000 sidecars
 	$(GO) run -C lab ./bench -sidecars $(BENCHFLAGS)
