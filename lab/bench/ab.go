@@ -27,12 +27,16 @@ type abCase struct {
 	benchCase
 	replica bool // it runs on one node with a managed replica, not in a plain pool
 	spread  bool // both sides have the new build, and the second one has spreadPrefixes
+	sidecar bool // it runs in the sidecars' set-up
 	samples [2]series
 }
 
 func (c *abCase) String() string {
 	if c.replica {
 		return c.benchCase.String() + " with a replica"
+	}
+	if c.sidecar {
+		return c.benchCase.String() + " through a sidecar"
 	}
 	if c.spread {
 		return fmt.Sprintf("%v with %d prefixes", c.benchCase, len(spreadPrefixes()))
@@ -62,6 +66,14 @@ func abCasesOf(o options) (inPlainPool, withSpread, withReplica []*abCase) {
 	return matching(inPlainPool, o.only), matching(withSpread, o.only), matching(withReplica, o.only)
 }
 
+// abSidecarCases returns the cases of -ab -sidecars that the options choose.
+func abSidecarCases(o options) (cases []*abCase) {
+	for _, load := range quickCases() {
+		cases = append(cases, &abCase{benchCase: load, sidecar: true})
+	}
+	return matching(cases, o.only)
+}
+
 // abBuild is a running binary, and the fleet that has its servers.
 type abBuild struct {
 	fleet  *fleet
@@ -77,8 +89,13 @@ func runAB(ctx context.Context, o options) error {
 		return err
 	}
 	defer f.close()
-	inPlainPool, withSpread, withReplica := abCasesOf(o)
-	cases := slices.Concat(inPlainPool, withSpread, withReplica)
+	var inPlainPool, withSpread, withReplica, inSidecars []*abCase
+	if o.sidecars { // only on request, because builds before 0.7.0 lack this set-up
+		inSidecars = abSidecarCases(o)
+	} else {
+		inPlainPool, withSpread, withReplica = abCasesOf(o)
+	}
+	cases := slices.Concat(inPlainPool, withSpread, withReplica, inSidecars)
 	if len(cases) == 0 {
 		return fmt.Errorf("no case has %q in its name", o.only)
 	}
@@ -95,6 +112,9 @@ func runAB(ctx context.Context, o options) error {
 		}
 		if err == nil {
 			err = abReplicaPair(ctx, o, withReplica, pairs)
+		}
+		if err == nil {
+			err = abSidecarsPair(ctx, o, inSidecars, pairs)
 		}
 		if err != nil {
 			return fmt.Errorf("pair %d: %w", pairs+1, err)

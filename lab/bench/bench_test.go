@@ -268,6 +268,30 @@ func TestSidecarsAreMeasuredBesideImitatedOnes(t *testing.T) {
 	}
 }
 
+func TestTwoBuildsAreComparedAsSidecars(t *testing.T) {
+	tier.Variant(t, "further benchmarks")
+	o, err := parse([]string{"-sidecars", "-slice", "200ms", "-only", "SET P=16 "})
+	if err != nil {
+		t.Fatal(err)
+	}
+	scratch := &fleet{}
+	defer scratch.close()
+	binary, err := scratch.ringmainBinary(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.args = []string{binary, binary}
+	cases := abSidecarCases(o)
+	if err := abSidecarsPair(t.Context(), o, cases, 1); err != nil {
+		t.Fatal(err)
+	}
+	for _, samples := range cases[0].samples {
+		if len(samples) != 1 || samples[0].cpu <= 0 {
+			t.Errorf("%v has the samples %v", cases[0], cases[0].samples)
+		}
+	}
+}
+
 func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
 	tier.Variant(t, "further benchmarks")
 	o, err := parse(strings.Fields("-slice 100ms -only replica"))

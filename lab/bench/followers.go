@@ -129,8 +129,13 @@ func pauseFor(ctx context.Context, d time.Duration) {
 	}
 }
 
-// usage has the number of commands that a server has executed since its start, the bytes in both directions, and the CPU time that it has used.
-type usage struct{ commands, bytes, cpuSeconds float64 }
+// usage is what a server has done since its start.
+type usage struct {
+	commands, cpuSeconds float64
+	bytes                float64 // in both directions
+	roundTrips           float64 // its reads from sockets
+	writes               float64 // changes of its data
+}
 
 func usageOf(server *redistest.Server) (u usage, err error) {
 	text, err := server.Do("INFO", "everything")
@@ -145,6 +150,10 @@ func usageOf(server *redistest.Server) (u usage, err error) {
 			u.commands = n
 		case "total_net_input_bytes", "total_net_output_bytes":
 			u.bytes += n
+		case "total_reads_processed":
+			u.roundTrips = n
+		case "rdb_changes_since_last_save":
+			u.writes = n
 		case "used_cpu_sys", "used_cpu_user":
 			u.cpuSeconds += n
 		}

@@ -9,6 +9,7 @@
 //	go run -C lab ./bench -only "64 KiB"     # only some of the loads
 //	go run -C lab ./bench -quick             # fewer and shorter runs, under two minutes
 //	go run -C lab ./bench -ab OLD NEW        # two binaries of Ringmain; with -only replica, just on a node with a replica
+//	go run -C lab ./bench -ab -sidecars OLD NEW  # the same in the sidecars' set-up, under five minutes
 //	go run -C lab ./bench -startup           # time from start to the first reply
 //	go run -C lab ./bench -tls               # clients with TLS, under two minutes
 //	go run -C lab ./bench -cluster           # CPU time with a Redis Cluster and with plain servers, under three minutes
@@ -17,6 +18,7 @@
 //	go run -C lab ./bench -moves             # keys move from three servers to four, under ten minutes
 //	go run -C lab ./bench -restore           # a restore beside redis-cli --pipe, about five minutes
 //	go run -C lab ./bench -failover          # primaries and machines fail behind Ringmain, Sentinel and Redis Cluster, about ten minutes
+//	go run -C lab ./bench -outages           # a server of a cache fails behind Ringmain and twemproxy, about four minutes
 //	go run -C lab ./bench -idle-fleet        # the CPU time of these systems without clients, under two minutes
 //	go run -C lab ./bench -sidecars          # 5 and 30 identical sidecars, and 1,000 imitated ones, about five minutes
 //	go run -C lab ./bench -replicas          # the cost of waiting for a replica, about two minutes
@@ -56,10 +58,11 @@ type options struct {
 	moves     bool
 	restore   bool
 	failover  bool
+	outages   bool
 	replicas  bool
 	features  bool
 	delay     bool
-	systems   string        // the systems of -failover and -idle-fleet, with commas; "" for all
+	systems   string        // the systems of -failover, -idle-fleet and -outages, with commas; "" for all
 	spread    bool          // Ringmain's pool has spreadPrefixes; only -ab sets this
 	rounds    int           // number of rounds of the comparison
 	pairs     int           // number of pairs for -ab
@@ -139,6 +142,8 @@ func run(ctx context.Context, args []string) error {
 		mode = runRestore
 	case o.failover:
 		mode = runFailover
+	case o.outages:
+		mode = runOutages
 	case o.replicas:
 		mode = runReplicas
 	case o.features:
@@ -166,20 +171,21 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.large, "large", false, "measure the effect on other clients while one client reads values of 100 MB")
 	f.BoolVar(&o.followers, "followers", false, "measure the load that a thousand proxies of a fleet put on each server")
 	f.BoolVar(&o.idleFleet, "idle-fleet", false, "measure the CPU time of Ringmain, Sentinel and Redis Cluster with six servers and no clients")
-	f.BoolVar(&o.sidecars, "sidecars", false, "measure the idle load and the time to reroute of 5 and 30 sidecars, and of 1,000 imitated ones")
+	f.BoolVar(&o.sidecars, "sidecars", false, "measure the idle load and the time to reroute of 5 and 30 sidecars, and of 1,000 imitated ones; -only takes some of 5,30,imitated; with -ab, compare in this set-up")
 	f.StringVar(&o.follower, "follower", "", "binary of Ringmain whose follower -sidecars compares a standby with (default: the same)")
 	f.BoolVar(&o.near, "near", false, "compare reads of a hot key from the near cache with those from one redis-server")
 	f.BoolVar(&o.cluster, "cluster", false, "compare Ringmain's CPU time for commands to a Redis Cluster with that for commands to plain servers")
 	f.BoolVar(&o.moves, "moves", false, "measure how keys move from three servers to four, and compare with redis-cli --cluster rebalance")
 	f.BoolVar(&o.restore, "restore", false, "compare ringmain restore with redis-cli --pipe")
 	f.BoolVar(&o.failover, "failover", false, "measure lost writes and the pause when a primary or a machine fails; -only takes some of "+strings.Join(faultNames(), ","))
-	f.StringVar(&o.systems, "systems", "", "the systems of -failover and -idle-fleet (default sole,fleet,sentinel,cluster)")
+	f.StringVar(&o.systems, "systems", "", "the systems of -failover and -idle-fleet (default sole,fleet,sentinel,cluster), or of -outages (default ringmain,twemproxy)")
+	f.BoolVar(&o.outages, "outages", false, "measure failed commands, old values and waits when a server of a cache fails; -only takes some of crash,restart,stall,hang")
 	f.BoolVar(&o.replicas, "replicas", false, "compare the throughput with a managed replica to that with an asynchronous one")
 	f.BoolVar(&o.features, "features", false, "compare a managed pool, a fleet, replicas, TLS and guarded scripts with a plain pool")
 	f.BoolVar(&o.delay, "delay", false, "compare with direct connections and twemproxy while the servers are distant; -only takes trips, percentiles or drain")
 	f.StringVar(&o.predixy, "predixy", os.Getenv("PREDIXY"), "binary of predixy, to compare with it, too")
 	f.BoolVar(&o.busy, "busy", false, "keep all CPUs busy with other work during the comparison")
-	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls and -delay, 3 with -quick)")
+	f.IntVar(&o.rounds, "rounds", 0, "rounds of the comparison (default 11, or 9 with -quorum, 5 with -tls and -delay, 3 with -quick; 3 with -outages, or 1 if quick)")
 	f.IntVar(&o.pairs, "pairs", 11, "pairs of -ab, at least 9")
 	f.IntVar(&o.loops, "loops", 1, "event loops of Ringmain; twemproxy has one")
 	f.IntVar(&o.idle, "idle", -1, "idle clients when idle proxies are measured, 0 to leave this out (default 9000, or 2000 with -quick)")
@@ -214,7 +220,9 @@ func (o options) defaultTargets() []string {
 func (o options) complete() (options, error) {
 	if o.rounds == 0 {
 		switch {
-		case o.quick:
+		case o.quick && o.outages:
+			o.rounds = 1
+		case o.quick, o.outages:
 			o.rounds = 3
 		case o.quorum:
 			o.rounds = 9

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"ringmain/internal/testkit/redistest"
@@ -18,6 +19,14 @@ import (
 
 // sidecarSize is a row of runSidecars.
 type sidecarSize struct{ real, imitated int }
+
+// name is the row's name in -only.
+func (s sidecarSize) name() string {
+	if s.imitated > 0 {
+		return "imitated"
+	}
+	return fmt.Sprint(s.real)
+}
 
 // runSidecars prints what fleets of identical sidecars cost while they are idle, and how fast they reroute.
 func runSidecars(ctx context.Context, o options) error {
@@ -36,7 +45,11 @@ func runSidecars(ctx context.Context, o options) error {
 	if o.quick {
 		sizes = []sidecarSize{{5, 0}, {5, 20}}
 	}
-	fmt.Printf("%s\n\nLoads are for one sidecar and one server: commands, bytes and CPU time per second. CPU is in %% of a core.\n\n", machine())
+	if sizes, err = chosen("-only", o.only, sizes, sidecarSize.name); err != nil {
+		return err
+	}
+	fmt.Printf("%s\n\nLoads are for one sidecar and one server: commands, round trips, writes, bytes and CPU time per second. "+
+		"CPU is in %% of a core.\n\n", machine())
 	fmt.Println("| sidecars | load on the cache | load on the quorum | CPU of a member | of a standby | of a follower | ratio | rerouted after |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
 	for _, size := range sizes {
@@ -175,9 +188,9 @@ func measureSidecars(ctx context.Context, o options, binary string, size sidecar
 		row += fmt.Sprintf(", and %d imitated", size.imitated)
 	}
 	for _, u := range loads {
-		row += fmt.Sprintf(" | %.1f, %.0f B, %.0f µs", u.commands/n, u.bytes/n, 1e6*u.cpuSeconds/n)
+		row += fmt.Sprintf(" | %.1f, %.1f, %.2f, %.0f B, %.0f µs", u.commands/n, u.roundTrips/n, max(0, u.writes/n), u.bytes/n, 1e6*u.cpuSeconds/n)
 	}
-	fmt.Printf("%s | %.2f | %.2f | %.2f | %.2f | %.1f s |\n", row, 100*cpu[0], 100*cpu[1], 100*cpu[2], cpu[1]/cpu[2], median(pauses))
+	fmt.Printf("%s | %.2f | %.2f | %.2f | %.2f | %.2f s |\n", row, 100*cpu[0], 100*cpu[1], 100*cpu[2], cpu[1]/cpu[2], median(pauses))
 	return nil
 }
 
@@ -190,6 +203,8 @@ func watchIdle(ctx context.Context, d time.Duration, servers, proxies [][]*redis
 				u, failed := usageOf(server)
 				share := factor / float64(len(group))
 				loads[i].commands += share * u.commands
+				loads[i].roundTrips += share * u.roundTrips
+				loads[i].writes += share * u.writes
 				loads[i].bytes += share * u.bytes
 				loads[i].cpuSeconds += share * u.cpuSeconds
 				err = errors.Join(err, failed)
@@ -266,34 +281,62 @@ func (s *sidecarSite) roles(ctx context.Context) (members, standbys []*redistest
 	return members, standbys, err
 }
 
-// timeReroute kills a server, and returns the time until each sidecar takes writes for all keys. It then brings the server back.
+// timeReroute kills a server, and returns the time until each sidecar has taken a write for all keys. It then brings the server back.
+// All sidecars get that write at once, because one with waiting commands is quicker than an idle one.
 func (s *sidecarSite) timeReroute(ctx context.Context, victim *redistest.Server) (time.Duration, error) {
+	conns, errs := make([]*redistest.Conn, len(s.proxies)), make([]error, len(s.proxies))
+	for i, p := range s.proxies {
+		if conns[i], errs[i] = redistest.Dial(p.Addr(), sidecarPatience); errs[i] != nil {
+			return 0, errs[i]
+		}
+		defer conns[i].Close()
+	}
+	killed := time.Now()
+	victim.Kill()
+	var writers sync.WaitGroup
+	for i, conn := range conns {
+		writers.Go(func() { errs[i] = writeToAllServers(ctx, conn) })
+	}
+	writers.Wait()
+	took := time.Since(killed)
+	if err := errors.Join(errors.Join(errs...), victim.Restart()); err != nil {
+		return 0, err
+	}
+	return took, s.awaitWholeCache(ctx)
+}
+
+// writeToAllServers repeats a write after each error reply, as releases before 0.8.0 give until they have rerouted.
+func writeToAllServers(ctx context.Context, conn *redistest.Conn) error {
 	write := []any{"MSET"}
 	for i := range 50 {
 		write = append(write, fmt.Sprint("key:", i), i)
 	}
-	killed := time.Now()
-	victim.Kill()
-	err := s.awaitEach(ctx, 10*time.Millisecond, func(p sidecar) error {
-		_, err := p.Do(write...)
-		return err
-	})
-	took := time.Since(killed)
-	if err := errors.Join(err, victim.Restart()); err != nil {
-		return 0, err
+	ctx, cancel := context.WithTimeout(ctx, sidecarPatience)
+	defer cancel()
+	for ; ; pauseFor(ctx, 20*time.Millisecond) {
+		if _, err := conn.Do(write...); !errors.As(err, new(redistest.Error)) || ctx.Err() != nil {
+			return err
+		}
 	}
-	return took, s.awaitEach(ctx, time.Second, func(p sidecar) error {
+}
+
+// awaitWholeCache waits until each sidecar uses all servers.
+func (s *sidecarSite) awaitWholeCache(ctx context.Context) error {
+	return s.awaitEach(ctx, 250*time.Millisecond, func(p sidecar) error {
 		pool, err := p.pool(ctx)
 		if err == nil && slices.ContainsFunc(pool.Servers, func(s sidecarServer) bool { return s.State != "up" }) {
-			err = errors.New("a restarted server stays out")
+			err = errors.New("a server stays out")
 		}
 		return err
 	})
 }
 
-// awaitEach repeats a check until it has passed for each sidecar, for at most two minutes.
+// sidecarPatience limits each wait for sidecars.
+const sidecarPatience = 2 * time.Minute
+
+// awaitEach repeats a check until it has passed for each sidecar.
 func (s *sidecarSite) awaitEach(ctx context.Context, pause time.Duration, check func(sidecar) error) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, sidecarPatience)
 	defer cancel()
 	for _, p := range s.proxies {
 		for err := check(p); err != nil; err = check(p) {
