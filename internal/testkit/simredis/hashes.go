@@ -58,6 +58,26 @@ func runHSetNX(c *client, args [][]byte) {
 	runHSet(c, args)
 }
 
+func runHDel(c *client, args [][]byte) {
+	v, ok := c.lookupHash(args[1])
+	if !ok {
+		return
+	}
+	removed := int64(0)
+	for _, name := range args[2:] {
+		if i := v.field(name); i >= 0 {
+			v.fields = slices.Delete(v.fields, i, i+1)
+			removed++
+		}
+	}
+	if removed > 0 && len(v.fields) == 0 {
+		c.remove(args[1])
+	} else if removed > 0 {
+		c.changed(args[1])
+	}
+	c.integer(removed)
+}
+
 func runHGet(c *client, args [][]byte) {
 	v, ok := c.lookupHash(args[1])
 	if i := v.field(args[2]); i >= 0 {

@@ -118,6 +118,7 @@ func init() { // not in the declaration, because the functions for scripts use t
 		"getdel":       {arity: 2, writes: true, run: runGetDel},
 		"getrange":     {arity: 4, read: firstKey, run: runGetRange},
 		"getset":       {arity: 3, writes: true, run: runGetSet},
+		"hdel":         {arity: -3, writes: true, run: runHDel},
 		"hello":        {arity: -1, loading: true, beforeAuth: true, noScript: true, run: runHello},
 		"hget":         {arity: 3, read: firstKey, run: runHGet},
 		"hgetall":      {arity: 2, read: firstKey, run: runHGetAll},
