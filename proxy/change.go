@@ -144,6 +144,9 @@ func (c *serverChanges) Listen(numbers []int32, done func()) { c.channels.Listen
 // EndListen implements servers.Observer.
 func (c *serverChanges) EndListen(numbers []int32) { c.channels.EndListen(numbers) }
 
+// IsListening implements servers.Observer.
+func (c *serverChanges) IsListening(numbers []int32) bool { return c.channels.IsListening(numbers) }
+
 // hashSlotMoved is called when a hash slot of a Redis Cluster gets a new owner.
 func (c *Core) hashSlotMoved() {
 	for _, s := range c.Sessions() {

@@ -23,9 +23,10 @@ type pool struct {
 	snapshot *router.Snapshot
 	keeping  servers.Keeping
 	// seal keeps the loop subscribed to servers.SealChannel while a fleet completes its copies. Otherwise, it is nil.
-	seal     *groupChange
-	expiries expiries
-	notified bool // a notification has arrived
+	seal      *groupChange
+	hearsSeal bool // the servers have confirmed it
+	expiries  expiries
+	notified  bool // a notification has arrived
 
 	// parked is set while the connections of an earlier version of the pool wait for the next one, see Loop.Replace. awaitsPlan
 	// is set if that version is managed. ended is set if no version takes them over.

@@ -63,6 +63,13 @@ func (l *Loop) EndListen(numbers []int32) {
 	}
 }
 
+// IsListening reports whether Listen would have nothing to wait for, and the loop would get the message of a fleet's copier.
+func (l *Loop) IsListening(numbers []int32) bool {
+	return !slices.ContainsFunc(l.subscribersOf(numbers), func(s *subscriber) bool {
+		return !s.isReady() || s.pool.seal != nil && !s.pool.hearsSeal
+	})
+}
+
 // subscribersOf returns the subscribers of the servers with these numbers.
 func (l *Loop) subscribersOf(numbers []int32) (list []*subscriber) {
 	for _, p := range l.pools {

@@ -54,7 +54,10 @@ func (s *subscriber) crossed() {
 func (p *pool) followAnnouncement() {
 	switch seals := p.keeping.Next != nil && p.keeping.Seals; {
 	case seals && p.seal == nil:
-		p.seal = p.group.subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(*groupChange) {})
+		p.hearsSeal = false
+		p.seal = p.group.subscribe(Channel, [][]byte{[]byte(servers.SealChannel)}, func(c *groupChange) {
+			p.hearsSeal = p.hearsSeal || p.seal == nil || p.seal == c
+		})
 	case !seals && p.seal != nil:
 		p.seal.finish(nil, nil)
 		p.seal = nil

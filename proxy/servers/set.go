@@ -61,6 +61,8 @@ type Observer interface {
 	Flush(numbers []int32, done func())
 	Listen(numbers []int32, done func())
 	EndListen(numbers []int32)
+	// IsListening reports whether the loop has its subscriptions on those of these servers that it reaches.
+	IsListening(numbers []int32) bool
 }
 
 // AllHashSlots stands for all hash slots.
