@@ -51,6 +51,8 @@ var notClientsKeys = map[string]string{
 	"internal/pools/record/record.go Void":             "replaces a record",
 	"internal/pools/topology/marking.go replaceMarker": "replaces a marker",
 	"internal/pools/state/plan.go PutNotice":           "replaces a notice",
+	"internal/pools/state/roster.go BeginRoster":       "replaces a roster",
+	"internal/pools/state/roster.go PruneRoster":       "deletes a roster",
 	"internal/pools/topology/deletions.go FlushRefuge": "names the script for models of servers",
 }
 

@@ -42,6 +42,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 		set.MaxMembers = all.maxMembers
 		f := fleet.New(set, all.store, all.member, all.release)
 		f.ComparePasswords(all.logins)
+		f.LeaveAfter(all.loops.ctx)
 		if all.patternWatch != nil {
 			f.SharePatterns(host{p})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/replio"
@@ -20,6 +21,17 @@ func defineOwnScripts(on *server) {
 	on.DefineScript(state.HasNotice, hasNotice(on))
 	on.DefineScript(replio.BeginCounter, beginCounter)
 	on.DefineScript(backend.RaiseCounter, raiseCounter)
+	defineRosterScripts(on)
+}
+
+// defineRosterScripts lets a server interpret the real scripts for rosters. Most servers never need the interpreter.
+func defineRosterScripts(on *server) {
+	lua := sync.OnceValue(simredis.NewLua)
+	for _, body := range []string{state.BeginRoster, state.ReadRoster, state.PruneRoster, state.EnterRoster} {
+		on.DefineScript(body, func(call func(...string) []byte, keys, argv [][]byte) []byte {
+			return lua().Effect(body)(call, keys, argv)
+		})
+	}
 }
 
 // putNotice is state.PutNotice.

@@ -216,7 +216,7 @@ func failTwice(s *cacheScene) {
 // writeAtHomeAndFailAgain brings a back for one write. No inspection can count the keys in a refuge meanwhile: it would take old values
 // for those of another program, and end rerouting.
 func (s *cacheScene) writeAtHomeAndFailAgain() {
-	defer s.refuse(func(q query) bool { return q.is("DBSIZE") })()
+	defer s.refuse(func(q query) bool { return q.is("DBSIZE") && q.to != nodeA })()
 	s.bringBack(nodeA)
 	s.write(s.main)
 	s.takeAway(nodeA)

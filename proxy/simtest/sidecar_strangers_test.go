@@ -80,6 +80,9 @@ func (r *sidecarRun) startStranger(host *server, kind strangerKind) (check func(
 			want := len(keys[database])
 			if _, hasNotice := host.Get(database, state.NoticeKey); hasNotice { // it may not be recognised yet
 				want++
+				if host.Has(database, state.RosterKey) {
+					want++
+				}
 			}
 			if host.Len(database) != want {
 				harmed("has %d keys in database %d, want %d", host.Len(database), database, want)

@@ -28,9 +28,19 @@ func (c *Coordinator) TakeOut(server int, reason string) {
 func (c *Coordinator) Hold(server int, prepared router.View, _ []state.Vacated) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
+	arrives, roster := c.trustsRosters() && c.plan.Servers[server].Down != "", c.known[server].id
+	if arrives {
+		c.whole = ""
+	}
 	c.insist(func(p *state.Plan) {
 		p.Change = &state.Change{Server: server, Next: state.WithView(p.Servers, prepared)}
+		if arrives {
+			p.Arrival = &state.Arrival{Address: p.Servers[server].Address, Epoch: p.Epoch}
+		}
 	})
+	if arrives && c.known[server].id == roster {
+		c.whole = roster
+	}
 }
 
 // Announce implements topology.Lists. It only fails in a durable pool, where the nodes that are missing may need a failover.
@@ -124,7 +134,7 @@ func (c *Coordinator) spreadBriefly(ctx context.Context, epoch uint64, holds fun
 // outlastPermits is called when enough servers have a plan. It waits until no proxy has a permit from an earlier one, and returns false
 // if ctx or the role ends first.
 func (c *Coordinator) outlastPermits(ctx context.Context, p *state.Plan) bool {
-	if c.mon.Await(ctx, c.permitsExpired(), c.Lost) || ctx.Err() != nil {
+	if !c.awaitPermits(ctx, p) {
 		return false
 	}
 	c.closable = max(c.closable, p.Moved)

@@ -35,6 +35,7 @@ func (c *Coordinator) Connect(server int, to state.Listed) {
 	c.connects[server]++
 	c.fenced[server] = false
 	c.forgetNotice(server)
+	c.forgetRoster(server)
 	c.slots[server].written = false
 	c.slots[server].address = to.Address
 	c.world.Connect(server, to)
@@ -50,6 +51,7 @@ func (c *Coordinator) Call(ctx context.Context, server, database int, args ...st
 		c.forgetNotice(server)
 		if err == nil && server < len(c.plan.Servers) && c.plan.Servers[server].Name != "" {
 			c.writeNotice(ctx, server)
+			c.renewRoster(ctx, server)
 		}
 	}
 	return reply, err

@@ -17,8 +17,7 @@ import (
 // Controller's decisions into the plan. Every proxy reads the plan from the notices on the servers, and its event loops
 // follow it.
 //
-// Proxies do not confirm that they follow a new plan. Instead, the Coordinator waits until every proxy has either read the
-// new plan or lost its permit to use the old one, see Follower.
+// Before keys move, the Coordinator waits until every proxy has given back its permit for the old plan, or has lost it, see Follower.
 //
 // Any goroutine may call its methods. The exported ones take the lock of mon, and all others need it.
 type Coordinator struct {
@@ -32,6 +31,7 @@ type Coordinator struct {
 	declared state.Declaration
 	role
 	notices
+	rosters
 	fences
 	renaming
 	electorate
@@ -98,6 +98,7 @@ func (c *Coordinator) Run() {
 		c.renewRole()
 		if c.serves {
 			c.renewNotices()
+			c.tendRosters()
 			c.tendVoters()
 			c.tendStandIns()
 		}

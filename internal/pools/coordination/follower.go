@@ -33,7 +33,16 @@ type Follower struct {
 type answer struct {
 	plan  *state.Plan
 	runID string        // of the process that has answered
-	asked time.Duration // the time when the server was asked
+	asked time.Duration // the time when the server was asked, for the latest answer that counts
+	knew  uint64        // the epoch of the proxy's plan at that time
+}
+
+// Standing is what an answer says about the server's roster.
+type Standing struct {
+	// IsEntered is set if the server has shown the proxy's entry, or no roster, right before the notice.
+	IsEntered bool
+	// Knew is the proxy's latest plan at the time of the request, or nil.
+	Knew *state.Plan
 }
 
 // maxAnswers limits the number of answers that are kept. Without it, there would be no limit, because the addresses come
@@ -49,8 +58,13 @@ func NewFollower(own state.Hashing, refuge int, permit time.Duration) *Follower 
 // Observe must be called with each notice that the proxy has read. address is the address of the server, and notice is
 // the value of NoticeKey, or "" if there is none. runID is the run id of the process that has returned the notice.
 // asked is the time of the request, on a clock that also runs while the machine sleeps. Observe reports whether there
-// is a new plan.
+// is a new plan. It disregards rosters, so a proxy that uses its permits must call ObserveAsHolder instead.
 func (f *Follower) Observe(address string, asked time.Duration, runID, notice string) (changed bool) {
+	return f.ObserveAsHolder(address, asked, runID, notice, Standing{IsEntered: true, Knew: f.read(notice, runID)})
+}
+
+// ObserveAsHolder is Observe for plans that may have rosters. An answer without an entry then brings its plan, but confirms nothing.
+func (f *Follower) ObserveAsHolder(address string, asked time.Duration, runID, notice string, s Standing) (changed bool) {
 	f.noteHead(address, asked, runID, notice)
 	p := f.read(notice, runID)
 	if p == nil {
@@ -66,7 +80,7 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	if len(f.answers) >= maxAnswers {
 		clear(f.answers)
 	}
-	f.answers[address] = answer{p, runID, asked}
+	f.answers[address] = f.answerOf(address, answer{plan: p, runID: runID, asked: asked}, s)
 	if !f.replaces(p) {
 		return false
 	}
@@ -79,6 +93,21 @@ func (f *Follower) Observe(address string, asked time.Duration, runID, notice st
 	}
 	f.plan, f.foreign = p, nil
 	return true
+}
+
+// answerOf completes a server's latest answer. If that does not count, it gets the times of the previous one.
+func (f *Follower) answerOf(address string, a answer, s Standing) answer {
+	if s.Knew != nil && s.Knew.Fleet == a.plan.Fleet {
+		a.knew = s.Knew.Epoch
+	}
+	if s.IsEntered || !a.plan.HasRosters() {
+		return a
+	}
+	a.asked, a.knew = -f.permit, 0
+	if before, ok := f.answers[address]; ok && before.plan.Fleet == a.plan.Fleet {
+		a.asked, a.knew = before.asked, before.knew
+	}
+	return a
 }
 
 // Learn takes the text of a plan from the store, if that is a later plan of the same fleet. It confirms nothing.
@@ -143,6 +172,9 @@ func (f *Follower) nodeAsked(p *state.Plan, node *state.Planned) time.Duration {
 		return unanswered
 	}
 	asked := primary.asked
+	if a := p.Arrival; a != nil && p.HasRosters() && a.Address == node.Address && primary.knew < a.Epoch {
+		asked = -f.permit
+	}
 	for _, replica := range node.Replication.Awaited() {
 		a, ok := f.answers[replica.Address]
 		if !ok || a.plan.Fleet != p.Fleet || a.runID != replica.RunID {

@@ -43,6 +43,8 @@ type noticeSlot struct {
 	isMissed bool
 	// hidesScripts is set once the server has refused SCRIPT EXISTS.
 	hidesScripts bool
+	// skipsScript is set if the latest check has left that out. Every other one does, which pays for the search for dead holders.
+	skipsScript bool
 	// handsOver is set from FinishCommands until the plan has no candidate for the slot. The server gets no notice meanwhile.
 	handsOver bool
 }
@@ -217,6 +219,9 @@ func (c *Coordinator) stillHasNotice(ctx context.Context, server int) (bool, err
 	if has, _ := resp.Integer(reply); has != 1 || s.hidesScripts {
 		return has == 1, err
 	}
+	if s.skipsScript = c.trustsRosters() && !s.skipsScript; s.skipsScript {
+		return true, nil
+	}
 	reply, err = c.call(ctx, server, c.set.Refuge, []string{"SCRIPT", "EXISTS", putDigest})
 	text, isError := resp.ErrorText(reply)
 	s.hidesScripts = isError && resp.IsUnsupported(string(text))
@@ -245,5 +250,6 @@ func (c *Coordinator) tookNotice(server int, reply []byte) bool {
 		}
 	}
 	c.slots[server].written = true
+	c.known[server].isChecked = false // it may be another process
 	return true
 }

@@ -248,6 +248,7 @@ func (c *Coordinator) storePlan(edit func(*state.Plan)) *state.Plan {
 			c.noteReplicated(&next)
 			c.plan, c.value, c.revision = &next, text, revision
 			c.confirm(asked)
+			c.forgetRosters()
 			return &next
 		}
 	}

@@ -13,6 +13,7 @@ type Sighting struct {
 	Address, RunID, Notice, Marker string
 	// Asked is the time of the request, as for Follower.Observe.
 	Asked time.Duration
+	Standing
 }
 
 // Screen decides which notices a proxy may believe that has no plan yet, because any address can be mistyped. file has the servers in

@@ -37,8 +37,10 @@ type planConns struct {
 	options map[string]*backend.Options
 	named   map[string]bool // the name of the connection may have claims, or an earlier suffix
 	known   map[string]*knownNotice
+	entered map[string]bool // the server's roster has shown this proxy's entry
 
-	inbox inbox
+	holder holder
+	inbox  inbox
 }
 
 // knownNotice is the latest notice of a server. While its head stays the same, the rest need not be read again.
@@ -60,7 +62,7 @@ func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigi
 	return &planConns{
 		world: world, loop: loop, template: &own, vigil: vigil,
 		servers: map[string]*backend.Server{}, named: map[string]bool{}, known: map[string]*knownNotice{},
-		options: map[string]*backend.Options{}, inbox: inbox{arrived: make(chan struct{}, 1)},
+		entered: map[string]bool{}, options: map[string]*backend.Options{}, inbox: inbox{arrived: make(chan struct{}, 1)},
 	}
 }
 
@@ -108,6 +110,7 @@ func (a *planConns) closeExcept(addresses map[string]bool) {
 			delete(a.options, address)
 			delete(a.named, address)
 			delete(a.known, address)
+			delete(a.entered, address)
 		}
 	}
 }
@@ -123,6 +126,9 @@ type notice struct {
 	asked    time.Duration
 	isPrompt bool
 	isPoll   bool // the request belongs to no round
+	// These two are only set for a plan with rosters.
+	coordination.Standing
+	lacksRoster bool
 }
 
 // request collects the reply to a command. It implements backend.Receiver.
@@ -189,7 +195,7 @@ func (a *planConns) poll(ctx context.Context, database int, addresses []string, 
 
 // request completes n with its server's answer, and adds it to the inbox. due is as in tellVigil. It must be called on the loop.
 func (a *planConns) request(conn *backend.Conn, n *notice, due time.Duration) {
-	a.readNotice(n.address, conn, func(text string, reply []byte, failure *backend.Failure) {
+	a.readAsHolder(n, conn, func(text string, reply []byte, failure *backend.Failure) {
 		n.rebuffed = failure != nil && failure.Rebuffed
 		n.isPrompt = a.tellVigil(n.address, reply, failure, due)
 		if _, ok := resp.Bulk(reply); failure == nil {

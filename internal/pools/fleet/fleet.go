@@ -47,7 +47,8 @@ type Fleet struct {
 	world       pace.World
 	log         *slog.Logger
 	incarnation string
-	loop        ioloop.Loop // for the connections of the fleet itself
+	process     context.Context // see LeaveAfter; may be nil
+	loop        ioloop.Loop     // for the connections of the fleet itself
 	snapshot    *router.Snapshot
 	options     []*backend.Options // by server slot
 	pool        string
@@ -133,6 +134,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 	f.routes.routing = set.Routing
 	f.needsRewrite = set.NeedsRewrite
 	f.planConns.unreachable = f.suspect
+	f.planConns.holder.name, f.planConns.holder.database = holderName(f.incarnation, set.World.Clock()), f.refuge
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
 	for i, opt := range f.options {
@@ -182,6 +184,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 		f.pollUntil(ctx, tick.Next())
 		tick.Wait(ctx, nil)
 	}
+	f.leaveRosters()
 	work.Wait()
 	return nil
 }
@@ -211,7 +214,8 @@ func (f *Fleet) addresses() map[string]bool {
 func (f *Fleet) ask(ctx context.Context) {
 	addresses, asked := f.addresses(), f.world.Clock()
 	seen, reached := f.runRound(ctx, addresses, asked)
-	if f.follower.Plan() == nil {
+	isFirst := f.follower.Plan() == nil
+	if isFirst {
 		file := rerouting.ListOf(f.file())
 		if slices.Equal(file, f.mistaken) { // even if the servers that have shown this fail
 			return
@@ -225,6 +229,10 @@ func (f *Fleet) ask(ctx context.Context) {
 		}
 	}
 	f.observe(seen)
+	if p := f.follower.Plan(); isFirst && p != nil && p.HasRosters() { // only now does it know which to enter
+		f.ask(ctx)
+		return
+	}
 	if text := f.fetched.Swap(nil); text != nil {
 		f.follower.Learn(*text)
 	}
@@ -333,6 +341,7 @@ func (f *Fleet) apply(ctx context.Context) {
 		}
 		f.trustReturns(f.applied.Swap(p), p)
 		f.since = f.world.Clock()
+		f.giveBack(ctx, p)
 	}
 	if f.file() != f.compared {
 		f.compareWithFile(f.List())

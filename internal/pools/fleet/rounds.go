@@ -176,7 +176,7 @@ func (f *Fleet) takeAnswers(notices []notice, seen []coordination.Sighting, reac
 
 // keepLatest adds an answer to those of other servers. A failure does not replace an answer.
 func keepLatest(seen []coordination.Sighting, n notice) []coordination.Sighting {
-	latest := coordination.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker, Asked: n.asked}
+	latest := coordination.Sighting{Address: n.address, RunID: n.runID, Notice: n.text, Marker: n.marker, Asked: n.asked, Standing: n.Standing}
 	switch k := slices.IndexFunc(seen, func(s coordination.Sighting) bool { return s.Address == n.address }); {
 	case k < 0:
 		return append(seen, latest)
@@ -195,6 +195,9 @@ func (f *Fleet) takeAnswer(n notice) {
 	if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
 		c.MissesNotice(n.address)
 	}
+	if c := f.coordinator.Load(); c != nil && n.lacksRoster {
+		c.MissesRoster(n.address)
+	}
 	if n.rebuffed {
 		f.suspect(n.address)
 	}
@@ -212,8 +215,9 @@ func (f *Fleet) followEarly(ctx context.Context, seen []coordination.Sighting) {
 
 func (f *Fleet) observe(seen []coordination.Sighting) {
 	for _, s := range seen {
-		f.follower.Observe(s.Address, s.Asked, s.RunID, s.Notice)
+		f.follower.ObserveAsHolder(s.Address, s.Asked, s.RunID, s.Notice, s.Standing)
 	}
+	f.planConns.holder.follow(f.follower.Plan(), f.applied.Load() == nil)
 }
 
 // excuseUnasked tells the vigil which servers owe no answer, if this process is late.

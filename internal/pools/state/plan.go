@@ -77,6 +77,8 @@ type Plan struct {
 	StandIns map[string]string `json:"stand_ins,omitempty"`
 	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
 	Moved uint64 `json:"moved,omitempty"`
+	// Arrival is nil before the first return with rosters.
+	Arrival *Arrival `json:"arrival,omitempty"`
 	// Change is the change that is being prepared, or nil.
 	Change *Change `json:"change,omitempty"`
 }

@@ -61,6 +61,9 @@ func (c *Controller) flushRefuge(server int, marker string) error {
 		s.marker = unknownMarker
 	}
 	kept := erase.Kept{MarkerKey: state.MarkerKey, Marker: marker, Records: c.partsOn(server), Refuge: c.set.Refuge}
+	if c.set.Fleet != nil && c.set.Fleet.Coordinator.Plan().TrustsRosters() { // a new one would slow the next change down
+		kept.Records = append(kept.Records, state.RosterKey)
+	}
 	if err := c.eraser(server, c.set.Refuge).Refuge(erase.Rerouted, kept); err != nil {
 		return err
 	}

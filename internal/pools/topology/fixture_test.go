@@ -92,6 +92,8 @@ func (s *fakeServer) execute(args []string) []byte {
 		d.notice = s.runID + " " + strings.Join(args[4:], " ")
 	case is("EVAL", state.HasNotice) && !strings.HasPrefix(d.notice, s.runID+" "+strings.Join(args[4:], " ")+" "):
 		return []byte(":0\r\n")
+	case is("EVAL", state.BeginRoster): // it has none, so permits expire
+		return []byte("$-1\r\n")
 	case is("SCRIPT", "EXISTS"):
 		return []byte("*1\r\n:1\r\n")
 	case is("EXISTS", state.CounterKey):

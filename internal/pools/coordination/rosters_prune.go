@@ -1,0 +1,138 @@
+package coordination
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ringmain/internal/pools/remote"
+	"ringmain/internal/pools/state"
+	"ringmain/resp"
+)
+
+// This file removes the entries of dead holders. A mistake is harmless: the roster gets a new id, and the holder enters again.
+
+// pruning is the state of the search for dead holders on one server.
+type pruning struct {
+	due  time.Duration
+	size int // the number of entries at the latest search
+	// suspects has the entries without a live connection at that time. A holder may just have been connecting again.
+	suspects entries
+}
+
+// entries has the entries of a roster, by holder.
+type entries map[string]state.RosterEntry
+
+// maxHolderIdle is the number of seconds after which a holder's connection without a command counts as dead.
+const maxHolderIdle = 3
+
+// prunePause returns the time until the next search, so that its cost for each second is bounded.
+func (c *Coordinator) prunePause(k *knownRoster) time.Duration {
+	if len(k.suspects) > 0 {
+		return c.set.Permit
+	}
+	return 5*c.set.Permit + c.set.Permit/40*time.Duration(k.size)
+}
+
+// pruneDead removes the holders that have had no live connection twice in a row.
+func (c *Coordinator) pruneDead(server int) {
+	k := &c.known[server]
+	before, id := k.suspects, k.id
+	dead := c.disconnected(server, c.readEntries(server))
+	k.suspects = maps.Clone(dead)
+	maps.DeleteFunc(dead, func(holder string, e state.RosterEntry) bool {
+		was, isSuspect := before[holder]
+		return !isSuspect || was != e
+	})
+	maps.DeleteFunc(k.suspects, func(holder string, _ state.RosterEntry) bool { _, is := dead[holder]; return is })
+	c.prune(server, id, dead)
+	k.due = c.clock() + c.prunePause(k)
+}
+
+// pruneLagging removes the holders that do not follow an announcement, or only those of them without a live connection.
+func (c *Coordinator) pruneLagging(server int, p *state.Plan, onlyDead bool) {
+	id, lagging := c.known[server].id, c.readEntries(server)
+	maps.DeleteFunc(lagging, func(_ string, e state.RosterEntry) bool { return e.Follows(p) })
+	if onlyDead {
+		lagging = c.disconnected(server, lagging)
+	}
+	c.prune(server, id, lagging)
+}
+
+// maxRosterPages limits the replies that readEntries reads.
+const maxRosterPages = 20
+
+// readEntries returns the entries of a server's roster. After an error, some are missing.
+func (c *Coordinator) readEntries(server int) entries {
+	found := entries{}
+	for cursor, pages := "0", 0; pages == 0 || cursor != "0" && pages < maxRosterPages; pages++ {
+		reply, err := c.inRefuge(c.ctx, server).Call([]string{"HSCAN", state.RosterKey, cursor, "COUNT", "1000"}).Result()
+		if err != nil {
+			return found
+		}
+		cursor = found.addPage(reply)
+	}
+	c.known[server].size = len(found)
+	return found
+}
+
+// addPage adds the entries in a reply to HSCAN, and returns its cursor, or "0" if it is invalid.
+func (all entries) addPage(reply []byte) (cursor string) {
+	_, rest, _ := resp.Array(reply)
+	next := func() string {
+		var element []byte
+		element, rest, _ = resp.Element(rest)
+		text, _ := resp.Bulk(element)
+		return string(text)
+	}
+	cursor = next()
+	n, rest, ok := resp.Array(rest)
+	if !ok {
+		return "0"
+	}
+	for ; n >= 2 && len(rest) > 0; n -= 2 {
+		if holder, text := next(), next(); holder != state.RosterID {
+			all[holder] = state.ParseRosterEntry(text)
+		}
+	}
+	return cursor
+}
+
+// disconnected returns those entries whose connections have ended or are idle, as far as the server tells.
+func (c *Coordinator) disconnected(server int, all entries) entries {
+	args, live := []string{"CLIENT", "LIST", "ID"}, map[string]bool{"0": true}
+	for _, holder := range slices.Sorted(maps.Keys(all)) {
+		if client := all[holder].Client; client != 0 {
+			args = append(args, strconv.FormatInt(client, 10))
+		}
+	}
+	if len(args) == 3 {
+		return nil
+	}
+	list, err := c.inRefuge(c.ctx, server).Text(args...)
+	if err != nil {
+		return nil
+	}
+	for _, conn := range remote.ConnsIn(list) {
+		live[conn.ID] = conn.Idle <= maxHolderIdle
+	}
+	maps.DeleteFunc(all, func(_ string, e state.RosterEntry) bool { return live[strconv.FormatInt(e.Client, 10)] })
+	return all
+}
+
+// prune removes entries from the roster with an id.
+func (c *Coordinator) prune(server int, id string, dead entries) {
+	k := &c.known[server]
+	if len(dead) == 0 || id == "" || k.id != id {
+		return
+	}
+	runID, _, _ := strings.Cut(id, " ")
+	args := []string{"EVAL", state.PruneRoster, "1", state.RosterKey, id, runID + " " + c.newRosterID()}
+	next, _ := c.inRefuge(c.ctx, server).Text(append(args, slices.Sorted(maps.Keys(dead))...)...)
+	if k.id == id {
+		c.learnRoster(server, next)
+		k.isChecked = k.isChecked && next != "" // after an error, the id is unknown
+	}
+}
