@@ -66,6 +66,15 @@ func (c *databaseCache) awaitFormat(format int) {
 	})
 }
 
+// leaveFormat6 makes the format of a fleet depend on its databases, like that of a sole proxy.
+func (c *databaseCache) leaveFormat6() *databaseCache {
+	c.t.Helper()
+	if c.http.poolState(c.t).Fleet != nil {
+		c.must("format", "5")
+	}
+	return c
+}
+
 // reloadDatabases is setDatabases with a reload, and waits for its effect.
 func (c *databaseCache) reloadDatabases(line string, format int) {
 	c.t.Helper()
@@ -105,7 +114,11 @@ func withEachDatabaseCache(t *testing.T, test func(*testing.T, *databaseCache)) 
 
 func TestDatabasesStayApartWhileTheirKeysAreRerouted(t *testing.T) {
 	withEachDatabaseCache(t, func(t *testing.T, c *databaseCache) {
-		c.reloadDatabases(twoDatabases, 5)
+		c.leaveFormat6().reloadDatabases(twoDatabases, 5)
+		if c.http.poolState(t).Fleet != nil {
+			c.must("format", "6")
+			awaitRosters(t, c.list...)
+		}
 		zero, one, key := dial(t, c.Addr()), dialDatabase(t, c.Addr(), 1), c.key
 		for _, command := range []string{"SELECT 14", "MOVE k 14", "COPY {k}a {k}b DB 14"} {
 			answersWith(t, zero, command, "out of range")
@@ -209,7 +222,7 @@ func TestRelease060OnlyServesACacheAgainWithoutItsFurtherDatabases(t *testing.T)
 		released := buildRelease(t, release060)
 		c.serves() // this writes keys to all servers; 0.6.0 may use an empty one
 		answersWith(t, dialDatabase(t, c.Addr(), 1), "SET "+c.key+" kept", "+OK")
-		c.reloadDatabases(twoDatabases, 5)
+		c.leaveFormat6().reloadDatabases(twoDatabases, 5)
 		c.setDatabases("") // 0.6.0 refuses the setting
 		c.runProgram(released)
 		c.await("0.6.0 says that it stops", func() bool {
@@ -232,7 +245,7 @@ func TestSidecarsLearnTheDatabasesFromThePlanUnlessTheyAreOf060(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Quiet)
 	t.Parallel()
-	released, c := buildRelease(t, release060), startDatabaseCache(t, inFleet(redistest.StartEtcd(t)))
+	released, c := buildRelease(t, release060), startDatabaseCache(t, inFleet(redistest.StartEtcd(t))).leaveFormat6()
 	earlier := []*redistest.Server{
 		deployCache(t, released, func(cfg *config.Config) { cfg.Topology.Store = "follow" }, c.list).Server,
 		startURLSidecarOf(t, released, c.list),
