@@ -16,6 +16,9 @@ type client struct {
 	sent    []string
 	// next makes the next command; nil ends the client.
 	next func() []string
+	// behind, if set, makes the commands that follow it in the same pipeline.
+	behind func() [][]string
+	queued [][]string
 	// done is called with each command and its reply, or with nil if the connection broke first.
 	done func(args []string, reply []byte)
 	// think is the pause before each command.
@@ -69,7 +72,14 @@ func (c *client) send() {
 		c.conn.CloseAfterFlush()
 		return
 	}
-	c.conn.Write(resp.AppendCommand(nil, c.sent...))
+	pipeline := resp.AppendCommand(nil, c.sent...)
+	if c.behind != nil {
+		c.queued = c.behind()
+	}
+	for _, args := range c.queued {
+		pipeline = resp.AppendCommand(pipeline, args...)
+	}
+	c.conn.Write(pipeline)
 }
 
 // Data implements ioloop.Handler.
@@ -102,10 +112,17 @@ func (c *client) take(reply []byte) {
 		c.later(c.send)
 		return
 	}
-	args := c.sent
-	c.sent = nil
-	c.done(args, reply)
-	c.later(c.send)
+	if c.done(c.pop(), reply); c.sent == nil {
+		c.later(c.send)
+	}
+}
+
+// pop removes the oldest command without a reply.
+func (c *client) pop() (args []string) {
+	if args, c.sent = c.sent, nil; len(c.queued) > 0 {
+		c.sent, c.queued = c.queued[0], c.queued[1:]
+	}
+	return args
 }
 
 // Drained implements ioloop.Handler.
@@ -116,9 +133,8 @@ func (c *client) HalfClosed() { c.conn.Abort() }
 
 // Closed implements ioloop.Handler.
 func (c *client) Closed(error) {
-	if args := c.sent; args != nil {
-		c.sent = nil
-		c.done(args, nil)
+	for c.sent != nil {
+		c.done(c.pop(), nil)
 	}
 	if !c.ended {
 		c.conn = nil

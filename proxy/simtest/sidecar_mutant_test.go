@@ -27,8 +27,9 @@ func (r *sidecarRun) cacheHangsForAWhile() {
 // stormWithIncompleteFlushes is a storm in which FLUSHALL leaves some keys of database 1.
 func (r *sidecarRun) stormWithIncompleteFlushes() {
 	for i, host := range r.cache {
-		host.OnExecute = func(_ int64, args [][]byte) {
-			if !strings.EqualFold(string(args[0]), "flushall") {
+		watch := host.OnExecute
+		host.OnExecute = func(id int64, args [][]byte) {
+			if watch(id, args); !strings.EqualFold(string(args[0]), "flushall") {
 				return
 			}
 			for _, key := range []string{sidecarTags()[i] + "2", sidecarTags()[i] + "1", sidecarTags()[i] + "0"} {

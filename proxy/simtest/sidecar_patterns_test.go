@@ -39,8 +39,9 @@ func TestNewSidecarsNeedNoCacheForSettledLocks(t *testing.T) {
 		r.startFleet(4)
 		r.awaitStage(state.StageSettled)
 		for _, host := range r.cache {
-			host.OnExecute = func(_ int64, args [][]byte) {
-				if slices.ContainsFunc(args, func(arg []byte) bool { return strings.HasPrefix(string(arg), "lock:") }) {
+			watch := host.OnExecute
+			host.OnExecute = func(id int64, args [][]byte) {
+				if watch(id, args); slices.ContainsFunc(args, func(arg []byte) bool { return strings.HasPrefix(string(arg), "lock:") }) {
 					r.fail("the cache is asked for locks: %q", args)
 				}
 			}

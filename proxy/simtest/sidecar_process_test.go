@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
@@ -22,6 +23,7 @@ type sidecar struct {
 	program
 	r       *sidecarRun
 	quorums *quorums.Quorums
+	watched []ioloop.Loop // its loops, as the cores and the quorums know them
 
 	tasks     pace.Group
 	endTasks  context.CancelFunc
@@ -29,6 +31,8 @@ type sidecar struct {
 	serves    bool     // it accepts clients
 	gone      bool     // it has ended, or is about to
 	clients   []*client
+	// The ends of its latest freeze, and of its latest freeze or cut. They may be in the future.
+	frozenUntil, troubledUntil time.Duration
 }
 
 // addSidecar starts a sidecar. Its applications start when it listens.
@@ -70,15 +74,15 @@ func (p *sidecar) start() (err error) {
 	if err := p.build(ctx, background); err != nil {
 		return err
 	}
-	var loops []ioloop.Loop
 	var poolLoops []pools.Loop
-	for _, loop := range p.loops {
+	for _, plain := range p.loops {
+		loop := &tapped{plain, p.r.watchSending}
 		core := proxy.NewCore(loop, p.cfg)
 		p.cores = append(p.cores, core)
-		loops = append(loops, loop)
+		p.watched = append(p.watched, loop)
 		poolLoops = append(poolLoops, pools.Loop{Loop: loop, Core: core})
 	}
-	p.quorums.Start(loops)
+	p.quorums.Start(p.watched)
 	p.pools.Start(ctx, poolLoops)
 	background(p.quorums.SearchPools)
 	p.pools.Await()
@@ -182,8 +186,13 @@ func (p *sidecar) usesCache() bool {
 			return false
 		}
 	}
+	if plan := p.fleet().Plan(); plan.Change != nil || !slices.EqualFunc(plan.Servers[:len(p.r.cache)], p.r.cache, isItsProcess) {
+		return false
+	}
 	return p.pools.Rerouter("main").Trouble().Text == ""
 }
+
+func isItsProcess(planned state.Planned, host *server) bool { return planned.RunID == host.RunID() }
 
 // usesQuorum reports whether all servers of the quorum vote for a sidecar that serves.
 func (p *sidecar) usesQuorum() bool {
@@ -191,7 +200,7 @@ func (p *sidecar) usesQuorum() bool {
 }
 
 func (p *sidecar) voters() []voting.ServerStatus {
-	return p.quorums.StatsOn(p.loops[0])[0].Status.Servers
+	return p.quorums.StatsOn(p.watched[0])[0].Status.Servers
 }
 
 // describe returns how a sidecar that serves sees the servers.

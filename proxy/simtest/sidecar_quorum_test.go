@@ -11,6 +11,7 @@ import (
 
 func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing.T) {
 	var runs, hits, misses, searches, grants, denials, numbers atomic.Int64
+	var reached [sidecarPathCount]atomic.Int64
 	explore(t, costlySeeds(40, 5000), func(seed uint64, trace io.Writer) error {
 		r, err := runSidecars(seed, trace, nil, (*sidecarRun).storm)
 		counts := r.audit.Counts()
@@ -21,8 +22,16 @@ func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing
 		grants.Add(int64(counts.Grants))
 		denials.Add(int64(counts.Denials))
 		numbers.Add(int64(counts.Numbers))
+		for path, n := range r.paths() {
+			reached[path].Add(int64(n))
+		}
 		return err
 	})
+	for path, name := range sidecarPathNames {
+		if t.Logf("%d %s", reached[path].Load(), name); runs.Load() >= 200 && reached[path].Load() == 0 {
+			t.Errorf("the runs have no %s", name)
+		}
+	}
 	t.Logf("%d hits, %d misses, %d searches, %d locks granted and %d denied, %d numbers",
 		hits.Load(), misses.Load(), searches.Load(), grants.Load(), denials.Load(), numbers.Load())
 	if n := runs.Load(); n > 1 && min(hits.Load(), misses.Load(), grants.Load(), denials.Load(), numbers.Load()) < 3*n {

@@ -54,8 +54,8 @@ const (
 
 var errNeedsOperator = errors.New("the sidecars do not recover by themselves")
 
-// sidecarRun is a fleet of identical sidecars with their applications, a cache and a quorum. After the quorum's initialisation, it has no
-// operator. Methods that wait are for tasks of director.
+// sidecarRun is a fleet of identical sidecars with their applications, a cache and a quorum. After the quorum's initialisation, it needs
+// no operator. Methods that wait are for tasks of director.
 type sidecarRun struct {
 	scene
 	file          *config.Config
@@ -67,6 +67,13 @@ type sidecarRun struct {
 	story         []string // see note
 	failure       error    // see abort
 	settled       bool     // see awaitSettled
+
+	pause   time.Duration     // the longest between two commands of an application to the cache
+	plan    *state.Plan       // the latest one that a server has got; see noticed
+	changed time.Duration     // when its change was announced
+	planned func(*state.Plan) // is called with each new plan, before any proxy can read it; can be nil
+	reached sidecarPaths
+	service cacheService
 }
 
 // runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
@@ -78,7 +85,8 @@ func runSidecars(seed uint64, trace io.Writer, mistake *strings.Replacer, script
 func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.Replacer, script func(*sidecarRun)) (*sidecarRun, error) {
 	w := sim.New(seed)
 	w.Trace(trace)
-	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile()}
+	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile(),
+		pause: 400 * time.Millisecond}
 	r.model = r.config(seed, trace, options{servers: servers, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	r.cache, r.quorum = r.servers[:3], r.servers[3:6]
 	lua := simredis.NewLua()
@@ -92,7 +100,11 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 			return lua.Effect(cmp.Or(mistake, strings.NewReplacer()).Replace(body))
 		}
 	}
-	r.audit = sidecarcheck.New(sidecarcheck.Options{Databases: sidecarDatabases, Tags: sidecarTags(), MaxTTL: time.Duration(r.file.Locks[0].MaxTTL), Seed: seed})
+	for _, host := range r.cache {
+		r.watchServer(host)
+	}
+	r.audit = sidecarcheck.New(sidecarcheck.Options{Databases: sidecarDatabases, Tags: sidecarTags(), SeesServers: true,
+		MaxTTL: time.Duration(r.file.Locks[0].MaxTTL), Seed: seed})
 	r.director = newSimPace(&r.scene, r.chaos)
 	defer r.end()
 	ended := false
@@ -201,11 +213,13 @@ func (r *sidecarRun) startApplications(p *sidecar) {
 		return
 	}
 	for database := range sidecarDatabases {
-		greeting := []string{"SELECT", strconv.Itoa(database)}
-		r.connect(p, r.audit.NewApplication(database, sidecarcheck.Caching), r.upTo(400*time.Millisecond)).greeting = greeting
-		r.connect(p, r.audit.NewApplication(database, sidecarcheck.LockingAndCounting), r.upTo(time.Second)).greeting = greeting
+		caching := r.audit.NewApplication(database, sidecarcheck.Caching)
+		r.useCache(p, database, caching, r.upTo(r.pause)).behind = func() [][]string { return caching.Behind(r.w.Now()) }
+		r.connect(p, r.audit.NewApplication(database, sidecarcheck.LockingAndCounting), r.upTo(time.Second)).greeting = selecting(database)
 	}
 }
+
+func selecting(database int) []string { return []string{"SELECT", strconv.Itoa(database)} }
 
 func (r *sidecarRun) upTo(longest time.Duration) func() time.Duration {
 	return func() time.Duration { return r.between(0, longest) }
@@ -214,15 +228,15 @@ func (r *sidecarRun) upTo(longest time.Duration) func() time.Duration {
 // connect runs a client on a random loop of a sidecar.
 func (r *sidecarRun) connect(p *sidecar, logic sidecarcheck.Client, think func() time.Duration) *client {
 	c := &client{s: &r.scene, address: p.address(r.w.Rand().IntN(len(p.loops))), think: think}
-	mustSucceed := false
+	mustSucceed, sent := false, time.Duration(0)
 	c.next = func() []string {
 		args := logic.Next(r.w.Now())
-		mustSucceed = r.mustSucceed(args)
+		mustSucceed, sent = r.mustSucceed(args), r.w.Now()
 		return args
 	}
 	c.done = func(args []string, reply []byte) {
 		r.w.Logf(p.host, "answers %q with %q", args, reply)
-		if mustSucceed && reply != nil && resp.IsError(reply) {
+		if mustSucceed && !p.wasTroubledAt(sent) && reply != nil && resp.IsError(reply) {
 			r.abort(fmt.Errorf("%w: %s answers %q with %q", errNeedlessRefusal, p.host, args, reply))
 		}
 		if reply == nil {
@@ -314,6 +328,7 @@ func (r *sidecarRun) awaitService() {
 func (r *sidecarRun) awaitRecovery() {
 	r.awaitStart(r.present()...)
 	r.awaitCache()
+	r.review()
 	r.director.sleep(time.Second) // the applications read what has returned
 	r.awaitQuorum()
 	r.awaitSettled()

@@ -34,7 +34,7 @@ func (r *sidecarRun) mustSucceed(args []string) bool {
 	if !r.settled || args == nil {
 		return false
 	}
-	return args[0] == "INCR" || args[0] == "RINGMAIN.LOCK" || args[0] == "SET" && strings.HasPrefix(args[1], "lock:")
+	return args[0] == "INCR" && strings.HasPrefix(args[1], "counter:") || args[0] == "RINGMAIN.LOCK" || args[0] == "SET" && strings.HasPrefix(args[1], "lock:")
 }
 
 // awaitMembers waits until as many sidecars act as members as max_members allows.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/simredis"
 )
 
@@ -31,6 +32,13 @@ func (r *sidecarRun) crash(host *server) (end func()) {
 	return func() {
 		r.note("%s restarts", host.Address())
 		host.Restart(host.saved)
+	}
+}
+
+// dump saves the data of a server, unless it is in the cache and lacks its marker: with such a dump, it would be taken for a stranger.
+func (r *sidecarRun) dump(host *server) {
+	if _, isMarked := host.Get(refuge, state.MarkerKey); isMarked || host.SyncsAlways {
+		host.saved = host.Snapshot()
 	}
 }
 
@@ -79,10 +87,12 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 }
 
 // storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways. Meanwhile, one server of each
-// kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns.
+// kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns. Most runs add the
+// faults of sidecar_faults_test.go, and some have another limit for waiting, or changes of the format.
 func (r *sidecarRun) storm() {
 	rng := r.w.Rand()
 	r.audit.SetSearching(rng.IntN(2) == 0)
+	r.chooseWait()
 	for range []int{1, 1, 2, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 5, 5, 10}[rng.IntN(16)] {
 		r.addSidecar()
 	}
@@ -96,8 +106,16 @@ func (r *sidecarRun) storm() {
 	}
 	replaced := false
 	faults := pace.Group{World: r.director}
-	faults.Go(func() { r.disturbUntil(&replaced, r.cache, r.awaitCache) })
+	faults.Go(func() { r.disturbUntil(&replaced, r.cache, func() { r.awaitCache(); r.review() }) })
 	faults.Go(func() { r.disturbUntil(&replaced, r.quorum, r.awaitQuorum) })
+	isRough := rng.IntN(4) > 0
+	r.planned = r.ambush(&replaced, isRough)
+	if isRough {
+		faults.Go(func() { r.meddleUntil(&replaced) })
+	}
+	if rng.IntN(4) == 0 {
+		faults.Go(func() { r.changeFormatsUntil(&replaced) })
+	}
 	withNone := r.between(0, []time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second}[rng.IntN(4)])
 	deployments := []func(){r.replaceOneByOne, func() { r.replaceAll(func() { r.director.sleep(withNone) }) }}
 	order := rng.Perm(len(deployments))
@@ -116,12 +134,16 @@ func (r *sidecarRun) storm() {
 func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery func()) {
 	faults := []serverFault{(*sidecarRun).hang, (*sidecarRun).crash, (*sidecarRun).wipe}
 	if slices.Contains(r.cache, servers[0]) {
-		faults = append(faults, (*sidecarRun).loseAddress)
+		faults = append(faults, (*sidecarRun).loseAddress, (*sidecarRun).hang, (*sidecarRun).isolate, (*sidecarRun).isolate,
+			(*sidecarRun).drain, (*sidecarRun).restartAll)
 	}
 	for rng := r.w.Rand(); !*enough; awaitRecovery() {
 		host := servers[rng.IntN(len(servers))]
-		host.saved = host.Snapshot()
+		r.dump(host)
 		r.director.sleep(r.between(0, 2*time.Second))
+		if slices.Contains(r.cache, host) {
+			r.leaveWritesUnderWay(host)
+		}
 		end := faults[rng.IntN(len(faults))](r, host)
 		if rng.IntN(2) == 0 {
 			r.awaitService()

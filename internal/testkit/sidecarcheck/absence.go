@@ -48,7 +48,8 @@ func (a absences) set(now time.Duration, key, value string) func(now time.Durati
 		switch errorCode(reply) {
 		case "":
 			w.executedBy = min(w.executedBy, now)
-		case "CLUSTERDOWN":
+		case "UNCERTAIN":
+		default:
 			w.executedBy = -1
 		}
 	}

@@ -25,20 +25,25 @@ const (
 	CachingUnrecorded
 )
 
-// application is a Client that never finishes.
-type application struct {
+// Application is a Client that never finishes.
+type Application struct {
 	*Audit
 	*database
-	work     Work
-	number   int
-	rng      *rand.Rand
-	commands int
-	held     *heldLock // or nil
-	own      string    // a key of the cache that only this application names
-	sequel   request   // the next step of what it does with the cache, or nil
+	work   Work
+	number int
+	rng    *rand.Rand
+	values int
+	held   *heldLock // or nil
+	own    string    // a key of the cache that only this application names
+	sequel request   // the next step of what it does with the cache, or nil
 
-	pending []string
-	handle  handler // of the pending command
+	pending []exchange // the oldest first
+}
+
+// exchange is a command, and the handler of its reply.
+type exchange struct {
+	command []string
+	handle  handler
 }
 
 // handler takes a reply, which may be an error. It returns false if it is another reply that the command cannot have.
@@ -51,59 +56,105 @@ type heldLock struct {
 }
 
 // NewApplication returns a client that never finishes. Each of its connections must first select the database.
-func (a *Audit) NewApplication(database int, work Work) Client {
+func (a *Audit) NewApplication(database int, work Work) *Application {
 	number := a.newClient()
-	return &application{Audit: a, database: a.databases[database], work: work, number: number, rng: rand.New(rand.NewPCG(a.options.Seed, uint64(number)))}
+	return &Application{Audit: a, database: a.databases[database], work: work, number: number, rng: rand.New(rand.NewPCG(a.options.Seed, uint64(number)))}
 }
 
 // Next implements Client.
-func (c *application) Next(now time.Duration) []string {
+func (c *Application) Next(now time.Duration) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.commands++
 	switch {
 	case c.work != LockingAndCounting:
-		c.pending, c.handle = c.useCache(now)
+		return c.expect(c.useCache(now))
 	case c.rng.IntN(5) < 2:
-		c.pending, c.handle = c.increment()
+		return c.expect(c.increment())
 	case c.held == nil:
-		c.pending, c.handle = c.takeLock(now)
+		return c.expect(c.takeLock(now))
 	case c.rng.IntN(3) == 0:
-		c.pending, c.handle = c.extendLock(now)
-	default:
-		c.pending, c.handle = c.releaseLock(now)
+		return c.expect(c.extendLock(now))
 	}
-	return c.pending
+	return c.expect(c.releaseLock(now))
+}
+
+// Behind may be called after Next. It returns the commands, if any, that follow in the same pipeline. Done takes their replies in order.
+func (c *Application) Behind(now time.Duration) (commands [][]string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.work == LockingAndCounting || c.rng.IntN(5) > 0 {
+		return nil
+	}
+	for range 1 + c.rng.IntN(4) {
+		if c.rng.IntN(8) == 0 && !c.isPlain {
+			commands = append(commands, c.transaction(now)...)
+		} else {
+			commands = append(commands, c.expect(c.usePlainly(now, c.anyTag())))
+		}
+	}
+	return commands
+}
+
+// expect makes a command pending, and returns it.
+func (c *Application) expect(command []string, handle handler) []string {
+	c.pending = append(c.pending, exchange{command, handle})
+	return command
 }
 
 // Done implements Client.
-func (c *application) Done(now time.Duration, reply any) {
+func (c *Application) Done(now time.Duration, reply any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	valid := c.handle(now, reply)
+	first := c.pending[0]
+	c.pending = c.pending[1:]
+	valid := first.handle(now, reply)
 	if code := errorCode(reply); code != "" {
 		if reply != ErrLost {
 			c.counts.Errors++
 		}
-		valid = code == "UNCERTAIN" || code == "CLUSTERDOWN" && c.work != LockingAndCounting || code == "NOQUORUM" && c.work == LockingAndCounting
+		valid = c.mayFailWith(first.command, code)
 	}
 	if !valid {
-		c.reject(c.pending, reply)
+		c.reject(first.command, reply)
 	}
 }
 
+func (c *Application) mayFailWith(command []string, code string) bool {
+	if c.work == LockingAndCounting && command[0] == "EVAL" && code == "CLUSTERDOWN" {
+		return c.allowed[KeysMove]
+	}
+	switch code {
+	case "OOM":
+		return c.work != LockingAndCounting && c.allowed[ServerIsFull]
+	case "UNCERTAIN":
+		return true
+	case "NOQUORUM":
+		return c.work == LockingAndCounting
+	case "CLUSTERDOWN", "LOADING":
+		return c.work != LockingAndCounting
+	case "EXECABORT":
+		return command[0] == "EXEC"
+	case "ERR": // it may be what keeps a server from answering
+		return command[0] == "KEYS" || command[0] == "SCAN"
+	}
+	return false
+}
+
 // skewed returns a number below n. Each is three times as likely as the next.
-func (c *application) skewed(n int) (i int) {
+func (c *Application) skewed(n int) (i int) {
 	for i < n-1 && c.rng.IntN(3) == 0 {
 		i++
 	}
 	return i
 }
 
-// unique returns a text that no other command has.
-func (c *application) unique() string { return fmt.Sprint("v", c.number, ".", c.commands) }
+// unique returns a new text each time.
+func (c *Application) unique() string {
+	c.values++
+	return fmt.Sprint("v", c.number, ".", c.values)
+}
 
-func (c *application) increment() ([]string, handler) {
+func (c *Application) increment() ([]string, handler) {
 	i := c.skewed(counterKeys)
 	key := fmt.Sprint("counter:", i)
 	record := c.counters[i].send(key)
@@ -118,7 +169,7 @@ func (c *application) increment() ([]string, handler) {
 }
 
 // takeLock leaves some locks to their TTL, but never the first, so that this one changes hands often.
-func (c *application) takeLock(sent time.Duration) ([]string, handler) {
+func (c *Application) takeLock(sent time.Duration) ([]string, handler) {
 	l := &heldLock{key: fmt.Sprint("lock:", c.rng.IntN(lockKeys)), token: c.unique(), ttl: c.options.MaxTTL >> c.skewed(2)}
 	command := []string{"SET", l.key, l.token, "NX", "PX", milliseconds(l.ttl)}
 	if c.rng.IntN(3) == 0 {
@@ -149,7 +200,7 @@ func (c *application) takeLock(sent time.Duration) ([]string, handler) {
 }
 
 // extendLock goes on holding the lock for its earlier TTL if the extension fails.
-func (c *application) extendLock(sent time.Duration) ([]string, handler) {
+func (c *Application) extendLock(sent time.Duration) ([]string, handler) {
 	l := c.held
 	return []string{"RINGMAIN.EXTEND", l.key, l.token, "PX", milliseconds(l.ttl)}, func(now time.Duration, reply any) bool {
 		if reply == int64(1) {
@@ -159,7 +210,7 @@ func (c *application) extendLock(sent time.Duration) ([]string, handler) {
 	}
 }
 
-func (c *application) releaseLock(now time.Duration) ([]string, handler) {
+func (c *Application) releaseLock(now time.Duration) ([]string, handler) {
 	l := c.held
 	c.held = nil
 	l.Ended(now)

@@ -22,6 +22,7 @@ var (
 	ErrKeyCameBack    = fmt.Errorf("%w after a miss", ErrOldValue)
 	ErrSecondHolder   = errors.New("a second holder")
 	ErrRepeatedNumber = errors.New("a repeated number")
+	ErrSentTwice      = errors.New("a write is sent twice")
 	ErrWrongReply     = errors.New("a wrong reply")
 )
 
@@ -44,6 +45,8 @@ type Options struct {
 	Tags []string
 	// NoCacheScripts is for the default timeouts.slow, for which a pending script keeps a hanging server of the cache in use.
 	NoCacheScripts bool
+	// SeesServers promises calls of Audit.Sent and Audit.Executed.
+	SeesServers bool
 	// MaxTTL is max_ttl of the locks.
 	MaxTTL time.Duration
 	Seed   uint64
@@ -55,15 +58,19 @@ type Audit struct {
 	databases []*database
 
 	mu       sync.Mutex // also guards the databases
+	traffic  map[effect]*delivery
+	isPlain  bool // see SetPlain
+	allowed  [eventCount]bool
 	clients  int
 	counts   Counts
 	searches bool  // see SetSearching
-	wrong    error // the first reply that no rule allows
+	wrong    error // see report
 }
 
 type database struct {
 	cache    *history.History
 	absences absences
+	cold     coldKeys
 	locks    *lockcheck.Log
 	counters [counterKeys]counter
 }
@@ -76,11 +83,14 @@ type Counts struct {
 	Misses, Searches int
 	// Errors does not include ErrLost.
 	Errors int
+	// Forgotten counts the keys of acknowledged writes that no server has executed, and Repeated those of reads that were sent again.
+	// Uncertain counts the other writes that got UNCERTAIN from a proxy. They need Options.SeesServers.
+	Forgotten, Repeated, Uncertain int
 }
 
 // New returns an audit without clients.
 func New(o Options) *Audit {
-	a := &Audit{options: o}
+	a := &Audit{options: o, traffic: map[effect]*delivery{}}
 	fromRequest := func(time.Duration) time.Duration { return 0 } // holders count the TTL from before their request
 	for range o.Databases {
 		d := &database{cache: history.New(), absences: absences{}, locks: lockcheck.New(fromRequest)}
@@ -96,6 +106,31 @@ func (a *Audit) SetSearching(on bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.searches = on
+}
+
+// SetPlain limits the use of the cache to GET, MGET and the writes that succeed although their server fails.
+func (a *Audit) SetPlain() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.isPlain = true
+}
+
+// Event is something that explains a further error.
+type Event int
+
+const (
+	// ServerIsFull explains OOM from the cache.
+	ServerIsFull Event = iota
+	// KeysMove explains CLUSTERDOWN for the release of a lock, because all scripts wait for the switch.
+	KeysMove
+	eventCount
+)
+
+// Expect is called before an event.
+func (a *Audit) Expect(e Event) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.allowed[e] = true
 }
 
 // Counts returns the numbers so far.
@@ -140,8 +175,13 @@ func (a *Audit) newClient() int {
 
 // reject records a reply that no rule allows. The caller has the lock.
 func (a *Audit) reject(command []string, reply any) {
+	a.report(fmt.Errorf("%w: %q gets %v", ErrWrongReply, command, reply))
+}
+
+// report keeps the first error for Check. The caller has the lock.
+func (a *Audit) report(err error) {
 	if a.wrong == nil {
-		a.wrong = fmt.Errorf("%w: %q gets %v", ErrWrongReply, command, reply)
+		a.wrong = err
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 // request returns a command that is sent now, and the handler of its reply.
 type request func(now time.Duration) ([]string, handler)
 
-func (c *application) useCache(now time.Duration) ([]string, handler) {
+func (c *Application) useCache(now time.Duration) ([]string, handler) {
 	if next := c.sequel; next != nil {
 		c.sequel = nil
 		return next(now)
@@ -29,54 +29,71 @@ func (c *application) useCache(now time.Duration) ([]string, handler) {
 		c.own = fmt.Sprint(tag, "own", c.number)
 		return c.set(now, c.own)
 	}
-	changed, read := fmt.Sprint(tag, c.skewed(cacheKeysPerTag)), c.anyKey(tag)
 	if c.searches && c.rng.IntN(12) == 0 {
 		return c.search(now, tag)
 	}
+	changed, read := c.hotKey(tag), c.anyKey(tag)
 	switch kind := c.rng.IntN(40); {
+	case kind >= 9 || c.isPlain:
+		return c.usePlainly(now, tag)
 	case kind < 2:
-		return c.delete(changed)(now)
-	case kind < 14:
-		return c.set(now, changed)
-	case kind < 16:
 		return c.deleteIfExists(now, changed)
-	case kind < 18 && c.options.NoCacheScripts: // a GET instead
-	case kind < 17:
+	case kind < 4 && c.options.NoCacheScripts: // a GET instead
+	case kind < 3:
 		return c.deleteByScript(now, changed)
-	case kind < 18:
+	case kind < 4:
 		return c.get(now, read, "EVAL", readScript, "1", read)
-	case kind < 20:
-		return c.getAll(now, read, c.anyKey(c.anyTag()))
-	case kind < 21: // not RANDOMKEY: the proxy picks its server at random, not by the seed
+	case kind < 5: // not RANDOMKEY: the proxy picks its server at random, not by the seed
 		return c.send(now, []string{"DBSIZE"}, func(sighting, any) bool { return true })
-	case kind < 22:
+	case kind < 6:
 		read = c.own
+	case kind < 8:
+		return c.setIfMissing(now, changed)
+	default:
+		return c.send(now, []string{"INCR", fmt.Sprint(tag, "number", c.number)}, isInteger)
 	}
 	return c.get(now, read, "GET", read)
 }
 
-func (c *application) anyTag() string { return c.options.Tags[c.rng.IntN(len(c.options.Tags))] }
+// usePlainly returns a command that needs no earlier reply, and that a failing server must not fail.
+func (c *Application) usePlainly(now time.Duration, tag string) ([]string, handler) {
+	switch kind := c.rng.IntN(16); {
+	case kind < 4:
+		return c.change(now, tag, c.hotKey)
+	case kind < 8:
+		return c.changeColdKey(now, tag)
+	case kind < 10:
+		return c.getAll(now, c.anyKey(tag), c.anyKey(c.anyTag()))
+	}
+	key := c.anyKey(tag)
+	return c.get(now, key, "GET", key)
+}
 
-func (c *application) anyKey(tag string) string { return fmt.Sprint(tag, c.rng.IntN(cacheKeysPerTag)) }
+func (c *Application) anyTag() string { return c.options.Tags[c.rng.IntN(len(c.options.Tags))] }
+
+func (c *Application) anyKey(tag string) string { return fmt.Sprint(tag, c.rng.IntN(cacheKeysPerTag)) }
+
+func (c *Application) hotKey(tag string) string { return fmt.Sprint(tag, c.skewed(cacheKeysPerTag)) }
 
 // send enters a command into the history. take gets a reply that is no error, and returns what a handler does.
-func (c *application) send(sent time.Duration, command []string, take func(s sighting, reply any) (valid bool)) ([]string, handler) {
-	call := c.cache.Send(sent, c.number, command...)
+func (c *Application) send(sent time.Duration, command []string, take func(s sighting, reply any) (valid bool)) ([]string, handler) {
+	call, answered := c.cache.Send(sent, c.number, command...), c.ask(command, isPlainWrite(command))
 	return command, func(now time.Duration, reply any) bool {
 		call.Reply(now, reply)
+		answered(reply)
 		return errorCode(reply) != "" || take(sighting{command: command, start: sent, end: now}, reply)
 	}
 }
 
 // see records whether a read has found a key.
-func (c *application) see(key string, s sighting, exists bool) {
+func (c *Application) see(key string, s sighting, exists bool) {
 	if exists || c.work != CachingUnrecorded {
 		c.absences.see(key, s, exists)
 	}
 }
 
 // seeValue is see for a reply like that to GET. It returns false for any other.
-func (c *application) seeValue(key string, s sighting, reply any) (valid bool) {
+func (c *Application) seeValue(key string, s sighting, reply any) (valid bool) {
 	value, exists := reply.(string)
 	if s.value = value; exists {
 		c.counts.Hits++
@@ -87,21 +104,11 @@ func (c *application) seeValue(key string, s sighting, reply any) (valid bool) {
 	return exists || reply == nil
 }
 
-func (c *application) set(now time.Duration, key string) ([]string, handler) {
-	value := c.unique()
-	written := c.absences.set(now, key, value)
-	command, handle := c.send(now, []string{"SET", key, value}, func(_ sighting, reply any) bool { return reply == "OK" })
-	return command, func(now time.Duration, reply any) bool {
-		written(now, reply)
-		return handle(now, reply)
-	}
-}
-
-func (c *application) get(now time.Duration, key string, command ...string) ([]string, handler) {
+func (c *Application) get(now time.Duration, key string, command ...string) ([]string, handler) {
 	return c.send(now, command, func(s sighting, reply any) bool { return c.seeValue(key, s, reply) })
 }
 
-func (c *application) getAll(now time.Duration, keys ...string) ([]string, handler) {
+func (c *Application) getAll(now time.Duration, keys ...string) ([]string, handler) {
 	return c.send(now, append([]string{"MGET"}, keys...), func(s sighting, reply any) bool {
 		values, _ := reply.([]any)
 		valid := len(values) == len(keys)
@@ -112,16 +119,17 @@ func (c *application) getAll(now time.Duration, keys ...string) ([]string, handl
 	})
 }
 
-func (c *application) delete(keys ...string) request {
+func (c *Application) delete(keys ...string) request {
 	return func(now time.Duration) ([]string, handler) {
-		return c.send(now, append([]string{"DEL"}, keys...), func(_ sighting, reply any) bool {
-			_, valid := reply.(int64)
-			return valid
+		name := []string{"DEL", "UNLINK"}[c.rng.IntN(2)]
+		return c.send(now, append([]string{name}, keys...), func(_ sighting, reply any) bool {
+			n, valid := reply.(int64)
+			return valid && n >= 0 && n <= int64(len(keys))
 		})
 	}
 }
 
-func (c *application) deleteIfExists(now time.Duration, key string) ([]string, handler) {
+func (c *Application) deleteIfExists(now time.Duration, key string) ([]string, handler) {
 	return c.send(now, []string{"EXISTS", key}, func(s sighting, reply any) bool {
 		if c.see(key, s, reply == int64(1)); reply == int64(1) {
 			c.sequel = c.delete(key)
@@ -130,7 +138,7 @@ func (c *application) deleteIfExists(now time.Duration, key string) ([]string, h
 	})
 }
 
-func (c *application) deleteByScript(now time.Duration, key string) ([]string, handler) {
+func (c *Application) deleteByScript(now time.Duration, key string) ([]string, handler) {
 	return c.send(now, []string{"EVAL", deleteIfScript, "1", key}, func(s sighting, reply any) bool {
 		if reply == int64(1) {
 			c.see(key, s, true)
@@ -141,7 +149,7 @@ func (c *application) deleteByScript(now time.Duration, key string) ([]string, h
 }
 
 // search looks for the keys with a tag or for all, or reads one without declaring it.
-func (c *application) search(now time.Duration, tag string) ([]string, handler) {
+func (c *Application) search(now time.Duration, tag string) ([]string, handler) {
 	l := &listing{prefix: []string{tag, "{"}[c.rng.IntN(2)], start: now, listed: map[string]bool{}}
 	switch c.rng.IntN(5) {
 	case 0:
@@ -162,7 +170,7 @@ type listing struct {
 }
 
 // scan asks for a page until it gets it, so that iterations span outages.
-func (c *application) scan(l *listing, cursor string) request {
+func (c *Application) scan(l *listing, cursor string) request {
 	return func(now time.Duration) ([]string, handler) {
 		c.sequel = c.scan(l, cursor)
 		return c.send(now, []string{"SCAN", cursor, "MATCH", l.prefix + "*"}, func(s sighting, reply any) bool {
@@ -178,7 +186,7 @@ func (c *application) scan(l *listing, cursor string) request {
 }
 
 // takePage takes a list of keys. After the last one, all others count as missing, and some applications delete what they have found.
-func (c *application) takePage(l *listing, s sighting, reply any, isLast bool) (valid bool) {
+func (c *Application) takePage(l *listing, s sighting, reply any, isLast bool) (valid bool) {
 	names, valid := reply.([]any)
 	for _, name := range names {
 		key, _ := name.(string)
