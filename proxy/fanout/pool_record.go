@@ -29,6 +29,14 @@ type search struct {
 func (q search) send(s *session.Session, cmd *command.Command, places router.PoolPlaces, size int, request func(dst []byte) []byte) (done bool) {
 	parts, place := q.parts, q.place
 	var records []string
+	if server := s.Servers().Switching(s.Scope()); server != nil { // the coordinator may already be deleting the keys that have moved
+		if server.Held() {
+			s.WaitFor(server)
+			return false
+		}
+		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be searched until its keys have moved: try again")
+		return true
+	}
 	if places.Refuge != 0 {
 		if awaitsView(s) {
 			return false

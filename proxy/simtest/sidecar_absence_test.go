@@ -1,16 +1,24 @@
 package simtest
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/pace"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/internal/testkit/tier"
 )
 
-var errLostUnusedKey = errors.New("a short hang has cost a key that nobody has used")
+var (
+	errLostUnusedKey = errors.New("a short hang has cost a key that nobody has used")
+	errSearchMisses  = errors.New("a search misses a key that has moved")
+)
 
 // cacheHangsUnsearched is a short hang while the applications do everything but search. The server must keep the keys that they do not use.
 func (r *sidecarRun) cacheHangsUnsearched() {
@@ -40,6 +48,40 @@ func (r *sidecarRun) cacheHangsWhileSearched() {
 	r.cacheHangsForAWhile()
 	r.awaitCache()
 	r.director.sleep(3 * time.Second)
+}
+
+// searchLagsBehindASwitch lets a sidecar search with the plan that announces a drain, when the keys have left the drained server.
+func (r *sidecarRun) searchLagsBehindASwitch() {
+	r.startFleet(3)
+	r.awaitSettled()
+	host, key := r.cache[0], sidecarTags()[0]+"unused"
+	host.Set(0, key, "kept")
+	p := r.serving()[slices.IndexFunc(r.serving(), func(p *sidecar) bool { return !p.fleet().View().Decides })]
+	r.planned = func(plan *state.Plan) {
+		if len(plan.Vacated) > 0 {
+			r.planned = nil
+			p.freeze(600*time.Millisecond, p.control)
+		}
+	}
+	var undrain func()
+	drained := r.director.Go(func() { undrain = r.drain(host) })
+	r.await(func() string {
+		if _, isLeft := host.Get(0, key); isLeft {
+			return "the drained server keeps its key"
+		}
+		return ""
+	})
+	reply, end := r.sendTo(p.address(0), "KEYS "+key)
+	if _ = end(); !strings.Contains(reply, key) {
+		r.abort(fmt.Errorf("%w: KEYS gets %q", errSearchMisses, reply))
+	}
+	r.director.Wait(context.Background(), pace.Never, drained)
+	undrain()
+}
+
+func searchMutants() []sourceMutant {
+	return []sourceMutant{{"a search does not wait for a switch", "../proxy/fanout/pool_record.go", "s.Servers().Switching(s.Scope()); «server != nil»", "false",
+		withScripts((*sidecarRun).searchLagsBehindASwitch), errSearchMisses}}
 }
 
 func TestServerOfSidecarsKeepsUnusedKeysAfterAShortHangWithoutASearch(t *testing.T) {
