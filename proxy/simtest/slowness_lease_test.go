@@ -33,7 +33,7 @@ var (
 // leaseMutants returns the mistakes with which a lease is used after its end.
 func leaseMutants() []sourceMutant {
 	const role = "pools/coordination/role.go"
-	return []sourceMutant{
+	return append(rosterMutants(), []sourceMutant{
 		{"a stall before the sending goes unnoticed", "backend/permit.go", "case «left > 0»:", "true", stallBeforeSendingScene.run, errEndedLease},
 		{"a late reply passes the gate without a permit", "backend/passage.go", "c.passage.permitted = «c.server.HasPermit()»", "true",
 			stallBeforeTheReplyScene.runInAFleet, errLostWrite},
@@ -44,7 +44,7 @@ func leaseMutants() []sourceMutant {
 		{"a coordinator's role never ends", role, "c.Lost() || «c.clock()-c.confirmed < c.set.Permit*5/6»", "true", nil, nil},
 		{"a role counts from the answer", role, "value == c.proposed:\n\t\tc.confirm(«asked»)", "c.clock()",
 			stalledCoordinatorScene(false).run, errEndedLease},
-	}
+	}...)
 }
 
 // silenceClients ends the clients, and waits for their last commands.
