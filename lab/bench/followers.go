@@ -22,7 +22,7 @@ const (
 	// noticeKey is the key of the plan in the refuge database of a server, see package topology.
 	noticeKey = "__ringmain:plan"
 	// plansName is the name of the connections that ask for it.
-	plansName = "ringmain-follower:format-3+5"
+	plansName = "ringmain-follower:format-3+5+6"
 	// followersRun is the duration of the measurement.
 	followersRun = 10 * time.Second
 )
@@ -48,7 +48,7 @@ func runFollowers(ctx context.Context, _ options) error {
 	var ready, failed atomic.Int32
 	for range followers {
 		all.Go(func() {
-			if err := follow(ctx, server, refuge, plansName, &ready); err != nil && ctx.Err() == nil {
+			if err := follow(ctx, server, refuge, plansName, &ready, askForPlan); err != nil && ctx.Err() == nil {
 				failed.Add(1)
 			}
 		})
@@ -93,8 +93,8 @@ func loadOf(ctx context.Context, server *redistest.Server) (commands, cpu float6
 }
 
 // follow imitates a proxy with topology.store: follow. Until ctx ends, it sends the same requests to a server as such a
-// proxy, on a connection with this name. When it begins, it increments the counter ready.
-func follow(ctx context.Context, server *redistest.Server, refuge int, name string, ready *atomic.Int32) error {
+// proxy, on a connection with this name. When it begins, it increments the counter ready. ask makes one request for the plan.
+func follow(ctx context.Context, server *redistest.Server, refuge int, name string, ready *atomic.Int32, ask func(*redistest.Conn) error) error {
 	conn, err := redistest.Dial(server.Addr(), 0)
 	if err != nil {
 		return err
@@ -114,13 +114,18 @@ func follow(ctx context.Context, server *redistest.Server, refuge int, name stri
 			prober.Probe(ctx)
 			nextCheck = now.Add(time.Duration(checks.Interval))
 		}
-		if err := sendTogether(conn, withTokens([]any{"GETRANGE", noticeKey, 0, 127})); err != nil {
+		if err := ask(conn); err != nil {
 			return err
 		}
 		pauseFor(ctx, followerAsks)
 	}
 	return nil
 }
+
+// readPlanHead is the command that reads a notice's run id, fleet and epoch.
+var readPlanHead = []any{"GETRANGE", noticeKey, 0, 127}
+
+func askForPlan(conn *redistest.Conn) error { return sendTogether(conn, withTokens(readPlanHead)) }
 
 func pauseFor(ctx context.Context, d time.Duration) {
 	select {

@@ -158,6 +158,9 @@ func measureSidecars(ctx context.Context, o options, binary string, size sidecar
 	if err := s.startSidecars(ctx, o, binary, size.real); err != nil {
 		return err
 	}
+	if err := s.awaitStandbys(ctx, size.real-3); err != nil { // by then, the rosters exist
+		return err
+	}
 	crowd := imitateStandbys(ctx, s, size.imitated)
 	defer crowd.stop()
 	if err := s.awaitStandbys(ctx, size.real+size.imitated-3); err != nil {
@@ -174,6 +177,9 @@ func measureSidecars(ctx context.Context, o options, binary string, size sidecar
 	}
 	if failure := crowd.failure.Load(); failure != nil {
 		return fmt.Errorf("an imitated standby: %w", *failure)
+	}
+	if n := rosterEntries(s.cache[0]) - 1; n >= 0 && n != size.real+size.imitated {
+		return fmt.Errorf("a roster has %d entries", n)
 	}
 	var pauses []float64
 	for round := range min(o.rounds, 5) {
