@@ -157,6 +157,7 @@ type Facts struct {
 	outages        outages
 	moduleRefusals atomic.Int64
 	undecided      atomic.Bool // see SetUndecided
+	exhausted      atomic.Bool // see Conn.Exhausted
 }
 
 // Version returns the server's version from INFO, or "" before the first handshake.

@@ -224,7 +224,11 @@ func (x *explanation) explainServer(p router.Place) {
 	s, server := x.s, x.s.Servers().Server(p.Server)
 	snapshot, refusal := s.Servers().Snapshot(), s.SharedConn(p).Refusal()
 	state := "up, " + strconv.Itoa(server.InFlight()) + " pending requests"
-	wait := s.Options(p.Server).Wait
+	wait, isCache := s.Options(p.Server).Wait, s.Options(p.Server).Reroutes
+	isRerouted := snapshot.RefugeOf(p.Server) != 0 && snapshot.RefugesOf(p.Server).Databases.Has(s.Client().Database)
+	if isCache && (!isRerouted || refusal != nil && (server.Stranded() || s.SharedConn(p).Exhausted())) {
+		wait = 0
+	}
 	switch {
 	case refusal != nil && wait > 0:
 		state = refusal.Reason + ", so the command waits for up to " + wait.String()
@@ -240,6 +244,11 @@ func (x *explanation) explainServer(p router.Place) {
 	if refusal != nil {
 		return
 	}
+	if wait > 0 && isCache {
+		x.add("if node %q fails: commands wait for up to %v until another server takes over its keys, which are then missing at first",
+			server.Name(), wait)
+		return
+	}
 	if wait > 0 {
 		x.add("if node %q fails: commands wait for up to %v; the client is disconnected after that, or if a write may have been executed",
 			server.Name(), wait)
@@ -252,7 +261,7 @@ func (x *explanation) explainServer(p router.Place) {
 	switch {
 	case snapshot.IsCluster(p.Server):
 		later = "commands return CLUSTERDOWN until the cluster has another primary for the hash slot"
-	case snapshot.RefugeOf(p.Server) != 0 && snapshot.RefugesOf(p.Server).Databases.Has(x.s.Client().Database):
+	case isRerouted:
 		later = "commands return CLUSTERDOWN until another server takes over its keys, which are then missing at first"
 	}
 	x.add("if node %q fails: the reply is %s; later %s", server.Name(), pending, later)

@@ -223,6 +223,7 @@ func (s *Set) applyUse(server int, use Use) {
 // cached keys.
 func (s *Set) Refuse(server int, reason string) {
 	n := s.servers[server]
+	n.StrandIfHeld()
 	n.SetDown(reason)
 	n.DrainDedicated()
 	n.Release()

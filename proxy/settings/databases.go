@@ -76,7 +76,8 @@ func Databases(s *session.Session) int {
 func queryDatabases(s *session.Session) bool {
 	ask := &databasesQuery{s: s}
 	for i := range s.Servers().Snapshot().Servers {
-		if s.Servers().Snapshot().MayHaveKeys(s.Scope(), int32(i)) && s.Options(int32(i)).Facts.Databases() == 0 {
+		if s.Servers().Snapshot().MayHaveKeys(s.Scope(), int32(i)) && s.Options(int32(i)).Facts.Databases() == 0 &&
+			!s.ConnTo(router.Place{Server: int32(i)}).Silent() { // its reply would be awaited
 			ask.servers = append(ask.servers, int32(i))
 		}
 	}

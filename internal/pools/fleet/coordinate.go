@@ -43,6 +43,8 @@ type membership struct {
 	// storeDelays measures how long these requests take.
 	storeFailed atomic.Int64
 	storeDelays pace.Delays
+	// storeFailsSince is when the first of these requests was sent that have failed in a row, or 0.
+	storeFailsSince atomic.Int64
 	// deserted is the plan in use if all servers on the machine of its coordinator are silent, and otherwise nil.
 	deserted atomic.Pointer[state.Plan]
 	// awaited is set while clients of this proxy wait for a decision, or soon will.

@@ -108,6 +108,7 @@ func (f *Fleet) slack(now time.Duration) time.Duration {
 // noteStore is called at the end of a request for the reports or the heartbeat, which was sent at the time asked.
 func (f *Fleet) noteStore(asked time.Duration, err error) {
 	now := f.world.Clock()
+	f.noteStoreLoss(asked, err)
 	if err != nil || now-asked > lateAnswer+f.slack(now) {
 		f.storeFailed.Store(int64(now))
 	}

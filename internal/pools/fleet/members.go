@@ -267,6 +267,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	m.asked = f.world.Clock()
 	text, revision, err := f.reports.Load(ctx)
 	if err != nil {
+		f.noteStoreLoss(m.asked, err)
 		return false
 	}
 	now := f.world.Clock()

@@ -14,11 +14,26 @@ const maxCauses = 8
 type outage struct {
 	logged []string
 	latest string
-	began  time.Duration // by the world's clock
 }
 
 // storeLostAfter is for how long the store must have failed before commands stop waiting for decisions. That outlasts an election.
 const storeLostAfter = 2 * time.Second
+
+// noteStoreLoss takes the result of a request to the store, which was sent at the time asked. While the store is lost, commands do not
+// wait for a reroute. Any goroutine may call it.
+func (f *Fleet) noteStoreLoss(asked time.Duration, err error) {
+	if err == nil {
+		f.storeFailsSince.Store(0)
+	} else {
+		f.storeFailsSince.CompareAndSwap(0, int64(asked))
+	}
+	since := time.Duration(f.storeFailsSince.Load())
+	if isLost := since != 0 && f.world.Clock()-since >= storeLostAfter; isLost || err == nil {
+		for _, opt := range f.options {
+			opt.Facts.SetUndecided(isLost)
+		}
+	}
+}
 
 func (o *outage) hasBegun() bool { return len(o.logged) > 0 }
 
@@ -33,19 +48,9 @@ func (o *outage) isNews(cause string) bool {
 	return true
 }
 
-// logOutage takes the result of a request to the store, and logs what is new about it. While the store is lost, commands do not
-// wait for a reroute.
+// logOutage takes the result of a request to the store, and logs what is new about it.
 func (f *Fleet) logOutage(ctx context.Context, o *outage, err error) {
-	fails := err != nil && ctx.Err() == nil
-	if fails && !o.hasBegun() {
-		o.began = f.world.Clock()
-	}
-	if isLost := fails && f.world.Clock()-o.began >= storeLostAfter; isLost || err == nil {
-		for _, opt := range f.options {
-			opt.Facts.SetUndecided(isLost)
-		}
-	}
-	switch {
+	switch fails := err != nil && ctx.Err() == nil; {
 	case fails && o.isNews(err.Error()):
 		f.log.Warn("the topology.store does not answer, so no server is taken out of service or put back into service", "pool", f.pool, "cause", err)
 	case !fails && o.hasBegun():
