@@ -62,6 +62,7 @@ func (s *Session) GiveUp(text string) {
 // in a transaction, dispatchSpecial executes all its commands (see Session.FastPath).
 func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size int) (done bool) {
 	s.SetCurrentEdit(nil, false)
+	s.Prepare(cmd)
 	if s.Client().Subscribed {
 		if text := pubsub.Refusal(s.Client(), cmd); text != "" {
 			multi.Refuse(s.multi(), cmd, text)

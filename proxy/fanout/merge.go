@@ -1,6 +1,8 @@
 package fanout
 
 import (
+	"bytes"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/proxy/chunks"
@@ -137,6 +139,38 @@ func (m *Merge) reportFailures() {
 		}
 	}
 	m.s.PartsFailed(m.seq, m.failures, sum)
+	if m.How.Kind == Values && m.s.KeepsValues(m.seq) {
+		if elements := m.values(); elements != nil {
+			m.s.KeepValues(m.seq, elements)
+		}
+	}
+}
+
+// values returns copies of the elements that have arrived for the keys of an MGET, with nil for those of failed parts. The result is
+// nil if none has arrived, or more than session.MaxValues bytes.
+func (m *Merge) values() [][]byte {
+	size := 0
+	for i := range m.Parts {
+		for _, chunk := range m.Parts[i].Reply {
+			size += len(chunk)
+		}
+	}
+	if size == 0 || size > session.MaxValues {
+		return nil
+	}
+	unread := make([][]byte, len(m.Parts))
+	for i := range m.Parts {
+		if m.Parts[i].Failure == "" {
+			_, unread[i], _ = resp.ArrayHeader(bytes.Join(m.Parts[i].Reply, nil))
+		}
+	}
+	elements := make([][]byte, len(m.How.Order))
+	for key, part := range m.How.Order {
+		if m.Parts[part].Failure == "" {
+			elements[key], unread[part], _ = resp.Element(unread[part]) // the connection has checked the reply
+		}
+	}
+	return elements
 }
 
 // Slice implements session.Task. It sends the next piece of a long reply.

@@ -89,6 +89,7 @@ func (s *Session) newDoubt(k *keptRequest, cmd *command.Command, w command.Plain
 // PartsFailed is called before the error for a command reaches its slot, if each part has either failed or succeeded. failures has
 // nil for the latter, and existed is the sum of their integers. A command that was not split has one part. The slice is kept.
 func (s *Session) PartsFailed(seq uint64, failures []*backend.Failure, existed int64) {
+	s.keep(seq)
 	k := s.replies.at(seq).kept
 	if k == nil || !k.cache {
 		return

@@ -56,6 +56,7 @@ func (s *Session) serve(b []byte) (used, commands int) {
 		}
 	}
 	s.waits.remove(forTurn)
+	s.Loop.attempt.calm = 0
 	if s.manyKeys != nil && !s.waits.has(forServer) {
 		return s.readManyKeys(b)
 	}
@@ -101,7 +102,16 @@ func (s *Session) execute(r *resp.Request, size int) (done bool) {
 	s.NoReply = s.client.ReplyOff || skip
 	s.client.ReplySkip = false
 	if s.Loop.Waits || s.outage != nil {
-		done = s.patiently(r, func() bool { return s.handler.Dispatch(r, size) })
+		a := &s.Loop.attempt
+		a.s, a.request, a.inMulti = s, r.Raw, s.tx != nil && s.InMulti()
+		if r.Raw == nil {
+			a.request = resp.AppendCommand(nil, r.Args...)
+		}
+		if done = s.handler.Dispatch(r, size); a.delay.reason != "" || s.outage != nil {
+			done = s.endAttempt(done)
+		} else {
+			a.s, a.servers, a.limit, a.attemptFlags = nil, 0, 0, attemptFlags{}
+		}
 	} else {
 		done = s.handler.Dispatch(r, size)
 	}

@@ -88,8 +88,8 @@ type current struct {
 
 // unused has objects that are kept for reuse.
 type unused struct {
-	rings        ringPool
-	keptRequests FreeList[keptRequest]
+	rings                       ringPool
+	keptRequests, largeRequests FreeList[keptRequest]
 }
 
 // Open prepares a zero Loop, and starts connecting to the servers. It is called on the event loop. observer learns of changes of the

@@ -107,7 +107,8 @@ func (s *Session) executeManyKeys() (done bool) {
 	s.Last, s.Loop.Request.Raw = k.Command()
 	s.Loop.Request.Args, s.currentEdit, s.FastPath = nil, nil, false
 	if s.Loop.Waits || s.outage != nil {
-		done = s.patiently(nil, k.Send)
+		s.Loop.attempt = attempt{s: s}
+		done = s.endAttempt(k.Send())
 	} else {
 		done = k.Send()
 	}

@@ -10,30 +10,36 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
 	"ringmain/internal/servererr"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
 // In a pool that waits, a command whose server is down stays in the client's input until the server is back, or another one has its
 // keys. resend.go is about the commands that were already sent, and cache_waits.go about caches. See "Outages" in proxy/DESIGN.md.
 
-// attempt describes the command that the loop is executing, if any pool waits. It is zero between commands.
+// attempt describes the command that the loop is executing, if any pool waits. Between commands, all but request,
+// options and calm is zero.
 type attempt struct {
 	s       *Session
 	request []byte // as the client has sent it; nil for a request with very many keys
-	state   clientState
-	inMulti bool // the command belongs to a transaction, so it cannot be executed again once it was refused
-
-	placed  bool             // the following two fields are set
+	attemptFlags
 	servers uint64           // the command's servers in pools that wait, see serverBit
 	limit   time.Duration    // how long it may wait; 0 if one of its pools does not wait
 	options *backend.Options // of one of these servers
 
+	delay delay
+
+	// calm has a bit for some of the first 64 servers that were found calm in the session's present turn. They belong to caches with the
+	// limit in options, and the session can use briefs.
+	calm uint64
+}
+
+type attemptFlags struct {
+	inMulti    bool // the command belongs to a transaction, so it cannot be executed again once it was refused
+	placed     bool // servers, limit and options are set
+	brief      bool // the command is ordinary, and all its servers so far are calm ones of a cache
 	replicated bool // one of the servers is a node with replicas
 	cache      bool // one of them belongs to a cache
 	hopeless   bool // one of a cache refuses the command, and nothing will take over
-
-	delay delay
 }
 
 // delay says why a command cannot be sent now. It is zero if the command can.
@@ -64,10 +70,11 @@ type outage struct {
 	// overtaken is set if pushes can have overtaken replies in the queue.
 	overtaken bool
 	suspect   bool // see RepeatsSuspect
-	// avoids and failure are those of the keptRequest that is being executed again.
+	// The next fields are those of the keptRequest that is being executed again.
 	avoids   uint64
 	failure  string
 	failures []*backend.Failure
+	known    values
 	culprit  *backend.Server // see keptRequest; only valid if since is set
 	// closes is set if a command has waited in a pool that ends a wait by closing the connection.
 	closes bool
@@ -75,18 +82,9 @@ type outage struct {
 	end string
 }
 
-// patiently calls execute, which executes the request r, and makes the command wait if its server is down. r is nil for a request
-// with very many keys. done is as for Session.execute.
-func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done bool) {
+// endAttempt makes the current command wait if its server is down. done is the result of the attempt, and as for Session.execute.
+func (s *Session) endAttempt(done bool) bool {
 	a := &s.Loop.attempt
-	*a = attempt{s: s, state: s.clientState(), inMulti: s.InMulti()}
-	if r != nil {
-		a.request = r.Raw
-		if r.Raw == nil {
-			a.request = resp.AppendCommand(nil, r.Args...)
-		}
-	}
-	done = execute()
 	d, needs := a.delay, a.servers
 	*a = attempt{}
 	if d.cache && s.failsInstead(&d) {
@@ -107,6 +105,7 @@ func (s *Session) patiently(r *resp.Request, execute func() (done bool)) (done b
 
 // uses notes that the command needs a server with these options.
 func (a *attempt) uses(server int32, opt *backend.Options) {
+	a.calm = 0
 	if opt.Wait > 0 {
 		a.servers |= serverBit(server)
 		a.options = opt
@@ -142,6 +141,11 @@ func (a *attempt) place() {
 // connection must be ready, so that the command stays in the client's input for as long as possible.
 func (s *Session) serverReady(p router.Place) bool {
 	a, opt := &s.Loop.attempt, s.Loop.Backends[p.Server]
+	if a.isOrdinary(s.Last) && s.findsCalm(p.Server, opt) {
+		a.usesCalm(p.Server)
+		return true
+	}
+	a.brief = false
 	a.uses(p.Server, opt)
 	if opt.Wait == 0 || s.Last != nil && toleratesOutage(s.Last) {
 		return true

@@ -45,7 +45,11 @@ func (s *Session) Admits(p router.Place, size int) bool {
 		s.WaitFor(server)
 		return false
 	}
-	if s.Loop.attempt.s == s && !s.serverReady(p) {
+	switch a := &s.Loop.attempt; {
+	case a.s != s:
+	case a.calm>>uint(p.Server)&1 != 0 && s.outage == nil && a.isOrdinary(s.Last):
+		a.usesCalm(p.Server)
+	case !s.serverReady(p):
 		return false
 	}
 	if s.inSync.pending > 0 && !s.mayPassReads() {

@@ -34,8 +34,9 @@ type slot struct {
 	edit      editFunc      // nil: the reply is sent as it arrives
 	// key is one of the command's keys, chosen at random. Ringmain needs it to find the keys with the most traffic. It
 	// is nil if the stored beginning of the request (noteOf) is enough for this.
-	key  *hotkeys.Choice
-	kept *keptRequest // nil unless the command uses a pool that waits
+	key   *hotkeys.Choice
+	kept  *keptRequest // nil unless the command uses a pool that waits, and has no brief
+	brief brief
 }
 
 // replyQueue has the slots of a session's commands, in the order of the commands. Each new slot gets the next higher
@@ -44,6 +45,7 @@ type replyQueue struct {
 	ring       []slot          // its length is a power of two; nil while no reply is pending
 	notes      *[]observe.Note // the beginning of the request of each slot in ring
 	head, tail uint64          // the number of the first slot, and the number that the next new slot will get
+	briefs     uint64          // no slot with a lower number has a brief
 }
 
 func (q *replyQueue) empty() bool         { return q.head == q.tail }
@@ -74,8 +76,14 @@ func (s *Session) OpenSlot(size int) uint64 {
 	if len(text) >= observe.NoteSize && size > 0 { // the note may not have the whole request
 		sl.key = s.chooseLongKey()
 	}
-	if l.attempt.s == s && size > 0 {
-		sl.kept = s.keepRequest()
+	switch a := &l.attempt; {
+	case a.s != s || size == 0:
+	case a.brief:
+		s.writeBrief(&sl.brief, a)
+	default:
+		if sl.kept = s.keepRequest(); sl.kept != nil && sl.kept.known != nil {
+			sl.edit = sl.kept.known.widen
+		}
 	}
 	if l.NearLoop != nil {
 		s.beginWrite(seq)
@@ -89,8 +97,10 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 		return
 	}
 	sl := s.replies.at(seq)
-	if sl.received == 0 && isFailure(b) && !sl.holdsError() {
-		s.noteFailure(sl, b)
+	if sl.received == 0 && isFailure(b) {
+		if s.keep(seq); !sl.holdsError() {
+			s.noteFailure(sl, b)
+		}
 	}
 	sl.received += len(b)
 	switch {
@@ -163,7 +173,7 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 		s.Cut(metric.CutLostReply, "a server was lost in the middle of a reply")
 		return
 	}
-	if sl.kept != nil {
+	if s.keep(seq); sl.kept != nil {
 		s.PartsFailed(seq, []*backend.Failure{f}, 0)
 	}
 	s.release(sl)
@@ -230,6 +240,9 @@ func (s *Session) count(seq uint64, sl *slot) {
 	case l.slowLog.Samples.Due():
 		s.record(seq, took, false, true)
 	}
+	if took >= metric.NoticedWait {
+		s.keep(seq)
+	}
 	if k := sl.kept; k != nil && (k.culprit != nil || took >= metric.NoticedWait) {
 		s.countWaited(sl, took)
 	}
@@ -271,6 +284,8 @@ func (s *Session) flushReplies() {
 		}
 		if sl.kept != nil {
 			s.releaseKept(sl.kept)
+		} else if sl.brief.copy != nil {
+			s.releaseCopy(sl.brief.copy)
 		}
 		*sl = slot{}
 		q.head++
@@ -291,6 +306,9 @@ func (s *Session) releaseReplies() {
 		s.writes.End(seq)
 		s.release(q.at(seq))
 		s.releaseKept(q.at(seq).kept)
+		if k := q.at(seq).brief.copy; k != nil {
+			s.releaseCopy(k)
+		}
 	}
 	clear(q.ring)
 	q.head = q.tail

@@ -43,7 +43,10 @@ type keptRequest struct {
 
 	failures []*backend.Failure // see PartsFailed
 	doubt    *doubt             // nil unless the command is a plain write that has failed or is large
-	forgets  bool               // the command is not executed again, see mayForget
+	// For an MGET, known has the values from earlier attempts, and arrived those from this one. See narrow.go.
+	known, arrived values
+	valueBytes     int
+	forgets        bool // the command is not executed again, see mayForget
 }
 
 // clientState has the state of a client that the meaning of a command depends on, and that later commands can change.
@@ -72,11 +75,8 @@ func (s *Session) clientState() clientState {
 	return state
 }
 
-const (
-	// maxKeptRequest is the size in bytes from which a request is not copied.
-	maxKeptRequest = 1 << 20
-	maxFreeKept    = 4096
-)
+// maxKeptRequest is the size in bytes from which a request is not copied.
+const maxKeptRequest = 1 << 20
 
 // repeatable reports whether a command that has changed nothing on the servers has not changed its session either.
 func repeatable(cmd *command.Command) bool {
@@ -99,8 +99,13 @@ func (s *Session) keepRequest() *keptRequest {
 	if a.servers == 0 {
 		return nil
 	}
-	k := s.Loop.keptRequests.Get()
-	*k = keptRequest{text: k.text[:0], state: a.state, servers: a.servers, limit: a.limit, options: a.options, cache: a.cache}
+	var text []byte
+	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
+	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
+		text = a.request
+	}
+	k := s.copyOf(text)
+	*k = keptRequest{text: k.text, state: s.clientState(), servers: a.servers, limit: a.limit, options: a.options, cache: a.cache}
 	if a.hopeless {
 		k.limit = 0
 	}
@@ -114,11 +119,8 @@ func (s *Session) keepRequest() *keptRequest {
 		if k.since != 0 {
 			k.culprit = s.outage.culprit
 		}
-	}
-	waitsAgain := cmd.Policy == command.WaitReplicas && a.replicated // the next primary has the client's writes
-	if (repeatable(cmd) || waitsAgain) && len(a.request) < maxKeptRequest {
-		k.text = append(k.text, a.request...)
-		s.CountCopy(len(k.text))
+		k.known = s.outage.known
+		s.countValues(k, k.known.size())
 	}
 	if k.cache {
 		if k.sentBy = s.Finder(); k.mayWrite && len(k.text) == 0 {
@@ -133,7 +135,10 @@ func (s *Session) releaseKept(k *keptRequest) {
 	if k == nil {
 		return
 	}
-	s.CountCopy(-len(k.text))
+	if k.valueBytes > 0 {
+		s.CountCopy(-k.valueBytes)
+		k.known, k.arrived = nil, nil
+	}
 	if k.doubt != nil {
 		s.CountCopy(-k.doubt.copied)
 		k.doubt = nil
@@ -141,9 +146,7 @@ func (s *Session) releaseKept(k *keptRequest) {
 	if k.mayKeepBusy {
 		s.Loop.running.users--
 	}
-	if cap(k.text) <= KeptRequest {
-		s.Loop.keptRequests.Put(k, maxFreeKept)
-	}
+	s.releaseCopy(k)
 }
 
 // holdsError is called when an error begins to arrive in a slot. It reports whether the error may come from an outage. If so, the
@@ -178,7 +181,7 @@ func (s *Session) stalls(sl *slot) bool {
 	k.uncertain = sl.result == metric.ResultUncertain
 	s.release(sl)
 	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.Elapsed()-sl.startedAt, s.Loop.runningTime()-k.sent) {
-		reply = guiltyReply(k.failure)
+		reply = guiltyReply(k.failure, k.cache)
 		s.hold(sl, reply)
 		s.noteFailure(sl, reply)
 		return false
@@ -232,6 +235,7 @@ func (s *Session) settled() bool {
 func (o *outage) rewind() {
 	s, q := o.s, &o.s.replies
 	var front []*keptRequest
+	s.keepAll()
 	for seq := q.head; seq != q.tail; seq++ {
 		sl := q.at(seq)
 		if sl.done {
@@ -243,6 +247,7 @@ func (o *outage) rewind() {
 			continue
 		}
 		if sl.kept.cache {
+			o.narrow(sl.kept, front)
 			if text := s.cacheObstacle(seq); text != "" && !s.mayForget(seq, front) {
 				if k := s.errorFor(seq, text); k != nil {
 					front = append(front, k)
@@ -352,9 +357,9 @@ func (o *outage) executeAgain(k *keptRequest) (done bool) {
 		s.tx = nil
 	}
 	o.since, o.suspect, o.avoids, o.failure = k.since, k.suspect, k.avoids, k.failure
-	o.failures, o.culprit = k.failures, k.culprit
+	o.failures, o.culprit, o.known = k.failures, k.culprit, k.known
 	done = s.execute(&s.Loop.Request, n)
-	o.suspect, o.avoids = false, 0
+	o.suspect, o.avoids, o.known = false, 0, nil
 	c.ReplyOff = off
 	c.ReplySkip = skip
 	s.setCaching(caching)
@@ -375,6 +380,3 @@ func (o *outage) dropQueue() {
 	}
 	o.queue = nil
 }
-
-// KeptRequest is the size in bytes up to which the memory for the copy of a request is kept for reuse.
-const KeptRequest = 1 << 10

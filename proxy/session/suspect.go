@@ -42,8 +42,12 @@ func (k *keptRequest) examine(pending, running time.Duration) (guilty bool) {
 }
 
 // guiltyReply returns the error for a read that is not sent again. failure is the error of its latest attempt. It is no CLUSTERDOWN,
-// and the connection stays open, because libraries would otherwise repeat the read themselves.
-func guiltyReply(failure string) []byte {
+// and the connection stays open, because libraries would otherwise repeat the read themselves. In a cache, other servers would
+// then get it with other data, so it keeps its error.
+func guiltyReply(failure string, cache bool) []byte {
+	if cache {
+		return redcon.AppendError(nil, failure)
+	}
 	return redcon.AppendError(nil, "ERR this read may be what keeps its server from answering, so it is not sent again: "+
 		"read less at once, or raise timeouts.slow ("+failure+")")
 }

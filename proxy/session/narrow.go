@@ -1,0 +1,99 @@
+package session
+
+import (
+	"slices"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/command"
+	"ringmain/resp"
+)
+
+// If only some parts of a cache's MGET fail, only their keys are read again. Later commands of the pipeline may already have changed
+// the others.
+
+// MaxValues is the size in bytes up to which the replies to the other parts are kept.
+const MaxValues = 1 << 20
+
+// values has an element of the reply for each key of an MGET, or nil if that is still missing.
+type values [][]byte
+
+func (v values) size() (n int) {
+	const header = 24
+	for _, element := range v {
+		n += header + len(element)
+	}
+	return n
+}
+
+// KeepsValues reports whether the MGET in a slot needs KeepValues. Call it after PartsFailed.
+func (s *Session) KeepsValues(seq uint64) bool {
+	k := s.replies.at(seq).kept
+	return k != nil && k.cache && len(k.text) > 0
+}
+
+// KeepValues takes the elements of the reply that have arrived for the MGET in a slot, with nil for the others. It keeps them.
+func (s *Session) KeepValues(seq uint64, elements [][]byte) {
+	k := s.replies.at(seq).kept
+	k.arrived = elements
+	s.countValues(k, k.arrived.size())
+}
+
+func (s *Session) countValues(k *keptRequest, bytes int) {
+	k.valueBytes += bytes
+	s.CountCopy(bytes)
+}
+
+// narrow reduces a stalled MGET to the keys without a value, unless a write before it is going to be repeated. earlier has what precedes
+// it in the queue.
+func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
+	s := o.s
+	if k.arrived == nil || slices.ContainsFunc(earlier, func(e *keptRequest) bool { return e.mayWrite && !e.forgets }) {
+		return
+	}
+	args := command.ArgumentsOf(nil, k.text)
+	missing := args[:1]
+	for i, element := range k.arrived {
+		if element == nil {
+			missing = append(missing, args[1+i])
+		}
+	}
+	text := resp.AppendCommand(nil, missing...)
+	s.CountCopy(len(text) - len(k.text))
+	k.text, k.servers = text, s.failedServers(k)
+	k.known, k.arrived = k.known.filled(k.arrived), nil
+	o.overtaken = true
+}
+
+// filled returns a copy of v with the elements of rest in its gaps, or rest if v is nil.
+func (v values) filled(rest values) values {
+	if v == nil {
+		return rest
+	}
+	all := slices.Clone(v)
+	for i := range all {
+		if all[i] == nil && len(rest) > 0 {
+			all[i], rest = rest[0], rest[1:]
+		}
+	}
+	return all
+}
+
+// widen is the editFunc of an MGET that narrow has reduced to the gaps in v.
+func (v values) widen(_ *Session, reply []byte) []byte {
+	_, rest, ok := resp.ArrayHeader(reply)
+	if !ok {
+		return reply
+	}
+	out := redcon.AppendArray(nil, len(v))
+	for _, element := range v {
+		if element == nil {
+			var err error
+			if element, rest, err = resp.Element(rest); err != nil {
+				return redcon.AppendError(nil, "ERR a server's reply to MGET lacks values")
+			}
+		}
+		out = append(out, element...)
+	}
+	return out
+}
