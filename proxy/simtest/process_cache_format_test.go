@@ -191,7 +191,9 @@ func (s *cacheScene) giveRoster(server int) {
 	s.directly(server, refuge, "HSET", state.RosterKey, "gone", "former 1 1")
 }
 
-func (s *cacheScene) hasRoster(server int) bool { return s.servers[server].Has(refuge, state.RosterKey) }
+func (s *cacheScene) hasRoster(server int) bool {
+	return s.servers[server].Has(refuge, state.RosterKey)
+}
 
 // expectNoRostersInEarlierFormats gives all servers a roster, and fails the script if one has it when 0.7.0 can serve the pool again.
 func (s *cacheScene) expectNoRostersInEarlierFormats() {
