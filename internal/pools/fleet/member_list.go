@@ -23,7 +23,7 @@ func (f *Fleet) State() *api.FleetState {
 	if f.seat.isLimited() && live != nil { // nobody waits for a former member
 		files = slices.DeleteFunc(files, func(m coordination.MemberFile) bool { return !slices.Contains(live, m.Incarnation) })
 	}
-	s := &api.FleetState{StoreAnswers: live != nil, Members: roster(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
+	s := &api.FleetState{StoreAnswers: live != nil, Members: memberList(files, live, f.incarnation, f.coordinatorName(), f.formats.of)}
 	if found := f.passwords.found.Load(); found != nil {
 		s.PasswordDifferences = *found
 	}
@@ -37,9 +37,9 @@ func (f *Fleet) State() *api.FleetState {
 // Outsiders returns the proxies that the coordinator has found not to follow the plan, for a standby. Any goroutine may call it.
 func (f *Fleet) Outsiders() []state.Outsider { return f.census.known().Outsiders }
 
-// roster describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
+// memberList describes the latest process of each member. live is as from files.liveAt, own is an incarnation, and coordinator is a
 // result of Fleet.name. stated is formats.of.
-func roster(files []coordination.MemberFile, live []string, own, coordinator string, stated func(string) state.Statement) []api.Member {
+func memberList(files []coordination.MemberFile, live []string, own, coordinator string, stated func(string) state.Statement) []api.Member {
 	byName := map[string]api.Member{}
 	for _, file := range files {
 		m := api.Member{Name: file.Name, State: api.MemberSilent, Self: file.Incarnation == own,
