@@ -188,20 +188,33 @@ func quickRosterScripts() []cacheScript {
 		{name: "a subscription on a new server is late", play: func(s *cacheScene) {
 			c := s.connect(s.follower.address(1))
 			s.require("a client subscribes", c.send("SUBSCRIBE", "channel").succeeds())
-			late := &commandDelay{hits: func(q query) bool { return q.to == nodeD && q.is("SUBSCRIBE") }}
-			s.delayed = late
+			s.delayed = &commandDelay{hits: func(q query) bool { return q.to == nodeD && q.is("SUBSCRIBE") }}
 			s.operate(s.changeOf(state.AddServer, nodeD))
 			s.until("the switch is announced", func() bool { return s.storedPlan().Moved > 0 })
 			s.run(700 * time.Millisecond)
-			s.delayed = nil
-			for _, conn := range late.conns {
-				conn.delay = nil
-				conn.proceed()
-			}
+			s.endDelay()
 			s.until("d has keys", func() bool { return s.follower.rerouter.Slot("d") >= 0 })
 			s.settle()
 			s.require("a message is published", s.connect(s.main.address(0)).send("PUBLISH", "channel", "news").succeeds())
 			s.require("the subscriber gets it", isTheMessage(c.receive()))
+		}},
+		{name: "the last copy of a move is slow", play: func(s *cacheScene) {
+			forgetting := s.settings()
+			s.settings = func() string { return strings.Replace(forgetting, "forget", "keep", 1) }
+			s.main.file = s.file(s.servers[:3])
+			s.main.reload()
+			s.settle()
+			s.useKey(nodeD, nodeA)
+			s.operate(s.changeOf(state.AddServer, nodeD))
+			for range 2 {
+				s.until("a switch is announced", func() bool { p := s.storedPlan(); return p.Moved == p.Epoch })
+				s.delayed = &commandDelay{hits: func(q query) bool { return q.is("RESTORE") }}
+				s.directly(nodeA, 0, "SET", s.key+"late", "value")
+				s.run(800 * time.Millisecond)
+				s.endDelay()
+				s.until("it has ended", func() bool { return s.storedPlan().Change == nil })
+			}
+			s.require("the second switch has had time for it", s.storedPlan().Servers[nodeD].Weight > 0)
 		}},
 		{name: "a drained server may have sent a last message", play: func(s *cacheScene) {
 			var given time.Duration
@@ -256,6 +269,16 @@ func (s *cacheScene) holdersOn(server int) int64 {
 	c.transmit(nil, "HLEN", state.RosterKey)
 	fields, _ := c.receive().(int64)
 	return fields - 1
+}
+
+// endDelay lets the commands go on that cacheScene.delayed has kept.
+func (s *cacheScene) endDelay() {
+	conns := s.delayed.conns
+	s.delayed = nil
+	for _, c := range conns {
+		c.delay = nil
+		c.proceed()
+	}
 }
 
 // countQueries counts certain commands from now on.
@@ -374,6 +397,7 @@ func rosterMutants() []sourceMutant {
 		row("pending commands are not awaited", "backend/settle.go", "return «len(marks) == 0» &&", "true", "a command is pending in a refuge"),
 		row("one event loop is enough", holder, "if «left.Add(-1) == 0» {", "true", "a command is pending in a refuge"),
 		row("subscriptions are not awaited", "../proxy/servers/settle.go", "«s.observer.IsListening(numbers)»", "true", "a subscription on a new server is late"),
+		row("the copier gets no time", "pools/topology/switch.go", "if «a.needsTime» &&", "false", "the last copy of a move is slow"),
 		row("messages get no margin", rosters, "if «movesChannels(p)» &&", "false", "a drained server may have sent a last message"),
 	}
 }

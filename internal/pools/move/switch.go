@@ -19,6 +19,8 @@ type Switch struct {
 	Await func(ready func() bool) error
 	// Try holds the commands, calls Seal, and switches. If it returns ErrSlow, the commands must have continued.
 	Try func() error
+	// NeedsTime, if not nil, is called before each Try, with whether the Copier has work for the time between the hold and the Seal.
+	NeedsTime func(bool)
 }
 
 // maxLongTries limits the tries that exceed the BusyLimit.
@@ -48,6 +50,8 @@ type switcher struct {
 	holdsScripts bool
 	// held is for how long clients have waited in the latest try.
 	held time.Duration
+	// wasSlow is set once a seal has taken too long.
+	wasSlow bool
 	// longestPass and longestSeal are the most that the rehearsals have measured.
 	longestPass, longestSeal time.Duration
 	// roundTrip is as in the latest outlook.
@@ -103,9 +107,13 @@ func (s *switcher) try() error {
 			return err
 		}
 	}
+	if s.NeedsTime != nil {
+		s.NeedsTime(s.wasSlow || !expected.needs.isEmpty())
+	}
 	if err := s.Try(); !errors.Is(err, ErrSlow) {
 		return err
 	}
+	s.wasSlow = true
 	return s.slowSeal(s.c.State().Burden)
 }
 

@@ -31,6 +31,8 @@ type terms struct {
 	// maxSeals limits how often an attempt to move makes commands wait. sealPause is the time in between.
 	maxSeals  int
 	sealPause time.Duration
+	// copyTime is the least time from the announcement of a switch to its seal if busy keys must be copied in between.
+	copyTime time.Duration
 	// shortestPause is the shortest time for which a task waits, unless there are news. shortestWait is the shortest pause of a sweep
 	// that it can keep.
 	shortestPause, shortestWait time.Duration

@@ -19,6 +19,8 @@ type attempt struct {
 	// copier is nil until the copy begins, and if the keys are forgotten.
 	copier  *move.Copier
 	clients clientSearch
+	// needsTime is as in move.Switch.
+	needsTime bool
 }
 
 // run has up to three parts: new servers join without keys, keys move to other servers, and servers without keys leave. At most one

@@ -50,12 +50,12 @@ func newFleet(c *Controller, set *FleetSettings) *fleet {
 // subscribers. After a failure, they subscribe during the wait for the permits.
 const subscribeTime = 400 * time.Millisecond
 
-// terms allows few seals, because each makes commands wait for more than a permit.
+// terms allows few seals, because each can make commands wait for more than a permit.
 func (*fleet) terms() terms {
 	return terms{
 		notices: true, stragglers: true, slowSteps: true,
 		maxSeals: 4, sealPause: 3 * time.Second, shortestPause: 10 * poll, shortestWait: 15 * poll,
-		subscribeTime: subscribeTime,
+		subscribeTime: subscribeTime, copyTime: 1100 * time.Millisecond,
 	}
 }
 

@@ -33,6 +33,7 @@ func (a *attempt) switchOver() (err error) {
 	c.mon.Unlocked(func() { // the copier also waits by itself
 		err = a.copier.SwitchOver(move.Switch{
 			MaxSeals: terms.maxSeals, Pause: terms.sealPause, MaxPause: c.set.Moves.MaxPause, Now: c.world.Now, Await: await, Try: try,
+			NeedsTime: func(needs bool) { a.needsTime = needs },
 		})
 	})
 	return err
@@ -51,9 +52,13 @@ func (a *attempt) giveKeys() error {
 	heir := a.heir()
 	c.epoch++
 	giving := a.enterNext(was)
+	copied := c.set.Pace.Clock() + c.agreement.terms().copyTime
 	if err := c.announce(); err != nil {
 		a.cancelGiveKeys(before, was, false)
 		return err
+	}
+	if a.needsTime && c.set.Pace.Clock() < copied {
+		c.mon.Sleep(c.context(), copied)
 	}
 	if heir < 0 {
 		if err := cmp.Or(a.move.checkFollowers(), a.checkDirectClients(watched)); err != nil {
