@@ -116,7 +116,7 @@ type serverFailure struct {
 	name  string
 	fail  func(*redistest.Server) error
 	back  func(*redistest.Server) error
-	bound func(config.Pool) time.Duration // time after the failure within which commands may return errors
+	bound func(config.Pool) time.Duration // time after the failure within which its keys must be served
 }
 
 // One of three servers is killed or hangs under 50 clients. The others must serve its keys within a time limit, and
@@ -146,6 +146,7 @@ func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
 					if c.name == "hung" {
 						noticingHangs(cfg)
 					}
+					mainPool(cfg).Timeouts.Reroute = patience
 				}
 				pool = *mainPool(cfg)
 			})
@@ -161,24 +162,29 @@ func TestTheKeysOfAServerThatFailsAreServedByTheOthersSoon(t *testing.T) {
 	}
 }
 
-// check ends a load, and checks that the failure of a server has only harmed commands on its own keys. Under torture, it
-// also checks the latency of the other keys, and that the last error came within bound after the failure.
+// check ends a load, and checks that the failure of a server has failed no command, and has only cost its own keys. Under torture, it
+// also checks the latency of the other keys, and that its keys were served within bound after the failure.
 func (c serverFailure) check(t *testing.T, h *commandLoad, at outageTimes, failing int, bound time.Duration) {
 	t.Helper()
 	commands := h.end()
-	last := lastFailure(commands)
 	before, meanwhile := p99(commands, failing, 0, at.failed), p99(commands, failing, at.failed, at.back)
-	t.Logf("%d commands; the last error %v after it was %s, its keys were served after %v; p99 of the others %v before, %v meanwhile",
-		len(commands), (last - at.failed).Round(time.Millisecond), c.name, (at.served - at.failed).Round(time.Millisecond), before, meanwhile)
+	t.Logf("%d commands; it was %s, and its keys were served after %v; p99 of the others %v before, %v meanwhile",
+		len(commands), c.name, (at.served - at.failed).Round(time.Millisecond), before, meanwhile)
 	failures, lost := countFailures(commands, failing)
 	if lost > 0 {
 		t.Errorf("%d commands for keys of other servers failed or found nothing: %q", lost, h.errs)
 	}
-	if failures == 0 && c.name == "hung" {
-		t.Error("no command failed, so the test proves nothing")
+	if failures > 0 {
+		t.Errorf("%d commands for its keys failed: %q", failures, h.errs)
 	}
-	if torture() && last-at.failed > bound {
-		t.Errorf("the last error came %v after it was %s, at most %v", last-at.failed, c.name, bound)
+	hasWaited := func(b timedCommand) bool {
+		return b.owner == failing && b.at+b.took > at.failed && b.took >= (at.served-at.failed)/2
+	}
+	if c.name == "hung" && !slices.ContainsFunc(commands, hasWaited) {
+		t.Error("no command has waited, so the test proves nothing")
+	}
+	if torture() && at.served-at.failed > bound {
+		t.Errorf("its keys were served %v after it was %s, at most %v", at.served-at.failed, c.name, bound)
 	}
 	if torture() && meanwhile > max(2*before, 5*time.Millisecond) {
 		t.Errorf("p99 of the others' keys was %v, is %v", before, meanwhile)
