@@ -60,6 +60,7 @@ type cacheScript struct {
 	name        string
 	fleet, near bool
 	durable     bool   // the pool is no cache, so no key may be lost
+	failsAtOnce bool   // timeouts.reroute is 0
 	servers     int    // in the first list; three if it is 0
 	databases   string // as in poolRun
 	// begin, if not nil, is called before the pool is in use.
@@ -139,7 +140,7 @@ func newCacheScene(seed uint64, trace io.Writer, c cacheScript) *cacheScene {
 	}
 	// With this timeout, a proxy accepts the reply to a command that was delayed for a whole change of the plan.
 	s.settings = func() string {
-		return mode + "    distribution: ketama\n    timeouts: {connect: 100ms, request: 4s, slow: 10s}\n"
+		return mode + "    distribution: ketama\n    timeouts: {connect: 100ms, request: 4s, slow: 10s" + waitSetting(!c.failsAtOnce) + "}\n"
 	}
 	file := s.file(s.servers[:cmp.Or(c.servers, 3)])
 	if c.fleet {

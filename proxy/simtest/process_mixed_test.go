@@ -89,7 +89,7 @@ func newMixedRun(seed uint64, trace io.Writer, c mixedCase) *mixedRun {
 	distribution := []string{"ring", "ketama", "jump", "maglev"}[rng.IntN(4)]
 	f.settings = func() string {
 		return fmt.Sprintf("    on_node_down: reroute\n    distribution: %s\n    split_transactions: %v\n    moves: {keys: forget}\n"+
-			"    timeouts: {connect: 100ms, request: %v, slow: %v}\n", distribution, c.split, requestTimeout, slowTimeout)
+			"    timeouts: {connect: 100ms, request: %v, slow: %v%s}\n", distribution, c.split, requestTimeout, slowTimeout, waitSetting(seed%3 != 0))
 	}
 	file := f.file(f.listed)
 	file.Pools["main"].Health.Interval = config.Duration(100 * time.Millisecond)

@@ -60,10 +60,18 @@ func newPoolRun(seed uint64, trace io.Writer, shared bool, m poolMutant) *poolRu
 	return newPoolServers(seed, trace, shared, m).startCache(seed)
 }
 
+// waitSetting returns the end of a cache's timeouts, which decides whether its commands wait for a reroute.
+func waitSetting(waits bool) string {
+	if waits {
+		return ""
+	}
+	return ", reroute: 0s"
+}
+
 // startCache is the rest of newPoolRun.
 func (r *poolRun) startCache(seed uint64) *poolRun {
 	r.settings = func() string {
-		return "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s}\n" +
+		return "    on_node_down: reroute\n    distribution: ketama\n    timeouts: {connect: 100ms, request: 200ms, slow: 1s" + waitSetting(seed%3 != 0) + "}\n" +
 			"    moves: {keys: " + []string{"forget", "keep", "keep", "keep"}[seed/2%4] + "}\n"
 	}
 	r.startProcesses(r.servers[:3])
