@@ -69,7 +69,7 @@ const outagesHeading = `# A server of a cache fails
 
 %s, %s. Proxies, servers and clients share this machine.
 
-` + "`make bench-outages`" + ` runs a look-aside cache through %d proxies and %d servers, of which one fails. Each row adds up %d run(s), and has
+` + "`make bench-outages`" + ` runs a look-aside cache through %d proxies and %d servers, of which one fails. Each row adds up %d runs, and has
 the longest wait for a reply in any of them.
 
 | one server | system | commands | failed | old values | old values after a failed write | longest wait |
