@@ -377,3 +377,28 @@ func TestRestartCostsNoCommandIfNoPlanReroutes(t *testing.T) {
 	f.expects(restarted, "GET "+f.a).replies("$-1\r\n")
 	f.gets("$-1\r\n+OK\r\n$-1\r\n")
 }
+
+func TestLargeWriteThatAwaitsItsConnectionSurvivesARestart(t *testing.T) {
+	f := newForgetScene(t)
+	f.follows(servers.Use{Address: "a", RunID: "a"}, f.view())
+	f.sends(string(resp.AppendCommand(nil, "SET", f.a, strings.Repeat("v", session.HugeRequest))))
+	f.announces()
+	f.follows(servers.Use{Address: "d", RunID: "d"}, f.view())
+	f.expects(router.Place{Server: 3}, "EXISTS "+f.a).replies(":0\r\n")
+	f.settle()
+	f.gets("+OK\r\n")
+}
+
+func TestWriteStaysUncertainIfItsKeyHasMoved(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("SET @a 1")
+	f.announces()
+	list, err := f.core.Servers.Snapshot().List(0, []router.Slot{{Index: 1, Name: "b", Weight: 1}, {Index: 2, Name: "c", Weight: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.core.Servers.Follow(0, &servers.Plan{List: list, Uses: []servers.Use{{}, {Address: "b"}, {Address: "c"}}, Held: -1})
+	f.passes(3 * session.MaxPause)
+	f.expectsNothing()
+	f.getsUncertain()
+}

@@ -20,7 +20,8 @@ type Failure struct {
 	Outage bool
 	// Node is the name of the server in the configuration.
 	Node string
-	// RunID identifies the server process if the request was pending on a connection that was lost. Otherwise, it is "".
+	// RunID identifies the server process that a pending request was for when its connection failed. It is "" for other failures, or if
+	// the process is not known.
 	RunID string
 	// Text is the error for the client, without '-' and CRLF.
 	Text string
@@ -119,8 +120,10 @@ func (c *Conn) failAll(l failures, acceptedBytes uint64) {
 	c.inspection = inspection{}
 	c.held = nil
 	c.leaveGate()
-	if c.queue.len() > 0 && acceptedBytes > 0 {
+	if acceptedBytes > 0 {
 		l = l.of(c.handshake.runID)
+	} else if c.queue.len() > 0 {
+		l = l.of(c.server.runID)
 	}
 	var held []heldFailure
 	writes := false

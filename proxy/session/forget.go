@@ -46,9 +46,8 @@ type doubt struct {
 }
 
 type doubtfulKey struct {
-	name    []byte
-	sentTo  int32 // the number of the server
-	failure *backend.Failure
+	name  []byte
+	runID string // see backend.Failure
 }
 
 // keepKeys is called for a write to a cache whose request is too large to be kept. It copies the keys of a plain write.
@@ -226,7 +225,7 @@ func (d *doubt) examine() bool {
 		key := d.keys.take()
 		part := int(by.Snapshot.SplitKeyIn(&d.split, by.Scope, by.Database, key))
 		if f := d.failures[part]; f != nil {
-			d.batch = append(d.batch, doubtfulKey{key, d.split.Place(part).Server, f})
+			d.batch = append(d.batch, doubtfulKey{key, f.RunID})
 		}
 	}
 	return len(d.batch) > 0 || d.keys.empty()
@@ -258,7 +257,7 @@ func (o *outage) ask(k *keptRequest) (hopes bool) {
 		if by.Place(key.name) != p {
 			continue
 		}
-		if !key.isOutOfReach(p, conn) || s.Owner(key.name) != d.sentBy.Snapshot.Home(d.sentBy.Scope, key.name).Server { // moves copy keys
+		if !d.isOutOfReach(key, conn) {
 			return false
 		}
 		d.batch[d.asked], d.batch[i] = key, d.batch[d.asked]
@@ -269,12 +268,10 @@ func (o *outage) ask(k *keptRequest) (hopes bool) {
 	return true
 }
 
-// isOutOfReach reports whether the write cannot have changed, and cannot change, what conn leads to.
-func (key *doubtfulKey) isOutOfReach(p router.Place, conn *backend.Conn) bool {
-	if key.failure.RunID == "" {
-		return p.Server != key.sentTo && !key.failure.Uncertain
-	}
-	return conn.RunID() != key.failure.RunID
+// isOutOfReach reports whether the write cannot have changed a key on the server process that conn leads to, and cannot change it later.
+func (d *doubt) isOutOfReach(key doubtfulKey, conn *backend.Conn) bool {
+	hasMoved := d.s.Owner(key.name) != d.sentBy.Snapshot.Home(d.sentBy.Scope, key.name).Server // a move copies keys
+	return key.runID != "" && conn.RunID() != key.runID && !hasMoved
 }
 
 // send sends the request about the asked keys. Like any command for a refuge, it only succeeds if they are recorded.

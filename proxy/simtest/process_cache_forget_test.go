@@ -174,10 +174,12 @@ func forgetUnitMutants() []unitMutant {
 	const plain = "command/plain_write.go"
 	return []unitMutant{
 		{"a write that a server would refuse is plain", plain, "«least <= n» &&", "true", "TestPlainWritesAreExactlyTheListedForms", "SET k v EX 0"},
-		{"a write is completed on the process that may still execute it", forgetFile, "return «conn.RunID() != key.failure.RunID»", "true",
+		{"a write is completed on the process that may still execute it", forgetFile, "&& «conn.RunID() != key.runID» &&", "true",
 			"../proxy/TestWriteStaysUncertainIfItsServerStaysInUse", "EXISTS"},
+		{"a write is forgotten after a move of its key", forgetFile, "&& «!hasMoved»", "true",
+			"../proxy/TestWriteStaysUncertainIfItsKeyHasMoved", "EXISTS"},
 		{"a home's value counts as newer than a write", forgetFile, "d.trusted = «p.Rerouted» &&", "true",
-			"../proxy/TestWriteInARefugeIsCompletedOnTheServerThatHasReturned", "+OK"},
+			"../proxy/TestWriteInARefugeIsCompletedOnTheServerThatHasReturned", "UNLINK"},
 		{"a value that the client has read counts as newer than its write", forgetFile, "&& «!d.wasRead»", "true",
 			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "UNLINK"},
 		{"a write overtakes an earlier read", forgetFile, "if «!s.replies.empty()» {", "false",
