@@ -81,6 +81,12 @@ func NewSole(s Settings, from Handover) *Sole {
 	for i, opt := range r.options {
 		opt.Changed = func() { r.controller.ProcessChanged(i) }
 		opt.Waiting = func() { r.waits[i].Note(s.Pool.Config(), s.World.Clock()) }
+		if suspect := opt.Suspect; suspect != nil {
+			opt.Suspect = func(refused bool) {
+				r.waits[i].NoteLate(s.World.Clock())
+				suspect(refused)
+			}
+		}
 	}
 	r.controller = topology.New(topology.Settings{
 		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
@@ -147,13 +153,7 @@ func (r *Sole) HealthChanged(ctx context.Context, server int, down state.Conditi
 
 // Awaits implements Rerouter.
 func (r *Sole) Awaits(server int) bool {
-	pool := r.host.Config()
-	least, hurries := HurryAfter(pool)
-	if !hurries || server >= len(r.waits) {
-		return false
-	}
-	length, _ := r.waits[server].Length(pool, r.control.World.Clock())
-	return length >= least
+	return server < len(r.waits) && r.waits[server].CallsForHurry(r.host.Config(), r.control.World.Clock())
 }
 
 // Reached implements Rerouter. It makes the controller's connection lead to the new process, too.

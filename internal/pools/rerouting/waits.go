@@ -20,6 +20,8 @@ func HurryAfter(pool *config.Pool) (silence time.Duration, ok bool) {
 type Wait struct {
 	// latest is the time of the latest call, or 0. since is that of the first one after a pause.
 	since, latest atomic.Int64
+	// late is the time of the latest call of NoteLate.
+	late atomic.Int64
 }
 
 // Note takes a call, and reports whether it begins a wait.
@@ -30,6 +32,17 @@ func (w *Wait) Note(pool *config.Pool, now time.Duration) (begins bool) {
 	}
 	w.latest.Store(int64(now))
 	return !goesOn
+}
+
+// NoteLate takes a call of backend.Options.Suspect.
+func (w *Wait) NoteLate(now time.Duration) { w.late.Store(int64(now)) }
+
+// CallsForHurry reports whether commands have waited for HurryAfter. A reply must also have been late meanwhile, because short stalls
+// with shorter gaps look like one wait.
+func (w *Wait) CallsForHurry(pool *config.Pool, now time.Duration) bool {
+	least, hurries := HurryAfter(pool)
+	length, _ := w.Length(pool, now)
+	return hurries && length >= least && w.late.Load() >= w.since.Load()
 }
 
 // Length returns for how long commands have been waiting, or false if none does.
