@@ -62,19 +62,12 @@ func (f *Fleet) findAwaited(now time.Duration) {
 	}
 }
 
-// noteProcess is called for each answer. A coordinator without clients would otherwise only notice a restart at its next inspection.
-func (f *Fleet) noteProcess(n notice) {
-	p := f.applied.Load()
-	if p == nil || f.isDurable() {
-		return
-	}
-	slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == n.address })
-	if slot < 0 {
-		return
-	}
-	f.failures.awaited[slot].Store(false)
-	if p.Change == nil && n.asked > f.since && isOtherProcess(p, slot, n.runID) {
-		f.processChanged(slot)
+// endAwait is called for each answer of a server.
+func (f *Fleet) endAwait(address string) {
+	if p := f.applied.Load(); p != nil {
+		if slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == address }); slot >= 0 {
+			f.failures.awaited[slot].Store(false)
+		}
 	}
 }
 
@@ -133,7 +126,7 @@ func (f *Fleet) verdicts() map[int]state.Condition {
 }
 
 // abandonCalls ends the controller's calls to the servers that have been found silent since the verdicts before. It could not take such a
-// server out until they had timed out. mu must be locked.
+// server out until they had timed out, which takes seconds after earlier stalls. mu must be locked.
 func (f *Fleet) abandonCalls(before map[int]state.Condition) {
 	control := f.leading.Load()
 	if control == nil || f.isDurable() {

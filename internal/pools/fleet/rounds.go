@@ -190,7 +190,7 @@ func keepLatest(seen []coordination.Sighting, n notice) []coordination.Sighting 
 func (f *Fleet) takeAnswer(n notice) {
 	if n.answered {
 		f.heard.answer(n)
-		f.noteProcess(n)
+		f.endAwait(n.address)
 	}
 	if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
 		c.MissesNotice(n.address)
