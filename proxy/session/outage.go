@@ -220,7 +220,7 @@ func (s *Session) awaitServer(d delay) {
 	if o.since == 0 {
 		o.since, o.culprit = now, nil
 	}
-	if o.culprit == nil {
+	if o.culprit == nil && d.down {
 		o.culprit = cmp.Or(d.server, s.likeliestServer(o.needs))
 	}
 	o.down, o.closes = d.down, o.closes || !d.cache
