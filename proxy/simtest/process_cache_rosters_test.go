@@ -156,6 +156,13 @@ func quickRosterScripts() []cacheScript {
 			s.require("it keeps its permit", !s.w.RunUntil(func() bool { return !s.follower.pool().Options[nodeA].Permit.Valid() }, 20*time.Second))
 			s.require("new rosters become rare", *attempts < 10)
 		}},
+		{name: "a holder may write nothing", play: func(s *cacheScene) {
+			end := s.refuse(func(q query) bool { return q.isFrom(s.follower) && (q.entersRoster() || q.is("UNLINK")) })
+			s.evictRosters(nodeA, nodeB, nodeC)
+			s.until("it names the cause", func() bool { return strings.Contains(s.follower.rerouter.Trouble().Text, "ERR not now") })
+			end()
+			s.until("it serves again", s.follower.healthy)
+		}},
 		{name: "an idle fleet", play: func(s *cacheScene) {
 			var latest query
 			isInOrder := true

@@ -19,6 +19,8 @@ type holder struct {
 	// name is its field in the rosters. A pool's next version has another one, because it may begin with an earlier plan.
 	name     string
 	database int
+	// refusal is the latest error of a server on which it could neither enter nor delete the roster, or nil.
+	refusal atomic.Pointer[string]
 
 	mu sync.Mutex
 	// plan is the follower's latest plan, or nil if that has no rosters. The event loops are done with all plans of its fleet before given.

@@ -15,6 +15,9 @@ import (
 
 // This file reads and writes this proxy's entries in the rosters. All but leave must be called on the loop.
 
+// maxRefusal limits the bytes of holder.refusal.
+const maxRefusal = 200
+
 // readAsHolder is readNotice, but also sets n.Standing and n.lacksRoster, and enters the roster if necessary. The roster is read before
 // the notice: one that is lost later says nothing about the time of that notice.
 func (a *planConns) readAsHolder(n *notice, conn *backend.Conn, done func(text string, reply []byte, f *backend.Failure)) {
@@ -79,6 +82,9 @@ func (a *planConns) enter(n *notice, conn *backend.Conn, entry string, done func
 		eraser := erase.Server{Send: func(args ...string) error {
 			send(conn, func(reply []byte, _ *backend.Failure) {
 				_, n.IsEntered = resp.Integer(reply)
+				if text, isError := resp.ErrorText(reply); isError {
+					a.holder.refusal.Store(new(string(text[:min(len(text), maxRefusal)])))
+				}
 				done()
 			}, args...)
 			return nil

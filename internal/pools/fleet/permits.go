@@ -101,6 +101,10 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 	if f.waiting {
 		f.since = now // no change of the plan can end while most servers are busy
 	}
+	refusal := f.planConns.holder.refusal.Load()
+	if f.usable {
+		f.planConns.holder.refusal.Store(nil)
+	}
 	needsReason := !f.usable && !f.waiting && f.follower.Foreign() == nil // it can change while commands fail
 	switch {
 	case f.usable == wasUsable && f.waiting == wasWaiting && !needsReason:
@@ -112,6 +116,9 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 	case f.heard.haveLostPlan(p, f.isDurable(), now):
 		f.report("its servers answer, but too many have lost the plan, as in a restart. Only a member of the fleet writes it again: "+
 			"check that one runs, and reaches its store", advice.NoSteps)
+	case refusal != nil:
+		f.report("its servers do not let this proxy write "+state.RosterKey+" ("+*refusal+"). "+
+			"Give its account the permissions that ringmain check --acl prints", advice.NoSteps)
 	case coordination.NodesStandAlone(p, f.isDurable()):
 		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail", advice.NoSteps)
 	default:
