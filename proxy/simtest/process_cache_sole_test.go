@@ -35,7 +35,7 @@ func TestDelayedWritesNeverOverwriteLaterOnesInACache(t *testing.T) {
 		{name: "during the return of their server", catches: []cacheMutant{controllerKillsNothing}, play: func(s *cacheScene) {
 			c, release := s.delayWrite()
 			s.takeAway(nodeA)
-			s.require("the delayed write fails", !c.succeeds())
+			s.require("the delayed write is forgotten", c.succeeds())
 			s.write(s.main)
 			s.returnUntilCleaned()
 			release()
