@@ -1,0 +1,32 @@
+package simtest
+
+// waitUnitMutants break the rules by which the commands of a cache wait, and are repeated.
+func waitUnitMutants() []unitMutant {
+	const (
+		waits  = "../proxy/session/cache_waits.go"
+		narrow = "../proxy/session/narrow.go"
+		in     = "../proxy/"
+	)
+	return []unitMutant{
+		{"a cache repeats a write after a later one", waits, "s.abandoned, «s.overtakenOnKey(seq)»:", "false",
+			in + "TestRefusedWriteOfACacheIsNotExecutedAfterALaterOne", "is pending"},
+		{"a repeated read can see a later write", waits, "k.avoids |= «later.servers & k.servers»", "0",
+			in + "TestReadIsNotRepeatedWhereALaterWriteMayHaveChangedItsKey", "pending are"},
+		{"a cache repeats an uncertain write", waits, "case «k.uncertain», len(k.text) == 0", "false",
+			in + "TestCacheGivesAnErrorInOrderWhereOtherPoolsDisconnect", "pending are"},
+		{"a brief takes the context of a later command", "../proxy/session/brief.go", "if «!hasBriefs(cmd)» {", "false",
+			in + "TestCommandIsNotRepeatedForTheAccountOfALaterLogin", "is pending"},
+		{"an MGET keeps values from before a repeated write", narrow, "return «e.mayWrite» && !e.forgets", "false",
+			in + "TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated", "pending are"},
+		{"an MGET is always repeated whole", narrow, "if «k.arrived == nil» ||", "true", in + "TestOnlyTheFailedPartOfAnMGETIsRepeated", "pending are"},
+		{"each command of a pipeline waits in vain", waits, "&& «!d.conn.Exhausted()»:", "true", in + "TestSilentServerCostsAPipelineOneLimit", "the client gets"},
+		{"the write of a client that has left is sent", waits, "o.s.abandoned = «true»", "false",
+			in + "TestWaitingWriteOfAClientThatHasLeftIsNotSent", "is pending"},
+		{"a WATCH that has waited in vain counts", "../proxy/multi/commands.go", "tx.WatchLost = «true»", "false",
+			in + "TestTransactionThatHasWaitedInVainIsNotExecuted", "is pending"},
+		{"a cache reports a lost watch", "../proxy/multi/watched.go", "&& «!s.Options(s.Place(tx.watched.keys[0]).Server).Reroutes»", "true",
+			in + "TestLostWatchInACacheIsNil", "EXECABORT"},
+		{"commands wait again after an overdue change", "backend/patience.go", "s.stranded || «s.held» }", "false",
+			in + "TestCommandsStopWaitingWhenAChangeIsOverdue", "the client gets"},
+	}
+}
