@@ -100,11 +100,20 @@ func TestOnlyTheFailedPartOfAnMGETIsRepeated(t *testing.T) {
 	f.getsReplies("*3", "$-1", "$3", "old", "$1", "b", "+OK")
 }
 
+func TestOnlyTheFailedPartOfAnEXISTSIsRepeated(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("EXISTS @up @a @up", "DEL @up")
+	f.expects(f.home(1), f.fill("EXISTS @up @up"), "DEL "+f.up).replies(":2\r\n:1\r\n")
+	f.failsOver()
+	f.expects(f.refuge, "EXISTS "+f.a).replies(":1\r\n")
+	f.getsReplies(":3", ":1")
+}
+
 func TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("SET @up new", "MGET @a @up")
 	f.expects(f.home(1), f.fill("SET @up new"), "MGET "+f.up).replies(replyLoading + "*1\r\n$3\r\nold\r\n")
-	f.expects(f.home(0), "MGET "+f.a).replies(replyLoading)
+	f.expects(f.home(0), "MGET "+f.a).h.Closed(io.EOF)
 	f.passes(session.MaxPause)
 	f.expects(f.home(1), f.fill("SET @up new"), "MGET "+f.up).replies("+OK\r\n*1\r\n$3\r\nnew\r\n")
 	f.expects(f.home(0), "MGET "+f.a).replies("*1\r\n$-1\r\n")

@@ -53,7 +53,7 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 	groups := c.split.Groups()
 	inSync := s.BeginRead(cmd)
 	m := c.merges.NewMerge(&s.Session, s.OpenSlot(size), cmd, groups)
-	if cmd.Policy == command.MultiGet {
+	if !cmd.MayWrite() {
 		for i := range c.split.Keys() {
 			m.How.Order = append(m.How.Order, int32(c.split.GroupOf(i)))
 		}

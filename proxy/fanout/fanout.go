@@ -45,8 +45,8 @@ type Command struct {
 	Kind Kind
 	// Writes is set if the command can change data.
 	Writes bool
-	// Order has an element for each of the client's keys: the index of the part that has this key. Order is only used if
-	// Kind is Values.
+	// Order has an element for each of the client's keys: the index of the part that has this key. It is needed if
+	// Kind is Values, and lets a cache repeat only the failed parts of a Sum.
 	Order []int32
 	// OrderRest continues Order if there are very many keys.
 	OrderRest [][]int32

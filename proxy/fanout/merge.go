@@ -139,15 +139,15 @@ func (m *Merge) reportFailures() {
 		}
 	}
 	m.s.PartsFailed(m.seq, m.failures, sum)
-	if m.How.Kind == Values && m.s.KeepsValues(m.seq) {
+	if len(m.How.Order) > 0 && m.s.KeepsValues(m.seq) {
 		if elements := m.values(); elements != nil {
 			m.s.KeepValues(m.seq, elements)
 		}
 	}
 }
 
-// values returns copies of the elements that have arrived for the keys of an MGET, with nil for those of failed parts. The result is
-// nil if none has arrived, or more than session.MaxValues bytes.
+// values returns copies of the elements that have arrived for the keys of a read, with nil for those of failed parts. In a Sum, the
+// first key of a part has its number. The result is nil if none has arrived, or more than session.MaxValues bytes.
 func (m *Merge) values() [][]byte {
 	size := 0
 	for i := range m.Parts {
@@ -160,13 +160,17 @@ func (m *Merge) values() [][]byte {
 	}
 	unread := make([][]byte, len(m.Parts))
 	for i := range m.Parts {
-		if m.Parts[i].Failure == "" {
-			_, unread[i], _ = resp.ArrayHeader(bytes.Join(m.Parts[i].Reply, nil))
+		if unread[i] = bytes.Join(m.Parts[i].Reply, nil); m.How.Kind == Values && m.Parts[i].Failure == "" {
+			_, unread[i], _ = resp.ArrayHeader(unread[i])
 		}
 	}
 	elements := make([][]byte, len(m.How.Order))
 	for key, part := range m.How.Order {
-		if m.Parts[part].Failure == "" {
+		switch {
+		case m.Parts[part].Failure != "":
+		case len(unread[part]) == 0:
+			elements[key] = []byte(":0\r\n")
+		default:
 			elements[key], unread[part], _ = resp.Element(unread[part]) // the connection has checked the reply
 		}
 	}

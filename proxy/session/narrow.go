@@ -9,13 +9,13 @@ import (
 	"ringmain/resp"
 )
 
-// If only some parts of a cache's MGET fail, only their keys are read again. Later commands of the pipeline may already have changed
+// If only some parts of a cache's split read fail, only their keys are read again. Later commands of the pipeline may already have changed
 // the others.
 
 // MaxValues is the size in bytes up to which the replies to the other parts are kept.
 const MaxValues = 1 << 20
 
-// values has an element of the reply for each key of an MGET, or nil if that is still missing.
+// values has an element of the reply for each key of an MGET, or a summand for each key of an EXISTS. Missing ones are nil.
 type values [][]byte
 
 func (v values) size() (n int) {
@@ -26,13 +26,13 @@ func (v values) size() (n int) {
 	return n
 }
 
-// KeepsValues reports whether the MGET in a slot needs KeepValues. Call it after PartsFailed.
+// KeepsValues reports whether the read in a slot needs KeepValues. Call it after PartsFailed.
 func (s *Session) KeepsValues(seq uint64) bool {
 	k := s.replies.at(seq).kept
 	return k != nil && k.cache && len(k.text) > 0
 }
 
-// KeepValues takes the elements of the reply that have arrived for the MGET in a slot, with nil for the others. It keeps them.
+// KeepValues takes the elements of the reply that have arrived for the read in a slot, with nil for the others. It keeps them.
 func (s *Session) KeepValues(seq uint64, elements [][]byte) {
 	k := s.replies.at(seq).kept
 	k.arrived = elements
@@ -44,7 +44,7 @@ func (s *Session) countValues(k *keptRequest, bytes int) {
 	s.CountCopy(bytes)
 }
 
-// narrow reduces a stalled MGET to the keys without a value, unless a write before it is going to be repeated. earlier has what precedes
+// narrow reduces a stalled read to the keys without a value, unless a write before it is going to be repeated. earlier has what precedes
 // it in the queue.
 func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
 	s := o.s
@@ -79,8 +79,15 @@ func (v values) filled(rest values) values {
 	return all
 }
 
-// widen is the editFunc of an MGET that narrow has reduced to the gaps in v.
+// widen is the editFunc of a read that narrow has reduced to the gaps in v.
 func (v values) widen(_ *Session, reply []byte) []byte {
+	if sum, ok := resp.Integer(reply); ok {
+		for _, element := range v {
+			n, _ := resp.Integer(element)
+			sum += n
+		}
+		return redcon.AppendInt(nil, sum)
+	}
 	_, rest, ok := resp.ArrayHeader(reply)
 	if !ok {
 		return reply

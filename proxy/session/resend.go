@@ -43,7 +43,7 @@ type keptRequest struct {
 
 	failures []*backend.Failure // see PartsFailed
 	doubt    *doubt             // nil unless the command is a plain write that has failed or is large
-	// For an MGET, known has the values from earlier attempts, and arrived those from this one. See narrow.go.
+	// For a split read, known has the values from earlier attempts, and arrived those from this one. See narrow.go.
 	known, arrived values
 	valueBytes     int
 	forgets        bool // the command is not executed again, see mayForget
