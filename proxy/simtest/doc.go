@@ -13,7 +13,8 @@
 //
 // The sidecar tests add the real package quorums to such proxies: locks, counters, repairs, and the fleet's store. Their servers execute
 // Ringmain's own Lua. Identical sidecars are replaced, while one server of the cache and one of the quorum hang, crash or lose their
-// disks. Nobody intervenes. The probes and the wiring of package app are models, and all clocks have the same speed.
+// disks. The cache also evicts keys, fills up, is drained and changes its format, and sidecars freeze or are cut off during a change.
+// Nobody repairs anything. The probes and the wiring of package app are models, and all clocks have the same speed.
 //
 // The move tests change the layout of such a pool again and again, including the prefixes that it spreads, with faults at each step.
 //

@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/state"
@@ -54,6 +55,37 @@ func (p *sidecar) freeze(lasts time.Duration, loops ...*sim.Loop) {
 	}
 }
 
+// laggingLoop is an event loop that can go on serving its clients while it leaves the functions waiting that are posted to it.
+type laggingLoop struct {
+	ioloop.Loop
+	waiting []func() // nil unless it lags
+}
+
+func (l *laggingLoop) Post(f func()) bool {
+	if l.waiting == nil {
+		return l.Loop.Post(f)
+	}
+	l.waiting = append(l.waiting, f)
+	return true
+}
+
+// lag keeps the plans from the last event loop of a sidecar that serves.
+func (p *sidecar) lag(lasts time.Duration) {
+	l := p.watched[len(p.watched)-1].(*laggingLoop)
+	if l.waiting != nil {
+		return
+	}
+	p.r.note("%s/%d lags for %v", p.host, len(p.watched)-1, lasts)
+	p.troubledUntil, p.frozenUntil = max(p.troubledUntil, p.r.w.Now()+lasts), max(p.frozenUntil, p.r.w.Now()+lasts)
+	l.waiting = []func(){}
+	l.After(lasts, func() {
+		for _, f := range l.waiting {
+			l.Loop.Post(f)
+		}
+		l.waiting = nil
+	})
+}
+
 // cut delays what the sidecar sends to some servers, or their replies, or both.
 func (p *sidecar) cut(lasts time.Duration, servers ...*server) {
 	r := p.r
@@ -97,6 +129,18 @@ func (r *sidecarRun) isolate(host *server) (end func()) {
 	}
 	until := r.director.Clock() + lasts
 	return func() { r.director.Wait(context.Background(), until, nil) }
+}
+
+// swallow is a hang that loses what is on its way to the server, and lasts until the keys are rerouted. So the server keeps older values.
+func (r *sidecarRun) swallow(host *server) (end func()) {
+	for _, p := range r.present() {
+		r.w.Forget(p.host, host.Loop.Host())
+	}
+	r.note("%s loses what its connections send", host.Address())
+	r.leaveWritesUnderWay(host)
+	end = r.hang(host)
+	r.awaitService()
+	return end
 }
 
 // restartAll is a rolling restart of the cache from its dumps. It may be too hasty for the fleet.
@@ -229,7 +273,9 @@ func (r *sidecarRun) harm(p *sidecar, spared *server) {
 	lasts := r.between(100*time.Millisecond, pickOne(r, []time.Duration{time.Second, 2 * time.Second, 5 * time.Second}))
 	switch kind := r.w.Rand().IntN(10); {
 	case p.gone:
-	case kind < 3:
+	case len(p.loops) > 1 && kind%2 == 0:
+		p.lag(lasts)
+	case kind < 4:
 		p.freeze(lasts, p.control)
 	case kind < 5:
 		p.freeze(lasts, pickOne(r, p.loops))
@@ -284,7 +330,9 @@ func (r *sidecarRun) race(tag string) {
 	database, list := r.w.Rand().IntN(sidecarDatabases), r.serving()
 	for n, i := range r.w.Rand().Perm(len(list)) {
 		if p := list[i]; n < 2 || p.troubledUntil > r.w.Now() {
-			r.useCache(p, database, r.audit.NewRacer(database, tag, 8), r.upTo(120*time.Millisecond))
+			for range p.loops {
+				r.useCache(p, database, r.audit.NewRacer(database, tag, 8), r.upTo(120*time.Millisecond))
+			}
 		}
 	}
 }

@@ -76,7 +76,7 @@ func (p *sidecar) start() (err error) {
 	}
 	var poolLoops []pools.Loop
 	for _, plain := range p.loops {
-		loop := &tapped{plain, p.r.watchSending}
+		loop := &laggingLoop{Loop: tapped{plain, p.r.watchSending}}
 		core := proxy.NewCore(loop, p.cfg)
 		p.cores = append(p.cores, core)
 		p.watched = append(p.watched, loop)

@@ -86,7 +86,7 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 	}
 }
 
-// storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways. Meanwhile, one server of each
+// storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways, or rarely not at all. Meanwhile, one server of each
 // kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns. Most runs add the
 // faults of sidecar_faults_test.go, and some have another limit for waiting, or changes of the format.
 func (r *sidecarRun) storm() {
@@ -122,6 +122,10 @@ func (r *sidecarRun) storm() {
 	if rng.IntN(4) > 0 {
 		order = order[:1]
 	}
+	if rng.IntN(5) == 0 { // the coordinator then keeps its records, and the rosters have no dead holders
+		order = nil
+		r.director.sleep(r.between(4*time.Second, 12*time.Second))
+	}
 	for _, i := range order {
 		r.director.sleep(r.between(0, 4*time.Second))
 		deployments[i]()
@@ -134,7 +138,7 @@ func (r *sidecarRun) storm() {
 func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery func()) {
 	faults := []serverFault{(*sidecarRun).hang, (*sidecarRun).crash, (*sidecarRun).wipe}
 	if slices.Contains(r.cache, servers[0]) {
-		faults = append(faults, (*sidecarRun).loseAddress, (*sidecarRun).hang, (*sidecarRun).isolate, (*sidecarRun).isolate,
+		faults = append(faults, (*sidecarRun).loseAddress, (*sidecarRun).swallow, (*sidecarRun).swallow, (*sidecarRun).isolate, (*sidecarRun).isolate,
 			(*sidecarRun).drain, (*sidecarRun).restartAll)
 	}
 	for rng := r.w.Rand(); !*enough; awaitRecovery() {
