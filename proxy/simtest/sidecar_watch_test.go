@@ -203,7 +203,7 @@ func (r *sidecarRun) served(p *sidecar, args []string, reply []byte, sent, turn 
 	case bytes.HasPrefix(reply, []byte("-OOM")):
 		r.reached[serverFull]++
 	}
-	if p.frozenUntil > sent {
+	if p.frozenUntil > 0 && sent < p.frozenUntil+100*time.Millisecond { // it first needs a permit
 		return
 	}
 	const noticeable = 1500 * time.Millisecond // longer than a permit or a request

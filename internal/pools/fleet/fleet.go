@@ -377,7 +377,7 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
 	defer f.publishRefusals(own)
 	isLate := now-f.since > maxHold+4*f.slack(now)
 	f.unattended.review(p, f.heard, isLate, f.world.Now())
-	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(own, p), isLate) {
+	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(f.withoutNewSilences(own, now), p), isLate) {
 		reason := advice.Clause(advice.Subject{Pool: f.pool}, f.refusals.reasons[i])
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"time"
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
@@ -17,6 +18,25 @@ type refusals struct {
 	// servers. gaveUp is set if these commands no longer wait, because the change takes too long, or because the proxy
 	// has no permit.
 	gaveUp bool
+	// silentSince has, by slot, when this proxy's health checks found a server silent.
+	silentSince map[int]time.Duration
+}
+
+// silenceGrace is how long a cache whose commands wait goes on using a server that only this proxy may find silent.
+const silenceGrace = 2 * fleetPermit
+
+// withoutNewSilences returns the findings for which servers are refused. A refusal ends pending writes, and these stay UNCERTAIN if
+// the server answers again before the fleet has taken it out.
+func (f *Fleet) withoutNewSilences(own map[int]state.Condition, now time.Duration) map[int]state.Condition {
+	if f.isDurable() || f.file().MaxWait() == 0 {
+		return own
+	}
+	before, since := f.refusals.silentSince, map[int]time.Duration{}
+	f.refusals.silentSince = since
+	return f.withoutSilent(own, func(slot int, _ time.Duration) bool {
+		since[slot] = cmp.Or(before[slot], now)
+		return now-since[slot] < silenceGrace
+	})
 }
 
 // begin is called when event loops begin to use a new plan. It clears the reasons that no longer apply.
