@@ -168,11 +168,14 @@ func (r *pacedRun) crashes() {
 }
 
 func (r *pacedRun) restarts() {
-	end := r.crash(r.victim)
-	r.director.sleep(r.between(0, 120*time.Millisecond))
-	end()
-	r.expectWaits("a restart", 600*time.Millisecond, 5*time.Second)
-	r.expectFalls(1)
+	// All but the last are over before the first probe.
+	for n, longest := range []time.Duration{40, 40, 40, 40, 120} {
+		end := r.crash(r.victim)
+		r.director.sleep(r.between(0, longest*time.Millisecond))
+		end()
+		r.expectWaits("a restart", 600*time.Millisecond, 2*time.Second)
+		r.expectFalls(n + 1)
+	}
 }
 
 func (r *pacedRun) hangs() {
