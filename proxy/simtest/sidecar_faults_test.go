@@ -238,9 +238,11 @@ func (r *sidecarRun) evictKeys(host *server) {
 	}
 }
 
-// evict removes a key of Ringmain. A process that no plan names keeps its marker, without which it would be taken for a stranger.
+// evict removes a key of Ringmain. A process that no plan names keeps its marker, without which it would be taken for a stranger. It
+// may be one, which is only allowed a roster together with a notice.
 func (r *sidecarRun) evict(host *server, key string) {
-	if key == state.MarkerKey && (r.plan == nil || !isItsProcess(r.plan.Servers[slices.Index(r.cache, host)], host)) {
+	isNeeded := key == state.MarkerKey || key == state.NoticeKey && host.Has(refuge, state.RosterKey)
+	if isNeeded && (r.plan == nil || !isItsProcess(r.plan.Servers[slices.Index(r.cache, host)], host)) {
 		return
 	}
 	before := host.Len(refuge)

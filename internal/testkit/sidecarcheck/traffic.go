@@ -16,6 +16,8 @@ const reading = "GET"
 type delivery struct {
 	asked, pending, refused, acknowledged int // at the applications
 	sent, executed                        int
+	// spare is how many a proxy may add: to forget a write, it may follow an EXISTS with an UNLINK.
+	spare int
 }
 
 // effectsOf returns nothing for a command that this file does not follow.
@@ -56,11 +58,9 @@ func (a *Audit) ask(command []string, mayBeForgotten bool) (answered func(reply 
 	}
 	effects := effectsOf(command)
 	for _, e := range effects {
-		if a.traffic[e] == nil {
-			a.traffic[e] = &delivery{}
-		}
-		a.traffic[e].asked++
-		a.traffic[e].pending++
+		d := a.deliveryOf(e)
+		d.asked++
+		d.pending++
 	}
 	return func(reply any) {
 		for _, e := range effects {
@@ -90,16 +90,31 @@ func (a *Audit) ask(command []string, mayBeForgotten bool) (answered func(reply 
 	}
 }
 
+func (a *Audit) deliveryOf(e effect) *delivery {
+	if a.traffic[e] == nil {
+		a.traffic[e] = &delivery{}
+	}
+	return a.traffic[e]
+}
+
 func (a *Audit) checkRefusals(e effect) {
-	if d := a.traffic[e]; e.kind != reading && d.executed > d.asked-d.refused {
+	if d := a.traffic[e]; e.kind != reading && d.executed > d.asked+d.spare-d.refused {
 		a.report(fmt.Errorf("%w: %v is refused, but executed", ErrWrongReply, e))
 	}
 }
 
 // Sent is called with each command that a proxy sends to the cache for its clients.
 func (a *Audit) Sent(command []string) {
+	if command[0] == "EXISTS" {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for _, key := range command[1:] {
+			a.deliveryOf(effect{kind: "UNLINK", key: key}).spare++
+		}
+		return
+	}
 	a.follow(command, func(e effect, d *delivery) {
-		if d.sent++; e.kind != reading && d.sent > d.asked {
+		if d.sent++; e.kind != reading && d.sent > d.asked+d.spare {
 			a.report(fmt.Errorf("%w: %q", ErrSentTwice, command))
 		}
 	})
@@ -113,7 +128,7 @@ func (a *Audit) Executed(command []string) {
 	})
 }
 
-// follow calls f with the lock, for the effects that an application has asked for.
+// follow calls f with the lock, for the effects that are known.
 func (a *Audit) follow(command []string, f func(effect, *delivery)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
