@@ -99,7 +99,7 @@ func (a *Audit) deliveryOf(e effect) *delivery {
 
 func (a *Audit) checkRefusals(e effect) {
 	if d := a.traffic[e]; e.kind != reading && d.executed > d.asked+d.spare-d.refused {
-		a.report(fmt.Errorf("%w: %v is refused, but executed", ErrWrongReply, e))
+		a.report(fmt.Errorf("%w: %v is executed twice, or although it was refused", ErrWrongReply, e))
 	}
 }
 
@@ -114,7 +114,9 @@ func (a *Audit) Sent(command []string) {
 		return
 	}
 	a.follow(command, func(e effect, d *delivery) {
-		if d.sent++; e.kind != reading && d.sent > d.asked+d.spare {
+		// An MSET is repeated if a full server has refused one part, and the others were not sent. Executed still counts it.
+		mayRepeat := e.kind == reading || command[0] == "MSET" && a.allowed[ServerIsFull]
+		if d.sent++; !mayRepeat && d.sent > d.asked+d.spare {
 			a.report(fmt.Errorf("%w: %q", ErrSentTwice, command))
 		}
 	})
