@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -35,8 +36,8 @@ func (t *Table) clone() *Table {
 	return &c
 }
 
-// noServer is in Table.Backends for numbers that no pool has.
-var noServer = &backend.Options{Facts: &backend.Facts{}, Fence: &backend.Fence{}}
+// noServer is in Table.Backends for numbers that no pool has. The timers of a server that has left can still fire with these options.
+var noServer = &backend.Options{Facts: &backend.Facts{}, Fence: &backend.Fence{}, Log: slog.New(slog.DiscardHandler)}
 
 // drop takes a pool out of a new table, and returns its numbers.
 func (t *Table) drop(name string) []int32 {
