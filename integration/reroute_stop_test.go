@@ -55,6 +55,7 @@ func stopCachesServerUnderLoad(t *testing.T, member option) {
 	pool := func(c *config.Config) {
 		p := mainPool(c)
 		p.OnNodeDown, p.HandOver, p.Auth.Password = "reroute", true, config.NewSecret(password)
+		p.Timeouts.Reroute = 0 // waiting would hide an outage
 	}
 	var addresses []string
 	for range 3 {

@@ -61,6 +61,9 @@ func TestAnnouncedStopOfACachesServerFailsNoCommand(t *testing.T) {
 			}},
 		)
 	}
+	for i := range scripts {
+		scripts[i].failsAtOnce = true // waiting would hide an outage
+	}
 	playCacheScripts(t, scripts)
 }
 
