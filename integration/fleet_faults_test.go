@@ -90,7 +90,7 @@ func TestNothingStaleIsReadThroughAFleet(t *testing.T) {
 			for _, options := range [][]option{{member, throughLinks}, {inFleet(nil), throughLinks}, {inFleet(nil)}} {
 				tr.options.Others = append(tr.options.Others, start(t, tr.addresses, append([]option{rerouting(soon), noticingPauses}, options...)...).Addr())
 			}
-			tr.notices = 1
+			tr.notices = 2 // with the roster
 			tr.serve(t, member)
 
 			d := newDisturbances(t, uint64(i))

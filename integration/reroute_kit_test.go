@@ -82,7 +82,7 @@ type rerouteTest struct {
 	owners map[string]int // the server of each key
 
 	first   int // the fault to begin with
-	notices int // number of keys in each refuge that are copies of a fleet's plan
+	notices int // number of a fleet's own keys in each refuge, besides the marker
 	outages int // so far
 	cold    int // pairs of cold keys that were written during outages
 }
