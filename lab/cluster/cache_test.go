@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/testkit/certtest"
 )
 
-// This test runs alone: a cache fails a command that is a second late, and the other tests can stall a small cluster for that long.
+// This test runs alone: a cache of 0.5.0 fails a command that is a second late, and the other tests can stall a small cluster for that long.
 func TestCacheOf050KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
 	n := newNamespace(t)
 	r := n.install("ringmain", true, "servers.count=3")
@@ -42,6 +42,38 @@ func TestCacheOf050KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
 		})
 		r.write("follower-client")
 	})
+}
+
+// This test runs alone, because a stalled cluster could make a second server look dead.
+func TestApplicationsDoNotNoticeThatACachesPodIsDeletedByForce(t *testing.T) {
+	r := newNamespace(t).install("ringmain", false, "servers.count=3,"+withQuorum)
+	r.writeThroughSidecar("one", false, "-deletes")
+	r.writeThroughSidecar("other", true, "-deletes")
+	recovers := func() {
+		r.settle(3)
+		r.until("all servers are in use", func() error {
+			said, err := r.ringmain("status")
+			return errors.Join(err, expect(said, "All is well"))
+		})
+	}
+	servers := r.pods("server")
+	for _, pod := range servers[:2] {
+		r.step("delete "+pod.Name+" by force", misses, func() {
+			r.replace(pod.Name, "--force", "--grace-period=0")
+			recovers()
+		})
+	}
+	// The kubelet may still run the hook with which a server announces its stop. A paused server cannot announce it.
+	r.step("delete a paused server by force", misses, func() {
+		r.send(servers[2].Name, "CLIENT", "PAUSE", "600000", "ALL")
+		r.replace(servers[2].Name, "--force", "--grace-period=0")
+		recovers()
+	})
+	for _, w := range r.writers {
+		if w.forgotten == 0 {
+			t.Errorf("%s has lost no key, so no server has ended", w.name)
+		}
+	}
 }
 
 // interruptShrinking kills Helm during a move that would take hours, gives the move up, and rolls back. The fourth server must stay.

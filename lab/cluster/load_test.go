@@ -44,11 +44,11 @@ func (r *release) login() []string {
 	return []string{"-address", r.address(), "-password", r.secret("password")}
 }
 
-// writeThroughSidecar starts a writer with a sidecar.
-func (r *release) writeThroughSidecar(name string, overSocket bool) *writer {
+// writeThroughSidecar starts a writer with a sidecar. flags are further arguments.
+func (r *release) writeThroughSidecar(name string, overSocket bool, flags ...string) *writer {
 	r.Helper()
 	spec, reach := r.sidecar(overSocket)
-	return r.startWriter(name, spec, reach)
+	return r.startWriter(name, spec, append(reach, flags...))
 }
 
 // sidecar returns a snippet from the notes, the first for TCP or the second for a Unix socket, and the arguments that lead a writer to it.

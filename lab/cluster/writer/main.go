@@ -2,6 +2,7 @@
 // acknowledged, and keeps reading earlier ones. Each second, it prints a line of JSON with its counts. After SIGTERM, it goes on for
 // lastWords, as an application that finishes its requests.
 //
+// With -deletes, it also sets and deletes other keys, which must then stay missing.
 // With -check N, it only reads the first N keys, and prints one such line. With -turns, it competes for a lock instead: see takeTurns.
 // With -stands, it keeps one: see stand.
 package main
@@ -49,6 +50,7 @@ type counts struct {
 type writer struct {
 	counts
 	prefix  string
+	deletes bool
 	options redis.Options
 	client  *redis.Client
 }
@@ -58,6 +60,7 @@ func main() {
 	flag.StringVar(&w.prefix, "prefix", "", "the beginning of the keys")
 	flag.StringVar(&w.options.Addr, "address", "127.0.0.1:6380", "HOST:PORT, or the path of a Unix socket")
 	flag.StringVar(&w.options.Password, "password", "", "the password")
+	flag.BoolVar(&w.deletes, "deletes", false, "also set and delete other keys")
 	authority := flag.String("ca", "", "use TLS, and trust this certificate, given as PEM")
 	check := flag.Int("check", 0, "only read this many keys")
 	turns := flag.Bool("turns", false, "take a lock and count, instead of writing keys")
@@ -134,12 +137,35 @@ func (w *writer) step(ctx context.Context) error {
 			return err
 		}
 	}
+	if w.deletes {
+		if err := w.deleteOne(ctx, n); err != nil {
+			return err
+		}
+	}
 	w.Acknowledged++
 	earlier, oldest := rand.IntN(n+1), max(0, n+1-slots)
 	if err := w.compare(w.client.Get(ctx, w.key(earlier)), earlier); err != nil {
 		return err
 	}
 	return w.compare(w.client.Get(ctx, slot(oldest)), oldest)
+}
+
+// deleteOne sets the key of step n, deletes the one of half a round earlier, and reads one that it has deleted before.
+func (w *writer) deleteOne(ctx context.Context, n int) error {
+	key := func(n int) string { return fmt.Sprint(w.prefix, ":passing:", n%slots) }
+	if err := w.client.Set(ctx, key(n), n, time.Hour).Err(); err != nil {
+		return err
+	}
+	if err := w.client.Del(ctx, key(n+slots/2)).Err(); err != nil {
+		return err
+	}
+	switch err := w.client.Get(ctx, key(n+1+rand.IntN(slots/2))).Err(); {
+	case err == nil:
+		w.Wrong++
+	case !errors.Is(err, redis.Nil):
+		return err
+	}
+	return nil
 }
 
 // compare counts a reply to GET that is not the number. It returns the error of a command that has failed.
