@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
@@ -53,18 +54,15 @@ func safeRosterScripts() []cacheScript {
 			s.drainBehindFollower()
 		}},
 		{name: "a holder relies on a server that was emptied since", play: func(s *cacheScene) {
-			s.useKey(nodeB, nodeC)
-			s.hideFollowerFrom(nodeC)
-			s.takeAway(nodeA)
-			s.restartServer(nodeA, simredis.Snapshot{})
-			end := s.refuse(func(q query) bool { return q.is("FLUSHALL") })
-			s.unreachable[nodeA] = false
-			s.until("the follower has a permit again", func() bool { return s.follower.pool().Options[nodeB].Permit.Valid() })
-			s.run(time.Second)
-			end()
-			s.awaitQuery("a is emptied", func(q query) bool { return q.is("FLUSHALL") })
-			s.refuse(func(q query) bool { return q.isFrom(s.follower) && q.to == nodeA })
+			s.emptyBehindFollower()
 			s.awaitStatus(nodeA, "in use", func(status state.Status) bool { return status.InUse })
+			s.drainBehindFollowerOn(nodeB)
+		}},
+		{name: "such a holder freezes as it gives its permit back", play: func(s *cacheScene) {
+			s.emptyBehindFollower()
+			s.until("it follows the return", func() bool { return s.follower.rerouter.(*fleet.Fleet).Plan().Held() == nodeA })
+			s.follower.control.Pause()
+			s.until("a is back", func() bool { return s.main.statuses[nodeA].InUse })
 			s.drainBehindFollowerOn(nodeB)
 		}},
 		{name: "a holder stops while it has clients", play: func(s *cacheScene) {
@@ -307,6 +305,21 @@ func (s *cacheScene) hideFollowerFrom(server int) {
 	s.ageRosters()
 }
 
+// emptyBehindFollower begins a return of a. The follower's permit then rests on b, and on an answer of a that no roster knows of.
+func (s *cacheScene) emptyBehindFollower() {
+	s.useKey(nodeB, nodeC)
+	s.hideFollowerFrom(nodeC)
+	s.takeAway(nodeA)
+	s.restartServer(nodeA, simredis.Snapshot{})
+	end := s.refuse(func(q query) bool { return q.is("FLUSHALL") })
+	s.unreachable[nodeA] = false
+	s.until("the follower has a permit again", func() bool { return s.follower.pool().Options[nodeB].Permit.Valid() })
+	s.run(time.Second)
+	end()
+	s.awaitQuery("a is emptied", func(q query) bool { return q.is("FLUSHALL") })
+	s.refuse(func(q query) bool { return q.isFrom(s.follower) && q.to == nodeA })
+}
+
 // awaitPermit returns when the follower has just got a permit.
 func (s *cacheScene) awaitPermit() {
 	s.until("the follower has a new permit", func() bool { return s.follower.pool().Options[nodeA].Permit.Left() > 950*time.Millisecond })
@@ -389,6 +402,7 @@ func rosterMutants() []sourceMutant {
 		row("a removal keeps the id", prune, `«runID + " " + c.newRosterID()»`, "id", "a live holder is removed"),
 		row("one server is enough", rosters, "all.cleared >= «Majority(voters(p.Servers))»", "1", "a holder is unknown to one server"),
 		row("old answers of a returned server count", follower, "&& «primary.knew < a.Epoch» {", "false", "a holder relies on a server that was emptied since"),
+		row("a holder keeps what it gives back", "pools/fleet/fleet.go", "«f.renewPermits»() // the earlier permit", "func() {}", "such a holder freezes as it gives its permit back"),
 		row("a holder leaves with its permit", holder, "«f.revokePermits»()", "func() {}", "a holder stops while it has clients"),
 
 		row("no permit is given back", holder, "if «p.Change == nil» ||", "true", "a failure, a return and a drain"),

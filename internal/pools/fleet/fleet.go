@@ -341,6 +341,7 @@ func (f *Fleet) apply(ctx context.Context) {
 		}
 		f.trustReturns(f.applied.Swap(p), p)
 		f.since = f.world.Clock()
+		f.renewPermits() // the earlier permit may rest on an answer that no longer counts, so it must end before it is given back
 		f.giveBack(ctx, p)
 	}
 	if f.file() != f.compared {
