@@ -94,7 +94,7 @@ func likeliest(servers []*backend.Server, set uint64) int {
 	first := -1
 	for number, server := range servers {
 		switch {
-		case serverBit(int32(number))&set == 0 || server.Closed():
+		case serverBit(int32(number))&set == 0 || server.Closed() || server.Name() == "": // an empty slot can share the bit
 		case server.Down():
 			return number
 		case first < 0:

@@ -123,6 +123,12 @@ var waitScripts = []cacheScript{
 func TestCommandsOfACacheWaitWhileSomethingCanTakeOver(t *testing.T) {
 	var scripts []cacheScript
 	for _, c := range waitScripts {
+		play := c.play
+		c.play = func(s *cacheScene) {
+			play(s)
+			s.run(3 * time.Second)
+			s.require("the log blames no empty slot", !strings.Contains(s.log.String(), `node=""`))
+		}
 		if !c.fleet && !c.failsAtOnce { // a sole proxy may reroute before the first command
 			scripts = append(scripts, c)
 		}
