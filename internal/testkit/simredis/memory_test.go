@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"ringmain/internal/ioloop/sim"
+	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/simredis"
 )
 
 func TestCommandsWithoutMemoryMatchRedis(t *testing.T) {
+	redistest.NeedRedis70(t) // Redis 8.8 queues reads without memory
 	w := sim.New(1)
 	host := simredis.Start(w, "10.0.0.1:6379", simredis.Options{})
 	host.OutOfMemory, host.Interpret = true, simredis.NewLua().Effect
