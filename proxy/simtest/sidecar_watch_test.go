@@ -162,7 +162,7 @@ func (r *sidecarRun) watchSending(loop ioloop.Loop, address string, h ioloop.Han
 	})(loop, address, h)
 }
 
-// cacheService is the worst that the clients of the cache have seen, apart from those of frozen sidecars.
+// cacheService is the worst that the clients of the cache have seen, apart from waits for a frozen sidecar.
 type cacheService struct {
 	since    time.Duration // earlier commands do not count
 	failures int
@@ -213,7 +213,7 @@ func (r *sidecarRun) served(p *sidecar, args []string, reply []byte, sent, turn 
 	case bytes.HasPrefix(reply, []byte("-OOM")):
 		r.reached[serverFull]++
 	}
-	if p.frozenUntil > 0 && sent < p.frozenUntil+100*time.Millisecond { // it first needs a permit
+	if p.frozenUntil > 0 && sent < p.frozenUntil+100*time.Millisecond && !failed { // the freeze explains a wait, but no error
 		return
 	}
 	const noticeable = 1500 * time.Millisecond // longer than a permit or a request

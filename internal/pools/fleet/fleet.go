@@ -93,6 +93,7 @@ type Fleet struct {
 	since     time.Duration              // when event loops began to use the applied plan, or last waited for a permit
 	usable    bool                       // the permit was valid when reviewPermit last checked it
 	waiting   bool                       // it was not, but commands wait for the next one
+	reviewed  time.Duration              // when that was; see excuseStall
 	refusals  refusals
 	refused   [state.MaxSlots]atomic.Pointer[api.Unusable] // see Unusable
 	problem   atomic.Pointer[advice.Message]               // why this proxy does not serve the pool, nil if it does
@@ -348,6 +349,7 @@ func (f *Fleet) apply(ctx context.Context) {
 		f.compareWithFile(f.List())
 	}
 	f.renewPermits()
+	f.excuseStall(f.world.Clock())
 	f.keepVigil(ctx, p)
 	f.reviewPermit(ctx, p)
 	f.refuseUnusable(ctx, p)

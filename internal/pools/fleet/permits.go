@@ -74,6 +74,18 @@ func (f *Fleet) awaitFirstPermits() {
 	}
 }
 
+// excuseStall gives a cache's proxy a permit's time to get the next one, if it has stood still since it had one. Its first answers can be
+// to requests from before the stall, or show a plan that it has yet to enter the rosters for.
+func (f *Fleet) excuseStall(now time.Duration) {
+	if f.usable && now-f.reviewed >= fleetPermit && !f.isDurable() {
+		f.lapse.since = max(f.lapse.since, now)
+		for i := range f.permits {
+			f.permits[i].since = max(f.permits[i].since, now)
+		}
+	}
+	f.reviewed = now
+}
+
 // revokePermits is for a plan that event loops cannot use.
 func (f *Fleet) revokePermits() {
 	f.permit.Set(0)
