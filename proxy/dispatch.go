@@ -108,7 +108,7 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		return false
 	}
 	if s.core.Servers.AnyMoving() {
-		if held, done := s.waitsForSeal(cmd); held {
+		if held, done := s.waitsForSeal(cmd, r.Args); held {
 			return done
 		}
 	}

@@ -11,7 +11,7 @@ const errUnsealed = "CLUSTERDOWN keys are moving to other servers, and the switc
 
 // waitsForSeal holds a command back while a fleet completes the copies of moving keys, if it can change keys that it does not name.
 // done is as for Dispatch, and only counts if held is set.
-func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
+func (s *Session) waitsForSeal(cmd *command.Command, args [][]byte) (held, done bool) {
 	changesAny := scripts.Runs(cmd.ID()) || cmd.ID() == execID && s.Tx() != nil || cmd.Policy == command.PoolOK || cmd.Policy == command.PoolSame ||
 		cmd.Policy == command.OnlyServer && cmd.MayWrite()
 	if !changesAny {
@@ -19,7 +19,7 @@ func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
 	}
 	server := s.core.Servers.Sealing(s.Scope())
 	switch {
-	case server == nil:
+	case server == nil, s.isForQuorum(cmd, args):
 		return false, false
 	case server.Held():
 		s.WaitFor(server)
@@ -29,6 +29,18 @@ func (s *Session) waitsForSeal(cmd *command.Command) (held, done bool) {
 	}
 	multi.Refuse(s.multi(), cmd, errUnsealed)
 	return true, true
+}
+
+// isForQuorum reports whether a command, or the transaction that it executes, is about locks or counters. No pool gets it then.
+func (s *Session) isForQuorum(cmd *command.Command, args [][]byte) bool {
+	if s.core.QuorumKeys == nil {
+		return false
+	}
+	if tx := s.tx(); cmd.ID() == execID {
+		return tx.QuorumKeys != nil || tx.LockWatch != nil && len(tx.Queued) > 0
+	}
+	pattern, _, _ := s.Quorum().PatternFor(cmd, args)
+	return pattern != nil
 }
 
 // waitsAsBusy holds a command or a transaction back while a move copies its busy keys, see servers.Busy. A transaction with a

@@ -180,7 +180,6 @@ func (r *sidecarRun) operate(what string, request func(context.Context, api.Oper
 // drain may be refused, or completed by a later coordinator.
 func (r *sidecarRun) drain(host *server) (end func()) {
 	node := r.file.Pools["main"].Nodes[slices.Index(r.cache, host)].Name
-	r.audit.Expect(sidecarcheck.KeysMove)
 	r.operate("drain "+node, func(ctx context.Context, o api.Operator) error { return o.Drain(ctx, "main", node) })
 	return func() {
 		r.await(func() string {

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/fleet"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 )
@@ -32,6 +34,40 @@ func (r *sidecarRun) expectReply(p *sidecar, command, want string) {
 	if _ = end(); !strings.HasPrefix(reply, want) {
 		r.fail("%s answers %s with %q, want %s", p.host, command, reply, want)
 	}
+}
+
+// usesTheQuorumDuringASwitch sends a script and transactions while a frozen sidecar delays the switch of a drain.
+func (r *sidecarRun) usesTheQuorumDuringASwitch() {
+	r.startFleet(3)
+	r.awaitSettled()
+	others := slices.DeleteFunc(r.serving(), func(p *sidecar) bool { return p.fleet().View().Decides })
+	r.planned = func(plan *state.Plan) {
+		if plan.Copies {
+			r.planned = nil
+			others[1].freeze(time.Second, others[1].control)
+		}
+	}
+	var undrain func()
+	drained := r.director.Go(func() { undrain = r.drain(r.cache[0]) })
+	r.awaitAll(func(p *sidecar) bool { return p != others[0] || p.fleet().Plan().Copies }, "sees no switch")
+	conn, _ := (&simWorld{simPace: r.director}).Dialer(health.Target{Address: others[0].address(0), Timeout: 10 * time.Second})(context.Background())
+	const release = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
+	for _, command := range [][]string{
+		{"EVAL", release, "1", "lock:switch", "mine"},
+		{"MULTI"}, {"INCR", "counter:switch"}, {"EXEC"},
+		{"SET", "lock:switch", "mine", "NX", "PX", "1000"}, {"WATCH", "lock:switch"}, {"GET", "lock:switch"}, {"MULTI"}, {"DEL", "lock:switch"}, {"EXEC"},
+	} {
+		if reply, _ := roundTrip(conn, command...); len(reply) == 0 || reply[0] == '-' || !others[0].fleet().Plan().Copies {
+			r.abort(fmt.Errorf("%w: %q gets %q, or waits for the switch", errLongWait, command, reply))
+		}
+	}
+	_ = conn.Close()
+	r.director.Wait(context.Background(), pace.Never, drained)
+	undrain()
+}
+
+func TestLocksAndCountersDoNotWaitForTheSwitchOfADrain(t *testing.T) {
+	explore(t, costlySeeds(2, 100), withScripts((*sidecarRun).usesTheQuorumDuringASwitch))
 }
 
 func TestNewSidecarsNeedNoCacheForSettledLocks(t *testing.T) {

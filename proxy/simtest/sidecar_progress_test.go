@@ -186,6 +186,10 @@ func outageMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a proxy's own verdict ends pending writes", "pools/fleet/refusals.go", "return «now-since[slot] < silenceGrace»", "false",
 			scene("a cut from one sidecar"), errNoticed},
+		{"a proxy that thaws refuses commands", "pools/fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
+			scene("a crash beside a frozen sidecar"), errNoticed},
+		{"a lock waits for the switch of a move", "../proxy/sealing.go", "«s.isForQuorum(cmd, args)»:", "false",
+			withScripts((*sidecarRun).usesTheQuorumDuringASwitch), errLongWait},
 	}
 }
 

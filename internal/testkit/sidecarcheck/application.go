@@ -120,9 +120,6 @@ func (c *Application) Done(now time.Duration, reply any) {
 }
 
 func (c *Application) mayFailWith(command []string, code string) bool {
-	if c.work == LockingAndCounting && command[0] == "EVAL" && code == "CLUSTERDOWN" {
-		return c.allowed[KeysMove]
-	}
 	switch code {
 	case "OOM":
 		return c.work != LockingAndCounting && c.allowed[ServerIsFull]
@@ -134,8 +131,6 @@ func (c *Application) mayFailWith(command []string, code string) bool {
 		return c.work != LockingAndCounting
 	case "EXECABORT":
 		return command[0] == "EXEC"
-	case "ERR": // it may be what keeps a server from answering
-		return command[0] == "KEYS" || command[0] == "SCAN"
 	}
 	return false
 }

@@ -121,8 +121,6 @@ type Event int
 const (
 	// ServerIsFull explains OOM from the cache.
 	ServerIsFull Event = iota
-	// KeysMove explains CLUSTERDOWN for the release of a lock, because all scripts wait for the switch.
-	KeysMove
 	eventCount
 )
 
