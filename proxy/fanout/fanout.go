@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/backend"
 	"ringmain/resp"
 )
 
@@ -45,6 +46,8 @@ type Command struct {
 	Kind Kind
 	// Writes is set if the command can change data.
 	Writes bool
+	// InCache is set for a write that a cache sends again if it gets the error of an outage.
+	InCache bool
 	// Order has an element for each of the client's keys: the index of the part that has this key. It is needed if
 	// Kind is Values, and lets a cache repeat only the failed parts of a Sum.
 	Order []int32
@@ -148,21 +151,24 @@ func (p *Part) usable(kind Kind) bool {
 }
 
 // failureOf returns the error for the whole command. first is the index of the first part that has failed.
-func failureOf(writes bool, parts []Part, first int, kind Kind) string {
+func failureOf(cmd *Command, parts []Part, first int) string {
 	if i := slices.IndexFunc(parts, func(p Part) bool { return p.Unconfirmed }); i >= 0 {
 		first = i // the client must hear that a part may still be executed
 	}
 	text := parts[first].failure()
-	if !writes {
+	if !cmd.Writes {
 		return text
 	}
 	var executed []string // the servers that have executed their part, or may have
 	for i := range parts {
-		if p := &parts[i]; p.Uncertain || p.Failure == "" && p.usable(kind) {
+		if p := &parts[i]; p.Uncertain || p.Failure == "" && p.usable(cmd.Kind) {
 			executed = append(executed, p.Node)
 		}
 	}
 	if len(executed) == 0 {
+		if i := slices.IndexFunc(parts, func(p Part) bool { return p.Failure == "" && !backend.Unavailable(p.firstChunk()) }); i >= 0 && cmd.InCache {
+			return parts[i].failure() // such as OOM
+		}
 		return text
 	}
 	return "UNCERTAIN the command was or may have been executed in part, on " + strings.Join(executed, ", ") + ": " + text

@@ -116,6 +116,7 @@ func (m *Merge) partDone() {
 		if m.failures != nil {
 			m.reportFailures()
 		}
+		m.How.InCache = m.How.Writes && m.s.InCache(m.seq)
 		if m.Instead != nil {
 			m.emit(m.Instead(m.Parts))
 		} else if m.merging.Begin(m.emitter, &m.How, m.Parts); !m.merging.Step(SliceUnits) {

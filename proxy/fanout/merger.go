@@ -39,7 +39,7 @@ func (m *merger) Begin(emit func([]byte), cmd *Command, parts []Part) {
 		parts = withoutBusy(parts)
 	}
 	if first := firstFailure(parts, cmd.Kind); first >= 0 {
-		emit(redcon.AppendError(nil, failureOf(cmd.Writes, parts, first, cmd.Kind)))
+		emit(redcon.AppendError(nil, failureOf(cmd, parts, first)))
 		return
 	}
 	var line [32]byte

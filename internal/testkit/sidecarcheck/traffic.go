@@ -114,9 +114,7 @@ func (a *Audit) Sent(command []string) {
 		return
 	}
 	a.follow(command, func(e effect, d *delivery) {
-		// An MSET is repeated if a full server has refused one part, and the others were not sent. Executed still counts it.
-		mayRepeat := e.kind == reading || command[0] == "MSET" && a.allowed[ServerIsFull]
-		if d.sent++; !mayRepeat && d.sent > d.asked+d.spare {
+		if d.sent++; e.kind != reading && d.sent > d.asked+d.spare {
 			a.report(fmt.Errorf("%w: %q", ErrSentTwice, command))
 		}
 	})
