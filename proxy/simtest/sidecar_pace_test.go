@@ -286,7 +286,20 @@ func (r *pacedRun) runsASlowCommand() {
 	r.expectFalls(0)
 }
 
+// stallsUnused stalls a server for which no command waits, for less than unhurried probes need. A hang must still take it out.
+func (r *pacedRun) stallsUnused() {
+	r.slot = (r.slot + 1) % len(r.cache) // countFalls follows
+	unused := r.cache[r.slot]
+	for range 3 {
+		unused.Loop.Stall(2450 * time.Millisecond)
+		r.director.sleep(r.between(6*time.Second, 7*time.Second))
+	}
+	r.expectFalls(0)
+	r.outlast((*sidecarRun).hang, unused)
+}
+
 var (
+	unusedStall  = paceScene{sidecars: 5, play: (*pacedRun).stallsUnused}
 	pacedCrash   = paceScene{sidecars: 5, play: (*pacedRun).crashes}
 	pacedRestart = paceScene{sidecars: 5, play: (*pacedRun).restarts}
 	pacedHang    = paceScene{sidecars: 5, play: (*pacedRun).hangs}
@@ -335,6 +348,10 @@ func TestSlowCommandKeepsAServerInUseAlthoughOtherCommandsWait(t *testing.T) {
 	}
 }
 
+func TestStallForWhichNoCommandWaitsTakesAServerOutNoSooner(t *testing.T) {
+	explore(t, costlySeeds(2, 100), unusedStall.run)
+}
+
 // Without timeouts.reroute, no probe is hurried, as in 0.7.0.
 func TestShortStallsTakeAServerOutNoMoreOftenIfCommandsWait(t *testing.T) {
 	explore(t, costlySeeds(2, 100), impatientStutter.run)
@@ -365,6 +382,8 @@ func paceMutants() []sourceMutant {
 	)
 	return []sourceMutant{
 		{"a fleet hurries no probe", failures, "isAwaited := «hurries» &&", "false", pacedHang.run, errLongWait},
+		{"a hurried verdict counts although no command waits", failures, "return «hurries» && f.vigil", "false", unusedStall.run, errNeedlessFall},
+		{"the coordinator misses that commands wait", "pools/coordination/vigil.go", "«text == waitsWord»", "false", pacedHang.run, errLongWait},
 		{"a sole proxy hurries no probe", waits, "return «hurries» &&", "false", soleHang.run, errLongWait},
 		{"a short stall hurries the probes", failures, ">= «least-askInterval/8»", "askInterval / 2", impatientStutter.run, errNeedlessFall},
 		{"short stalls add up to a long one", waits, "«w.late.Load() >= w.since.Load()»", "true", soleStutter.run, errNeedlessFall},

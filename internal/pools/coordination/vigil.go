@@ -32,7 +32,13 @@ type Vigil struct {
 	askedClaims, readClaims time.Duration
 	witness                 int           // the slot that was asked last
 	hopeful                 time.Duration // see Patience
+	// waits is set while commands of this proxy wait. waited is the latest time at which those of any proxy were known to.
+	waits  bool
+	waited time.Duration
 }
+
+// waitsWord is among the claims of a cache's proxy while its commands wait for a server. Earlier releases ignore it.
+const waitsWord = "waits"
 
 // watched is what a Vigil knows about a server.
 type watched struct {
@@ -184,7 +190,30 @@ func (v *Vigil) ConnName() string {
 			words = append(words, strconv.Itoa(i))
 		}
 	}
+	if v.waits {
+		words = append(words, waitsWord)
+	}
 	return strings.Join(words, ",")
+}
+
+// SetWaiting says whether commands of this proxy wait for a server of a cache.
+func (v *Vigil) SetWaiting(waits bool, now time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.waits = waits; waits {
+		v.waited = now
+	}
+}
+
+// HarmsNobody reports whether the server in a slot has been silent for less than limit, and no proxy has shown waiting commands since then.
+func (v *Vigil) HarmsNobody(slot int, limit, now time.Duration) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if slot >= len(v.servers) {
+		return false
+	}
+	s := &v.servers[slot]
+	return s.inUse && v.silent(s, now) && now-s.heard < limit && v.waited <= s.heard
 }
 
 // Witness returns the address of a server whose CLIENT LIST the proxy must now pass to ReadClaims, or "". Only the coordinator
@@ -213,6 +242,7 @@ func (v *Vigil) Witness(decides, permitted bool, now time.Duration) string {
 // ReadClaims takes the reply to CLIENT LIST. Pass "" if the server refuses the command.
 func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 	var claimed [state.MaxSlots]bool
+	mayWait := clientList == ""
 	for line := range strings.Lines(clientList) {
 		if !strings.Contains(line, remote.ClaimPrefix) {
 			continue
@@ -220,6 +250,7 @@ func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 		for _, conn := range remote.ConnsIn(line) {
 			slots, ok := strings.CutPrefix(conn.Name, remote.ClaimPrefix)
 			for text := range strings.SplitSeq(slots, ",") {
+				mayWait = mayWait || ok && text == waitsWord && conn.Idle <= maxClaimIdle
 				if slot, err := strconv.ParseUint(text, 10, 16); ok && err == nil && slot < state.MaxSlots && conn.Idle <= maxClaimIdle {
 					claimed[slot] = true
 				}
@@ -228,7 +259,9 @@ func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.readClaims = now
+	if v.readClaims = now; mayWait {
+		v.waited = now
+	}
 	for i := range v.servers {
 		if s := &v.servers[i]; claimed[i] && v.silent(s, now) {
 			s.excused = now

@@ -85,6 +85,8 @@ func connectedClients(info string) int {
 func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
 	f.vigil.Update(p, f.lapse.since+f.stalls.Slack(now), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
+	_, commandsWait := f.polls.commands.Length(f.file(), now)
+	f.vigil.SetWaiting(commandsWait, now)
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}

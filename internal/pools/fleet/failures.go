@@ -114,7 +114,7 @@ func (f *Fleet) trustReturns(before, p *state.Plan) {
 // verdicts returns the servers that the controller must consider down. For a permit's time after a return, the votes in the store may be
 // older than that, so the coordinator must share them. mu must be locked.
 func (f *Fleet) verdicts() map[int]state.Condition {
-	down, now := f.unexcused(f.agreed), f.world.Clock()
+	down, now := f.withoutSilent(f.unexcused(f.agreed), f.isPremature), f.world.Clock()
 	maps.DeleteFunc(down, func(slot int, _ state.Condition) bool {
 		if slot < 0 || slot >= state.MaxSlots {
 			return false
@@ -123,6 +123,15 @@ func (f *Fleet) verdicts() map[int]state.Condition {
 		return returned > 0 && now-returned < fleetPermit && f.down[slot].IsZero()
 	})
 	return down
+}
+
+// isPremature reports whether only the hurry of their probes may have made the members find a server silent, and no command waits. They
+// cannot know that, because only the coordinator reads the claims.
+func (f *Fleet) isPremature(slot int, now time.Duration) bool {
+	_, hurries := rerouting.HurryAfter(f.file())
+	checks := f.file().Health
+	unhurried := time.Duration(checks.Fall)*time.Duration(max(checks.Interval, checks.Timeout)) + time.Duration(checks.Timeout)
+	return hurries && f.vigil.HarmsNobody(slot, unhurried, now)
 }
 
 // abandonCalls ends the controller's calls to the servers that have been found silent since the verdicts before. It could not take such a
