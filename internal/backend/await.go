@@ -71,7 +71,15 @@ func (c *Conn) reviewAwaited(now time.Duration) {
 		s.suspect(false)
 		s.logSlow(c.queue.len())
 	}
-	if c.deadlines.silent(now) && c.provesDead() {
+	if !c.deadlines.silent(now) {
+		return
+	}
+	if s.opt.Reroutes { // without the wait, the connection would be closed now, and its slow commands would excuse the server no longer
+		for p := c.queue.head; p < c.queue.tail; p++ {
+			c.uncountSlow(c.queue.at(p))
+		}
+	}
+	if c.provesDead() {
 		c.abort(reasonSilent, nil)
 	}
 }
