@@ -120,6 +120,39 @@ func TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated(t *testing.T) {
 	f.getsReplies("+OK", "*2", "$-1", "$3", "new")
 }
 
+func TestRepeatedWriteOfAnotherKeyCostsAnMGETNothing(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("SET @b 1", "MGET @a @up", "SET @up new")
+	f.expects(f.home(1), "MGET "+f.up, f.fill("SET @up new")).replies("*1\r\n$3\r\nold\r\n+OK\r\n")
+	f.expects(f.home(0), f.fill("SET @b 1"), "MGET "+f.a).replies(replyLoading)
+	f.failsOver()
+	f.expects(f.refuge, f.fill("SET @b 1"), "MGET "+f.a).replies("+OK\r\n*1\r\n$-1\r\n")
+	f.getsReplies("+OK", "*2", "$-1", "$3", "old", "+OK")
+}
+
+func TestServerThatDoesNotWaitCostsACacheNoRead(t *testing.T) {
+	f := forgetSceneOf(t, 65)
+	f.core.Backends[64].Wait = 0 // as in another pool; it shares a bit with server 0
+	f.send("GET @a", "PING")
+	f.loses(f.home(0), "GET "+f.a)
+	f.passes(3 * session.MaxPause)
+	f.expects(f.home(0), "GET "+f.a).replies("$-1\r\n")
+	f.getsReplies("$-1", "+PONG")
+}
+
+func TestCacheRepeatsNoWriteAfterOneThatFollowsAReload(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("SET @a 1")
+	reloaded := *f.core.Backends[0]
+	reloaded.Wait = 0
+	f.core.Backends[0] = &reloaded
+	f.send("SET @a 2")
+	f.expects(f.home(0), f.fill("SET @a 1"), f.fill("SET @a 2")).replies(replyLoading + "+OK\r\n")
+	f.passes(3 * session.MaxPause)
+	f.expectsNothing()
+	f.getsReplies("-LOADING ", "+OK")
+}
+
 func TestSilentServerCostsAPipelineOneLimit(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("GET @a")

@@ -27,8 +27,10 @@ type forgetScene struct {
 
 const forgetLimit = 10 * time.Second
 
-func newForgetScene(t *testing.T) *forgetScene {
-	f := &forgetScene{rerouteScene: newRerouteScene(t, 3)}
+func newForgetScene(t *testing.T) *forgetScene { return forgetSceneOf(t, 3) }
+
+func forgetSceneOf(t *testing.T, servers int) *forgetScene {
+	f := &forgetScene{rerouteScene: newRerouteScene(t, servers)}
 	f.core.Waits = true
 	for _, opt := range f.core.Backends {
 		opt.Wait, opt.Reroutes = forgetLimit, true
@@ -261,6 +263,16 @@ func (f *forgetScene) loses(p router.Place, requests ...string) {
 	w.h.Closed(io.EOF)
 }
 
+// losesUnsent closes the connection to a place before the kernel has accepted the latest requests.
+func (f *forgetScene) losesUnsent(p router.Place) {
+	for _, w := range f.conns {
+		if w.place == p && !w.closed {
+			w.closed, w.aborted = true, true
+			w.h.Closed(io.EOF)
+		}
+	}
+}
+
 func TestWriteStaysUncertainIfItsServerStaysInUse(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("SET @a 1")
@@ -365,6 +377,49 @@ func TestWaitsOfReadsAreCountedForTheServerThatHasFailed(t *testing.T) {
 			t.Errorf("server %d has the waits %v, want %v", number, s.Waited.Ends, want)
 		}
 	}
+}
+
+func TestWaitIsNotCountedForAServerThatSharesTheBit(t *testing.T) {
+	f := forgetSceneOf(t, 65)
+	f.core.Servers.Server(64).SetDown("does not answer")
+	f.send("GET @a")
+	f.loses(f.home(0), "GET "+f.a)
+	f.passes(3 * session.MaxPause)
+	f.expects(f.home(0), "GET "+f.a).replies("$-1\r\n")
+	if stats := f.core.Stats().Servers; stats[0].Waited.Ends[metric.WaitServed] != 1 {
+		t.Errorf("the server has the waits %v, and the other one %v", stats[0].Waited.Ends, stats[64].Waited.Ends)
+	}
+}
+
+func TestWaitOfACommandThatToleratesAnOutageIsCountedForItsServer(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("SCRIPT LOAD x")
+	for _, server := range []int{1, 2} {
+		f.expects(f.home(server), "SCRIPT LOAD x").replies("$40\r\n11f6ad8ec52a2984abaafd7c3b516503785c2072\r\n")
+	}
+	f.passes(time.Second)
+	f.announces()
+	f.getsReplies("$40", "11f6")
+	if stats := f.core.Stats().Servers; stats[0].Waited.Ends[metric.WaitServed] != 1 {
+		t.Errorf("the server has the waits %v, and the last one %v", stats[0].Waited.Ends, stats[2].Waited.Ends)
+	}
+}
+
+func TestUnsentWriteIsForgottenIfASplitWriteHasOvertakenIt(t *testing.T) {
+	f := newForgetScene(t)
+	f.send("GET @a")
+	f.expects(f.home(0), "GET "+f.a).replies("$-1\r\n")
+	f.gets("$-1\r\n")
+	f.sends(f.fill("SET @a 1\r\nDEL @a @up\r\n"))
+	f.losesUnsent(f.home(0))
+	f.announces()
+	f.expects(f.home(1), "DEL "+f.up).replies(":1\r\n")
+	f.reroutes()
+	f.confirms(0, f.a)
+	f.gets("+OK\r\n")
+	f.expects(f.refuge, "EXISTS "+f.a).replies(":0\r\n")
+	f.settle()
+	f.getsReplies(":1")
 }
 
 func TestRestartCostsNoCommandIfNoPlanReroutes(t *testing.T) {

@@ -55,7 +55,7 @@ func (r *rerouteScene) settle() {
 	r.Helper()
 	for range 8 {
 		for i := len(r.conns); i < len(r.loop.dialled); i++ {
-			w := &serverConn{h: r.loop.dialled[i], place: router.Place{Server: int32(r.loop.dialledTo[i][0] - 'a')}}
+			w := &serverConn{h: r.loop.dialled[i], place: router.Place{Server: []rune(r.loop.dialledTo[i])[0] - 'a'}}
 			w.keep = true
 			r.conns = append(r.conns, w)
 			w.h.Opened(&w.fakeConn, nil)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tidwall/redcon"
@@ -108,7 +109,7 @@ func (s *Session) overtakenOnKey(seq uint64) bool {
 		later := q.at(seq).kept
 		switch {
 		case later == nil:
-			if s.stoppedWaiting(k.servers) {
+			if !slices.Contains(s.Loop.Backends, k.options) { // since a reload, a command for the same server may have no copy
 				return true
 			}
 		case later.stalled && !later.uncertain, !later.mayWrite && !k.mayWrite, !keys.meets(k.text, later.text):

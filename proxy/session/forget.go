@@ -130,7 +130,7 @@ func (s *Session) doubtAbout(k *keptRequest) *doubt {
 func (s *Session) mayForget(seq uint64, earlier []*keptRequest) bool {
 	k := s.replies.at(seq).kept
 	d := k.doubt
-	if d == nil || d.failures == nil || !k.uncertain && len(k.text) > 0 || s.showsOlderValue(seq) {
+	if d == nil || d.failures == nil || s.showsOlderValue(seq) {
 		return false
 	}
 	var keys keySet
@@ -171,11 +171,15 @@ func (d *doubt) anyAtNewHome(by locate.Finder) bool {
 // failedServers returns those of a command's servers whose parts have failed, or all if that is not known. See serverBit.
 func (s *Session) failedServers(k *keptRequest) (set uint64) {
 	for number, server := range s.Loop.Servers.Servers() {
-		if slices.ContainsFunc(k.failures, func(f *backend.Failure) bool { return f != nil && f.Node == server.Name() }) {
+		if k.hasFailedAt(server) {
 			set |= serverBit(int32(number))
 		}
 	}
 	return cmp.Or(set&k.servers, k.servers)
+}
+
+func (k *keptRequest) hasFailedAt(server *backend.Server) bool {
+	return slices.ContainsFunc(k.failures, func(f *backend.Failure) bool { return f != nil && f.Node == server.Name() })
 }
 
 // hasRestarted reports whether conn leads to another process of a server than the one at which the repeated command has failed.

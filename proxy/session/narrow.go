@@ -44,19 +44,24 @@ func (s *Session) countValues(k *keptRequest, bytes int) {
 	s.CountCopy(bytes)
 }
 
-// narrow reduces a stalled read to the keys without a value, unless a write before it is going to be repeated. earlier has what precedes
-// it in the queue.
+// narrow reduces a stalled read to the keys without a value, unless a write before it is going to be repeated on one of the others.
+// earlier has what precedes it in the queue.
 func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
 	s := o.s
-	if k.arrived == nil || slices.ContainsFunc(earlier, func(e *keptRequest) bool { return e.mayWrite && !e.forgets }) {
+	if k.arrived == nil {
 		return
 	}
 	args := command.ArgumentsOf(nil, k.text)
-	missing := args[:1]
+	missing, known := args[:1], keySet{read: true, names: map[string]struct{}{}}
 	for i, element := range k.arrived {
 		if element == nil {
 			missing = append(missing, args[1+i])
+		} else {
+			known.names[string(args[1+i])] = struct{}{}
 		}
+	}
+	if slices.ContainsFunc(earlier, func(e *keptRequest) bool { return e.mayWrite && !e.forgets && known.meets(nil, e.text) }) {
+		return
 	}
 	text := resp.AppendCommand(nil, missing...)
 	s.CountCopy(len(text) - len(k.text))

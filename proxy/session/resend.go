@@ -201,7 +201,7 @@ func (s *Session) stall(k *keptRequest) {
 		k.since = s.Loop.Elapsed()
 	}
 	if k.culprit == nil {
-		k.culprit = s.likeliestServer(s.failedServers(k))
+		k.culprit = s.culpritOf(k)
 	}
 	o.began = min(o.began, k.since)
 	o.stalled++

@@ -15,7 +15,11 @@ func (s *Session) countWaited(sl *slot, took time.Duration) {
 	case k.culprit != nil:
 		k.culprit.CountWait(s.Loop.Elapsed()-k.since, waitEndOf(sl.result))
 	case took >= k.options.Request && !k.mayKeepBusy && !k.blocks: // the reply was awaited
-		if server := s.Loop.Servers.Latest().Server; server != nil && waitEndOf(sl.result) == metric.WaitServed {
+		server := s.likeliestServer(k.servers) // INFO, for one, also succeeds without a server
+		if server == nil || !server.Down() {
+			server = s.Loop.Servers.Latest().Server
+		}
+		if server != nil && waitEndOf(sl.result) == metric.WaitServed {
 			server.CountWait(took, metric.WaitServed)
 		}
 	}
@@ -27,6 +31,16 @@ func (o *outage) countWait(end metric.WaitEnd) {
 		o.culprit.CountWait(o.s.Loop.Elapsed()-o.since, end)
 		o.culprit = nil
 	}
+}
+
+// culpritOf returns the server that has failed a command, or else the likeliest one. Servers of other pools can share its bit.
+func (s *Session) culpritOf(k *keptRequest) *backend.Server {
+	for number, server := range s.Loop.Servers.Servers() {
+		if k.servers&serverBit(int32(number)) != 0 && k.hasFailedAt(server) {
+			return server
+		}
+	}
+	return s.likeliestServer(k.servers)
 }
 
 // likeliestServer is likeliest for the loop's servers. It returns nil if the set is empty.

@@ -10,6 +10,8 @@ func waitUnitMutants() []unitMutant {
 	return []unitMutant{
 		{"a cache repeats a write after a later one", waits, "s.abandoned, «s.overtakenOnKey(seq)»:", "false",
 			in + "TestRefusedWriteOfACacheIsNotExecutedAfterALaterOne", "is pending"},
+		{"a cache repeats a write after one that follows a reload", waits, "if «!slices.Contains(s.Loop.Backends, k.options)» {", "!slices.Contains(s.Loop.Backends, k.options) && false",
+			in + "TestCacheRepeatsNoWriteAfterOneThatFollowsAReload", "is pending"},
 		{"a repeated read can see a later write", waits, "k.avoids |= «later.servers & k.servers»", "0",
 			in + "TestReadIsNotRepeatedWhereALaterWriteMayHaveChangedItsKey", "pending are"},
 		{"a cache repeats an uncertain write", waits, "case «k.uncertain», len(k.text) == 0", "false",
@@ -18,7 +20,7 @@ func waitUnitMutants() []unitMutant {
 			in + "TestCommandIsNotRepeatedForTheAccountOfALaterLogin", "is pending"},
 		{"an MGET keeps values from before a repeated write", narrow, "return «e.mayWrite» && !e.forgets", "false",
 			in + "TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated", "pending are"},
-		{"an MGET is always repeated whole", narrow, "if «k.arrived == nil» ||", "true", in + "TestOnlyTheFailedPartOfAnMGETIsRepeated", "pending are"},
+		{"an MGET is always repeated whole", narrow, "if «k.arrived == nil» {", "true", in + "TestOnlyTheFailedPartOfAnMGETIsRepeated", "pending are"},
 		{"each command of a pipeline waits in vain", waits, "&& «!d.conn.Exhausted()»:", "true", in + "TestSilentServerCostsAPipelineOneLimit", "the client gets"},
 		{"the write of a client that has left is sent", waits, "o.s.abandoned = «true»", "false",
 			in + "TestWaitingWriteOfAClientThatHasLeftIsNotSent", "is pending"},
