@@ -34,10 +34,10 @@ var forgetScenes = []forgetScene{
 	{name: "SET", play: losesWrite("SET @ new")},
 	{name: "a split DEL", play: losesWrite("DEL @ a b c d")},
 	{name: "MSET beside a near cache", script: cacheScript{near: true}, play: losesWrite("MSET @ new")},
-	{name: "SET in another database", script: cacheScript{databases: twoDatabases}, play: func(s *cacheScene, c *sceneClient) bool {
+	{name: "SET in another database", script: cacheScript{databases: twoDatabases}, play: func(s *cacheScene, _ *sceneClient) bool {
 		s.database = 1
 		s.write(s.main)
-		c = s.connect(s.processes[0].address(1))
+		c := s.connect(s.processes[0].address(1))
 		c.send(s.getKey()...).succeeds()
 		return losesWrite("SET @ new")(s, c)
 	}},
