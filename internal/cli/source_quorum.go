@@ -29,7 +29,7 @@ type sidecarSetting struct {
 }
 
 var sidecarSettings = []sidecarSetting{
-	{"reroute-timeout", "RINGMAIN_REROUTE_TIMEOUT", "in a cache: the longest `DURATION` that a command waits for a server, or 0 to fail at once; by default 10s",
+	{"reroute-timeout", "RINGMAIN_REROUTE_TIMEOUT", "in a cache: the longest `DURATION` that a command waits for the reroute, or 0 to fail instead; by default 10s",
 		func(in *config.Inline, text string, _ bool) error {
 			limit, err := config.TypedLimit(text)
 			in.RerouteTimeout = &limit

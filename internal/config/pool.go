@@ -217,7 +217,8 @@ type PoolTimeouts struct {
 	// client's connection. This is only for pools with on_node_down: wait.
 	Wait Duration `yaml:"wait" reload:"live"`
 	// Reroute is the maximum time that a command [waits](caches.md#commands-wait) for a slow server, or until another one has taken
-	// over: 0s to 24h. Then the client gets an error, and with 0s at once. This is only for pools with on_node_down: reroute.
+	// over: 0s to 24h. Then the client gets an error. With 0s, only Connect and Request apply. This is only for pools with
+	// on_node_down: reroute.
 	Reroute Duration `yaml:"reroute" reload:"live"`
 }
 
