@@ -357,9 +357,14 @@ func lacksNotice(host *server) bool {
 	return !strings.HasPrefix(notice, host.RunID())
 }
 
-// awaitQuorum waits until the quorum has got over its latest fault.
+// awaitQuorum waits until the quorum has got over its latest fault. It also asks the servers, because a frozen sidecar knows of none.
 func (r *sidecarRun) awaitQuorum() {
-	r.awaitAll(func(p *sidecar) bool { return p.usesQuorum() && !slices.ContainsFunc(r.quorum, lacksIdentity) }, "does not use the whole quorum")
+	r.awaitAll(func(p *sidecar) bool { return p.usesQuorum() && !slices.ContainsFunc(r.quorum, cannotVote) }, "does not use the whole quorum")
+}
+
+func cannotVote(host *server) bool {
+	_, isQuarantined := host.Get(0, voting.QuarantineKey)
+	return isQuarantined || lacksIdentity(host)
 }
 
 func lacksIdentity(host *server) bool {
