@@ -81,12 +81,22 @@ func TestSearchOfAFleetOnlySucceedsIfARefugeHasVoidedTheRecord(t *testing.T) {
 			t.Errorf("after %q, KEYS gets %q", reply, got)
 		}
 	}
-	r := newRecordScene(t)
-	r.dirty = router.NewServerSet(1, 2)
-	r.follows(true)
-	r.sends("SCAN 0\r\n")
-	r.gets("-CLUSTERDOWN pool \"main\" cannot be searched while its refuges are being cleared: try again\r\n")
-	r.expectsNothing()
+}
+
+// A proxy with the next plan may already have written there.
+func TestSearchOfAFleetSkipsNoDirtyRefuge(t *testing.T) {
+	for _, dirty := range [][]int{{1}, {2}, {1, 2}} {
+		for _, recorded := range []bool{false, true} {
+			r := newRecordScene(t)
+			r.dirty = router.NewServerSet(dirty...)
+			r.follows(recorded)
+			for _, request := range []string{"SCAN 0", "KEYS *"} {
+				r.sends(request + "\r\n")
+				r.gets("-CLUSTERDOWN pool \"main\" cannot be searched while its refuges are being cleared: try again\r\n")
+			}
+			r.expectsNothing()
+		}
+	}
 }
 
 func TestSearchFailsWhileAServerIsOutButNotRerouted(t *testing.T) {

@@ -31,7 +31,7 @@ func newRecordScene(t *testing.T) *recordScene {
 
 func (r *recordScene) follows(recorded bool) {
 	uses := []servers.Use{{Down: "does not answer", Recorded: recorded}, {Address: "b"}, {Address: "c"}}
-	r.core.Servers.Follow(0, &servers.Plan{View: r.view(0), Uses: uses, Held: -1})
+	r.core.Servers.Follow(0, &servers.Plan{View: r.view(0), Uses: uses, Held: -1, Keeping: servers.Keeping{Shared: true}})
 	r.settle()
 }
 

@@ -53,7 +53,7 @@ func (q search) send(s *session.Session, cmd *command.Command, places router.Poo
 		return false
 	case parts > 1 && s.FailIfDown(parts, place):
 		return true
-	case len(records) > 0 && parts == q.parts:
+	case keepingOf(s).LacksRefuge, len(records) > 0 && parts == q.parts:
 		s.Fail("CLUSTERDOWN pool " + strconv.Quote(places.Pool) + " cannot be searched while its refuges are being cleared: try again")
 		return true
 	case places.Refuge != 0:

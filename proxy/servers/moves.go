@@ -20,6 +20,9 @@ type Keeping struct {
 	Layout uint64
 	// Shared is set in a fleet, and Rosters if each main refuge has a roster.
 	Shared, Rosters bool
+	// LacksRefuge is set while a fleet's rerouted keys wait for a dirty refuge. Other proxies may already use it, because the plan
+	// that calls it clean is not announced. Follow sets it.
+	LacksRefuge bool
 	// Next has the places of the keys after the switch that a fleet has announced, or is nil. Resting has the number of the server
 	// whose commands wait for the next plan of a fleet, if there is one. Follow sets both.
 	Next    *router.Snapshot
@@ -73,6 +76,7 @@ func (s *Set) keepingOf(pool router.Scope, p *Plan) Keeping {
 	if p.Next != nil && p.NextLayout != k.Layout {
 		k.Next = s.snapshot.WithListing(pool, p.Next).WithView(pool, p.NextView)
 	}
+	k.LacksRefuge = k.Shared && p.clearsRefuge()
 	k.FailedOver = s.onlyFailsOver(pool, p)
 	k.noteFailovers(p)
 	if p.Held >= 0 {

@@ -185,12 +185,17 @@ func (p *Plan) strands(slot int) bool {
 	if !v.Rerouted.Has(slot) {
 		return v.Out.Has(slot) && !p.Uses[slot].Pending
 	}
+	return !p.clearsRefuge()
+}
+
+// clearsRefuge reports whether rerouted keys wait for a dirty refuge.
+func (p *Plan) clearsRefuge() bool {
+	var isNeeded, isDirty bool
 	for i := range p.Uses {
-		if v.Dirty.Has(i) && !v.Out.Has(i) {
-			return false
-		}
+		isNeeded = isNeeded || p.View.Rerouted.Has(i)
+		isDirty = isDirty || p.View.Dirty.Has(i) && !p.View.Out.Has(i)
 	}
-	return true
+	return isNeeded && isDirty
 }
 
 // applyUse changes how the loop uses a server. It takes the server out, or connects to the server's process.

@@ -137,6 +137,8 @@ func absenceUnitMutants() []unitMutant {
 			"../proxy/TestSearchFailsWhileAServerIsOutButNotRerouted", "CLUSTERDOWN"},
 		{"a search trusts a return that is not complete", search, "if «awaitsView(s)» {", "false",
 			"../proxy/TestSearchWaitsForAReturnThatMayBeCancelled", "is pending"},
+		{"a search skips a refuge that other proxies use", search, "case «keepingOf(s).LacksRefuge»,", "false",
+			"../proxy/TestSearchOfAFleetSkipsNoDirtyRefuge", "CLUSTERDOWN"},
 		{"confirmed names outlast their plan", shared, "if «use.Recorded» {", "use.Recorded && s.records[server].known == nil",
 			"../proxy/TestFleetSendsANameOnlyUntilARefugeHasConfirmedIt", "EXISTS"},
 		{"only scripts that write void a record", "../proxy/scripts/plan.go", "plan.Unproven = «keys.Found» &&", "keys.Found && cmd.MayWrite()",
