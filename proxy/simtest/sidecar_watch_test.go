@@ -145,21 +145,49 @@ func (r *sidecarRun) watchSending(loop ioloop.Loop, address string, h ioloop.Han
 	if !slices.ContainsFunc(r.cache, func(host *server) bool { return host.Address() == address }) {
 		return h
 	}
-	var rest []byte
-	isOwn := false
-	return rewrite(func(b []byte) []byte {
-		for rest = append(rest, b...); ; {
-			n, _ := element(rest)
-			if n == 0 {
-				return b
-			}
-			has := func(text string) bool { return bytes.Contains(rest[:n], []byte(text)) }
-			if isOwn = isOwn || has("SETNAME") && isOwnConnection(string(rest[:n])); !isOwn && has("\r\n{") {
-				r.audit.Sent(stringsIn(history.Parse(rest[:n])))
-			}
-			rest = rest[n:]
+	w := &sendingWatch{audit: r.audit}
+	w.rewriter = rewriter{Handler: h, change: w.see}
+	return w
+}
+
+// sendingWatch tells the audit what a core writes to one connection.
+type sendingWatch struct {
+	rewriter
+	audit *sidecarcheck.Audit
+	isOwn bool
+	rest  []byte // the beginning of a command
+	// parsed counts the bytes of whole commands. ends has its value after each command in sent.
+	parsed int
+	ends   []int
+	sent   [][]string
+}
+
+func (w *sendingWatch) see(b []byte) []byte {
+	for w.rest = append(w.rest, b...); ; {
+		n, _ := element(w.rest)
+		if n == 0 {
+			return b
 		}
-	})(loop, address, h)
+		text := w.rest[:n]
+		w.rest, w.parsed = w.rest[n:], w.parsed+n
+		w.isOwn = w.isOwn || bytes.Contains(text, []byte("SETNAME")) && isOwnConnection(string(text))
+		if !w.isOwn && bytes.Contains(text, []byte("\r\n{")) {
+			command := stringsIn(history.Parse(text))
+			w.ends, w.sent = append(w.ends, w.parsed), append(w.sent, command)
+			w.audit.Sent(command)
+		}
+	}
+}
+
+// Closed takes back the commands whose ends the kernel has never got.
+func (w *sendingWatch) Closed(err error) {
+	accepted := w.parsed + len(w.rest) - w.Buffered()
+	for i, end := range w.ends {
+		if end > accepted {
+			w.audit.Unsent(w.sent[i])
+		}
+	}
+	w.Handler.Closed(err)
 }
 
 // cacheService is the worst that the clients of the cache have seen, apart from waits for a frozen sidecar.

@@ -120,6 +120,11 @@ func (a *Audit) Sent(command []string) {
 	})
 }
 
+// Unsent takes back a call of Sent, if the command has never left the proxy.
+func (a *Audit) Unsent(command []string) {
+	a.follow(command, func(_ effect, d *delivery) { d.sent-- })
+}
+
 // Executed is called when a server executes such a command.
 func (a *Audit) Executed(command []string) {
 	a.follow(command, func(e effect, d *delivery) {
