@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -105,6 +106,23 @@ func crashBeside(others func(r *sidecarRun, host *server) []*server) func(*sidec
 	}
 }
 
+// returnKillsCoordinators lets each coordinator die in the middle of a server's return, for longer than commands may wait.
+func returnKillsCoordinators(r *sidecarRun, host *server) {
+	r.startFleet(7) // so that some outlive the scene
+	restart := r.crash(host)
+	r.awaitReroute(host)
+	until := r.w.Now() + 14*time.Second
+	r.planned = func(plan *state.Plan) {
+		for _, p := range r.serving() {
+			if plan.Held() >= 0 && p.fleet().View().Decides && r.w.Now() < until {
+				r.chaos.After(0, p.kill)
+			}
+		}
+	}
+	restart()
+	r.awaitCache()
+}
+
 const noWait = 50 * time.Millisecond
 
 var outageScenes = []outageScene{
@@ -141,6 +159,7 @@ var outageScenes = []outageScene{
 	{name: "a crash beside a frozen sidecar", longest: 2 * time.Second, play: crashAfter(false, freezeSidecar)},
 	{name: "a crash beside a dead coordinator", longest: 6 * time.Second, play: crashAfter(true, (*sidecar).kill)},
 	{name: "a crash beside a frozen coordinator", longest: 6 * time.Second, play: crashAfter(true, freezeSidecar)},
+	{name: "a return that kills coordinators", longest: 11 * time.Second, mayFail: true, play: returnKillsCoordinators},
 	{name: "a second dead server", longest: noWait, mayFail: true, play: crashBeside(func(r *sidecarRun, host *server) []*server {
 		return []*server{r.cache[(slices.Index(r.cache, host)+1)%len(r.cache)]}
 	})},
@@ -188,6 +207,8 @@ func outageMutants() []sourceMutant {
 			scene("a cut from one sidecar"), errNoticed},
 		{"a proxy that thaws refuses commands", "pools/fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
 			scene("a crash beside a frozen sidecar"), errNoticed},
+		{"each new coordinator prolongs a hold", "pools/fleet/fleet.go", "|| «f.holdsTooLong(p, now)»)", "false",
+			scene("a return that kills coordinators"), errEndlessWait},
 		{"a lock waits for the switch of a move", "../proxy/sealing.go", "«s.isForQuorum(cmd, args)»:", "false",
 			withScripts((*sidecarRun).usesTheQuorumDuringASwitch), errLongWait},
 	}

@@ -18,6 +18,9 @@ type refusals struct {
 	// servers. gaveUp is set if these commands no longer wait, because the change takes too long, or because the proxy
 	// has no permit.
 	gaveUp bool
+	// heldSince is when a plan first held the server in the slot held. It is 0 once that server's keys have a place again.
+	held      int
+	heldSince time.Duration
 	// silentSince has, by slot, when this proxy's health checks found a server silent.
 	silentSince map[int]time.Duration
 }
@@ -37,6 +40,23 @@ func (f *Fleet) withoutNewSilences(own map[int]state.Condition, now time.Duratio
 		since[slot] = cmp.Or(before[slot], now)
 		return now-since[slot] < silenceGrace
 	})
+}
+
+// noteHold is called with each new plan.
+func (r *refusals) noteHold(p *state.Plan, now time.Duration) {
+	switch held := p.Held(); {
+	case held >= 0 && (held != r.held || r.heldSince == 0):
+		r.held, r.heldSince = held, now
+	case held < 0 && (r.held >= len(p.Servers) || p.Servers[r.held].Down == "" || p.Servers[r.held].Rerouted):
+		r.heldSince = 0
+	}
+}
+
+// holdsTooLong reports whether a cache's commands have waited long enough for one change. Each new coordinator begins it anew, with
+// another plan.
+func (f *Fleet) holdsTooLong(p *state.Plan, now time.Duration) bool {
+	limit := max(maxHold, time.Duration(f.file().MaxWait())) + 4*f.slack(now)
+	return !f.isDurable() && p.Held() >= 0 && now-f.refusals.heldSince > limit
 }
 
 // begin is called when event loops begin to use a new plan. It clears the reasons that no longer apply.
