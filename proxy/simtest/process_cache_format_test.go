@@ -102,6 +102,8 @@ func formatScripts() []cacheScript {
 			s.giveRoster(nodeD)
 			s.resize(4)
 		}},
+		{name: "a roster goes while the keys are counted", fleet: true, play: func(s *cacheScene) { s.joinAsRosterGoes(false) }},
+		{name: "a roster goes and comes while the keys are counted", fleet: true, play: func(s *cacheScene) { s.joinAsRosterGoes(true) }},
 		{name: "a roster in an unused refuge", fleet: true, play: func(s *cacheScene) {
 			s.giveRoster(nodeB)
 			s.run(time.Second)
@@ -191,6 +193,26 @@ func (s *cacheScene) giveRoster(server int) {
 	s.directly(server, refuge, "HSET", state.RosterKey, "gone", "former 1 1")
 }
 
+// joinAsRosterGoes adds a server that loses its only key, a roster, just after it has shown the number of its keys.
+func (s *cacheScene) joinAsRosterGoes(comesBack bool) {
+	s.giveRoster(nodeD)
+	host, step := s.servers[nodeD], 0
+	s.addRule(func(q query) []byte {
+		switch {
+		case q.to != nodeD || !q.isFromRerouter():
+		case step == 0 && q.is("EXISTS", state.RosterKey):
+			host.Remove(refuge, state.RosterKey)
+			step++
+		case step == 1 && q.is("DBSIZE") && comesBack:
+			host.Set(refuge, state.RosterKey, "stands for a roster")
+			step++
+		}
+		return nil
+	})
+	s.resize(4)
+	s.require("the roster has gone in time", step > 0)
+}
+
 func (s *cacheScene) hasRoster(server int) bool {
 	return s.servers[server].Has(refuge, state.RosterKey)
 }
@@ -244,6 +266,7 @@ func formatMutants() []sourceMutant {
 		row("the way back stays incomplete", rosters, "case «c.rosters == state.RostersEnd»:", "false", "the coordinator dies on the way back"),
 		row("a server leaves with its roster", topology+"attempt.go", "if «gone.state == up» && c.rosters", "false", "a server leaves"),
 		row("a roster is data", topology+"examine.go", "&& «c.mayHaveRosters()» {", "false", "a server has only a roster"),
+		row("a roster that has just come is data", rosters, "if «counts[0] != counts[2]» {", "false", "a roster goes and comes while the keys are counted"),
 		row("a roster ends rerouting", topology+"watch.go", "if «c.rosters != state.NoRosters» {", "false", "a roster in an unused refuge"),
 		row("a late roster ends rerouting", topology+"watch.go", "&& «c.rosters == state.NoRosters» {", "false", "a roster in an unused refuge"),
 	}

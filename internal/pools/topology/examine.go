@@ -178,7 +178,7 @@ func (c *Controller) findKeys(server int, g *findings) error {
 			return err
 		}
 		if database.Keys > own && database.Number == c.set.Refuge && c.mayHaveRosters() {
-			if database.Keys, err = c.keysBesideRoster(server, database.Keys); err != nil {
+			if database.Keys, err = c.keysBesideRoster(server); err != nil {
 				return err
 			}
 		}

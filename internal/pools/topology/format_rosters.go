@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,13 +168,17 @@ func (c *Controller) deleteRoster(i int) error {
 	return c.eraser(i, c.set.Refuge).Own(state.RosterKey)
 }
 
-// keysBesideRoster takes the number of keys that a server has just shown in its main refuge, and leaves out the roster. That can come
-// or go at any moment.
-func (c *Controller) keysBesideRoster(server int, shown int64) (int64, error) {
-	rosters, err := c.callInteger(server, c.set.Refuge, "EXISTS", state.RosterKey)
-	if err != nil || rosters == 0 {
-		return shown, err
+// keysBesideRoster counts the keys in a server's main refuge, without the roster. That can come or go at any moment.
+func (c *Controller) keysBesideRoster(server int) (int64, error) {
+	var counts [3]int64
+	for n, args := range [][]string{{"EXISTS", state.RosterKey}, {"DBSIZE"}, {"EXISTS", state.RosterKey}} {
+		var err error
+		if counts[n], err = c.callInteger(server, c.set.Refuge, args...); err != nil {
+			return 0, err
+		}
 	}
-	keys, err := c.callInteger(server, c.set.Refuge, "DBSIZE")
-	return max(shown, keys) - rosters, err
+	if counts[0] != counts[2] {
+		return 0, errors.New("its keys have changed while they were counted")
+	}
+	return counts[1] - counts[0], nil
 }
