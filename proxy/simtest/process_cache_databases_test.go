@@ -263,6 +263,7 @@ func delayedWriteInRefuge(s *cacheScene) {
 func clientInAnnouncedRefuge(s *cacheScene) {
 	s.setDatabases(twoDatabases)
 	s.until("the change is announced", func() bool { return strings.Contains(s.noticeOn(nodeA), `"change"`) })
+	s.evictRosters(nodeA, nodeB, nodeC) // so that the announcement lasts
 	s.run(500 * time.Millisecond)
 	c := s.connect(s.follower.address(0))
 	c.transmit(nil, "SELECT", fmt.Sprint(secondRefuge))
