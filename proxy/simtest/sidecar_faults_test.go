@@ -162,29 +162,40 @@ func (r *sidecarRun) restartAll(first *server) (end func()) {
 }
 
 // operate sends an operator's request to a random sidecar, and waits for the answer or the sidecar's end.
-func (r *sidecarRun) operate(what string, request func(context.Context, api.Operator) error) {
+func (r *sidecarRun) operate(what string, request func(context.Context, api.Operator) error) (isAnswered bool) {
 	r.awaitAll(func(*sidecar) bool { return true }, "")
-	p, ended := pickOne(r, r.serving()), false
+	p := pickOne(r, r.serving())
 	r.note("an operator asks %s to %s", p.host, what)
 	p.pace.Go(func() {
-		ctx, cancel := p.pace.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := p.pace.WithTimeout(context.Background(), orderPatience)
 		defer cancel()
 		r.note("the answer to %s is %v", what, request(ctx, p.pools.Operator()))
-		ended = true
+		isAnswered = true
 	})
-	for !ended && !p.pace.killed {
+	for !isAnswered && !p.pace.killed {
 		r.director.sleep(20 * time.Millisecond)
 	}
+	return isAnswered
+}
+
+const orderPatience = 10 * time.Second
+
+func (r *sidecarRun) plansADrain() bool {
+	p := r.plan
+	return p != nil && (p.Intent != nil || len(p.Vacated) > 0 || slices.ContainsFunc(p.Servers, func(s state.Planned) bool { return s.Drained }))
 }
 
 // drain may be refused, or completed by a later coordinator.
 func (r *sidecarRun) drain(host *server) (end func()) {
 	node := r.file.Pools["main"].Nodes[slices.Index(r.cache, host)].Name
-	r.operate("drain "+node, func(ctx context.Context, o api.Operator) error { return o.Drain(ctx, "main", node) })
+	isAnswered := r.operate("drain "+node, func(ctx context.Context, o api.Operator) error { return o.Drain(ctx, "main", node) })
+	for end := r.w.Now() + orderPatience; !isAnswered && !r.plansADrain() && r.w.Now() < end; { // the order can outlive its sidecar
+		r.director.sleep(20 * time.Millisecond)
+	}
 	return func() {
 		r.await(func() string {
 			r.operate("undrain "+node, func(ctx context.Context, o api.Operator) error { return o.Undrain(ctx, "main", node) })
-			if p := r.plan; p == nil || p.Intent == nil && len(p.Vacated) == 0 && !slices.ContainsFunc(p.Servers, func(s state.Planned) bool { return s.Drained }) {
+			if !r.plansADrain() {
 				return ""
 			}
 			r.director.sleep(500 * time.Millisecond)
