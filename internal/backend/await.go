@@ -74,7 +74,9 @@ func (c *Conn) reviewAwaited(now time.Duration) {
 	if !c.deadlines.silent(now) {
 		return
 	}
-	if s.opt.Reroutes { // without the wait, the connection would be closed now, and its slow commands would excuse the server no longer
+	// Without the wait, the connection would be closed, and its slow commands would excuse the server no longer. They get a part of the
+	// wait, because one of them may be why the earlier reply is late, and hurried probes decide sooner.
+	if s.opt.Reroutes && now-c.silentSince() >= s.opt.Wait/3 {
 		for p := c.queue.head; p < c.queue.tail; p++ {
 			c.uncountSlow(c.queue.at(p))
 		}
