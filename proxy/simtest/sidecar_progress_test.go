@@ -207,7 +207,7 @@ func outageMutants() []sourceMutant {
 			scene("a cut from one sidecar"), errNoticed},
 		{"a proxy that thaws refuses commands", "pools/fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
 			scene("a crash beside a frozen sidecar"), errNoticed},
-		{"each new coordinator prolongs a hold", "pools/fleet/fleet.go", "|| «f.holdsTooLong(p, now)»)", "false",
+		{"each new coordinator prolongs a hold", "pools/fleet/fleet.go", "«f.holdsTooLong(p, now)» ||", "false",
 			scene("a return that kills coordinators"), errEndlessWait},
 		{"a lock waits for the switch of a move", "../proxy/sealing.go", "«s.isForQuorum(cmd, args)»:", "false",
 			withScripts((*sidecarRun).usesTheQuorumDuringASwitch), errLongWait},

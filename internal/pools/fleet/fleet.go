@@ -342,7 +342,6 @@ func (f *Fleet) apply(ctx context.Context) {
 		}
 		f.trustReturns(f.applied.Swap(p), p)
 		f.since = f.world.Clock()
-		f.refusals.noteHold(p, f.since)
 		f.renewPermits() // the earlier permit may rest on an answer that no longer counts, so it must end before it is given back
 		f.giveBack(ctx, p)
 	}
@@ -381,7 +380,7 @@ func (f *Fleet) refuseUnusable(ctx context.Context, p *state.Plan) {
 	defer f.publishRefusals(own)
 	isLate := now-f.since > maxHold+4*f.slack(now)
 	f.unattended.review(p, f.heard, isLate, f.world.Now())
-	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(f.withoutNewSilences(own, now), p), isLate || f.holdsTooLong(p, now)) {
+	for _, i := range f.refusals.update(p, general, f.withUnconfirmed(f.withoutNewSilences(own, now), p), f.holdsTooLong(p, now) || isLate) {
 		reason := advice.Clause(advice.Subject{Pool: f.pool}, f.refusals.reasons[i])
 		f.host.OnLoops(ctx, func(s *proxyservers.Set) {
 			if reason == "" {

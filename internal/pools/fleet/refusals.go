@@ -18,9 +18,7 @@ type refusals struct {
 	// servers. gaveUp is set if these commands no longer wait, because the change takes too long, or because the proxy
 	// has no permit.
 	gaveUp bool
-	// heldSince is when a plan first held the server in the slot held. It is 0 once that server's keys have a place again.
-	held      int
-	heldSince time.Duration
+	hold   hold
 	// silentSince has, by slot, when this proxy's health checks found a server silent.
 	silentSince map[int]time.Duration
 }
@@ -42,21 +40,33 @@ func (f *Fleet) withoutNewSilences(own map[int]state.Condition, now time.Duratio
 	})
 }
 
-// noteHold is called with each new plan.
-func (r *refusals) noteHold(p *state.Plan, now time.Duration) {
-	switch held := p.Held(); {
-	case held >= 0 && (held != r.held || r.heldSince == 0):
-		r.held, r.heldSince = held, now
-	case held < 0 && (r.held >= len(p.Servers) || p.Servers[r.held].Down == "" || p.Servers[r.held].Rerouted):
-		r.heldSince = 0
-	}
-}
-
-// holdsTooLong reports whether a cache's commands have waited long enough for one change. Each new coordinator begins it anew, with
-// another plan.
+// holdsTooLong reports whether a cache's commands have waited long enough for one drain or return. Each new coordinator begins that
+// anew, with another plan. Call it with each plan, and in each round.
 func (f *Fleet) holdsTooLong(p *state.Plan, now time.Duration) bool {
 	limit := max(maxHold, time.Duration(f.file().MaxWait())) + 4*f.slack(now)
-	return !f.isDurable() && p.Held() >= 0 && now-f.refusals.heldSince > limit
+	return f.refusals.hold.length(p, now) > limit && !f.isDurable()
+}
+
+// hold is a series of plans that hold the server in one slot. It ends when its keys have a place, or after a pause of maxHold.
+type hold struct {
+	slot        int
+	first, last time.Duration // 0 if there is none
+}
+
+// length returns for how long plans have held the server that p holds, or 0.
+func (h *hold) length(p *state.Plan, now time.Duration) time.Duration {
+	slot := p.Held()
+	if slot < 0 {
+		if h.slot >= len(p.Servers) || p.Servers[h.slot].Down == "" || p.Servers[h.slot].Rerouted {
+			*h = hold{}
+		}
+		return 0
+	}
+	if h.first == 0 || slot != h.slot || now-h.last > maxHold {
+		*h = hold{slot: slot, first: now}
+	}
+	h.last = now
+	return now - h.first
 }
 
 // begin is called when event loops begin to use a new plan. It clears the reasons that no longer apply.

@@ -3,6 +3,7 @@ package fleet
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"ringmain/internal/pools/state"
 )
@@ -38,6 +39,34 @@ func TestServersAreRefusedOnlyWhileThereIsAReason(t *testing.T) {
 		r.update(step.plan, state.Condition{Code: step.general}, step.down, step.late)
 		if got := []state.Code{r.reasons[0].Code, r.reasons[1].Code, r.reasons[2].Code}; !slices.Equal(got, step.want) {
 			t.Errorf("%s: %q, want %q", step.what, got, step.want)
+		}
+	}
+}
+
+func TestAttemptsAtOneReturnCountAsOneHold(t *testing.T) {
+	out, rerouted := state.Planned{Down: "is down"}, state.Planned{Down: "is down", Rerouted: true}
+	plan := func(server state.Planned) *state.Plan { return &state.Plan{Servers: []state.Planned{server, out}} }
+	holding := func(slot int) *state.Plan {
+		p := plan(out)
+		p.Change = &state.Change{Server: slot, Next: []state.Planned{{}, {}}}
+		return p
+	}
+	for name, test := range map[string]struct {
+		between     *state.Plan
+		pause, want time.Duration
+	}{
+		"the same hold":     {holding(0), time.Second, 2 * time.Second},
+		"no place":          {plan(out), time.Second, 2 * time.Second},
+		"no place for long": {plan(out), maxHold, 0},
+		"a refuge":          {plan(rerouted), time.Second, 0},
+		"a return":          {plan(state.Planned{}), time.Second, 0},
+		"another server":    {holding(1), time.Second, 0},
+	} {
+		var h hold
+		h.length(holding(0), time.Hour)
+		h.length(test.between, time.Hour+test.pause)
+		if got := h.length(holding(0), time.Hour+2*test.pause); got != test.want {
+			t.Errorf("%s: the hold has lasted %v, want %v", name, got, test.want)
 		}
 	}
 }
