@@ -306,17 +306,26 @@ func TestWriteInARefugeIsCompletedOnTheServerThatHasReturned(t *testing.T) {
 }
 
 func TestWriteIsNotAcknowledgedBeforeAReplyWithAnOlderValue(t *testing.T) {
-	f := newForgetScene(t)
-	f.send("MSET @a 1 @up 1")
-	f.loses(f.home(0), "MSET "+f.a+" 1")
-	f.passes(2 * session.MaxPause)
-	f.send("GET @a")
-	f.expects(f.home(0), "GET "+f.a).replies("$3\r\nold\r\n")
-	f.announces()
-	f.expects(f.home(1), "MSET "+f.up+" 1").replies("+OK\r\n")
-	f.reroutes()
-	if got := f.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") || !strings.HasSuffix(got, "old\r\n") {
-		t.Errorf("the client got %q", got)
+	for _, wait := range []time.Duration{forgetLimit, 0} { // after a reload to 0, no copy of the read is kept
+		f := newForgetScene(t)
+		f.send("MSET @a 1 @up 1")
+		f.loses(f.home(0), "MSET "+f.a+" 1")
+		f.passes(2 * session.MaxPause)
+		if wait == 0 {
+			for i, opt := range f.core.Backends {
+				reloaded := *opt
+				reloaded.Wait = wait
+				f.core.Backends[i] = &reloaded
+			}
+		}
+		f.send("GET @a")
+		f.expects(f.home(0), "GET "+f.a).replies("$3\r\nold\r\n")
+		f.announces()
+		f.expects(f.home(1), "MSET "+f.up+" 1").replies("+OK\r\n")
+		f.reroutes()
+		if got := f.client.takeOutput(); !strings.HasPrefix(got, "-UNCERTAIN ") || !strings.HasSuffix(got, "old\r\n") {
+			t.Errorf("with a limit of %v, the client got %q", wait, got)
+		}
 	}
 }
 

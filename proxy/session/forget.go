@@ -147,6 +147,9 @@ func (s *Session) showsOlderValue(seq uint64) bool {
 	var keys keySet
 	for seq++; seq != q.tail; seq++ {
 		later := q.at(seq).kept
+		if later == nil && !slices.Contains(s.Loop.Backends, k.options) { // see overtakenOnKey
+			return true
+		}
 		if later == nil || later.stalled || !keys.meets(k.text, later.text) {
 			continue
 		}
