@@ -67,6 +67,8 @@ type sidecarRun struct {
 	story         []string // see note
 	failure       error    // see abort
 	settled       bool     // see awaitSettled
+	// quorumStruck is when the storm has begun its latest fault of the quorum.
+	quorumStruck time.Duration
 
 	pause   time.Duration     // the longest between two commands of an application to the cache
 	plan    *state.Plan       // the latest one that a server has got; see noticed
@@ -236,7 +238,7 @@ func (r *sidecarRun) connect(p *sidecar, logic sidecarcheck.Client, think func()
 	}
 	c.done = func(args []string, reply []byte) {
 		r.w.Logf(p.host, "answers %q with %q", args, reply)
-		if mustSucceed && !p.wasTroubledAt(sent) && reply != nil && resp.IsError(reply) {
+		if mustSucceed && !p.wasTroubledAt(sent) && reply != nil && resp.IsError(reply) && !r.hasLostAGrant(sent, reply) {
 			r.abort(fmt.Errorf("%w: %s answers %q with %q", errNeedlessRefusal, p.host, args, reply))
 		}
 		if reply == nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	realfleet "ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/state"
@@ -35,6 +36,11 @@ func (r *sidecarRun) mustSucceed(args []string) bool {
 		return false
 	}
 	return args[0] == "INCR" && strings.HasPrefix(args[1], "counter:") || args[0] == "RINGMAIN.LOCK" || args[0] == "SET" && strings.HasPrefix(args[1], "lock:")
+}
+
+// hasLostAGrant reports whether a server may have failed between granting a lock and storing its number. Only two may have had the lock.
+func (r *sidecarRun) hasLostAGrant(sent time.Duration, reply []byte) bool {
+	return r.quorumStruck >= sent && strings.HasPrefix(string(reply), "-NOQUORUM the fencing number could not be stored")
 }
 
 // awaitMembers waits until as many sidecars act as members as max_members allows.

@@ -147,6 +147,8 @@ func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery
 		r.director.sleep(r.between(0, 2*time.Second))
 		if slices.Contains(r.cache, host) {
 			r.leaveWritesUnderWay(host)
+		} else {
+			r.quorumStruck = r.w.Now()
 		}
 		end := faults[rng.IntN(len(faults))](r, host)
 		if rng.IntN(2) == 0 {
