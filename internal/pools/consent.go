@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/cost"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
 )
@@ -25,11 +26,11 @@ type consents struct {
 // consent is what this process knows about the confirmations of a pool.
 type consent struct {
 	// layout is what an operator has confirmed here at the time given, or "" once that has ended. number is that of its notes, which
-	// went to the servers at addresses.
-	layout    string
-	given     time.Time
-	number    int
-	addresses []string
+	// went to the servers of givenOn.
+	layout  string
+	given   time.Time
+	number  int
+	givenOn course
 	// goal is the layout of the latest Permit. reviewed is the course for which the consent was last reviewed.
 	goal     string
 	reviewed course
@@ -39,6 +40,14 @@ type consent struct {
 type course struct {
 	inUse, file, goal string
 	addresses         []string // of the servers in use
+	access            *direct.Access
+}
+
+// askable returns the addresses of c, except those that have lost their own login in a later Access. They would get the pool's password.
+func (c course) askable(later *direct.Access) []string {
+	return slices.DeleteFunc(slices.Clone(c.addresses), func(address string) bool {
+		return c.access.At(address).OwnAuth && !later.At(address).OwnAuth
+	})
 }
 
 func (c course) equal(other course) bool {
@@ -68,7 +77,7 @@ func (all *consents) get(pool string) consent { return all.update(pool, func(*co
 // course returns the present course of the pool.
 func (p *pool) course() course {
 	file := state.Fingerprint(rerouting.LayoutOf(p.file()))
-	c := course{inUse: file, file: file, goal: p.all.together.consents.get(p.name).goal}
+	c := course{inUse: file, file: file, goal: p.all.together.consents.get(p.name).goal, access: p.access.Load()}
 	if p.rerouter != nil {
 		c.inUse = state.Fingerprint(p.rerouter.Layout())
 	}
@@ -100,10 +109,10 @@ func (p *pool) readConfirmations(ctx context.Context, now course, layouts ...str
 		return found, nil, errors.New("no server is in use")
 	}
 	own := p.all.together.consents.get(p.name)
-	addresses = slices.Concat(now.addresses, own.reviewed.addresses, own.addresses)
+	addresses = slices.Concat(now.addresses, own.reviewed.askable(now.access), own.givenOn.askable(now.access))
 	slices.Sort(addresses)
 	addresses = slices.Compact(addresses)
-	found, err = cost.ReadConfirmations(ctx, p.access.Load(), addresses, p.all.world.Now(), p.name, layouts...)
+	found, err = cost.ReadConfirmations(ctx, now.access, addresses, p.all.world.Now(), p.name, layouts...)
 	return found, addresses, err
 }
 
@@ -119,10 +128,10 @@ func (p *pool) giveConsent(ctx context.Context, to state.Layout) {
 		err = errors.New("the pool has had too many confirmations within two days")
 	}
 	p.all.together.consents.update(p.name, func(c *consent) {
-		c.layout, c.given, c.number, c.addresses, c.reviewed = layout, given, number, now.addresses, now
+		c.layout, c.given, c.number, c.givenOn, c.reviewed = layout, given, number, now, now
 	})
 	if err == nil {
-		err = cost.WriteNotes(ctx, p.access.Load(), now.addresses, given, cost.Confirmation(p.name, number, layout))
+		err = cost.WriteNotes(ctx, now.access, now.addresses, given, cost.Confirmation(p.name, number, layout))
 	}
 	if err != nil {
 		p.log.Warn("the confirmation may only count on this proxy, until it restarts", "cause", err)
@@ -176,14 +185,14 @@ func (p *pool) reviewConsent(ctx context.Context) {
 		return
 	}
 	if found.Open && now.ends(earlier, found.IsOpenFor) {
-		p.noteEnd(ctx, addresses, found.Latest)
+		p.noteEnd(ctx, now.access, addresses, found.Latest)
 	}
 	p.all.together.consents.update(p.name, func(c *consent) {
 		if isOvertaken(*c) {
 			return
 		}
 		if c.reviewed = now; c.layout == "" {
-			c.addresses = nil
+			c.givenOn = course{}
 		}
 	})
 }
@@ -194,13 +203,14 @@ func (p *pool) endConsent(ctx context.Context) {
 		return
 	}
 	p.all.together.consents.update(p.name, func(c *consent) { c.layout = "" })
-	if found, addresses, _ := p.readConfirmations(ctx, p.course()); found.Open {
-		p.noteEnd(ctx, addresses, found.Latest)
+	now := p.course()
+	if found, addresses, _ := p.readConfirmations(ctx, now); found.Open {
+		p.noteEnd(ctx, now.access, addresses, found.Latest)
 	}
 }
 
-func (p *pool) noteEnd(ctx context.Context, addresses []string, number int) {
-	if err := cost.ConfirmationEnded(p.name, number).Write(ctx, p.access.Load(), addresses, p.all.world.Now()); err != nil {
+func (p *pool) noteEnd(ctx context.Context, a *direct.Access, addresses []string, number int) {
+	if err := cost.ConfirmationEnded(p.name, number).Write(ctx, a, addresses, p.all.world.Now()); err != nil {
 		p.log.Debug("a server has not learnt that a confirmation has ended", "cause", err) // any other server tells it
 	}
 }

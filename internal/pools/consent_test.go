@@ -2,6 +2,7 @@ package pools
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -113,5 +114,32 @@ func TestReviewSparesAConsentThatOvertakesIt(t *testing.T) {
 	}
 	if review.Wait(); !p.hasConsent(t.Context(), s.layout(2)) {
 		t.Error("an earlier review has ended the consent")
+	}
+}
+
+func TestConsentKeepsThePoolsPasswordFromAServerThatHasLeft(t *testing.T) {
+	s := &consentScene{t: t, servers: []*redistest.Server{redistest.Start(t, "requirepass", "of-pool"), redistest.Start(t, "requirepass", "own")}}
+	leaving := s.servers[1]
+	const login = "    auth: {password: of-pool}\n"
+	entry := fmt.Sprintf("    addresses: [{address: '%s', auth: {password: own}}]\n", leaving.Addr())
+	s.all = runPoolsFor(t, s.text(2)+login+entry, idleClients{})
+	s.awaitLayout(2)
+	before := s.pool().course()
+	reload(t, s.all, s.text(1)+login+entry)
+	s.awaitLayout(1)
+	ask := func() []string { // like a review that is the first since the server has left
+		s.all.together.consents.update("main", func(c *consent) { c.reviewed, c.givenOn = before, before })
+		_, asked, err := s.pool().readConfirmations(t.Context(), s.pool().course())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return asked
+	}
+	if asked := ask(); !slices.Contains(asked, leaving.Addr()) {
+		t.Errorf("asked %v, but not the server that has left and still has its entry", asked)
+	}
+	reload(t, s.all, s.text(1)+login)
+	if asked := ask(); slices.Contains(asked, leaving.Addr()) {
+		t.Errorf("asked %v, including the server whose entry is removed", asked)
 	}
 }

@@ -120,6 +120,8 @@ func unitMutants() []unitMutant {
 			"TestConsentEndsWithItsChange", "outlasts a change that is replaced"},
 		{"a review ends a later consent", consent, "return «!c.given.Equal(before.given)» }", "false",
 			"TestReviewSparesAConsentThatOvertakesIt", "an earlier review has ended the consent"},
+		{"a server that has left gets the pool's password", consent, "return «c.access.At(address).OwnAuth» &&", "false",
+			"TestConsentKeepsThePoolsPasswordFromAServerThatHasLeft", "whose entry is removed"},
 
 		// Doubt decides nothing.
 		{"a question is asked only once", "pools/topology/doubt.go", "&& «c.world.Now().Before(giveUp)» &&", "false",
