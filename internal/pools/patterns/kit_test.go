@@ -120,6 +120,8 @@ type scene struct {
 	unadopted, noticed []string
 	// afterSearch is called once, when the second server has been searched.
 	afterSearch func()
+	// listDelay delays the next CLIENT LIST.
+	listDelay time.Duration
 
 	keepsPermits, refusesPlans, failsSearch, failsList, failsQuorum, isFew bool
 }
@@ -226,6 +228,11 @@ func (s *scene) StorePatterns(p *state.Patterns) bool {
 }
 
 func (s *scene) ClientList(_ context.Context, slot int) (string, error) {
+	unlock := s.lock()
+	delay := s.listDelay
+	s.listDelay = 0
+	unlock()
+	time.Sleep(delay)
 	defer s.lock()()
 	switch {
 	case slot == 0:

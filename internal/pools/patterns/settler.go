@@ -47,7 +47,7 @@ type candidate struct {
 type search struct {
 	plan     *state.Plan
 	patterns []state.Pattern
-	began    time.Duration
+	took     time.Duration // valid once isDone is set
 	cancel   context.CancelFunc
 	ended    <-chan struct{}
 	isDone   atomic.Bool
@@ -132,11 +132,13 @@ func (s *settler) review(ctx context.Context, list []state.Pattern, c *census, h
 
 func (s *settler) begin(ctx context.Context, list []state.Pattern, plan *state.Plan) {
 	ctx, cancel := context.WithCancel(ctx)
-	x := &search{plan: plan, patterns: list, began: s.world.Clock(), cancel: cancel}
+	x := &search{plan: plan, patterns: list, cancel: cancel}
 	x.heldFor, x.hasEndless = make([]time.Duration, len(list)), make([]bool, len(list))
 	x.counters = make([]counterSearch, len(list))
 	x.ended = s.world.Go(func() {
+		began := s.world.Clock()
 		x.run(ctx, s.world, s.fleet)
+		x.took = s.world.Clock() - began
 		x.isDone.Store(true)
 	})
 	s.search = x
@@ -209,7 +211,7 @@ func (s *settler) conclude(list []state.Pattern) {
 		default:
 			list[i].Stage = state.StageSettled
 		}
-		c.due = now + max(pause, restFactor*(now-x.began))
+		c.due = now + max(pause, restFactor*x.took)
 	}
 }
 

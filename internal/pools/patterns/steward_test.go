@@ -44,6 +44,16 @@ func TestOrdinaryHolderDelaysOnlyItsOwnPattern(t *testing.T) {
 	})
 }
 
+func TestPauseAfterASearchLeavesOutTheWaitForItsReview(t *testing.T) {
+	play(t, func(s *scene) {
+		const delay = 3 * time.Second
+		s.afterSearch = func() { s.plan.Moved, s.listDelay = s.plan.Moved+1, delay }
+		if s.after(2*soon+delay, settled); s.searches != 2 {
+			s.Errorf("%d searches, want 2", s.searches)
+		}
+	})
+}
+
 func TestHolderOfUnknownDurationCountsForTheLifeOfALock(t *testing.T) {
 	for name, hide := range map[string]func(*scene){
 		"no TTL":        func(s *scene) { s.keys["lock:1"] = time.Time{} },
