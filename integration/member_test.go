@@ -20,10 +20,10 @@ type pageStep struct {
 	prints  []string
 }
 
-// stepsOfSection returns the commands in docs/sidecar.md from a heading up to the next one.
-func stepsOfSection(t *testing.T, heading string, replace *strings.Replacer) (steps []pageStep) {
+// stepsOfSection returns the commands in a page of docs from a heading up to the next one.
+func stepsOfSection(t *testing.T, name, heading string, replace *strings.Replacer) (steps []pageStep) {
 	t.Helper()
-	page, err := os.ReadFile("../docs/sidecar.md")
+	page, err := os.ReadFile("../docs/" + name)
 	succeed(t, err)
 	_, section, _ := strings.Cut(string(page), heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
@@ -75,7 +75,7 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 
 	var member *envProxy
 	variables := map[string]string{}
-	for _, step := range stepsOfSection(t, "## From sidecars to a fleet", strings.NewReplacer(places...)) {
+	for _, step := range stepsOfSection(t, "fleet.md", "## From sidecars to a fleet", strings.NewReplacer(places...)) {
 		switch words := strings.Fields(step.command); {
 		case words[0] == "export" && len(words) == 2:
 			name, value, _ := strings.Cut(words[1], "=")

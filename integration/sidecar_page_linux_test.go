@@ -27,7 +27,7 @@ func TestFirstScreenOfTheSidecarsPageWorksAsItIs(t *testing.T) {
 		pairs = append(pairs, port, free)
 	}
 	ports := strings.NewReplacer(pairs...)
-	steps := stepsOfSection(t, "# Run sidecars", ports)
+	steps := stepsOfSection(t, "sidecar.md", "# Run sidecars", ports)
 	if len(steps) < 10 {
 		t.Fatalf("only these steps found: %v", steps)
 	}
