@@ -28,7 +28,8 @@ type Source struct {
 	kind      atomic.Int32
 	site      advice.Site
 
-	sidecarValues map[string][]string // as typed, by the name of the flag
+	sidecarValues   map[string][]string // as typed, by the name of the flag
+	sidecarSwitches map[string]*bool    // by the name of the flag
 
 	serves          bool   // the command is serve
 	isInstalled     bool   // findInstalled has chosen file

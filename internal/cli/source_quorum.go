@@ -10,15 +10,15 @@ import (
 	"ringmain/internal/config"
 )
 
-// This file reads the flags and variables for rerouting, transactions, locks and counters.
+// This file reads the flags and variables for rerouting, keys that are used together, locks and counters.
 
 var (
 	// quorumFlags decide what the servers of a quorum store.
 	quorumFlags = []string{"quorum", "locks", "counters", "max-ttl", "databases"}
 	// sidecarFlags are all flags of this file, and sidecarVariables their variables.
-	sidecarFlags     = append([]string{"reroute", "reroute-timeout", "split-transactions"}, quorumFlags...)
+	sidecarFlags     = append([]string{"reroute", "reroute-timeout", "split-transactions", "strict-keys", "allow-del", "default-ttl"}, quorumFlags...)
 	sidecarVariables = []string{"RINGMAIN_REROUTE", "RINGMAIN_QUORUM", "RINGMAIN_LOCKS", "RINGMAIN_COUNTERS", "RINGMAIN_MAX_TTL", "RINGMAIN_DATABASES",
-		"RINGMAIN_SPLIT_TRANSACTIONS", "RINGMAIN_REROUTE_TIMEOUT"}
+		"RINGMAIN_SPLIT_TRANSACTIONS", "RINGMAIN_REROUTE_TIMEOUT", "RINGMAIN_STRICT_KEYS", "RINGMAIN_ALLOW_DEL", "RINGMAIN_DEFAULT_TTL"}
 )
 
 // sidecarSetting is a flag with a value, and the variable that it overrides.
@@ -52,12 +52,32 @@ var sidecarSettings = []sidecarSetting{
 			in.MaxTTL, err = config.TypedDuration(text)
 			return err
 		}},
+	{"default-ttl", "RINGMAIN_DEFAULT_TTL", "with --quorum: the `DURATION` of a lock that is taken without a TTL; by default 0, which refuses that",
+		func(in *config.Inline, text string, _ bool) (err error) {
+			in.DefaultTTL, err = config.TypedLimit(text)
+			return err
+		}},
 	{"databases", "RINGMAIN_DATABASES", "the `NUMBERS` of the databases for --reroute and --quorum; by default 0,1",
 		func(in *config.Inline, text string, _ bool) error {
 			numbers, err := config.TypedNumbers(text)
 			in.Databases = append(in.Databases, numbers...)
 			return err
 		}},
+}
+
+// sidecarSwitches are the flags that need no value, with the variables that they override.
+var sidecarSwitches = []struct {
+	flag, variable, usage string
+	set                   func(in *config.Inline, isOn bool)
+}{
+	{"reroute", "RINGMAIN_REROUTE", "with --quorum: use the nodes as a cache, which reroutes around a dead one and may delete any of their keys",
+		func(in *config.Inline, isOn bool) { in.Reroute = isOn }},
+	{"split-transactions", "RINGMAIN_SPLIT_TRANSACTIONS", "instead of a file: accept a MULTI with keys on several servers, atomic only for each",
+		func(in *config.Inline, isOn bool) { in.SplitTransactions = isOn }},
+	{"strict-keys", "RINGMAIN_STRICT_KEYS", "instead of a file: refuse to use keys with different hash tags together, as a Redis Cluster does",
+		func(in *config.Inline, isOn bool) { in.StrictKeys = isOn }},
+	{"allow-del", "RINGMAIN_ALLOW_DEL", "with --quorum: let DEL release a lock, even that of another client",
+		func(in *config.Inline, isOn bool) { in.AllowDel = isOn }},
 }
 
 // addAll appends values to a list. If there are none, it returns the complaint.
@@ -71,10 +91,10 @@ func addAll(list *[]string, values []string, complaint string) error {
 
 // defineSidecarFlags defines sidecarFlags. Their values are parsed later, because package flag would repeat a password in its error.
 func (s *Source) defineSidecarFlags(f *Flags) {
-	f.BoolVar(&s.inline.Reroute, "reroute", false,
-		"with --quorum: use the nodes as a cache, which reroutes around a dead one and may delete any of their keys (RINGMAIN_REROUTE)")
-	f.BoolVar(&s.inline.SplitTransactions, "split-transactions", false,
-		"instead of a file: accept a MULTI with keys on several servers, atomic only for each (RINGMAIN_SPLIT_TRANSACTIONS)")
+	s.sidecarSwitches = map[string]*bool{}
+	for _, setting := range sidecarSwitches {
+		s.sidecarSwitches[setting.flag] = f.Bool(setting.flag, false, fmt.Sprintf("%s (%s)", setting.usage, setting.variable))
+	}
 	s.sidecarValues = map[string][]string{}
 	for _, setting := range sidecarSettings {
 		f.Func(setting.flag, fmt.Sprintf("%s (%s)", setting.usage, setting.variable), func(text string) error {
@@ -84,23 +104,18 @@ func (s *Source) defineSidecarFlags(f *Flags) {
 	}
 }
 
-// readSwitch sets value from a variable, unless that is empty or its flag is given.
-func readSwitch(f *Flags, flag, variable string, value *bool) (err error) {
-	if text := strings.TrimSpace(os.Getenv(variable)); text != "" && !f.Given(flag) {
-		if *value, err = config.TypedBool(text); err != nil {
-			return fmt.Errorf("%s %w", variable, err)
-		}
-	}
-	return nil
-}
-
 // readSidecarSettings is the part of readVariables about sidecarFlags.
 func (s *Source) readSidecarSettings(f *Flags) error {
-	if err := readSwitch(f, "reroute", "RINGMAIN_REROUTE", &s.inline.Reroute); err != nil {
-		return err
-	}
-	if err := readSwitch(f, "split-transactions", "RINGMAIN_SPLIT_TRANSACTIONS", &s.inline.SplitTransactions); err != nil {
-		return err
+	for _, setting := range sidecarSwitches {
+		if f.Given(setting.flag) {
+			setting.set(&s.inline, *s.sidecarSwitches[setting.flag])
+		} else if text := strings.TrimSpace(os.Getenv(setting.variable)); text != "" {
+			isOn, err := config.TypedBool(text)
+			if err != nil {
+				return fmt.Errorf("%s %w", setting.variable, err)
+			}
+			setting.set(&s.inline, isOn)
+		}
 	}
 	for _, setting := range sidecarSettings {
 		for _, text := range s.sidecarValues[setting.flag] {

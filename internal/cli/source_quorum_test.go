@@ -45,10 +45,11 @@ func TestFlagsAndVariablesMeanTheGeneratedSidecar(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, line := range map[string]string{
-		"flags": threeNodes + threeVoters + " --reroute",
-		"variables": "RINGMAIN_NODES=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 RINGMAIN_REROUTE=yes " +
+		"flags": threeNodes + threeVoters + " --reroute --strict-keys",
+		"variables": "RINGMAIN_NODES=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 RINGMAIN_REROUTE=yes RINGMAIN_STRICT_KEYS=true " +
 			`RINGMAIN_QUORUM="127.0.0.1:7201;127.0.0.1:7202;127.0.0.1:7203" RINGMAIN_LOCKS='lock:*' RINGMAIN_COUNTERS= RINGMAIN_DATABASES=[0,1]`,
-		"flags over variables": threeNodes + threeVoters + " --reroute --locks lock:* RINGMAIN_REROUTE=no RINGMAIN_QUORUM=x:1 RINGMAIN_LOCKS=x:*",
+		"flags over variables": threeNodes + threeVoters + " --reroute --locks lock:* RINGMAIN_REROUTE=no RINGMAIN_QUORUM=x:1 RINGMAIN_LOCKS=x:*" +
+			" --strict-keys RINGMAIN_STRICT_KEYS=no --allow-del=false RINGMAIN_ALLOW_DEL=yes --default-ttl 0 RINGMAIN_DEFAULT_TTL=5s",
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, complaint := loadOffline(t, line)
@@ -83,6 +84,54 @@ func TestTransactionsAreOnlySplitOnRequest(t *testing.T) {
 			}
 			if got, printed := cfg.Pools["main"].SplitTransactions, file.Pools["main"].SplitTransactions; got != want || printed != want {
 				t.Errorf("got %v, and %v in the printed file", got, printed)
+			}
+		})
+	}
+}
+
+// loadAndPrint returns the configuration of a sidecar with more flags and variables, and that of the file which it prints.
+func loadAndPrint(t *testing.T, more string) []*config.Config {
+	cfg, complaint := loadOffline(t, threeNodes+threeVoters+" --reroute"+more)
+	if cfg == nil {
+		t.Fatal(complaint)
+	}
+	file, err := config.Parse("printed", []byte(config.InlineText(cfg)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []*config.Config{cfg, file}
+}
+
+func TestKeysAreOnlyStrictOnRequest(t *testing.T) {
+	for more, want := range map[string]bool{"": false, " --strict-keys": true, " RINGMAIN_STRICT_KEYS=true": true,
+		" RINGMAIN_STRICT_KEYS=true --strict-keys=false": false} {
+		t.Run(more, func(t *testing.T) {
+			for i, cfg := range loadAndPrint(t, more) {
+				if got := cfg.Pools["main"].StrictKeys; got != want {
+					t.Errorf("configuration %d has %v", i, got)
+				}
+			}
+		})
+	}
+}
+
+func TestAllowDelAndDefaultTTLApplyToAllLocksAndLeaveTheQuorumsHash(t *testing.T) {
+	const patterns = " --locks a:*,b:*"
+	plain := loadAndPrint(t, patterns)[0]
+	if l := plain.Locks[0]; l.AllowDel || l.DefaultTTL != 0 {
+		t.Errorf("by default: %+v", l)
+	}
+	for _, more := range []string{" --allow-del --default-ttl 30s", " RINGMAIN_ALLOW_DEL=true RINGMAIN_DEFAULT_TTL=30s"} {
+		t.Run(more, func(t *testing.T) {
+			for _, cfg := range loadAndPrint(t, patterns+more) {
+				for _, l := range cfg.Locks {
+					if !l.AllowDel || l.DefaultTTL != 30*config.Second {
+						t.Errorf("%+v", l)
+					}
+				}
+				if len(cfg.Locks) != 2 || cfg.SettingsHash("safe") != plain.SettingsHash("safe") {
+					t.Errorf("the quorum would store %+v", cfg.Shared("safe"))
+				}
 			}
 		})
 	}
@@ -155,6 +204,12 @@ func TestMistakesInASidecarsFlagsNameTheFlag(t *testing.T) {
 		both + " RINGMAIN_REROUTE_TIMEOUT=5":            "RINGMAIN_REROUTE_TIMEOUT must be 0, or a duration with a unit",
 		both + " --reroute-timeout 25h":                 "--reroute-timeout or RINGMAIN_REROUTE_TIMEOUT: must be",
 		both + " --max-ttl 2h":                          "--max-ttl or RINGMAIN_MAX_TTL: must be",
+		both + " --default-ttl 3m":                      "--default-ttl or RINGMAIN_DEFAULT_TTL: must be 0s, or from the shortest TTL (100ms) to --max-ttl (2m",
+		both + " RINGMAIN_DEFAULT_TTL=30":               "RINGMAIN_DEFAULT_TTL must be 0, or a duration with a unit",
+		both + " RINGMAIN_ALLOW_DEL=lock:*":             "RINGMAIN_ALLOW_DEL must be true or false",
+		both + " RINGMAIN_STRICT_KEYS=main":             "RINGMAIN_STRICT_KEYS must be true or false",
+		threeNodes + " --default-ttl 5s":                "--default-ttl or RINGMAIN_DEFAULT_TTL: needs a quorum",
+		threeNodes + " RINGMAIN_ALLOW_DEL=true":         "--allow-del or RINGMAIN_ALLOW_DEL: needs a quorum",
 		both + " --databases 1":                         "--databases or RINGMAIN_DATABASES: must include 0",
 		both + " RINGMAIN_DATABASES=0-3":                "RINGMAIN_DATABASES must be numbers with commas",
 	} {

@@ -41,14 +41,17 @@ type Inline struct {
 	Reroute bool
 	// RerouteTimeout is Reroute in PoolTimeouts. It also applies to the cache of a fleet that this proxy comes to follow.
 	RerouteTimeout *Duration
-	// SplitTransactions is as in Pool.
+	// StrictKeys and SplitTransactions are as in Pool.
+	StrictKeys        bool
 	SplitTransactions bool
 	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
 	Quorum []string
 	// Locks and Counters are patterns of keys on the quorum, or the one word "none".
 	Locks, Counters []string
-	// MaxTTL is as in Lock, and Databases as in Config.
-	MaxTTL    Duration
+	// MaxTTL, DefaultTTL and AllowDel are as in Lock, for all its patterns.
+	MaxTTL, DefaultTTL Duration
+	AllowDel           bool
+	// Databases is as in Config.
 	Databases []int
 }
 
@@ -83,7 +86,7 @@ func (in Inline) Load() (*Config, error) {
 	if in.Cluster {
 		p.Discovery = byCluster
 	}
-	p.SplitTransactions = in.SplitTransactions
+	p.StrictKeys, p.SplitTransactions = in.StrictKeys, in.SplitTransactions
 	if in.RerouteTimeout != nil {
 		p.Timeouts.Reroute = *in.RerouteTimeout
 	}
@@ -223,6 +226,8 @@ var inlineNames = strings.NewReplacer(
 	"quorums.safe.tls.ca_file", "the quorum's ssl_ca_certs", "quorums.safe.tls.cert_file", "the quorum's ssl_certfile",
 	"quorums.safe.tls.key_file", "the quorum's ssl_keyfile", "quorums.safe", "--quorum or RINGMAIN_QUORUM",
 	"locks[].max_ttl", "--max-ttl or RINGMAIN_MAX_TTL", "locks[].min_ttl", "the shortest TTL, which --max-ttl must not be below",
+	"locks[].default_ttl", "--default-ttl or RINGMAIN_DEFAULT_TTL", "or min_ttl (", "or from the shortest TTL (", ") to max_ttl (", ") to --max-ttl (",
+	"locks[].allow_del", "--allow-del or RINGMAIN_ALLOW_DEL",
 	"locks[].keys", "--locks or RINGMAIN_LOCKS", "locks[]", "--locks",
 	"counters[].keys", "--counters or RINGMAIN_COUNTERS", "counters[]", "--counters", "databases[]", "--databases or RINGMAIN_DATABASES",
 	"pools.main.refuge_database", "the highest refuge", "or set it to", "or use a file, set refuge_database to",
@@ -246,7 +251,7 @@ func inlineProblems(all Problems) Problems {
 		}
 		all[i] = Problem{Path: rename(p.Path), Message: rename(p.Message)}
 	}
-	return all
+	return slices.Compact(all) // one flag sets all patterns
 }
 
 // tlsText returns the value of the key tls.
@@ -319,6 +324,9 @@ func InlineText(c *Config) string {
 	}
 	if p.Spread != nil {
 		fmt.Fprintf(&b, "    spread: %s\n", listText(p.Spread))
+	}
+	if p.StrictKeys {
+		b.WriteString("    strict_keys: true\n")
 	}
 	if p.SplitTransactions {
 		b.WriteString("    split_transactions: true\n")

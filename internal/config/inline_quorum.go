@@ -48,7 +48,10 @@ func (in Inline) checkQuorum(v *validator) {
 	for _, setting := range []struct {
 		path  string
 		isSet bool
-	}{{"locks[0].keys", len(in.Locks) > 0}, {"counters[0].keys", len(in.Counters) > 0}, {"locks[0].max_ttl", in.MaxTTL != 0}} {
+	}{
+		{"locks[0].keys", len(in.Locks) > 0}, {"counters[0].keys", len(in.Counters) > 0}, {"locks[0].max_ttl", in.MaxTTL != 0},
+		{"locks[0].default_ttl", in.DefaultTTL != 0}, {"locks[0].allow_del", in.AllowDel},
+	} {
 		if setting.isSet && len(in.Quorum) == 0 {
 			v.problem(setting.path, "needs a quorum: give its three servers with --quorum or RINGMAIN_QUORUM")
 		}
@@ -112,6 +115,7 @@ func (in Inline) addQuorum(c *Config) {
 	for _, keys := range patternsOr(in.Locks, inlineLocks) {
 		l := DefaultLock()
 		l.Keys, l.Quorum, l.MaxTTL = keys, InlineQuorum, inlineMaxTTL
+		l.DefaultTTL, l.AllowDel = in.DefaultTTL, in.AllowDel
 		if in.MaxTTL != 0 {
 			l.MaxTTL = in.MaxTTL
 		}
@@ -154,7 +158,14 @@ func writeQuorum(b *strings.Builder, c *Config) {
 		b.WriteString("locks:\n")
 	}
 	for _, l := range c.Locks {
-		fmt.Fprintf(b, "  - {keys: %s, quorum: %s, max_ttl: %v}\n", quoteYAML(l.Keys), l.Quorum, l.MaxTTL)
+		fmt.Fprintf(b, "  - {keys: %s, quorum: %s, max_ttl: %v", quoteYAML(l.Keys), l.Quorum, l.MaxTTL)
+		if l.DefaultTTL != 0 {
+			fmt.Fprintf(b, ", default_ttl: %v", l.DefaultTTL)
+		}
+		if l.AllowDel {
+			b.WriteString(", allow_del: true")
+		}
+		b.WriteString("}\n")
 	}
 	if len(c.Counters) > 0 {
 		b.WriteString("counters:\n")

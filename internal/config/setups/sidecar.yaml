@@ -11,6 +11,7 @@ databases: [0, 1]             # these are rerouted, and can have locks and count
 pools:
   main:
     on_node_down: reroute
+    strict_keys: true         # refuses keys that only share a server by luck, so that libraries act as on a Redis Cluster
     nodes:                    # to add a server, list it here and deploy the sidecars again
       - {name: a, address: 127.0.0.1:7001}
       - {name: b, address: 127.0.0.1:7002}
