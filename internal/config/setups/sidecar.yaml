@@ -1,5 +1,4 @@
 # A sidecar for each application, all with this file: a cache that reroutes around a dead server, with Redlock and safe counters.
-# Ringmain deletes whatever may be outdated in the cache, so keep nothing else on its servers.
 # Enter six new servers, then run `ringmain quorum init --at-once`, once. See docs/sidecar.md.
 listeners:
   - address: 127.0.0.1:6380   # for clients
@@ -10,7 +9,7 @@ topology: {store: quorum, quorum: safe, max_members: 3}   # three sidecars decid
 databases: [0, 1]             # these are rerouted, and can have locks and counters
 pools:
   main:
-    on_node_down: reroute
+    on_node_down: reroute     # Ringmain deletes whatever may be outdated in the cache, so keep nothing else on its servers
     strict_keys: true         # refuses keys that only share a server by luck, so that libraries act as on a Redis Cluster
     nodes:                    # to add a server, list it here and deploy the sidecars again
       - {name: a, address: 127.0.0.1:7001}
