@@ -54,6 +54,7 @@ func Doubles() []Double {
 		{"extend/flat", "e95849a1757fe494b3c802dc09b717d0c074eb21", "renew(a, b) or 0"},
 		{"extend/redis-py", "1cac51482acf5858da00f6d685d68f886cd6b6b2", "renew(a, b) or 0"},
 		{"extend/redis-py-add", "a4e8783852e6b949f9ef3a97212805108459a890", "renew(a, c == '0' and b + left() or b) or 0"},
+		{"extend/redbeat", "411b7c153e0ab3ba59d6d1e36cc7858ebd76f2c5", "renew(a, b) or 0"},
 		{"extend/rslock", "17a49af0c4b1a9034503fa84f3570f5ca76c4cbf", "renew(a, b) or 0"},
 		{"extend/spring", "879e0f7b8d83c3266d4e996627438c05dbda0b89", "renew(a, b)"},
 		{"extend/laravel", "d5f94f1848f0c54fff99d99dbc4d54184a157c02", "renew(a, b * 1000) or 0"},

@@ -29,7 +29,7 @@ func TestKnownListIsComplete(t *testing.T) {
 	if lines != len(byDigest)+len(byForm) {
 		t.Errorf("known.txt has %d lines for %d digests and %d forms: there is a duplicate", lines, len(byDigest), len(byForm))
 	}
-	if len(byDigest) != 79 || len(byForm) != 53 || len(table) != 46 {
+	if len(byDigest) != 82 || len(byForm) != 56 || len(table) != 47 {
 		t.Errorf("%d digests, %d forms, %d entries", len(byDigest), len(byForm), len(table))
 	}
 	used := map[*Entry]bool{}
@@ -77,7 +77,7 @@ func TestEquivalentScriptsShareAnEntry(t *testing.T) {
 		}
 		group[first] = groups
 	}
-	if groups != 47 {
+	if groups != 48 {
 		t.Errorf("%d groups", groups)
 	}
 }

@@ -85,6 +85,11 @@ var table = []Entry{
 		OK: num(1), Gone: num(0), Other: num(0),
 	},
 	{
+		id: "extend/redbeat", Libraries: []string{"redbeat"},
+		Class: Extend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
+		OK: num(1), Gone: num(0), Other: num(0),
+	},
+	{
 		id: "extend/rslock", Libraries: []string{"rslock"},
 		Class: Extend, Keys: 1, Args: 2, Token: 1, TTL: 2, Unit: Milliseconds,
 		OK: num(1), Gone: num(0), Other: num(0),
