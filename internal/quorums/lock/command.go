@@ -82,7 +82,7 @@ func (c *command) fail(text string) (cancel func()) {
 }
 
 // refuse replies that a command, or one of its options, cannot be used on lock keys. unsupported is this command or
-// option, for example "SET XX".
+// option, for example "SET GET".
 func (c *command) refuse(unsupported string) (cancel func()) {
 	return c.fail(c.refusal(unsupported))
 }
@@ -93,7 +93,7 @@ func (c *command) refusal(unsupported string) string {
 
 // Allows lists the commands that the pattern's keys support, for error messages.
 func (p *Pattern) Allows() string {
-	list := "SET key token NX PX ms, SET key token IFEQ token PX ms, "
+	list := "SET key token NX PX ms, SET key token XX PX ms, SET key token IFEQ token PX ms, "
 	if p.DefaultTTL > 0 {
 		list += "SETNX, "
 	}
@@ -366,7 +366,7 @@ func MayGrant(request voting.Command) bool {
 		return true
 	case "set":
 		o, _ := parseSet(request.Args[min(3, len(request.Args)):])
-		return o.ifeq == nil
+		return !o.xx && o.ifeq == nil
 	case "eval", "evalsha":
 		entry, _ := (&command{Command: request, pattern: &Pattern{}}).recognise()
 		return entry != nil && entry.Class != scripts.Query && entry.Class != scripts.Release && entry.Class != scripts.Extend

@@ -11,12 +11,16 @@ import (
 
 func TestInvalidCommandsGetErrors(t *testing.T) {
 	sc := newScene(t, 3, 1)
-	allow := `is not supported on lock keys (locks[0], "lock:*"): they allow SET key token NX PX ms, SET key token IFEQ token PX ms, GET, EXISTS, TTL, PTTL, TYPE, DELEX key IFEQ token, DELIFEQ, EVAL`
+	allow := `is not supported on lock keys (locks[0], "lock:*"): they allow SET key token NX PX ms, SET key token XX PX ms, SET key token IFEQ token PX ms, GET, EXISTS, TTL, PTTL, TYPE, DELEX key IFEQ token, DELIFEQ, EVAL`
 	for line, want := range map[string]string{
 		"SET lock:a":                             "-ERR wrong number of arguments for 'set' command\r\n",
-		"SET lock:a t":                           "-ERR SET without NX or IFEQ " + allow,
-		"SET lock:a t PX 1000":                   "-ERR SET without NX or IFEQ " + allow,
-		"SET lock:a t XX PX 1000":                "-ERR SET XX " + allow,
+		"SET lock:a t":                           "-ERR SET without NX, XX or IFEQ " + allow,
+		"SET lock:a t PX 1000":                   "-ERR SET without NX, XX or IFEQ " + allow,
+		"SET lock:a t XX":                        "-ERR lock keys need a TTL",
+		"SET lock:a t XX PX 99":                  "-ERR a TTL of 99ms is less than min_ttl",
+		"SET lock:a t XX EX 61":                  "-ERR a TTL of 1m1s is more than max_ttl",
+		"SET lock:a t XX KEEPTTL":                "-ERR SET KEEPTTL " + allow,
+		"SET lock:a t XX GET PX 1000":            "-ERR SET GET " + allow,
 		"SET lock:a t NX XX PX 1000":             "-ERR syntax error\r\n",
 		"SET lock:a t NX PX":                     "-ERR syntax error\r\n",
 		"SET lock:a t NX PX 1000 EX 1":           "-ERR syntax error\r\n",
@@ -94,6 +98,40 @@ func TestTTLsAreParsedInAllForms(t *testing.T) {
 	}
 }
 
+func TestSetXXGivesTheHoldersLockANewTTL(t *testing.T) {
+	sc := newScene(t, 3, 2, func(s *Settings) { s.Patterns[0].MaxHold = time.Minute })
+	sc.expect(0, "SET lock:a t NX PX 30000", "+OK")
+	end := sc.proxies[0].Now().Wall.Truncate(time.Second) + 20*time.Second
+	for option, wantLeft := range map[string]int64{"PX 5000": 5000, "ex 50": 50000, "PXAT " + millis(end): 20000, "EXAT " + millis(end/1000): 20000} {
+		sc.expect(1, "SET lock:a t XX "+option, "+OK")
+		sc.pass(time.Millisecond)
+		if left := parseInt(sc.do(0, "PTTL lock:a")); left > wantLeft || left < wantLeft-1100 {
+			t.Errorf("%s: %d ms left, want %d", option, left, wantLeft)
+		}
+	}
+	sc.expect(0, "SET lock:a t XX PX 60000", "+OK")
+	sc.pass(50 * time.Second)
+	sc.expect(0, "SET lock:a t XX PX 60000", "+OK")
+	sc.pass(20 * time.Second)
+	sc.expect(0, "SET lock:a t XX PX 60000", "-ERR the lock has been held for longer than max_hold")
+}
+
+func TestSetXXNeverTakesALock(t *testing.T) {
+	sc := newScene(t, 3, 2)
+	sc.expect(0, "SET lock:a t XX PX 1000", "$-1\r\n")
+	sc.expectHeld("lock:a", "- - -")
+
+	sc.expect(1, "SET lock:a other NX PX 30000", "+OK")
+	sc.expect(0, "SET lock:a t XX PX 1000", "-ERR SET XX with another token than the holder's is not supported on lock keys")
+	sc.pass(5 * time.Second)
+	sc.expectHeld("lock:a", "other other other")
+
+	sc.cutOff(1, 0)
+	sc.expect(1, "DELIFEQ lock:a other", ":1")
+	sc.expectHeld("lock:a", "other - -")
+	sc.expect(0, "SET lock:a t XX PX 1000", "$-1\r\n") // a minority holds no lock
+}
+
 // parseInt returns the number of an integer reply, such as ":1".
 func parseInt(reply string) int64 {
 	n, _ := parseNumber([]byte(strings.TrimSpace(reply[1:])))
@@ -104,7 +142,7 @@ func TestOnlyCommandsThatTakeALockMayGrantIt(t *testing.T) {
 	const release = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end"
 	for text, want := range map[string]bool{
 		"set|k|t|NX|PX|100": true, "setnx|k|t": true, "ringmain.lock|k|t|PX|100": true,
-		"set|k|t|IFEQ|t|PX|100": false, "get|k": false, "ringmain.unlock|k|t": false, "eval|" + release + "|1|k|t": false, "eval|return 1|1|k": false,
+		"set|k|t|IFEQ|t|PX|100": false, "set|k|t|XX|PX|100": false, "get|k": false, "ringmain.unlock|k|t": false, "eval|" + release + "|1|k|t": false, "eval|return 1|1|k": false,
 	} {
 		args := bytes.Split([]byte(text), []byte("|"))
 		if got := MayGrant(voting.Command{Name: string(args[0]), Args: args}); got != want {

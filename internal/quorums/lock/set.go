@@ -86,7 +86,7 @@ func (o *setOptions) addPair(word string, argument []byte) bool {
 	return false
 }
 
-// set executes SET. SET key token NX takes the lock, and SET key token IFEQ token extends it.
+// set executes SET. SET key token NX takes the lock, and SET key token XX or IFEQ token extends it.
 func (c *command) set() (cancel func()) {
 	o, ok := parseSet(c.Args[3:])
 	if !ok {
@@ -94,16 +94,14 @@ func (c *command) set() (cancel func()) {
 	}
 	token := c.Args[2]
 	switch {
-	case o.xx:
-		return c.refuse("SET XX")
 	case o.other != "":
 		return c.refuse("SET " + o.other)
 	case o.get:
 		return c.refuse("SET GET")
 	case o.keepTTL:
 		return c.refuse("SET KEEPTTL")
-	case !o.nx && o.ifeq == nil:
-		return c.refuse("SET without NX or IFEQ")
+	case !o.hasCondition():
+		return c.refuse("SET without NX, XX or IFEQ")
 	case o.ifeq != nil && !bytes.Equal(o.ifeq, token):
 		return c.refuse("SET IFEQ with a different new value")
 	}
@@ -114,11 +112,32 @@ func (c *command) set() (cancel func()) {
 	if text != "" {
 		return c.fail(text)
 	}
-	reply := c.answer(func(r Result) []byte { return okOrNull(r.Verdict == Yes, c.Protocol) })
+	r, reply := c.request(token, ttl), c.answer(func(r Result) []byte { return okOrNull(r.Verdict == Yes, c.Protocol) })
 	if o.nx {
-		return c.e.Acquire(c.request(token, ttl), reply)
+		return c.e.Acquire(r, reply)
 	}
-	return c.e.Extend(c.request(token, ttl), reply)
+	return c.e.Extend(r, func(result Result) {
+		if o.xx && result.Verdict == No {
+			c.answerNotHeld(r)
+			return
+		}
+		reply(result)
+	})
+}
+
+// answerNotHeld answers a SET XX whose token does not hold the lock. Redis would replace another holder, and nil would claim that there
+// is none, so that is an error. The refusals of the extension do not tell: they can come from what a failed attempt has left on a minority.
+func (c *command) answerNotHeld(r Request) {
+	c.e.queryBy(c.e.scheduleUrgent, r, func(states []State, text string) {
+		switch {
+		case text != "":
+			c.fail(text)
+		case states[0].Held && states[0].Token != r.Token:
+			c.refuse("SET XX with another token than the holder's")
+		default:
+			c.done(resp.AppendNull(nil, c.Protocol))
+		}
+	})
 }
 
 // setTTL returns the TTL from the options of a SET. If the options contain no TTL, the result is the pattern's default
