@@ -11,7 +11,7 @@ import (
 	"ringmain/resp"
 )
 
-func splitTransactions(c *config.Config) { mainPool(c).SplitTransactions = true }
+func splitTransactions(c *config.Config) { mainPool(c).SplitTransactions = config.True }
 
 // transact sends MULTI, the commands and EXEC in one pipeline, and returns the replies. A space separates arguments.
 func (w *wire) transact(commands ...string) []string {

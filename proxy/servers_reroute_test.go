@@ -351,7 +351,7 @@ func TestRefugeAndHomeOnSameServerAreDifferentPlaces(t *testing.T) {
 		r.sends(request + "\r\n")
 		r.gets("-" + locate.ErrCrossSlot + "\r\n")
 	}
-	r.sends("MULTI\r\nSET " + out + " 1\r\nSET " + up + " 1\r\nEXEC\r\n")
+	r.sends("MULTI\r\nINCR " + out + "\r\nINCR " + up + "\r\nEXEC\r\n")
 	r.gets("+OK\r\n+QUEUED\r\n-" + locate.ErrCrossSlot + multi.OrSplit + "\r\n-" + multi.ErrAbort + "\r\n")
 	r.expectsNothing()
 }

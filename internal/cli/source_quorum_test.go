@@ -70,20 +70,17 @@ func TestQuorumAloneNeverTurnsReroutingOn(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreOnlySplitOnRequest(t *testing.T) {
-	for more, want := range map[string]bool{"": false, " --split-transactions": true, " RINGMAIN_SPLIT_TRANSACTIONS=yes": true,
-		" RINGMAIN_SPLIT_TRANSACTIONS=yes --split-transactions=false": false} {
+func TestSplitTransactionsIsUnsetUnlessAFlagOrVariableSaysTrueOrFalse(t *testing.T) {
+	for more, want := range map[string]config.Switch{
+		"": config.Unset, " RINGMAIN_SPLIT_TRANSACTIONS=": config.Unset,
+		" --split-transactions": config.True, " RINGMAIN_SPLIT_TRANSACTIONS=yes": config.True,
+		" RINGMAIN_SPLIT_TRANSACTIONS=false": config.False, " RINGMAIN_SPLIT_TRANSACTIONS=yes --split-transactions=false": config.False,
+	} {
 		t.Run(more, func(t *testing.T) {
-			cfg, complaint := loadOffline(t, threeNodes+threeVoters+" --reroute"+more)
-			if cfg == nil {
-				t.Fatal(complaint)
-			}
-			file, err := config.Parse("printed", []byte(config.InlineText(cfg)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, printed := cfg.Pools["main"].SplitTransactions, file.Pools["main"].SplitTransactions; got != want || printed != want {
-				t.Errorf("got %v, and %v in the printed file", got, printed)
+			for i, cfg := range loadAndPrint(t, more) {
+				if got := cfg.Pools["main"].SplitTransactions; got != want {
+					t.Errorf("configuration %d has %v", i, got)
+				}
 			}
 		})
 	}

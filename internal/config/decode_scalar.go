@@ -65,19 +65,21 @@ func (d *decoder) decodeScalar(n ast.Node, text string, scalar bool, v reflect.V
 		d.unreadable(n, path, "must be a single value; put a text that begins with [ or { in quotes")
 		return
 	}
-	switch v.Kind() {
-	case reflect.String:
+	switch kind := v.Kind(); {
+	case kind == reflect.String:
 		v.SetString(text)
-	case reflect.Bool:
-		b, ok := d.boolean(text)
-		if !ok {
+	case kind == reflect.Bool, v.Type() == reflect.TypeFor[Switch]():
+		switch b, ok := d.boolean(text); {
+		case !ok:
 			d.unreadable(n, path, "must be true or false, is %q", clip(text))
-			return
+		case kind == reflect.Bool:
+			v.SetBool(b)
+		default:
+			v.SetInt(int64(SwitchOf(b)))
 		}
-		v.SetBool(b)
-	case reflect.Int:
+	case kind == reflect.Int:
 		d.decodeInt(n, text, v, path)
-	case reflect.Float64:
+	case kind == reflect.Float64:
 		f, err := strconv.ParseFloat(text, 64)
 		if err != nil || strings.Trim(text, "0123456789.") != "" {
 			d.unreadable(n, path, "must be a number such as 0.01, is %q", clip(text))

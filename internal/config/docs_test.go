@@ -312,6 +312,8 @@ func kind(v reflect.Value) string {
 		return "size"
 	case Secret:
 		return "text"
+	case Switch:
+		return kind(reflect.ValueOf(false))
 	}
 	switch v.Kind() {
 	case reflect.String:
@@ -336,8 +338,8 @@ func (p *page) defaultOf(path string, v reflect.Value) string {
 		return "required"
 	}
 	switch {
-	case v.Type() == reflect.TypeFor[Prefixes]():
-		return v.Interface().(Prefixes).String()
+	case v.Type() == reflect.TypeFor[Prefixes](), v.Type() == reflect.TypeFor[Switch]():
+		return fmt.Sprint(v.Interface())
 	case v.Kind() == reflect.Slice:
 		var elements []string
 		for i := range v.Len() {

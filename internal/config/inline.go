@@ -43,7 +43,7 @@ type Inline struct {
 	RerouteTimeout *Duration
 	// StrictKeys and SplitTransactions are as in Pool.
 	StrictKeys        bool
-	SplitTransactions bool
+	SplitTransactions Switch
 	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
 	Quorum []string
 	// Locks and Counters are patterns of keys on the quorum, or the one word "none".
@@ -328,8 +328,8 @@ func InlineText(c *Config) string {
 	if p.StrictKeys {
 		b.WriteString("    strict_keys: true\n")
 	}
-	if p.SplitTransactions {
-		b.WriteString("    split_transactions: true\n")
+	if p.SplitTransactions != Unset {
+		fmt.Fprintf(&b, "    split_transactions: %v\n", p.SplitTransactions)
 	}
 	if p.Managed {
 		fmt.Fprintf(&b, "    managed: true\n    on_node_down: %s\n    moves: {max_pause: %v}\n", p.OnNodeDown, p.Moves.MaxPause)

@@ -24,6 +24,9 @@ func treeOf(v reflect.Value) any {
 	if secret, ok := v.Interface().(Secret); ok {
 		return secret.String()
 	}
+	if s, ok := v.Interface().(Switch); ok {
+		return s == True
+	}
 	if text, ok := v.Interface().(encoding.TextMarshaler); ok {
 		b, _ := text.MarshalText() // never fails for the types of this package
 		return string(b)

@@ -89,6 +89,32 @@ func (a HedgeAfter) String() string {
 	return Duration(a).String()
 }
 
+// Switch is a boolean for which no value means something else than false.
+type Switch int
+
+// The values of a Switch.
+const (
+	Unset Switch = iota
+	False
+	True
+)
+
+// SwitchOf returns True or False.
+func SwitchOf(isOn bool) Switch {
+	if isOn {
+		return True
+	}
+	return False
+}
+
+// String returns true, false or unset.
+func (s Switch) String() string {
+	if s == Unset {
+		return "unset"
+	}
+	return strconv.FormatBool(s == True)
+}
+
 // Size is a number of bytes, written as 64MiB or without a unit.
 type Size int64
 

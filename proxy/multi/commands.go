@@ -76,7 +76,9 @@ func Execute(s Client, cmd *command.Command, r *resp.Request, size int) (done bo
 		return watchKeys(s, cmd, r, size)
 	default: // UNWATCH
 		if s.Transaction().Queueing() { // has no effect, because EXEC ends all watches anyway
-			queueLocal(s, cmd, r)
+			if s.Transaction().admits(s, cmd, r.Args) {
+				queueLocal(s, cmd, r)
+			}
 			return true
 		}
 		End(s)

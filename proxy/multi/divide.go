@@ -49,7 +49,8 @@ type division struct {
 	byPlace map[router.Place]int32
 	sources []source       // for each command in the parts, in the client's order
 	places  []router.Place // of the keys
-	refused bool           // a key's pool lacks split_transactions
+	isPlain bool
+	refused bool // a key's pool does not split the transaction
 }
 
 // source says which parts have the reply to a command.
@@ -68,7 +69,7 @@ type pieces struct {
 // divide divides tx by the current places of its keys, and changes nothing. It returns nil if keys have moved, so that
 // a command can no longer be executed. Messages are in no part, because they wait until all parts have succeeded.
 func divide(s Client, tx *Transaction) *division {
-	d, c := &division{byPlace: map[router.Place]int32{}}, s.Checker()
+	d, c := &division{byPlace: map[router.Place]int32{}, isPlain: !tx.notPlain}, s.Checker()
 	var args [][]byte
 	for i := range tx.Queued {
 		q := &tx.Queued[i]
@@ -114,7 +115,7 @@ func (d *division) partOf(c scripts.Checker, key []byte) int32 {
 	part := d.partAt(c.Place(key))
 	if tx := d.parts[part]; !tx.Placed {
 		tx.Placed, d.places = true, append(d.places, tx.Place)
-		d.refused = d.refused || !c.Splits(key)
+		d.refused = d.refused || !c.Splits(key, d.isPlain)
 	}
 	return part
 }

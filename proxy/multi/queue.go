@@ -24,6 +24,9 @@ func Queue(s Client, cmd *command.Command, r *resp.Request) (done bool) {
 	if s.Quorum().Configured() && queueQuorumCommand(s, cmd, r) {
 		return true
 	}
+	if !s.Transaction().admits(s, cmd, r.Args) {
+		return true
+	}
 	switch cmd.Policy {
 	case command.Forward, command.SumInts, command.MultiGet, command.MultiSet, command.SameServer:
 		queueWithKeys(s, cmd, r)
@@ -66,7 +69,7 @@ func refuseQueued(s Client, cmd *command.Command, reason string) {
 func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 	tx, c := s.Transaction(), s.Checker()
 	var keys locate.Keys
-	if !tx.watches && !tx.whole && c.SplitsAll(cmd, r.Args) {
+	if !tx.watches && !tx.whole && c.SplitsAll(cmd, r.Args, !tx.notPlain) {
 		tx.checkDivisible(c, &keys, cmd, r.Args)
 	} else if !tx.checkWhole(s, c, &keys, cmd, r.Args) {
 		tx.Refused = true
@@ -88,7 +91,7 @@ func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 	}
 }
 
-// OrSplit follows locate.ErrCrossSlot for a transaction in a cache, which frameworks use to store unrelated values.
+// OrSplit follows locate.ErrCrossSlot for a transaction in a cache, since clients also use these as mere pipelines.
 const OrSplit = ". If the transaction need not be atomic, set split_transactions, or use --split-transactions"
 
 // checkWhole fills keys for a command of a transaction that must run at one place. It returns false if strict_keys
@@ -104,7 +107,7 @@ func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys
 		keys.Text = c.CrossSlot(keys.Place, keys.Place)
 	default:
 		keys.Text = tx.crossSlot(s, keys.Place)
-		if keys.Text == locate.ErrCrossSlot && !tx.watches && !c.Splits(keys.First) && c.Snapshot.PoolOf(c.Scope, keys.First).Reroutes {
+		if keys.Text == locate.ErrCrossSlot && !tx.watches && !c.Splits(keys.First, false) && c.Snapshot.PoolOf(c.Scope, keys.First).Reroutes {
 			keys.Text += OrSplit
 		}
 	}

@@ -26,9 +26,10 @@ type Transaction struct {
 	Aborted bool // a command was refused, so EXEC will fail
 	Refused bool // strict_keys forbids the hash tags of its keys, so EXEC will fail with CROSSSLOT
 	tags    scripts.Tags
-	// A transaction may be split unless WATCH came before MULTI (watches), or a key is in a pool without split_transactions
+	// A transaction may be split unless WATCH came before MULTI (watches), or a key is in a pool that does not split it
 	// (whole). spread is set if its keys may be at several places. Place is then only that of the latest command.
 	watches, whole, spread bool
+	notPlain               bool // a command does not fit a plain transaction
 	// Dedicated is the connection on which a server watches keys for the client, or nil. During EXEC, it can also be the
 	// dedicated connection for a large transaction without watched keys. If Tracks is set, the session
 	// also uses this connection for CLIENT TRACKING, and keeps it after the transaction.

@@ -13,17 +13,24 @@ type Tags struct {
 	watches  bool   // so it cannot be split
 }
 
-// Splits reports whether the pool of a key has split_transactions.
-func (c Checker) Splits(key []byte) bool { return c.Split[c.PoolName(key)] }
+// Splits reports whether the pool of a key splits a transaction without WATCH. isPlain says whether command.FitsPlainTransaction is true
+// for all its commands.
+func (c Checker) Splits(key []byte, isPlain bool) bool {
+	pool := c.Snapshot.PoolOf(c.Scope, key)
+	if splits, isSet := c.Split[pool.Name]; isSet {
+		return splits
+	}
+	return isPlain && pool.Reroutes // from the snapshot, because a follower only knows this from the plan
+}
 
-// SplitsAll reports whether some pool has split_transactions, and no key of a request is in a pool without it.
-func (c Checker) SplitsAll(cmd *command.Command, args [][]byte) bool {
-	if len(c.Split) == 0 {
+// SplitsAll reports whether some pool may split such a transaction, and Splits is true for all keys of a request.
+func (c Checker) SplitsAll(cmd *command.Command, args [][]byte, isPlain bool) bool {
+	if len(c.Split) == 0 && !isPlain {
 		return false
 	}
 	keys := cmd.KeyPositions(args)
 	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
-		if !c.Splits(args[i]) {
+		if !c.Splits(args[i], isPlain) {
 			return false
 		}
 	}
@@ -65,7 +72,7 @@ func (c Checker) AddToTransaction(tx *Tags, keys *locate.Keys, cmd *command.Comm
 	if !tx.Mixed && keys.Found && keys.Text == "" && c.Snapshot.IsAnchored(c.Scope, tx.FirstKey) {
 		c.noteFamilies(tx.FirstKey, cmd, args, metric.MixedTransaction, []byte(cmd.Name))
 	}
-	if tx.Mixed && tx.FirstKey != nil && keys.Text == "" && (keys.Mixed || tx.watches || !c.Splits(tx.FirstKey)) {
+	if tx.Mixed && tx.FirstKey != nil && keys.Text == "" && (keys.Mixed || tx.watches || !c.Splits(tx.FirstKey, false)) {
 		c.pairKeys(tx.FirstKey, cmd, args, metric.MixedTransaction, []byte(cmd.Name))
 	}
 }

@@ -41,7 +41,8 @@ type Config struct {
 	// Hedges has the settings of the pools with `hedge`, by the name of the pool. If a read in such a pool is late,
 	// Ringmain also sends it to another server that can execute it (see Readers).
 	Hedges map[string]replica.HedgeSettings
-	// StrictKeys has the names of the pools with `strict_keys`, and SplitTransactions of those with `split_transactions`.
+	// StrictKeys has the names of the pools with `strict_keys`. SplitTransactions has the value of `split_transactions` for the pools
+	// that set it.
 	StrictKeys, SplitTransactions map[string]bool
 	// Waits is set if the commands of any pool wait for a server that is down, see backend.Options.Wait.
 	Waits bool

@@ -198,8 +198,12 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s refuses commands, transactions and scripts that use spread keys together with keys that have another hash tag.", name)
 	case key == "strict_keys" && after.StrictKeys:
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
-	case key == "split_transactions" && after.SplitTransactions:
+	case key == "split_transactions" && after.SplitTransactions == config.True:
 		s.add("Pool %s accepts transactions with keys on several servers. They are atomic only for each server.", name)
+	case key == "split_transactions" && after.SplitTransactions == config.Unset && after.Reroutes():
+		s.add("Pool %s accepts transactions with keys on several servers only if they have nothing but GET, SET, DEL and the like. These are atomic only for each server.", name)
+	case key == "split_transactions" && after.Reroutes():
+		s.add("Pool %s refuses all transactions with keys on several servers, also the batches of cache libraries.", name)
 	case key == "reads" && c.Before == "primary":
 		s.add("Clients may read older values in pool %s, because replicas lag behind.", name)
 	}

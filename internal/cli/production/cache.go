@@ -47,7 +47,7 @@ func (s *Setup) addCacheTo(host string, d *document) {
 	if s.HasTLS() {
 		listener += ", tls: " + listenerTLS
 	}
-	pool := "\non_node_down: reroute\nsplit_transactions: true" + s.accessLines(host) + "\nnodes:"
+	pool := "\non_node_down: reroute" + s.accessLines(host) + "\nnodes:"
 	for _, other := range s.Hosts {
 		pool += "\n  - " + cacheNode(other)
 	}

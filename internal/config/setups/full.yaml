@@ -267,7 +267,8 @@ pools:
     strict_keys: false
     # With true, a transaction with keys on several servers runs as one transaction on each of
     # them, and is atomic only for each server. With false, or after WATCH, it gets CROSSSLOT.
-    split_transactions: false
+    # If left empty, a pool that reroutes splits those that only have GET, SET, DEL and the like.
+    split_transactions:
 
     # With true, admin accounts can change settings about data on all servers with CONFIG SET,
     # as Spring Session does when it starts. Never paths, passwords, addresses or replication.

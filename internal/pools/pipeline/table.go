@@ -53,7 +53,12 @@ func (t *Table) drop(name string) []int32 {
 func (t *Table) Configure(cfg *proxy.Config) {
 	cfg.Backends, cfg.Readers, cfg.Near = t.Backends, nil, t.Near
 	cfg.Hedges, cfg.StrictKeys = Hedges(t.Config), poolsWith(t.Config, func(p *config.Pool) bool { return p.StrictKeys })
-	cfg.SplitTransactions = poolsWith(t.Config, func(p *config.Pool) bool { return p.SplitTransactions })
+	cfg.SplitTransactions = map[string]bool{}
+	for name, p := range t.Config.Pools {
+		if p.SplitTransactions != config.Unset {
+			cfg.SplitTransactions[name] = p.SplitTransactions == config.True
+		}
+	}
 	cfg.Waits = len(poolsWith(t.Config, func(p *config.Pool) bool { return p.MaxWait() > 0 })) > 0
 	cfg.AllowConfigSet = poolsWith(t.Config, func(p *config.Pool) bool { return p.AllowConfigSet })
 	for _, p := range t.Pools {
