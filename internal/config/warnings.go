@@ -111,6 +111,12 @@ var regularExpression = regexp.MustCompile(`^\^|(^|[^A-Za-z0-9\]])\.[*+]`)
 // alternatives matches a choice such as {a,b}, which only shells understand.
 var alternatives = regexp.MustCompile(`\{[^{}]*,[^{}]*\}`)
 
+// unreplaced matches a variable that nothing has replaced, such as $APP, ${app}, %APP% or {{app}}, but not the class Outer$Inner.
+var unreplaced = regexp.MustCompile(`\$[{(]|(^|[^A-Za-z0-9\\])\$[A-Za-z_]|[^\\]\$[A-Z_]{2}|%[A-Z_]{2,}%|\{\{[^{}]+\}\}`)
+
+// choice matches (a|b) and a:*|b:*, but not the pattern of keys whose parts are separated by bars, such as app|*|lock.
+var choice = regexp.MustCompile(`\([^()]*\|[^()]*\)|[^|*]\*\|[^|]*[^|*]\*|^\*[^|*][^|]*\|\*[^|*]`)
+
 // enumeration matches several patterns or prefixes in one text, such as "lock:*, mutex:*".
 var enumeration = regexp.MustCompile(`[^\s,;][,;\s]+[^\s,;]`)
 
@@ -133,43 +139,85 @@ func (v *validator) patternWarnings(c *Config) {
 	for i := range c.Users {
 		prefix(fmt.Sprintf("users[%d].key_prefix", i), c.Users[i].KeyPrefix)
 	}
-	for _, p := range c.Patterns() {
-		switch {
+	patterns := c.Patterns()
+	for i, p := range patterns {
+		switch mistake := mistakeAt(patterns, i); {
 		case strings.Trim(p.Keys, "*") == "" && !p.Owner():
 			v.problem(p.Path+".keys", "%q matches all keys, so clients can store nothing else: begin the pattern with a prefix, as in %s:*", clip(p.Keys), p.Kind)
 		case strings.TrimSuffix(p.Keys, "s") == p.Kind:
-			v.singleKey(p.Path+".keys", p.Keys)
-		default:
-			v.patternWarning(p.Path+".keys", p.Keys, p.Kind)
+			v.problem(p.Path+".keys", "%s", singleKey(p.Keys))
+		case mistake != "":
+			v.problem(p.Path+".keys", "%s", mistake)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Pools)) {
 		for i, keys := range c.Pools[name].NearCache.Keys {
-			v.patternWarning(fmt.Sprintf("%s.near_cache.keys[%d]", join("pools", name), i), keys, "config")
+			if mistake := mistakeIn(keys, "config"); mistake != "" {
+				v.problem(fmt.Sprintf("%s.near_cache.keys[%d]", join("pools", name), i), "%s", mistake)
+			}
 		}
 	}
 }
 
-// patternWarning adds a warning if a pattern is probably a mistake. kind is a typical prefix of the keys, for the example in
-// the warning.
-func (v *validator) patternWarning(path, keys, kind string) {
+// PatternMistakes describes the patterns of locks and counters that cannot be meant, as Warnings does. Each text begins with the
+// pattern in quotes, and ends with the cure.
+func (c *Config) PatternMistakes() (locks, counters []string) {
+	patterns := c.Patterns()
+	for i, p := range patterns {
+		switch mistake := mistakeAt(patterns, i); {
+		case mistake == "":
+		case p.Kind == "lock":
+			locks = append(locks, mistake)
+		default:
+			counters = append(counters, mistake)
+		}
+	}
+	return locks, counters
+}
+
+// mistakeAt is mistakeIn for an element of Config.Patterns. It also finds a choice such as {a,b}:* that a flag has split at its commas.
+func mistakeAt(patterns []Pattern, i int) string {
+	first := patterns[i]
+	if whole := first.Keys; strings.Count(whole, "{") > strings.Count(whole, "}") {
+		for _, next := range patterns[i+1:] {
+			inside, _, closes := strings.Cut(next.Keys, "}")
+			if next.Kind != first.Kind || inside == "*" || strings.Contains(inside, "{") {
+				break
+			}
+			if whole += "," + next.Keys; closes {
+				return mistakeIn(whole, first.Kind)
+			}
+		}
+	}
+	return mistakeIn(first.Keys, first.Kind)
+}
+
+// mistakeIn says why a pattern cannot be meant, or returns "". kind is a typical prefix of the keys, for an example.
+func mistakeIn(keys, kind string) string {
 	text, rest := terms.Literal(keys)
 	last, _ := utf8.DecodeLastRuneInString(text)
 	switch {
 	case alternatives.MatchString(keys):
-		v.problem(path, "%q: braces and commas only match themselves; write one pattern for each alternative", clip(keys))
+		return fmt.Sprintf("%q: braces and commas only match themselves; write one pattern for each alternative", clip(keys))
 	case enumeration.MatchString(keys):
-		v.problem(path, "%q is a single pattern, including the space or comma in it: write one entry for each pattern", clip(keys))
+		return fmt.Sprintf("%q is a single pattern, including the space or comma in it: write one entry for each pattern", clip(keys))
 	case regularExpression.MatchString(keys):
-		v.problem(path, "%q is not a regular expression: * matches any text, while . ^ and + only match themselves, as in %s:*", clip(keys), kind)
-	case rest == "" && text != "" && !unicode.IsLetter(last) && !unicode.IsDigit(last):
-		v.singleKey(path, keys)
+		return fmt.Sprintf("%q is not a regular expression: * matches any text, while . ^ and + only match themselves, as in %s:*", clip(keys), kind)
+	case unreplaced.MatchString(keys):
+		return fmt.Sprintf("%q has a variable that nothing has replaced: write its value, or ? for such a character in a key", clip(keys))
+	case choice.MatchString(keys):
+		return fmt.Sprintf("%q: a | only matches itself; write one pattern for each alternative, or ? for a | in a key", clip(keys))
+	case strings.HasSuffix(keys, "*$"):
+		return fmt.Sprintf("%q only matches keys that end with $: leave that out", clip(keys))
+	case rest == "" && text != "" && !unicode.IsLetter(last) && !unicode.IsDigit(last) && last != '}':
+		return singleKey(keys)
 	}
+	return ""
 }
 
-// singleKey adds a warning about a pattern without *, which is probably meant as a prefix.
-func (v *validator) singleKey(path, keys string) {
-	v.problem(path, "%q only matches the key with this name: for all keys that begin with it, write %q", clip(keys), clip(keys+"*"))
+// singleKey returns the warning about a pattern without *, which is probably meant as a prefix.
+func singleKey(keys string) string {
+	return fmt.Sprintf("%q only matches the key with this name: for all keys that begin with it, write %q", clip(keys), clip(keys+"*"))
 }
 
 // sharedDatabases adds a warning if two pools store their keys in the same database of a server. Each
