@@ -30,6 +30,8 @@ type operator struct {
 	fileErr, tokenErr error
 	// isRemote is set if address is an admin.probe_address, where each request needs the token.
 	isRemote bool
+	// hasNoFile is set if the configuration is in flags or variables.
+	hasNoFile bool
 	// noteClock gets the serverinfo.ClockError of the proxy with each response. It may be nil.
 	noteClock func(ahead time.Duration)
 }
@@ -73,7 +75,7 @@ func operatorOf(flags *Flags, source *Source, withToken bool) (*operator, error)
 	if fileErr != nil && withToken {
 		fmt.Fprintf(flags.stderr, "warning: this command goes to the Ringmain at %s, but the installed file cannot be used: %v\n", at, fileErr)
 	}
-	o := &operator{address: at, flags: flags, site: source.site, fileErr: fileErr, tokenErr: tokenErr}
+	o := &operator{address: at, flags: flags, site: source.site, fileErr: fileErr, tokenErr: tokenErr, hasNoFile: source.hasInline}
 	if withToken {
 		o.token = section.Token.Reveal()
 	}
@@ -149,6 +151,9 @@ func (o *operator) unreachable(cause error) error {
 	if o.site.InPod && (o.file != "" || o.site.InChart()) {
 		return fmt.Errorf("cannot connect to a running Ringmain at %s: %w. Run the command in a proxy's container, or see kubectl logs for why it does not answer",
 			o.address, cause)
+	}
+	if o.hasNoFile {
+		return fmt.Errorf("cannot connect to a running Ringmain at %s: %w. Start Ringmain, or give its address with --admin or RINGMAIN_ADMIN", o.address, cause)
 	}
 	if o.file == installedPath() {
 		return fmt.Errorf("cannot connect to a running Ringmain at the admin.address of %s: %w. See systemctl status ringmain, "+

@@ -5,7 +5,9 @@ package cli
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -25,6 +27,16 @@ func TestCommandsNeedNoTokenIfRingmainHasNone(t *testing.T) {
 		if want := []string{"drain main a", "undrain main a", "adopt main false", "remove main a  0 false"}; !slices.Equal(f.requests, want) {
 			t.Errorf("requests %q", f.requests)
 		}
+	}
+}
+
+func TestWithoutAFileAMissingProxyIsExplainedWithTheVariable(t *testing.T) {
+	stopped := httptest.NewServer(nil)
+	stopped.Close()
+	t.Chdir(t.TempDir())
+	t.Setenv("RINGMAIN_ADMIN", stopped.Listener.Addr().String())
+	if code, _, stderr := callHere(t, "status"); code == ExitOK || !strings.Contains(stderr, "RINGMAIN_ADMIN") || strings.Contains(stderr, "admin.address") {
+		t.Errorf("exit code %d, %s", code, stderr)
 	}
 }
 
