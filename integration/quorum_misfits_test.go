@@ -102,6 +102,25 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 	}
 }
 
+func TestStatusTellsOfRefusedScriptsQueuesAndMistakenPatterns(t *testing.T) {
+	t.Parallel()
+	configure := func(pattern string) string {
+		return twoLoopsWithAdmin + "pools: {main: {embedded: 2, strict_keys: true}}\nquorums: {q: {embedded: 3}}\nlocks: [{keys: '" + pattern + "', quorum: q}]\n"
+	}
+	r := startReloadable(t, configure("a:*|b:*"))
+	w := dial(t, r.addr)
+	w.do("EVAL", "return 1", "2", "a", "b")
+	w.do("LPUSH", "queue:default", "job")
+	for kind, want := range map[string]string{"transactions_refused": "one hash tag", "queue_in_cache": "queue:default", "pattern_mistake": `"a:*|b:*"`} {
+		eventually(t, "the notice "+kind, func() bool {
+			f := r.findingOf(t, kind)
+			return f.Level == "notice" && strings.Contains(f.Action, want)
+		})
+	}
+	r.force(configure("a:*"))
+	eventually(t, "the mistake ends", func() bool { return r.findingOf(t, "pattern_mistake").Kind == "" })
+}
+
 func TestSuggestedPatternsMoveLocksToTheQuorumAndRateLimitsToThePool(t *testing.T) {
 	t.Parallel()
 	const lock, value, limit = "app[1]:1:lock:report", "app[1]:1:greeting", "counter:rate:7"

@@ -6,6 +6,7 @@ import (
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/pubsub"
+	"ringmain/proxy/quorumkeys"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tracking"
@@ -45,6 +46,9 @@ func (s *Session) Dispatch(r *resp.Request, size int) (done bool) {
 	// it.
 	case s.FastPath && cmd.Policy == command.Forward && !s.core.Peers.Intercepting() &&
 		(s.core.QuorumKeys == nil || s.core.QuorumKeysOf(cmd.FirstKey(r.Args)) == nil):
+		if quorumkeys.MayShowMisfit(cmd, r.Args) {
+			s.Quorum().NoteMisfit(cmd, r.Args)
+		}
 		return s.forward(cmd, r, size)
 	}
 	s.FastPath = cmd.Policy == command.Forward && s.Tenant() == nil && s.Tx() == nil && s.Tracker() == nil &&
@@ -95,6 +99,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	}
 	if cmd.Policy == command.ScriptLoad && s.withholds(cmd, r.Args[2]) {
 		return true
+	}
+	if quorumkeys.MayShowMisfit(cmd, r.Args) {
+		s.Quorum().NoteMisfit(cmd, r.Args)
 	}
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)

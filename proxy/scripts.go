@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/servererr"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
@@ -18,6 +19,7 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 	var plan scripts.Plan
 	s.planScript(&plan, keys, cmd, r.Args)
 	if plan.LeavesDatabase && !scripts.MayLeaveDatabase(s.core.Servers.Snapshot(), place) {
+		s.NoteRefused(misfit.LeavesRefuge, cmd, keys.First)
 		s.Fail(scripts.ErrLeavesRefuge)
 		return true
 	}

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
@@ -76,6 +77,9 @@ func (s *Session) sendTogether(keys *locate.Keys, cmd *command.Command, r *resp.
 	place := keys.Place
 	switch {
 	case keys.Text != "":
+		if scripts.IsRefusedAsMixed(keys, cmd, r.Args) {
+			s.NoteRefused(misfit.Apart, cmd, keys.First)
+		}
 		s.Fail(keys.Text)
 		return true
 	case !keys.Found:

@@ -63,6 +63,9 @@ func (a *Admin) status() status {
 		if a.opt.Misfits != nil {
 			r.Misfits = a.opt.Misfits.Recent(r.At)
 		}
+		if a.opt.PatternMistakes != nil {
+			r.Misfits.Patterns = a.opt.PatternMistakes()
+		}
 		r.HasServerCLI, r.FromFlags, r.FlagLocks = hasServerCLI(), a.opt.FromFlags, a.opt.FlagLocks
 		r.Machines = a.machines.at(r.At)
 		before := a.history.before(r)

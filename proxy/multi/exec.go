@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -53,11 +54,13 @@ func exec(s Client, size int) (done bool) {
 // execWhole executes EXEC for a transaction that runs at one place.
 func execWhole(s Client, size int) (done bool) {
 	if text := s.Transaction().checkPool(s); text != "" {
+		s.Transaction().noteForPool(s)
 		End(s)
 		s.Fail(text)
 		return true
 	}
 	if s.Transaction().leavesRefuge(s) {
+		s.NoteRefused(misfit.LeavesRefuge, execCommand, nil)
 		End(s)
 		s.Fail(scripts.ErrLeavesRefuge)
 		return true
@@ -77,6 +80,11 @@ func execWhole(s Client, size int) (done bool) {
 	}
 	sendTransaction(s, conn, size)
 	return true
+}
+
+// noteForPool is noteRefused for a transaction that cannot have its commands for a whole pool.
+func (tx *Transaction) noteForPool(s Client) {
+	tx.noteRefused(s, misfit.NotQueueable, tx.Queued[tx.forPool[0]].Cmd, nil)
 }
 
 // connForExec returns the connection on which the transaction is sent, or nil if the session has to wait.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -60,8 +61,16 @@ func Queue(s Client, cmd *command.Command, r *resp.Request) (done bool) {
 
 // refuseQueued refuses a command after MULTI, so that EXEC will fail.
 func refuseQueued(s Client, cmd *command.Command, reason string) {
+	s.Transaction().noteRefused(s, misfit.NotQueueable, cmd, nil)
 	s.Transaction().Abort()
 	s.Unsupported(session.NotSupported(cmd, reason))
+}
+
+// noteRefused tells the operator why the transaction will fail, unless it already has a reason. key may be nil.
+func (tx *Transaction) noteRefused(s Client, cause misfit.Cause, cmd *command.Command, key []byte) {
+	if !tx.Aborted && !tx.Refused {
+		s.NoteRefused(cause, cmd, key)
+	}
 }
 
 // queueWithKeys adds a command to the transaction, if the command's keys are at the place of the transaction or the
@@ -70,7 +79,9 @@ func queueWithKeys(s Client, cmd *command.Command, r *resp.Request) {
 	tx, c := s.Transaction(), s.Checker()
 	var keys locate.Keys
 	if !tx.watches && !tx.whole && c.SplitsAll(cmd, r.Args, !tx.notPlain) {
-		tx.checkDivisible(c, &keys, cmd, r.Args)
+		if tx.checkDivisible(c, &keys, cmd, r.Args); scripts.IsCrossSlot(&keys) {
+			tx.noteRefused(s, misfit.Apart, cmd, keys.First)
+		}
 	} else if !tx.checkWhole(s, c, &keys, cmd, r.Args) {
 		tx.Refused = true
 		s.Answer(replyQueued)
@@ -99,14 +110,23 @@ const OrSplit = ". If the transaction need not be atomic, set split_transactions
 func (tx *Transaction) checkWhole(s Client, c scripts.Checker, keys *locate.Keys, cmd *command.Command, args [][]byte) bool {
 	c.Check(keys, cmd, args)
 	tx.whole = tx.whole || keys.Found
+	cause := misfit.Splittable
+	if tx.watches || keys.Text != "" && argumentsPerKey(cmd, args) == 0 {
+		cause = misfit.Apart
+	}
 	switch {
+	case scripts.IsCrossSlot(keys):
+		tx.noteRefused(s, cause, cmd, keys.First)
 	case keys.Text != "" || !keys.Found:
 	case c.RefusesInTransaction(tx.Tags(), keys):
+		tx.noteRefused(s, cause, cmd, keys.First)
 		return false
 	case !tx.updatePlace(s):
 		keys.Text = c.CrossSlot(keys.Place, keys.Place)
 	default:
-		keys.Text = tx.crossSlot(s, keys.Place)
+		if keys.Text = tx.crossSlot(s, keys.Place); keys.Text != "" {
+			tx.noteRefused(s, cause, cmd, keys.First)
+		}
 		if keys.Text == locate.ErrCrossSlot && !tx.watches && !c.Splits(keys.First, false) && c.Snapshot.PoolOf(c.Scope, keys.First).Reroutes {
 			keys.Text += OrSplit
 		}
@@ -183,6 +203,7 @@ func acceptSize(s Client, size int) bool {
 		return false
 	}
 	if !tx.fits(s, size) {
+		tx.noteRefused(s, misfit.TooLarge, s.Last, nil)
 		tx.Aborted = true
 		s.Fail(ErrTooLarge)
 		return false

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
@@ -32,6 +33,9 @@ func watchKeys(s Client, cmd *command.Command, r *resp.Request, size int) (done 
 		if keys.Text = s.Transaction().crossSlot(s, keys.Place); s.Checker().RefusesInTransaction(s.Transaction().Tags(), &keys) {
 			keys.Text = scripts.ErrMixedKeys
 		}
+	}
+	if scripts.IsCrossSlot(&keys) {
+		s.NoteRefused(misfit.Apart, cmd, keys.First)
 	}
 	if keys.Text != "" {
 		s.Fail(keys.Text)

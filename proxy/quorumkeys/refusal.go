@@ -35,19 +35,7 @@ func report(s *session.Session, r Refusal, example misfit.Example) {
 	if r.Cause == misfit.Expiry {
 		example.Owner = misfit.RateLimits(r.Key, r.Pattern.Matches)
 	}
-	count := s.Loop.Peers.Misfits.Refusals.Note(source, example, s.Loop.Events.Now())
-	if count == 0 {
-		return
-	}
-	attributes := []any{"command", example.Command, "key", string(r.Key[:min(len(r.Key), misfit.MaxKey)]), "database", example.Database,
-		"pattern", source.Pattern, "error", r.Text, "cure", r.Cause.Explain().Cure, "count", count}
-	if !s.Gone() {
-		attributes = append(attributes, "client", s.RemoteAddr())
-	}
-	if u := s.User(); u != nil {
-		attributes = append(attributes, "user", u.Name)
-	}
-	s.Loop.Log.Warn("a command on a lock or counter is refused", attributes...)
+	s.ReportRefusal(source, example, r.Key, r.Text)
 }
 
 // Unsupported refuses a command on a quorum key. detail is text that follows the key, or "".

@@ -112,8 +112,8 @@ const sortDenied = " option of SORT denied in Cluster mode when keys formed by t
 
 const (
 	refuseKeys = `bad,text='',"the script calls '"..name:lower()..
-		"' but declares no keys: pass the name of each key in KEYS, so that Ringmain can find its server." `
-	refuseOneServer = `bad,text='',"'"..name:lower().."' in a script would reach one server of several: send it outside of the script." `
+		"' ` + declaresNone + `" `
+	refuseOneServer = `bad,text='',"'"..name:lower().."` + reachesOneServer + `" `
 )
 
 // keylessCheck returns the check for a command in a script that declares no keys, and may therefore run on any server.

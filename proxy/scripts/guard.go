@@ -73,9 +73,9 @@ const (
 			c=at and tonumber(all:sub(at+1,at+2)) or %d
 			checks[name]=c
 		end`
-	luaRefuse        = `return {err='ERR '..(text or 'Script attempted to access a non local key in a cluster node')}`
+	luaRefuse        = `return {err='ERR '..(text or '` + nonLocalKey + `')}`
 	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
-		"' on a key that is spread, but declares no keys: pass the name of each key in KEYS, so that Ringmain can find its server.")}`
+		"' on a key that is spread, ` + declaresNone + `")}`
 	// luaReport has a placeholder for the hashed part of `k`. After the first use, the report has the first word of each hashed part, and
 	// an empty one for those that do not fit. Each follows a tab.
 	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/servererr"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
@@ -21,6 +22,7 @@ type Session interface {
 	Client() *local.Client
 	Checker() Checker
 	Permits(*command.Command) bool
+	ReportRefusal(source misfit.Refusal, example misfit.Example, key []byte, text string)
 	// The other methods ask a server for its functions, while the current command waits.
 	AnyPlace() router.Place
 	Admits(p router.Place, size int) bool
@@ -258,6 +260,7 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 		}
 		if resp.IsError(own) {
 			g.noteRefusal(runsIn, script, own)
+			reportRefusal(s, runsIn, cmd, script, own)
 		}
 		if servererr.OfReply(own) == servererr.NoScript { // the server has been flushed, but may have the original again
 			guarded.loadAgain()

@@ -183,7 +183,12 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {
 			plan.Name = "EVAL_RO"
 		}
-		plan.Edit = func(reply []byte) []byte { return renameFunction(reply, guarded, name) }
+		plan.Edit = func(reply []byte) []byte {
+			if resp.IsError(reply) {
+				reportRefusal(s, pool, cmd, nil, reply)
+			}
+			return renameFunction(reply, guarded, name)
+		}
 	}
 }
 

@@ -116,7 +116,7 @@ func troublesOfKinds() []func(*Reading) {
 			r.uncounted = map[api.Server]time.Time{{Pool: "main", Node: "a"}: noon.Add(-time.Hour)}
 		},
 		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
-		otherPatterns(), otherPatterns("10.0.0.8"), longLocks, rateLimits, cachingLocks,
+		otherPatterns(), otherPatterns("10.0.0.8"), longLocks, rateLimits, cachingLocks, refusedBatches, cachingJobs, mistakenPatterns,
 		func(r *Reading) {
 			r.Pools[0].Servers[0].Limits = []api.ServerLimit{{Text: "refuses HELLO.", StopsMove: true}, {Text: "does not show some settings."}}
 		},

@@ -82,7 +82,10 @@ func Diagnose(before, r *Reading) (list []Finding) {
 	}
 	list = append(list, diagnoseHiddenCounters(r)...)
 	list = append(list, diagnoseRefusals(r)...)
+	list = append(list, diagnosePatternMistakes(r)...) // before the locks in a cache, which it can cause
 	list = append(list, diagnoseCachedLocks(r)...)
+	list = append(list, diagnoseCachedQueues(r)...)
+	list = append(list, diagnoseTransactions(r)...)
 	list = append(list, diagnoseClocks(r)...)
 	if r.BufferLimit > 0 && float64(r.Buffers) >= nearlyFull*float64(r.BufferLimit) {
 		list = append(list, Finding{Level: LevelWarning, Kind: KindBuffers, Text: "Ringmain's buffers are nearly full.",

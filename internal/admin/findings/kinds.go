@@ -119,4 +119,11 @@ const (
 	KindCountersRemoved   Kind = "counters_removed"
 	KindCommandsRefused   Kind = "commands_refused"
 	KindLocksInCache      Kind = "locks_in_cache"
+	KindPatternMistake    Kind = "pattern_mistake"
+)
+
+// Applications that do not fit their pool.
+const (
+	KindTransactionsRefused Kind = "transactions_refused"
+	KindQueueInCache        Kind = "queue_in_cache"
 )

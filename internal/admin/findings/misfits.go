@@ -8,15 +8,17 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/wording"
 )
 
-// This file has the findings about commands that do not fit the patterns of locks and counters.
+// This file has the findings about commands that do not fit the set-up, and about patterns that fit no key.
 
 type (
 	refusals    = misfit.Seen[misfit.Refusal, misfit.Example]
 	cachedLocks = misfit.Seen[misfit.CachedLocks, string]
+	cachedQueue = misfit.Seen[misfit.CachedQueue, string]
 )
 
 const (
@@ -34,12 +36,9 @@ func persists(s refusals, now time.Time) bool {
 	return s.Count >= minRefusals && s.Last.Sub(s.First) >= refusalSpan && now.Sub(s.Last) < refusalPause
 }
 
-// diagnoseRefusals reports the commands on locks and counters that were refused: first those that persist, then the most frequent.
-func diagnoseRefusals(r *Reading) []Finding {
-	all := slices.Clone(r.Misfits.Refusals)
-	if len(all) == 0 {
-		return nil
-	}
+// sortedRefusals returns the refusals by pools, or else the others: first those that persist, then the most frequent.
+func sortedRefusals(r *Reading, inPool bool) []refusals {
+	all := slices.DeleteFunc(slices.Clone(r.Misfits.Refusals), func(s refusals) bool { return s.Source.Cause.IsInPool() != inPool })
 	slices.SortStableFunc(all, func(a, b refusals) int {
 		switch goesOn := persists(a, r.At); {
 		case goesOn == persists(b, r.At):
@@ -49,17 +48,32 @@ func diagnoseRefusals(r *Reading) []Finding {
 		}
 		return 1
 	})
-	f := Finding{Level: LevelNotice, Kind: KindCommandsRefused, Text: "Commands on locks or counters were refused, which libraries often hide."}
-	if persists(all[0], r.At) {
-		f.Level, f.Text = LevelWarning, "Commands on locks or counters keep being refused, which libraries often hide."
-	}
-	shown := all[:min(len(all), shownRefusals)]
+	return all
+}
+
+// listRefusals adds the first refusals to the finding's text, and returns them.
+func (f *Finding) listRefusals(all []refusals, now time.Time) (shown []refusals) {
+	shown = all[:min(len(all), shownRefusals)]
 	for _, s := range shown {
-		f.Text += " " + describeRefusals(s, r.At)
+		f.Text += " " + describeRefusals(s, now)
 	}
 	if more := len(all) - len(shown); more > 0 {
 		f.Text += fmt.Sprintf(" The log has %d more.", more)
 	}
+	return shown
+}
+
+// diagnoseRefusals reports the commands on locks and counters that were refused.
+func diagnoseRefusals(r *Reading) []Finding {
+	all := sortedRefusals(r, false)
+	if len(all) == 0 {
+		return nil
+	}
+	f := Finding{Level: LevelNotice, Kind: KindCommandsRefused, Text: "Commands on locks or counters were refused, which libraries often hide."}
+	if persists(all[0], r.At) {
+		f.Level, f.Text = LevelWarning, "Commands on locks or counters keep being refused, which libraries often hide."
+	}
+	shown := f.listRefusals(all, r.At)
 	f.todo = cureRefusals(r, shown, false)
 	if slices.ContainsFunc(shown, func(s refusals) bool { return s.Example.Owner != "" }) {
 		f.PrefixesHidden, f.withKeys = true, cureRefusals(r, shown, true)
@@ -67,10 +81,56 @@ func diagnoseRefusals(r *Reading) []Finding {
 	return []Finding{f}
 }
 
+// diagnoseTransactions reports the transactions and scripts that pools have refused. Some libraries expect that, and then do without, so
+// it is never a warning.
+func diagnoseTransactions(r *Reading) []Finding {
+	all := sortedRefusals(r, true)
+	if len(all) == 0 {
+		return nil
+	}
+	f := Finding{Level: LevelNotice, Kind: KindTransactionsRefused, Text: "Transactions or scripts were refused, which libraries often hide."}
+	shown := f.listRefusals(all, r.At)
+	var cures []string
+	for _, s := range shown {
+		cures = append(cures, s.Source.Cause.Explain().Cure)
+		if s.Source.Cause == misfit.Splittable && r.Site.InChart() {
+			cures = append(cures, "That is "+stepsAt(r.Site).poolSetting("split_transactions")+".")
+		}
+	}
+	for _, s := range shown {
+		cures = append(cures, keepTogether(r, s.Source))
+	}
+	for _, cure := range distinct(cures) {
+		f.todo = join(f.todo, say(cure))
+	}
+	f.todo = join(f.todo, say("The log names a client."), see(page("docs/keys.md")))
+	return []Finding{f}
+}
+
+// keepTogether returns the cure for applications that cannot give their keys hash tags, or "".
+func keepTogether(r *Reading, source misfit.Refusal) string {
+	i := slices.IndexFunc(r.Pools, func(p api.PoolState) bool { return p.Name == source.Pool })
+	switch {
+	case i < 0 || !slices.Contains([]misfit.Cause{misfit.Splittable, misfit.Apart, misfit.UndeclaredKey}, source.Cause):
+		return ""
+	case r.Pools[i].Setup == api.SetupCache:
+		return "If these are the keys of a job queue, such as Celery or rq, leave it on another Redis instead."
+	case r.Pools[i].Cluster != nil:
+		return ""
+	}
+	return "Job queues, such as Celery or rq, need all their keys on one node instead: let " + stepsAt(r.Site).poolSetting("spread") + " name only other keys."
+}
+
 func describeRefusals(s refusals, now time.Time) string {
 	subject, reason := strings.ToUpper(s.Example.Command), s.Source.Cause.Explain().Reason
 	if s.Source.Pattern != "" {
 		subject += " on " + s.Source.Pattern
+	}
+	if s.Example.Script != "" {
+		subject += " of script " + s.Example.Script
+	}
+	if s.Source.Pool != "" {
+		subject += " in pool " + s.Source.Pool
 	}
 	if s.Example.Database != 0 {
 		subject += " in database " + strconv.Itoa(s.Example.Database)
@@ -89,10 +149,10 @@ func describeRefusals(s refusals, now time.Time) string {
 
 // cureRefusals returns the action. showsKeys says whether the reader may see the names of keys.
 func cureRefusals(r *Reading, list []refusals, showsKeys bool) (todo action) {
-	var changesTerms, needsFile bool
+	var changesTerms bool
 	for i, s := range list {
 		e := s.Source.Cause.Explain()
-		changesTerms, needsFile = changesTerms || e.ChangesTerms, needsFile || e.NeedsFile
+		changesTerms = changesTerms || e.ChangesTerms
 		if !slices.ContainsFunc(list[:i], func(earlier refusals) bool { return earlier.Source.Cause == s.Source.Cause }) {
 			todo = join(todo, say(e.Cure))
 		}
@@ -103,13 +163,6 @@ func cureRefusals(r *Reading, list []refusals, showsKeys bool) (todo action) {
 		default:
 			todo = join(todo, say(r.Site.Command("status --prefixes")+" suggests one."))
 		}
-	}
-	switch {
-	case r.Site.InChart():
-	case r.FromFlags && needsFile:
-		todo = join(todo, say("For a setting that has no flag, save the configuration with `ringmain config`, and start all proxies with that file."))
-	case r.FromFlags:
-		todo = join(todo, say("The flags for such settings are `--locks`, `--max-ttl` and `--databases`."))
 	}
 	logHint := say("The log names a key and a client.")
 	if changesTerms {
@@ -151,20 +204,63 @@ func diagnoseCachedLocks(r *Reading) (list []Finding) {
 		rest := join(listDatabases(r, own), keepCached(r), changePatterns(r))
 		list = append(list, Finding{Level: LevelNotice, Kind: KindLocksInCache, Pool: p.Name, PrefixesHidden: true,
 			Text:     "Clients take locks in pool " + p.Name + ", a cache that can forget them: no pattern puts them on a quorum.",
-			todo:     join(say("Add a pattern to "+lockSetting(r)+": "+r.Site.Command("status --prefixes")+" suggests one."), rest),
+			todo:     join(say("Add a pattern to "+patternSetting(r, "locks")+": "+r.Site.Command("status --prefixes")+" suggests one."), rest),
 			withKeys: join(suggestPatterns(r, own), rest)})
 	}
 	return list
 }
 
-func lockSetting(r *Reading) string {
+// diagnoseCachedQueues reports the job queues in caches. Losing their jobs may do no harm, so it is never a warning.
+func diagnoseCachedQueues(r *Reading) (list []Finding) {
+	for _, p := range r.Pools {
+		var commands, keys []string
+		for _, s := range r.Misfits.Queues {
+			if s.Source.Pool == p.Name {
+				commands, keys = append(commands, strings.ToUpper(s.Source.Command)), append(keys, s.Example)
+			}
+		}
+		if len(commands) == 0 {
+			continue
+		}
+		cure := join(say("Leave job queues on another Redis, or give them a durable pool."), see(page("docs/clients.md#frameworks")))
+		list = append(list, Finding{Level: LevelNotice, Kind: KindQueueInCache, Pool: p.Name, PrefixesHidden: true,
+			Text: "Clients seem to keep a job queue in pool " + p.Name + " (" + strings.Join(commands, ", ") + "), a cache that can forget " +
+				"its jobs whenever a server restarts.",
+			todo:     join(say(r.Site.Command("status --prefixes")+" names a key."), cure),
+			withKeys: join(say("They use "+enumerateSome(keys)+"."), cure)})
+	}
+	return list
+}
+
+// diagnosePatternMistakes reports the patterns that cannot be meant. The log only has their warnings at the start.
+func diagnosePatternMistakes(r *Reading) []Finding {
+	var todo action
+	for _, s := range []struct {
+		name     string
+		mistakes []string
+	}{{"locks", r.Misfits.Patterns.Locks}, {"counters", r.Misfits.Patterns.Counters}} {
+		for _, mistake := range s.mistakes[:min(len(s.mistakes), shownPatterns)] {
+			todo = join(todo, say("In "+patternSetting(r, s.name)+", "+mistake+"."))
+		}
+	}
+	if todo.text == "" {
+		return nil
+	}
+	return []Finding{{Level: LevelNotice, Kind: KindPatternMistake, todo: join(todo, changePatterns(r)),
+		Text: "A pattern of locks or counters probably matches none of the keys that are meant, so these are ordinary keys."}}
+}
+
+// patternSetting names the setting with the patterns of "locks" or "counters".
+func patternSetting(r *Reading, name string) string {
 	switch {
 	case r.Site.InChart():
-		return "`quorum.locks`"
-	case r.FromFlags || r.HasServerCLI:
-		return "`--locks`"
+		return "`quorum." + name + "`"
+	case r.FromFlags:
+		return "`--" + name + "` or `RINGMAIN_" + strings.ToUpper(name) + "`"
+	case r.HasServerCLI:
+		return "`--" + name + "`"
 	}
-	return "`locks`"
+	return "`" + name + "`"
 }
 
 // suggestPatterns names prefixes of keys.
@@ -180,7 +276,7 @@ func suggestPatterns(r *Reading, list []cachedLocks) action {
 			exact = append(exact, s.Example)
 		}
 	}
-	step := "Add " + enumerateSome(globs) + " to " + lockSetting(r)
+	step := "Add " + enumerateSome(globs) + " to " + patternSetting(r, "locks")
 	if usesFlags(r) { // the value replaces the present patterns
 		step = "Set `--locks` or `RINGMAIN_LOCKS` to `'" + strings.Join(distinct(slices.Concat(r.FlagLocks, globs)), ",") + "'`"
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/quorums/misfit"
 )
 
@@ -15,6 +16,9 @@ func refused(cause misfit.Cause, example misfit.Example, count uint64, first, la
 		if cause == misfit.Expiry {
 			source.Pattern = `counters[0] "counter:*"`
 		}
+		if cause.IsInPool() {
+			source.Pattern, source.Pool = "", "main"
+		}
 		r.Misfits.Refusals = append(r.Misfits.Refusals, refusals{Source: source, Example: example, Count: count, First: r.At.Add(-first), Last: r.At.Add(-last)})
 	}
 }
@@ -22,7 +26,29 @@ func refused(cause misfit.Cause, example misfit.Example, count uint64, first, la
 var (
 	longLocks  = refused(misfit.LongTTL, misfit.Example{Command: "set", Database: 1, Error: "ERR a TTL of 2m0s is more than max_ttl; shorten it"}, 9, time.Hour, time.Second)
 	rateLimits = refused(misfit.Expiry, misfit.Example{Command: "expire", Owner: "counter:private:*"}, 1, 0, 0)
+
+	refusedBatches = refused(misfit.Splittable, misfit.Example{Command: "set"}, 9, time.Hour, time.Second)
 )
+
+func cachingJobs(r *Reading) {
+	r.Misfits.Queues = []cachedQueue{
+		{Source: misfit.CachedQueue{Pool: "main", Command: "lpush"}, Example: "queue:private"},
+		{Source: misfit.CachedQueue{Pool: "main", Command: "brpop"}, Example: "queue:private"},
+	}
+}
+
+func mistakenPatterns(r *Reading) {
+	r.Misfits.Patterns = misfit.Patterns{Locks: []string{`"a:*|b:*" is wrong`}, Counters: []string{`"$APP:*" is wrong`}}
+}
+
+func TestRefusedTransactionsStayANoticeWithTheCureForTheirPool(t *testing.T) {
+	for setup, want := range map[string]string{api.SetupCache: "leave it on another Redis", api.SetupDurable: "the pool's `spread`"} {
+		list := Diagnose(readingAt(0), readingAt(10, refusedBatches, inPool(func(p *api.PoolState) { p.Setup = setup })))
+		if f := list[0]; len(list) != 1 || f.Kind != KindTransactionsRefused || f.Level != LevelNotice || !strings.Contains(f.Action, want) {
+			t.Errorf("%s: the findings are %+v", setup, list)
+		}
+	}
+}
 
 func cachingLocks(r *Reading) {
 	r.Misfits.Cached = []cachedLocks{
@@ -51,7 +77,7 @@ func TestRefusalsAreOnlyAWarningWhileTheyGoOn(t *testing.T) {
 }
 
 func TestMisfitsNameKeysOnlyToThoseWhoMaySeeThem(t *testing.T) {
-	for _, trouble := range []func(*Reading){rateLimits, cachingLocks} {
+	for _, trouble := range []func(*Reading){rateLimits, cachingLocks, cachingJobs} {
 		f := Diagnose(readingAt(0), readingAt(10, trouble))[0]
 		if !f.PrefixesHidden || f.Level != LevelNotice || strings.Contains(f.Text+f.Action, "private") {
 			t.Errorf("anybody can read %+v", f)
@@ -68,7 +94,9 @@ func variantsOfMisfits() (list []func(*Reading)) {
 		list = append(list, refused(cause, misfit.Example{Command: "get"}, 1, 0, 0))
 	}
 	fromFlags := all(withQuorum("votes"), func(r *Reading) { r.FromFlags = true })
-	return []func(*Reading){all(list...), all(fromFlags, longLocks), all(fromFlags, rateLimits), all(fromFlags, cachingLocks)}
+	return []func(*Reading){all(list...), all(fromFlags, longLocks), all(fromFlags, rateLimits), all(fromFlags, cachingLocks),
+		all(fromFlags, refusedBatches), all(fromFlags, mistakenPatterns),
+		refused(misfit.UndeclaredKey, misfit.Example{Command: "evalsha", Script: "0123abcd"}, 1, 0, 0)}
 }
 
 func TestFivePatternsAreNamedAndTheOthersCounted(t *testing.T) {

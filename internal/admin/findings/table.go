@@ -117,6 +117,9 @@ var table = []struct {
 			runbook: "Strays"},
 		{kind: KindMisplacedScripts, meaning: "A script has used undeclared keys that other nodes can own.",
 			runbook: "A script uses keys on the wrong node"},
+		{kind: KindTransactionsRefused, meaning: "Transactions or scripts were refused in the last 15 minutes.",
+			steps: advice.ReadLog},
+		{kind: KindQueueInCache, meaning: "Clients have used a job queue in a cache in the last 15 minutes."},
 		{kind: KindBackupOverdue, meaning: "A regular backup is missing.",
 			runbook: "Backups have stopped"},
 		{kind: KindBackupLacksQuorum, meaning: "The last backup lacks the counters and fencing numbers of a quorum.",
@@ -199,7 +202,8 @@ var table = []struct {
 			runbook: "A quorum is slow"},
 		{kind: KindCommandsRefused, meaning: "Commands on locks or counters were refused in the last 15 minutes. If that goes on, it is a warning.",
 			steps: advice.ReadLog},
-		{kind: KindLocksInCache, meaning: "A lock library has used a cache in the last 15 minutes, although there is a quorum."},
+		{kind: KindLocksInCache, meaning: "Clients have taken locks in a cache in the last 15 minutes, although there is a quorum."},
+		{kind: KindPatternMistake, meaning: "A pattern of locks or counters cannot be meant as it is written."},
 	}},
 }
 

@@ -21,8 +21,8 @@ const (
 // Refusal is a source of refused commands.
 type Refusal struct {
 	Cause Cause
-	// Pattern is a name such as `locks[0] "lock:*"`, or "" for NoPattern.
-	Pattern string
+	// Pattern is a name such as `locks[0] "lock:*"`, or "" for NoPattern. If Cause.IsInPool, Pool is set instead.
+	Pattern, Pool string
 }
 
 // Example describes one refused command.
@@ -33,9 +33,11 @@ type Example struct {
 	Error string
 	// Owner is a result of RateLimits, or "". It is derived from a key.
 	Owner string
+	// Script is the beginning of the digest of a script that its guard has refused, or "".
+	Script string
 }
 
-// CachedLocks is a source of lock scripts that run in a cache.
+// CachedLocks is a source of commands on locks in a cache.
 type CachedLocks struct {
 	Pool     string
 	Database int
@@ -45,11 +47,16 @@ type CachedLocks struct {
 	Glob, Shared string
 }
 
+// CachedQueue is a source of commands on job queues in a cache.
+type CachedQueue struct{ Pool, Command string }
+
 // Lists has the misfits of a process. The zero value is ready.
 type Lists struct {
 	Refusals List[Refusal, Example]
 	// The example of Cached is Suggestion.Exact.
 	Cached List[CachedLocks, string]
+	// The example of Queues is a result of Name.
+	Queues List[CachedQueue, string]
 }
 
 // NoteCached is Note for l.Cached. Names such as user:alice:lock are a source each, so it ignores those that would crowd out the others.
@@ -70,21 +77,28 @@ func (l *Lists) NoteCached(source CachedLocks, exact string, now time.Time) (cou
 
 func (c CachedLocks) firstWord() string { return word.FindString(c.Glob + c.Shared) }
 
-// Recent is the content of Lists at one time.
+// Patterns describes the patterns that fit no key that is meant. See config.Config.PatternMistakes.
+type Patterns struct{ Locks, Counters []string }
+
+// Recent has the misfits at one time.
 type Recent struct {
+	// Patterns follows from the configuration, so Lists leaves it empty.
+	Patterns Patterns
 	Refusals []Seen[Refusal, Example]
 	Cached   []Seen[CachedLocks, string]
+	Queues   []Seen[CachedQueue, string]
 }
 
 // Recent returns the sources that have had a command within Memory.
 func (l *Lists) Recent(now time.Time) Recent {
-	return Recent{l.Refusals.Recent(now), l.Cached.Recent(now)}
+	return Recent{Refusals: l.Refusals.Recent(now), Cached: l.Cached.Recent(now), Queues: l.Queues.Recent(now)}
 }
 
 // Forget empties the lists. Call it when new settings may have cured their causes.
 func (l *Lists) Forget() {
 	l.Refusals.forget()
 	l.Cached.forget()
+	l.Queues.forget()
 }
 
 // Seen is what a List knows of a source.

@@ -13,7 +13,7 @@ import (
 // MaxKey is the number of bytes of a key that are examined, kept or logged.
 const MaxKey = 128
 
-// Suggestion has the patterns for a key on which a lock script has run.
+// Suggestion has the patterns for the key of a lock.
 type Suggestion struct {
 	// Glob matches the key and others like it, by a word such as "lock". It is "" if the key has no such word, because a pattern
 	// could then take cached values, too.
@@ -58,6 +58,9 @@ func Suggest(key, keyPrefix []byte) (s Suggestion) {
 	}
 	return s
 }
+
+// Name returns the beginning of a key in a form that is safe to print.
+func Name(key []byte) string { return literal(string(key[:min(len(key), MaxKey)])) }
 
 // namesApplication reports whether the text after a word continues a prefix such as smart_lock_database_.
 func namesApplication(rest string) bool {
