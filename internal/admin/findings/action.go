@@ -80,5 +80,8 @@ func (f *Finding) completed(r *Reading, todo action) action {
 			todo = join(todo, say(note.textAt(r, runsServers)))
 		}
 	}
+	if usesFlags(r) {
+		todo = join(todo, say(withoutFile(f.Text+" "+todo.text)))
+	}
 	return todo
 }

@@ -29,7 +29,7 @@ func (d *poolFindings) addShortage(l Level, kind Kind, text string, is func(api.
 	var short *shortage
 	d.addFor(l, kind, text, func(s api.ServerState) action {
 		short = &shortage{pool: d.PoolState, server: s, proxies: d.proxies, servers: d.servers,
-			usage: d.reading.Servers[api.Server{Pool: d.Name, Node: s.Node}].Usage}
+			hasNoFile: usesFlags(d.reading), usage: d.reading.Servers[api.Server{Pool: d.Name, Node: s.Node}].Usage}
 		return action{}
 	}, is)
 	if short == nil {
@@ -48,7 +48,9 @@ type shortage struct {
 	server  api.ServerState // the first one
 	usage   api.Usage
 	proxies proxySteps
-	servers serverSteps
+	// hasNoFile is the result of usesFlags.
+	hasNoFile bool
+	servers   serverSteps
 	// hasAnchor is set if one of them has the keys that are not spread, and onlyAnchor if there is no other.
 	hasAnchor, onlyAnchor bool
 }
@@ -120,7 +122,9 @@ func (s shortage) makeRoomFor(keys api.Anchored, isKnown bool) action {
 func (f *Finding) ShowPrefixes(sample func() (api.Anchored, bool)) {
 	todo := f.withKeys
 	if f.shortage != nil {
-		todo = f.shortage.makeRoomFor(sample())
+		if todo = f.shortage.makeRoomFor(sample()); f.shortage.hasNoFile {
+			todo = join(todo, say(withoutFile(todo.text)))
+		}
 	}
 	f.Action, f.PrefixesHidden = todo.text, false
 }
