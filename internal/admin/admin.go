@@ -77,8 +77,8 @@ type Options struct {
 	Counters api.Counters
 	// Misfits may be nil.
 	Misfits *misfit.Lists
-	// PatternMistakes describes the configuration in force. Any goroutine may call it. It may be nil.
-	PatternMistakes func() misfit.Patterns
+	// PatternMistakes is that method of the configuration in force. Any goroutine may call it. It may be nil.
+	PatternMistakes func() (locks, counters []string)
 	// Activity reports what clients do. It may be nil.
 	Activity api.Activity
 	// LackingLocks compares the locks on a quorum's servers, which have all voted for some time. It may take seconds, and may be nil.

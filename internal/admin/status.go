@@ -64,7 +64,7 @@ func (a *Admin) status() status {
 			r.Misfits = a.opt.Misfits.Recent(r.At)
 		}
 		if a.opt.PatternMistakes != nil {
-			r.Misfits.Patterns = a.opt.PatternMistakes()
+			r.Misfits.Patterns.Locks, r.Misfits.Patterns.Counters = a.opt.PatternMistakes()
 		}
 		r.HasServerCLI, r.FromFlags, r.FlagLocks = hasServerCLI(), a.opt.FromFlags, a.opt.FlagLocks
 		r.Machines = a.machines.at(r.At)

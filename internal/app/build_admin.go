@@ -13,7 +13,6 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
-	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy"
 )
 
@@ -36,7 +35,7 @@ func (a *App) buildAdmin() error {
 		CheckFiles:      a.pools.CheckFiles,
 		Counters:        a,
 		Misfits:         &a.peers.Misfits,
-		PatternMistakes: a.patternMistakes,
+		PatternMistakes: func() (locks, counters []string) { return a.cfg().PatternMistakes() },
 		LookForIgnorers: a.pools.LookForIgnorers,
 		Attend:          a.pools.Attend,
 		LackingLocks:    a.quorums.Lacking,
@@ -50,12 +49,6 @@ func (a *App) buildAdmin() error {
 	}
 	a.useHTTP(a.cfg(), servers)
 	return nil
-}
-
-// patternMistakes implements admin.Options.PatternMistakes.
-func (a *App) patternMistakes() (m misfit.Patterns) {
-	m.Locks, m.Counters = a.cfg().PatternMistakes()
-	return m
 }
 
 // otherMembers implements admin.Options.OtherMembers for Raft. It takes each member to have the port of this one's admin.probe_address.
