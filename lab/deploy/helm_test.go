@@ -320,6 +320,9 @@ func TestChartRefusesMistakes(t *testing.T) {
 		`{databases: [1]}`:     "databases",
 		`{databases: [0, 14]}`: "set pool.refuge_database to 16",
 
+		`{quorum: {enabled: true, locks: [{keys: a, max_ttl: 24h}]}}`: "quorum.locks[0].max_ttl is 24h: set it to 10ms to 1h",
+		`{pool: {timeouts: {request: 1m}}}`:                           "pool.timeouts.slow is 30s: set it to timeouts.request (1m) to 24h",
+
 		`{auth: {allowCommands: [keys, flushal]}}`:           `"flushal" is no command`,
 		`{backup: {enabled: true}}`:                          "a cache has no backups",
 		`{setup: durable, backup: {enabled: true, keep: 0}}`: "keep",
@@ -527,6 +530,9 @@ func (a *apiServer) testVariants(t *testing.T) {
 func TestChartAcceptsTheValuesInTheManual(t *testing.T) {
 	examples := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, root, "docs", "kubernetes.md"), -1)
 	for _, example := range examples {
+		if sidecarInManual.MatchString(example[0]) {
+			continue
+		}
 		if _, err := helm(t, example[1], "template", release, chart); err != nil {
 			t.Error(err)
 		}

@@ -44,6 +44,9 @@
 {{- fail (printf "tls.authClients: Secret %s has no ca.crt: add the certificate of the CA that signs those of your clients" .existingSecret) -}}
 {{- end -}}
 {{- end -}}
+{{- with include "ringmain.problems" . -}}
+{{- fail (print "no proxy or sidecar would start with these values:" .) -}}
+{{- end -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
 {{- if and (include "ringmain.reroutes" .) (gt (len (.Values.databases | default list)) 1) -}}
 {{- $least := 0 -}}
