@@ -69,6 +69,9 @@ func (s *Session) infoView(sections []string, counts *local.Counts) (view *local
 		return nil, reply
 	}
 	places := s.core.Servers.Snapshot().AllPlaces(s.Scope())
+	if places.Refuge != 0 {
+		v.Cache = places.Pool
+	}
 	listening := s.core.channels.Counts()
 	v.Channels, v.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)
 	v.ShardChannels = listening.Names(places.First, pubsub.Shard)

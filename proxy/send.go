@@ -19,6 +19,7 @@ func (s *Session) forward(cmd *command.Command, r *resp.Request, size int) (done
 		return true
 	}
 	place := s.Place(key)
+	s.LookUpAt(cmd, place.Server)
 	if s.core.NearLoop != nil && cmd.ID() == getID && s.readsNear(place, key) {
 		if handled, waits := s.core.NearLoop.Execute(s, place, key, s.Client().Protocol, size); handled || waits {
 			return !waits

@@ -29,6 +29,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 	c := s.core
 	c.Servers.Snapshot().SplitIn(&c.split, s.Scope(), s.Client().Database, args, step)
 	if c.split.Groups() == 1 {
+		s.LookUpAt(cmd, c.split.Place(0).Server)
 		return s.sendWhole(s.PlaceForRead(cmd, c.split.Place(0), c.split.Keys()), cmd, r, size)
 	}
 	place := c.split.Place
@@ -60,6 +61,7 @@ func (s *Session) sendSplit(cmd *command.Command, name []byte, args [][]byte, st
 	}
 	for g := range groups {
 		m.AddPart(c.Servers.Server(place(g).Server).Name(), len(c.split.KeysOf(g)))
+		m.Parts[g].Server = c.split.Place(g).Server
 	}
 	for g := range groups {
 		part := fanout.AppendRequest(s.Scratch(), name, args, step, c.split.KeysOf(g))

@@ -294,19 +294,14 @@ groups:
             (on a generated machine, with `sudo ringmain-server-cli -h HOST -p PORT`).
           runbook: docs/runbooks.md#a-server-is-full
 
-      # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second.
-      # A fleet's own reads count as hits, so clients must also send more than 100 commands per second, then and now.
+      # Below four fifths of the hit rate of the hour that ended 30 minutes ago, with more than 100 reads per second, then and now.
       - alert: RingmainHitRateFell
         expr: |
-          sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[5m]))
-              / sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))
-            < 0.8 * sum by (namespace, release, job, pool) (rate(ringmain_server_hits_total[1h] offset 30m))
-              / sum by (namespace, release, job, pool) (
-                rate(ringmain_server_hits_total[1h] offset 30m) + rate(ringmain_server_misses_total[1h] offset 30m))
-          and sum by (namespace, release, job, pool) (max by (namespace, release, job, pool, node) (
-            rate(ringmain_server_hits_total[5m]) + rate(ringmain_server_misses_total[5m]))) > 100
-          and sum by (namespace, release, job, pool) (rate(ringmain_server_request_duration_seconds_count[5m])) > 100
-          and sum by (namespace, release, job, pool) (rate(ringmain_server_request_duration_seconds_count[1h] offset 30m)) > 100
+          sum by (namespace, release, job, pool) (rate(ringmain_client_hits_total[5m]))
+              / (sum by (namespace, release, job, pool) (rate(ringmain_client_hits_total[5m]) + rate(ringmain_client_misses_total[5m])) > 100)
+            < 0.8 * sum by (namespace, release, job, pool) (rate(ringmain_client_hits_total[1h] offset 30m))
+              / (sum by (namespace, release, job, pool) (
+                rate(ringmain_client_hits_total[1h] offset 30m) + rate(ringmain_client_misses_total[1h] offset 30m)) > 100)
         for: 10m
         labels: {severity: warning}
         annotations:

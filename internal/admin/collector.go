@@ -193,6 +193,8 @@ func (e emitter) server(s *ServerStats, name api.Server) {
 	e.counter(descs.reconnects, s.Reconnects, name.Pool, name.Node)
 	e.counter(descs.serverReceived, s.Received, name.Pool, name.Node)
 	e.counter(descs.serverSent, s.Sent, name.Pool, name.Node)
+	e.counter(descs.clientHits, s.Lookups.Hits, name.Pool, name.Node)
+	e.counter(descs.clientMisses, s.Lookups.Misses, name.Pool, name.Node)
 	for i, n := range s.Errors {
 		e.counter(descs.serverErrors, n, name.Pool, name.Node, metric.ServerError(i).String())
 	}

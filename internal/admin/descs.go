@@ -18,6 +18,7 @@ type descriptions struct {
 	up, slow, inFlight, queued, dedicated, serverErrors, reconnects, serverReceived, serverSent, serverDuration *prometheus.Desc
 
 	serverFailed, memory, memoryLimit, fill, keys, hits, misses, evictions *prometheus.Desc
+	clientHits, clientMisses                                               *prometheus.Desc
 
 	waiting, longestWait, waitEnds, waitDuration *prometheus.Desc
 
@@ -75,6 +76,9 @@ func describe() *descriptions {
 		"clusterdown: not executed; uncertain: may have been executed; refused: not supported.", "family", "result")
 	d.commandDuration = d.add("command_duration_seconds",
 		"Time from the start of a command until its reply is complete, by family.", "family")
+
+	d.clientHits = d.add("client_hits_total", "Keys of this proxy's clients that GET, GETEX or MGET has found, also on a replica or in the near cache.", "pool", "node")
+	d.clientMisses = d.add("client_misses_total", "Keys of this proxy's clients that GET, GETEX or MGET has not found.", "pool", "node")
 
 	d.nearReads = d.add("near_cache_reads_total", "Reads of keys in the near cache, by result: hit (answered from the cache), "+
 		"miss (sent to the server), shared (answered with the reply to another client's read).", "result")

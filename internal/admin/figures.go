@@ -72,6 +72,7 @@ func (a *Admin) readFigures() api.Figures {
 		one := api.ServerFigures{Pool: s.Pool, Node: s.Node, Requests: durationsOf(&counted.Duration), InFlight: counted.InFlight,
 			Causes: map[string]uint64{}, Full: usages[s].Reaches(1), Usage: usages[s], Waits: waitsOf(counted.Waits)}
 		one.Outage = outageOf(counted.Waited.Latest, f.At)
+		one.ClientHits, one.ClientMisses = counted.Lookups.Hits, counted.Lookups.Misses
 		one.Replies = durationsOf(&counted.Replies)
 		for _, r := range counted.Replicas {
 			one.Replicas = append(one.Replicas, api.ReplicaFigures{Address: r.Address, Delay: durationsOf(&r.Delay)})

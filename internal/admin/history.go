@@ -78,7 +78,7 @@ func (h *history) add(r *findings.Reading) {
 }
 
 // recentPoints returns the points between the readings last and r. Servers report less often than that, so the rates of their own
-// figures count since the reading before.
+// figures count since the reading before. So does the hit rate, which few reads would make jump.
 func recentPoints(before, last, r *findings.Reading) (point, []serverPoint) {
 	total, servers := pointBetween(last, r), serverPoints(last, r)
 	total.takeServersRates(pointBetween(before, r))
@@ -89,7 +89,7 @@ func recentPoints(before, last, r *findings.Reading) (point, []serverPoint) {
 }
 
 func (p *point) takeServersRates(from point) {
-	p.HitRate, p.Evictions, p.Polled = from.HitRate, from.Evictions, from.Polled
+	p.HitRate, p.Evictions = from.HitRate, from.Evictions
 }
 
 // addMarks adds the marks up to the reading r. Its findings count since the reading before, like those of the status.

@@ -60,7 +60,7 @@ func TestServersThatRestartLeaveOrJoinCauseNoSpikes(t *testing.T) {
 			r.Pools[0].Servers[1].Address = "other:6379"
 		},
 	} {
-		if p := pointBetween(before, readingAt(10, counted("a", 1090, 1010, 1020), edit)); p.HitRate != 0.9 || p.Evictions != 2 {
+		if p := pointBetween(before, readingAt(10, counted("a", 1090, 1010, 1020), edit)); p.Evictions != 2 {
 			t.Errorf("a server %s: %+v", name, p)
 		}
 	}
@@ -161,26 +161,21 @@ func TestHistoryFillsWhileNobodyLooks(t *testing.T) {
 	})
 }
 
-func TestPollsOfAFleetMakeNoHitRate(t *testing.T) {
-	for name, c := range map[string]struct {
-		view         *api.View
-		commands     uint64 // in ten seconds
-		hits, misses int64
-		want         string
-	}{
-		"idle":            {&api.View{}, 0, 150, 0, "NaN true"},
-		"few misses":      {&api.View{}, 100, 150, 100, "NaN true"},
-		"only writes":     {&api.View{}, 9000, 150, 0, "NaN true"},
-		"many followers":  {&api.View{}, 0, 9000, 0, "NaN true"},
-		"busy":            {&api.View{}, 1000, 3000, 1000, "0.75 false"},
-		"without a fleet": {nil, 4, 3, 1, "0.75 false"},
+func TestHitRateIsThatOfClientsAndNotOfPolls(t *testing.T) {
+	counted := func(polls int64, lookups metric.Lookups) func(*findings.Reading) {
+		return reporting("a", findings.ServerReading{Lookups: lookups, Usage: api.Usage{Hits: &polls, Misses: new(int64)}})
+	}
+	before := readingAt(0, counted(0, metric.Lookups{Hits: 100, Misses: 100}))
+	for lookups, want := range map[metric.Lookups]string{
+		{Hits: 100, Misses: 100}: "NaN",
+		{Hits: 100, Misses: 102}: "0",
+		{Hits: 103, Misses: 101}: "0.75",
+		{Hits: 150, Misses: 50}:  "0.75", // counted anew
 	} {
-		before := readingAt(0, reporting("a", findings.ServerReading{Usage: api.Usage{Hits: new(int64), Misses: new(int64)}}))
-		r := readingAt(10, func(r *findings.Reading) { r.Pools[0].View = c.view },
-			reporting("a", findings.ServerReading{Traffic: findings.Traffic{Commands: c.commands}, Usage: api.Usage{Hits: &c.hits, Misses: &c.misses}}))
+		r := readingAt(10, counted(9000, lookups))
 		for _, p := range []point{pointBetween(before, r), serverPoints(before, r)[0].point} {
-			if got := fmt.Sprint(p.HitRate, p.Polled); got != c.want {
-				t.Errorf("%s: %s", name, got)
+			if got := fmt.Sprint(p.HitRate); got != want {
+				t.Errorf("%+v: %s, want %s", lookups, got, want)
 			}
 		}
 	}
@@ -245,18 +240,18 @@ func TestLinesOfServersMatchThePoints(t *testing.T) {
 	}
 }
 
-func TestRecentPointsHaveAHitRateBetweenTheServersReports(t *testing.T) {
-	reported := func(second int, hits, misses int64) func(*findings.Reading) {
-		usage := api.Usage{ReportedAt: noon.Add(time.Duration(second) * time.Second), Hits: &hits, Misses: &misses}
+func TestRecentPointsHaveRatesBetweenReadsAndReports(t *testing.T) {
+	reported := func(second int, hits, misses uint64, evictions int64) func(*findings.Reading) {
+		usage := api.Usage{ReportedAt: noon.Add(time.Duration(second) * time.Second), Evictions: &evictions}
 		return func(r *findings.Reading) {
-			r.Servers[api.Server{Pool: "main", Node: "a"}] = findings.ServerReading{Usage: usage}
+			r.Servers[api.Server{Pool: "main", Node: "a"}] = findings.ServerReading{Usage: usage, Lookups: metric.Lookups{Hits: hits, Misses: misses}}
 		}
 	}
 	var h history
-	h.add(readingAt(0, reported(0, 0, 0)))
-	h.add(readingAt(6, reported(5, 30, 10)))
-	h.add(readingAt(8, reported(5, 30, 10)))
-	if got := h.report(h.newest.At, historyQuery{recent: true}); got.Points[1].HitRate != 0.75 || got.Servers[0].HitRate[1] != 0.75 {
+	h.add(readingAt(0, reported(0, 0, 0, 0)))
+	h.add(readingAt(6, reported(5, 30, 10, 20)))
+	h.add(readingAt(8, reported(5, 30, 10, 20)))
+	if got := h.report(h.newest.At, historyQuery{recent: true}); got.Points[1].HitRate != 0.75 || got.Servers[0].HitRate[1] != 0.75 || got.Points[1].Evictions != 4 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -23,13 +23,7 @@ type point struct {
 	Keys        gauge `json:"keys"`
 	Memory      gauge `json:"memory_bytes"`
 	MemoryLimit gauge `json:"memory_limit_bytes"`
-	// Polled is set if HitRate leaves out a server, see PollsDominate.
-	Polled bool `json:"hits_are_polls,omitempty"`
 }
-
-// PollsDominate reports whether the hits of a server in a fleet say too little about clients. Each proxy causes about 8 hits per
-// second by reading the plan and the markers. commands are this proxy's and reads are the server's, both per second.
-func PollsDominate(commands, reads float64) bool { return min(commands, reads) < 50 }
 
 // gauge is a value with seven digits. NaN means unknown, and is null in JSON.
 type gauge float32
@@ -51,16 +45,17 @@ func ratio(a, b float64) gauge {
 	return gauge(a / b)
 }
 
-// pointBetween compares two readings. A server that several pools share counts once, and a replica only adds its reads.
+// pointBetween compares two readings. A server that several pools share counts once, and a replica only adds its rates.
 func pointBetween(before, r *findings.Reading) point {
 	var sum usageSum
 	seen := map[string]bool{}
 	for _, pool := range r.Pools {
 		for _, s := range pool.Servers {
 			name, id := api.Server{Pool: pool.Name, Node: s.Node}, cmp.Or(s.Address, pool.Name+"/"+s.Node)
+			sum.addLookups(before.Servers[name].Lookups, r.Servers[name].Lookups)
 			if now := r.Servers[name]; !seen[id] && now.Usage != (api.Usage{}) {
 				seen[id] = true
-				sum.add(before.Servers[name], now, r.At.Sub(before.At), !s.Replica)
+				sum.add(before.Servers[name], now, !s.Replica)
 			}
 		}
 	}
@@ -81,7 +76,8 @@ func serverPoints(before, r *findings.Reading) []serverPoint {
 		for _, s := range pool.Servers {
 			old, now := before.Servers[api.Server{Pool: pool.Name, Node: s.Node}], r.Servers[api.Server{Pool: pool.Name, Node: s.Node}]
 			var sum usageSum
-			sum.add(old, now, r.At.Sub(before.At), true)
+			sum.addLookups(old.Lookups, now.Lookups)
+			sum.add(old, now, true)
 			if old.Word == "" { // it has just joined
 				old = now
 			}
@@ -102,8 +98,7 @@ func newPoint(old, now findings.Traffic, at time.Time, span time.Duration, u usa
 	return point{
 		At: at.UnixMilli(), Commands: ratio(findings.Growth(old.Commands, now.Commands), span.Seconds()), Errors: ratio(findings.Growth(old.Errors, now.Errors), span.Seconds()),
 		Latency: ratio(findings.Growth(old.Duration.Sum, now.Duration.Sum), timed), Slowest: durationAt(0.99*timed, buckets[:]),
-		HitRate: ratio(u.hits.sum, u.hits.sum+u.misses.sum), Evictions: u.evictions.gauge(), Keys: u.keys.gauge(), Memory: u.memory.gauge(), MemoryLimit: u.limit.gauge(),
-		Polled: u.polled,
+		HitRate: ratio(u.hits, u.hits+u.misses), Evictions: u.evictions.gauge(), Keys: u.keys.gauge(), Memory: u.memory.gauge(), MemoryLimit: u.limit.gauge(),
 	}
 }
 
@@ -122,29 +117,28 @@ func durationAt(rank float64, buckets []float64) gauge {
 	return gauge(lower)
 }
 
-// usageSum adds up the servers' own figures.
+// usageSum adds up the servers' own figures, and the clients' lookups.
 type usageSum struct {
-	hits, misses, evictions total // per second
-	keys, memory, limit     total
-	unlimited               bool // a server has no limit
-	polled                  bool // see point.Polled
+	hits, misses        float64
+	evictions           total // per second
+	keys, memory, limit total
+	unlimited           bool // a server has no limit
+}
+
+// addLookups adds those of a node between two readings. Its counters begin anew with its connections.
+func (u *usageSum) addLookups(old, now metric.Lookups) {
+	if now.Hits < old.Hits || now.Misses < old.Misses {
+		old = metric.Lookups{}
+	}
+	u.hits += float64(now.Hits - old.Hits)
+	u.misses += float64(now.Misses - old.Misses)
 }
 
 // add adds a server, and its keys and memory if stored is set. Counters need two readings of the same process, so a server that
 // joins, leaves or restarts causes no spike.
-func (u *usageSum) add(old, now findings.ServerReading, span time.Duration, stored bool) {
+func (u *usageSum) add(old, now findings.ServerReading, stored bool) {
 	if old.Address == now.Address && !fell(old.Hits, now.Hits) && !fell(old.Misses, now.Misses) && !fell(old.Evictions, now.Evictions) {
-		seconds := now.ReportedAt.Sub(old.ReportedAt).Seconds()
-		var reads total
-		reads.addRate(old.Hits, now.Hits, seconds)
-		reads.addRate(old.Misses, now.Misses, seconds)
-		if now.InFleet && reads.known && PollsDominate(findings.Growth(old.Commands, now.Commands)/span.Seconds(), reads.sum) {
-			u.polled = true
-		} else {
-			u.hits.addRate(old.Hits, now.Hits, seconds)
-			u.misses.addRate(old.Misses, now.Misses, seconds)
-		}
-		u.evictions.addRate(old.Evictions, now.Evictions, seconds)
+		u.evictions.addRate(old.Evictions, now.Evictions, now.ReportedAt.Sub(old.ReportedAt).Seconds())
 	}
 	if stored {
 		u.keys.add(now.Keys)

@@ -20,7 +20,8 @@ func (a *Admin) read() *findings.Reading {
 	r.Traffic = trafficOf(f.Commands.Duration, r.Commands, r.Commands-f.Commands.Results[metric.ResultOK.String()])
 	for _, s := range f.Servers {
 		r.Servers[api.Server{Pool: s.Pool, Node: s.Node}] = findings.ServerReading{Traffic: trafficOf(s.Requests, s.Requests.Count, s.Errors), Usage: s.Usage,
-			Waits: s.Waits, Outage: s.Outage, OOM: s.Causes[metric.FailedOOM.String()], Replies: histogramOf(s.Replies), Replicas: s.Replicas}
+			Waits: s.Waits, Outage: s.Outage, OOM: s.Causes[metric.FailedOOM.String()], Replies: histogramOf(s.Replies), Replicas: s.Replicas,
+			Lookups: metric.Lookups{Hits: s.ClientHits, Misses: s.ClientMisses}}
 	}
 	r.Stalls, r.StoreCalls = a.stalls.report(), a.opt.storeCalls()
 	r.AddStates()

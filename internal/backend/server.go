@@ -429,6 +429,12 @@ func (s *Server) Down() bool {
 	return len(s.conns) > 0
 }
 
+// CountLookups adds to the server's metrics, and returns the name of its pool.
+func (s *Server) CountLookups(n metric.Lookups) (pool string) {
+	s.stats.Lookups.Add(n)
+	return s.opt.Pool
+}
+
 // Stats returns the server's metrics.
 func (s *Server) Stats() metric.Server {
 	stats := s.stats

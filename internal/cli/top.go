@@ -19,7 +19,8 @@ var topCommand = Command{
 	Summary: "Show the load of the running Ringmain and of its servers, live",
 	Details: `Shows each server's state, load, errors, hit rate, memory, keys and evictions, then the keys with
 the most commands, and refreshes them every second. Press q to quit. Servers report their own
-figures every 5 s; a dash stands for one that is not known.
+figures every 5 s; a dash stands for one that is not known. The hit rate is that of this proxy's
+GET, GETEX and MGET in the interval.
 
 If the output is not a terminal, it prints a line per server and interval: time, server, state,
 commands/s, p50 and p99 in ms, errors/s, pending requests, hit rate in %, memory in bytes and in %

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/advice"
@@ -31,7 +30,6 @@ type topLoad struct {
 	servers       []serverLoad
 	keys          api.KeyList
 	keysNeedToken bool // and are missing for that reason
-	polled        bool // a hit rate is left out, see admin.PollsDominate
 	site          advice.Site
 }
 
@@ -41,6 +39,7 @@ type serverLoad struct {
 	state       string
 	trouble     string // why it is not up, or refuses commands
 	usage       topUsage
+	hitPercent  *float64 // of this proxy's clients; nil without lookups
 	commands    float64
 	durations   latency
 	errors      float64
@@ -78,8 +77,8 @@ func (f *topFigures) since(before *topFigures) *topLoad {
 			f.rates[id] = usage.usageRates
 			s := serverLoad{name: p.Name + "/" + state.Node, state: state.State, usage: usage, replication: state.Replication}
 			s.commands = rate(now.Requests.Count, earlier.Requests.Count, seconds)
-			if p.View != nil && s.usage.hitPercent != nil && admin.PollsDominate(s.commands, s.usage.readRate) {
-				s.usage.hitPercent, l.polled = nil, true
+			if hits, misses := rate(now.ClientHits, earlier.ClientHits, seconds), rate(now.ClientMisses, earlier.ClientMisses, seconds); hits+misses > 0 {
+				s.hitPercent = new(100 * hits / (hits + misses))
 			}
 			s.durations = f.latencySince(now.Requests, earlier.Requests)
 			s.errors, s.inFlight = rate(now.Errors, earlier.Errors, seconds), now.InFlight
@@ -170,7 +169,7 @@ func (s serverLoad) String() string {
 	u := s.usage
 	return fmt.Sprintf("%-24s %-10s %11.0f %9s %9s %9.0f %9d %3s %11s %3s %9s %6s", clipped(printable(s.name), 24), clipped(printable(s.state), 10), s.commands,
 		inMillis(s.durations.median), inMillis(s.durations.p99), s.errors, s.inFlight,
-		orDash(u.hitPercent, whole), orDash(u.Memory, whole), orDash(u.memoryPercent(), whole), orDash(u.Keys, whole), orDash(u.evictionRate, whole)) +
+		orDash(s.hitPercent, whole), orDash(u.Memory, whole), orDash(u.memoryPercent(), whole), orDash(u.Keys, whole), orDash(u.evictionRate, whole)) +
 		replicaColumns(s.replication)
 }
 

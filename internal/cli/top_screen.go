@@ -102,9 +102,6 @@ func drawTop(screen tcell.Screen, l *topLoad, err error) {
 	if others != "" {
 		line(others, plain.Dim(true))
 	}
-	if l.polled {
-		line("No HITS where clients read too little to outweigh the fleet's own reads.", plain.Dim(true))
-	}
 	lines := keyLines(l.keys, height-y)
 	if l.keysNeedToken && y < height {
 		lines = []string{"The hot keys need the token: " + l.keysCommand()}

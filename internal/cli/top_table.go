@@ -24,7 +24,7 @@ var topColumns = []topColumn{
 	{"P99 MS", 6, false, func(s serverLoad) string { return shortMillis(s.durations.p99) }},
 	{"ERR/S", 5, false, func(s serverLoad) string { return short(s.errors) }},
 	{"PENDING", 7, true, func(s serverLoad) string { return short(float64(s.inFlight)) }},
-	{"HITS", 4, false, func(s serverLoad) string { return orDash(s.usage.hitPercent, percentage) }},
+	{"HITS", 4, false, func(s serverLoad) string { return orDash(s.hitPercent, percentage) }},
 	{"MEMORY", 6, false, func(s serverLoad) string { return orDash(s.usage.Memory, shortBytes) }},
 	{"FULL", 5, false, func(s serverLoad) string { return orDash(s.usage.memoryPercent(), percentage) }},
 	{"KEYS", 5, false, func(s serverLoad) string { return orDash(s.usage.Keys, short) }},

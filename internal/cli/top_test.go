@@ -60,7 +60,8 @@ func (b *busyRingmain) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		"buffers":                map[string]int{"bytes": 3 << 20},
 		"latency_bounds_seconds": []float64{0.001, 0.002},
 		"servers": []any{map[string]any{"pool": "main", "node": "a", "requests": requests, "errors": 10 * n, "in_flight": 5,
-			"reported_at": time.Unix(n, 0), "memory_bytes": 3 << 30, "memory_limit_bytes": 4 << 30, "keys": 1234567, "hits": 9 * n, "misses": n, "evictions": 20 * n}},
+			"reported_at": time.Unix(n, 0), "memory_bytes": 3 << 30, "memory_limit_bytes": 4 << 30, "keys": 1234567, "hits": 500 * n, "misses": n, "evictions": 20 * n,
+			"client_hits": 9 * n, "client_misses": n}},
 	})
 }
 
@@ -172,19 +173,18 @@ func TestTopRefreshesTheScreenUntilTheUserQuits(t *testing.T) {
 func TestTopKeepsRatesBetweenTheReportsOfAServer(t *testing.T) {
 	var before topUsage
 	for _, c := range []struct {
-		at                      int64
-		hits, misses, evictions int64
-		want                    string
+		at, evictions int64
+		want          string
 	}{
-		{5, 100, 100, 0, "- -"},
-		{10, 130, 110, 50, "75 10"},
-		{10, 130, 110, 50, "75 10"},
-		{15, 130, 110, 50, "- 0"}, // no reads
-		{20, 1, 200, 0, "- -"},    // restarted
+		{5, 0, "-"},
+		{10, 50, "10"},
+		{10, 50, "10"},
+		{15, 50, "0"},
+		{20, 0, "-"}, // restarted
 	} {
-		u := topUsage{Usage: api.Usage{ReportedAt: time.Unix(c.at, 0), Hits: &c.hits, Misses: &c.misses, Evictions: &c.evictions}}
+		u := topUsage{Usage: api.Usage{ReportedAt: time.Unix(c.at, 0), Evictions: &c.evictions}}
 		u.follow(before)
-		if got := orDash(u.hitPercent, whole) + " " + orDash(u.evictionRate, whole); got != c.want {
+		if got := orDash(u.evictionRate, whole); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 		before = u
@@ -287,17 +287,15 @@ func TestTopCallsAServerFullOnlyIfTheTopLineDoes(t *testing.T) {
 	}
 }
 
-func TestTopShowsNoHitRateForThePollsOfAFleet(t *testing.T) {
-	const fleet = `"view": {"epoch": 1},`
+func TestTopShowsTheHitRateOfClientsAndNotOfPolls(t *testing.T) {
 	for _, c := range []struct {
-		pool           string
-		commands, hits int
-		want           string
-	}{{fleet, 0, 900, "-"}, {fleet, 900, 15, "-"}, {fleet, 900, 900, "100"}, {"", 0, 15, "100"}} {
-		s := loadOf(t, c.pool, "", func(n int) string {
-			return fmt.Sprintf(`"requests": {"count": %d}, "hits": %d, "misses": 0,`, n*c.commands, n*c.hits)
+		hits, misses int
+		want         string
+	}{{0, 0, "-"}, {0, 2, "0"}, {3, 1, "75"}} {
+		s := loadOf(t, `"view": {"epoch": 1},`, "", func(n int) string {
+			return fmt.Sprintf(`"client_hits": %d, "client_misses": %d, "hits": %d, "misses": 0,`, 50+n*c.hits, n*c.misses, n*900)
 		})
-		if got := orDash(s.usage.hitPercent, whole); got != c.want {
+		if got := orDash(s.hitPercent, whole); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

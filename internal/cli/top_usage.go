@@ -14,8 +14,7 @@ type topUsage struct {
 
 // usageRates are the rates between a server's last two reports. They are nil if they are not known.
 type usageRates struct {
-	hitPercent, evictionRate *float64
-	readRate                 float64
+	evictionRate *float64
 }
 
 // follow calculates the rates. Servers report less often than top asks, so the rates stand until the next report.
@@ -23,9 +22,6 @@ func (u *topUsage) follow(before topUsage) {
 	if u.ReportedAt.Equal(before.ReportedAt) {
 		u.usageRates = before.usageRates
 		return
-	}
-	if hits, misses := growth(u.Hits, before.Hits), growth(u.Misses, before.Misses); hits >= 0 && misses >= 0 && hits+misses > 0 {
-		u.hitPercent, u.readRate = new(100*hits/(hits+misses)), (hits+misses)/u.ReportedAt.Sub(before.ReportedAt).Seconds()
 	}
 	if n, seconds := growth(u.Evictions, before.Evictions), u.ReportedAt.Sub(before.ReportedAt).Seconds(); n >= 0 && seconds > 0 {
 		u.evictionRate = new(n / seconds)

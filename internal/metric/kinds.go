@@ -147,6 +147,15 @@ func (c *Commands) Add(o *Commands) {
 	c.Duration.Add(&o.Duration)
 }
 
+// Lookups counts the keys of clients' GET, GETEX and MGET by whether they had a value.
+type Lookups struct{ Hits, Misses uint64 }
+
+// Add adds the counters of o.
+func (l *Lookups) Add(o Lookups) {
+	l.Hits += o.Hits
+	l.Misses += o.Misses
+}
+
 // Server has an event loop's counters for a server.
 type Server struct {
 	Errors [ServerErrors]uint64
@@ -163,6 +172,8 @@ type Server struct {
 	// Failed counts commands, whereas Errors counts events of connections.
 	Failed [Failures]uint64
 	Waited Waited
+	// Lookups includes those that replicas and the near cache have answered.
+	Lookups Lookups
 }
 
 // Add adds the counters of o.
@@ -179,6 +190,7 @@ func (s *Server) Add(o *Server) {
 	}
 	s.Hedges.Add(&o.Hedges)
 	s.Waited.Add(&o.Waited)
+	s.Lookups.Add(o.Lookups)
 }
 
 // Hedges has an event loop's counters for the late reads of a server. A read is late if the server takes unusually long

@@ -155,9 +155,8 @@ var alertCases = []alertCase{
 		{`ringmain_server_failed_commands_total{` + ofNode + `,cause="command"}`, growing, growing},
 	}},
 	{alert: "RingmainHitRateFell", labels: `pool="main"`, shared: true, minute: 60, value: "50%", samples: []sample{
-		{`ringmain_server_hits_total{` + ofNode + `}`, "0+60000x40 2430000+30000x80", "0+60000x120"},
-		{`ringmain_server_misses_total{` + ofNode + `}`, "0+0x40 30000+30000x80", zero},
-		{`ringmain_server_request_duration_seconds_count{` + ofNode + `}`, "0+60000x120", "0+60000x120"},
+		{`ringmain_client_hits_total{` + ofNode + `}`, "0+60000x40 2430000+30000x80", "0+60000x120"},
+		{`ringmain_client_misses_total{` + ofNode + `}`, "0+0x40 30000+30000x80", zero},
 	}},
 	{alert: "RingmainMoveStuck", labels: `pool="main"`, shared: true, samples: []sample{
 		{`ringmain_move_active{pool="main"}`, one, one},

@@ -89,6 +89,8 @@ type Part struct {
 	Failure string
 	// Uncertain is set if the part failed, but may have been executed. Unconfirmed is set if it may still be executed.
 	Uncertain, Unconfirmed bool
+	// Server is the number of the server for which the lookups of an MGET count. The merger counts the misses.
+	Server, misses int32
 }
 
 // AppendRequest appends the command for some of the keys. args are all arguments of the client's command, without its

@@ -38,6 +38,7 @@ func (k *LongRequest) Send() (done bool) {
 	}
 	for g, p := range places {
 		m.AddPart(s.Servers().Server(p.Server).Name(), k.parts[g].keys)
+		m.Parts[g].Server = k.split.Place(g).Server
 	}
 	for g, p := range places {
 		s.RememberWrite(k.cmd, p)
@@ -53,6 +54,7 @@ func (k *LongRequest) sendTo(p router.Place, size int) (done bool) {
 		return false
 	}
 	k.s.RememberWrite(k.cmd, p)
+	k.s.LookUpAt(k.cmd, k.split.Place(0).Server)
 	k.sendPart(receiver, k.s.OpenSlot(size), conn, 0)
 	return true
 }

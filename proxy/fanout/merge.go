@@ -5,6 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/metric"
 	"ringmain/proxy/chunks"
 	"ringmain/proxy/session"
 	"ringmain/resp"
@@ -193,6 +194,12 @@ func (m *Merge) Slice() (done bool) {
 // finish completes the reply. The merge must not be used afterwards.
 func (m *Merge) finish() {
 	s, seq, finish := m.s, m.seq, m.Finish
+	if m.How.Kind == Values {
+		for i := range m.Parts {
+			p := &m.Parts[i]
+			s.CountLookups(seq, p.Server, metric.Lookups{Hits: uint64(p.Keys) - uint64(p.misses), Misses: uint64(p.misses)})
+		}
+	}
 	m.release()
 	if m.pool != nil {
 		m.pool.put(m)

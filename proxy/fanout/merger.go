@@ -3,6 +3,7 @@ package fanout
 import (
 	"github.com/tidwall/redcon"
 
+	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
@@ -15,6 +16,7 @@ type merger struct {
 
 	nextKey int         // for Values: index in command.Order
 	framer  resp.Framer // finds the end of the current element
+	size    int         // how many bytes of it have been emitted
 	keys    keyMerger   // for Arrays and Page
 }
 
@@ -122,8 +124,12 @@ func (m *merger) stepValues(units int) (done bool) {
 		n, ended, _ := m.framer.Scan(p.Reply[0])
 		m.emit(p.Reply[0][:n])
 		p.Reply[0] = p.Reply[0][n:]
+		m.size += n
 		if units -= 1 + n/bytesPerUnit; ended {
-			m.nextKey++
+			if session.IsMiss(m.size) {
+				p.misses++
+			}
+			m.nextKey, m.size = m.nextKey+1, 0
 		}
 	}
 }

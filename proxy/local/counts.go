@@ -2,7 +2,10 @@ package local
 
 import (
 	"maps"
+	"slices"
 	"time"
+
+	"ringmain/internal/metric"
 )
 
 // Counts has statistics for INFO, either from one event loop or from all loops together. CONFIG RESETSTAT sets the
@@ -17,6 +20,33 @@ type Counts struct {
 	// Blocked is how many clients are waiting at the moment, in a blocking command or for the end of a CLIENT PAUSE.
 	// Tracking is how many clients use CLIENT TRACKING at the moment.
 	Blocked, Tracking int
+
+	lookups []poolLookups // no map, because each read adds to it, and pools are few
+}
+
+type poolLookups struct {
+	pool string
+	metric.Lookups
+}
+
+// AddLookups counts hits and misses in a pool.
+func (c *Counts) AddLookups(pool string, n metric.Lookups) {
+	for i := range c.lookups {
+		if c.lookups[i].pool == pool {
+			c.lookups[i].Add(n)
+			return
+		}
+	}
+	c.lookups = append(c.lookups, poolLookups{pool, n})
+}
+
+func (c *Counts) lookupsIn(pool string) metric.Lookups {
+	for _, l := range c.lookups {
+		if l.pool == pool {
+			return l.Lookups
+		}
+	}
+	return metric.Lookups{}
 }
 
 // CommandCount has the statistics of one command.
@@ -60,6 +90,9 @@ func (c *Counts) Add(o *Counts) {
 	for word, n := range o.Errors {
 		c.Errors[word] += n
 	}
+	for _, l := range o.lookups {
+		c.AddLookups(l.pool, l.Lookups)
+	}
 	c.Received += o.Received
 	c.Sent += o.Sent
 	c.Blocked += o.Blocked
@@ -71,6 +104,7 @@ func (c *Counts) Clone() *Counts {
 	o := *c
 	o.Commands = append([]CommandCount(nil), c.Commands...)
 	o.Errors = maps.Clone(c.Errors)
+	o.lookups = slices.Clone(c.lookups)
 	return &o
 }
 

@@ -41,6 +41,8 @@ type View struct {
 	// Channels, Patterns and ShardChannels are the numbers of different channels, patterns and shard channels
 	// that clients are subscribed to.
 	Channels, Patterns, ShardChannels int
+	// Cache is the name of the client's default pool if that reroutes, and otherwise "".
+	Cache string
 }
 
 // ServerState is the state of a server, as one event loop sees it.
@@ -181,6 +183,10 @@ func (a *Answers) statsSection(v *View) string {
 	fmt.Fprintf(&text, "total_connections_received:%d\r\ntotal_commands_processed:%d\r\ntotal_net_input_bytes:%d\r\n"+
 		"total_net_output_bytes:%d\r\ntotal_error_replies:%d\r\nrejected_connections:%d\r\n",
 		connections, commands, v.Counts.Received, v.Counts.Sent, v.Counts.errors(), rejected)
+	if v.Cache != "" { // its servers also count the proxies' reads of the plan
+		n := v.Counts.lookupsIn(v.Cache)
+		v.Totals.sums["keyspace_hits"], v.Totals.sums["keyspace_misses"] = int64(n.Hits), int64(n.Misses)
+	}
 	v.Totals.appendFields(&text, statsFields)
 	fmt.Fprintf(&text, "pubsub_channels:%d\r\npubsub_patterns:%d\r\npubsubshard_channels:%d\r\n", v.Channels, v.Patterns, v.ShardChannels)
 	return text.String()

@@ -38,6 +38,7 @@ type execution struct {
 	// redirect that the server returned before EXEC.
 	node     *cluster.Request
 	redirect *backend.Failure
+	lookups  *lookups // nil unless tx has any
 }
 
 // The texts of errors in reply to EXEC.
@@ -168,6 +169,14 @@ func (x *execution) handleReply(b []byte, last bool) {
 	}
 	if !x.started && x.queueError != nil && !x.isPart && !s.Gone() {
 		s.SetEdit(x.slot, x.explainAbort)
+	}
+	if !x.started && x.tx.looksUp() {
+		x.lookups = &lookups{}
+	}
+	if x.lookups != nil {
+		if x.lookups.add(x.tx, b); last && !x.isPart {
+			x.countLookups(x.slot)
+		}
 	}
 	x.started = true
 	if last {

@@ -106,6 +106,9 @@ func sendSplit(s Client, d *division, size int) {
 
 // finish completes the reply to EXEC. The messages are only published if all parts were executed.
 func (t *split) finish() {
+	for _, x := range t.parts {
+		x.countLookups(t.whole.slot)
+	}
 	t.whole.finish(!slices.ContainsFunc(t.parts, func(x *execution) bool { return !x.executed() }))
 }
 

@@ -115,6 +115,7 @@ func (s *Session) execute(r *resp.Request, size int) (done bool) {
 	} else {
 		done = s.handler.Dispatch(r, size)
 	}
+	s.Loop.lookupsAt = 0
 	if !done {
 		s.client.ReplySkip = skip
 		return false

@@ -84,6 +84,7 @@ type current struct {
 	scratch    []byte // see Session.Scratch
 	noteBuffer []byte // see Loop.requestText
 	attempt    attempt
+	lookupsAt  int32 // for the next slot, see LookUpAt
 }
 
 // unused has objects that are kept for reuse.

@@ -15,13 +15,18 @@ import (
 // MaxValues is the size in bytes up to which the replies to the other parts are kept.
 const MaxValues = 1 << 20
 
-// values has an element of the reply for each key of an MGET, or a summand for each key of an EXISTS. Missing ones are nil.
-type values [][]byte
+// values has a value for each key of an MGET or EXISTS.
+type values []value
+
+type value struct {
+	element []byte // of the reply to MGET, or a summand of EXISTS; nil if it is missing
+	server  int32  // has sent it; set by narrow
+}
 
 func (v values) size() (n int) {
-	const header = 24
-	for _, element := range v {
-		n += header + len(element)
+	const header = 32
+	for _, one := range v {
+		n += header + len(one.element)
 	}
 	return n
 }
@@ -35,7 +40,10 @@ func (s *Session) KeepsValues(seq uint64) bool {
 // KeepValues takes the elements of the reply that have arrived for the read in a slot, with nil for the others. It keeps them.
 func (s *Session) KeepValues(seq uint64, elements [][]byte) {
 	k := s.replies.at(seq).kept
-	k.arrived = elements
+	k.arrived = make(values, len(elements))
+	for i, element := range elements {
+		k.arrived[i].element = element
+	}
 	s.countValues(k, k.arrived.size())
 }
 
@@ -53,11 +61,12 @@ func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
 	}
 	args := command.ArgumentsOf(nil, k.text)
 	missing, known := args[:1], keySet{read: true, names: map[string]struct{}{}}
-	for i, element := range k.arrived {
-		if element == nil {
+	for i := range k.arrived {
+		if k.arrived[i].element == nil {
 			missing = append(missing, args[1+i])
 		} else {
 			known.names[string(args[1+i])] = struct{}{}
+			k.arrived[i].server = k.sentBy.Place(args[1+i]).Server
 		}
 	}
 	if slices.ContainsFunc(earlier, func(e *keptRequest) bool { return e.mayWrite && !e.forgets && known.meets(nil, e.text) }) {
@@ -77,7 +86,7 @@ func (v values) filled(rest values) values {
 	}
 	all := slices.Clone(v)
 	for i := range all {
-		if all[i] == nil && len(rest) > 0 {
+		if all[i].element == nil && len(rest) > 0 {
 			all[i], rest = rest[0], rest[1:]
 		}
 	}
@@ -87,8 +96,8 @@ func (v values) filled(rest values) values {
 // widen is the editFunc of a read that narrow has reduced to the gaps in v.
 func (v values) widen(_ *Session, reply []byte) []byte {
 	if sum, ok := resp.Integer(reply); ok {
-		for _, element := range v {
-			n, _ := resp.Integer(element)
+		for _, one := range v {
+			n, _ := resp.Integer(one.element)
 			sum += n
 		}
 		return redcon.AppendInt(nil, sum)
@@ -98,7 +107,8 @@ func (v values) widen(_ *Session, reply []byte) []byte {
 		return reply
 	}
 	out := redcon.AppendArray(nil, len(v))
-	for _, element := range v {
+	for _, one := range v {
+		element := one.element
 		if element == nil {
 			var err error
 			if element, rest, err = resp.Element(rest); err != nil {

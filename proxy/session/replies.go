@@ -37,6 +37,9 @@ type slot struct {
 	key   *hotkeys.Choice
 	kept  *keptRequest // nil unless the command uses a pool that waits, and has no brief
 	brief brief
+	// lookupsAt is the server for which the slot counts lookups, plus one, or 0. tally is only used for an MGET.
+	lookupsAt int32
+	tally     Tally
 }
 
 // replyQueue has the slots of a session's commands, in the order of the commands. Each new slot gets the next higher
@@ -67,6 +70,7 @@ func (s *Session) OpenSlot(size int) uint64 {
 	l := s.Loop
 	sl.requestSize, sl.noReply, sl.startedAt = size, s.NoReply, l.Elapsed()
 	sl.command = commandIndex(s.Last)
+	sl.lookupsAt, l.lookupsAt = l.lookupsAt, 0
 	if s.currentEdit != nil {
 		sl.edit, sl.guarded = s.currentEdit, s.guarded
 	}
@@ -103,6 +107,9 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 		}
 	}
 	sl.received += len(b)
+	if sl.lookupsAt != 0 && int(sl.command) == mgetID {
+		sl.tally.Add(b)
+	}
 	switch {
 	case sl.edit != nil:
 		s.hold(sl, b)
@@ -249,6 +256,9 @@ func (s *Session) count(seq uint64, sl *slot) {
 	stats := l.families[sl.command]
 	stats.Results[sl.result]++
 	l.countReply(sl.command, sl.result, took)
+	if (sl.lookupsAt != 0 || sl.kept != nil) && sl.result == metric.ResultOK {
+		l.countLookups(sl)
+	}
 	if !sl.local {
 		if s.learnReplySize(sl.received); sl.received >= hugeReply || took >= SlowCommand {
 			s.learnHeavy(seq, sl)

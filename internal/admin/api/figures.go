@@ -48,6 +48,9 @@ type ServerFigures struct {
 	// ConnectionErrors also grows while no client sends anything.
 	ConnectionErrors uint64 `json:"connection_errors"`
 	InFlight         int    `json:"in_flight"`
+	// ClientHits and ClientMisses are the node's metric.Lookups, whereas Usage has the server's own counts.
+	ClientHits   uint64 `json:"client_hits"`
+	ClientMisses uint64 `json:"client_misses"`
 	// Full is set if the server has reached its limit, and does not evict.
 	Full bool `json:"full,omitempty"`
 	// Waits has the longest wait first.

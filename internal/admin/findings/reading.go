@@ -62,12 +62,12 @@ type ServerReading struct {
 	Traffic
 	api.Usage
 	Address, Word string
-	InFleet       bool
 	falls         int
 	OOM           uint64 // commands that it refused because it was full
 	Waits         []api.Wait
 	Outage        *api.Outage
-	// Replies and Replicas are as in metric.Server.
+	// Lookups, Replies and Replicas are as in metric.Server.
+	Lookups  metric.Lookups
 	Replies  metric.Histogram
 	Replicas []api.ReplicaFigures
 	// Slow is nil unless admin's speedWatch finds the server slow. SlowReplicas has those of its replicas that it finds slow, by address.
@@ -90,7 +90,7 @@ func (r *Reading) AddStates() {
 			}
 			one := r.Servers[api.Server{Pool: p.Name, Node: s.Node}]
 			s.Waits, s.Outage = one.Waits, one.Outage
-			one.Address, one.Word, one.falls, one.InFleet = s.Address, s.Word(), s.Falls, p.View != nil
+			one.Address, one.Word, one.falls = s.Address, s.Word(), s.Falls
 			r.Servers[api.Server{Pool: p.Name, Node: s.Node}] = one
 		}
 	}

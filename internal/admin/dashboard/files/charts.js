@@ -34,8 +34,7 @@ function latencyDetail(p, servers) {
 
 function hitsDetail(p) {
   if (p.evictions_per_second > 0) return `${format.count(p.evictions_per_second)} evicted/s`;
-  if (!p.hits_are_polls) return '';
-  return p.hit_rate === null ? 'too few reads' : 'of busy servers';
+  return p.hit_rate === null ? 'no GET or MGET' : '';
 }
 
 // rounded returns the next number from n on that is round, and has a round half.
