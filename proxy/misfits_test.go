@@ -99,6 +99,19 @@ func TestRefusedTransactionsAndScriptsAreNotedOnceWithTheirCauses(t *testing.T) 
 	}
 }
 
+func TestSearchBesideKeysOnOtherServersIsNotedOnEXEC(t *testing.T) {
+	for _, both := range []bool{false, true} {
+		sc, a, b := newSplitScene(t)
+		if !both {
+			a = b
+		}
+		sc.sends("MULTI\r\nDEL " + a + " " + b + "\r\nKEYS {" + sc.keyOf(0, "k") + "}*\r\n")
+		sc.expectsRefusal("before EXEC", misfit.None)
+		sc.sends("EXEC\r\n")
+		sc.expectsRefusal("after EXEC", misfit.NotQueueable)
+	}
+}
+
 func TestGuardsRefusalIsNotedUnlessTheScriptCatchesIt(t *testing.T) {
 	const script, refusal = "return redis.call('get', ARGV[1])", "ERR Script attempted to access a non local key in a cluster node"
 	for reply, want := range map[string]misfit.Cause{

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
@@ -34,12 +35,14 @@ func execSpread(s Client, size int) (done bool) {
 		tx.spread = false
 		return execWhole(s, size)
 	case len(tx.forPool) > 0:
+		tx.noteForPool(s)
 		End(s)
 		s.Fail(cmp.Or(tx.checkPool(s), errElsewhere(s, tx.Queued[tx.forPool[0]].Cmd)))
 	case d.refused: // since a reload
 		End(s)
 		s.Fail(resp.TextCrossSlot)
 	case slices.ContainsFunc(d.parts, func(part *Transaction) bool { return part.leavesRefuge(s) }):
+		s.NoteRefused(misfit.LeavesRefuge, execCommand, nil)
 		End(s)
 		s.Fail(scripts.ErrLeavesRefuge)
 	case !d.ready(s, tx):
