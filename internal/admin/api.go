@@ -126,6 +126,8 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.clean(w, r, pool, api.Configuration.CleanLeftovers)
 	case "servers":
 		a.servers(w, r, pool)
+	case api.ResetServers:
+		a.changeServers(w, r, pool, api.ServerChange{Action: api.ResetServers})
 	case "move":
 		a.steerMove(w, r, pool)
 	case "format":

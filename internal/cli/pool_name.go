@@ -82,8 +82,8 @@ func onlyPool(names []string) (string, error) {
 // splitServersArguments splits the arguments of ringmain servers into the pool's name, if any, and the action with its arguments.
 // A pool can be called like an action. So the name only counts as left out if the command line would be incomplete otherwise.
 func splitServersArguments(args []string) (name, action []string) {
-	isAction := func(i int) bool { return i < len(args) && actionArguments[args[i]] != nil }
-	if len(args) == 0 || len(args) > 1 && isAction(0) && !isAction(1) {
+	isAction := func(i int) bool { return i < len(args) && len(actionArguments[args[i]]) > 0 }
+	if len(args) == 0 || slices.Equal(args, []string{api.ResetServers}) || len(args) > 1 && isAction(0) && !isAction(1) {
 		return nil, args
 	}
 	return args[:1], args[1:]

@@ -18,7 +18,7 @@ import (
 )
 
 var serversCommand = Command{
-	Name: "servers", Arguments: "[POOL] [ACTION NAME [VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
+	Name: "servers", Arguments: "[POOL] [ACTION [NAME VALUE...]] [--weight N] [--replica ADDRESS] [--yes [--force]] [--json] [--config FILE]",
 	Summary: "List the servers of a pool, or change the list while Ringmain runs",
 	Details: `Without an action, it prints the servers of the pool, or of all, with their shares of the keys. Actions:
 
@@ -29,6 +29,8 @@ var serversCommand = Command{
   move NAME ADDRESS    use another server, at another address, for the same keys
   replicas NAME ADDRESS...
                        give a node these replicas beside its present primary, or none with "none"
+  reset                begin a cache empty on this proxy's nodes, if half or more of its servers are
+                       lost. They must stay off. Locks, counters and fencing numbers stay.
 
 With add and move, --replica names a replica of the new server, and can be repeated.
 
@@ -47,6 +49,7 @@ next edit of nodes replaces the whole list.` + poolDetails + operatorDetails,
 // actionArguments has the arguments that each action of ringmain servers needs.
 var actionArguments = map[string][]string{
 	"add": {"NAME", "ADDRESS"}, "remove": {"NAME"}, "weight": {"NAME", "N"}, "move": {"NAME", "ADDRESS"}, "replicas": {"NAME", "ADDRESS"},
+	api.ResetServers: {},
 }
 
 // runServers runs `ringmain servers`.
@@ -69,7 +72,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	}
 	name, action := splitServersArguments(rest)
 	if len(name) > 0 && len(action) > 0 && actionArguments[action[0]] == nil {
-		return flags.UsageError("neither %q nor %q is an action: use add, remove, weight, move or replicas", name[0], action[0])
+		return flags.UsageError("neither %q nor %q is an action: use add, remove, weight, move, replicas or reset", name[0], action[0])
 	}
 	switch {
 	case flags.Given("weight") && (len(action) == 0 || action[0] != "add"):
@@ -78,6 +81,8 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 		return flags.UsageError("--replica is only for add and move")
 	case len(action) == 0 && *yes:
 		return flags.UsageError("--yes requires an action and a node, such as remove NAME")
+	case *force && len(action) > 0 && action[0] == api.ResetServers:
+		return flags.UsageError("reset has no --force")
 	case *force && !*yes:
 		return flags.UsageError("--force requires --yes")
 	}
@@ -110,6 +115,8 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	switch {
 	case change == "":
 		err = o.listServers(ctx, path, *asJSON, stdout)
+	case action[0] == api.ResetServers:
+		err = o.resetServers(ctx, "/api/pools/"+url.PathEscape(pool)+change, *yes, *asJSON, stdout)
 	case action[0] == "replicas":
 		err = o.setReplicas(ctx, path+change, *yes, *asJSON, stdout)
 	default:
@@ -142,6 +149,8 @@ func changeRequest(args []string, weight int, replicas []string) (string, error)
 	}
 	query := url.Values{"replica": replicas}
 	switch args[0] {
+	case api.ResetServers:
+		return "/" + api.ResetServers, nil
 	case "replicas":
 		if len(args) > 3 || args[2] != noReplicas {
 			query["replica"] = args[2:]
@@ -256,6 +265,27 @@ func (o *operator) changeServers(ctx context.Context, path string, apply, asJSON
 	fmt.Fprintf(w, "\nThe list has changed: %s of the keys have other servers now.\n", percent(all))
 	for _, line := range movesSince(before, o.pools(ctx)) {
 		fmt.Fprintln(w, printable(line))
+	}
+	return nil
+}
+
+// resetServers gives up the lost servers of a cache, or with apply false, only says what that would do.
+func (o *operator) resetServers(ctx context.Context, path string, apply, asJSON bool, w io.Writer) error {
+	var result api.Moves
+	if err := o.ask(ctx, http.MethodPost, fmt.Sprintf("%s?preview=%v", path, !apply), &result); err != nil {
+		return err
+	}
+	if asJSON {
+		return json.NewEncoder(w).Encode(result)
+	}
+	text := "The cache has given up its plan for %s, and has begun empty on %s.\n" +
+		"All locks, counters and fencing numbers have stayed. The lost servers must stay off.\n"
+	if !apply {
+		text = "The cache would give up its plan for %s, forget all its keys, and begin empty on %s.\n" +
+			"All locks, counters and fencing numbers would stay. Nothing has changed: make sure that the lost servers stay off, then add --yes.\n"
+	}
+	for _, m := range result.Moves {
+		fmt.Fprintf(w, text, printable(m.From), printable(m.To))
 	}
 	return nil
 }

@@ -42,6 +42,8 @@ func TestChangesOfTheListAreOnlyPreviewedWithoutYes(t *testing.T) {
 		"servers main weight c many":          "",
 		"servers main weight c 0":             "",
 		"servers main remove c d":             "",
+		"servers main reset c --yes":          "",
+		"servers main reset --yes --force":    "",
 		"servers main drop c":                 "",
 		"servers main --yes":                  "",
 		"servers main remove c --weight 2":    "",
@@ -75,4 +77,17 @@ func TestChangesOfTheListAreOnlyPreviewedWithoutYes(t *testing.T) {
 func TestRefusedChangeOfTheListFails(t *testing.T) {
 	startAPI(t, &fakeOperator{err: api.Refused("no server is called %q", "c")}, token, token)
 	expectFailure(t, `no server is called "c"`, "servers", "main", "remove", "c", "--yes")
+}
+
+func TestResetIsOnlyPreviewedWithoutYes(t *testing.T) {
+	operator := &fakeOperator{}
+	startAPI(t, operator, token, token)
+	for _, test := range []struct{ line, says string }{{"servers main reset", "Nothing has changed"}, {"servers main reset --yes", "has begun empty"}} {
+		if code, stdout, stderr := callHere(t, strings.Fields(test.line)...); code != ExitOK || !strings.Contains(stdout, test.says) {
+			t.Errorf("%s: exit code %d, %s, %s", test.line, code, stdout, stderr)
+		}
+	}
+	if got, want := strings.Join(operator.requests, "; "), "reset main   0 true; reset main   0 false"; got != want {
+		t.Errorf("the requests are %q, want %q", got, want)
+	}
 }

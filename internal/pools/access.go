@@ -16,12 +16,14 @@ import (
 
 // dial is the value of backend.Options.Dial.
 func (p *pool) dial(loop ioloop.Loop, address string, timeout time.Duration, h ioloop.Handler) {
-	dialer(p.access.Load())(loop, address, timeout, h)
+	a := p.access.Load()
+	dialer(a)(loop, a.Aliases.Of(address), timeout, h)
 }
 
 // ownAccount is the value of backend.Options.OwnAccount.
 func (p *pool) ownAccount(address string) (backend.Account, bool) {
-	if e := p.access.Load().At(address); e.OwnAuth {
+	a := p.access.Load()
+	if e := a.At(a.Aliases.Of(address)); e.OwnAuth {
 		return e.Account(), true
 	}
 	return backend.Account{}, false
@@ -76,7 +78,7 @@ func (p *pool) admitAddresses(draft *direct.Access) *direct.Access {
 		}
 		return login
 	})
-	next.Primaries = now.Primaries // the draft may be that of a version which never starts, see keepControllers
+	next.Primaries, next.Aliases = now.Primaries, now.Aliases // the draft may be that of a version which never starts, see keepControllers
 	p.access.Store(now.Including(next))
 	kept := next.Logins()
 	for path := range inForce {

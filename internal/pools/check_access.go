@@ -131,6 +131,9 @@ func (p *pool) examinePlanned(ctx context.Context) []Examined {
 		return nil
 	}
 	unlisted := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(addressesIn(plan)))), a.Config.Lists)
+	if len(unlisted) > 0 && a.Config.Reroutes() {
+		unlisted = withoutAliased(ctx, a, plan, unlisted)
+	}
 	lost := make([]Examined, len(unlisted))
 	direct.Each(a.World, unlisted, func(i int) {
 		if o := a.Obstacle(ctx, unlisted[i]); o != nil {
@@ -139,6 +142,17 @@ func (p *pool) examinePlanned(ctx context.Context) []Examined {
 		}
 	})
 	return slices.DeleteFunc(lost, func(e Examined) bool { return e.Problem == "" })
+}
+
+// withoutAliased deletes the addresses of a cache's plan whose processes answer at a configured address, which a proxy uses instead.
+func withoutAliased(ctx context.Context, a *direct.Access, plan *state.Plan, addresses []string) []string {
+	runIDs := make([]string, len(a.Config.Nodes))
+	direct.Each(a.World, runIDs, func(i int) { runIDs[i] = a.Process(ctx, a.Config.Nodes[i].Endpoint()).RunID })
+	return slices.DeleteFunc(addresses, func(address string) bool {
+		return slices.ContainsFunc(plan.Servers, func(s state.Planned) bool {
+			return s.Address == address && s.RunID != "" && slices.Contains(runIDs, s.RunID)
+		})
+	})
 }
 
 // LoginTrials returns a trial for each server and sentinel in use. Any goroutine may call it.

@@ -77,7 +77,7 @@ func newChecks(p *pool) *checks {
 	h.monitor = p.all.world.NewMonitor(Checked{
 		Detector: detector,
 		Slots:    n,
-		Address:  func(slot int) string { return p.Layout().Slots[slot].Address },
+		Address:  func(slot int) string { return p.access.Load().Aliases.Of(p.Layout().Slots[slot].Address) },
 		Probe:    h.probe,
 		Slow: func(slot int) bool { // on the goroutine that owns the detector
 			return detector.Silence(p.all.world.Now(), slot) < p.Options[slot].Facts.Excuse(time.Duration(p.Config().Timeouts.Slow))

@@ -62,6 +62,9 @@ func (o *operator) Servers(pool string) (*api.ServerList, error) {
 
 // ChangeServers implements api.Operator.
 func (o *operator) ChangeServers(ctx context.Context, pool string, change api.ServerChange, preview bool) ([]api.Move, error) {
+	if change.Action == api.ResetServers && change.Name == "" {
+		return o.resetServers(ctx, pool, preview)
+	}
 	next := state.ListChange{Action: change.Action, Name: change.Name, Address: change.Address, Weight: change.Weight}
 	next.Replicas = state.NewAddresses(change.Replicas...)
 	if err := cmp.Or(checkListChange(&next), checkListedReplicas(change)); err != nil {
@@ -123,6 +126,23 @@ func (o *operator) ChangeServers(ctx context.Context, pool string, change api.Se
 	o.pools.Tell(ctx, confirmed(costs, api.CostParted))
 	next.Stopped = change.Force && f.IsOut(next.Name)
 	return moves, c.ChangeList(ctx, next)
+}
+
+// resetServers is ChangeServers for api.ResetServers.
+func (o *operator) resetServers(ctx context.Context, pool string, preview bool) ([]api.Move, error) {
+	p := o.pools.pool(pool)
+	if p == nil {
+		return nil, api.NoPool(pool, o.pools.cfg().Pools)
+	}
+	f, ok := p.rerouter.(*fleet.Fleet)
+	if !ok {
+		return nil, api.Refused("pool %q has no plan to give up, because it is no fleet's: change its nodes, then run ringmain reload", pool)
+	}
+	change, err := f.Reset(ctx, preview)
+	if err != nil {
+		return nil, err
+	}
+	return []api.Move{change}, nil
 }
 
 // fixedServers returns the refusal of a change in a pool that is not managed. fromURLs is set if the proxy has no file.

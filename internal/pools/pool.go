@@ -84,7 +84,7 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	}
 	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation}
 	a = a.WithLogins(all.passwords.Draft)
-	a.ClientName = p.connName
+	a.ClientName, a.Aliases = p.connName, &direct.Aliases{}
 	if cfg.IsManaged() {
 		a.ClientName = remote.NamePrefix + remote.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
 	}

@@ -139,6 +139,11 @@ func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
 }
 
+func (h host) SetAliases(ctx context.Context, own map[string]string) {
+	h.access.Load().Aliases.Set(own)
+	h.checks.configure(ctx)
+}
+
 func (h host) Dissenter() func(string) (string, bool) {
 	return follow.Dissenter(h.all.cfg(), h.all.incarnation)
 }

@@ -72,7 +72,7 @@ func sourceMutants() []sourceMutant {
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
-	return slices.Concat(leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
+	return slices.Concat(leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
 		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},

@@ -41,6 +41,10 @@ type ListedServer struct {
 	Replication *Replication `json:"replication,omitempty"`
 }
 
+// ResetServers is the Action of a ServerChange that gives up a cache whose servers are lost. It has no other field. Its only Move has the
+// addresses of the lost servers, and of the new ones.
+const ResetServers = "reset"
+
 // ServerChange is a change to the list of a pool's servers. Action is add, remove, weight, move or replicas. Address is needed
 // for add and move. Weight is needed for add and weight. Replicas is for add, move and replicas.
 type ServerChange struct {

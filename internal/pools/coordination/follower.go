@@ -110,13 +110,13 @@ func (f *Follower) answerOf(address string, a answer, s Standing) answer {
 	return a
 }
 
-// Learn takes the text of a plan from the store, if that is a later plan of the same fleet. It confirms nothing.
+// Learn takes the text of a plan from the store, if that is a later plan of the same fleet, or ends the present one. It confirms nothing.
 func (f *Follower) Learn(text string) {
 	p, err := state.DecodePlan(text)
 	if err != nil || !p.Suits(f.own, f.refuge) || voters(p.Servers) == 0 {
 		return
 	}
-	if f.plan != nil && p.Fleet == f.plan.Fleet && p.Epoch > f.plan.Epoch {
+	if f.plan != nil && (p.Fleet == f.plan.Fleet && p.Epoch > f.plan.Epoch || p.Ends(f.plan)) {
 		f.plan = p
 	}
 }
@@ -146,6 +146,10 @@ func (f *Follower) replaces(p *state.Plan) bool {
 		return true
 	case f.plan.Fleet == p.Fleet:
 		return p.Epoch > f.plan.Epoch
+	case p.Ends(f.plan):
+		return true
+	case f.plan.Ends(p): // even if all its servers are back
+		return false
 	}
 	// p is from another fleet. The proxies of that fleet may be using a few servers of this pool by mistake. So p does
 	// not replace the current plan until a majority of the nodes in p has a plan of that fleet. A quorum is enough for the

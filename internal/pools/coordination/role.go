@@ -133,6 +133,19 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	return next
 }
 
+// ResetPlan returns the first plan of a fleet that begins a cache with a layout in place of latest, whose servers are lost. fleet is a new
+// name. The next coordinator continues this plan if the store has it.
+func ResetPlan(latest *state.Plan, l state.Layout, refuge int, fleet string) *state.Plan {
+	relisted := *latest
+	relisted.Servers, relisted.Hashing, relisted.Vacated, relisted.Anchor = state.UnusedServers(l), &l.Hashing, nil, ""
+	relisted.Refuge = refuge
+	set := CoordinatorSettings{Last: &relisted, Hashing: l.Hashing, Refuge: refuge}
+	next := set.newFleet(&state.Plan{}, fleet)
+	next.Epoch++
+	next.Reset = next.Epoch
+	return &next
+}
+
 // confirm is called when the store has confirmed this proxy's role. sent is the time when the request was sent to the
 // store.
 func (c *Coordinator) confirm(sent time.Duration) {

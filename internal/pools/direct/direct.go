@@ -30,6 +30,7 @@ type Access struct {
 	Certificates *credentials.Certificates // nil if the pool does not use TLS
 	Sentinels    *credentials.Certificates // nil if its sentinels do not
 	Primaries    *discovery.Directory      // nil unless the pool is managed, and has Sentinel
+	Aliases      *Aliases                  // may be nil; all versions of an Access share it
 	// Login has the passwords. If it is nil, only those in Config are used.
 	Login      *credentials.Login
 	ClientName string
@@ -64,6 +65,7 @@ func Of(cfg *config.Config, pool string) (*Access, error) {
 
 // Target returns the settings for a connection to the server at an address.
 func (a *Access) Target(address string) health.Target {
+	address = a.Aliases.Of(address)
 	e := a.At(address)
 	account := e.Account()
 	t := health.Target{

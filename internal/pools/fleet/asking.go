@@ -105,14 +105,21 @@ func (a *planConns) close() {
 func (a *planConns) closeExcept(addresses map[string]bool) {
 	for _, address := range slices.Sorted(maps.Keys(a.servers)) {
 		if !addresses[address] {
-			a.servers[address].Close()
-			delete(a.servers, address)
-			delete(a.options, address)
-			delete(a.named, address)
-			delete(a.known, address)
-			delete(a.entered, address)
+			a.closeAt(address)
 		}
 	}
+}
+
+// closeAt closes the connections to the server at an address, if any. It must be called on the loop.
+func (a *planConns) closeAt(address string) {
+	if s := a.servers[address]; s != nil {
+		s.Close()
+	}
+	delete(a.servers, address)
+	delete(a.options, address)
+	delete(a.named, address)
+	delete(a.known, address)
+	delete(a.entered, address)
 }
 
 // notice is a server's answer to a request for the plan. address is the address of this server. text is the plan, or ""
@@ -241,6 +248,11 @@ func (a *planConns) readNotice(address string, conn *backend.Conn, done func(tex
 			done("", reply, failure)
 		}
 	}, "GETRANGE", state.NoticeKey, "0", strconv.Itoa(state.MaxNoticeHead-1))
+}
+
+// redial closes the connections for an address, so that the next request does not wait for a dial that cannot succeed.
+func (a *planConns) redial(ctx context.Context, address string) {
+	ioloop.PostWithRetry(ctx, a.loop, func() { a.closeAt(address) })
 }
 
 // reached is called when a new process answers at the address of a server. runID is the run id of this process. The

@@ -22,7 +22,11 @@ func OutdatedNodes(ctx context.Context, p *config.Pool, targetAt func(address st
 	if follower.Until() == 0 {
 		return ""
 	}
-	return Differences(rerouting.ListOf(p), follower.Plan().List())
+	file, used := rerouting.ListOf(p), follower.Plan().List()
+	if p.Reroutes() {
+		file = naming{used: used}.list(file)
+	}
+	return Differences(file, used)
 }
 
 // ReadPlan returns the latest plan that the servers of a pool show, even without a majority, or nil. It writes nothing to them.

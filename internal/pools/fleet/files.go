@@ -204,14 +204,16 @@ func (f *Fleet) shareFile(ctx context.Context) {
 
 // findList looks up the list in the store until this member has a plan. After an edit that replaces all servers, none of those
 // in its file has a notice yet. It also fetches the plan of a durable pool while there is no permit: perhaps no server takes notices, and
-// operators must see what the nodes wait for.
+// operators must see what the nodes wait for. Of a cache, it only fetches a plan that ends this proxy's, see Reset.
 func (f *Fleet) findList(ctx context.Context) {
-	hasPlan := f.Plan() != nil
+	own := f.Plan()
+	hasPlan := own != nil
 	if hasPlan {
 		f.files.planned.Store(nil)
 	}
 	if hasPlan && (f.permit.Valid() || !f.isDurable()) {
 		f.startWaits.Store(nil)
+		f.lookForReset(ctx, own)
 		return
 	}
 	text, _, err := f.plans.Load(ctx)

@@ -98,7 +98,7 @@ func TestMemberThatWithdrawsAnUnconfirmedChangeIsNotAdvisedToForceIt(t *testing.
 	record.Complete, record.Standing = true, []string{state.Fingerprint(wanted)}
 	record.Goal = &state.Goal{To: wanted.Servers, Hashing: wanted.Hashing, Trouble: "run ringmain reload --force", Paused: true, Unconfirmed: true}
 	record.Enter("A", "host-a", used)
-	text := outlook("main", record, used, used, []string{"A", "B"}).Text
+	text := outlook("main", record, used, used, []string{"A", "B"}, naming{}).Text
 	if strings.Contains(text, "--force") || !strings.Contains(text, "the list stays as it is when these members have the same nodes, too: host-b") {
 		t.Errorf("the outlook is %q", text)
 	}
@@ -113,7 +113,7 @@ func TestOutlookDeclaresItsStepsAndQuotesOnlyTheTrouble(t *testing.T) {
 	record.Goal = &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: `the key "k" is too large`, Paused: true}
 	record.Enter("A", "host-a", list("abe"))
 	record.Enter("B", "host-b", list("abd"))
-	got := outlook("main", record, list("abe"), list("abc"), []string{"A", "B"}).Public()
+	got := outlook("main", record, list("abe"), list("abc"), []string{"A", "B"}, naming{}).Public()
 	if want := advice.RunCommand | advice.EditNodes; got.Asks.Steps != want {
 		t.Errorf("steps %b, want %b for %q", got.Asks.Steps, want, got.Text)
 	}
@@ -143,7 +143,7 @@ func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 		record.Complete, record.Goal = true, test.goal
 		record.Enter("A", "host-a", list(test.own))
 		record.Enter("B", "host-b", list(test.other))
-		got := outlook("main", record, list(test.own), list("abc"), strings.Fields(test.live))
+		got := outlook("main", record, list(test.own), list("abc"), strings.Fields(test.live), naming{})
 		if !strings.Contains(got.Text, test.want) || test.want == "" && got.Text != "" {
 			t.Errorf("got  %q\nwant %q", got.Text, test.want)
 		}

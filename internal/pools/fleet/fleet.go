@@ -66,6 +66,7 @@ type Fleet struct {
 	heard       hearings
 	differ      atomic.Pointer[string]   // the result of Differs; nil until a plan is in use
 	contacts    atomic.Pointer[contacts] // see Reach
+	aliases     atomic.Pointer[aliases]  // see knownAliases
 	// startWaits is nil, or coordination.UnseenWaits for the plan that findList has fetched.
 	startWaits atomic.Pointer[advice.Message]
 	// compared is the result of the method file when compareWithFile was last called.
@@ -82,6 +83,7 @@ type Fleet struct {
 	routes     routeGate
 	polls      polls
 	failures   failures
+	loss       loss
 
 	follower  *coordination.Follower
 	vigil     *coordination.Vigil
@@ -229,7 +231,7 @@ func (f *Fleet) ask(ctx context.Context) {
 			return
 		}
 	}
-	f.observe(seen)
+	f.observe(ctx, seen)
 	if p := f.follower.Plan(); isFirst && p != nil && p.HasRosters() { // only now does it know which to enter
 		f.ask(ctx)
 		return
@@ -237,12 +239,18 @@ func (f *Fleet) ask(ctx context.Context) {
 	if text := f.fetched.Swap(nil); text != nil {
 		f.follower.Learn(*text)
 	}
-	if f.follower.Plan() == nil && f.storeHasOtherServers() {
+	now := f.world.Clock()
+	f.noteLoss(now)
+	switch {
+	case f.follower.Plan() != nil: // reviewPermit reports
+	case f.loss.lacksMajority.Load():
+		f.reportLoss(now)
+	case f.isDurable() && f.storeHasOtherServers():
 		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. "+
-			"To use these servers instead, as after a restore, stop all members and empty the store", advice.NoSteps)
+			"To use these servers instead, as after a restore, stop all members and empty the store. "+
+			"If that is a quorum, leave it as it is, and give the pool another name", advice.NoSteps)
 	}
 	f.learnLatest()
-	now := f.world.Clock()
 	f.findSilentReplicas(now)
 	f.countReached(now)
 	f.noteContacts(reached, max(asked, now-askInterval))

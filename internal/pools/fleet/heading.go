@@ -14,7 +14,7 @@ import (
 // use, or if the file is only outdated. Any goroutine may call it.
 func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 	file := rerouting.LayoutOf(cfg)
-	if f.Plan() == nil || state.Fingerprint(file) == state.Fingerprint(f.Layout()) {
+	if f.Plan() == nil || state.Fingerprint(f.namingIn(f.List()).layout(file)) == state.Fingerprint(f.Layout()) {
 		return false
 	}
 	record, live := f.filesWith(cfg)
@@ -27,10 +27,19 @@ func (f *Fleet) HeadsFor(cfg *config.Pool) bool {
 
 // approachIfPermitted is topology.Controller.Approach, unless the pool does not permit the goal.
 func (f *Fleet) approachIfPermitted(ctx context.Context, c *topology.Controller, goal state.Goal) (*state.Goal, error) {
-	err := f.host.Permit(ctx, goal.Layout())
+	named := goal
+	named.To = f.namingIn(f.List()).list(goal.To)
+	err := f.host.Permit(ctx, named.Layout())
+	if p := f.Plan(); err == nil && p != nil {
+		err = f.knownAliases().checkInUse(p, goal.To)
+	}
 	// A consent ends with the switch, which the controller knows of before this proxy's plan shows it.
-	if err == nil || c.HasReached(ctx, goal.Layout()) {
-		return c.Approach(ctx, goal)
+	if err == nil || c.HasReached(ctx, named.Layout()) {
+		rest, err := c.Approach(ctx, named)
+		if rest != nil {
+			rest.To = goal.To // the record knows it by the files' fingerprint
+		}
+		return rest, err
 	}
 	topology.StopGoal(&goal, err)
 	return &goal, err

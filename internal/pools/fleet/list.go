@@ -76,7 +76,7 @@ func (f *Fleet) compareWithFile(list []state.Listed) {
 	if f.compared.FromPlan {
 		return
 	}
-	before, now := f.Differs(), Differences(rerouting.ListOf(f.compared), list)
+	before, now := f.Differs(), Differences(f.namingIn(list).list(rerouting.ListOf(f.compared)), list)
 	f.differ.Store(&now)
 	if now == before {
 		return

@@ -37,6 +37,8 @@ type report struct {
 	// Missed counts the servers that do not answer its requests for the plan, and one more while it has no plan. A standby with a lower
 	// number takes its seat. Members of 0.6.0 leave it out, and drop it.
 	Missed int `json:"missed,omitempty"`
+	// LacksMajority is as in loss. Members of 0.7.0 leave it out, and drop it.
+	LacksMajority bool `json:"lacks_majority,omitempty"`
 }
 
 // storedReport is a report with the clauses of its conditions, which are all that 0.4.0 writes and reads.
@@ -278,6 +280,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 		return err == nil && !m.hasLeft
 	}
 	found := report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached(), Missed: int(f.seat.missed.Load())}
+	found.LacksMajority = f.loss.lacksMajority.Load()
 	text, isDue := m.write(found, now)
 	f.setAgreed(m.agreed(now))
 	f.setAgreedSilent(m.agreedSilent(now))

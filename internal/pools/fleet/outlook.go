@@ -19,12 +19,13 @@ import (
 func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	file, used := rerouting.LayoutOf(cfg), f.Layout()
 	record, live := f.filesWith(cfg)
+	names := f.namingIn(used.Servers)
 	switch {
 	case f.Plan() == nil, cfg.FromPlan:
 		return rerouting.Outlook{}
 	case live != nil:
-		return outlook(f.pool, record, file, used, live)
-	case state.Fingerprint(file) == state.Fingerprint(used):
+		return outlook(f.pool, record, file, used, live, names)
+	case state.Fingerprint(names.layout(file)) == state.Fingerprint(used):
 		return rerouting.Outlook{}
 	case f.files.register == nil:
 		const text = "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
@@ -33,40 +34,42 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	return rerouting.Outlook{Message: advice.Say("the list cannot change while the topology.store does not answer", advice.NoSteps)}
 }
 
-// outlook is Outlook for a member. The parameters are those of coordination.Files.Judge.
-func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string) rerouting.Outlook {
+// outlook is Outlook for a member. names is for used, and the other parameters are those of coordination.Files.Judge.
+func outlook(pool string, record *coordination.Files, file, used state.Layout, live []string, names naming) rerouting.Outlook {
+	isInUse := state.Fingerprint(names.layout(file)) == state.Fingerprint(used)
 	if g := record.Goal; g != nil {
 		var o rerouting.Outlook
 		if g.Trouble != "" && !(record.KeepsData && record.Move.Active()) { // the direct clients have gone
 			o = rerouting.Stopped("the change of the list has stopped: ", g)
-		} else if state.Fingerprint(used) != state.Fingerprint(g.Layout()) {
-			o.Text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, g.Layout()))
+		} else if to := names.layout(g.Layout()); state.Fingerprint(used) != state.Fingerprint(to) {
+			o.Text = fmt.Sprintf("the list is changing (%s)", state.Differences(used, to))
 		}
 		if state.Fingerprint(file) == state.Fingerprint(g.Layout()) {
 			return o
 		}
-		withdraws := g.Unconfirmed && state.Fingerprint(file) == state.Fingerprint(used) // so it needs no advice to use --force
+		withdraws := g.Unconfirmed && isInUse // so it needs no advice to use --force
 		if withdraws {
-			return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live)}
+			return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live, names)}
 		}
 		if o.Text != "" {
-			next := fileOutlook(pool, record, file, used, live)
+			next := fileOutlook(pool, record, file, used, live, names)
 			o.Text += ". Then " + next.Text
 			o.Asks.Steps |= next.Asks.Steps
 			return rerouting.Outlook{Message: o.Message, Retries: o.Retries}
 		}
 	}
-	if state.Fingerprint(file) == state.Fingerprint(used) {
+	if isInUse {
 		return rerouting.Outlook{}
 	}
-	return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live)}
+	return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live, names)}
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.
-func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string) advice.Message {
-	steps, change := state.Steps(used.Servers, file.Servers), "the list stays as it is"
-	if state.Fingerprint(file) != state.Fingerprint(used) {
-		change = fmt.Sprintf("the list will change (%s)", state.Differences(used, file))
+func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string, names naming) advice.Message {
+	to := names.layout(file)
+	steps, change := state.Steps(used.Servers, to.Servers), "the list stays as it is"
+	if state.Fingerprint(to) != state.Fingerprint(used) {
+		change = fmt.Sprintf("the list will change (%s)", state.Differences(used, to))
 	}
 	verdict, awaited := record.Judge(file, used, live)
 	named := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(awaited), func(name string) bool { return name == "" })))

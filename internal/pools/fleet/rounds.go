@@ -205,7 +205,7 @@ func (f *Fleet) takeAnswer(n notice) {
 
 // followEarly uses some answers while their round goes on.
 func (f *Fleet) followEarly(ctx context.Context, seen []coordination.Sighting) {
-	f.observe(seen)
+	f.observe(ctx, seen)
 	if f.follower.Plan() == f.applied.Load() {
 		f.renewPermits()
 	} else {
@@ -213,10 +213,11 @@ func (f *Fleet) followEarly(ctx context.Context, seen []coordination.Sighting) {
 	}
 }
 
-func (f *Fleet) observe(seen []coordination.Sighting) {
+func (f *Fleet) observe(ctx context.Context, seen []coordination.Sighting) {
 	for _, s := range seen {
 		f.follower.ObserveAsHolder(s.Address, s.Asked, s.RunID, s.Notice, s.Standing)
 	}
+	f.learnAliases(ctx)
 	f.planConns.holder.follow(f.follower.Plan(), f.applied.Load() == nil)
 }
 

@@ -125,6 +125,8 @@ type Pool interface {
 	Trust(server int)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.
 	Ask(ctx context.Context, address string) topology.Process
+	// SetAliases makes new connections and the health checks use other addresses in place of some in the layout. It keeps the map.
+	SetAliases(ctx context.Context, own map[string]string)
 	// Dissenter returns the value for topology.FleetSettings.
 	Dissenter() func(clientList string) (host string, untold bool)
 	// MayHaveOwnStore reports whether a second process with the same settings could have a store of its own: this one is a single

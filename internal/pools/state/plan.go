@@ -51,6 +51,9 @@ type Plan struct {
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
+	// Reset is the epoch at which an operator has begun the fleet in place of one whose servers were lost, or 0. A coordinator of 0.7.0 leaves
+	// it out.
+	Reset uint64 `json:"reset,omitempty"`
 	// By is the name of the coordinator that stored the plan. Host is the address of its machine, or "" if the address is
 	// not known.
 	By   string `json:"by"`
@@ -388,6 +391,11 @@ func (p *Plan) KnowsReplica(runID, primary string) bool {
 		}
 	}
 	return false
+}
+
+// Ends reports whether an operator has given up another plan of the same pool for the fleet of this one.
+func (p *Plan) Ends(other *Plan) bool {
+	return other.Epoch < p.Reset && (other.ID == p.ID || other.ID == "")
 }
 
 // IsOfSameFleet reports whether a text from the store is a plan of the same fleet.

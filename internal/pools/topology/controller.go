@@ -100,6 +100,9 @@ func New(set Settings, world World) *Controller {
 		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
 		c.backups, c.rosters = resumed.Backups, resumed.Rosters
 		c.routes.history = resumed.Routes
+		if c.startup.isReset = set.Fleet.Coordinator.Plan().Reset != 0; c.startup.isReset {
+			c.id = resumed.ID // proxies with the former plan recognise the pool by it
+		}
 		for _, i := range resumed.Layout.Vacated {
 			c.servers[i].vacated = true
 		}

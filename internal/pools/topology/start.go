@@ -36,6 +36,8 @@ type startup struct {
 	formerCache map[string]uint64
 	// processes has the results of processHash for the processes that earlier Controllers have used.
 	processes map[string]bool
+	// isReset is set if an operator has given up the former plan, and with it the data on all servers of the pool.
+	isReset bool
 	// hadDetour is set if another pool has served keys of that cache since.
 	hadDetour bool
 }
@@ -70,7 +72,7 @@ func (u *startup) run() bool {
 	c.ensureID()
 	u.learnProcesses(seen)
 	last := lastView(seen, c.enough)
-	if u.isSuperseded(last, seen) {
+	if u.isReset || u.isSuperseded(last, seen) {
 		last = nil
 	}
 	u.unmarked = c.set.Moves != nil && c.set.Previous == nil && u.neverRerouted(seen)
@@ -153,6 +155,10 @@ func (u *startup) knownAtStart(seen []*findings, last *state.Marker) map[string]
 	known := map[string]bool{}
 	switch {
 	case c.set.Forced:
+	case u.isReset:
+		for i, g := range seen {
+			known[c.member(i)] = g != nil && c.isOwnRecord(g.record, c.servers[i].Address)
+		}
 	case c.set.Previous != nil:
 		maps.Copy(known, c.set.Previous.known)
 	case last != nil: // earlier markers also list servers that have left the pool since
