@@ -120,6 +120,27 @@ func TestSplitTransactionsAreRefusedAfterWatchAndInPoolsWithoutTheSetting(t *tes
 	expect(t, "after UNWATCH", w.transact(forEachKey("INCR @")...)[21], "*20\r\n"+strings.Repeat(":1\r\n", 20))
 }
 
+func TestReloadChangesWhichTransactionsACacheSplits(t *testing.T) {
+	list := startRedis(t, 3)
+	file := func(setting string) string {
+		return keysConfig(list, "on_node_down: reroute"+setting) + "topology: {sole_proxy: true}"
+	}
+	r := startReloadable(t, file(""))
+	w := dial(t, r.Addr())
+	splits := func(command string) bool { return strings.HasPrefix(w.transact(forEachKey(command)...)[21], "*20\r\n") }
+	for i, c := range []struct {
+		setting      string
+		plain, other bool
+	}{{"", true, false}, {", split_transactions: false", false, false}, {", split_transactions: true", true, true}, {"", true, false}} {
+		if r.text = file(c.setting); i > 0 {
+			r.apply(false)
+		}
+		if plain, other := splits("SET @ 1"), splits("INCR @"); plain != c.plain || other != c.other {
+			t.Errorf("with %q, SET is split: %v, and INCR: %v", c.setting, plain, other)
+		}
+	}
+}
+
 func TestSplitTransactionIsUncertainIfOneServerIsFull(t *testing.T) {
 	list := startRedis(t, 2)
 	r := start(t, servers(list...), splitTransactions)

@@ -58,6 +58,7 @@ if wants all; then
   need_file /usr/lib/python3/dist-packages/celery python3-celery
   need_file /usr/lib/python3/dist-packages/rq python3-rq
   need_file /usr/lib/python3/dist-packages/django_redis python3-django-redis
+  need_file /usr/lib/python3/dist-packages/dogpile python3-dogpile.cache
   need_file /usr/lib/python3/dist-packages/channels_redis python3-channels-redis
   need_file /usr/bin/ruby ruby
   need_file '/usr/share/rubygems-integration/all/gems/redis-*' ruby-redis

@@ -1,7 +1,7 @@
 # servers.sh: fetches newer servers for the tests, with their libraries, from Debian's later suites into the user's
 # cache folder. It does not change the system's packages or apt sources, and needs no root. It does nothing if the
 # servers are there. To get newer packages, delete the folder. If the system's Node is too old for the Node clients, it
-# also fetches a newer one.
+# also fetches a newer one. So it does with Django, which has a Redis cache of its own from version 4.
 #
 # Each server has a folder with the executable file `server`. Tests choose one by the folder's name:
 # RINGMAIN_REDIS=valkey-8. internal/testkit/redistest uses the same folder.
@@ -11,6 +11,7 @@ servers=( # executable file, suite, package, program
   "redis-8/server trixie redis-server redis-server"
   "valkey-8/server trixie valkey-server valkey-server"
   "valkey-9/server sid valkey-server valkey-server"
+  "django-4/python trixie python3-django python3"
 )
 node=$(node --version 2>/dev/null || echo v0)
 node=${node#v}
@@ -135,7 +136,29 @@ RUN
   mv -T "$unpacked" "$cache/$folder"
 }
 
+# fetch_library FOLDER/FILE SUITE PACKAGE: fetches a package of pure Python. The file runs the system's Python with it, and
+# with the system's versions of its dependencies.
+fetch_library() {
+  local archives=$work/$2/cache/archives folder=${1%/*} run=$unpacked/${1#*/}
+  echo "servers: fetching $folder"
+  in_suite "$2" update
+  in_suite "$2" install --download-only -y "$3"
+  rm -rf "$unpacked"
+  dpkg-deb --extract "$archives/$3"_*.deb "$unpacked"
+  cat >"$run" <<'RUN'
+#!/bin/sh
+PYTHONPATH=${0%/*}/usr/lib/python3/dist-packages exec /usr/bin/python3 "$@"
+RUN
+  chmod 755 "$run"
+  rm -rf "${cache:?}/$folder"
+  mv -T "$unpacked" "$cache/$folder"
+}
+
 for line in "${todo[@]}"; do
   read -r file suite package program <<<"$line"
-  fetch "$file" "$suite" "$package" "$program"
+  if [ "$program" = python3 ]; then
+    fetch_library "$file" "$suite" "$package"
+  else
+    fetch "$file" "$suite" "$package" "$program"
+  fi
 done

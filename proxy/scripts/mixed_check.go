@@ -14,7 +14,7 @@ import (
 type Checker struct {
 	locate.Finder
 	Strict  map[string]bool // the names of the pools with strict_keys
-	Split   map[string]bool // and of those with split_transactions
+	Split   map[string]bool // the value of split_transactions, for the pools that set it
 	Counter *MixedCounter
 	Client  interface{ RemoteAddr() string }
 }
