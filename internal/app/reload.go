@@ -17,7 +17,6 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/advice"
-	"ringmain/internal/quorums"
 )
 
 // Source says how a running App gets a new configuration, and when.
@@ -61,8 +60,7 @@ type reloading struct {
 
 	applied, refused atomic.Uint64 // how many new configurations were applied, and how many were refused
 	last             atomic.Pointer[api.ConfigState]
-	// lacksQuorum is set if the last attempt has failed with a quorums.UnusableError.
-	lacksQuorum atomic.Bool
+	retries          atomic.Pointer[retries] // nil unless the last attempt was refused
 }
 
 // ReloadFrom lets operators reload the configuration. Call it before Run.
@@ -104,13 +102,17 @@ func (a *App) reload(ctx context.Context, force bool) ([]api.ConfigChange, error
 	}
 	var changes []config.Change
 	var costs []api.Cost
+	began := time.Now()
 	next, err := r.Load()
 	if err == nil {
 		changes, costs, err = a.apply(ctx, next, force)
 	}
+	if r.noteOutcome(ctx, a.outlookOf(next, err), err, began) {
+		for line := range strings.Lines(err.Error()) {
+			a.log.Error("configuration not reloaded: the earlier one stays in force", "cause", strings.TrimSpace(line))
+		}
+	}
 	a.recordReload(changes, costs, err)
-	_, lacksQuorum := errors.AsType[*quorums.UnusableError](err)
-	r.lacksQuorum.Store(lacksQuorum)
 	if err != nil {
 		return nil, api.Refused("%v", err)
 	}
@@ -249,7 +251,7 @@ func (a *App) reloadStats() findings.ReloadStats {
 	return findings.ReloadStats{Applied: r.applied.Load(), Refused: r.refused.Load(), Since: last.Since, LastFailed: last.Attempt != nil && last.Attempt.Error != ""}
 }
 
-// recordReload logs and counts a reload. costs only count if it has succeeded.
+// recordReload counts a reload, and logs one that has succeeded. costs only count then.
 func (a *App) recordReload(changes []config.Change, costs []api.Cost, err error) {
 	r, now := &a.reloading, time.Now()
 	state := *r.last.Load()
@@ -257,9 +259,6 @@ func (a *App) recordReload(changes []config.Change, costs []api.Cost, err error)
 	if err != nil {
 		state.Attempt.Error = err.Error()
 		r.refused.Add(1)
-		for line := range strings.Lines(err.Error()) {
-			a.log.Error("configuration not reloaded: the earlier one stays in force", "cause", strings.TrimSpace(line))
-		}
 	} else {
 		r.applied.Add(1)
 		if len(changes) > 0 {

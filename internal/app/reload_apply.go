@@ -74,8 +74,11 @@ func (a *App) prepare(ctx context.Context, next *config.Config, changes []config
 		return nil, err
 	}
 	p.undo = append(p.undo, func() { a.abandonHTTP(p.http) })
-	a.pools.Tell(ctx, p.costs)
-	return p, a.pools.Prepare(a.reloading.checking, p.pools)
+	api.TellCosts(ctx, p.costs)
+	if err = a.pools.Prepare(a.reloading.checking, p.pools); err == nil {
+		a.pools.Tell(context.Background(), p.costs) // only now in the log, because a refused attempt can be repeated
+	}
+	return p, err
 }
 
 // apply makes Ringmain use another configuration. If it returns an error, nothing has changed. ctx is only for

@@ -51,19 +51,10 @@ func (a *App) awaitReloads(ctx context.Context) error {
 			if file.changed() {
 				a.reloadBecause(ctx, "the file has changed")
 			} else if bytes.Equal(file.last, file.used) && a.reloading.isRetryDue(time.Now()) {
-				a.reloadBecause(ctx, "a quorum of the file was not usable")
+				a.reloadUnasked(context.WithValue(ctx, retryKey{}, true))
 			}
 		}
 	}
-}
-
-// quorumRetryPause is the time between two attempts to use a watched file whose quorum is not usable.
-const quorumRetryPause = 5 * time.Second
-
-// isRetryDue reports whether to try a watched file again. A deployment can deliver it before the quorum's servers are initialised or
-// changed, and from then on they refuse the earlier file.
-func (r *reloading) isRetryDue(now time.Time) bool {
-	return r.lacksQuorum.Load() && now.Sub(r.last.Load().Attempt.At) >= quorumRetryPause
 }
 
 // correct reloads the configuration if it is mistaken, until this succeeds or ctx ends. The reload is forced: the keys in the

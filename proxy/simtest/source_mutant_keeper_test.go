@@ -25,7 +25,7 @@ func keeperMutants() []unitMutant {
 			"kube/" + changes, "without earlier locks"},
 		{"a rotation logs in with the proxies' password", keeper, "proxies.admin = «admin»", "nil",
 			"TestKeeperRotatesBothLoginsAtOnce", "none of the known passwords"},
-		{"a watched file is tried only once", "app/watch_config.go", "return «r.lacksQuorum.Load()» &&", "false",
+		{"a watched file is tried only once", "app/reload_retry.go", "&& «!state.due.IsZero()» &&", "false",
 			"TestWatchedFileIsUsedOnceItsQuorumIsUsable", "the file is tried again"},
 	}
 }
