@@ -44,7 +44,7 @@ func survey(ctx context.Context, cfg *config.Config, name string) []voting.Surve
 			}
 			defer func() { _ = client.Close() }()
 			s.Inspection, err = voting.Inspect(PersistenceOf(q), AskThrough(ctx, client))
-			if _, isReply := errors.AsType[redis.Error](err); isReply {
+			if _, isReply := errors.AsType[redis.Error](err); isReply || errors.Is(err, voting.ErrNoConfig) {
 				s.Refusal = err
 			}
 		})

@@ -204,6 +204,9 @@ func (in *initialiser) inspect(ctx context.Context) (servers []voting.NewServer,
 		}
 	}
 	for i, err := range errs {
+		if errors.Is(err, voting.ErrNoConfig) { // waiting would not help
+			return servers, closeAll, fmt.Errorf("%w: %s %w", voting.ErrNothingChanged, addresses[i], err)
+		}
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = errors.New("it does not respond")
 		}

@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/config"
+	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
 
@@ -35,8 +36,7 @@ const (
 func (all *Quorums) Lacking(ctx context.Context, quorum string, votingFor time.Duration) api.LackingLocks {
 	cfg, found := all.cfg(), api.LackingLocks{Quorum: quorum}
 	q := cfg.Quorums[quorum]
-	maxTTL, drift := cfg.MaxTTL(quorum)
-	left := voting.Quarantine(time.Duration(maxTTL), drift) - votingFor
+	left := all.lockLife(ctx, cfg, quorum) - votingFor
 	if q == nil || q.Embedded > 0 || left <= 0 {
 		return found
 	}
@@ -55,6 +55,15 @@ func (all *Quorums) Lacking(ctx context.Context, quorum string, votingFor time.D
 		found.Seconds = int((left + time.Second - 1) / time.Second)
 	}
 	return found
+}
+
+// lockLife is LockLife, but includes the locks of proxies with a longer max_ttl.
+func (all *Quorums) lockLife(ctx context.Context, cfg *config.Config, quorum string) time.Duration {
+	life := LockLife(cfg, quorum)
+	if q := all.current.Load().findRunner(quorum); q != nil && q.loop != nil {
+		pace.OnLoop(ctx, all.World, q.loop, func() { life = max(life, q.set.LockLife()) })
+	}
+	return life
 }
 
 // countLacking returns the number of locks that a majority of the servers has and another one lacks. It changes nothing.

@@ -3,6 +3,7 @@ package quorums
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"ringmain/internal/config"
 	"ringmain/internal/quorums/lock"
+	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
 
@@ -68,6 +71,24 @@ func TestLackingLocksAreCountedUntilTheLongestTTL(t *testing.T) {
 	expect("after the extensions", 0, 0, false, "")
 	on(1, "ACL", "SETUSER", "default", "-scan")
 	expect("without a comparison", 0, 0, true, addresses[1]+": NOPERM")
+}
+
+func TestLongerLocksOfOtherProxiesCountAsLacking(t *testing.T) {
+	servers, addresses := startServers(t, durable...)
+	r := startQuorum(t, servers, addresses, "")
+	r.identify()
+	longer := *r.cfg
+	longer.Locks = slices.Clone(longer.Locks)
+	longer.Locks[0].MaxTTL = config.Hour
+	for _, s := range servers[1:] {
+		r.do(s, "MSET", voting.SettingsKey, longer.Shared("safe").Hash, voting.TermsKey, longer.Shared("safe").Text)
+		r.do(s, "EVAL", storeLocks, 0, 1, "a1")
+	}
+	for end := time.Now().Add(testTimeout); r.all.Lacking(t.Context(), "safe", time.Minute).Locks == 0; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the comparison ends with this proxy's own max_ttl")
+		}
+	}
 }
 
 // busyClient runs a function before each script.

@@ -136,6 +136,13 @@ func (l *link) Send(server int, request []byte, to voting.Receiver) {
 // Expect implements voting.Link.
 func (l *link) Expect(server int, runID string) { l.nodes[server].server.Expect(runID) }
 
+// redial is voting.Settings.Redial. Without a usable connection, the server is being dialled already.
+func (l *link) redial(server int) {
+	if n := l.nodes[server]; n.usableConn() != nil {
+		n.server.Move(n.server.Address(), n.server.RunID())
+	}
+}
+
 // learnIdleTimeout is voting.Settings.LearnIdleTimeout. Until it is called, each idle connection sends three PINGs a second.
 func (l *link) learnIdleTimeout(server int, d time.Duration) { l.nodes[server].facts.SetIdleTimeout(d) }
 

@@ -147,7 +147,7 @@ func (all *Quorums) Start(loops []ioloop.Loop) {
 	current := all.current.Load()
 	for i, q := range current.runners {
 		q.loop = loops[i%len(loops)]
-		q.onLoop(func() { all.start(q, current) })
+		q.onLoop(func() { all.start(q, current, all.Log) })
 	}
 }
 
@@ -176,15 +176,16 @@ func (all *Quorums) Close() error {
 }
 
 // start creates the engines of a quorum, with the settings in s, and connects to its servers. It must be called on the
-// quorum's event loop.
-func (all *Quorums) start(q *runner, s *setup) {
+// quorum's event loop. log gets the states of the servers.
+func (all *Quorums) start(q *runner, s *setup, log *slog.Logger) {
 	loop, cfg, p := q.loop, s.cfg, s.patterns[q]
 	q.link = newLink(loop, q.options, time.Duration(q.cfg.NodeTimeout)/4)
 	maxTTL, drift := cfg.MaxTTL(q.name)
 	settings := voting.Settings{
 		Name: q.name, Servers: q.names, Persistence: PersistenceOf(q.cfg), Nodes: q.cfg.SetHash(), Hash: sharedSettings(cfg, q.name),
 		MaxTTL: time.Duration(maxTTL), Drift: cmp.Or(drift, defaultDrift), Timeout: time.Duration(q.cfg.NodeTimeout),
-		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, AtEnd: loop.AtEnd, LearnIdleTimeout: q.link.learnIdleTimeout, Random: all.random64, Log: all.Log,
+		Clock: &clock{world: all.World, loop: loop, began: all.World.Now()}, Link: q.link, AtEnd: loop.AtEnd, LearnIdleTimeout: q.link.learnIdleTimeout, Random: all.random64, Log: log,
+		Redial: q.link.redial,
 	}
 	if q.embedded == nil {
 		settings.Terms, settings.ClientKey, settings.Proxy = cfg.Shared(q.name).Text, clientKey, all.proxyName()

@@ -102,7 +102,7 @@ func (c *Change) start() error {
 	c.next.assignPatterns(all)
 	for i, q := range c.started {
 		q.loop = all.loops[i%len(all.loops)]
-		q.onLoop(func() { all.start(q, c.next) })
+		q.onLoop(func() { all.start(q, c.next, withoutWarnings(all.Log)) }) // until Use: a refusal has the states, and can be repeated
 	}
 	return nil
 }
@@ -221,6 +221,7 @@ func (c *Change) closeEmbedded(q *runner) {
 func (c *Change) Use() {
 	for _, q := range c.next.runners {
 		if slices.Contains(c.started, q) {
+			q.onLoop(func() { q.set.UseLog(c.all.Log) })
 			continue
 		}
 		patterns, repairs := c.next.patterns[q], c.next.cfg.Repairs(q.name)

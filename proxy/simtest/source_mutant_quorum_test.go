@@ -13,7 +13,12 @@ func quorumMutants() []unitMutant {
 		seats   = "quorums/voting/seats.go"
 		stored  = "quorums/voting/stored.go"
 		repairs = "quorums/voting/superseded.go"
+		longer  = "quorums/voting/longer_ttl.go"
+		rules   = "quorums/terms/terms.go"
 
+		outlasts = "quorums/lock/TestQuarantineOutlastsTheLongerLocksOfOtherProxies"
+		goesOn   = "quorums/lock/TestProxyGoesOnWithItsOwnLimitIfTheServersHaveALongerOne"
+		covers   = "TestClockWatchCoversTheLongerMaxTTL"
 		reboot   = "TestExtendedLockOutlastsARollingReboot"
 		inLock   = "quorums/lock/"
 		onlyKeys = inLock + "TestChangeOnlyCostsTheKeysThatItConcerns"
@@ -68,6 +73,20 @@ func quorumMutants() []unitMutant {
 			inLock + "TestShorterMaxTTLWaitsForTheLongerLocks", "the rival:"},
 		{"a removed pattern pauses the others", change, "&& «terms.MayOverlap(p.Keys, next.Keys)»", "true", pauses, "it is removed:"},
 		{"a removed pattern is forgotten", change, "if «earlier > c.To.LockLife» &&", "false", pauses, "with a shorter TTL:"},
+
+		// A proxy goes on if the servers have a longer max_ttl.
+		{"a shorter max_ttl of the servers is no difference", rules, "&& «stored.MaxTTL > own.MaxTTL» {", "true", goesOn, "a longer limit than the servers:"},
+		{"a longer max_ttl needs no persistence", rules, "if «t.Persistent» &&", "true", inLock + "TestLongerMaxTTLIsADifferenceWithoutPersistence", "the old file:"},
+		{"a quarantine only covers the proxy's own locks", "quorums/voting/set.go", "}\n\treturn «q.bound.life»", "Quarantine(q.MaxTTL, q.Drift)",
+			outlasts, "a rival after it has read the change:"},
+		{"an earlier quarantine stays short", longer, `if «s.loss.reason != ""» {`, "false", outlasts, "a rival before it has read the change:"},
+		{"a quarantine that has ended stays so", longer, "s.quarantine(«now-s.loss.at», s.loss.reason)", "now - min(s.loss.at, s.quarantineEnd)",
+			"TestNewProxyWaitsForTheLongerLocksThatARestartHasLost", "is barred because"},
+		{"longer locks are forgotten with their terms", longer, "if «now < q.boundUntil» {", "false", outlasts, "a rival after the change was taken back:"},
+		{"a clock watch only covers the proxy's own locks", longer, "cover(«next.ttl»)", "q.MaxTTL", covers, "a longer limit:"},
+		{"a bound only covers one pattern", longer, "range «theirs.Locks()» {", "theirs.Locks()[:1]", covers, "beside a longer pattern"},
+		{"a proxy with a shorter max_ttl repairs", stored, "return «s.differs != nil» || s.identity.Nodes", "s.differs != nil && !s.isOnlyLonger",
+			inLock + "TestProxyWithAShorterMaxTTLRepairsNoServer", "has repaired the server"},
 
 		{"ballots are compared in the server's language", "quorums/counter/scripts.go", `"counter accept", voting.Register, «voting.LuaAbove»`,
 			`"local function above(a, b) return a > b end"`, "TestScriptsIgnoreTheLanguageOfTheServer", "counter accept"},

@@ -146,6 +146,8 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 		f.todo.steps |= advice.ReadLog
 	case f.Kind == KindQuorumLost:
 		f.todo = join(f.todo, regainQuorum(r, q, out))
+	case shown.Cause == voting.NoConfig:
+		f.todo = join(f.todo, say(wording.Sentence(voting.NoConfigAdvice)))
 	case shown.Cause == voting.RefusesWrites:
 		f.todo = join(f.todo, removeObstacle(r, shown))
 	case shown.Cause == voting.NoIdentity && (len(q.Lagging) > 0 || q.Difference != ""):
@@ -167,6 +169,9 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 func initialiseQuorum(r *Reading, q Quorum) (todo action) {
 	if unfit := q.serversThat(func(s QuorumServer) bool { return s.Cause != voting.NoIdentity }); len(unfit) > 0 {
 		todo = say(wording.Sentence("the initialisation needs all servers, but " + unfit[0].Node + " " + unfit[0].Reason))
+		if unfit[0].Cause == voting.NoConfig {
+			todo = join(todo, say(wording.Sentence(voting.NoConfigAdvice)))
+		}
 	}
 	if r.Site.InChart() {
 		return join(todo, say(askKeeper(r.Site)))
@@ -192,6 +197,8 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 			"a new initialisation would repeat numbers.")
 	case causes[voting.OtherConfig] > spare:
 		return shareSettings(r)
+	case out[0].Cause == voting.NoConfig || causes[voting.NoConfig] > spare:
+		return say(wording.Sentence(voting.NoConfigAdvice))
 	case causes[voting.Unsuitable] > spare:
 		return say("Correct the servers' redis.conf as in docs/quorums.md#set-up-the-servers, and restart them.")
 	}

@@ -18,6 +18,9 @@ func diagnoseQuorumSettings(r *Reading, q Quorum) []Finding {
 	case q.Difference == voting.OtherPatterns:
 		f.Text = "Quorum " + q.Name + " has other patterns or TTLs than this proxy, which refuses the keys that differ."
 		f.todo = shareSettings(r)
+	case q.Difference == voting.LongerTTL:
+		f.Text = "Quorum " + q.Name + " has a longer max_ttl than this proxy, which goes on with its own limit, but repairs no server."
+		f.todo = shareSettings(r)
 	case len(q.Lagging) > 0:
 		f.Text = fmt.Sprintf("The servers of quorum %s have different settings: not all keys can use %s.", q.Name, wording.Enumerate(q.Lagging))
 		f.Nodes, f.todo = q.Lagging, completeChange(r, q)

@@ -116,9 +116,13 @@ func (s *sentences) quorums(current, next *config.Config) {
 		}
 		if after != nil && before.Embedded == 0 && after.Embedded == 0 &&
 			(before.SetHash() != after.SetHash() || current.SettingsHash(name) != next.SettingsHash(name)) {
-			s.add("Before the reload, run `ringmain quorum change` for %s. From then on, clients get LOCKSET errors for the keys that the change "+
-				"concerns, until the reload.", "quorum "+name)
-			if pause := (voting.Change{From: current.Shared(name), To: next.Shared(name)}).Pause(); pause > 0 {
+			change := voting.Change{From: current.Shared(name), To: next.Shared(name)}
+			effect := "clients get LOCKSET errors for the keys that the change concerns"
+			if change.OnlyLengthens() {
+				effect = "this proxy keeps its max_ttl and repairs no server"
+			}
+			s.add("Before the reload, run `ringmain quorum change` for %s. From then on, "+effect+", until the reload.", "quorum "+name)
+			if pause := change.Pause(); pause > 0 {
 				s.add("The longest max_ttl of %s gets shorter, so it grants and extends no lock for "+pause.Round(time.Second).String()+".", "quorum "+name)
 			}
 		}

@@ -37,7 +37,7 @@ func TestSaysWhatClientsNoticeDuringAReload(t *testing.T) {
 		"the first near cache":      {abc("", ""), abc("", "near_cache: {keys: 'b:*'}"), nil},
 		"a server and a near cache": {abc("", "near_cache: {keys: 'a:*'}"), abc(d, "near_cache: {keys: 'a:*'}"), []string{emptied}},
 		"the first lock":            {abc("", ""), quorum(""), []string{`Transactions return EXECABORT if they have already queued a command on a key that matches "lock:*".`}},
-		"a longer lock":             {quorum(""), quorum(", max_ttl: 2m"), []string{"Before the reload, run `ringmain quorum change` for quorum safe.", waiting}},
+		"a longer lock":             {quorum(""), quorum(", max_ttl: 2m"), []string{"Before the reload, run `ringmain quorum change` for quorum safe. From then on, this proxy keeps its max_ttl", waiting}},
 		"another retry of locks":    {quorum(""), quorum(", split_retries: 5"), nil},
 		"no quorum any more":        {quorum(""), abc("", ""), []string{waiting}},
 	} {

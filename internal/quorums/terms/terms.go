@@ -148,10 +148,36 @@ func (t Terms) ruleFinder() func(key []byte) Rule {
 	}
 }
 
-// Differences returns a function that reports whether a client's key has another rule in other. Any goroutine may call it.
+// admits reports whether a proxy with the rule own may use a server with the rule stored, which may have a longer MaxTTL. Without
+// persistence, it must not: the restart that loses a longer lock also loses the terms that tell of it.
+func (t Terms) admits(own, stored Rule) bool {
+	if t.Persistent && stored.MaxTTL > own.MaxTTL {
+		stored.MaxTTL = own.MaxTTL
+	}
+	return own == stored
+}
+
+// Differences returns a function that reports whether a proxy with t must keep a client's key from a server with other, because the key has
+// another rule there. In a persistent quorum, a longer MaxTTL is no difference. Any goroutine may call the function.
 func (t Terms) Differences(other Terms) func(key []byte) bool {
 	own, theirs := t.ruleFinder(), other.ruleFinder()
-	return func(key []byte) bool { return own(key) != theirs(key) }
+	return func(key []byte) bool { return !t.admits(own(key), theirs(key)) }
+}
+
+// Lengthens reports whether t may give a longer MaxTTL to a key with which a proxy with the terms own goes on.
+func (t Terms) Lengthens(own Terms) bool {
+	return slices.ContainsFunc(t.Patterns, func(stored Pattern) bool {
+		return slices.ContainsFunc(own.Patterns, func(p Pattern) bool {
+			return stored.MaxTTL > p.MaxTTL && own.admits(p.Rule, stored.Rule) && MayOverlap(p.Keys, stored.Keys)
+		})
+	})
+}
+
+// OnlyLengthens reports whether t differs from own, but a proxy with own goes on with all keys.
+func (t Terms) OnlyLengthens(own Terms) bool {
+	return !slices.Equal(own.Patterns, t.Patterns) && slices.EqualFunc(own.Patterns, t.Patterns, func(p, stored Pattern) bool {
+		return p.Keys == stored.Keys && own.admits(p.Rule, stored.Rule)
+	})
 }
 
 // Keeps returns a function that reports whether a client's key is on the quorum. Any goroutine may call it.

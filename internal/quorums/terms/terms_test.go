@@ -40,6 +40,33 @@ func TestOnlyKeysWithAnotherRuleDiffer(t *testing.T) {
 	}
 }
 
+func TestOnlyALongerMaxTTLOfAPersistentQuorumIsNoDifference(t *testing.T) {
+	for name, c := range map[string]struct {
+		isPersistent, goesOn bool
+		change               func(*Rule)
+	}{
+		"longer":              {true, true, func(r *Rule) { r.MaxTTL++ }},
+		"shorter":             {true, false, func(r *Rule) { r.MaxTTL-- }},
+		"without persistence": {false, false, func(r *Rule) { r.MaxTTL++ }},
+		"with another min":    {true, false, func(r *Rule) { r.MaxTTL++; r.MinTTL++ }},
+		"with another drift":  {true, false, func(r *Rule) { r.MaxTTL++; r.Drift *= 2 }},
+		"without a pad":       {true, false, func(r *Rule) { r.MaxTTL++; r.Pad = false }},
+	} {
+		stored := locks
+		c.change(&stored.Rule)
+		own, theirs := Terms{c.isPersistent, []Pattern{locks, counters}}, Terms{c.isPersistent, []Pattern{stored, counters}}
+		if own.Differences(theirs)([]byte("lock:a")) == c.goesOn || theirs.Lengthens(own) != c.goesOn || theirs.OnlyLengthens(own) != c.goesOn {
+			t.Errorf("%s: want %v", name, c.goesOn)
+		}
+	}
+	narrow := locks
+	narrow.Keys, narrow.MaxTTL = "lock:long:*", time.Hour
+	own, theirs := Terms{true, []Pattern{locks}}, Terms{true, []Pattern{narrow, locks}}
+	if own.Differences(theirs)([]byte("lock:long:a")) || !theirs.Lengthens(own) || own.Lengthens(own) || own.OnlyLengthens(own) {
+		t.Error("a narrower pattern does not lengthen its keys, or equal terms do")
+	}
+}
+
 func FuzzParseOnlyAcceptsWhatStringWrites(f *testing.F) {
 	f.Add(example.String())
 	f.Add("settings 1\npersistent false\n")

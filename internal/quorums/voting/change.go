@@ -99,6 +99,13 @@ func (c Change) former() string {
 // AddsKeys reports whether the quorum may get further keys, which are refused for ReadingTime.
 func (c Change) AddsKeys() bool { return c.former() != "" }
 
+// OnlyLengthens reports whether the change only raises max_ttl, so that proxies with the old configuration go on with all keys.
+func (c Change) OnlyLengthens() bool {
+	before, isKnown := terms.Parse(c.From.Text, c.From.Hash)
+	after, _ := terms.Parse(c.To.Text, c.To.Hash)
+	return isKnown && c.From.Nodes == c.To.Nodes && after.OnlyLengthens(before)
+}
+
 // Pause returns for how long the change stops all locks, unless a recent change adds to that.
 func (c Change) Pause() time.Duration { return c.pause(0) }
 

@@ -1,6 +1,7 @@
 package voting
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -35,6 +36,8 @@ func (p *Plan) checkSuccessor(found Survey, seat int, options ChangeOptions) err
 	switch {
 	case next.Inspection == nil && options.StartsServers:
 		return nil
+	case errors.Is(next.Refusal, ErrNoConfig):
+		return fmt.Errorf("%s %w", next.Name, next.Refusal)
 	case next.Inspection == nil:
 		return fmt.Errorf("%s cannot be checked: start it first, and check its address, login and TLS", next.Name)
 	case c.isOutdated(p.servers, seat):

@@ -6,6 +6,9 @@ import "time"
 // part of a jump.
 const ignoredJump = 20 * time.Millisecond
 
+// minAnchorAge is the least value of clockWatch.maxAnchorAge.
+const minAnchorAge = 10 * time.Second
+
 // sample is one reading of a server's clock.
 type sample struct {
 	server time.Duration // time since 1970
@@ -26,6 +29,15 @@ type clockWatch struct {
 	// maxAnchorAge is the maximum age of the sample anchor. It is at least as long as the longest TTL of a lock.
 	drift        float64
 	maxAnchorAge time.Duration
+}
+
+// cover makes the watch suit locks with a TTL of up to longest.
+func (w *clockWatch) cover(longest time.Duration) {
+	age := max(longest, minAnchorAge)
+	if age < w.maxAnchorAge { // the drift since an older anchor could exceed the new tolerance
+		w.anchor = w.last
+	}
+	w.maxAnchorAge = age
 }
 
 // add adds a sample. It returns by how much the server's clock has jumped since an earlier sample, or 0.

@@ -2,11 +2,13 @@ package voting
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -81,6 +83,18 @@ var wanted = []struct{ name, value string }{
 	{"appendonly", "yes"}, {"appendfsync", "always"}, {"no-appendfsync-on-rewrite", "no"},
 }
 
+// noConfig is the problem of a server that has renamed CONFIG, denies it, or hides the parameters in wanted.
+const noConfig = "does not allow CONFIG GET, without which Ringmain cannot check that it saves each write (appendfsync always)"
+
+// NoConfigAdvice is the clause that says what to do about a server without CONFIG GET.
+const NoConfigAdvice = "allow that command (+config|get, and no rename-command). If your servers are hosted, keep them for the pool, and run " +
+	"three small ones of your own for the quorum. For locks alone, a quorum with persistence: none in a file needs no CONFIG"
+
+// ErrNoConfig is the error of Inspect for such a server. Its text lacks the subject.
+var ErrNoConfig = errors.New(noConfig + ": " + NoConfigAdvice)
+
+func isEmptyArray(reply []byte) bool { return string(reply) == "*0\r\n" }
+
 // examination checks whether a server may take part in the quorum. The first answer identifies the server's process.
 // The Link makes sure that all later answers come from the same process.
 type examination struct {
@@ -89,6 +103,8 @@ type examination struct {
 	facts   facts
 	awaited int    // number of answers that have not arrived yet
 	failure string // why the examination has failed, or ""
+	// deniesConfig is set if the failure is noConfig.
+	deniesConfig bool
 }
 
 // examine starts an examination. Until it ends, the result of the previous examination stays valid. If an examination is
@@ -120,7 +136,9 @@ func (e *examination) ask(parse func(reply []byte) error, args ...string) {
 			e.failure = failed
 		}
 		if e.failure == "" {
-			if text, isError := resp.ErrorText(reply); isError {
+			if text, isError := resp.ErrorText(reply); args[0] == "CONFIG" && (isError && servererr.IsUnsupported(string(text)) || isEmptyArray(reply)) {
+				e.failure, e.deniesConfig = noConfig, true
+			} else if isError {
 				e.failure = fmt.Sprintf("refuses %s: %s", args[0], text)
 			} else if err := parse(reply); err != nil {
 				e.failure = fmt.Sprintf("sent an unexpected answer to %s: %v", args[0], err)
@@ -181,7 +199,7 @@ func (s *server) askIdleTimeout() {
 // end ends the examination. It is called when there is an answer or an error for each request.
 func (e *examination) end() {
 	s := e.s
-	s.examining = false
+	s.examining, s.deniesConfig = false, e.deniesConfig
 	switch {
 	case s.q.ended:
 		return
@@ -207,20 +225,21 @@ func (e *examination) end() {
 func (s *server) conclude(f *facts) {
 	q := s.q
 	s.lastError, s.restoring = "", f.restoring
+	isStranger := s.isStranger(f)
 	if s.newProcess {
 		if q.Persistence == FsyncAlways && f.identity != nil {
 			id, _ := ParseIdentity(*f.identity)
 			s.revoked.processStarted(id, f.config["appendonly"] == "yes")
 		}
-		s.firstExamination(f.configProblem(q.Persistence) == "")
+		s.firstExamination(isStranger || f.configProblem(q.Persistence) == "")
 		if f.hasDroppedWrites {
-			s.quarantine(q.quarantineTime()-s.uptime, droppedWrites)
+			s.quarantine(s.uptime, droppedWrites)
 		}
 		s.promotion = "-1"
 	}
-	if f.promotion != s.promotion {
+	if f.promotion != s.promotion && !isStranger {
 		s.promotion = f.promotion
-		s.quarantine(q.quarantineTime(), "was a replica and may lack locks")
+		s.quarantine(0, "was a replica and may lack locks")
 	}
 	if f.quarantine > 0 {
 		s.storedQuarantineEnd = s.now() + f.quarantine
@@ -249,6 +268,13 @@ func (s *server) conclude(f *facts) {
 	s.spreadRepairs()
 }
 
+// isStranger reports whether a persistent quorum's server lacks the identity that its seat has had. Its settings or a promotion then need no
+// quarantine, which would only delay the right server: if it ever votes, it has a new identity, and so a later quarantine.
+func (s *server) isStranger(f *facts) bool {
+	id, _ := ParseIdentity(orEmpty(f.identity))
+	return s.q.Persistence == FsyncAlways && s.lastIdentity != (Identity{}) && !id.continues(s.lastIdentity)
+}
+
 // concludeIdentity checks the identity of the server. It is only called if the server's configuration is suitable. If
 // the server has no identity and the quorum initialises itself, the server gets one.
 func (s *server) concludeIdentity(f *facts) {
@@ -274,9 +300,10 @@ func (s *server) concludeIdentity(f *facts) {
 		if s.problem == noIdentity && s.unknownData {
 			s.problem = hasData
 		}
+	case q.set != "" && !s.isInQuorum(): // it never counts, and the seat's own server may return
 	default:
 		if s.lastIdentity != (Identity{}) && !id.continues(s.lastIdentity) {
-			s.quarantine(q.quarantineTime(), "has a new identity")
+			s.quarantine(0, "has a new identity")
 		}
 		s.lastIdentity, s.repairedBy = id, f.repairedBy
 	}
@@ -299,9 +326,9 @@ func (s *server) firstExamination(suitable bool) {
 	switch {
 	case q.Persistence == FsyncAlways && suitable:
 	case first:
-		s.quarantine(q.quarantineTime()-s.uptime, "was started recently and may have lost locks")
+		s.quarantine(s.uptime, "was started recently and may have lost locks")
 	default:
-		s.quarantine(q.quarantineTime(), "was restarted and may have lost locks")
+		s.quarantine(0, "was restarted and may have lost locks")
 	}
 }
 

@@ -1,10 +1,12 @@
 package voting
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"ringmain/internal/quorums/terms"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 )
 
@@ -19,7 +21,7 @@ type Inspection struct {
 // returned as an error.
 type Ask func(args ...any) (any, error)
 
-// Inspect examines a server for a quorum with the given persistence.
+// Inspect examines a server for a quorum with the given persistence. The error can be ErrNoConfig.
 func Inspect(p Persistence, ask Ask) (*Inspection, error) {
 	i := &Inspection{keys: map[int]int{}}
 	i.facts.config = map[string]string{}
@@ -35,12 +37,8 @@ func Inspect(p Persistence, ask Ask) (*Inspection, error) {
 	}
 	if p == FsyncAlways {
 		for _, w := range wanted {
-			pair, err := askTexts(ask, 2, "CONFIG", "GET", w.name)
-			if err != nil {
+			if i.facts.config[w.name], err = askConfig(ask, w.name); err != nil {
 				return nil, err
-			}
-			if pair[1] != nil {
-				i.facts.config[w.name] = *pair[1]
 			}
 		}
 	}
@@ -51,6 +49,29 @@ func Inspect(p Persistence, ask Ask) (*Inspection, error) {
 		return nil, err
 	}
 	return i, nil
+}
+
+// askConfig returns the value of a server's parameter, or ErrNoConfig if the server will never tell.
+func askConfig(ask Ask, name string) (string, error) {
+	reply, err := ask("CONFIG", "GET", name)
+	pair, isArray := reply.([]any)
+	_, isRefusal := errors.AsType[errorReply](err)
+	switch {
+	case isRefusal && servererr.IsUnsupported(err.Error()), isArray && len(pair) == 0:
+		return "", ErrNoConfig
+	case err != nil:
+		return "", fmt.Errorf("CONFIG: %w", err)
+	case len(pair) != 2:
+		return "", fmt.Errorf("CONFIG: %w", errShape)
+	}
+	value, _ := pair[1].(string)
+	return value, nil
+}
+
+// errorReply is an error of Ask that the server has sent, like redis.Error.
+type errorReply interface {
+	error
+	RedisError()
 }
 
 // askStored sends stateRequest.

@@ -41,6 +41,8 @@ type server struct {
 	otherConfig bool
 	// configProblem is what the latest examination has found wrong with the server's own configuration, or "".
 	configProblem string
+	// deniesConfig is set if the latest examination has failed for lack of CONFIG GET.
+	deniesConfig bool
 	// unknownData is set if the server has data that possibly belongs to another application.
 	unknownData bool
 	// restoring is as in facts.
@@ -54,6 +56,9 @@ type server struct {
 	differs  func(key []byte) bool
 	terms    terms.Terms // the server's, unless differs is nil
 	newKeys  newKeys
+	// bound is the result of boundOf for terms. isOnlyLonger is set if they differ from this proxy's in nothing else.
+	bound        lockBound
+	isOnlyLonger bool
 	// seats belongs to identity. seatProblem is why the server must not take part according to the seats of all servers, or "".
 	seats       seats
 	seatProblem string
@@ -86,6 +91,11 @@ type server struct {
 	quarantineEnd       time.Duration
 	quarantineReason    string
 	storedQuarantineEnd time.Duration
+	// loss is the latest monotonic time at which the server may have lost locks, and why. The reason is "" if there is none.
+	loss struct {
+		at     time.Duration
+		reason string
+	}
 	// When the process changes, clockWatch is not reset. So Ringmain notices if the server's clock was changed during the
 	// restart.
 	clockWatch clockWatch
@@ -105,6 +115,7 @@ type server struct {
 	// beatsSinceVote is the number of calls of beat since the last answer to a Vote script. beatsSinceExamination is
 	// the number of such calls since the last examination began.
 	beatsSinceVote, beatsSinceExamination int
+	beatsBarred                           int // since the server could last take part, or was dialled anew
 	examining                             bool
 	examineAgain                          bool // another examination must follow the current one
 
@@ -130,9 +141,12 @@ func (s *server) quarantineLeft(now time.Duration) (time.Duration, string) {
 	return max(0, s.quarantineEnd-now), s.quarantineReason
 }
 
-// quarantine puts the server into quarantine for the time d. If the server is already in a quarantine that ends later,
-// nothing changes.
-func (s *server) quarantine(d time.Duration, why string) {
+// quarantine puts the server into quarantine, because it may have lost locks some time ago. A quarantine that ends later stays.
+func (s *server) quarantine(ago time.Duration, why string) {
+	if at := s.now() - ago; s.loss.reason == "" || at > s.loss.at {
+		s.loss.at, s.loss.reason = at, why
+	}
+	d := s.q.quarantineTime() - ago
 	if until := s.now() + d; d > 0 && until > s.quarantineEnd {
 		s.quarantineEnd, s.quarantineReason = until, why
 	}
@@ -199,6 +213,22 @@ func (s *server) beat() {
 	s.logState()
 }
 
+// redialIfBarred is called with each beat, and reports whether it has dialled. A name may have led to another server for a while, and open
+// connections would stay there.
+func (s *server) redialIfBarred() bool {
+	q := s.q
+	if s.currentProblem() == "" || q.repair != nil && q.repair.s == s {
+		s.beatsBarred = 0
+		return false
+	}
+	if s.beatsBarred++; s.beatsBarred < redialEvery || s.examining || q.Redial == nil {
+		return false
+	}
+	s.beatsBarred = 0
+	q.Redial(s.index)
+	return true
+}
+
 // probe runs a Vote script with an empty body, to check the server's identity and clock.
 func (s *server) probe() {
 	s.q.call(s, Call{Server: s.index, Script: probe}, func(Answer) {})
@@ -245,7 +275,7 @@ func (s *server) checkClock(reading sample) (jumped bool) {
 	s.q.Log.Warn("the clock of a server of a quorum has jumped, or this machine's", "quorum", s.q.Name, "server", s.name,
 		"by", jump.Round(time.Millisecond))
 	s.jumps++
-	s.quarantine(s.q.quarantineTime(), "had a clock jump")
+	s.quarantine(0, "had a clock jump")
 	return true
 }
 

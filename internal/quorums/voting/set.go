@@ -45,7 +45,7 @@ type Settings struct {
 	// ones. Both may be nil.
 	Claims     func(Claim)
 	KeysAreNew func(left time.Duration)
-	// MaxTTL is the longest TTL that a lock on this quorum can have, or 0 if the quorum has no locks.
+	// MaxTTL is the longest TTL that this proxy grants on the quorum, or 0 if it has no locks there.
 	MaxTTL time.Duration
 	// Drift is the maximum difference in speed between clocks: 0.01 is 1 %.
 	Drift float64
@@ -60,6 +60,9 @@ type Settings struct {
 	Log    *slog.Logger
 	// LearnIdleTimeout, if not nil, gets a server's setting `timeout` after each examination of a persistent quorum. 0 means none.
 	LearnIdleTimeout func(server int, d time.Duration)
+	// Redial, if not nil, replaces the connections to a server, whose name may lead elsewhere by now. The Link's rules for a lost
+	// connection apply.
+	Redial func(server int)
 	// Refill copies the data of the other servers to a server under repair, and then calls done once. It uses scripts of
 	// the kind Refill. mark is the random value that identifies the repair on the server. If the field Refill is nil, this
 	// proxy repairs no servers.
@@ -71,6 +74,8 @@ const (
 	beat = 250 * time.Millisecond
 	// Each server is examined again after examineEvery beats, because the configuration of a running server can change.
 	examineEvery = 8
+	// A barred server is dialled anew after every redialEvery beats.
+	redialEvery = 20
 	// minStragglerWait is the least time for which a request waits for a server, unless its timeout is shorter.
 	minStragglerWait = 50 * time.Millisecond
 	// maxCalls limits the calls in progress on one server.
@@ -96,6 +101,9 @@ type Set struct {
 	repair  *repair // the repair in progress, or nil
 	// claimed has the hashes of the terms behind the latest Claim.
 	claimed string
+	// bound covers the locks of this proxy, and those that the servers allow others. It does not fall before the monotonic time boundUntil.
+	bound      lockBound
+	boundUntil time.Duration
 	// Repaired is the number of repairs that this proxy has completed.
 	Repaired uint64
 }
@@ -108,9 +116,11 @@ func New(settings Settings) *Set {
 	}
 	for i, name := range settings.Servers {
 		s := &server{q: q, index: i, name: name, known: map[*Script]bool{}, problem: notExamined, settings: q.Hash, stateSince: settings.Clock.Now().Monotonic}
-		s.clockWatch.drift, s.clockWatch.maxAnchorAge = settings.Drift, max(settings.MaxTTL, 10*time.Second)
+		s.clockWatch.drift = settings.Drift
+		s.clockWatch.cover(settings.MaxTTL)
 		q.servers = append(q.servers, s)
 	}
+	q.reviewBound()
 	return q
 }
 
@@ -133,11 +143,23 @@ func (q *Set) beat() {
 		return
 	}
 	q.timer = q.Clock.After(beat, q.beat)
+	q.reviewBound()
 	for _, s := range q.servers {
-		s.beat()
+		if !s.redialIfBarred() { // a request would fail with the old connection
+			s.beat()
+		}
 	}
 	q.reviewClaim()
 	q.startRepair()
+}
+
+// UseLog replaces Settings.Log, and logs the state of each server there.
+func (q *Set) UseLog(log *slog.Logger) {
+	q.Log = log
+	for _, s := range q.servers {
+		s.logged.state, s.logged.reason = "", ""
+		s.logState()
+	}
 }
 
 // Connected tells the Set that there is a new connection to a server.
@@ -181,7 +203,7 @@ func (q *Set) quarantineTime() time.Duration {
 	if q.Persistence == Embedded {
 		return 0
 	}
-	return Quarantine(q.MaxTTL, q.Drift)
+	return q.bound.life
 }
 
 // RandomName returns Identity.Set of a majority of the servers, or "" until that is known.

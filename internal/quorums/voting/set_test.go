@@ -37,7 +37,9 @@ func TestUnsuitableServersAreBarred(t *testing.T) {
 			`may lose acknowledged writes: appendonly is "no", not "yes"`},
 		{"no fsync in rewrites", func(_ *fixture, m *model) { m.config["no-appendfsync-on-rewrite"] = "yes" },
 			`may lose acknowledged writes: no-appendfsync-on-rewrite is "yes", not "no"`},
-		{"CONFIG refused", func(_ *fixture, m *model) { m.refuses["CONFIG"] = "NOPERM no" }, `refuses CONFIG: NOPERM no`},
+		{"CONFIG refused", func(_ *fixture, m *model) { m.refuses["CONFIG"] = "NOPERM no" }, noConfig},
+		{"CONFIG renamed", func(_ *fixture, m *model) { m.refuses["CONFIG"] = "ERR unknown command 'CONFIG'" }, noConfig},
+		{"CONFIG postponed", func(_ *fixture, m *model) { m.refuses["CONFIG"] = "BUSY script" }, `refuses CONFIG: BUSY script`},
 		{"INFO refused", func(_ *fixture, m *model) { m.refuses["INFO"] = "NOPERM no" }, `refuses INFO: NOPERM no`},
 		{"evicting", func(_ *fixture, m *model) { m.info = "maxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\n" },
 			`may evict keys: maxmemory-policy is "allkeys-lru"`},
@@ -69,6 +71,9 @@ func TestUnsuitableServersAreBarred(t *testing.T) {
 			for _, kind := range []Kind{Vote, Register, Release} {
 				f.expectBarred(0, kind, test.want)
 				f.expectBarred(1, kind, "")
+			}
+			if cause := f.set.Status().Servers[0].Cause; cause == NoConfig != (test.want == noConfig) {
+				t.Errorf("the cause is %q", cause)
 			}
 			outcome := Done
 			if test.want != "" {
@@ -216,7 +221,8 @@ func TestQuarantineWithTwoReasonsIsLoggedOnce(t *testing.T) {
 	if got := strings.Count(f.log.String(), "casts no vote for a time\" quorum=safe server=s0"); got != 1 {
 		t.Errorf("the log mentions one server %d times:\n%s", got, f.log.String())
 	}
-	s.quarantine(time.Hour, "had a clock jump")
+	f.clock.pass(2 * time.Second)
+	s.quarantine(0, "had a clock jump")
 	f.clock.pass(beat)
 	if !strings.Contains(f.log.String(), "jump") {
 		t.Error("the log does not mention a longer quarantine")

@@ -60,6 +60,8 @@ const (
 	OtherConfig Cause = "other_config"
 	// Unsuitable means that the server's redis.conf does not suit a quorum.
 	Unsuitable Cause = "unsuitable"
+	// NoConfig means that the server does not tell its settings, as is usual for a hosted one.
+	NoConfig Cause = "no_config"
 	// RefusesWrites means that the server has an Obstacle. It is still asked, but clients get nothing from it.
 	RefusesWrites Cause = "refuses_writes"
 )
@@ -100,6 +102,8 @@ func (q *Set) Status() Status {
 			one.QuarantineLeft, _ = s.quarantineLeft(s.now())
 		case state == StateRepair:
 			one.Copied = q.repair.registers()
+		case state == StateBarred && s.problem == notExamined && s.deniesConfig:
+			one.Cause = NoConfig
 		case state == StateBarred && s.problem == noIdentity:
 			one.Cause = NoIdentity
 		case state == StateBarred && s.otherConfig:

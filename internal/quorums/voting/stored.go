@@ -24,28 +24,30 @@ const (
 // stored is what a server has under IdentityKey, SettingsKey, TermsKey, SeatsKey and RepairsKey. A missing key is "".
 type stored struct{ identity, settings, terms, seats, repairs string }
 
-// differencesFrom returns only true if a server has this proxy's settings, and false if nothing is known about the difference.
-func (q *Set) differencesFrom(found stored) (theirs terms.Terms, differs func(key []byte) bool, isKnown bool) {
-	if found.settings == q.Hash {
-		return terms.Terms{}, nil, true
-	}
+// useSettings takes the settings that were found on the server. It returns false, and changes nothing, if they differ from those of this
+// proxy in an unknown way.
+func (s *server) useSettings(found stored) bool {
+	q := s.q
 	own, hasOwn := terms.Parse(q.Terms, q.Hash)
 	theirs, hasTheirs := terms.Parse(found.terms, found.settings)
-	if !hasOwn || !hasTheirs || own.Persistent != theirs.Persistent {
-		return terms.Terms{}, nil, false
+	switch {
+	case found.settings == q.Hash:
+		s.terms, s.differs, s.bound, s.isOnlyLonger = terms.Terms{}, nil, lockBound{}, false
+	case !hasOwn || !hasTheirs || own.Persistent != theirs.Persistent:
+		return false
+	default:
+		s.terms, s.differs, s.bound, s.isOnlyLonger = theirs, own.Differences(theirs), boundOf(own, theirs), theirs.OnlyLengthens(own)
 	}
-	return theirs, own.Differences(theirs), true
+	s.settings = found.settings
+	q.reviewBound()
+	return true
 }
 
 // use makes scripts expect what was found on the server, whose identity is id. It returns false, and changes nothing, if the server's
 // settings cannot be compared with those of this proxy. The caller must then call reviewSeats.
 func (s *server) use(id Identity, found stored) bool {
-	if found.settings != s.settings {
-		theirs, differs, isKnown := s.q.differencesFrom(found)
-		if !isKnown {
-			return false
-		}
-		s.settings, s.terms, s.differs = found.settings, theirs, differs
+	if found.settings != s.settings && !s.useSettings(found) {
+		return false
 	}
 	s.identity, s.expected, s.seats, s.repairs = id, found.identity, parseSeats(found.seats, id.Nodes), found.repairs
 	return true
@@ -118,18 +120,22 @@ type Difference string
 const (
 	// OtherPatterns means that the proxy refuses the keys whose settings differ.
 	OtherPatterns Difference = "patterns"
+	// LongerTTL means that the servers only have a longer max_ttl. The proxy goes on with its own, and repairs no server.
+	LongerTTL Difference = "max_ttl"
 	// OtherList means that the proxy does without the servers that only one of the lists has.
 	OtherList Difference = "servers"
 )
 
 // difference returns "" if the servers agree with this proxy, or if it cannot use them at all.
 func (q *Set) difference() Difference {
-	patterns, list := 0, 0
+	patterns, list, longer := 0, 0, 0
 	for _, s := range q.servers {
 		switch {
 		case s.currentProblem() != "":
 		case s.identity.Nodes != q.Nodes:
 			list++
+		case s.isOnlyLonger:
+			longer++
 		case s.differs != nil:
 			patterns++
 		}
@@ -137,7 +143,9 @@ func (q *Set) difference() Difference {
 	switch {
 	case list >= q.majority():
 		return OtherList
-	case list+patterns >= q.majority():
+	case longer >= q.majority():
+		return LongerTTL
+	case list+patterns+longer >= q.majority():
 		return OtherPatterns
 	}
 	return ""
