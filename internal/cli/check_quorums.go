@@ -110,6 +110,10 @@ func describe(cfg *config.Config, name string, found []serverCheck) (warnings, n
 	var uninitialised []string // addresses
 	for i := range found {
 		server := &found[i]
+		if errors.Is(server.err, voting.ErrNoConfig) {
+			warnings = append(warnings, fmt.Sprintf("%s: %v", server.path, server.err))
+			continue
+		}
 		if server.err != nil {
 			notes = append(notes, fmt.Sprintf("%s: cannot be checked: %v", server.path, shortError(server.err)))
 			continue

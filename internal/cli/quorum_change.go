@@ -42,7 +42,8 @@ func changeable(name string, old, cfg *config.Config) error {
 	case before.Embedded > 0 || after.Embedded > 0:
 		return fmt.Errorf("quorum %q: embedded servers use the configuration that they are started with", name)
 	case len(before.Nodes) != len(after.Nodes):
-		return fmt.Errorf("quorum %q has %s instead of %d: the addresses of servers can change, but not their number",
+		return fmt.Errorf("quorum %q has %s instead of %d: the addresses of servers can change, but not their number. That takes a restore into "+
+			"a new quorum, while all proxies are stopped: see docs/quorums.md#go-from-three-servers-to-five",
 			name, wording.Count(len(after.Nodes), "server"), len(before.Nodes))
 	case before.Persistence != after.Persistence:
 		return fmt.Errorf("quorum %q: persistence cannot be changed: empty the servers, and initialise the quorum again", name)
@@ -71,14 +72,14 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 	change := voting.Change{From: old.Shared(name), To: cfg.Shared(name)}
 	if change.From.Equal(change.To) {
 		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers: "+
-			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS", name)
+			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS, and the former ones with --from", name)
 	}
 	c := &quorumChange{name: name, cfg: cfg}
 	var err error
 	flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) {
 		c.plan, err = quorums.PlanChange(ctx, cfg, name, change, old.Quorums[name].Nodes, voting.ChangeOptions{Force: force})
 	})
-	if err != nil {
+	if err := c.refusal(err); err != nil {
 		return fmt.Errorf("quorum %q: nothing was changed: %w", name, err)
 	}
 	nodes := cfg.Quorums[name].Nodes
@@ -87,7 +88,7 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 		flags.waitFor(ctx, "the server at "+address, func(ctx context.Context) { result = c.changeServer(ctx, i) })
 		fmt.Fprintf(flags.stdout, "%s: %s\n", address, result)
 	}
-	if err := changeError(name, len(nodes), c.agree, c.empty, c.others); err != nil {
+	if err := c.nextStep(); err != nil {
 		return err
 	}
 	if c.changed && change.AddsKeys() { // so that the next step of a script can use them
@@ -101,8 +102,31 @@ func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *con
 	if len(c.pauses) > len(nodes)/2 {
 		fmt.Fprintf(flags.stdout, "locks are granted again in %v; ", slices.Max(c.pauses).Round(time.Millisecond))
 	}
+	if change.OnlyLengthens() {
+		fmt.Fprint(flags.stdout, "running proxies go on with their own max_ttl, but repair no server; ")
+	}
 	fmt.Fprintln(flags.stdout, "start or reload all proxies with the new configuration")
 	return nil
+}
+
+// refusal returns why the change must not begin, or nil. harm is the error of its plan, which may only follow from a mistake in the files.
+func (c *quorumChange) refusal(harm error) error {
+	if err := c.plan.CheckOrder(); err != nil {
+		return err
+	}
+	if have := c.plan.Outdated(); harm != nil && have != "" {
+		return errors.New(outdatedFrom(have))
+	}
+	return harm
+}
+
+// outdatedFrom returns the advice for servers that have neither configuration. have is the result of voting.Plan.Outdated.
+func outdatedFrom(have string) string {
+	text := "--from must have the settings that are in use"
+	if have != "" {
+		text += ", but is outdated: the servers have " + have
+	}
+	return text + ". Without a file, ringmain config prints them, with the flags or variables of the running proxies"
 }
 
 // changeServer applies the new configuration to one server, and returns a text about the result.
@@ -135,17 +159,16 @@ func (c *quorumChange) changeServer(ctx context.Context, server int) string {
 	return "uses the new configuration already"
 }
 
-// changeError returns an error that tells the user what to do next, or nil if everything is done. agree is the number
-// of servers that use the new configuration, empty of those without an identity, and others of those that use neither configuration.
-func changeError(name string, servers, agree, empty, others int) error {
+// nextStep returns an error that tells the user what to do next, or nil if everything is done.
+func (c *quorumChange) nextStep() error {
+	name, servers, agree, empty := c.name, len(c.cfg.Quorums[c.name].Nodes), c.agree, c.empty
 	majority := servers/2 + 1
 	switch {
 	case empty >= majority:
 		return fmt.Errorf("quorum %q: %d of %s have no identity, which is a majority: if it was never initialised or has lost its data, run: ringmain quorum init %s",
 			name, empty, wording.Count(servers, "server"), name)
-	case others > 0:
-		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s: --from must have the settings that are in use "+
-			"(without a file, ringmain config prints them, with the former flags or variables)", name, agree, wording.Count(servers, "server"))
+	case c.others > 0:
+		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s: %s", name, agree, wording.Count(servers, "server"), outdatedFrom(c.plan.Outdated()))
 	case agree < majority:
 		return fmt.Errorf("quorum %q: the new configuration is only on %d of %s, which is not a majority: run this again", name, agree, wording.Count(servers, "server"))
 	case agree+empty < servers:

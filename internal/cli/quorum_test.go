@@ -365,6 +365,7 @@ func TestQuorumChangeBringsUpAServerThatHasMissedEarlierOnes(t *testing.T) {
 func TestQuorumChangeRefusesUnsuitableConfigurations(t *testing.T) {
 	three := quorumOf("none", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4")
 	for want, to := range map[string]string{
+		"see docs/quorums.md#go-from-three-servers-to-five":       quorumOf("none", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4", "127.0.0.1:5", "127.0.0.1:6"),
 		"has 1 server instead of 3":                               quorumOf("none", "127.0.0.1:2"),
 		"persistence cannot be changed":                           strings.Replace(three, "persistence: none", "persistence: fsync_always", 1),
 		`quorum "safe" must be in both configurations`:            "pools: {main: {embedded: 1}}",
@@ -386,5 +387,41 @@ func TestQuorumChangeReturnsWhenProxiesHaveHadTimeToReadNewPatterns(t *testing.T
 	expectChange(t, "counters are added", old, old+"counters: [{keys: 'n:*', quorum: safe}]\n", changeIsDone)
 	if took := time.Since(began); took < readingTime {
 		t.Errorf("the command returns after %v", took)
+	}
+}
+
+func TestQuorumChangeNamesAWrongOrderAndAnOutdatedFile(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	a, b, c, d := servers[0].Addr(), servers[1].Addr(), servers[2].Addr(), redistest.Start(t, durable...).Addr()
+	list := func(addresses ...string) string { return quorumOf("fsync_always", addresses...) }
+	longer := func(text string) string { return strings.Replace(text, "quorum: safe", "quorum: safe, max_ttl: 2m", 1) }
+	order := func(file string, right ...string) string {
+		return "nothing was changed: " + file + " has the addresses in the wrong order. Each server keeps its position, " +
+			"and a new one takes that of the one it replaces: write " + strings.Join(right, ",") + "\n"
+	}
+	expectChange(t, "two are swapped", old, list(b, a, c), order("the new configuration", a, b, c))
+	expectChange(t, "a new one is appended", old, list(b, c, d), order("the new configuration", d, b, c))
+	expectChange(t, "in both files", list(b, a, c), longer(list(b, a, c)), order("the new configuration", a, b, c))
+	expectChange(t, "in the old file", list(c, b, a), list(a, b, d), order("--from", a, b, c))
+
+	expectChange(t, "a longer TTL", old, longer(old), "running proxies go on with their own max_ttl, but repair no server; "+changeIsDone)
+	const outdated = "--from must have the settings that are in use, but is outdated: the servers have "
+	expectChange(t, "old patterns", old, list(a, b, d), "nothing was changed: "+outdated+`other patterns or TTLs (locks "lock:*" with max_ttl 2m0s)`)
+	expectChange(t, "a new server", longer(old), longer(list(a, b, d)), "\n"+changeIsDone)
+	expectChange(t, "an old list", longer(old), old, outdated+"another list of servers")
+}
+
+func TestServerWithoutCONFIGIsRefusedWithTheWayForHostedServers(t *testing.T) {
+	servers, old, _ := startQuorum(t)
+	for _, options := range [][]string{{"rename-command", "CONFIG HIDDEN"}, {"user", "default on nopass ~* &* +@all -config"}} {
+		hosted := redistest.Start(t, append(options, durable...)...).Addr()
+		next, refusal := strings.Replace(old, servers[2].Addr(), hosted, 1), "nothing was changed: "+hosted+" "+voting.ErrNoConfig.Error()
+		expectChange(t, "quorum change", old, next, refusal)
+		if code, _, stderr := call(t, next, "quorum", "init", "safe", "--wait", "1h"); code != ExitError || !strings.Contains(stderr, refusal) {
+			t.Errorf("quorum init: exit code %d, %s", code, stderr)
+		}
+		if lines, _ := checkOutput(t, next); !slices.Contains(lines, "warning: quorums.safe.nodes[2]: "+voting.ErrNoConfig.Error()) {
+			t.Errorf("check prints %q", lines)
+		}
 	}
 }

@@ -42,12 +42,13 @@ type ChangeOptions struct {
 type Plan struct {
 	change      Change
 	persistence Persistence
+	found       Survey
 	servers     []*Inspection // of the new list; nil for one that could not be inspected
 }
 
 // Plan returns an error if the change would do harm. The plan is valid even then, for an operator who accepts the harm.
 func (c Change) Plan(found Survey, options ChangeOptions) (*Plan, error) {
-	p := &Plan{change: c, persistence: found.Persistence}
+	p := &Plan{change: c, persistence: found.Persistence, found: found}
 	for seat, s := range found.Next {
 		p.servers = append(p.servers, s.Inspection)
 		// A server may have lost locks of the new settings, and have got the old ones with their short quarantine from another proxy.
