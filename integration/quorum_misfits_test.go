@@ -117,6 +117,8 @@ func TestStatusTellsOfRefusedScriptsQueuesAndMistakenPatterns(t *testing.T) {
 			return f.Level == "notice" && strings.Contains(f.Action, want)
 		})
 	}
+	r.force(strings.Replace(configure("a:*|b:*"), "strict_keys: true", "strict_keys: false", 1))
+	eventually(t, "the refusals end", func() bool { return r.findingOf(t, "transactions_refused").Kind == "" })
 	r.force(configure("a:*"))
 	eventually(t, "the mistake ends", func() bool { return r.findingOf(t, "pattern_mistake").Kind == "" })
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -109,7 +110,7 @@ func (a *App) apply(ctx context.Context, next *config.Config, force bool) ([]con
 	a.users = a.useAccounts(next)
 	p.listeners.announce(a, next)
 	a.reconfigureLoops(next, p.exporter.Queue())
-	if before := a.cfg(); !slices.Equal(before.Locks, next.Locks) || !slices.Equal(before.Counters, next.Counters) || before.DatabaseSet() != next.DatabaseSet() {
+	if mayCureMisfits(a.cfg(), next) {
 		a.peers.Misfits.Forget()
 	}
 	p.quorums.Finish()
@@ -156,6 +157,15 @@ func (a *App) useSettings(next *config.Config) {
 	for login, password := range next.ServerPasswords() {
 		a.passwords.Change(login, password)
 	}
+}
+
+// mayCureMisfits reports whether a reload changes the settings that decide which commands are refused.
+func mayCureMisfits(before, next *config.Config) bool {
+	refusesAlike := func(a, b *config.Pool) bool {
+		return a.StrictKeys == b.StrictKeys && a.SplitTransactions == b.SplitTransactions && slices.Equal(a.Spread, b.Spread)
+	}
+	return !slices.Equal(before.Locks, next.Locks) || !slices.Equal(before.Counters, next.Counters) || before.DatabaseSet() != next.DatabaseSet() ||
+		!maps.EqualFunc(before.Pools, next.Pools, refusesAlike)
 }
 
 // reconfigureLoops makes all event loops use the limits and accounts of a configuration.
