@@ -38,6 +38,8 @@ func (a *App) outlookOf(next *config.Config, err error) outlook {
 		return final
 	case lacksQuorum:
 		return awaitsQuorum
+	case (config.File{Path: a.reloading.File}).CanReload() != nil: // reading a pipe would block
+		return final
 	case next == nil: // the file of a password may arrive later
 		if _, err := config.LoadWithoutSecrets(a.reloading.File); err != nil {
 			return final
