@@ -36,7 +36,7 @@ func TestAChangedConfigurationOnlyRefusesTheKeysThatItConcernsAndLosesNothing(t 
 	t.Parallel()
 	servers := startRedis(t, 3, durable...)
 	old := quorumConfig(servers, "") + quorumCounters
-	now := strings.Replace(old, "max_ttl: 1s", "max_ttl: 5s", 1)
+	now := strings.Replace(old, "max_ttl: 1s", "max_ttl: 5s, drift_factor: 0.02", 1) // a longer max_ttl alone refuses no key
 	if code, said := quorumInit(t, old, "--at-once"); code != 0 {
 		t.Fatal(said)
 	}
@@ -56,7 +56,7 @@ func TestAChangedConfigurationOnlyRefusesTheKeysThatItConcernsAndLosesNothing(t 
 	expectEqual(t, "the counter", increment(t, after, "counter:a"), count+2)
 
 	// The way back is to a shorter max_ttl, which needs a pause.
-	if code, said := quorumChange(t, now, old); code != 0 || !strings.Contains(said, "locks are granted again in 6.05s") {
+	if code, said := quorumChange(t, now, old); code != 0 || !strings.Contains(said, "locks are granted again in 6.1s") {
 		t.Fatalf("%d: %s", code, said)
 	}
 	eventually(t, "locks of before have ended, and new ones are granted", func() bool {
