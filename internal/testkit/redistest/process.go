@@ -95,28 +95,38 @@ const (
 	lastPort  = 32000
 )
 
-// reserved keeps the UDP sockets of freePort open until the process ends.
+// reserved keeps the UDP sockets of Reserve open until the process ends.
 var reserved sync.Map
 
-// freePort returns a TCP port that no program uses at the moment. It takes the UDP port with the same number, so that no other
-// test gets the port, in any process, before its server starts or while it is down.
+// freePort returns a TCP port that no program uses at the moment, and reserves it.
 func freePort() (int, error) {
 	var err error
 	for range 100 {
 		port := firstPort + rand.IntN(lastPort-firstPort)
-		address := fmt.Sprintf("127.0.0.1:%d", port)
-		var claim net.PacketConn
-		if claim, err = net.ListenPacket("udp4", address); err != nil {
-			continue
+		if err = Reserve(port); err == nil {
+			return port, nil
 		}
-		var l net.Listener
-		if l, err = net.Listen("tcp4", address); err == nil {
-			reserved.Store(port, claim)
-			return port, l.Close()
-		}
-		_ = claim.Close()
 	}
 	return 0, errors.Join(errors.New("no free loopback port found"), err)
+}
+
+// Reserve fails unless a TCP port is free, and in the range for test servers. It takes the UDP port with the same number, so that no
+// other test gets the port, in any process, before its server starts or while it is down.
+func Reserve(port int) error {
+	if port < firstPort || port >= lastPort {
+		return fmt.Errorf("port %d is not for test servers", port)
+	}
+	address := fmt.Sprintf("127.0.0.1:%d", port)
+	claim, err := net.ListenPacket("udp4", address)
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp4", address)
+	if err != nil {
+		return errors.Join(err, claim.Close())
+	}
+	reserved.Store(port, claim)
+	return l.Close()
 }
 
 // FreeAddress returns a loopback address for a server that the test starts itself. No program uses its port at the moment.
