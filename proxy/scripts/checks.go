@@ -112,7 +112,7 @@ const sortDenied = " option of SORT denied in Cluster mode when keys formed by t
 
 const (
 	refuseKeys = `bad,text='',"the script calls '"..name:lower()..
-		"' ` + declaresNone + `" `
+		"' but declares no keys:` + passTheKeys + `" `
 	refuseOneServer = `bad,text='',"'"..name:lower().."` + reachesOneServer + `" `
 )
 

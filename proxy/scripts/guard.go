@@ -75,7 +75,7 @@ const (
 		end`
 	luaRefuse        = `return {err='ERR '..(text or '` + nonLocalKey + `')}`
 	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
-		"' on a key that is spread, ` + declaresNone + `")}`
+		"' on a key that is spread, but declares no keys:` + passTheKeys + `")}`
 	// luaReport has a placeholder for the hashed part of `k`. After the first use, the report has the first word of each hashed part, and
 	// an empty one for those that do not fit. Each follows a tab.
 	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')

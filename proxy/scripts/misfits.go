@@ -14,7 +14,7 @@ import (
 // Parts of the errors of guards.
 const (
 	nonLocalKey      = "Script attempted to access a non local key in a cluster node"
-	declaresNone     = "but declares no keys: pass the name of each key in KEYS, so that Ringmain can find its server."
+	passTheKeys      = " pass the name of each key in KEYS, so that Ringmain can find its server."
 	reachesOneServer = "' in a script would reach one server of several: send it outside of the script."
 )
 
@@ -23,7 +23,7 @@ var guardErrors = []struct {
 	text  string
 	cause misfit.Cause
 }{
-	{nonLocalKey, misfit.UndeclaredKey}, {sortDenied, misfit.UndeclaredKey}, {declaresNone, misfit.NoKeys},
+	{nonLocalKey, misfit.UndeclaredKey}, {sortDenied, misfit.UndeclaredKey}, {passTheKeys, misfit.NoKeys},
 	{missesKeys, misfit.Search}, {reachesOneServer, misfit.Search},
 }
 
