@@ -24,6 +24,7 @@ type slot struct {
 	cached      bool          // the reply is from the near cache
 	ownError    bool          // an error in this slot is from Ringmain or a quorum, not from a script
 	guarded     bool          // the reply is from a guarded script: unless it is an error, edit only needs its beginning
+	withheld    bool          // edit changes nothing, and only keeps the first maxWithheld bytes of the reply from the client
 	command     uint16        // see commandIndex
 	result      metric.Result
 	// After NoteNode, node is the server that got the request, and hashSlot is
@@ -95,6 +96,13 @@ func (s *Session) OpenSlot(size int) uint64 {
 	return seq
 }
 
+// maxWithheld is the size in bytes up to which a cache's reply is only sent once it is complete. If its server fails meanwhile, the
+// command can still be repeated, and the client stays connected.
+const maxWithheld = 64 << 10
+
+// unchanged is the editFunc that only keeps a reply until it is complete.
+func unchanged(_ *Session, reply []byte) []byte { return reply }
+
 // Reply implements backend.Receiver.
 func (s *Session) Reply(seq uint64, b []byte, last bool) {
 	if s.gone {
@@ -106,6 +114,9 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 			s.noteFailure(sl, b)
 		}
 	}
+	if !last && sl.received == 0 && sl.edit == nil && (sl.brief.snapshot != nil || sl.kept != nil && sl.kept.cache) {
+		sl.edit, sl.withheld = unchanged, true
+	}
 	sl.received += len(b)
 	if sl.lookupsAt != 0 && int(sl.command) == mgetID {
 		sl.tally.Add(b)
@@ -113,7 +124,7 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 	switch {
 	case sl.edit != nil:
 		s.hold(sl, b)
-		if sl.guarded && !last && sl.received >= scripts.MaxReport && sl.result == metric.ResultOK {
+		if !last && sl.result == metric.ResultOK && (sl.guarded && sl.received >= scripts.MaxReport || sl.withheld && sl.received >= maxWithheld) {
 			s.applyEdit(sl) // so that a large reply is passed on as it arrives
 			s.flushReplies()
 		}

@@ -159,7 +159,7 @@ func (sl *slot) holdsError() bool {
 	k.holdsError = true
 	sl.result = metric.ResultError
 	if sl.edit == nil {
-		sl.edit = func(_ *Session, reply []byte) []byte { return reply }
+		sl.edit = unchanged
 	}
 	return true
 }

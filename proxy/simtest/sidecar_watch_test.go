@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/metric"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/sidecarcheck"
-	"ringmain/proxy"
 	"ringmain/resp"
 )
 
@@ -219,12 +217,6 @@ func (r *sidecarRun) useCache(p *sidecar, database int, logic sidecarcheck.Clien
 	return c
 }
 
-var halfAReply = exempt("a server is lost in a reply that the sidecar has begun to pass on", "docs/errors.md", "a server failed in the middle of a reply")
-
-func (p *sidecar) hasCutAReply() bool {
-	return slices.ContainsFunc(p.cores, func(c *proxy.Core) bool { return c.Stats().Cut[metric.CutLostReply] > 0 })
-}
-
 // served checks a reply. turn is when the client got the one before it in the pipeline, or else sent.
 func (r *sidecarRun) served(p *sidecar, args []string, reply []byte, sent, turn time.Duration) {
 	now, failed := r.w.Now(), resp.IsError(reply)
@@ -232,8 +224,6 @@ func (r *sidecarRun) served(p *sidecar, args []string, reply []byte, sent, turn 
 		return fmt.Sprintf("%s answers %.80q from %v after %v with %.200q", p.host, args, sent, now-sent, reply)
 	}
 	switch {
-	case reply == nil && halfAReply.when(p.hasCutAReply()):
-		return
 	case reply == nil:
 		r.abort(fmt.Errorf("%w: %s", errDisconnected, describe()))
 	case now-max(turn, p.frozenUntil) > r.longestWait():
