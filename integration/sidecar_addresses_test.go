@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,8 +63,13 @@ func TestCacheKeepsItsKeysWhenTLSIsTurnedOnAtAnotherPort(t *testing.T) {
 	}
 
 	succeed(t, sidecars[1].Terminate(testTimeout))
+	var direct []*redistest.Conn // these outlast the plain ports
 	for _, s := range cache {
-		_, err := s.Do("CONFIG", "SET", "port", 0)
+		c, err := redistest.Dial(s.Addr(), 0)
+		succeed(t, err)
+		defer c.Close()
+		direct = append(direct, c)
+		_, err = c.Do("CONFIG", "SET", "port", 0)
 		succeed(t, err)
 	}
 	sidecars[1].variables["RINGMAIN_NODES"] = strings.Join(urls, ",")
@@ -73,6 +79,19 @@ func TestCacheKeepsItsKeysWhenTLSIsTurnedOnAtAnotherPort(t *testing.T) {
 		p.awaitText("status", "All is well")
 	}
 	expectPlainThrough(t, sidecars...)
+	for i := range 30 {
+		key := fmt.Sprint("explained", i)
+		_, err := sidecars[0].Do("SET", key, 1)
+		succeed(t, err)
+		home := slices.IndexFunc(direct, func(c *redistest.Conn) bool {
+			n, err := c.Do("EXISTS", key)
+			succeed(t, err)
+			return n == int64(1)
+		})
+		if out, err := sidecars[0].command("explain", key); err != nil || !regexp.MustCompile(`(?m)^server +`+cache[home].Addr()).MatchString(out) {
+			t.Fatalf("%s is on %s, but explain says: %v\n%s", key, cache[home].Addr(), err, out)
+		}
+	}
 }
 
 func TestCommandOfTheStatusReplacesALostCacheAndKeepsLocksAndNumbers(t *testing.T) {

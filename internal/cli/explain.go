@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/layout"
 	"ringmain/router"
 )
 
@@ -25,7 +26,8 @@ var explainCommand = Command{
 	Details: `Shows for each key: its pool, the part of the key that is hashed, the hash, the server, and the
 servers that would take its place, in this order. For a lock or a counter, it shows the pattern and
 the quorum. If the pool is a Redis Cluster, it asks the cluster's nodes. Otherwise, it does not
-connect to any server. Write -- before keys that begin with a hyphen.`,
+connect to any server. For a fleet's cache, it asks a running Ringmain for the names of the nodes.
+Write -- before keys that begin with a hyphen.`,
 }
 
 // If the server of a key is out, another server takes its place. If this server is out, too, the next one takes its place,
@@ -53,6 +55,12 @@ func explain(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	cfg, snapshot, err := load(ctx, file, false)
 	if err != nil {
 		return flags.Fail(err)
+	}
+	if takeNamesInUse(ctx, flags, file, cfg) {
+		pools, routes := layout.Placement(cfg)
+		if snapshot, err = router.New(1, pools, routes); err != nil {
+			return flags.Fail(err)
+		}
 	}
 	if *listener == 0 { // a Sentinel in front of the others leaves the default as it is
 		*listener = slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool { return !l.IsSentinel() })
