@@ -81,9 +81,10 @@ func onlyPool(names []string) (string, error) {
 
 // splitServersArguments splits the arguments of ringmain servers into the pool's name, if any, and the action with its arguments.
 // A pool can be called like an action. So the name only counts as left out if the command line would be incomplete otherwise.
-func splitServersArguments(args []string) (name, action []string) {
+// The action reset needs no argument, so alone it only counts with yes.
+func splitServersArguments(args []string, yes bool) (name, action []string) {
 	isAction := func(i int) bool { return i < len(args) && len(actionArguments[args[i]]) > 0 }
-	if len(args) == 0 || slices.Equal(args, []string{api.ResetServers}) || len(args) > 1 && isAction(0) && !isAction(1) {
+	if len(args) == 0 || yes && slices.Equal(args, []string{api.ResetServers}) || len(args) > 1 && isAction(0) && !isAction(1) {
 		return nil, args
 	}
 	return args[:1], args[1:]
@@ -105,6 +106,8 @@ func (o *operator) serversPool(ctx context.Context, name, action []string) (stri
 		return onlyPool(names)
 	case isPool:
 		return args[0], nil
+	case len(action) == 0 && args[0] == api.ResetServers:
+		return "", usageError("missing argument POOL: write " + printable(strings.Join(names, " or ")) + " before " + args[0])
 	case len(action) == 0:
 		return "", usageError(args[0] + ": missing argument NAME")
 	}

@@ -30,6 +30,7 @@ func TestOnlyPoolNeedsNoName(t *testing.T) {
 		{"main", "servers mian remove b --yes", "remove mian b  0 false", ""},
 
 		{"add", "servers add", "", ""},
+		{"reset", "servers reset", "", ""},
 		{"add", "servers add remove b --yes", "remove add b  0 false", ""},
 		{"add", "servers add add c h:1 --yes", "add add c h:1 1 false", ""},
 		{"add", "servers remove b --yes", "remove add b  0 false", ""},

@@ -70,7 +70,7 @@ func runServers(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	if done {
 		return code
 	}
-	name, action := splitServersArguments(rest)
+	name, action := splitServersArguments(rest, *yes)
 	if len(name) > 0 && len(action) > 0 && actionArguments[action[0]] == nil {
 		return flags.UsageError("neither %q nor %q is an action: use add, remove, weight, move, replicas or reset", name[0], action[0])
 	}
