@@ -88,7 +88,7 @@ func TestCacheKeepsItsKeysWhenTLSIsTurnedOnAtAnotherPort(t *testing.T) {
 			succeed(t, err)
 			return n == int64(1)
 		})
-		if out, err := sidecars[0].command("explain", key); err != nil || !regexp.MustCompile(`(?m)^server +`+cache[home].Addr()).MatchString(out) {
+		if out, err := sidecars[0].command("explain", key); err != nil || !regexp.MustCompile(`(?m)^server +"`+cache[home].Addr()).MatchString(out) {
 			t.Fatalf("%s is on %s, but explain says: %v\n%s", key, cache[home].Addr(), err, out)
 		}
 	}
