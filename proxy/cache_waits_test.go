@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/proxy/users"
@@ -263,5 +265,42 @@ func TestCopiesOfACachesRequestsAreReused(t *testing.T) {
 		if core.Waits = true; allocations() > usual || count(core, "copiedBytes") != 0 {
 			t.Errorf("with %d bytes, there are more than %v allocations, or %d bytes are kept", size, usual, count(core, "copiedBytes"))
 		}
+	}
+}
+
+func TestOnlyAServersShortReplyIsHeldInACache(t *testing.T) {
+	f := newForgetScene(t)
+	value := strings.Repeat("v", 40_000)
+	f.send("GET @a")
+	server := f.expects(f.home(0), "GET "+f.a)
+	server.replies("$40000\r\n" + value)
+	f.gets("")
+	server.replies("\r\n")
+	f.gets("$40000\r\n" + value + "\r\n")
+
+	// A merge needs two slices for these keys. Its servers have answered, so holding the first would only cost a copy.
+	keys := strings.Repeat(" "+f.a, fanout.SliceUnits)
+	f.sends(request(strings.Fields("MGET" + keys + " " + f.up)...))
+	f.settle()
+	f.expects(f.home(0), "MGET"+keys).replies(fmt.Sprintf("*%d\r\n", fanout.SliceUnits) + strings.Repeat("$-1\r\n", fanout.SliceUnits))
+	f.expects(f.home(1), "MGET "+f.up).h.Data([]byte("*1\r\n$-1\r\n"))
+	if got := f.client.takeOutput(); got == "" || f.s.Pending() == 0 {
+		t.Errorf("after one slice, the client has %d bytes, and %d replies are pending", len(got), f.s.Pending())
+	}
+}
+
+func TestHoldingACachesReplyAllocatesNoCopy(t *testing.T) {
+	core, loop := newTestCore(t, 1)
+	core.Waits = true
+	core.Backends[0].Wait, core.Backends[0].Reroutes = forgetLimit, true
+	s := core.NewSession(1, router.ByRoutes)
+	s.Opened(&fakeConn{}, nil)
+	request, reply := resp.AppendCommand(nil, "GET", "k"), []byte("$40000\r\n"+strings.Repeat("v", 40_000)+"\r\n")
+	if n := testing.AllocsPerRun(20, func() {
+		s.Data(request)
+		loop.dialled[0].Data(reply[:100])
+		loop.dialled[0].Data(reply[100:])
+	}); n > 4 { // the list of its chunks grows, but joining and storing them again would take 7
+		t.Errorf("there are %v allocations", n)
 	}
 }

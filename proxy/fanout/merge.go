@@ -111,6 +111,7 @@ func (m *Merge) partDone() {
 		m.Complete(&m.How)
 	}
 	if !m.s.Gone() {
+		m.s.MarkMerged(m.seq)
 		for i := range m.Parts {
 			m.Parts[i].Reply = m.held.Chunks(i, m.Parts[i].Reply)
 		}

@@ -25,6 +25,7 @@ type slot struct {
 	ownError    bool          // an error in this slot is from Ringmain or a quorum, not from a script
 	guarded     bool          // the reply is from a guarded script: unless it is an error, edit only needs its beginning
 	withheld    bool          // edit changes nothing, and only keeps the first maxWithheld bytes of the reply from the client
+	merged      bool          // see MarkMerged
 	command     uint16        // see commandIndex
 	result      metric.Result
 	// After NoteNode, node is the server that got the request, and hashSlot is
@@ -100,6 +101,10 @@ func (s *Session) OpenSlot(size int) uint64 {
 // command can still be repeated, and the client stays connected.
 const maxWithheld = 64 << 10
 
+// MarkMerged says that the reply in a slot is made of replies that have all arrived. No server can fail in the middle of it, so it is
+// not withheld, which would cost a copy.
+func (s *Session) MarkMerged(seq uint64) { s.replies.at(seq).merged = true }
+
 // unchanged is the editFunc that only keeps a reply until it is complete.
 func unchanged(_ *Session, reply []byte) []byte { return reply }
 
@@ -114,7 +119,7 @@ func (s *Session) Reply(seq uint64, b []byte, last bool) {
 			s.noteFailure(sl, b)
 		}
 	}
-	if !last && sl.received == 0 && sl.edit == nil && (sl.brief.snapshot != nil || sl.kept != nil && sl.kept.cache) {
+	if !last && sl.received == 0 && sl.edit == nil && !sl.merged && (sl.brief.snapshot != nil || sl.kept != nil && sl.kept.cache) {
 		sl.edit, sl.withheld = unchanged, true
 	}
 	sl.received += len(b)
@@ -164,6 +169,10 @@ func (s *Session) hold(sl *slot, b []byte) {
 
 // applyEdit replaces the reply in a slot with the result of the slot's editFunc.
 func (s *Session) applyEdit(sl *slot) {
+	if sl.withheld && !sl.noReply { // saves two copies
+		sl.edit = nil
+		return
+	}
 	held, change := sl.held, sl.edit
 	sl.held, sl.edit = chunks.Buffer{}, nil
 	s.heldReplies -= held.Len()
