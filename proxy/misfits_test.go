@@ -17,10 +17,11 @@ func TestOnlyJobQueuesInACacheAreNoticed(t *testing.T) {
 		"BRPOP celery 1": true, "BLPOP a b c d 1": true, "BLMOVE a a LEFT RIGHT 1": true, "BRPOPLPUSH a a 1": true, "BZPOPMIN marker 1": true,
 		"BLMPOP 1 1 a LEFT": true, "XREADGROUP GROUP g c STREAMS a >": true, "LPUSH queue:default x": true, "MULTI\r\nRPUSH rq:queue:a x": true,
 		"GET a\r\nLPOP jobs": true, "LMPOP 1 tasks LEFT": true, pop + "app_database_queues:default": true, pop + "{bull}:mail:wait": true,
+		"LPUSH mailQueue x": true, "ZADD arq:queue 1 x": true, "RPOPLPUSH {a}new {a}busy": true, "LMOVE {a}new {a}busy LEFT RIGHT": true,
 
 		"LPUSH recent x": false, "RPOP recent": false, "RPOPLPUSH ring ring": false, "RPUSH jobs:newest x": false, "LRANGE queue 0 -1": false,
 		"LPUSH bulletin x": false, "SET queue:size 1": false, "XREAD BLOCK 1 STREAMS a 0": false, "BLPOP lock-signal:a 1": false,
-		pop + "recent": false, add + "illuminate:queue:restart": false, "BLMPOP 1 x a LEFT": false,
+		pop + "recent": false, add + "illuminate:queue:restart": false, "BLMPOP 1 x a LEFT": false, "ZADD scores 1 x": false,
 	} {
 		cache, other := newRerouteScene(t, 3), newPoolScene(t, 3)
 		cache.sends(input + "\r\n")
@@ -37,6 +38,7 @@ func TestOnlyJobQueuesInACacheAreNoticed(t *testing.T) {
 func TestOnlySETWithNXAndATTLOnTheNameOfALockSuggestsAPattern(t *testing.T) {
 	for input, want := range map[string]string{
 		"SET job-lock_a t NX PX 100": "job-lock_*", "GET a\r\nset :1:MUTEX:a t ex 1 nx": ":1:MUTEX:*", "MULTI\r\nSET a.lock t NX EXAT 9 GET": "a.lock",
+		"SET jobLock:1 t NX EX 1": "jobLock:*", "SET adBlock:1 t NX EX 1": "", "SET BLOCK:1 t NX EX 1": "",
 		"SET block_a t NX EX 1": "", "SET clock t NX EX 1": "", "SET stock t NX EX 1": "", "SET unlocked t NX EX 1": "",
 		"SET mutex:a t XX EX 1": "", "SET mutex:a nx XX EX 1": "", "SET mutex:a t NX GET": "", "SET mutex:a t EX 1": "",
 		"SET owned-lock:a t NX EX 1": "", "SET smart_lock_database_cache_a t NX EX 1": "",

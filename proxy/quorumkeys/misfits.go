@@ -36,7 +36,7 @@ var signs = func() []signRow {
 		{6, setsLock}: {"set"}, // SET key token NX PX 100
 		{2, awaits}:   {"blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup"},
 		{2, takes}:    {"lpop", "rpop", "lmove", "rpoplpush", "lmpop", "zpopmin", "zpopmax", "zmpop"},
-		{3, adds}:     {"lpush", "rpush", "xadd"},
+		{3, adds}:     {"lpush", "rpush", "xadd", "zadd"},
 		{4, runs}:     {"eval", "evalsha"},
 	} {
 		for _, name := range names {
@@ -66,11 +66,16 @@ func (c Client) NoteMisfit(cmd *command.Command, args [][]byte) {
 			c.noteLock(key, cmd.Name, args, false)
 		}
 	case sign == awaits && (!misfit.HasLockWord(own) || misfit.HasQueueWord(own)), // some libraries wait for a lock in this way
-		sign == takes && misfit.HasJobWord(own), (sign == adds || sign == runs) && misfit.HasQueueWord(own):
+		sign == takes && (misfit.HasJobWord(own) || movesToOtherList(cmd, args)), (sign == adds || sign == runs) && misfit.HasQueueWord(own):
 		if pool := c.cacheToExamine(key, &c.pool.queueLooks); pool != "" && (sign != runs || c.s.Loop.Scripts.MovesJobs(cmd, args)) {
 			c.noteQueue(pool, key, cmd)
 		}
 	}
+}
+
+// movesToOtherList reports whether a request moves an element between two lists, as workers do to keep a job until it is done.
+func movesToOtherList(cmd *command.Command, args [][]byte) bool {
+	return (cmd.Name == "rpoplpush" || cmd.Name == "lmove") && len(args) > 2 && !bytes.Equal(args[1], args[2])
 }
 
 // isSetOfLock reports whether a SET has NX and a TTL.

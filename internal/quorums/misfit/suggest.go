@@ -42,8 +42,9 @@ func Suggest(key, keyPrefix []byte) (s Suggestion) {
 	account, shared := literal(string(keyPrefix)), frameworkPrefix.FindString(name)
 	words := word.FindAllStringIndex(name, -1)
 	for i, at := range words {
-		rest := name[at[1]:]
-		if !isAmong(name[at[0]:at[1]], lockWords) || rest == "" && !isWhole || i > 0 && djangoVersion.MatchString(rest) || namesApplication(rest) {
+		w, rest := name[at[0]:at[1]], name[at[1]:]
+		isLock := isWordOf([]byte(w), lockWords) && !hasDigit(w) // a star would replace it
+		if !isLock || rest == "" && !isWhole || i > 0 && djangoVersion.MatchString(rest) || namesApplication(rest) {
 			continue
 		}
 		s.Glob = account + generalised(name[:at[1]], len(shared))

@@ -29,6 +29,7 @@ var suggestions = []struct {
 	{"", ":1:block:clock", Suggestion{Exact: ":1:block:clock", Shared: ":1:"}},
 	{"", "laravel-database-laravel-cache-report", Suggestion{Exact: "laravel-database-laravel-cache-report", Shared: "laravel-database-laravel-cache-"}},
 	{"", "my_lock_database_my_lock_cache:a", Suggestion{Exact: "my_lock_database_my_lock_cache:a", Shared: "my_lock_database_my_lock_cache:"}},
+	{"", "order:v2syncLock", Suggestion{Exact: "order:v2syncLock"}},
 	{"", "my_lock:1:a", Suggestion{Exact: "my_lock:1:a", Shared: "my_lock:1:"}},
 	{"lock:", "a", Suggestion{Exact: "lock:a", Shared: "lock:"}},
 	{"", ":1:a b", Suggestion{Shared: ":1:"}},
