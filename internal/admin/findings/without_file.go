@@ -3,8 +3,6 @@ package findings
 import (
 	"regexp"
 	"strings"
-
-	"ringmain/internal/wording"
 )
 
 // This file has the note for a proxy that is configured by flags or variables. Unlike those in steps.go, it explains words, and many of
@@ -32,7 +30,7 @@ var settingVariables = []struct {
 var (
 	// anySetting matches a name with an underscore, a path, or a word in backticks, perhaps with its value.
 	anySetting = regexp.MustCompile(`\b[a-z]+(_[a-z]+)+\b|\b(admin|limits|listeners|moves|pools|quorums|timeouts|tls|topology|users)[.\[][a-z0-9]|` +
-		"`[a-z]+(: [a-z]+)?`|\\b(managed|discovery|store): [a-z]")
+		"`[a-z]+(: [a-z]+)?`|\\b(managed|discovery): [a-z]|\\bstore: (file|raft|etcd|quorum|follow)\\b")
 	// configFile matches the words for the configuration of a proxy, but not those for the files of a server.
 	configFile = regexp.MustCompile(`\b(this|same|earlier|present|password|members') files?\b|\bEdit (its|the|their) files?\b|\bfiles of all\b|` +
 		`\b(with|in|to) the file\b|\bwith their file\b`)
@@ -51,7 +49,7 @@ func withoutFile(text string) string {
 	}
 	var note action
 	if len(equivalents) > 0 {
-		note = say("Without a file, " + wording.Enumerate(equivalents) + ".")
+		note = say("Without a file, " + strings.Join(equivalents, " and ") + ".")
 	}
 	if (note.text != "" || anySetting.MatchString(text) || configFile.MatchString(text)) && !strings.Contains(text, "`ringmain config`") {
 		note = join(note, say("For a setting that has no variable, save this proxy's configuration with `ringmain config`, and start it with that file."))

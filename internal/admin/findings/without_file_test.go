@@ -92,9 +92,17 @@ func TestSidecarIsToldTheVariableOfACure(t *testing.T) {
 
 func TestKeysAddressesAndServerSettingsGetNoNote(t *testing.T) {
 	for _, text := range []string{"Node redis_a:6379 does not answer.", "They use `\"app_queues:default\"`.", "Raise `maxmemory`.",
+		"The fleet has lost its store: it cannot react if a server fails.",
 		"Give it an append-only file (`CONFIG SET appendonly yes`, also in its configuration file)."} {
 		if note := withoutFile(text); note != "" {
 			t.Errorf("%s gets the note %q", text, note)
 		}
+	}
+}
+
+func TestNoteNamesTheVariableOfEachSetting(t *testing.T) {
+	note := withoutFile("Raise `max_ttl` of locks[1], or set `default_ttl` or `allow_del`.")
+	if got := strings.Count(note, "RINGMAIN_"); got != 4 {
+		t.Errorf("%d variables are in %q", got, note)
 	}
 }
