@@ -55,7 +55,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 	w.raftWarnings(&c.Topology)
 	w.sharedDatabases(c)
 	w.quorumWarnings(c, d)
-	w.patternWarnings(c)
+	w.patternWarnings(c, d)
 	for i, r := range c.Routes {
 		if r.Prefix == "" && len(c.Routes) > 1 {
 			w.problem(fmt.Sprintf("routes[%d]", i), "commands on all keys, such as SCAN, KEYS, DBSIZE and FLUSHALL, only go to the servers of this pool (%s), not to those of other routes", clip(r.Pool))
@@ -114,15 +114,15 @@ var alternatives = regexp.MustCompile(`\{[^{}]*,[^{}]*\}`)
 // unreplaced matches a variable that nothing has replaced, such as $APP, ${app}, %APP% or {{app}}, but not the class Outer$Inner.
 var unreplaced = regexp.MustCompile(`\$[{(]|(^|[^A-Za-z0-9\\])\$[A-Za-z_]|[^\\]\$[A-Z_]{2}|%[A-Z_]{2,}%|\{\{[^{}]+\}\}`)
 
-// choice matches (a|b) and a:*|b:*, but not the pattern of keys whose parts are separated by bars, such as app|*|lock.
-var choice = regexp.MustCompile(`\([^()]*\|[^()]*\)|[^|*]\*\|[^|]*[^|*]\*|^\*[^|*][^|]*\|\*[^|*]`)
+// choice matches (a|b), {a|b}, a|b:* and a:*|b:*, but not the pattern of keys whose parts are separated by bars, such as app|*|lock.
+var choice = regexp.MustCompile(`[({][^(){}]*\|[^(){}]*[)}]|^\w+(\|\w+)+:\*$|[^|*]\*\|[^|]*[^|*]\*|^\*[^|*][^|]*\|\*[^|*]`)
 
 // enumeration matches several patterns or prefixes in one text, such as "lock:*, mutex:*".
 var enumeration = regexp.MustCompile(`[^\s,;][,;\s]+[^\s,;]`)
 
 // patternWarnings adds warnings about three mistakes: a prefix that is written like a pattern, a
 // pattern that is written like a prefix, and several prefixes or patterns in a single text.
-func (v *validator) patternWarnings(c *Config) {
+func (v *validator) patternWarnings(c *Config, d *decoder) {
 	prefix := func(path, text string) {
 		switch plain := strings.TrimLeft(text, "/^"); {
 		case strings.ContainsRune(text, '*') || strings.HasPrefix(text, "^") || strings.HasPrefix(text, "/^") || strings.HasSuffix(text, "?"):
@@ -146,6 +146,8 @@ func (v *validator) patternWarnings(c *Config) {
 			v.problem(p.Path+".keys", "%q matches all keys, so clients can store nothing else: begin the pattern with a prefix, as in %s:*", clip(p.Keys), p.Kind)
 		case strings.TrimSuffix(p.Keys, "s") == p.Kind:
 			v.problem(p.Path+".keys", "%s", singleKey(p.Keys))
+		case unreplaced.MatchString(p.Keys) && slices.ContainsFunc(d.hints, func(h Problem) bool { return h.Path == p.Path+".keys" }):
+			// The hint says how a file names a variable.
 		case mistake != "":
 			v.problem(p.Path+".keys", "%s", mistake)
 		}

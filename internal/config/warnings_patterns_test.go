@@ -12,9 +12,9 @@ func TestPatternsThatCannotBeMeantAreWarnedOfInFilesAndVariables(t *testing.T) {
 	for typed, want := range map[string]string{
 		"$APP:n:*": variable, "n:$app:*": variable, "n_$APP:*": variable, "%APP%:*": variable, "{{app}}:*": variable,
 		"{a,b}:*": braces, "n:{a,b,c}:*": braces, "x:*,{a:*,b:*}": braces,
-		"a:*|b:*": bar, "a*|b*|c*": bar, "(a|b):*": bar, "*:a|*:b": bar, "n:*$": "end with $",
+		"a:*|b:*": bar, "a*|b*|c*": bar, "(a|b):*": bar, "{a|b}:*": bar, "a|b:*": bar, "*:a|*:b": bar, "n:*$": "end with $",
 		"{redisson}:*": "", "{a}:*,{b}:*": "", "n:{*}": "", "{n:*,*}:n": "", "n:{*,m:{a}": "", "app|n|*": "", "app|*|n": "", "app|*|n|*": "",
-		"Outer$Inner:*": "", `\$APP:*`: "", "?APP:*": "", "n:$*": "", "n:100%:*": "",
+		"n:auth0|*": "", "Outer$Inner:*": "", `\$APP:*`: "", "?APP:*": "", "n:$*": "", "n:100%:*": "",
 	} {
 		patterns := TypedPatterns(typed)
 		for _, list := range []string{"locks", "counters"} {
@@ -37,7 +37,11 @@ func TestPatternsThatCannotBeMeantAreWarnedOfInFilesAndVariables(t *testing.T) {
 				}
 				if len(others) > 0 || len(mistakes) != min(1, len(want)) || want != "" && !strings.Contains(mistakes[0], want) {
 					t.Errorf("%s in %s: the mistakes are %q and %q", typed, list, mistakes, others)
-				} else if want != "" && !slices.ContainsFunc(c.Warnings, func(w Problem) bool { return w.Message == mistakes[0] && strings.Contains(w.Path, list) }) {
+					continue
+				}
+				warnings := slices.DeleteFunc(slices.Clone(c.Warnings), func(w Problem) bool { return !strings.Contains(w.Path, list) })
+				isHint := c == file && want == variable // a file has its own words for variables
+				if want != "" && (len(warnings) != 1 || !isHint && warnings[0].Message != mistakes[0]) {
 					t.Errorf("%s in %s: the warnings are %v", typed, list, c.Warnings)
 				}
 			}
