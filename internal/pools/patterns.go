@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -89,7 +90,7 @@ func (w *patternWatch) identify(ctx context.Context) {
 	for _, name := range slices.Sorted(maps.Keys(cfg.Quorums)) {
 		identities[name] = w.quorums.Identity(ctx, cfg, name)
 	}
-	if isNew || !maps.Equal(identities, w.identities) {
+	if isNew || !reflect.DeepEqual(identities, w.identities) {
 		w.identities = identities
 		w.all.changePatterns(ctx, func(t *patterns.Table) { t.Identify(patterns.FileOf(cfg, identities)) })
 	}

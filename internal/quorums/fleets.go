@@ -27,7 +27,10 @@ func (all *Quorums) Identity(ctx context.Context, cfg *config.Config, quorum str
 	if q == nil || q.embedded != nil || q.cfg != cfg.Quorums[quorum] && !hasSameHashes(s.cfg, cfg, quorum) {
 		return id
 	}
-	pace.OnLoop(ctx, all.World, q.loop, func() { id = patterns.Identity{ID: q.set.RandomName(), Accepts: q.set.Usable()} })
+	pace.OnLoop(ctx, all.World, q.loop, func() {
+		longer := q.set.LongerTTLs()
+		id = patterns.Identity{ID: q.set.RandomName(), Accepts: q.set.Usable() || longer != nil, LongerTTLs: longer}
+	})
 	return id
 }
 

@@ -51,6 +51,7 @@ func patternMutants() []unitMutant {
 		{"patterns: dropped ones stay away", steward, "if «s.Fleet.Plan().Patterns == nil» {", "false",
 			"TestPatternsThatAnEarlierReleaseHasDroppedReturnUnsettled", isGone},
 		{"patterns: they end with the store", "pools/coordination/role.go", "next.Patterns = «latest.Patterns»", "nil", "TestPatternsOutlastTheStore", "are lost"},
+		{"patterns: the servers' longer max_ttl is ignored", file, "«known[p.Quorum].LongerTTLs[p.Keys]»", "0", "TestPlanGetsTheLongerTTLOfTheServers", "the plan has"},
 		{"patterns: a mistaken file adds some", delegate, "return «file.isAcceptedBy(p.Quorum)» &&", "true", "TestPatternThatItsQuorumRefusesIsNotAdded", notSettled},
 		{"patterns: a renamed quorum is another", "pools/state/patterns.go", "&& «q.ID == other.ID»", "false",
 			"pools/patterns/TestPatternStaysSettledWithOtherServersAndALongerTTL", notSettled},

@@ -37,6 +37,9 @@ type Identity struct {
 	// ID is as in state.Quorum. Accepts is set while a majority of the servers accepts the proxy's settings.
 	ID      string
 	Accepts bool
+	// LongerTTLs has the max_ttl that they allow other proxies, by the keys of each pattern, if they differ in nothing else. A removal must
+	// outlast these locks, too.
+	LongerTTLs map[string]time.Duration
 }
 
 // Quorums are those of this proxy. Any goroutine may call its methods.
@@ -78,7 +81,7 @@ func FileOf(cfg *config.Config, known map[string]Identity) (f File) {
 		}
 		made := state.Pattern{Keys: p.Keys, Except: exceptionsOf(p, all[:i]), Quorum: quorum(p.Quorum)}
 		if i < len(cfg.Locks) {
-			made.MaxTTL = time.Duration(cfg.Locks[p.Index].MaxTTL)
+			made.MaxTTL = max(time.Duration(cfg.Locks[p.Index].MaxTTL), known[p.Quorum].LongerTTLs[p.Keys])
 		}
 		if cfg.Quorums[p.Quorum].Embedded > 0 {
 			f.hasEmbeddedLocks = f.hasEmbeddedLocks || made.IsLock()

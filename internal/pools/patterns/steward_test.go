@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
 )
@@ -271,6 +272,22 @@ func TestPatternStaysSettledWithOtherServersAndALongerTTL(t *testing.T) {
 		s.after(soon, settled)
 		if p := s.plan.Patterns.List[0]; p.MaxTTL != time.Hour || p.Quorum.Nodes[0] != "x:1" || s.searches != 1 {
 			s.Errorf("after %d searches, the plan has %+v", s.searches, p)
+		}
+	})
+}
+
+// Followers may have that max_ttl, and cannot propose it.
+func TestPlanGetsTheLongerTTLOfTheServers(t *testing.T) {
+	play(t, func(s *scene) {
+		s.after(soon, settled)
+		cfg := &config.Config{
+			Quorums: map[string]*config.Quorum{"q": {Nodes: []string{"q1:1", "q2:1", "q3:1"}}},
+			Locks:   []config.Lock{{Keys: "lock:*", Quorum: "q", MaxTTL: config.Duration(time.Minute)}},
+		}
+		known := Identity{ID: "q", Accepts: true, LongerTTLs: map[string]time.Duration{"lock:*": time.Hour}}
+		s.members["first"].file.Patterns = FileOf(cfg, map[string]Identity{"q": known}).Patterns
+		if s.after(soon, settled); s.plan.Patterns.List[0].MaxTTL != time.Hour {
+			s.Errorf("the plan has %+v", s.plan.Patterns.List[0])
 		}
 	})
 }

@@ -58,3 +58,19 @@ func (q *Set) reviewBound() {
 
 // LockLife returns the time after which all present locks have ended, including those of proxies with a longer max_ttl.
 func (q *Set) LockLife() time.Duration { return q.bound.life }
+
+// LongerTTLs returns the servers' max_ttl of each pattern of locks, by its keys, if the Difference is LongerTTL. Otherwise, it returns nil.
+func (q *Set) LongerTTLs() map[string]time.Duration {
+	if q.difference() != LongerTTL {
+		return nil
+	}
+	longest := map[string]time.Duration{}
+	for _, s := range q.servers {
+		if s.isOnlyLonger && s.currentProblem() == "" {
+			for _, p := range s.terms.Locks() {
+				longest[p.Keys] = max(longest[p.Keys], p.MaxTTL)
+			}
+		}
+	}
+	return longest
+}

@@ -64,3 +64,14 @@ func TestShorterClockWatchReportsNoEarlierDrift(t *testing.T) {
 		}
 	}
 }
+
+func TestLongerTTLsAreOnlyToldIfNothingElseDiffers(t *testing.T) {
+	theirs := termsWith(time.Minute, time.Second)
+	if got := startBeside(t, theirs, func(*model) {}).set.LongerTTLs(); got != nil {
+		t.Errorf("with a further pattern: %v", got)
+	}
+	theirs.Patterns = theirs.Patterns[:1]
+	if got := startBeside(t, theirs, func(*model) {}).set.LongerTTLs(); len(got) != 1 || got["a:*"] != time.Minute {
+		t.Errorf("with only a longer max_ttl: %v", got)
+	}
+}
