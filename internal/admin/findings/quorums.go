@@ -110,6 +110,8 @@ func diagnoseVotes(r *Reading, q Quorum) []Finding {
 	shown := out[max(0, broken)]
 	if len(refusing) > 0 && q.Voting+waiting+len(refusing) >= q.Majority { // that is the quickest to mend
 		shown = refusing[0]
+	} else if i := slices.IndexFunc(out, func(s QuorumServer) bool { return s.Cause == voting.NoConfig }); i >= 0 && q.Voting+waiting < q.Majority {
+		shown = out[i] // its reason explains the advice
 	}
 	f.todo = say(fmt.Sprintf("%d of %d servers may vote, and %d must agree. %s", q.Voting, len(q.Servers), q.Majority,
 		wording.Sentence("server "+shown.Node+" "+shown.Reason)))
@@ -197,7 +199,7 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 			"a new initialisation would repeat numbers.")
 	case causes[voting.OtherConfig] > spare:
 		return shareSettings(r)
-	case out[0].Cause == voting.NoConfig || causes[voting.NoConfig] > spare:
+	case causes[voting.NoConfig] > 0:
 		return say(wording.Sentence(voting.NoConfigAdvice))
 	case causes[voting.Unsuitable] > spare:
 		return say("Correct the servers' redis.conf as in docs/quorums.md#set-up-the-servers, and restart them.")
