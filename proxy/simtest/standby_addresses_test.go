@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/state"
 	"ringmain/internal/testkit/tier"
 )
@@ -193,7 +194,9 @@ func (r *standbyRun) reset(p *process, preview bool) error {
 
 // expectReset waits until a sidecar advises a reset, and follows that advice.
 func (r *standbyRun) expectReset(p *process) {
-	r.expect(5*time.Second, errWrongAdvice, func() bool { return strings.Contains(p.rerouter.Trouble().Text, resetCommand) })
+	r.expect(5*time.Second, errWrongAdvice, func() bool {
+		return strings.Contains(p.rerouter.Trouble().Text, resetCommand) && p.rerouter.View().AwaitsReset
+	})
 	err := r.reset(p, true)
 	r.expect(0, errors.Join(errRefused, err), func() bool { return err == nil })
 	r.expectNoReset()
@@ -258,13 +261,41 @@ var survivorScene = addressScene{play: func(r *standbyRun) {
 	}
 	r.remove(r.those(func(p *process) bool { return p != follower })...)
 	next := r.fileAt(plainPort, 0, 3, 4)
+	restarted := r.newProcess("restarted", next, false, 1)
+	restarted.start()
+	r.await(func() bool { return restarted.serves })
+	r.expect(5*time.Second, errWrongAdvice, func() bool { return strings.Contains(restarted.rerouter.Trouble().Text, resetCommand+" on a member") })
 	r.expectReset(r.add(2, next)[0])
 	r.expect(8*time.Second, errFormerPlan, r.serves(next))
 	r.expectValues("old", 0, errOldValue)
 }}
 
+// lateResetScene gives the sidecars time to agree on the new list. The servers are lost before that, or while their keys move.
+func lateResetScene(duringMove bool) addressScene {
+	return addressScene{play: func(r *standbyRun) {
+		r.remove(r.processes...)
+		next := r.fileAt(plainPort, 3, 4, 5)
+		if duringMove {
+			p := r.add(1, next)[0]
+			r.expect(time.Minute, errEditIgnored, func() bool { return p.rerouter.Move().Active() })
+		}
+		for _, host := range r.servers[:3] {
+			host.Crash()
+		}
+		if !duringMove {
+			r.add(1, next)
+		}
+		p := r.processes[0]
+		r.expectFor(90*time.Second, errWrongAdvice, func() bool { return duringMove || p.rerouter.Move() == nil })
+		r.expectReset(p)
+		r.expect(8*time.Second, errFormerPlan, r.serves(next))
+		r.expect(5*time.Second, errWrongAdvice, func() bool { s := p.rerouter.Move(); return s == nil || s.Phase == move.Done })
+	}}
+}
+
 var resetBesideAMemberScene = addressScene{play: func(r *standbyRun) {
 	r.expectRefusal(r.addCutOff(r.fileAt(plainPort, 3, 4, 5)), "the member sidecar")
+	r.expectRefusal(r.processes[len(r.processes)-1], "stop or upgrade that member")
 	r.expectNoReset()
 }}
 
@@ -311,6 +342,7 @@ func TestResetBeginsACacheEmptyUnlessItsServersMayBeInUse(t *testing.T) {
 	exploreAddressScenes(t, map[string]addressScene{
 		"all are lost": lostServersScene, "one is left": survivorScene, "a member reaches them": resetBesideAMemberScene,
 		"the sidecar reaches them": resetOfLivingServersScene, "a durable pool": resetOfADurablePoolScene, "no new servers": resetWithoutServersScene,
+		"after a while": lateResetScene(false), "during a move": lateResetScene(true),
 	})
 }
 

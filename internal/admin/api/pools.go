@@ -135,6 +135,8 @@ type View struct {
 	PermitSeconds float64 `json:"permit_seconds"`
 	// Stuck is set if commands on some keys fail until the next plan, which is overdue.
 	Stuck bool `json:"stuck,omitempty"`
+	// AwaitsReset is set if this proxy reaches most servers of a cache's configuration, but no majority of those in the plan.
+	AwaitsReset bool `json:"awaits_reset,omitempty"`
 }
 
 // ServerState is the state of a server. State is a word, such as up or down.

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,5 +39,31 @@ func TestZeroBytesOfAnAwaitedReplicaComeBeforeAForcedFailover(t *testing.T) {
 	action := Diagnose(readingAt(0), r)[0].Action
 	if safe, _, mayLose := strings.Cut(action, "--force"); !mayLose || !strings.Contains(safe, "r:1 had failed to write") || !strings.Contains(safe, zeroBytesRunbook) {
 		t.Errorf("the advice is: %s", action)
+	}
+}
+
+func TestCacheThatAwaitsAResetGetsNoOtherAdvice(t *testing.T) {
+	r := readingAt(10, inState(1, "down", "is down"), func(r *Reading) {
+		p := &r.Pools[0]
+		p.View, p.Fleet = &api.View{AwaitsReset: true}, &api.FleetState{StoreAnswers: true}
+		p.Trouble, p.Outlook = "run the reset", "the list will change in a moment"
+	})
+	if got := Diagnose(readingAt(0), r); len(got) != 2 || !strings.HasSuffix(got[0].Action, " is down.") || got[1].Action != "Run the reset." {
+		t.Errorf("the findings are %+v", got)
+	}
+	r.Pools[0].Fleet.StoreAnswers = false
+	if got := Diagnose(readingAt(0), r); !slices.ContainsFunc(got, func(f Finding) bool { return f.Kind == KindStoreSilent }) {
+		t.Errorf("without the store, which a reset needs, the findings are %+v", got)
+	}
+}
+
+func TestFollowerWithoutAPermitIsNotSentToThePlansServers(t *testing.T) {
+	for permit, want := range []bool{false, true} {
+		r := readingAt(10, func(r *Reading) {
+			r.Pools[0].View, r.Pools[0].UnusedURLs = &api.View{PermitSeconds: float64(permit)}, []string{"new:6379"}
+		})
+		if got := Diagnose(readingAt(0), r); slices.ContainsFunc(got, func(f Finding) bool { return f.Kind == KindUnusedURLs }) != want {
+			t.Errorf("with a permit of %d s, the findings are %+v", permit, got)
+		}
 	}
 }

@@ -32,7 +32,7 @@ func (d *poolFindings) checkFollowing() {
 		d.add(LevelCritical, KindUnfollowed, "This proxy follows no plan, although its servers belong to a managed pool.",
 			d.declared(d.Unfollowed, d.UnfollowedAsks).sentence(""))
 	}
-	if len(d.UnusedURLs) > 0 {
+	if len(d.UnusedURLs) > 0 && (d.View == nil || d.View.PermitSeconds > 0) { // otherwise, the plan's servers may be lost
 		d.add(LevelNotice, KindUnusedURLs, "The plan of pool "+d.Name+" does not list "+wording.Enumerate(d.UnusedURLs)+" of this proxy's URLs.",
 			say("Give it the addresses that "+d.site.Command("servers")+" shows: its next start needs a server that leads to the pool."))
 	}

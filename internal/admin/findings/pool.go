@@ -33,6 +33,10 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 		d.servers = chartServers{r.Site, d}
 	}
 	d.checkStates()
+	if d.awaitsReset() { // all else follows from that, and its advice would lead elsewhere
+		d.checkService()
+		return d.list
+	}
 	d.checkStalls()
 	d.checkCopies()
 	d.checkFirstFiles()
@@ -46,7 +50,9 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkData(r.At)
 	d.checkRestarts(r)
 	d.checkBackups(r.At)
-	d.checkFleet()
+	d.checkService()
+	d.checkStuckPlan()
+	d.checkMembers()
 	d.checkFollowing()
 	d.checkPatterns()
 	d.checkScripts()
@@ -160,7 +166,13 @@ func (d *poolFindings) checkStates() {
 	}
 }
 
-func (d *poolFindings) checkFleet() {
+// awaitsReset reports whether checkService names the reset of a cache, and nothing must be mended before that.
+func (d *poolFindings) awaitsReset() bool {
+	return d.View != nil && d.View.AwaitsReset && d.View.PermitSeconds <= 0 && (d.Fleet == nil || d.Fleet.StoreAnswers)
+}
+
+// checkService reports what keeps the whole pool from serving, or from changing.
+func (d *poolFindings) checkService() {
 	switch {
 	case d.View != nil && d.View.PermitSeconds <= 0:
 		d.add(LevelCritical, KindNotServed, "This proxy does not serve pool "+d.Name+".",
@@ -175,8 +187,6 @@ func (d *poolFindings) checkFleet() {
 	case d.Trouble != "":
 		d.add(LevelWarning, KindTrouble, "Pool "+d.Name+" does not reroute.", d.declared(d.Trouble, d.TroubleAsks).sentence(""))
 	}
-	d.checkStuckPlan()
-	d.checkMembers()
 }
 
 // failedMoveSpan is how long a failed move stays a finding if no change is pending.

@@ -120,6 +120,9 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	f.leading.Store(&w.control)
 	defer f.leading.Store(nil)
 	defer f.ended.Store(nil)
+	if c.Plan().Reset != 0 { // a move may have been under way when the servers were lost
+		f.board.ForgetFailure()
+	}
 	f.startSteward(ctx, &work, c)
 	controller := topology.New(f.settings(ctx, c, &w.control), c)
 	f.setController(controller)

@@ -276,6 +276,7 @@ func (f *Fleet) followFiles(ctx context.Context, c *topology.Controller) {
 		switch {
 		case err != nil || live == nil:
 			watch = coordination.FileWatch{}
+		case f.loss.lacksMajority.Load(): // the step could only wait, and would fail at a reset
 		case record.Goal != nil && !record.Goal.Paused && (!sameGoal(record.Goal, failed) || record.Goal.Trouble == "" || f.world.Clock() >= retry):
 			failed, retry = record.Goal, f.approach(ctx, c, record.Goal)+f.world.Clock()
 		}

@@ -244,7 +244,7 @@ func (f *Fleet) ask(ctx context.Context) {
 	switch {
 	case f.follower.Plan() != nil: // reviewPermit reports
 	case f.loss.lacksMajority.Load():
-		f.reportLoss(now)
+		f.reportLoss()
 	case f.isDurable() && f.storeHasOtherServers():
 		f.report("the plan in the topology.store lists other servers than the configuration, and none of them answers. Bring them back. "+
 			"To use these servers instead, as after a restore, stop all members and empty the store. "+
@@ -472,6 +472,7 @@ func (f *Fleet) Trouble() advice.Message {
 // View implements rerouting.Rerouter.
 func (f *Fleet) View() *api.View {
 	v := &api.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
+	v.AwaitsReset = f.loss.awaitsReset.Load()
 	if p := f.applied.Load(); p != nil {
 		v.Epoch, v.Stuck = p.Epoch, f.unattended.stuck.Load()
 	}

@@ -132,7 +132,7 @@ func (f *Fleet) reviewPermit(ctx context.Context, p *state.Plan) {
 		f.report("its servers do not let this proxy write "+state.RosterKey+" ("+*refusal+"). "+
 			"Give its account the permissions that ringmain check --acl prints", advice.NoSteps)
 	case f.loss.lacksMajority.Load():
-		f.reportLoss(now)
+		f.reportLoss()
 	case coordination.NodesStandAlone(p, f.isDurable()):
 		f.report("no node confirms the fleet's plan to this proxy, so commands on its keys fail", advice.NoSteps)
 	default:

@@ -35,6 +35,8 @@ const (
 type loss struct {
 	// lacksMajority is set while no majority of the servers in the plan answers this proxy.
 	lacksMajority atomic.Bool
+	// awaitsReset is set while, in addition, most servers in the configuration do.
+	awaitsReset atomic.Bool
 	// nextLook is the time before which lookForReset does not read the store while there is a permit.
 	nextLook atomic.Int64
 }
@@ -53,14 +55,17 @@ func hasMajority(list []state.Listed, holds func(address string) bool) bool {
 	return n >= coordination.Majority(all)
 }
 
-// noteLoss updates loss.lacksMajority after a round. A proxy without a plan goes by the one in the store.
+// noteLoss updates loss after a round. A proxy without a plan goes by the one in the store.
 func (f *Fleet) noteLoss(now time.Duration) {
 	list := f.files.storedLayout().Servers
 	if p := f.follower.Plan(); p != nil {
 		list = p.List()
 	}
 	mayAnswer := func(address string) bool { return !f.heard.isSilent(address, now) }
-	f.loss.lacksMajority.Store(!f.isDurable() && len(list) > 0 && !hasMajority(list, mayAnswer))
+	answers := func(address string) bool { return f.heard[address].answered > 0 && mayAnswer(address) }
+	lacks := !f.isDurable() && len(list) > 0 && !hasMajority(list, mayAnswer)
+	f.loss.lacksMajority.Store(lacks)
+	f.loss.awaitsReset.Store(lacks && hasMajority(rerouting.ListOf(f.file()), answers))
 }
 
 // lookForReset fetches the plan in the store if that ends own, the plan of a cache. It rarely looks while there is a permit, because the old
@@ -83,14 +88,17 @@ func (f *Fleet) lookForReset(ctx context.Context, own *state.Plan) {
 }
 
 // reportLoss says why a cache is not served while loss.lacksMajority is set. It only names the reset if this proxy has the servers for one.
-func (f *Fleet) reportLoss(now time.Duration) {
+func (f *Fleet) reportLoss() {
 	const lead = "this proxy does not reach a majority of the pool's servers, so commands on its keys fail. Bring them back. If they are lost, "
-	answers := func(address string) bool { return f.heard[address].answered > 0 && !f.heard.isSilent(address, now) }
-	if f.plans == nil || !hasMajority(rerouting.ListOf(f.file()), answers) {
+	if !f.loss.awaitsReset.Load() {
 		f.report(lead+"start the proxies with new ones: see docs/runbooks.md#most-servers-of-a-cache-are-lost", advice.NoSteps)
 		return
 	}
-	f.report(lead+"make sure that they stay off, and run `ringmain servers "+f.pool+" "+api.ResetServers+" --yes`. "+
+	where := ""
+	if f.plans == nil {
+		where = " on a member that has the new list"
+	}
+	f.report(lead+"make sure that they stay off, and run `ringmain servers "+f.pool+" "+api.ResetServers+" --yes`"+where+". "+
 		"The cache then begins empty on the configured servers, and all locks and counters stay", advice.RunCommand)
 }
 
@@ -135,7 +143,7 @@ func (f *Fleet) mayReset(ctx context.Context, file []state.Listed) error {
 	case f.plans == nil:
 		return f.onlyFollows()
 	case !f.loss.lacksMajority.Load():
-		return f.reachesMajority("this proxy")
+		return f.reachesMajority()
 	case !f.reachesMost(ctx, file):
 		return api.Refused("pool %q: most of the servers in this proxy's configuration do not answer: start them, or start this proxy with "+
 			"the new servers", f.pool)
@@ -144,14 +152,15 @@ func (f *Fleet) mayReset(ctx context.Context, file []state.Listed) error {
 	case err != nil:
 		return api.Refused("pool %q: the store does not answer, so bring it back first: %v", f.pool, err)
 	case member != "":
-		return f.reachesMajority("the member " + member + ", unless it runs an earlier release,")
+		return api.Refused("pool %q: the member %s still reaches a majority of the servers in the plan, or runs 0.7.0 or earlier and cannot tell: "+
+			"stop these servers, or else stop or upgrade that member", f.pool, member)
 	}
 	return nil
 }
 
-func (f *Fleet) reachesMajority(who string) error {
-	return api.Refused("pool %q: %s still reaches a majority of the servers in the plan, so they are not lost: "+
-		"to replace them, give all proxies the new list", f.pool, who)
+func (f *Fleet) reachesMajority() error {
+	return api.Refused("pool %q: this proxy still reaches a majority of the servers in the plan, so they are not lost: "+
+		"to replace them, give all proxies the new list", f.pool)
 }
 
 // reachesMost reports whether a majority of the servers in a list answers now.
@@ -219,7 +228,7 @@ func (f *Fleet) planToGiveUp(ctx context.Context, text string) (*state.Plan, err
 		return nil, api.Refused("pool %q: the store has no plan of this cache: give this proxy the release, on_node_down and refuge_database "+
 			"of the other members", f.pool)
 	case f.reachesMost(ctx, latest.List()):
-		return nil, f.reachesMajority("this proxy")
+		return nil, f.reachesMajority()
 	}
 	return latest, nil
 }
