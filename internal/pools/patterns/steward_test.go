@@ -276,6 +276,28 @@ func TestPatternStaysSettledWithOtherServersAndALongerTTL(t *testing.T) {
 	})
 }
 
+func TestPatternStaysSettledWithOtherServersAfterARestore(t *testing.T) {
+	play(t, func(s *scene) {
+		s.after(soon, settled)
+		s.start("stale", "lock:*=q")
+		s.members["stale"].file.Accepting = nil
+		restartWith := func(nodes ...string) {
+			s.start("first", "lock:*=q")
+			file, restored := &s.members["first"].file, state.Quorum{Name: "q", Nodes: nodes, ID: "q.restored"}
+			file.Patterns[0].Quorum, file.Accepting = restored, []state.Quorum{restored}
+		}
+		restartWith("q1:1", "q2:1", "q3:1")
+		s.after(soon, settled)
+		epoch := s.plan.Epoch
+		if s.after(long, settled); s.plan.Epoch != epoch {
+			s.Errorf("a member with the earlier name has caused %d plans", s.plan.Epoch-epoch)
+		}
+		delete(s.members, "stale")
+		restartWith("x:1", "y:1", "z:1")
+		s.after(soon, settled)
+	})
+}
+
 // Followers may have that max_ttl, and cannot propose it.
 func TestPlanGetsTheLongerTTLOfTheServers(t *testing.T) {
 	play(t, func(s *scene) {

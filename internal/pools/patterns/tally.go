@@ -139,7 +139,7 @@ func isNews(list []state.Pattern, p state.Pattern) bool {
 		return true
 	}
 	known := list[i]
-	return p.MaxTTL > known.MaxTTL || !slices.Equal(p.Quorum.Nodes, known.Quorum.Nodes) || known.Quorum.ID == "" && p.Quorum.ID != ""
+	return p.MaxTTL > known.MaxTTL || !slices.Equal(p.Quorum.Nodes, known.Quorum.Nodes) || p.Quorum.ID != "" && p.Quorum.ID != known.Quorum.ID
 }
 
 // merged returns a copy of a list with some proposals. now is for state.Pattern.Added.
