@@ -32,6 +32,9 @@ a coordinator. A quorum's servers must all vote, and have the locks that clients
 with 0, even if there are other warnings, or with 1 if the time is up.
 Use this after a start, and before you stop the next machine.
 
+In a fleet's cache, --wait also waits for a change of the list that all live members have. If the
+time is up and only that change is left, it prints the status, and exits with 0.
+
 The command finds the running Ringmain at admin.address in the configuration, or at the default
 address if there is none. It needs no token.
 

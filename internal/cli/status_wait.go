@@ -19,14 +19,20 @@ import (
 // statusInterval is the pause between the requests of ringmain status --wait.
 const statusInterval = 250 * time.Millisecond
 
+// filesGrace is how long a proxy can take to learn the list of a member that has just started.
+const filesGrace = 2 * time.Second
+
 // awaitComplete returns the first status in which nothing is missing. After patience, it returns an error that says what still is. If
-// extends is set, the patience begins anew whenever a server gets further with a load, a copy or a save.
+// extends is set, the patience begins anew whenever a server gets further with a load, a copy or a save. It also waits for a change of a
+// cache's list, but that alone is no error, because a rolling deployment must go on during a long move.
 func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, extends bool) (v verdict, _ error) {
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	timeout := time.AfterFunc(patience, cancel)
 	defer timeout.Stop()
 	reached := ""
+	var complete *verdict // the latest status, if nothing is missing in it
+	var firstComplete time.Time
 	quiet := *o
 	quiet.flags = nil // only the waitFor below reports
 	response := "a response of the Ringmain at " + o.address
@@ -45,10 +51,14 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 				v, err = quiet.freshVerdict(ctx)
 				what = v.missing()
 			}
-			if err == nil {
-				missing = what
-			} else if ctx.Err() == nil {
-				missing = response
+			switch {
+			case err == nil && what == "":
+				complete, firstComplete = new(v), cmp.Or(firstComplete, time.Now())
+				missing = v.changingList(time.Since(firstComplete) < filesGrace)
+			case err == nil:
+				complete, missing = nil, what
+			case ctx.Err() == nil:
+				complete, missing = nil, response
 			}
 			if missing == "" {
 				return
@@ -69,6 +79,8 @@ func (o *operator) awaitComplete(ctx context.Context, patience time.Duration, ex
 		return v, nil
 	case ctx.Err() != nil:
 		return v, errors.New("interrupted")
+	case complete != nil:
+		return *complete, nil
 	}
 	advice := "run ringmain status without --wait for the cause"
 	if strings.HasPrefix(missing, heldLocks) { // of which the status says nothing
@@ -122,6 +134,17 @@ func (v verdict) missing() string {
 	for _, q := range v.Quorums {
 		if q.Voting < len(q.Servers) {
 			return fmt.Sprintf("all servers of quorum %s to vote", q.Name)
+		}
+	}
+	return ""
+}
+
+// changingList names a change of a cache's list that goes on by itself, or returns "". If mayLag is set, that includes one which seems
+// to wait for other members' files.
+func (v verdict) changingList(mayLag bool) string {
+	for _, p := range v.Pools {
+		if p.ListChange == api.ListAgreed || mayLag && p.ListChange == api.ListAwaitsFiles {
+			return "the change of the servers of pool " + p.Name
 		}
 	}
 	return ""

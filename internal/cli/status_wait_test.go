@@ -56,6 +56,40 @@ func TestStatusWaitsForEachMissingPartButNotForWarnings(t *testing.T) {
 	}
 }
 
+func TestStatusWaitsForAnAgreedListButNeverFailsForIt(t *testing.T) {
+	with := func(change string) string {
+		return strings.Replace(completeStatus, `"name": "main"`, `"name": "main", "list_change": "`+change+`"`, 1)
+	}
+	agreed, awaits := with(api.ListAgreed), with(api.ListAwaitsFiles)
+	for name, c := range map[string]struct {
+		rounds   []string // the status in each round; the last one stays
+		patience time.Duration
+		want     int
+		timesOut bool
+	}{
+		"the change ends":     {[]string{awaits, agreed, agreed, completeStatus}, time.Minute, ExitOK, false},
+		"other files lag":     {[]string{awaits}, time.Minute, ExitOK, false},
+		"a long move":         {[]string{agreed}, filesGrace + time.Second, ExitOK, true},
+		"a server then fails": {[]string{agreed, strings.Replace(agreed, `"up"`, `"down"`, 1)}, time.Second, ExitError, true},
+	} {
+		var round atomic.Int64
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/api/status" && r.URL.RawQuery == "" {
+				round.Add(1)
+			}
+			_, _ = w.Write([]byte(c.rounds[min(int(round.Load()), len(c.rounds))-1]))
+		}))
+		t.Cleanup(server.Close)
+		configure(t, server.Listener.Addr().String(), "")
+		began := time.Now()
+		code, stdout, stderr := callHere(t, "status", "--wait", c.patience.String())
+		if took := time.Since(began); code != c.want || (took >= c.patience) != c.timesOut || int(round.Load()) < len(c.rounds) ||
+			strings.HasPrefix(stdout, "WARNING: Versions differ.") != (code == ExitOK) {
+			t.Errorf("%s: exit code %d after %v and %d rounds, %q, and\n%s", name, code, took, round.Load(), stderr, stdout)
+		}
+	}
+}
+
 func TestStatusGivesUpWaiting(t *testing.T) {
 	answerWith(t, map[string]string{"/api/status": strings.Replace(completeStatus, "in_sync", "out", 1)})
 	if code, stdout, stderr := callHere(t, "status", "--wait", "100ms"); code != ExitError || stdout != "" || !strings.Contains(stderr, "after 100ms, still waiting for") {

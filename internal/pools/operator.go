@@ -45,6 +45,7 @@ func (p *pool) state() api.PoolState {
 		}
 	}
 	pool.Outlook, pool.OutlookAsks, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Asks, outlook.Retries, outlook.Unconfirmed
+	pool.ListChange = outlook.ListChange
 	pool.Format, pool.AllowedFormat = p.formats()
 	pool.Rosters = p.rosters()
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()

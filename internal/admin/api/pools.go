@@ -45,6 +45,9 @@ type PoolState struct {
 	Differs string `json:"differs,omitempty"`
 	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
 	Outlook string `json:"outlook,omitempty"`
+	// ListChange is ListAgreed or ListAwaitsFiles if a fleet's cache is on its way to the list in this proxy's configuration. It is empty
+	// if that change is refused or has stopped, on a follower, and in releases up to 0.7.0.
+	ListChange string `json:"list_change,omitempty"`
 	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
 	Retries bool `json:"retries,omitempty"`
 	// Unconfirmed is set if a change waits for the command at the end of Outlook, which accepts its costs.
@@ -220,6 +223,12 @@ func (s ServerState) Word() string {
 	}
 	return s.State
 }
+
+// The values of PoolState.ListChange.
+const (
+	ListAgreed      = "agreed"       // all live members have the list, and the change is under way, or begins by itself
+	ListAwaitsFiles = "awaits_files" // other members or standbys have another list, as far as this proxy knows
+)
 
 // KeyPlace is where commands for a key go now. A key has several places if listeners are bound to different pools.
 type KeyPlace struct {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
@@ -146,6 +147,37 @@ func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 		got := outlook("main", record, list(test.own), list("abc"), strings.Fields(test.live), naming{})
 		if !strings.Contains(got.Text, test.want) || test.want == "" && got.Text != "" {
 			t.Errorf("got  %q\nwant %q", got.Text, test.want)
+		}
+	}
+}
+
+func TestListChangeIsAgreedOnlyIfItGoesOnByItself(t *testing.T) {
+	list := func(letters string) state.Layout { return rerouting.LayoutOf(poolNamed(letters)) }
+	goal := func(trouble string) *state.Goal {
+		return &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: trouble}
+	}
+	for name, test := range map[string]struct {
+		own, other, live string // the files of two members that began with abc, and the live members
+		goal             *state.Goal
+		want             string
+	}{
+		"no change":            {"abc", "abc", "A B", nil, ""},
+		"only the other's":     {"abc", "abd", "A B", nil, ""},
+		"only its own":         {"abd", "abc", "A B", nil, api.ListAwaitsFiles},
+		"the other is missing": {"abd", "abc", "A", nil, api.ListAgreed},
+		"about to begin":       {"abd", "abd", "A B", nil, api.ListAgreed},
+		"under way":            {"abd", "abd", "A B", goal(""), api.ListAgreed},
+		"refused":              {"abd", "abd", "A B", goal("d is down"), ""},
+		"the next deployment":  {"abe", "abd", "A B", goal(""), api.ListAwaitsFiles},
+	} {
+		record := &coordination.Files{}
+		record.Enter("A", "host-a", list("abc"))
+		record.Enter("B", "host-b", list("abc"))
+		record.Complete, record.Goal = true, test.goal
+		record.Enter("A", "host-a", list(test.own))
+		record.Enter("B", "host-b", list(test.other))
+		if got := listChange(record, list(test.own), list("abc"), strings.Fields(test.live)); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
@@ -24,7 +25,11 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 	case f.Plan() == nil, cfg.FromPlan:
 		return rerouting.Outlook{}
 	case live != nil:
-		return outlook(f.pool, record, file, used, live, names)
+		o := outlook(f.pool, record, file, used, live, names)
+		if !f.isDurable() {
+			o.ListChange = listChange(record, file, used, live)
+		}
+		return o
 	case state.Fingerprint(names.layout(file)) == state.Fingerprint(used):
 		return rerouting.Outlook{}
 	case f.files.register == nil:
@@ -62,6 +67,22 @@ func outlook(pool string, record *coordination.Files, file, used state.Layout, l
 		return rerouting.Outlook{}
 	}
 	return rerouting.Outlook{Message: fileOutlook(pool, record, file, used, live, names)}
+}
+
+// listChange returns api.PoolState.ListChange. The parameters are those of coordination.Files.Judge.
+func listChange(record *coordination.Files, file, used state.Layout, live []string) string {
+	switch verdict, _ := record.Judge(file, used, live); {
+	case isFor(record.Goal, file):
+		if record.Goal.Trouble == "" {
+			return api.ListAgreed
+		}
+	case state.Fingerprint(file) == state.Fingerprint(used):
+	case verdict == coordination.Agreed, verdict == coordination.AwaitsMissing:
+		return api.ListAgreed
+	case verdict == coordination.AwaitsFiles, verdict == coordination.AwaitsStandbys:
+		return api.ListAwaitsFiles
+	}
+	return ""
 }
 
 // fileOutlook says what becomes of the nodes in a member's file.

@@ -224,6 +224,7 @@ func (r *Sole) Outlook(*config.Pool) Outlook {
 // Outlook says how the list of servers is going to change. The fields are as in api.PoolState, and zero if there is nothing to tell.
 type Outlook struct {
 	advice.Message
+	ListChange           string
 	Retries, Unconfirmed bool
 }
 
