@@ -1,14 +1,17 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/quorums"
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
 )
@@ -70,15 +73,18 @@ type quorumChange struct {
 // servers is empty and Ringmain will initialise them itself.
 func changeServers(ctx context.Context, flags *Flags, name string, old, cfg *config.Config, force bool) error {
 	change := voting.Change{From: old.Shared(name), To: cfg.Shared(name)}
-	if change.From.Equal(change.To) {
-		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers: "+
-			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS, and the former ones with --from", name)
-	}
 	c := &quorumChange{name: name, cfg: cfg}
 	var err error
 	flags.waitFor(ctx, "the servers of quorum "+name, func(ctx context.Context) {
 		c.plan, err = quorums.PlanChange(ctx, cfg, name, change, old.Quorums[name].Nodes, voting.ChangeOptions{Force: force})
 	})
+	if change.From.Equal(change.To) {
+		if have, stored := c.plan.Outdated(); have != "" { // the proxies have got the new settings first
+			return fmt.Errorf("quorum %q: nothing was changed: %s", name, outdatedFrom(have, stored))
+		}
+		return fmt.Errorf("quorum %q: the two configurations do not differ in settings that concern the servers: "+
+			"give the new settings with --config, or with flags or variables such as --locks and RINGMAIN_LOCKS, and the former ones with --from", name)
+	}
 	if err := c.refusal(err); err != nil {
 		return fmt.Errorf("quorum %q: nothing was changed: %w", name, err)
 	}
@@ -114,19 +120,40 @@ func (c *quorumChange) refusal(harm error) error {
 	if err := c.plan.CheckOrder(); err != nil {
 		return err
 	}
-	if have := c.plan.Outdated(); harm != nil && have != "" {
-		return errors.New(outdatedFrom(have))
+	if have, stored := c.plan.Outdated(); harm != nil && have != "" {
+		return errors.New(outdatedFrom(have, stored))
 	}
 	return harm
 }
 
-// outdatedFrom returns the advice for servers that have neither configuration. have is the result of voting.Plan.Outdated.
-func outdatedFrom(have string) string {
+// outdatedFrom returns the advice for servers that have neither configuration. It gets the results of voting.Plan.Outdated.
+func outdatedFrom(have string, stored terms.Terms) string {
 	text := "--from must have the settings that are in use"
 	if have != "" {
 		text += ", but is outdated: the servers have " + have
 	}
-	return text + ". Without a file, ringmain config prints them, with the flags or variables of the running proxies"
+	if variables := variablesFor(stored); variables != "" {
+		return text + ". Without a file, save them with this line, and try again:\n  " + variables + " ringmain config >old.yaml"
+	}
+	return text + ". Without a file, ringmain config prints them, with the former flags or variables"
+}
+
+// variablesFor returns the assignments for a shell that give a proxy exactly these terms, or "" if there are none.
+func variablesFor(t terms.Terms) string {
+	in, keys := config.Inline{Quorum: []string{"a:1", "b:1", "c:1"}}, map[terms.Kind][]string{} // the addresses are not in the terms
+	for _, p := range t.Patterns {
+		keys[p.Kind], in.MaxTTL = append(keys[p.Kind], p.Keys), max(in.MaxTTL, config.Duration(p.MaxTTL))
+	}
+	list := func(kind terms.Kind) string { return cmp.Or(printable(strings.Join(keys[kind], ",")), "none") }
+	in.Locks, in.Counters = config.TypedPatterns(list(terms.Lock)), config.TypedPatterns(list(terms.Counter))
+	if cfg, err := in.Load(); err != nil || cfg.Shared(config.InlineQuorum).Text != t.String() { // which also refuses quotation marks
+		return ""
+	}
+	text := "RINGMAIN_LOCKS='" + list(terms.Lock) + "' RINGMAIN_COUNTERS='" + list(terms.Counter) + "'"
+	if in.MaxTTL > 0 {
+		text += fmt.Sprint(" RINGMAIN_MAX_TTL=", in.MaxTTL)
+	}
+	return text
 }
 
 // changeServer applies the new configuration to one server, and returns a text about the result.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/quorums/terms"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -407,8 +408,22 @@ func TestQuorumChangeNamesAWrongOrderAndAnOutdatedFile(t *testing.T) {
 	expectChange(t, "a longer TTL", old, longer(old), "running proxies go on with their own max_ttl, but repair no server; "+changeIsDone)
 	const outdated = "--from must have the settings that are in use, but is outdated: the servers have "
 	expectChange(t, "old patterns", old, list(a, b, d), "nothing was changed: "+outdated+`other patterns or TTLs (locks "lock:*" with max_ttl 2m0s)`)
+	expectChange(t, "deployed first", old, old, ":\n  RINGMAIN_LOCKS='lock:*' RINGMAIN_COUNTERS='none' RINGMAIN_MAX_TTL=2m ringmain config >old.yaml\n")
 	expectChange(t, "a new server", longer(old), longer(list(a, b, d)), "\n"+changeIsDone)
 	expectChange(t, "an old list", longer(old), old, outdated+"another list of servers")
+}
+
+func TestStoredTermsOnlyBecomeVariablesThatMeanTheSame(t *testing.T) {
+	for keys, want := range map[string]string{"n:$x*": "RINGMAIN_LOCKS='none' RINGMAIN_COUNTERS='n:$x*'",
+		"a:*,b:*": "", "it's:*": "", "'a:*'": "", "a\x1b:*": "", "none": ""} {
+		stored := terms.Terms{Persistent: true, Patterns: []terms.Pattern{{Keys: keys, Rule: terms.Rule{Kind: terms.Counter}}}}
+		if got := variablesFor(stored); got != want {
+			t.Errorf("%q: %s", keys, got)
+		}
+	}
+	if got := variablesFor(terms.Terms{}); got != "" {
+		t.Errorf("unknown terms: %s", got)
+	}
 }
 
 func TestServerWithoutCONFIGIsRefusedWithTheWayForHostedServers(t *testing.T) {

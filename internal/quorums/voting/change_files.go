@@ -48,7 +48,8 @@ func rightOrder(list []Surveyed, nodes string) []string {
 }
 
 // Outdated returns what the servers have if most of those that could tell have neither configuration of the change, and otherwise "".
-func (p *Plan) Outdated() string {
+// stored has their terms if the list of servers is not the difference.
+func (p *Plan) Outdated() (have string, stored terms.Terms) {
 	c, list := p.change, p.found.Former
 	if !slices.ContainsFunc(list, func(s Surveyed) bool { return s.Inspection != nil && s.Initialised() }) {
 		list = p.found.Next
@@ -66,17 +67,18 @@ func (p *Plan) Outdated() string {
 	}
 	switch {
 	case len(others) <= current:
-		return ""
+		return "", stored
 	case others[0].identity().Nodes != c.From.Nodes:
-		return "another list of servers"
+		return "another list of servers", stored
 	}
-	return describePatterns(others[0].facts.stored())
+	found := others[0].facts.stored()
+	stored, _ = terms.Parse(found.terms, found.settings) // invalid terms have no patterns, or are only quoted
+	return describePatterns(stored), stored
 }
 
 // describePatterns names the first few patterns that a server stores.
-func describePatterns(found stored) string {
+func describePatterns(t terms.Terms) string {
 	const maxNamed = 6
-	t, _ := terms.Parse(found.terms, found.settings) // invalid terms have no patterns, or are only quoted
 	var named []string
 	for _, p := range t.Patterns {
 		switch {
