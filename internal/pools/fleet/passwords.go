@@ -27,10 +27,7 @@ func (f *Fleet) comparePasswords(ctx context.Context) {
 	defer f.passwords.found.Store(nil)
 	var c *rotation.Comparer // nil until there is any password
 	for tick := pace.Every(f.world, rotation.Interval); tick.Wait(ctx, nil); {
-		own := rotation.Own{Logins: f.passwords.logins()}
-		for _, why := range f.ownFindings() {
-			own.IsRejected = own.IsRejected || why.Code == state.WrongPassword || why.Code == state.NeedsPassword
-		}
+		own := rotation.Own{Logins: f.passwords.logins(), IsRejected: f.isRejected()}
 		if c == nil && (len(own.Logins) > 0 || own.IsRejected || f.file().Auth.Password.Reveal() != "") {
 			c = rotation.NewComparer(f.passwords.register, f.incarnation)
 		}
@@ -38,6 +35,16 @@ func (f *Fleet) comparePasswords(ctx context.Context) {
 			f.passwords.found.Store(new(c.Step(ctx, own, f.liveNames(), f.world.Clock())))
 		}
 	}
+}
+
+// isRejected reports whether a server of the pool refuses this proxy's login.
+func (f *Fleet) isRejected() bool {
+	for _, why := range f.ownFindings() {
+		if why.Code == state.WrongPassword || why.Code == state.NeedsPassword {
+			return true
+		}
+	}
+	return false
 }
 
 // liveNames returns the names of the live members, by incarnation. It is empty while the store does not answer.

@@ -91,7 +91,11 @@ func (f *Fleet) lookForReset(ctx context.Context, own *state.Plan) {
 func (f *Fleet) reportLoss() {
 	const lead = "this proxy does not reach a majority of the pool's servers, so commands on its keys fail. Bring them back. If they are lost, "
 	if !f.loss.awaitsReset.Load() {
-		f.report(lead+"start the proxies with new ones: see docs/runbooks.md#most-servers-of-a-cache-are-lost", advice.NoSteps)
+		problem := lead + "start the proxies with new ones: see docs/runbooks.md#most-servers-of-a-cache-are-lost"
+		if f.isRejected() {
+			problem = "servers of the pool refuse this proxy's login, so commands on its keys fail: correct its user or password"
+		}
+		f.report(problem, advice.NoSteps)
 		return
 	}
 	where := ""
