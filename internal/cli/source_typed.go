@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"ringmain/internal/config"
 )
 
 // This file explains mistyped names of flags and variables.
@@ -13,6 +15,7 @@ import (
 // misspeltVariables returns a note for each environment variable whose name nearly is one of variables. Such a mistake would
 // otherwise go unnoticed, because each of them is optional.
 func misspeltVariables() (notes []string) {
+	const prefix = "RINGMAIN_"
 	letters := func(name string) string {
 		name = strings.Map(func(r rune) rune {
 			if !unicode.IsLetter(r) {
@@ -24,9 +27,13 @@ func misspeltVariables() (notes []string) {
 		return strings.TrimSuffix(strings.TrimPrefix(name, "EXPORT"), "S")
 	}
 	for _, entry := range os.Environ() {
-		name, _, _ := strings.Cut(entry, "=")
+		name, value, _ := strings.Cut(entry, "=")
 		i := slices.IndexFunc(variables, func(known string) bool { return letters(known) == letters(name) })
-		if i >= 0 && os.Getenv(variables[i]) == "" && !slices.Contains(variables, name) {
+		if rest, isOurs := strings.CutPrefix(name, prefix); i < 0 && isOurs && name != remoteVariable {
+			i = slices.IndexFunc(variables, func(known string) bool { return config.Misspells(rest, strings.ToLower(known[len(prefix):])) })
+		}
+		// A variable is in use if the right one is made from it.
+		if i >= 0 && !slices.Contains(variables, name) && !strings.Contains(","+os.Getenv(variables[i])+",", ","+value+",") {
 			notes = append(notes, fmt.Sprintf("the variable %+q is not used: write %s", name, variables[i]))
 		}
 	}

@@ -152,3 +152,17 @@ func TestValuesThatAreValidButProbablyMistypedGetANote(t *testing.T) {
 		})
 	}
 }
+
+func TestMisspeltVariableIsNamedBesideTheRightOne(t *testing.T) {
+	t.Setenv("RINGMAIN_MAX_TTL", "45s")
+	t.Setenv("RINGMAIN_NODES", "a:1,5s")
+	for name, want := range map[string]string{"MAXTTL": "MAX_TTL", "LOCK": "LOCKS", "LOKCS": "LOCKS", "QUOROM": "QUORUM", "NODE_2": "",
+		"PORT": "", "PORT_6379_TCP": "", "SERVICE_HOST": "", "QUORUM_PORT": "", "REMOTE": "", "RELEASE": "", "NEEDS": "", "REDIS": "", "ALL": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("RINGMAIN_"+name, "5s")
+			if _, got, _ := strings.Cut(strings.Join(misspeltVariables(), "\n"), "write RINGMAIN_"); got != want {
+				t.Errorf("the suggestion is %q, want %q", got, want)
+			}
+		})
+	}
+}
