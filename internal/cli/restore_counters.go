@@ -217,6 +217,9 @@ func (c *counterRestore) describeNumbers() string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprint(t, "COUNTER\tDATABASE\tSAVED\tRESTORED\n", strings.Join(c.examples, ""))
+	if more := int(c.saved.Counters) - len(c.examples); more > 0 {
+		fmt.Fprintf(t, "and %d more\t\t\t\n", more)
+	}
 	fmt.Fprintf(t, "fencing numbers\tall\t%d\t%d\n", c.fence, c.restoredFence)
 	_ = t.Flush() // a Builder does not fail
 	fmt.Fprintf(&b, "\nThe backup has %s of quorum %s, from %s UTC.\n", wording.Count(int(c.saved.Counters), "counter"), printable(c.saved.Name), c.savedAt())

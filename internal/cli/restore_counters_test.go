@@ -181,3 +181,13 @@ func TestCountersNeedNoSecretOfAPool(t *testing.T) {
 	t.Setenv("RINGMAIN_TEST_POOL", "secret")
 	run("quorum init") // refuses other settings than those of the whole file
 }
+
+func TestRestoreCountsTheCountersThatItDoesNotList(t *testing.T) {
+	for counters, want := range map[int64]bool{1: false, 2: true} {
+		c := counterRestore{saved: &backup.Counters{}, examples: []string{"a\t0\t1\t1\n"}}
+		c.saved.Counters, c.skips.all = counters, new(int64)
+		if text := c.describeNumbers(); strings.Contains(text, "\nand 1 more") != want || strings.Contains(text, "and 0") {
+			t.Errorf("with %d counters:\n%s", counters, text)
+		}
+	}
+}
