@@ -174,6 +174,8 @@ func (d *poolFindings) replacement(s api.ServerState) action {
 	case d.Setup == api.SetupCache && slices.ContainsFunc(dead, func(s api.ServerState) bool { return s.State == "down" }),
 		d.View != nil && len(dead) > 1:
 		return say("start an empty server at the same address, because the list cannot change while so many are down")
+	case d.Setup == api.SetupCache && usesFlags(d.reading) && d.Fleet != nil: // a move would outdate the variable
+		return say("list an empty server in its place in `RINGMAIN_NODES`, and restart the proxies")
 	case d.View != nil:
 		command := d.command("servers %s move %s %s --yes%s", d.Name, s.Node, newAddress, force)
 		if hasReplicas(s) {

@@ -95,8 +95,10 @@ func Diagnose(before, r *Reading) (list []Finding) {
 	explained := slices.ContainsFunc(list, func(f Finding) bool { return f.Level == LevelCritical })
 	if errors >= minErrors && errors >= manyErrors*commands && !explained {
 		f := Finding{Level: LevelWarning, Kind: KindErrors, Text: fmt.Sprintf("%.0f %% of the commands have failed in the last seconds.", 100*errors/commands),
-			todo: say(r.Site.Command("top") + " shows which servers have errors. If none has, see what the clients log. If that is CROSSSLOT, run " +
-				r.Site.Command("plan") + ".")}
+			todo: say(r.Site.Command("top") + " shows which servers have errors. If none has, see what the clients log.")}
+		if !slices.ContainsFunc(list, func(f Finding) bool { return f.Quorum != "" }) { // which makes LOCKSET or NOQUORUM likelier
+			f.todo.text += " If that is CROSSSLOT, run " + r.Site.Command("plan") + "."
+		}
 		if 2*errors >= commands {
 			f.Level = LevelCritical
 		}

@@ -176,6 +176,9 @@ func changePatterns(r *Reading) action {
 	return join(patternSteps(r), say("The keys concerned are refused for a while during the change."))
 }
 
+// sidecarPatternsPage has the recipe for new patterns without a file.
+const sidecarPatternsPage = "docs/locks.md#change-the-patterns-or-the-longest-ttl"
+
 func patternSteps(r *Reading) action {
 	name := "QUORUM"
 	if len(r.Quorums) == 1 {
@@ -187,7 +190,7 @@ func patternSteps(r *Reading) action {
 	case r.HasServerCLI:
 		return page("docs/changes.md#add-locks-or-counters").between("Change the patterns in the generated folder, and run `apply.sh`: see ", ".")
 	case r.FromFlags:
-		return page("docs/sidecar.md#go-to-production").between("To change patterns or their TTLs, first save `ringmain config > old.yaml`. "+
+		return page(sidecarPatternsPage).between("To change patterns or their TTLs, first save `ringmain config > old.yaml`. "+
 			"Then run `ringmain quorum change "+name+" --from old.yaml` with the new settings, and restart the proxies: see ", ".")
 	}
 	return page("docs/quorums.md#change-servers-or-settings").between("To change patterns or their TTLs, run `ringmain quorum change "+name+

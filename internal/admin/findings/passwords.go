@@ -32,6 +32,12 @@ func (d *poolFindings) checkPasswords() {
 	if d.site.InChart() {
 		cure = join(say("A Pod gets a changed Secret within two minutes. If it has not, run "+d.site.Kubectl("delete pod POD")+
 			", where POD is the first part of the member's name."), see(page(advice.ChartPasswords)))
+	} else if d.reading.FromFlags {
+		variable := "RINGMAIN_CLIENT_PASSWORD"
+		if slices.ContainsFunc(list, func(p api.PasswordDifference) bool { return p.Kind == api.RejectedByServers }) {
+			variable = "RINGMAIN_NODES"
+		}
+		cure = page("docs/sidecar.md#set-or-change-a-password").between("Correct the password in `"+variable+"` there, and restart that proxy: see ", ".")
 	}
 	if f.Level == LevelNotice {
 		cure = join(say("This is normal until a step of a rotation has reached all members."), cure)

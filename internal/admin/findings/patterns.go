@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
 )
 
@@ -30,10 +31,13 @@ func (d *poolFindings) checkPatterns() {
 			patternAdvice("Unless they have the same patterns, a lock can have two holders, and a counter two values. Locks also depend on the pool until all proxies run this release, and follow the plan."))
 	}
 	if waiting := patternsWith(p.Unshared, func(one api.Pattern) bool { return one.Refused }); len(waiting) > 0 {
+		todo := patternAdvice("That takes a few seconds, once a member has the same quorums, locks and counters. " +
+			"It needs a quorum that accepts them, the store, and most servers of the pool.")
+		if slices.ContainsFunc(d.reading.Quorums, func(q Quorum) bool { return q.Difference == voting.OtherPatterns }) {
+			todo = patternAdvice("That lasts while the quorum has other patterns.")
+		}
 		d.add(LevelWarning, KindPatternsUnshared,
-			"This proxy has "+describePatterns(waiting)+", but refuses these keys until all proxies of pool "+d.Name+" heed that.",
-			patternAdvice("That takes a few seconds, once a member has the same quorums, locks and counters. "+
-				"It needs a quorum that accepts them, the store, and most servers of the pool."))
+			"This proxy has "+describePatterns(waiting)+", but refuses these keys until all proxies of pool "+d.Name+" heed that.", todo)
 	}
 	if served := patternsWith(p.Unshared, func(one api.Pattern) bool { return !one.Refused }); len(served) > 0 {
 		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(served)+", but the plan of pool "+d.Name+" does not.",

@@ -145,7 +145,11 @@ func (d *poolFindings) checkStates() {
 	if d.OnNodeDown == "wait" {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
-	d.addFor(LevelCritical, KindDown, down, d.repair, func(s api.ServerState) bool { return s.State == "down" && !s.Replica })
+	// If dead servers have cost the permit, checkService speaks for those that run.
+	isExplained := d.View != nil && d.View.PermitSeconds <= 0 && slices.ContainsFunc(d.Servers, isDead)
+	d.addFor(LevelCritical, KindDown, down, d.repair, func(s api.ServerState) bool {
+		return s.State == "down" && !s.Replica && (!isExplained || s.Condition.Code != state.NoPermit)
+	})
 	d.addFor(LevelWarning, KindRerouted, "out: the other nodes stand in for {it|them}.", d.repair, func(s api.ServerState) bool {
 		return s.Word() == "rerouted" && s.Condition.Code != state.Undrained && s.Condition.Code != state.Refilling
 	})

@@ -195,8 +195,12 @@ func regainQuorum(r *Reading, q Quorum, out []QuorumServer) action {
 	}
 	switch spare := len(q.Servers) - q.Majority; {
 	case causes[voting.NoIdentity] >= q.Majority:
-		return say("It has been in use, and most of its servers are empty now. Check their volumes and addresses first: " +
+		todo := say("It has been in use, and most of its servers are empty now. Check their volumes and addresses first: " +
 			"a new initialisation would repeat numbers.")
+		if usesFlags(r) {
+			todo.text += " If the data is lost, restore the counters from a backup (docs/locks.md#back-up-the-counters)."
+		}
+		return todo
 	case causes[voting.OtherConfig] > spare:
 		return shareSettings(r)
 	case causes[voting.NoConfig] > 0:

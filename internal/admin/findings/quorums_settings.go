@@ -39,12 +39,12 @@ func shareSettings(r *Reading) action {
 	if r.Site.InChart() {
 		return say(awaitChartPatterns + " " + askKeeper(r.Site))
 	}
-	step, page := "Give this proxy the same `quorums`, `locks` and `counters` as the others", "docs/quorums.md#change-servers-or-settings"
 	if r.FromFlags {
-		step = "Restart this proxy with the same `--quorum`, `--locks`, `--counters` and `--max-ttl` as the others, or with their file"
-		page = "docs/sidecar.md#go-to-production"
+		return page(sidecarPatternsPage).between("Restart this proxy with the `--quorum`, `--locks`, `--counters` and `--max-ttl` that the servers store. "+
+			"The order of the servers counts. If its settings are the new ones, the servers need `ringmain quorum change`: see ", ".")
 	}
-	return say(step + ". The order of the servers counts. To change them for all proxies, see " + page + ".")
+	return say("Give this proxy the same `quorums`, `locks` and `counters` as the others. The order of the servers counts. " +
+		"To change them for all proxies, see docs/quorums.md#change-servers-or-settings.")
 }
 
 // completeChange returns what to do about a server that differs from the others.

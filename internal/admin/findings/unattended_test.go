@@ -46,7 +46,7 @@ func TestSidecarIsToldWhatEndsItsFailures(t *testing.T) {
 		"login in a URL":   {all(fromFlags, unusableFor(state.WrongPassword)), KindDown, "`--node`", "member"},
 		"new quorum":       {barredQuorum(voting.NoIdentity), KindQuorumNew, "`ringmain quorum init safe`", "Bring back"},
 		"other settings":   {barredQuorum(voting.OtherConfig), KindQuorumLost, "same `quorums`", "Bring back"},
-		"other flags":      {all(fromFlags, barredQuorum(voting.OtherConfig)), KindQuorumLost, "`--max-ttl` as the others", "docs/quorums.md"},
+		"other flags":      {all(fromFlags, barredQuorum(voting.OtherConfig)), KindQuorumLost, "`--max-ttl` that the servers store", "docs/quorums.md"},
 		"full quorum":      {refusingQuorum(voting.OutOfMemory), KindQuorumRefuses, "`maxmemory`", "Bring back"},
 		"silent quorum":    {all(fromFlags, withQuorum("down")), KindQuorumLost, "`RINGMAIN_QUORUM`", "init"},
 		"one empty server": {all(barredQuorum(voting.NoIdentity), func(r *Reading) { r.Quorums[0].Servers[1].Cause = "" }),

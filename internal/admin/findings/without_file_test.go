@@ -9,7 +9,9 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/advice"
+	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/quorums/voting"
 )
 
 // asSidecar makes the reading that of a proxy without a file. The Pod says whether it is a member.
@@ -47,6 +49,9 @@ func TestSidecarIsToldOfNoFileOrSettingWithoutTheWayToIt(t *testing.T) {
 	// These are the files of servers and backups, and those that a sidecar does have.
 	otherFiles := regexp.MustCompile(`append-only file|its configuration file|(keep|in|from) (its|their) files?|server's files|node's file|FILE|` +
 		`the same files and --yes|Replace its file|Correct the files|has no file|[Ww]ithout a file|cut that file|(config >|--from) old\.yaml`)
+	// Even `ringmain config` does not lead to these. Without a file, a reload only retries or confirms a change.
+	notThere := regexp.MustCompile(`apply\.sh|password files?|ringmain reload`)
+	retries := regexp.MustCompile("try again, run ringmain reload|reload` tries again|reload --force")
 	edits := slices.Concat(troubles(), variantsOfKinds(), variantsOfConditions(), variantsOfMisfits())
 	for cause := misfit.None + 1; cause < misfit.Causes; cause++ {
 		edits = append(edits, refused(cause, misfit.Example{Command: "get"}, 1, 0, 0))
@@ -61,11 +66,15 @@ func TestSidecarIsToldOfNoFileOrSettingWithoutTheWayToIt(t *testing.T) {
 				}
 				for _, f := range variants {
 					text := f.Text + " " + f.Action
-					if seen[text] || strings.Contains(text, "`ringmain config`") {
+					if seen[text] {
 						continue
 					}
 					seen[text] = true
-					if wrong := settingIn(text) + file.FindString(otherFiles.ReplaceAllString(text, "")); wrong != "" {
+					wrong := notThere.FindString(retries.ReplaceAllString(text, ""))
+					if !strings.Contains(text, "`ringmain config`") {
+						wrong += settingIn(text) + file.FindString(otherFiles.ReplaceAllString(text, ""))
+					}
+					if wrong != "" {
 						t.Errorf("%s: %q in %s", f.Kind, wrong, text)
 					}
 				}
@@ -104,5 +113,43 @@ func TestNoteNamesTheVariableOfEachSetting(t *testing.T) {
 	note := withoutFile("Raise `max_ttl` of locks[1], or set `default_ttl` or `allow_del`.")
 	if got := strings.Count(note, "RINGMAIN_"); got != 4 {
 		t.Errorf("%d variables are in %q", got, note)
+	}
+}
+
+func TestAdviceFitsASidecar(t *testing.T) {
+	inQuorum := func(edit func(*Quorum)) func(*Reading) {
+		return all(withQuorum("votes", "votes", "votes"), func(r *Reading) { edit(&r.Quorums[0]) })
+	}
+	deployedFirst := inQuorum(func(q *Quorum) { q.Difference = voting.OtherPatterns })
+	emptied := inQuorum(func(q *Quorum) {
+		q.Voting, q.Initialised = 1, true
+		for i := range 2 {
+			q.Servers[i].State, q.Servers[i].Cause = voting.StateBarred, voting.NoIdentity
+		}
+	})
+	oneSurvivor := inPool(func(p *api.PoolState) {
+		p.View.PermitSeconds = 0
+		for i, code := range []state.Code{state.NoPermit, state.NoAnswer, state.NoAnswer} {
+			p.Servers[i].State, p.Servers[i].Condition = "down", state.Condition{Code: code}
+		}
+	})
+	for _, c := range []struct {
+		trouble     func(*Reading)
+		kind        Kind
+		says, omits string
+	}{
+		{deployedFirst, KindQuorumSettings, "`ringmain quorum change`: see " + sidecarPatternsPage, "the others"},
+		{all(deployedFirst, otherPatterns()), KindPatternsUnshared, "lasts while the quorum has other patterns", "seconds"},
+		{all(deployedFirst, func(r *Reading) { r.Commands, r.Errors = r.Commands+100, r.Errors+1e6 }), KindErrors, "the clients log", "CROSSSLOT"},
+		{otherPasswords(true), KindPasswordsDiffer, "password in `RINGMAIN_NODES`", "file"},
+		{inState(1, "rerouted", "is dead"), KindRerouted, "in its place in `RINGMAIN_NODES`", newAddress},
+		{oneSurvivor, KindDown, "Nodes ", "All 3"},
+		{emptied, KindQuorumLost, "docs/locks.md#back-up-the-counters", "quorum init"},
+	} {
+		list := Diagnose(readingAt(0), readingAt(10, asSidecar("ringmain-1", api.SetupCache), c.trouble))
+		f := list[max(0, slices.IndexFunc(list, func(f Finding) bool { return f.Kind == c.kind }))]
+		if text := f.Text + " " + f.Action; !strings.Contains(text, c.says) || strings.Contains(text, c.omits) {
+			t.Errorf("%s: %s", c.kind, text)
+		}
 	}
 }
