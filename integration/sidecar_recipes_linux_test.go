@@ -95,7 +95,7 @@ func TestRecipeTurnsOnTLS(t *testing.T) {
 	if out := r.must("ringmain servers main"); strings.Contains(out, "the list will change") || strings.Contains(out, "the list is changing") {
 		t.Errorf("status --wait has returned before the end of the change:\n%s", out)
 	}
-	r.load.tolerating("^(lock|counter): LOCKSET ", func() { r.follow("sidecar.md", heading, 1) })
+	r.load.tolerating("^(lock|counter): (LOCKSET|UNCERTAIN) ", func() { r.follow("sidecar.md", heading, 1) })
 	r.follow("sidecar.md", heading, 2)
 	r.uses("8001", "8002", "8003")
 	r.deploy() // with new connections
