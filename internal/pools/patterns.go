@@ -152,6 +152,10 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 			await(bindPatience, func() bool { return isUnbound() && len(all.patterns.File().Accepting) > 0 })
 		}
 	}
+	if all.cfg().Topology.Shared() && all.patterns.AwaitsIdentity() {
+		await(all.world.Clock()-began+recordPatience, all.patterns.AwaitsIdentity)
+		all.refuse(all.loops.ctx) // the result may still be on its way to the loops
+	}
 }
 
 // AwaitBinding waits for at most reloadPatience until the keys of the patterns that a reload has added are served.

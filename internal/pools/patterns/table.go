@@ -322,6 +322,14 @@ func (t *Table) FleetSearches(pool string) bool { return t.view.Load().pools[poo
 // AwaitsSettling reports whether such a search has yet to show that there are none.
 func (t *Table) AwaitsSettling() bool { return t.view.Load().awaits }
 
+// AwaitsIdentity reports whether the keys of a plan's pattern are refused while a quorum of the file has not told its random name. That may
+// be the plan's quorum at other addresses.
+func (t *Table) AwaitsIdentity() bool {
+	v := t.view.Load()
+	return slices.ContainsFunc(v.refused, func(r refusal) bool { return r.cause == isLacked }) &&
+		slices.ContainsFunc(v.file.Patterns, func(p state.Pattern) bool { return p.Quorum.ID == "" })
+}
+
 // IsSettled reports whether no client can hold a lock as an ordinary key of a pool.
 func (t *Table) IsSettled(pool string, key []byte) bool {
 	k, ok := t.view.Load().pools[pool]

@@ -70,6 +70,23 @@ func TestProxyRefusesExactlyTheKeysThatItWouldMisplace(t *testing.T) {
 	}
 }
 
+func TestStartAwaitsTheNameOfAQuorumAtOtherAddresses(t *testing.T) {
+	planned, moved := fileOf("lock:*=q"), fileOf("lock:*=r")
+	planned.Patterns[0].Quorum.ID, moved.Patterns[0].Quorum.ID = "same", ""
+	table := NewTable(moved)
+	if table.AwaitsIdentity() {
+		t.Error("it waits although it refuses nothing")
+	}
+	if table.Follow("main", planAt(state.StageSettled, planned)); !table.AwaitsIdentity() {
+		t.Error("it does not wait")
+	}
+	moved.Patterns[0].Quorum.ID = "same"
+	if table.Identify(moved); table.AwaitsIdentity() {
+		t.Error("it still waits")
+	}
+	expectRefused(t, table, "")
+}
+
 func TestRefusalOfALeavingPatternDoesNotAskForItBack(t *testing.T) {
 	table, plan := NewTable(File{}), planAt(state.StageSettled, fileOf("lock:*=q"))
 	plan.Patterns.List[0].Leaving = true
