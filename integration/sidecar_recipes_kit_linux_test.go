@@ -191,6 +191,16 @@ func (r *recipeShell) uses(ports ...string) {
 	r.load.works()
 }
 
+// logged returns how often the sidecars have logged a text.
+func (r *recipeShell) logged(text string) (n int) {
+	for _, s := range r.sidecars {
+		log, err := os.ReadFile(s.log)
+		succeed(r.t, err)
+		n += strings.Count(string(log), text)
+	}
+	return n
+}
+
 func (r *recipeShell) close() {
 	for i := range r.sidecars {
 		r.load.stop(i)

@@ -1,8 +1,6 @@
 package integration
 
 import (
-	"errors"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +13,7 @@ func runningSidecars(t *testing.T) *recipeShell {
 	r := newRecipeShell(t)
 	r.deploy()
 	r.uses("7001", "7002", "7003")
+	eventually(t, "locks and counters no longer need the cache", func() bool { return r.logged("a pattern is settled") >= 2 })
 	return r
 }
 
@@ -153,12 +152,7 @@ func TestRecipeRestoresTheCountersOfALostQuorum(t *testing.T) {
 	})
 	r.load.tolerating("^cache: (CLUSTERDOWN|UNCERTAIN) ", func() {
 		r.follow("locks.md", heading, 1)
-		eventually(t, "the fleet has a new plan", func() bool {
-			log, err := os.ReadFile(r.sidecars[0].log)
-			other, otherErr := os.ReadFile(r.sidecars[1].log)
-			succeed(t, errors.Join(err, otherErr))
-			return strings.Count(string(log)+string(other), "this proxy decides which servers are in use") >= 2
-		})
+		eventually(t, "the fleet has a new plan", func() bool { return r.logged("this proxy decides which servers are in use") >= 2 })
 		r.uses("7001", "7002", "7003")
 	})
 	r.load.works()
