@@ -188,6 +188,9 @@ func (c *Coordinator) Serve(_ context.Context, view router.View, uses []state.Us
 	if !hasBeenUsed(c.plan) { // if the previous store was lost, other proxies may still be using the last plan from that store
 		c.insist(func(p *state.Plan) {
 			p.Servers = withForeign(p.Servers, uses)
+			for i := range min(len(uses), len(p.Servers)) { // a cache's commands wait for the next plan
+				p.Servers[i].Pending = c.set.Refuge != 0 && uses[i].Name != "" && uses[i].Down == ""
+			}
 			p.Change = &state.Change{Down: state.Unused}
 		})
 	}

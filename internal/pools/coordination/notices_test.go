@@ -119,3 +119,22 @@ func TestEvictedNoticeIsBackWithinAPermit(t *testing.T) {
 		}
 	})
 }
+
+func TestCommandsOfACacheWaitWhileItsFirstPlanIsAnnounced(t *testing.T) {
+	for _, refuge := range []int{0, 15} {
+		synctest.Test(t, func(t *testing.T) {
+			w, served := newFakeWorld(t), durablePlan("abc")
+			served.Servers[2].Down = "is down"
+			first := state.Plan{Fleet: "f", Hashing: served.Hashing, Refuge: refuge, Servers: state.UnusedServers(state.Layout{Servers: served.List()})}
+			w.value = first.Encode()
+			c := TakeRole(t.Context(), CoordinatorSettings{Pace: w, Last: &first, Refuge: refuge, Permit: testPermit, Margin: testMargin, Retry: testRetry}, w, "f")
+			w.run(c)
+			w.begin(func() { c.Serve(context.Background(), router.View{}, usesOf(served)) })
+			p := c.Plan()
+			if p.Change == nil || p.Servers[0].Pending != (refuge != 0) || p.Servers[2].Pending {
+				t.Errorf("with refuge %d, the plan is %s", refuge, p.Encode())
+			}
+			w.Advance(3 * testPermit)
+		})
+	}
+}
