@@ -89,13 +89,16 @@ func (r *recipeShell) run(command string) (string, error) {
 	out, err := os.CreateTemp(r.dir, "output") // not a pipe, which a server would keep open
 	succeed(r.t, err)
 	defer out.Close()
-	shell := r.shell(ctx, command, `declare -p | grep -E '^declare -. (RINGMAIN_[A-Z_]+|AT|CA|OLD|PASSWORD)=' >variables`)
+	shell := r.shell(ctx, command, `declare -p | grep -E '^declare -. (RINGMAIN_[A-Z_]+|AT|CA|OLD|PASSWORD)=' >next; mv next variables`)
 	shell.Stdout, shell.Stderr = out, out
 	succeed(r.t, shell.Start())
+	failure := shell.Wait()
 	if strings.Contains(command, " &") && strings.Contains(command, "redis-server") {
 		r.groups = append(r.groups, shell.Process.Pid)
+		for _, port := range pagePort.FindAllString(command, -1) { // a person types more slowly than a server starts
+			r.must("until redis-cli -p " + port + " PING; do sleep 0.05; done")
+		}
 	}
-	failure := shell.Wait()
 	printed, err := os.ReadFile(out.Name())
 	succeed(r.t, err)
 	var pairs []string
@@ -129,10 +132,21 @@ func (r *recipeShell) follow(page, heading string, block int) {
 		r.load.during(step.Command)
 		if step.Command == "deploy" {
 			r.deploy()
+		} else if strings.HasPrefix(step.Command, "ringmain 2>first.log &") {
+			r.restart(0)
 		} else if out, err := r.run(step.Command); !pagetest.Matches(step.Output, out, err) {
 			r.t.Fatalf("%s: %v, and prints\n%s\nwant\n%s", step.Command, err, out, step.Output)
 		}
 	}
+}
+
+// startSidecars is step 3 of docs/sidecar.md.
+func (r *recipeShell) startSidecars() {
+	r.t.Helper()
+	for i := range r.sidecars {
+		r.restart(i)
+	}
+	r.must("ringmain status --wait 1m && ringmain status --wait 1m --admin 127.0.0.1:9381")
 }
 
 // deploy restarts the sidecars one by one, and connects each application to its own.

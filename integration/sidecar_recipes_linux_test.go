@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,10 @@ import (
 // runningSidecars returns the set-up of the first screen of docs/sidecar.md, under load.
 func runningSidecars(t *testing.T) *recipeShell {
 	r := newRecipeShell(t)
-	r.deploy()
+	r.startSidecars()
+	for i := range r.sidecars {
+		r.load.start(i, r.address(fmt.Sprint("638", i)))
+	}
 	r.uses("7001", "7002", "7003")
 	eventually(t, "locks and counters no longer need the cache", func() bool { return r.logged("a pattern is settled") >= 2 })
 	return r
@@ -20,7 +24,7 @@ func runningSidecars(t *testing.T) *recipeShell {
 // startPresentRedis starts the server of applications that have no sidecars yet, and lets them use it. Their jobs with locks are stopped.
 func (r *recipeShell) startPresentRedis() {
 	r.must("redis-server --port 6379 --save '' >6379.log &")
-	r.must("until redis-cli -p 6379 SET counter:orders 4711; do sleep 0.05; done")
+	r.must("redis-cli -p 6379 SET counter:orders 4711")
 	r.load.noLocks.Store(true)
 	for i := range r.sidecars {
 		r.load.start(i, r.address("6379"))
@@ -47,9 +51,7 @@ func TestRecipeMovesInFromAServerWithQueues(t *testing.T) {
 	r := newRecipeShell(t)
 	r.startPresentRedis()
 	r.must("redis-cli -p 6379 LPUSH queue:mail job")
-	for i := range r.sidecars {
-		r.restart(i)
-	}
+	r.startSidecars()
 	r.load.noCounting.Store(true)
 	r.load.goesOn()
 	r.follow("sidecar.md", "From a server that also has queues or sessions", 0)
