@@ -26,7 +26,7 @@ import (
 )
 
 // No decision may depend on the words of a message. The test builds this package again, with an overlay in which the messages of
-// internal/pools have gone through ROT13, and compares the traces. ROT13 keeps all lengths, and so the timing in the network.
+// rewordedFolders have gone through ROT13, and compares the traces. ROT13 keeps all lengths, and so the timing in the network.
 
 // originalWords has the original of each replaced word. It is empty except in the reworded build.
 var originalWords map[string]string
@@ -58,11 +58,14 @@ func rot13(r rune) rune {
 	return 'a' + (r-'a'+13)%26
 }
 
-// keptWords has the paths in internal/pools whose sentences are no messages of this release.
+// rewordedFolders has the folders in internal that run pools.
+var rewordedFolders = []string{"pools"}
+
+// keptWords has the paths in internal whose sentences are no messages of this release.
 var keptWords = []string{
-	"state/condition_earlier.go", // the words of 0.4.0
-	"record", "cost/notes.go",    // values in the servers
-	"embedded", "store", // not simulated
+	"pools/state/condition_earlier.go",    // the words of 0.4.0
+	"pools/record", "pools/cost/notes.go", // values in the servers
+	"pools/embedded", "pools/store", // not simulated
 }
 
 // reword returns a Go file with other words in its messages, which it adds to originals. It keeps the texts that the code compares
@@ -119,7 +122,7 @@ func searchedBy(n ast.Node) []ast.Expr {
 
 // The mutant finds the servers that wait for adoption by their message. With the original words, it would miss only few.
 const (
-	mutatedFile = "topology/server.go"
+	mutatedFile = "pools/topology/server.go"
 	soundLine   = "c.Unadopted = s.unknownData\n"
 	mutatedLine = "c.Unadopted = s.unknownData && (!decidesByWords || suggestsAdopt(c))\n"
 	mutantFile  = `package topology
@@ -144,10 +147,11 @@ func rewordedFiles(t *testing.T) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	root := filepath.Join(here, "../../internal/pools")
+	root := filepath.Join(here, "../../internal")
 	files, originals := map[string]string{}, map[string]string{}
 	err = fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
-		isKept := slices.ContainsFunc(keptWords, func(kept string) bool { return name == kept || strings.HasPrefix(name, kept+"/") })
+		contains := func(path string) bool { return name == path || strings.HasPrefix(name, path+"/") }
+		isKept := slices.ContainsFunc(keptWords, contains) || !slices.ContainsFunc(rewordedFolders, contains)
 		if err != nil || isKept || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
