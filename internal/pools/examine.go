@@ -25,7 +25,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // This file tries the servers and the store of a configuration for ringmain check, without a running proxy.

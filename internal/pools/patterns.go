@@ -15,8 +15,8 @@ import (
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/store"
 	"ringmain/proxy"
 )
 

@@ -24,7 +24,7 @@ import (
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rotation"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 	"ringmain/proxy"
 	"ringmain/router"
 )

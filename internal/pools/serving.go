@@ -16,8 +16,8 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/store"
 )
 
 // This file tells load balancers and Sentinel listeners whether this proxy can serve keys.

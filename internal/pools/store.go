@@ -6,9 +6,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/store"
-	raftstore "ringmain/internal/pools/store/raft"
-	"ringmain/internal/pools/store/zookeeper"
+	"ringmain/internal/store"
+	raftstore "ringmain/internal/store/raft"
+	"ringmain/internal/store/zookeeper"
 )
 
 // If several proxies reroute together, they keep their common decisions in a store. openStore opens this store. If this

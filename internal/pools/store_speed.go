@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // This file tells operators how fast the store is. One that the proxies run themselves reports its disks. Of any other, Ringmain only

@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // This file has what a fleet needs from the quorums in order to agree on their patterns.

@@ -12,8 +12,8 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/dbkey"
+	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/embedded"
 	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )

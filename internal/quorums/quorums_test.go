@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/foreign"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/store"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/embedded"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums/voting"
 )

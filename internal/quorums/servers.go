@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/credentials"
+	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/embedded"
 )
 
 // findServers prepares the connections to a quorum's servers. If these servers are embedded, it starts them first.

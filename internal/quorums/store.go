@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/quorums/counter"
+	"ringmain/internal/store"
 )
 
 // textStore keeps the common decisions of a fleet of proxies on a quorum, as texts. The quorum's counter engine

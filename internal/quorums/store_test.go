@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 	"ringmain/internal/testkit/storetest"
 )
 

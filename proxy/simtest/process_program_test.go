@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/pipeline"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	realfleet "ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // modelStore is the store of a fleet.

@@ -65,7 +65,6 @@ var rewordedFolders = []string{"pools"}
 var keptWords = []string{
 	"pools/state/condition_earlier.go",    // the words of 0.4.0
 	"pools/record", "pools/cost/notes.go", // values in the servers
-	"pools/embedded", "pools/store", // not simulated
 }
 
 // reword returns a Go file with other words in its messages, which it adds to originals. It keeps the texts that the code compares

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 // This file is about how the members of a modelRaft keep and elect their leader.

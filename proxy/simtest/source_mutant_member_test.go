@@ -8,11 +8,11 @@ func memberMutants() []unitMutant {
 		overdue = "TestBackupsThatHaveNeverSucceededAreOverdue"
 	)
 	return []unitMutant{
-		{"a member's failed trial is ignored", "pools/store/raft/journal_trial.go", "j.noteTrial(«err»)", "nil",
+		{"a member's failed trial is ignored", "store/raft/journal_trial.go", "j.noteTrial(«err»)", "nil",
 			"TestIdleMembersNameThoseThatCannotWrite", "each member names those that cannot write"},
-		{"a full member's refusals lengthen Raft's pauses", "pools/store/raft/transport.go", "else if «!a.Success && a.Term == q.Term» {", "false",
+		{"a full member's refusals lengthen Raft's pauses", "store/raft/transport.go", "else if «!a.Success && a.Term == q.Term» {", "false",
 			"TestMemberGetsItsEntriesOnceItCanWriteAgain", "the library has got a refusal"},
-		{"a broken connection passes for a trial", "pools/store/raft/unwritable_disks.go", "&& «!errors.Is(err, errSilent)» {", "false",
+		{"a broken connection passes for a trial", "store/raft/unwritable_disks.go", "&& «!errors.Is(err, errSilent)» {", "false",
 			"TestFirstTrialAfterARestartIsNotLostOnAnOldConnection", "seems able to write"},
 		{"a failed first backup seems to run", attempt, "if «e.Action == BackupFailed» {", "false", overdue, "failed: "},
 		{"one failure makes working backups overdue", attempt, "case «!b.Due.IsZero()»:", "false", overdue, "one failure after others: "},

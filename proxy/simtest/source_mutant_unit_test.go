@@ -164,9 +164,9 @@ func unitMutants() []unitMutant {
 			"TestNoFullCopyTakesDataOfAModuleToAServerWithoutIt", "the search goes on:"},
 
 		// The coordinator's beat is a lease, although it is only in the memory of Raft's leader.
-		{"a deposed leader renews the beat", "pools/store/raft/execute.go", "if «!m.confirm(ctx, r, term, q.Witness)» {", "false",
+		{"a deposed leader renews the beat", "store/raft/execute.go", "if «!m.confirm(ctx, r, term, q.Witness)» {", "false",
 			"TestDeposedLeaderRenewsNoLease", "a deposed leader has renewed the lease"},
-		{"a new leader assumes no renewal", "pools/store/raft/memory.go", "if «q.Lease» &&", "false",
+		{"a new leader assumes no renewal", "store/raft/memory.go", "if «q.Lease» &&", "false",
 			"TestNewLeaderAssumesThatALeaseWasJustRenewed", "looks as if it had not been renewed"},
 
 		// A store can go back.

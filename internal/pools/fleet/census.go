@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 const (

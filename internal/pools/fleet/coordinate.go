@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/store"
 )
 
 // membership has the fields of the type Fleet that are needed if this proxy uses the store (topology.store). The

@@ -16,8 +16,8 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/store"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // formatsInterval is how often a member reads the statements of the others.

@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rotation"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // passwords is a member's part in the comparison of package rotation.

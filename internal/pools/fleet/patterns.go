@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 	"ringmain/resp"
 )
 

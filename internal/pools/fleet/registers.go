@@ -1,6 +1,6 @@
 package fleet
 
-import "ringmain/internal/pools/store"
+import "ringmain/internal/store"
 
 // StoreTimeout is how long an operation waits for a store that shows no sign of life, on a calm machine. For one that is only slow, it
 // waits longer.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // distantRegister counts the calls of a register, each of which takes 4 ms.

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 const (

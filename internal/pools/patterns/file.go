@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // File has the patterns in the configuration of one proxy. It is immutable.

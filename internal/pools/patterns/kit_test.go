@@ -17,7 +17,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // fileOf makes the file of a follower from entries such as "lock:*=q". The quorum q has the servers q1 to q3, and accepts the file.

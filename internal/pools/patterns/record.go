@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // RecordName is that of the text in which a quorum has its settled patterns, for proxies that reach no server of their pool.

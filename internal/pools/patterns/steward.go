@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // Fleet is a fleet as its Steward sees it. Any goroutine may call its methods. The first four are those of coordination.Coordinator.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // tally is what the members tell the coordinator about their patterns. It has a register of its own, which 0.6.0 does not touch.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 	"ringmain/proxy/tenure"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 const (

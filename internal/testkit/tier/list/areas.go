@@ -44,7 +44,7 @@ var areas = map[string]area{
 	},
 	"fleets": {
 		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
-		paths:  "internal/pools/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/pools/store/",
+		paths:  "internal/pools/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/store/",
 	},
 	"logins": {
 		topics: "access accounts auth logins restrict rotation tenant tls tokens users",
@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",

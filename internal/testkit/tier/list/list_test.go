@@ -39,7 +39,7 @@ func TestCostlyTestJoinsTheGateOnlyByName(t *testing.T) {
 		{"proxy/simtest", "", "", "Release"},
 		{"internal/quorums/lock", "Seeds", "", "Release"},
 		{"internal/quorums/lock", "Long", "", "Release"},
-		{"internal/pools/store", "All Quiet", "", "Gate"},
+		{"internal/store", "All Quiet", "", "Gate"},
 		{"lab/deploy", "Quiet", "", "Release"},
 		{"lab/bench", "All", "", "Release"},
 		{"lab/deploy", "", "", "Gate"},

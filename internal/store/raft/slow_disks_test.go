@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // hang makes the syncs of a member wait until release is called, or the test ends.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // An idle cluster writes nothing, and so would only meet a full disk in the next failover. A member that is asked for its status has all

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // An idle cluster does not use its disks. When there is a reason, the leader begins a round, in which all members probe their disks at the same

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 // standStill stops the heartbeats, the elections and the clock of members for a while, which all need one lock.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ringmain/internal/pools/store"
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store"
+	"ringmain/internal/store/delay"
 )
 
 // The library's timers count the time in which a process stood still, and cannot follow the delays. So they are set too long to matter,

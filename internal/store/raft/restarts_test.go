@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // increment adds 1 to the number in a register. counted is true if the change was acknowledged. After an error, the change

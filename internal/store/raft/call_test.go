@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 // slowMember returns a wire with one connection, to a member that needs some time for each answer. It must be called with a simulated clock.

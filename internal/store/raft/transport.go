@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 // Kinds of requests that Raft sends.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/store"
-	"ringmain/internal/pools/store/delay"
 	"ringmain/internal/servererr"
+	"ringmain/internal/store"
+	"ringmain/internal/store/delay"
 )
 
 // Settings are the settings of a Store.

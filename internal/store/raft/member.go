@@ -19,7 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // Settings are the parameters of Open.

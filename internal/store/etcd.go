@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/store/delay"
 	"ringmain/internal/servererr"
+	"ringmain/internal/store/delay"
 )
 
 // EtcdSettings are the settings of a Store in etcd.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/store"
+	"ringmain/internal/store"
 )
 
 // request is an operation on a register. Any member can begin an operation. It sends the request to the leader, and the

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 const (

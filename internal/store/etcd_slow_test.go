@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 // startGateway imitates the JSON gateway of a member, which calls wait before each answer. It returns its address, and the number of its connections.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/store/delay"
+	"ringmain/internal/store/delay"
 )
 
 const (
