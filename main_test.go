@@ -16,7 +16,7 @@ import (
 
 	"ringmain/internal/app"
 	"ringmain/internal/cli"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // TestMain keeps the commands from finding a Ringmain that is installed on this machine, and from advising for a Pod that runs the tests.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The reason for such a server does not mention ringmain adopt, but the command acts on it.

@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/app"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

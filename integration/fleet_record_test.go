@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 )
 
 // outages drains server b of a fleet while clients write.

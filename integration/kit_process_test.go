@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

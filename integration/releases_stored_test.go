@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

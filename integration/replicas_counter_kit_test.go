@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // appendOnly has the options of servers that keep each write across a restart.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"

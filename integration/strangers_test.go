@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

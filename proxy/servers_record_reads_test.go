@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/proxy/users"

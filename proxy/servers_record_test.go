@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/command"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"

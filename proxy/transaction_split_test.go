@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/multi"
 	"ringmain/proxy/session"
 	"ringmain/resp"

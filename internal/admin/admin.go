@@ -23,8 +23,8 @@ import (
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/state/advice"
 )
 
 // Loop is an event loop.

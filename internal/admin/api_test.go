@@ -17,7 +17,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const rightToken = "correct horse"

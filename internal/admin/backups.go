@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // recordBackup handles /api/pools/POOL/backups, which is for ringmain backup, restore and dismiss.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func (operator *fakeOperator) RecordBackup(ctx context.Context, pool string, event state.BackupEvent) error {

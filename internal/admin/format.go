@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // setFormat handles /api/pools/POOL/format?to=FORMAT, which can also have force=true.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // This file lets a member of the Helm chart learn from the scaler where the release's Pods run. No request for the status waits for that.

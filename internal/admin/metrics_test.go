@@ -21,8 +21,8 @@ import (
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
 )
 
 var update = flag.Bool("update", false, "write testdata/metrics.txt")

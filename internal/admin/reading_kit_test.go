@@ -6,7 +6,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // status is the reply to /api/status.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 func TestAdviceNamesTheServersClientWhereItIsInstalled(t *testing.T) {

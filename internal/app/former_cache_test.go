@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // restartAsDurable gives a fleet a new store, because its plan is that of a cache.

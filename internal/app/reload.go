@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // Source says how a running App gets a new configuration, and when.

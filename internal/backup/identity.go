@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // ID identifies the inputs of a Finder by their contents, whatever their names, order and packaging are.

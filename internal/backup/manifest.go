@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"ringmain/internal/backup/rdb"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file tells what the pool of a backup was like, so that it can be built again.

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
 

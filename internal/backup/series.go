@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/disk"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/disk"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // sparedName is the file that keeps a Series from deleting a backup. It begins with the time from which a dismissal ends that.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // dailySeries adds a made-up backup each day. The fields describe the pool.

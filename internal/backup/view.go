@@ -11,8 +11,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // view is a pool at rest: no keys move, and each node with keys has a primary. The running Ringmain names the primaries. Their markers

@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/backup"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // attemptTimeout limits each request for which a backup waits although it could do without.

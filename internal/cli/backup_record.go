@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // recordBackup tells the running Ringmain of a backup, a restore or a dismissal.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func (f *fakeOperator) RecordBackup(_ context.Context, pool string, event state.BackupEvent) error {

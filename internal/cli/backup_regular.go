@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // regularFlags are the flags of ringmain backup for a timer.

@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/owner"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // operator sends requests to a running Ringmain.

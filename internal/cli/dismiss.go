@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 var dismissCommand = Command{

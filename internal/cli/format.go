@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 var formatCommand = Command{

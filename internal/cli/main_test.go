@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // TestMain keeps the commands from finding a Ringmain that is installed on this machine, and from advising for a Pod that runs the tests.

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestOnlyPoolNeedsNoName(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/state/advice"
 )
 
 var restoreCommand = Command{

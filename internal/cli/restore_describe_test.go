@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backup"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func layoutThatSpreads(prefixes []string) *state.Layout {

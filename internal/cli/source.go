@@ -14,7 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // Source is where a command gets its configuration: a file, or flags and environment variables. It is complete after

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 func enterChart(t *testing.T) {

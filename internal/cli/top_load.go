@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/cli/even"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 )
 
 // This file spreads the primaries, which an update or a drain leaves wherever its last step has put them. It only acts after Pods have

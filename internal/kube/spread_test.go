@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // serveEndpoints answers with the Pods a-0, a-1, b-0 and b-1 in these places, each written as ZONE/MACHINE.

@@ -22,9 +22,9 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // While the keys of a sole proxy move to a Redis Cluster, its configuration already names the cluster alone. So a key in the cluster says

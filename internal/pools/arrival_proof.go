@@ -12,15 +12,15 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // During a move to a Redis Cluster, keys exist on both sides, and in the end one side is deleted. A durable pool does this only if the

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // RecordBackup implements api.Operator.

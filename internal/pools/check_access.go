@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file tries new logins and TLS settings before they come into force. A managed pool uses the servers of its layout until their

@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A coordinator only tries new servers with its own login. This file finds the other proxies that a change would lock out.

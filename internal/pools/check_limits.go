@@ -7,9 +7,9 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
+	"ringmain/internal/state/traits"
 )
 
 // This file tells what an old or hosted server cannot do as soon as a pool has it, rather than when its keys are to move: in the log,

@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/preflight"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
 

@@ -15,9 +15,9 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
 

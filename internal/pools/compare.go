@@ -10,9 +10,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/replio"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file tells operators what endangers the copies of a node: in check --servers, plan and reload, and in the status.

@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // With reload --force, an operator consents that one change parts keys, or leaves direct clients behind. The consent outlasts restarts

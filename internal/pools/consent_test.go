@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy/scripts"
 )

@@ -9,11 +9,11 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // This file weighs a new configuration: it asks cost.Of about each pool, and refuses what waits for a confirmation.

@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/cost"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file weighs the requests of operators other than a reload.

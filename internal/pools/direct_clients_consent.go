@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // --force has many reasons. So a consent only includes direct clients if it is given after its change has waited for them.

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
+	"ringmain/internal/state/advice"
 )
 
 // A dissenter is another proxy whose label on a server has the pool's group, but another digest, other servers or other routes. Pools with

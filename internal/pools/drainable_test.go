@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestObstaclesToADrainFollowThePoolsState(t *testing.T) {

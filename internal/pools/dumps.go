@@ -8,8 +8,8 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 )
 
 // This file tells operators about the dumps that they have restored onto the servers of a durable pool.

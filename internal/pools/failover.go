@@ -10,10 +10,10 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/aof"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 func TestFailoverOnlyNamesServersOfTheNode(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // SetFormat implements api.Operator.

@@ -9,8 +9,8 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // freeze is a part of Prepare. If a pool will no longer be managed, or will use another refuge, no more of its keys are rerouted

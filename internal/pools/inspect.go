@@ -3,7 +3,7 @@ package pools
 import (
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // With these methods, a simulation checks the state of pools, and plants the mistakes that its checks must find.

@@ -11,8 +11,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // This file has what moves.keep_data means for a reload. The controller keeps the promise, and checks each change again.

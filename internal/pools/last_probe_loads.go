@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 func TestOnlyLoadsThatNeverFinishAreALoop(t *testing.T) {

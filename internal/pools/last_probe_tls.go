@@ -6,7 +6,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // If only one side uses TLS, a server looks dead: it resets the connection, or waits for more. Only a trial of the other way tells.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/sample"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // sampleKeys is how many sample keys Ringmain places on the servers to estimate the share of each server.

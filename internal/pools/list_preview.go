@@ -5,7 +5,7 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // FleetList is the list of servers that a fleet uses, and what a new configuration would do to it.

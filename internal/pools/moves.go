@@ -16,8 +16,8 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // A managed pool serves its recorded layout, and its rerouter moves the keys to that of the configuration. So a reload only checks

@@ -21,9 +21,9 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 	"ringmain/resp"
 )

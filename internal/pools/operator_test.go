@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // fakeControls records its calls, and returns an error.

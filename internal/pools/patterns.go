@@ -14,8 +14,8 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/proxy"
 )

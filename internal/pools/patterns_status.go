@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // patternStates returns the value for api.PoolState.Patterns.

@@ -24,8 +24,8 @@ import (
 	"ringmain/internal/pools/preflight"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // pool is one version of a pool, with all that runs beside it. It implements pipeline.Keeper. A reload calls newPool, findServers,

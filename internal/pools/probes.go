@@ -16,8 +16,8 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 	"ringmain/router"
 )

@@ -5,8 +5,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 )
 
 // Rebuild implements api.Operator.

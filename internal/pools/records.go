@@ -11,9 +11,9 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // A pool that is not managed ignores the record on its servers. That is usually a file that was rolled back, so it warns. The same

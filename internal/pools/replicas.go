@@ -13,14 +13,14 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/traits"
 )
 
 // This file shows operators the replicas that Ringmain sets up. Only package aof decides anything by these readings.

@@ -11,8 +11,8 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/layout"
+	"ringmain/internal/state/advice"
 	"ringmain/proxy/local"
 	"ringmain/proxy/near"
 )

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file tells managed pools about the routes, so that a cache which gets keys back serves no old values. See topology/detours.go.

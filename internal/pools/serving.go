@@ -15,8 +15,8 @@ import (
 	"ringmain/internal/pools/presence"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

@@ -11,14 +11,14 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Sidecar finds out whether the servers of a configuration from URLs belong to a fleet. If so, it turns the configuration into that

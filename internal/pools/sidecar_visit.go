@@ -8,10 +8,10 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // This file has what a Sidecar asks its servers. Reading a plan counts as a miss in their statistics, and they log it if the account

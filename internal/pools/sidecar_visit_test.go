@@ -6,7 +6,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Attend is fleet.Fleet.Attend for all pools. Call it around an operator's request, from any goroutine.

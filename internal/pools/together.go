@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy/scripts"
 )
 

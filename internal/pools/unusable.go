@@ -7,10 +7,10 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // A server counts as up because the plan says so, or because it has not failed health.fall probes yet. This file finds those whose

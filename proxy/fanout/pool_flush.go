@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/session"
 	"ringmain/resp"

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 	"ringmain/router"

@@ -2,7 +2,7 @@ package servers
 
 import (
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 )
 
 // Missed describes what clients have done with the keys of a server that is out. Reads count like writes, because a key that a

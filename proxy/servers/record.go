@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/record"
+	"ringmain/internal/state/record"
 	"ringmain/resp"
 	"ringmain/router"
 )

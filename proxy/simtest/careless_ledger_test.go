@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The rules that the ledger checks.

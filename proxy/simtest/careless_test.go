@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"
 	"ringmain/router"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the exemptions of the failover and job tests, and recognises their events.

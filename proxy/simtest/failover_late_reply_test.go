@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // forceWithinElection forces a failover while an election waits for a restarted primary, whose requests are delayed. If a late

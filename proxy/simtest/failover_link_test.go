@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
 )

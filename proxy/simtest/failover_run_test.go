@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 	"ringmain/router"
 )

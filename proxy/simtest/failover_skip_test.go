@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // In the runs of this file, replicas skip commands. They echo and advance their offsets all the same.

@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // These mutants of a move need an order of events that few random runs have.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // spreads has the values of the setting spread among which the operator chooses. The keys are k0 to k7, and cold0 to cold15.

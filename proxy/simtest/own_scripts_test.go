@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/replio"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"
 )

@@ -10,8 +10,8 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
 	"ringmain/router"
 )
@@ -394,9 +394,9 @@ func databaseUnitMutants() []unitMutant {
 			"TestAddedDatabaseIsSearchedForOrdinaryHolders", "searched again"},
 		{"a script leaves its refuge", "../proxy/scripts/databases.go", "return «!at.Rerouted» ||", "true",
 			"TestScriptThatNamesADatabaseDoesNotRunInARefuge", "may run"},
-		{"0.6.0 follows a plan with databases", "pools/state/plan_format.go", "{ return «d != 0» }", "false",
+		{"0.6.0 follows a plan with databases", "state/plan_format.go", "{ return «d != 0» }", "false",
 			"TestOnlyPlansWithFurtherDatabasesHaveFormat5", "want format 5"},
-		{"0.6.0 reads a marker with databases", "pools/state/marker.go", "case «m.Databases != 0»:", "false",
+		{"0.6.0 reads a marker with databases", "state/marker.go", "case «m.Databases != 0»:", "false",
 			"TestMarkerWithFurtherDatabasesIsCovered", "would misread"},
 	}
 }

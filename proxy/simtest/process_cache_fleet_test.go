@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )
 

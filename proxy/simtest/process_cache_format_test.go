@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the scripts for format 6, which lets the cache of a fleet have rosters.
@@ -258,7 +258,7 @@ func formatMutants() []sourceMutant {
 		row("a durable pool has rosters", rosters, "nil && «!c.isDurable()» }", "true", "a new durable fleet"),
 		row("the raise outlasts no permit", rosters, "err := «c.announce»()", "func() error { return nil }", "a proxy misses the raise"),
 		row("a raise stays incomplete", rosters, "case «c.rosters == state.RostersBegin» &&", "false", "the coordinator dies in the raise"),
-		row("a successor relies on rosters at once", "pools/state/format_rosters.go", "if «r == RostersUsed» {", "false", "the store is lost in format 6"),
+		row("a successor relies on rosters at once", "state/format_rosters.go", "if «r == RostersUsed» {", "false", "the store is lost in format 6"),
 		row("a successor forgets the format", "pools/coordination/role.go", "next.Rosters = «latest.Rosters.Inherited()»", "state.NoRosters", "the store is lost in format 6"),
 		row("a fleet without its plan is new", rosters, "«!slices.ContainsFunc(seen, isOfFleet)»", "true", "the store and the notices are lost in format 1"),
 		row("a server that is out keeps its roster", rosters, "&& «c.down(i).IsZero()»:", "false", "going back with a drained server"),

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
 	"ringmain/router"

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 )
 
 // recordScripts happen while the server a of a fleet is out, and b has the key in its refuge. Afterwards a returns, and a client reads.

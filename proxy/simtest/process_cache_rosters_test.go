@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 )

@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 )
 
 // disturb schedules faults and requests of operators for the next d. Each fault ends after at most seven seconds.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy/near"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
 	"ringmain/proxy/fanout"
 	"ringmain/resp"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The scenes in this file check that servers and coordinators lose their roles for the right reasons, and only then. They have no

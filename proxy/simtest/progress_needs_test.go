@@ -3,7 +3,7 @@ package simtest
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file says what a node needs in order to serve without the risk of losing a write. It must not ask for more because Ringmain happens

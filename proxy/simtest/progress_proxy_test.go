@@ -7,7 +7,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file starts proxies whose probes take as long as real ones, because the check of progress measures time. The probes of simMonitor give

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/resp"
 	"ringmain/router"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // progressScene is a scripted storm. Its control differs in one circumstance, and must pass, too.

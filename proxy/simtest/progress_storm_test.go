@@ -3,7 +3,7 @@ package simtest
 import (
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // rage plays a random storm. Its faults last, unless the storm itself repairs them.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the waits that the check of progress allows although the node has all that it needs. The manual's table has the others:

@@ -59,12 +59,12 @@ func rot13(r rune) rune {
 }
 
 // rewordedFolders has the folders in internal that run pools.
-var rewordedFolders = []string{"pools"}
+var rewordedFolders = []string{"pools", "state"}
 
 // keptWords has the paths in internal whose sentences are no messages of this release.
 var keptWords = []string{
-	"pools/state/condition_earlier.go",    // the words of 0.4.0
-	"pools/record", "pools/cost/notes.go", // values in the servers
+	"state/condition_earlier.go",          // the words of 0.4.0
+	"state/record", "pools/cost/notes.go", // values in the servers
 }
 
 // reword returns a Go file with other words in its messages, which it adds to originals. It keeps the texts that the code compares
@@ -130,8 +130,8 @@ import (
 	"os"
 	"strings"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state"
 )
 
 var decidesByWords = os.Getenv("RINGMAIN_MISTAKE") != ""

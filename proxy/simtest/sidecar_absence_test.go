@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/internal/testkit/tier"
 )

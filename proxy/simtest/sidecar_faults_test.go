@@ -9,8 +9,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/record"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/sidecarcheck"
 )
 

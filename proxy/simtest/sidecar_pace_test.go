@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )

@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func (r *sidecarRun) awaitStage(stage state.Stage) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	realfleet "ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file checks what a fleet of sidecars promises once it has come to rest.

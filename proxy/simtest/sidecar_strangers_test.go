@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/resp"

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
 

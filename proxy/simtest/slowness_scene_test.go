@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The scenes in this file are about rules that keep a slow fleet going. They have no controls.

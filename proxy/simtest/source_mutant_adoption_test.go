@@ -60,8 +60,8 @@ func adoptionMutants() []unitMutant {
 
 		// Numbers can come after a pattern has settled.
 		{"adoption: keys arrive unnoticed", "pools/strays.go", "if «!order.Preview» {", "false", arrive, "INCR n:old: got [1]"},
-		{"adoption: a fleet ignores a restore", "pools/state/patterns.go", "getsKeys := «p.IsRestoring()»", "false", inPlan, "restore: the patterns"},
-		{"adoption: a fleet ignores an adopted server", "pools/state/patterns.go", "|| «before.Servers[i].Condition.AwaitsAdoption()» &&", "false", inPlan,
+		{"adoption: a fleet ignores a restore", "state/patterns.go", "getsKeys := «p.IsRestoring()»", "false", inPlan, "restore: the patterns"},
+		{"adoption: a fleet ignores an adopted server", "state/patterns.go", "|| «before.Servers[i].Condition.AwaitsAdoption()» &&", "false", inPlan,
 			"adoption: the patterns"},
 		{"adoption: a fleet settles during a restore", settler, "&& «!plan.IsRestoring()»", "true", across, isSettled},
 		{"adoption: a restore overtakes a search", settler, "case «!searched.IsLock()» &&", "false", across, isSettled},

@@ -3,7 +3,7 @@ package simtest
 // memberMutants break the warnings of full disks, failed first backups and missed rotations.
 func memberMutants() []unitMutant {
 	const (
-		attempt = "pools/state/backups_attempt.go"
+		attempt = "state/backups_attempt.go"
 		judge   = "pools/rotation/judge.go"
 		overdue = "TestBackupsThatHaveNeverSucceededAreOverdue"
 	)

@@ -53,7 +53,7 @@ func patternMutants() []unitMutant {
 		{"patterns: they end with the store", "pools/coordination/role.go", "next.Patterns = «latest.Patterns»", "nil", "TestPatternsOutlastTheStore", "are lost"},
 		{"patterns: the servers' longer max_ttl is ignored", file, "«known[p.Quorum].LongerTTLs[p.Keys]»", "0", "TestPlanGetsTheLongerTTLOfTheServers", "the plan has"},
 		{"patterns: a mistaken file adds some", delegate, "return «file.isAcceptedBy(p.Quorum)» &&", "true", "TestPatternThatItsQuorumRefusesIsNotAdded", notSettled},
-		{"patterns: a renamed quorum is another", "pools/state/patterns.go", "&& «q.ID == other.ID»", "false",
+		{"patterns: a renamed quorum is another", "state/patterns.go", "&& «q.ID == other.ID»", "false",
 			"pools/patterns/TestPatternStaysSettledWithOtherServersAndALongerTTL", notSettled},
 		{"patterns: labels hide them", "pools/dissenters_patterns.go", "if «shown == label.Patterns» ||", "true", "TestLabelsAndBadgesShowOtherPatterns", "others: "},
 

@@ -3,7 +3,7 @@ package simtest
 // routeMutants let a cache that gets keys back serve old values, or delete keys without proof.
 func routeMutants() []unitMutant {
 	const (
-		detours = "pools/state/routes_detours.go"
+		detours = "state/routes_detours.go"
 		keeper  = "pools/topology/detours.go"
 		gate    = "pools/fleet/routes.go"
 		proof   = "TestDetourNeedsProofAndIsFoundOnce"
@@ -26,7 +26,7 @@ func routeMutants() []unitMutant {
 		{"a detour deletes all keys", keeper, "«!isOutdated(key)»", "false", "app/TestCacheThatStoodInForAnotherForgetsThoseKeys", "m… are kept"},
 		{"a server that misses a detour keeps its keys", keeper, "s.recordLost = «servedElsewhere»", `""`,
 			"app/TestServerThatMissesTheDeletionReturnsEmpty", old},
-		{"a renamed cache is a new one", "pools/state/routes.go", "«r.Servers == other.Servers»", "false", renamed, old},
+		{"a renamed cache is a new one", "state/routes.go", "«r.Servers == other.Servers»", "false", renamed, old},
 		{"a reload leaves its routes unrecorded", "pools/routing.go", "if «p.rerouter != nil» {", "false", renamed, old},
 		{"a detour is settled before its end", keeper, "«d.IsOpen»", "false", rolling, "returns with its old values"},
 		{"a cache in use follows its witnesses", keeper, "«wasJudged» &&", "false", rolling, "in use all the time"},

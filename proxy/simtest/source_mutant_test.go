@@ -67,7 +67,7 @@ func sourceMutants() []sourceMutant {
 		disk      = "pools/replset/disk.go"
 		faults    = "pools/replset/faults.go"
 		history   = "pools/replset/history.go"
-		progress  = "pools/state/progress.go"
+		progress  = "state/progress.go"
 		voters    = "pools/coordination/voters.go"
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
@@ -80,7 +80,7 @@ func sourceMutants() []sourceMutant {
 			"func() error { return nil }", giverFailsInAMove.run, errNoProgress},
 		{"the anchor is always the first node", "pools/topology/move.go", "ch.next = «ch.next.WithAnchorOf(m.c.layout())»",
 			"ch.next.WithAnchorOf(state.Layout{})", anchorScene{}.run, errAnchorMoved},
-		{"a plan lacks the anchor", "pools/state/plan.go", "p.Anchor = «d.Layout.AnchorName()»", `""`, anchorScene{fleet: true}.run, errAnchorMoved},
+		{"a plan lacks the anchor", "state/plan.go", "p.Anchor = «d.Layout.AnchorName()»", `""`, anchorScene{fleet: true}.run, errAnchorMoved},
 
 		{"equal counters prove nothing", progress, "if «p.Writes == 0 || other.Writes == 0» {", "true", fullRestartScene.run, errMissingCopy},
 		{"the higher counter does not lead", progress, "«cmp.Compare(p.Writes, other.Writes)»", "0", replicaAheadScene.run, errOverwritten},
@@ -97,11 +97,11 @@ func sourceMutants() []sourceMutant {
 		{"a former primary never wins by its counter", ballot, "|| «s.hasWrittenItsData()» ||", "false", lostPromotionScene.run, errLostWrite},
 		{"a counter that began again counts", progress, "&& «counter >= CounterBase» {", "true", evictedCounterScene.run, errOverwritten},
 		{"a replica is compared with later writes", history, "own.IsWithin(«end.Progress»)", "state.Progress{Term: end.Term + 1}", rebuildScene.run, errOverwritten},
-		{"the number of a term proves its line", "pools/state/history.go", "«end.Line == line»", "true", reusedTermsScene(false).run, errOverwritten},
+		{"the number of a term proves its line", "state/history.go", "«end.Line == line»", "true", reusedTermsScene(false).run, errOverwritten},
 		{"a low term is from before the history", history, "&& «s.mayPrecede(r)»:", "true", reusedTermsScene(true).run, errOverwritten},
 		{"a rival's later record counts", history, "«own.Term < r.Term» ||", "own.Term <= r.Term", rivalScene(0).run, errLostWrite},
 		{"a rival's later term counts", history, "return «!descends»", "own.Term == r.Term", rivalScene(2).run, errLostWrite},
-		{"a forced failover gives up later writes", "pools/state/history.go", "&& «term < h.Forced»", "true", diskFromAForcedFailover.run, errOverwritten},
+		{"a forced failover gives up later writes", "state/history.go", "&& «term < h.Forced»", "true", diskFromAForcedFailover.run, errOverwritten},
 		{"a failover leaves no proof", history, "«s.hasAwaited(end.Heir)»", "false", unacknowledgedTail.run, errNoProgress},
 		{"old failovers leave no proof", history, "«past.HasPassedOn(s.line(), own.Term)»", "false", dumpFromManyFailoversAgo.run, errNoProgress},
 		{"a write is acknowledged although the raise has failed", "backend/passage.go", "|| «needsRaise» && echo.raised", "false",

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
 

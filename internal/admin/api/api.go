@@ -6,7 +6,7 @@ import (
 	"context"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Operator executes the requests of operators. Any goroutine may call its methods.

@@ -3,9 +3,9 @@ package api
 import (
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // PoolList has the states of pools, sorted by name.

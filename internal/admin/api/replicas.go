@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Replication is the state of a node in a pool whose replicas Ringmain sets up.

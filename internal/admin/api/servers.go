@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // ServerList is the list of a pool's servers.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

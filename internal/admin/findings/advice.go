@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // serverName returns a server's name, with its address if that differs.

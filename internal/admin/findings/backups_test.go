@@ -2,7 +2,7 @@ package findings
 
 import (
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func failedFirstBackup(ofCounters bool) func(*Reading) {

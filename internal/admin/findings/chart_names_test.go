@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 func TestAdviceShortensTheNameOfTheCronJobAsTheChartDoes(t *testing.T) {

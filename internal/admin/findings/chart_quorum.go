@@ -3,7 +3,7 @@ package findings
 import (
 	"strings"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // askKeeper is the step for a quorum of the chart. Only its keeper knows whether empty servers are new.

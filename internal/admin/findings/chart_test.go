@@ -10,10 +10,10 @@ import (
 
 	"ringmain/docs"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // chartAddress returns the address of a server such as a-0, in the release ringmain in the namespace prod.

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // emptiedSpan is how long the loss of a server's keys stays a finding.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 func TestKeysAreOnlyGivenUpAfterLastingSilence(t *testing.T) {

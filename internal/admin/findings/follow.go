@@ -3,8 +3,8 @@ package findings
 import (
 	"fmt"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // counterGrace is how long a node may lack its write counter. It outlasts the raising of a format.

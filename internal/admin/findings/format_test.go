@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // withReplicas makes the first pool a durable one in a format, and gives its first node a replica in sync and others.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // proxySteps has the advice that depends on what runs the proxies. Its methods return sentences, unless they say otherwise.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

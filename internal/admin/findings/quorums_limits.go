@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Reading is the state of the process at one time. The status and the history compare two readings. It does not change once

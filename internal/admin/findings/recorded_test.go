@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 var update = flag.Bool("update", false, "write the files that the tests compare with")

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/dashboard"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // busyRunbook is the section for a server that only needs time.

@@ -1,6 +1,6 @@
 package findings
 
-import "ringmain/internal/pools/advice"
+import "ringmain/internal/state/advice"
 
 // stepNote says how to take a step on the platforms where that is not obvious.
 type stepNote struct {

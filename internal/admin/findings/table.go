@@ -1,6 +1,6 @@
 package findings
 
-import "ringmain/internal/pools/advice"
+import "ringmain/internal/state/advice"
 
 //go:generate go test . -run TestPageOfFindingsIsCurrent -update
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 func allRows() (rows []row) {

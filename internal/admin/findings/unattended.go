@@ -1,6 +1,6 @@
 package findings
 
-import "ringmain/internal/pools/advice"
+import "ringmain/internal/state/advice"
 
 // This file has the advice for a proxy whose commands fail until a member of its fleet acts, or until its own settings are corrected.
 

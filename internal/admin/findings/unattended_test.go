@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 func withPermit(r *Reading) { r.Pools[0].View = &api.View{Epoch: 1, PermitSeconds: 1} }

@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"strings"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Releases up to 0.6.0 store or send some advice as text without a code: a goal's Trouble, a move's Note, a condition's Detail, and clauses

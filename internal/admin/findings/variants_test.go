@@ -5,11 +5,11 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/traits"
 )
 
 // all combines edits.

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // criticalWait is the wait from which the finding is critical: most clients have given up by then, and a failover is over.

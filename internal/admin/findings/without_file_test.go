@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/quorums/voting"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // asSidecar makes the reading that of a proxy without a file. The Pod says whether it is a member.

@@ -3,7 +3,7 @@ package aof
 import (
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // server is a model whose rewrites end when the test says so.

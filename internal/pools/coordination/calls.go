@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file sends the coordinator's commands to the servers. Before its first one, it closes the connections of earlier coordinators

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Standbys write nothing to the store, but their files count like those of members. So each proxy with topology.max_members shows a

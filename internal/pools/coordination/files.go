@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Files is what a fleet knows about the nodes in its members' files, and decides when these become the list of servers. It is

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A coordinator of 0.5.0 does not know moves.keep_data, and would empty the server. Its members also drop the fields of Files that they

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestEarlierReleaseTakesNoPartInAChangeThatKeepsData(t *testing.T) {

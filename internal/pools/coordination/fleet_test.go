@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/router"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Follower learns the plan of a pool from the notices on its servers, and decides until when the proxy may use this plan.

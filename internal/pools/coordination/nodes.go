@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has what nodes with replicas need from a fleet. No node waits for another one here.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // OutsidersIn returns one connection of each outsider in the reply to CLIENT LIST.

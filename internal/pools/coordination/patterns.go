@@ -3,7 +3,7 @@ package coordination
 import (
 	"context"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // IsFounding reports whether no plan of the fleet has been in use yet. Its first view will outlast all earlier permits.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestPatternsBindOnlyAPermitAfterMostServersHaveThem(t *testing.T) {

@@ -1,6 +1,6 @@
 package coordination
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // This file says which nodes must confirm a plan, and which must hear of a change. Each set of the first kind overlaps each of the second.
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // durablePlan returns a plan with a node in use for each letter. Its name is also its address and its run id.

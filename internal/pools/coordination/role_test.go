@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/router"
 )
 

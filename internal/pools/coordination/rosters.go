@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the coordinator's part of the rosters: it creates them, and ends the wait for a cache's permits when these have been

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Sighting has the values of NoticeKey and MarkerKey that the process RunID at an address has returned.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // A restarted voter may have forgotten a change that was read back from it, so it only confirms the plans that name its new process. A node

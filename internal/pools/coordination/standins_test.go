@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // restartedWorld is a fakeWorld whose servers answer by address as empty processes that have loaded a notice.

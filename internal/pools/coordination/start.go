@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Explain is Settings.StatusChanged for a fleet. While the start waits for a node with replicas, no plan is served that would tell operators

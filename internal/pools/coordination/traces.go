@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A proxy that has only URLs knows neither the name nor the kind of the pool on its servers. It finds them in the notices and markers.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // planOn returns a durable plan with an id, whose nodes are named like their addresses and run ids.

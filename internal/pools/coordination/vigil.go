@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Vigil tells a busy server from one that hangs, for one proxy of a fleet. Both are silent. Only the proxy that has sent a slow

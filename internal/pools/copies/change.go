@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )

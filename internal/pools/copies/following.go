@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // following says whether this proxy can follow other proxies to a new configuration.

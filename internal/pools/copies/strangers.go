@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // checkOwner returns an error if an address of a managed pool leads to a server of others. Skipping it would not do: the node's own

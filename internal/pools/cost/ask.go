@@ -9,9 +9,9 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state/traits"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 	"ringmain/proxy/scripts"
 )
 

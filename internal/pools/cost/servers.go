@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 	"ringmain/internal/wording"
 )
 

@@ -8,9 +8,9 @@ import (
 	"ringmain/health"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // CheckServer connects to a server of a pool. If Ringmain cannot use the server, problem says why, for example "refuses

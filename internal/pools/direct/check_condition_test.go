@@ -5,8 +5,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Pools that are not managed show the words of package health, and managed ones those of package advice.

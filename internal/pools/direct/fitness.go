@@ -7,10 +7,10 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replio"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state/advice"
 )
 
 // Unfit is replio.Unfit for the server at an address. It also checks that the server replicates with TLS if the pool requires it.

@@ -8,8 +8,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )

@@ -11,9 +11,9 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A configuration can have a server of a cache at another address than the plan, such as its port for TLS. The proxy then connects to this

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // nodesIn returns the nodes in a text such as "h:1 a=h:2". One without a name is named by its address.

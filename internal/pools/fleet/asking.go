@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

@@ -3,8 +3,8 @@ package fleet
 import (
 	"context"
 
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // RecordBackup implements rerouting.Rerouter.

@@ -10,8 +10,8 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/state"
 )
 
 // All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in

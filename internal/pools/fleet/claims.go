@@ -7,9 +7,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

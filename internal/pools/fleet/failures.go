@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file shortens the steps from the failure of a cache's server to the votes, and keeps old votes from undoing its return. It relies on

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
+	"ringmain/internal/state/advice"
 )
 
 // firstPlanPatience is for how many rounds a follower asks for its first plan before it says what it waits for.

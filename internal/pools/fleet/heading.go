@@ -6,8 +6,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // HeadsFor reports whether the fleet would change to the layout in a configuration of this proxy. That is not so if the layout is in

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The coordinator keeps changing its heartbeat in the store, and another member takes over when that stops. A needless takeover

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 )
 

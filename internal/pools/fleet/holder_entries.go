@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // The members share their moves.keep_data through coordination.Files, so it counts whichever of them coordinates.

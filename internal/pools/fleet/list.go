@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

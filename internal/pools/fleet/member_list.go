@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // State returns the members as the store last had them, or nil if this proxy only follows. Any goroutine may call it.

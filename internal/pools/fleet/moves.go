@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The coordinator moves the keys. The other members see and steer its move through coordination.Files.

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // order is a request from an operator. Only the coordinator can execute it. So the other proxies write the order into the

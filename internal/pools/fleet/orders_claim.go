@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // An order runs at most once: a coordinator claims it in the store before it executes it, and nobody executes an order that

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // failoverPatience is how long a new coordinator waits for the end of an inherited failover, before it answers that the outcome is

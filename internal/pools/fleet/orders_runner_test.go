@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // bubbleWorld is pace.Real with the clock of package synctest.

@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rotation"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/resp"
 )

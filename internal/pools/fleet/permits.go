@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	proxyservers "ringmain/proxy/servers"
 )
 

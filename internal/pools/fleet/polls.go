@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // While a cache's proxy expects another plan, it also *polls* between its rounds. The answers count like any others, but all rules about

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A coordinator cannot promote, attach or store through a server that it does not reach. So it leaves its role to a member that does.

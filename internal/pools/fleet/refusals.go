@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // refusals are the servers that this proxy refuses to use, although they are in use according to the plan.

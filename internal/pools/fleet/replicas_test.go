@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestNewReplicaIsOnlySilentAfterItHasMissedRequests(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestServersThatRefuseTheLoginAreNotCalledLost(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A proxy asks all servers for the plan in *rounds*. This file collects their answers, and measures their silence. An answer counts even

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // routeGate delays the first plan of a proxy whose routes that plan does not know. Notices outlast a fleet, so after a stop of all proxies,

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/presence"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file tells load balancers and Sentinel listeners whether this proxy can serve the pool.

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // A member of an earlier release drops order.StrayOrder and order.Strays, or their newer fields, when it writes an order of its own.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // unattended has the reasons for which commands fail until a coordinator acts, although the plan has their servers in use. A follower

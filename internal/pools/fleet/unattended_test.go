@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // planOfProcesses has the servers a, b and c in use, with the processes a1, b1 and c1.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/router"
 )
 

@@ -3,7 +3,7 @@ package layout
 import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/discovery"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Source is a kind of source of a pool's servers. It says what event loops must do before they use other servers.

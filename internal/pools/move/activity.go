@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state/traits"
 )
 
 // Some commands change keys without a report. The section commandstats of INFO shows whether any has run, also within a script.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Phase is the part of a move that is in progress, or its outcome.

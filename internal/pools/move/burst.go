@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 	"ringmain/resp"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state/traits"
 	"ringmain/resp"
 )
 

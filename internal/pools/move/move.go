@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // Job says which keys move where. It must not change once it is in use.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // A taker passes each write on to its replicas, which skip in silence what they cannot execute. So the copier refuses in their place.

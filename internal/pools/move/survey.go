@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 	"ringmain/internal/wording"
 	"ringmain/resp"
 )

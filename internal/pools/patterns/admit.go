@@ -3,7 +3,7 @@ package patterns
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // admit decides which patterns of its own files a proxy may serve, and returns the refusals for the others. Until a pattern is binding,

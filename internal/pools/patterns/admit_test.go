@@ -3,7 +3,7 @@ package patterns
 import (
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func memberFile(entries ...string) File {

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // keepsWord and the ID of a leaving pattern are a word in the connection names of each proxy that still has this pattern.

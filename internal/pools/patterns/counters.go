@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Number is what the pools have in the ordinary key of a counter.

@@ -15,7 +15,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

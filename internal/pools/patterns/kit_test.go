@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Lookout finds the proxies that ignore the patterns for the status of one that may have no coordinator. No decision depends on it.

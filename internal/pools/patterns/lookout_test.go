@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestLookoutsShareOnePaceAndYieldToACoordinator(t *testing.T) {

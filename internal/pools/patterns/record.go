@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

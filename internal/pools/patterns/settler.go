@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"

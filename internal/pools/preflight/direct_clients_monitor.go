@@ -12,9 +12,9 @@ import (
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state/traits"
 	"ringmain/resp"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file lists the questions of the ops that a failover waits for, so that each op takes one round trip. A list that misses a

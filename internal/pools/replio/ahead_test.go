@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 func TestOpsOfAFailoverTakeOneRoundTrip(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

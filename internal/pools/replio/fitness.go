@@ -5,8 +5,8 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // This file has the rules for the servers of a node with replicas. Each can become the primary or a replica, so the same hold for all.

@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // answering returns a server with these replies, by the beginning of the command. It forbids all other commands.

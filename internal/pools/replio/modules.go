@@ -8,8 +8,8 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state/traits"
 )
 
 // This file finds out whether a primary has data of modules. A replica that lacks one exits when it loads a full copy with such data.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // searchedPrimary has keys on some pages of SCAN, and statistics that show no use of a module.

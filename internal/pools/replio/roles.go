@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the commands that change a server's role or its login.

@@ -9,8 +9,8 @@ import (
 
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // Servers reaches the servers of the nodes in one pool. Any goroutine may use it, and its functions must allow that.

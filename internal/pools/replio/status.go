@@ -11,10 +11,10 @@ import (
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file reads what a server says about its role, its data and its past.

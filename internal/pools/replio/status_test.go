@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Package replset takes the hash of "" for a server whose statistics have never been reset.

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file makes a server that is out follow the primary.

@@ -3,7 +3,7 @@ package replset
 import (
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Advice for a diverged replica offers its data in place of the primary's. That must not happen with the keys of another node.

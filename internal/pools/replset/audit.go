@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // auditAfter returns the audit once the replica has said found.

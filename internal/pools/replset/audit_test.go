@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 func TestAuditFindsGapsAndNeverClosesOne(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Which server of a node is its primary is a pure function of the record, and of what the servers say.

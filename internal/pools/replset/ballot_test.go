@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The node in these tests has the servers a, b and c. Its record says that a is the primary, with the run id a1 and the stream h.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // defaultPriority is the replica-priority of a server that does not tell its own.

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file keeps up the write counter of a serving node, with which ballot.go orders the copies after a restart.

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file replaces a primary that cannot save. It refuses all writes, including markers and notices, so a switchover is not possible.

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // Effect is something that a node wants done: a Request, a Cancel, a Hurry, an Answer or a Log.

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file holds the elections of a node that is not in use. ballot.go has their rules.

@@ -3,8 +3,8 @@ package replset
 import (
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // Event is something that happens to a node. It is one of the types in this file.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file follows a full copy to the disk. Until a server has written its first file, a restart brings back its data from before the

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // copyTo lets a server of a serving world look as if it had just loaded a full copy.

@@ -3,7 +3,7 @@ package replset
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file keeps the history in a node's record, and has the one rule that follows from it: a server is only overwritten with proof that

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file gives a joining replica another link if its present one has died silently, or cannot be opened. Redis would wait for its

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file gives a serving node other replicas.

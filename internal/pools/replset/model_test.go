@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file models what a node's ops do to its servers and its pool. world_test.go decides when they do it.

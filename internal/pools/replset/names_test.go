@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // In these tests, host names have come to lead to other servers.

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/traits"
 )
 
 // Phase says what a node is doing. DESIGN.md has a diagram.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/traits"
 )
 
 // This file checks and begins switchovers and forced failovers. The checks of a forced one only read, and go on across phases. So each

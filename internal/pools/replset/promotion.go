@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file makes the candidate in the record a primary. Each step can be repeated, so the next coordinator continues. Until term.go

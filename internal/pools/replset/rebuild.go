@@ -3,7 +3,7 @@ package replset
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file gives a replica a full copy on an operator's word. The primary only sends it.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // This file changes a node's record. A change can take three steps: to the primary's marker (commit), into a plan (publish), and to

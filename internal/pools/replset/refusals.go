@@ -4,8 +4,8 @@ import (
 	"maps"
 	"strings"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // Some modules replicate a command before they execute it. If the primary then refuses it, so does the replica, which counts that like a

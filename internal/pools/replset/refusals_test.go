@@ -3,7 +3,7 @@ package replset
 import (
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestOnlyCommandsOfModulesThatThePrimaryHasRefusedAreExcused(t *testing.T) {

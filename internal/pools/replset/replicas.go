@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file takes the replicas of a serving node through their states. faults.go has the reasons for a drop.

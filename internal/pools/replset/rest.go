@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file spares the servers of an idle node the questions whose answers no client waits for. The primary is polled as often as ever,

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // countSent returns how many of the ops within some time meet a condition.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file reviews the configuration of a node's servers, and changes the few settings with which a failover or a restart would

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // The files in testdata have scenarios. Each begins with a line "== name", and with the primary a and the replicas b and c in sync.

@@ -1,6 +1,6 @@
 package replset
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // Past is what a process shows of how it has got its role.
 type Past struct {

@@ -3,7 +3,7 @@ package replset
 import (
 	"fmt"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the phase Starting. In it, the node makes no request to the pool, which reads Node.State after each Answer instead.

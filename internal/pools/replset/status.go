@@ -1,8 +1,8 @@
 package replset
 
 import (
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // Status is what a server of a node says about its role and its data. It does not change once it is in a Result.

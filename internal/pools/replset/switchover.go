@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the first phase of a switchover, in which the primary is still in use. promotion.go has the next ones.

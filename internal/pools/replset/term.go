@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"slices"
 
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/traits"
 )
 
 // This file begins the term of a new primary, and brings it into use. There is no way back from here.

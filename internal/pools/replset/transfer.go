@@ -3,7 +3,7 @@ package replset
 import (
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file gives time to a replica that is still receiving, if its drop would fail all writes. The gate in package backend has the same

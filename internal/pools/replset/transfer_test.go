@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // receivingWorld returns a world in which some replicas execute nothing, because a large value is on its way to them.

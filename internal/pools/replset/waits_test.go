@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestForcedFailoverIsOnlyAdvisedAfterLastingSilenceOfAllMissingServers(t *testing.T) {

@@ -3,7 +3,7 @@ package rerouting
 import (
 	"context"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // RecordBackup implements Rerouter.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // pursuit is how far a sole proxy has got on the way to the layout in its configuration.

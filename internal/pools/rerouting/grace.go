@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestOnlyPlannedStepsWaitForTransactions(t *testing.T) {

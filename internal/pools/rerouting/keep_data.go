@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // keepDataOf returns the topology.KeepData for the configuration of this proxy.

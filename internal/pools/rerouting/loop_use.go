@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 )
 

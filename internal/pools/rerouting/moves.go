@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

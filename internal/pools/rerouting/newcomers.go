@@ -1,6 +1,6 @@
 package rerouting
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // noteNewcomers must be called before event loops use the other servers.
 func (r *Sole) noteNewcomers(uses []state.Use) {

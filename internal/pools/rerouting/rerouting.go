@@ -10,11 +10,11 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/proxy/fanout"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"

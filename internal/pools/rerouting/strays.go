@@ -6,8 +6,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
 )
 
 // TendStrays implements Rerouter.

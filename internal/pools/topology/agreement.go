@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // agreement has all that depends on who must agree on the places of keys: the event loops of a sole proxy (sole.go), or the

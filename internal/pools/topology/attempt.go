@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // attempt is one try of a plannedMove. Any failure or return of a server ends it.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // RecordBackup stores a valid event in the plan, and in the markers of the servers in use. Like other requests, it

@@ -6,9 +6,9 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Controller decides which servers of a pool are in use. Any goroutine may call its methods. DESIGN.md has a map of its parts.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )

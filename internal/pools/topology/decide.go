@@ -3,7 +3,7 @@ package topology
 import (
 	"cmp"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // What happens to a server is a pure function of its situation: the first row that applies, in cacheTable or durableTable.

@@ -3,8 +3,8 @@ package topology
 import (
 	"cmp"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 const recordBegunLate = "the keys that were written in the meantime are not known"

@@ -1,6 +1,6 @@
 package topology
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // durableTable decides about the servers of a durable pool. They miss no writes while they are out, so only an operator empties one.
 var durableTable = table{

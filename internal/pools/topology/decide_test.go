@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // example is a situation for the row with a name. Where possible, it also meets the condition of a later row, so that it checks

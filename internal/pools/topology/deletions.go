@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // eraser returns the means to delete keys in a database of a server. It expects integer replies.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // routeKeeper records the routes in the markers and the plan. In a cache, it first deletes the keys that a state.Detour has outdated.

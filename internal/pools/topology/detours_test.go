@@ -3,7 +3,7 @@ package topology
 import (
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // While a rolling deployment takes a cache out, another pool's coordinator can have the new routes before the cache's has stopped.

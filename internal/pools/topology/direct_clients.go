@@ -5,10 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // A *direct client* uses a server past Ringmain. If that server leaves with its data, nothing would tell the client that its writes no

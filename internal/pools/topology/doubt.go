@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Most questions are repeated anyway, by the next attempt or inspection. This file is for those that are asked once, and whose failure

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // hinderedScene is a scene in which hinder sees each command first. If it returns a reply or an error, that is the result.

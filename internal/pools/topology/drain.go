@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A drain *vacates* a server: its keys move to the homes on their next choices, like in any change of the layout. If a cache cannot

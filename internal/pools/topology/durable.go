@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A *durable* pool is a managed pool with on_node_down: fail. It has no refuges, so its markers and notices are in database 0. Its

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // StrayOrder is what an operator wants done about the strays of a durable pool.

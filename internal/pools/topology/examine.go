@@ -6,8 +6,8 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // findings are the results of examining a server, see Controller.examine.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/router"
 )
 

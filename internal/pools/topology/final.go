@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Final is the last state of a Controller. If the settings of a pool change, another Controller of the same process takes over

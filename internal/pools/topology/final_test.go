@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func (s *scene) freeze() error {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/record"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/pacetest"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // FleetSettings are the Settings that only a coordinator has.

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // markerText returns the value of a server's MarkerKey, or "". It returns an error if the server is in a later format, so that the

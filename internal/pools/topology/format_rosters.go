@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file takes a cache of a fleet into state.RosterFormat and out of it, see "Format 6" in DESIGN.md.

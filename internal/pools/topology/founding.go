@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // A fleet that takes over from sidecars has only its list to tell where their keys are. They follow its first plan, and that plan

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // ErrOverruled is the error for a Goal that must be given up, because continuing would undo what an operator has done since.

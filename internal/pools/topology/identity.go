@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // identity returns that of the Controller's pool.

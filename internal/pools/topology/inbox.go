@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // inbox has what other goroutines pass to Run. It has a lock of its own, so that an event loop never waits for the Controller.

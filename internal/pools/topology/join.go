@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Joiner is a server that is about to join a pool. A reload, a start and a move all judge it with Admission. The Controller

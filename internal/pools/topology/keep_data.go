@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A server in moves.keep_data leaves a durable pool with all its keys. DESIGN.md has the rules.

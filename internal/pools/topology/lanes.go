@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file runs the effects of nodes. Each node has a *lane* for each of its servers, and one for the pool. A lane is a queue with a

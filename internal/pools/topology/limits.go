@@ -3,7 +3,7 @@ package topology
 import (
 	"math"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Settings.MaxOut can change with a reload or restart. The markers say how many servers could be out at the same time. A starting

@@ -1,6 +1,6 @@
 package topology
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // While Ringmain does not know which marker a server has, server.marker is unknownMarker.
 const unknownMarker = "?"

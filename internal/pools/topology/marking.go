@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/servererr"
+	"ringmain/internal/state"
 )
 
 // replaceMarker is a script that writes a marker even if the memory of the server is full. Redis then refuses SET, unless the script has

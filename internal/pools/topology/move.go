@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A plannedMove changes the layout, in one attempt or several. attempt.go has the steps of an attempt, copy.go the copy of the keys,

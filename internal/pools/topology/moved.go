@@ -3,8 +3,8 @@ package topology
 import (
 	"strings"
 
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // Process is what a server says about itself in reply to INFO.

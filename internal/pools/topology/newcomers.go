@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A newcomer (see package state) keeps its numbers while it is down, so the markers and Final name it for the next Controller.

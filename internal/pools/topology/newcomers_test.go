@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // successions are the ways in which one Controller follows another that has ended.

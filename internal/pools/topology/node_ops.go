@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file carries out the ops with which a node changes the pool. Other nodes can commit a plan whenever one of them waits, so each

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/traits"
 )
 
 // This file has what operators and the pool's tasks ask of a node with replicas.

@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file passes events to the state machines of the nodes with replicas. lanes.go runs their effects, node_ops.go has those that

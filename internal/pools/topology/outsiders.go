@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // findOutsiders finds none, because checkAlone refuses any other proxy.

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // owners remembers the latest results of Settings.Owner. Each takes time in proportion to the number of servers, and a sweep needs one

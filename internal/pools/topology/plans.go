@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file passes the state of the pool on to the proxies.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // nameMove begins the proof of an attempt. The caller must write the markers next.

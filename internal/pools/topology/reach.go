@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // ErrSuperseded ends a call of Reach whose layout is no longer that of the configuration.

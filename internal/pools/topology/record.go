@@ -8,11 +8,11 @@ import (
 	"strconv"
 
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/servererr"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
+	"ringmain/internal/state/record"
 )
 
 // A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts

@@ -3,8 +3,8 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/advice"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // maxHops limits how often one attempt to start follows a record to other servers.

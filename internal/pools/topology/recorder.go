@@ -3,8 +3,8 @@ package topology
 import (
 	"cmp"
 
-	"ringmain/internal/pools/record"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 )
 
 // recorder keeps the record of each server that is out. Only New chooses the implementation: loopRecords for a sole proxy,

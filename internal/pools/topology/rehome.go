@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // rehome brings the strays home, in rounds: package move copies some, their homes secure them, and then their sources lose them. So a

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The strays that ringmain rehome was asked for, and has not brought home, are *pending*. An operator who then runs clean means the

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved.

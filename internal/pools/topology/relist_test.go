@@ -3,7 +3,7 @@ package topology
 import (
 	"testing"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestServerIsRemovedOnlyIfEnoughOthersAreInUse(t *testing.T) {

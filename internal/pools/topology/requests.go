@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Drain takes a server out of use for maintenance: pending commands finish, and the other servers

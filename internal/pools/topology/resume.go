@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // The store of a durable fleet can be outdated: a sole proxy may have served meanwhile. And only the markers have the proof of a move.

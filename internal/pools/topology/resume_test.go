@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestOnlyACoordinatorsMarkerSinceThePlanIsThePredecessors(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/router"
 )
 

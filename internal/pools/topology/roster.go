@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // roster has the servers of a Controller, and answers the questions that need nothing else.

@@ -2,9 +2,9 @@ package topology
 
 import (
 	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/record"
 	"ringmain/internal/pools/replio"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 )
 
 // Scripts returns the scripts that the servers of a managed pool get because it is managed.

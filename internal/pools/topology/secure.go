@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // secureLater makes the sweep wait until the replicas and the disks of the servers with keys have these keys. Only servers for which

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/resp"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // Saving is the wait, before the switch of a durable pool, until the disks of the takers have the bulk of their copies. Otherwise, a crash

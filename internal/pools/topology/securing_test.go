@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // savingServer is a server for a Securing, with a clock. It has save points, and accepts BGSAVE.

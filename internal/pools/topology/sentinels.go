@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 )
 
 // If Sentinel fails over for a node, its address stays the same, and leads to another process. To the Controller, that is a restart with

@@ -3,7 +3,7 @@ package topology
 import (
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // usage is the state of a server in the protocol.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/replset"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file gives a node in use other servers. No key moves: new servers are attached, a primary that must leave hands its role over,

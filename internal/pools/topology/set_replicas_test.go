@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 )
 

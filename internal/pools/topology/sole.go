@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // sole is the agreement of a proxy whose servers no other one uses. Its successor has only the markers, or Final.

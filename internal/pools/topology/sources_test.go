@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 func TestStraysGoHomeByTheAgeOfTheirRecordsAndLeftoversLast(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // startup finds out where the keys are and which servers have current data, and serves the first view.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A server of a cache can announce its stop with state.StopSetting. It is then taken out as in a drain that forgets the keys. The

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // playStop plays a scene in which the pool heeds stops, and all servers are in use.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Containers reuse addresses, so the process at a node's address can be a *stranger*: the server of another application, or of a quorum.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // pinnedScene is a scene whose calls obey Settings.Pin. before, if not nil, is called before each command for the first server.

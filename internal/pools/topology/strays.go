@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 func (s *server) holdings() state.Holdings {

@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // switchOver waits for the copier, and switches to the next layout.

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // A Controller has two tasks for the pool, which take turns: tend looks after the servers, and serveRequests carries out one request or

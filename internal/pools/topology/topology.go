@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Settings are the parameters of New. The Controller only reads them.

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file judges the data on a server of a cache that the Controller has not used yet. A doubt is the condition for which this

@@ -3,10 +3,10 @@ package topology
 import (
 	"errors"
 
-	"ringmain/internal/pools/advice"
 	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 )
 
 // This file describes a server's situation to the pool's table, and carries out the verdict.

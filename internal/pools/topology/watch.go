@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // watch inspects a server, once in each Settings.Interval.

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/remote"
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 	"ringmain/router"
 )
 

@@ -22,7 +22,7 @@ var areas = map[string]area{
 	},
 	"caches": {
 		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign strangers leftovers near mixed process_run",
-		paths:  "health/ internal/dbkey/ internal/pools/rerouting/ internal/pools/record/ internal/pools/topology/ proxy/near/",
+		paths:  "health/ internal/dbkey/ internal/pools/rerouting/ internal/state/record/ internal/pools/topology/ proxy/near/",
 	},
 	"clients": {
 		topics: "clients frameworks jobs dramatiq goredis programs applications workers as_sentinel haproxy tenure",
@@ -52,14 +52,14 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",
 	},
 	"operators": {
 		topics: "admin advice dashboard document operate runbooks status tracing usage",
-		paths:  "docs/ internal/admin/ internal/cli/ internal/metric/ internal/tracing/ internal/wording/ internal/pools/advice/ lab/deploy/runbooks_",
+		paths:  "docs/ internal/admin/ internal/cli/ internal/metric/ internal/tracing/ internal/wording/ internal/state/advice/ lab/deploy/runbooks_",
 	},
 	"pass-through": {
 		topics: "cluster dns sentinel moved twemproxy import",
@@ -82,7 +82,7 @@ var areas = map[string]area{
 	},
 	"upgrades": {
 		topics: "upgrade downgrade format releases",
-		paths:  "internal/pools/state/ lab/deploy/install_ lab/deploy/helm_linux",
+		paths:  "internal/state/ lab/deploy/install_ lab/deploy/helm_linux",
 	},
 }
 

@@ -1,6 +1,6 @@
 package advice
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // Remedy is the kind of advice that a Clause ends with. Callers add their own only if it has none.
 type Remedy uint8

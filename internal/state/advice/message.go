@@ -1,6 +1,6 @@
 package advice
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // Message is a text for operators, with what it asks of them.
 type Message struct {

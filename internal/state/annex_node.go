@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of

@@ -3,7 +3,7 @@ package advice
 import (
 	"fmt"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 const keysStay = "the keys stay on their former servers, too, "

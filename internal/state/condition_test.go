@@ -12,7 +12,7 @@ import (
 )
 
 func TestEveryCodeIsKnownAndDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/conditions.md")
+	manual, err := os.ReadFile("../../docs/conditions.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // A server whose file or arguments have replicaof copies that other server when it restarts, even if it has become the primary since.

@@ -2,7 +2,7 @@
 // dashboard and in alerts. Its results are only ever shown: nothing may decide by them.
 package advice
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // Subject names what a condition is about, for the commands in the advice.
 type Subject struct {

@@ -1,6 +1,6 @@
 package advice
 
-import "ringmain/internal/pools/state"
+import "ringmain/internal/state"
 
 // Steps is the set of things that a piece of advice asks for in words that fit any site, such as "see its log". Package findings adds
 // how to do them at the reader's site.

@@ -3,7 +3,7 @@ package advice
 import (
 	"fmt"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // Counted returns a number with a noun, such as "1 key" or "2 keys".

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/traits"
+	"ringmain/internal/state/traits"
 )
 
 // HasAllWritesOf reports whether the primary is known to have all writes that the process with a run id has acknowledged.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // OutsiderAdvice says what to do about outsiders.

@@ -3,7 +3,7 @@ package advice
 import (
 	"fmt"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the clauses about any server of a pool. Each function returns "" for the codes of the others.

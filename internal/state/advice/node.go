@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"ringmain/internal/pools/state"
+	"ringmain/internal/state"
 )
 
 // This file has the clauses about nodes with replicas. Each function returns "" for the codes of the others.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/record"
-	"ringmain/internal/pools/state"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/state"
+	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/redistest"
 )
 
