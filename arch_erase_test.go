@@ -161,7 +161,7 @@ func TestDeletionIsFoundInEachForm(t *testing.T) {
 }
 
 func TestArchitectureNamesEveryReasonToDelete(t *testing.T) {
-	code, err := os.ReadFile("internal/pools/erase/erase.go")
+	code, err := os.ReadFile("internal/remote/erase/erase.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/preview"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

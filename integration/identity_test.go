@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"

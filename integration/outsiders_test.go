@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

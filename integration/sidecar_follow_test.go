@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/quorums"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

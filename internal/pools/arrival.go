@@ -15,14 +15,14 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 )
 
 // No record leads a starting process from a file that misses keys to the earlier one. So a running process leaves a cost.Note on the

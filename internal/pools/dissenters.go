@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state/advice"
 )
 

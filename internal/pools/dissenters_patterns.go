@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 // addOtherPatterns adds the proxies that place keys as this one does, but keep others on quorums. The first parameters are those of

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 func TestLabelsAndBadgesShowOtherPatterns(t *testing.T) {

@@ -20,11 +20,11 @@ import (
 	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/foreign"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/store"
 )
 

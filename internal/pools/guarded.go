@@ -9,9 +9,9 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/pace"
 	"ringmain/proxy"
 	"ringmain/router"
 )

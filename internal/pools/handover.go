@@ -11,15 +11,15 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/proxy"
 	"ringmain/proxy/servers"
 )

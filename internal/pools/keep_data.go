@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"

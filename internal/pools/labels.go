@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/proxy"
 	"ringmain/router"
 )

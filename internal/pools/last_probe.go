@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 )

@@ -10,13 +10,13 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/proxy"

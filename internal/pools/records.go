@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 )
 

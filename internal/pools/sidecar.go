@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

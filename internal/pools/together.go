@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 	"ringmain/proxy/scripts"
 )

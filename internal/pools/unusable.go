@@ -7,8 +7,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

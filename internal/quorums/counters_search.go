@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/quorums/counter"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/store"
 )

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
 )

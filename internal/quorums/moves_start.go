@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )

@@ -15,7 +15,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"

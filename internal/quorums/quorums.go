@@ -21,7 +21,7 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/quorums/lock"
 	"ringmain/internal/quorums/voting"

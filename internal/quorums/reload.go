@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/voting"
 )
 

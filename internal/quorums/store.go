@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/counter"
 	"ringmain/internal/store"
 )

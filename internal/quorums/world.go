@@ -11,7 +11,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/voting"
 )
 

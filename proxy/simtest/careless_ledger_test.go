@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 )

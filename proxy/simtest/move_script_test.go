@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/proxy/servers"

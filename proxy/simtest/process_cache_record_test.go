@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 )

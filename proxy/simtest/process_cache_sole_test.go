@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )

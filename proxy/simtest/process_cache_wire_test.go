@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"

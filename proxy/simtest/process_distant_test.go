@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 // controllerTrip is how much longer than others the commands of a controller take.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"

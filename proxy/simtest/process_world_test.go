@@ -9,8 +9,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/pace"
 	"ringmain/proxy/near"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/resp"
 )
 

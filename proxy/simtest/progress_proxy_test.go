@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 )
 

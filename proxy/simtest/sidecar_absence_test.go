@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/internal/testkit/tier"

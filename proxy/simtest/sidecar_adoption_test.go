@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
 )

@@ -10,7 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/history"
 )

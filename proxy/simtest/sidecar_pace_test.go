@@ -13,7 +13,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

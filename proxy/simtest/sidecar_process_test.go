@@ -8,8 +8,8 @@ import (
 
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/quorums"
 	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )

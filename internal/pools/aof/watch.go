@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/resp"

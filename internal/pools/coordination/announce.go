@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 	"ringmain/router"
 )

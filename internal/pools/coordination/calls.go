@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
 

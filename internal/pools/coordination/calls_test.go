@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 // After the loss of the store, the former coordinator can have had a higher term.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 func taggedConn(tag FileTag, idle int) string {

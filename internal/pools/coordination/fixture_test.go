@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

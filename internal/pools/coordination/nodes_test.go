@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 	"ringmain/router"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/resp"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

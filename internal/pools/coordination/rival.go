@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 // maxCoordinatorIdle is the longest pause of a coordinator's connection, in whole seconds. It renews its notices twice in a permit.

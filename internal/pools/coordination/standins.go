@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )

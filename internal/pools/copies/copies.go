@@ -9,9 +9,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 	"ringmain/router"
 )

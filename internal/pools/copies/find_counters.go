@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/router"
 )
 

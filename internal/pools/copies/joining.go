@@ -7,7 +7,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/router"

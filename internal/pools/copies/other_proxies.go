@@ -7,8 +7,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

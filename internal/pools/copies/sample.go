@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/redisconn"
 	"ringmain/router"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote/erase"
 )
 
 // The network can deliver a deletion long after ringmain clean has failed, when a reload, a restart or another proxy has moved the

@@ -8,8 +8,8 @@ import (
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"
 )

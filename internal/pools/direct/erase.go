@@ -6,7 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/remote/erase"
 )
 
 // Sender is a client, a connection or a pipeline.

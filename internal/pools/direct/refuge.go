@@ -7,8 +7,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"
 	"ringmain/router"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"

@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"ringmain/health"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // World adds the network of direct connections to a pace.World. A simulation replaces it.

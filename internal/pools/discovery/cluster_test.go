@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // list is a reply to CLUSTER SHARDS or CLUSTER SLOTS.

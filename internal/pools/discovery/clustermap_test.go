@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // replyOf turns a text such as `[slots [0 5] nodes [[id a port 1 ip _]]]` into a reply. _ is the empty string.

@@ -10,10 +10,10 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )

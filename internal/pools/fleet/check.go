@@ -8,9 +8,9 @@ import (
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

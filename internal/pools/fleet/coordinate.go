@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )

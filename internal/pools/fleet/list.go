@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"

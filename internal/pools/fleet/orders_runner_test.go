@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 )
 

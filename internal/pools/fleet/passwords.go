@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/rotation"
 	"ringmain/internal/state"
 	"ringmain/internal/store"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/state"
 	"ringmain/internal/store"

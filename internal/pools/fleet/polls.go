@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 )

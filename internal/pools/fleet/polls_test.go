@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

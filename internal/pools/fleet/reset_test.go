@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 )
 

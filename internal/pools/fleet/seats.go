@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/rerouting"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 )
 

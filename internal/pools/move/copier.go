@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/serverinfo"
 )
 

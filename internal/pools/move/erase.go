@@ -1,6 +1,6 @@
 package move
 
-import "ringmain/internal/pools/erase"
+import "ringmain/internal/remote/erase"
 
 // eraseCopies queues the deletion of keys in a database of a taker. The caller must take the reply with expectErased.
 func (c *Copier) eraseCopies(taker *party, database int, keys ...string) {

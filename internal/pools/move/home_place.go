@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/remote/erase"
 )
 
 // homecoming is the state of a stray on its way home. It is zero in a move.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // bubble is a World on the clock of synctest.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state/traits"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 )

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // This file keeps a member's entry in the store, and reads those of the others.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // This file keeps a member with `agree` from being given up while it is only slow. Each of its writes says how long the others must wait

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/store"
 	"ringmain/proxy/tenure"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/store"
 	"ringmain/proxy/tenure"
 )

@@ -3,7 +3,7 @@ package replio
 import (
 	"context"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/traits"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/internal/state/traits"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/erase"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 )
 
 // saveCopy carries out replset.SaveCopy.

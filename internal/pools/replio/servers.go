@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/traits"
 )

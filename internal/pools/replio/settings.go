@@ -3,8 +3,8 @@ package replio
 import (
 	"slices"
 
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/resp"
 )
 

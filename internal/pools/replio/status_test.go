@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

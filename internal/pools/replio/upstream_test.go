@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/remote"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 )
 
 func TestReplicaFollowsAnIPAddressWhereThatIsKnownToWork(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/hostname"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 func TestErrorOfACallTellsWhetherItMayBeRepeated(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // line has a Control's connections to one server. Their time limit follows how long the server has recently kept calls waiting, so that

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )

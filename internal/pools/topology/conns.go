@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 )
 
 // foreignConns returns the connections from Ringmain processes to a server, except for those of this Controller and of the event

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"
 	"ringmain/router"

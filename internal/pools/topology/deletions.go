@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
 

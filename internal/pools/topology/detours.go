@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

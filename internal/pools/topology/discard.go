@@ -3,8 +3,8 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

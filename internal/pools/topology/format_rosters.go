@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
 )

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
 	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/replset"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

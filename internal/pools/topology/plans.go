@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

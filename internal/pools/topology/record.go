@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

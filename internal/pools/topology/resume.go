@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

@@ -3,7 +3,7 @@ package topology
 import (
 	"testing"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

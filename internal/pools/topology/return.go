@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"ringmain/internal/pools/erase"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 	"ringmain/router"
 )

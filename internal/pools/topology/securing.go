@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/resp"

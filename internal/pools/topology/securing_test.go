@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

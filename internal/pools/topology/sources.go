@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/router"
 )

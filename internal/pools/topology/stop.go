@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 

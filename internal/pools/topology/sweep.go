@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/remote"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
 

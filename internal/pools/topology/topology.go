@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/state"
 )
 

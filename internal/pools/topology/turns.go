@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // turns decides who may change what plans and markers say.

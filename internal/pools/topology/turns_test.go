@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 	"ringmain/internal/testkit/pacetest"
 )
 

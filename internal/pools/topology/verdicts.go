@@ -3,8 +3,8 @@ package topology
 import (
 	"errors"
 
-	"ringmain/internal/pools/erase"
 	"ringmain/internal/pools/move"
+	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"ringmain/internal/pools/pace"
-	"ringmain/internal/pools/remote"
+	"ringmain/internal/pace"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/router"
 )

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/pace"
+	"ringmain/internal/pace"
 )
 
 // World is pace.Real with the clock of a bubble.

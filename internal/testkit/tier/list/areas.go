@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",
