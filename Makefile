@@ -30,7 +30,7 @@ LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
 SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|pools/rotation|$\
-	quorums/(lock|counter|voting)|servererr|testkit/(simredis|tier/list)))
+	consensus/(lock|counter|voting)|servererr|testkit/(simredis|tier/list)))
 SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
@@ -162,8 +162,8 @@ lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, s
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/quorums/lock \
-	  ./internal/quorums/counter
+	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/consensus/lock \
+	  ./internal/consensus/counter
 	RINGMAIN_TORTURE=1 $(GO) test -C lab -vet=off -count=1 -timeout 3h ./...
 	for server in $(NEWER); do \
 	  BUILD=plain RINGMAIN_RELEASE=1 RINGMAIN_REDIS=$$server $(INTEGRATION) || exit 1; done

@@ -25,10 +25,11 @@ var (
 // notClientsKeys has the folders, files and declarations that name a deleting command, but do not send one for clients' keys on
 // their own account.
 var notClientsKeys = map[string]string{
-	"lab/":              "no part of the program",
-	"internal/testkit/": "no part of the program",
-	"internal/command/": "describes clients' commands",
-	"internal/quorums/": "has servers of its own, with locks and counters",
+	"lab/":                "no part of the program",
+	"internal/testkit/":   "no part of the program",
+	"internal/command/":   "describes clients' commands",
+	"internal/quorums/":   "has servers of its own, with locks and counters",
+	"internal/consensus/": "works on the servers of quorums",
 
 	"internal/admin/waiting.go reportProgress":       "deletes an HTTP header",
 	"internal/kube/keeper_locks.go markSeen":         "deletes a key of the readiness probe",

@@ -65,10 +65,10 @@ func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
 
 // Each row of the table begins with an error, in which … stands for details.
 func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
-	code := sourceOf(t, "../internal/quorums/lock/*.go") + sourceOf(t, "../internal/quorums/counter/*.go") + sourceOf(t, "../internal/quorums/voting/*.go") +
+	code := sourceOf(t, "../internal/consensus/lock/*.go") + sourceOf(t, "../internal/consensus/counter/*.go") + sourceOf(t, "../internal/consensus/voting/*.go") +
 		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/session/*.go") +
 		sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
-		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/quorums/lock/scripts/*.go") + sourceOf(t, "../internal/pools/patterns/*.go")
+		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/consensus/lock/scripts/*.go") + sourceOf(t, "../internal/pools/patterns/*.go")
 	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
 	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")
 	found := 0
@@ -99,7 +99,7 @@ func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
 }
 
 func TestLogLinesOfQuorumsInDocumentsExist(t *testing.T) {
-	code, found := sourceOf(t, "../internal/quorums/voting/*.go"), 0
+	code, found := sourceOf(t, "../internal/consensus/voting/*.go"), 0
 	for _, page := range []string{"../docs/quorums.md", "../docs/errors.md"} {
 		data, err := os.ReadFile(page)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 )
 
 const (

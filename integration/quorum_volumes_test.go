@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/scripts"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )

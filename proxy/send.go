@@ -2,7 +2,7 @@ package proxy
 
 import (
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/blocking"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"

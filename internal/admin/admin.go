@@ -21,9 +21,9 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"
-	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/state/advice"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/quorums/voting"
 )
 
 // maxScrapes is how many requests for metrics can run at the same time. Further requests get an

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // lackingLocks handles /api/lacking-locks. The reply names no keys, so it needs no token. But it makes the servers of quorums search

@@ -19,9 +19,9 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 )
 

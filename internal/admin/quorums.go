@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // quorums returns the states of the quorums of all event loops, sorted by name.

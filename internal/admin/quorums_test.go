@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 func TestQuorumsOfAllLoopsAreListed(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/counter"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/terms"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/terms"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
 )
 

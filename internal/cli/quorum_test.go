@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/terms"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/terms"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

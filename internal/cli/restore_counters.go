@@ -18,8 +18,8 @@ import (
 	"ringmain/internal/backup"
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/wording"
 )
 

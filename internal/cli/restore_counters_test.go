@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/backup"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/redistest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 )
 
 // NearCache says which keys Ringmain caches in its own memory. Servers report changes of these keys with CLIENT

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 )
 
 const (

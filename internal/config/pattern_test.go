@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 )
 
 const agreed = `pools: {main: {nodes: [{name: a, address: "10.0.0.1:7001"}]}}

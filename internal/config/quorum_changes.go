@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 )
 
 // SameQuorum reports whether the quorum with the given name can continue to run when Ringmain replaces the

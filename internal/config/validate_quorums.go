@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"ringmain/internal/quorums/terms"
+	"ringmain/internal/consensus/terms"
 	"ringmain/internal/wording"
 )
 

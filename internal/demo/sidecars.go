@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/localserver"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/voting"
 )
 
 // sidecarConfig is the sidecars' set-up on free ports. It takes the password, the lock's TTL and six addresses. The short max_ttl lets an

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/terms"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/terms"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/redisconn"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // A server that has been away lacks the held locks, so its Pod must not be ready yet. When the chart's readiness probe first finds a

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/testkit/redistest"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // PlanChange inspects the servers of a quorum, and checks a change of what they store. `ringmain quorum change`, the installer and the

@@ -8,8 +8,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/quorums/counter"
 	"ringmain/internal/wording"
 )
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/quorums/counter"
 )
 
 // A counter may have been an ordinary key until its pattern was deployed. So an unused counter only starts if the pools have no number in

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/quorums/counter"
+	"ringmain/internal/consensus/counter"
 )
 
 const (

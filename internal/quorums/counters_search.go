@@ -13,10 +13,10 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/quorums/counter"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 )

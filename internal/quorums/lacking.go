@@ -12,8 +12,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/lock"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
 )
 

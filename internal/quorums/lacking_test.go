@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/redisconn"
 )
 

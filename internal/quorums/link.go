@@ -9,8 +9,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/backend"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/voting"
 )
 
 const (

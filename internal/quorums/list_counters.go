@@ -8,9 +8,9 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/counter"
 	"ringmain/proxy"
 	"ringmain/resp"
 )

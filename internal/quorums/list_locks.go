@@ -11,9 +11,9 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/lock"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/lock"
 	"ringmain/proxy"
 	"ringmain/resp"
 )

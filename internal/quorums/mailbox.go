@@ -1,8 +1,8 @@
 package quorums
 
 import (
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 
 	"github.com/tidwall/redcon"

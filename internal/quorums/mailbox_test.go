@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

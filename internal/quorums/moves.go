@@ -11,10 +11,10 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

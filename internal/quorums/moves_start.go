@@ -11,9 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/lock"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/lock"
 	"ringmain/internal/redisconn"
 )
 

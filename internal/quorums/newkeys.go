@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

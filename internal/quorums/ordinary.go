@@ -14,11 +14,11 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

@@ -6,10 +6,10 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

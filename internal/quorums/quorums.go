@@ -18,13 +18,13 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
 	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 	"ringmain/proxy"
 )
 

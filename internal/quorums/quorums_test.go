@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/foreign"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/store"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/proxy"

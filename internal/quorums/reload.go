@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/embedded"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/voting"
 )
 
 // Change is a change to another configuration. A quorum keeps its runner if only its password changes, or only settings

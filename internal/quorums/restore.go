@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 )
 
 // restorePage is the number of registers in one write.

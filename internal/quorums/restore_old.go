@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/resp"
 )
 

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/lock"
-	"ringmain/internal/quorums/voting"
 )
 
 // CounterFunc gets a counter, whose value is nil if it has been deleted. Its error ends the work of its caller.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/consensus/counter"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/counter"
 	"ringmain/internal/store"
 )
 

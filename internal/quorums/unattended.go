@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/redisconn"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/voting"
 )
 
 // World is all that quorums use besides their event loops. A simulation replaces it, so the rules of pace.World hold for the start,

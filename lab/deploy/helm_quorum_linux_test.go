@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	corev1 "k8s.io/api/core/v1"
 
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/certtest"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/cluster"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/scripts"

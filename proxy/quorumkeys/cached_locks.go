@@ -3,7 +3,7 @@ package quorumkeys
 import (
 	"time"
 
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 )
 
 // A loop examines the keys of at most looksPerSecond commands on locks, and as many on queues. The others cost it next to nothing.

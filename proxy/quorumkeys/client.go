@@ -4,7 +4,7 @@ package quorumkeys
 
 import (
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"

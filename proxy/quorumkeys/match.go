@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/local"
 	"ringmain/proxy/session"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 )
 
 // This file recognises the commands that show a lock or a job queue. Keys that match no pattern do not belong in a cache then.

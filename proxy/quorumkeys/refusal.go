@@ -2,7 +2,7 @@ package quorumkeys
 
 import (
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/session"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
-	locks "ringmain/internal/quorums/lock/scripts"
+	locks "ringmain/internal/consensus/lock/scripts"
 )
 
 // Accounts with a key_prefix can run no other scripts than those of lock libraries, which are known to use only their KEYS. A guard

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	locks "ringmain/internal/quorums/lock/scripts"
+	locks "ringmain/internal/consensus/lock/scripts"
 	"ringmain/internal/testkit/lockscripts"
 	"ringmain/internal/testkit/tier"
 )

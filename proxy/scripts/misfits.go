@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/locate"
 )
 

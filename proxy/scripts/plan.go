@@ -6,9 +6,9 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/metric"
-	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/servererr"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"

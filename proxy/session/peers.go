@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/quorums/misfit"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
 	"ringmain/proxy/monitor"

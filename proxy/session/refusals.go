@@ -2,7 +2,7 @@ package session
 
 import (
 	"ringmain/internal/command"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 )
 
 // NoteRefused tells the operator that the pool of a key, which may be nil, refuses a transaction or a script. cmd is the command that

@@ -10,8 +10,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/history"
 )
 

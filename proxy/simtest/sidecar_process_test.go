@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"

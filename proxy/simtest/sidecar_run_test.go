@@ -14,8 +14,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/sidecarcheck"

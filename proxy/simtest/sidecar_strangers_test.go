@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/pace"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )

@@ -3,8 +3,8 @@ package simtest
 // adoptionMutants break the rules that keep a counter from starting over when it gets a pattern.
 func adoptionMutants() []unitMutant {
 	const (
-		engine   = "quorums/counter/ordinary.go"
-		proposer = "quorums/counter/proposer.go"
+		engine   = "consensus/counter/ordinary.go"
+		proposer = "consensus/counter/proposer.go"
 		adopt    = "quorums/counters_adopt.go"
 		lookup   = "quorums/counters_lookup.go"
 		search   = "quorums/counters_search.go"
@@ -31,12 +31,12 @@ func adoptionMutants() []unitMutant {
 	return []unitMutant{
 		// Only an unused counter is looked up, and no command gets past that.
 		{"adoption: a change needs no lookup", proposer, "if p.looksUp(«s.value») {", isUsed, refuses, "incr old: got"},
-		{"adoption: a read needs no lookup", "quorums/counter/round.go", "if p.looksUp(«s.value») {", isUsed, refuses, "get old: got"},
-		{"adoption: a full quorum needs no lookup", "quorums/counter/outcome.go", "if p.looksUp(«value{}») {", isUsed, "TestFullQuorumDoesNotHideANumber", "get old: got"},
+		{"adoption: a read needs no lookup", "consensus/counter/round.go", "if p.looksUp(«s.value») {", isUsed, refuses, "get old: got"},
+		{"adoption: a full quorum needs no lookup", "consensus/counter/outcome.go", "if p.looksUp(«value{}») {", isUsed, "TestFullQuorumDoesNotHideANumber", "get old: got"},
 		{"adoption: a promise spares the lookup", proposer, "&& «p.needsLookup(p.state.value)» {", "false", "TestEachBatchOfAnUnusedCounterHasItsOwnLookup", "incr a: got"},
 		{"adoption: a repair takes commands along", proposer, "if «!p.needsLookup(p.state.value)» {", "true", "TestRepairTakesNoCommandPastItsLookup", "got ["},
 		{"adoption: a deleted counter is looked up", engine, "return «v == (value{})» &&", "!v.exists", used, "mget a b: got"},
-		{"adoption: a deleted counter is revived", "quorums/counter/operation.go", "if «v != (value{})» {", "v.exists", used, "a used counter is adopted"},
+		{"adoption: a deleted counter is revived", "consensus/counter/operation.go", "if «v != (value{})» {", "v.exists", used, "a used counter is adopted"},
 		{"adoption: refusals write", engine, "return «p.wasRefused» &&", "false", "TestRefusedCommandsWriteOnlyOnce", "competes"},
 		{"adoption: refusals starve it", proposer, "if «p.wasRefused» &&", "false", "TestBusyClientsDoNotHoldUpAnAdoption", "adopted: false"},
 

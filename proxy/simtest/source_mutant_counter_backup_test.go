@@ -3,9 +3,9 @@ package simtest
 // counterBackupMutants break the rules that keep a backup and a restore of counters from repeating numbers.
 func counterBackupMutants() []unitMutant {
 	const (
-		survey  = "quorums/counter/survey.go"
-		reader  = "quorums/voting/reader.go"
-		servers = "quorums/voting/restore.go"
+		survey  = "consensus/counter/survey.go"
+		reader  = "consensus/voting/reader.go"
+		servers = "consensus/voting/restore.go"
 		job     = "quorums/restore.go"
 		save    = "quorums/save.go"
 		quorums = "backup/counters_save.go"

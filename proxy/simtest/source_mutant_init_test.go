@@ -8,7 +8,7 @@ func initMutants() []unitMutant {
 	)
 	return []unitMutant{
 		{"wiped servers count as new", initialise, "if «in.record != nil» {", "false", wiped, "want 1, start over"},
-		{"an initialisation needs no record first", "quorums/voting/init.go", "if «f.BeforeWrite != nil» {", "false",
+		{"an initialisation needs no record first", "consensus/voting/init.go", "if «f.BeforeWrite != nil» {", "false",
 			"cli/TestRefusedInitLeavesNeitherRecordNorIdentity", "the record cannot be created"},
 		{"a lost record stays lost", initialise, "matching > half && «isRecorded»:", "true",
 			"cli/TestRecordedInitRenewsALostRecord", "want 1, it was initialised before"},

@@ -24,7 +24,7 @@ func installerMutants() []unitMutant {
 		{"an installation pauses locks unasked", quorum, "if «c.PauseQuorum» ||", "true", patterns, "without consent"},
 		{"an installation replaces a server that the majority needs", quorum, "if «harm != nil» {", "false",
 			"TestAddedPatternAndReplacedServerNeedNoConsentButAMajority", "while another server fails"},
-		{"an installation waits for the new TTL", "quorums/voting/change.go", "max(pause, «c.From.LockLife»)", "c.To.LockLife",
+		{"an installation waits for the new TTL", "consensus/voting/change.go", "max(pause, «c.From.LockLife»)", "c.To.LockLife",
 			"cli/installer/" + patterns, "outlast the quarantine"},
 		{"an installation bars the quorum's servers", quorum, `; «problem != ""» {`, "false", mayVote, "with everysec"},
 		{"no unit starts the quorum's server", quorum, "«s.serverOn(port) == nil»", "false", mayVote, "without its unit"},

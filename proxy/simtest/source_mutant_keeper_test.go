@@ -21,7 +21,7 @@ func keeperMutants() []unitMutant {
 		{"the keeper waits for the new max_ttl", record, "if «other != hash» {", "other == hash", changes, "has a quarantine of"},
 		{"the keeper forgets settings that a server has", keeper, "«err != nil || len(k.history) == 1» {", "len(k.history) == 1", changes, "while a server misses the change"},
 		{"the keeper is ready during a quarantine", keeper, "case «found.Quarantine() > 0»:", "false", changes, "after a further change"},
-		{"a change without locks sets a quarantine", "quorums/voting/change.go", "«change», 7,", `"redis.call('SET', KEYS[3], '1', 'PX', ARGV[3]) " + change`,
+		{"a change without locks sets a quarantine", "consensus/voting/change.go", "«change», 7,", `"redis.call('SET', KEYS[3], '1', 'PX', ARGV[3]) " + change`,
 			"kube/" + changes, "without earlier locks"},
 		{"a rotation logs in with the proxies' password", keeper, "proxies.admin = «admin»", "nil",
 			"TestKeeperRotatesBothLoginsAtOnce", "none of the known passwords"},

@@ -3,12 +3,12 @@ package simtest
 // lockBatchMutants break the rules by which the calls on locks of one iteration share a request.
 func lockBatchMutants() []unitMutant {
 	const (
-		batch  = "quorums/voting/batch.go"
-		inLock = "quorums/lock/"
+		batch  = "consensus/voting/batch.go"
+		inLock = "consensus/lock/"
 		order  = "TestBatchesKeepTheOrderOnEachKey"
 	)
 	return []unitMutant{
-		{"each lock has its own request", "quorums/voting/call.go", "&& «q.AtEnd != nil»:", "false",
+		{"each lock has its own request", "consensus/voting/call.go", "&& «q.AtEnd != nil»:", "false",
 			inLock + "TestLocksOfOneIterationShareARequest", "has got 0 batches"},
 		{"a queued call is not checked again", batch, "if s.admit(«c.Call», c.done) {", "Call{Script: c.Script}",
 			inLock + "TestQueuedCallHeedsAChangeOfItsIteration", `begin with "+:"`},

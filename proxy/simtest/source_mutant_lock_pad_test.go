@@ -3,11 +3,11 @@ package simtest
 // lockPadMutants break the rules by which a lock ends on time, but never early.
 func lockPadMutants() []unitMutant {
 	const (
-		settings = "quorums/lock/settings.go"
-		prolong  = "quorums/lock/prolong.go"
-		extend   = "quorums/lock/extend.go"
-		command  = "quorums/lock/command.go"
-		renew    = "quorums/lock/renew.go"
+		settings = "consensus/lock/settings.go"
+		prolong  = "consensus/lock/prolong.go"
+		extend   = "consensus/lock/extend.go"
+		command  = "consensus/lock/command.go"
+		renew    = "consensus/lock/renew.go"
 		paused   = "TestPausedProxyGrantsTheWholeTTL"
 		changed  = "TestLateReplyGrantsNoLockThatHasChangedHands"
 		onTime   = "TestJobThatLocksFor59SecondsRunsEachMinute"

@@ -3,8 +3,8 @@ package simtest
 // lockScriptMutants break the rules by which a lock script is recognised, and gets its database.
 func lockScriptMutants() []unitMutant {
 	const (
-		names     = "quorums/lock/scripts/names.go"
-		scope     = "quorums/lock/scripts/scope.go"
+		names     = "consensus/lock/scripts/names.go"
+		scope     = "consensus/lock/scripts/scope.go"
 		databases = "../proxy/quorumkeys/databases.go"
 		accepted  = "TestVariablesMayNameKeysAndArguments"
 		refused   = "TestVariablesThatChangeTheMeaningAreRefused"
@@ -28,10 +28,10 @@ func lockScriptMutants() []unitMutant {
 		{"the key of a table is a variable", scope, `if «b.peek(1).is("=")» {`, "false", scopes, "the key of a table: "},
 		{"a script may have any number of variables", scope, "«b.declared > maxVariables»", "false", refused, "more than Lua permits: "},
 		{"a script may go on after its end", scope, "if b.failed || «b.at < len(tokens)» {", "false", "TestTextAfterTheLastStatementIsNoScript", "has a normal form"},
-		{"a command may have foreign letters", "quorums/lock/scripts/normal.go", "if «len(upper) != len(s)» {", "false",
+		{"a command may have foreign letters", "consensus/lock/scripts/normal.go", "if «len(upper) != len(s)» {", "false",
 			"TestSimilarScriptsAreNotRecognised", "is recognised as extend"},
 
-		{"a script gets the locks of another database", "quorums/lock/script.go", "«int64(database) != selected»", "database < 0",
+		{"a script gets the locks of another database", "consensus/lock/script.go", "«int64(database) != selected»", "database < 0",
 			"TestScriptThatSelectsADatabaseOnlyGetsItsLocks", "lock:b in database 7"},
 		{"a script selects an unlisted database", databases, "«!c.isListed(selected)»", "false", selects, "db2:lock:x"},
 		{"any script selects a database", databases, "«!scripts.LockSelects(args[1], text)»", "false", selects, "6c4a 1 __ringmain:db1"},

@@ -3,8 +3,8 @@ package simtest
 // misfitMutants break the rules by which operators learn of refused commands, and of locks in a cache.
 func misfitMutants() []unitMutant {
 	const (
-		list     = "quorums/misfit/list.go"
-		suggest  = "quorums/misfit/suggest.go"
+		list     = "consensus/misfit/list.go"
+		suggest  = "consensus/misfit/suggest.go"
 		findings = "admin/findings/misfits.go"
 		cached   = "../proxy/quorumkeys/cached_locks.go"
 		patterns = "TestSuggestedPatternTakesLocksButNoCachedValues"
@@ -15,7 +15,7 @@ func misfitMutants() []unitMutant {
 		{"each refusal is logged", list, "«age-reported < int64(ReportInterval)» ||", "false", "TestSourceIsReportedOncePerIntervalWithItsLatestExample", "the reports"},
 		{"a misfit never ends", list, "return «now.Sub(e.latest()) >= Memory»", "false", "TestSourceEndsAfterItsLatestCommandAndThenBeginsAnew", "another time"},
 		{"misfits have no limit", list, "«others < MaxSources»", "others >= 0", "TestFullListIgnoresNewSourcesUntilOneEnds", "is reported"},
-		{"a new refusal goes unnoticed", "quorums/misfit/cause.go", "return «Other», text", "None", "TestOnlyRefusalsHaveACause", "something new"},
+		{"a new refusal goes unnoticed", "consensus/misfit/cause.go", "return «Other», text", "None", "TestOnlyRefusalsHaveACause", "something new"},
 		{"an application named lock loses its cache", suggest, "|| «namesApplication(rest)» {", "false", patterns, "my_lock_database"},
 		{"a suggestion keeps the stars of a key", suggest, `«"[" + text[:size] + "]"»`, "text[:size]", patterns, "a*[b]"},
 		{"typos are a warning", findings, "«s.Count >= minRefusals»", "true", levels, "two typos"},
@@ -35,7 +35,7 @@ func misfitMutants() []unitMutant {
 		{"a tenant gets the text of any script", "../proxy/quorumkeys/client.go", "(digest); «!isLock» {", "isLock && false",
 			"../proxy/TestAccountWithKeyPrefixCanRunScriptsOnLocks", "another client sent"},
 		{"a new exception removes its whole pattern", "pools/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
-		{"a wrong increment is a misfit", "quorums/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
+		{"a wrong increment is a misfit", "consensus/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
 		{"locks of users crowd out the others", list, "«alike >= maxAlike»", "alike < 0", "TestLocksWithOneBeginningLeaveRoomForOthers", "the sources"},
 		{"bursts hide refusals that go on", findings, "case «goesOn == persists(b, r.At)»:", "goesOn || true", "TestWarningNamesTheRefusalsThatGoOn", "the finding"},
 		{"any script leaves an unlisted database", "../proxy/quorumkeys/match.go", "«c.databaseOf(cmd.Name, args) == c.s.Client().Database»", "false",
@@ -45,7 +45,7 @@ func misfitMutants() []unitMutant {
 			"../proxy/TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches", "a command as an argument:"},
 		{"the notes of a search are read once", "../proxy/scripts/notes.go", "«last.notes&^noteLeavesDatabase == 0»", "true",
 			"../proxy/TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches", "after a refusal:"},
-		{"a removed pattern is a missing majority", "quorums/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
+		{"a removed pattern is a missing majority", "consensus/lock/engine.go", "Dispute(&c); «text != \"\"» {", "false",
 			"TestFirstCommandOnARemovedPatternGetsTheReason", "NOQUORUM"},
 	}
 }

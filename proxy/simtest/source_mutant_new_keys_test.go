@@ -3,7 +3,7 @@ package simtest
 // newKeyMutants break the rules for the keys of a new pattern without a fleet, and for the numbers on a server that moves in.
 func newKeyMutants() []unitMutant {
 	const (
-		voting    = "quorums/voting/newkeys.go"
+		voting    = "consensus/voting/newkeys.go"
 		quorums   = "quorums/newkeys.go"
 		newcomers = "pools/newcomers.go"
 		lookup    = "quorums/counters_lookup.go"
@@ -22,11 +22,11 @@ func newKeyMutants() []unitMutant {
 		{"new keys: a minority stops them for good", voting, "«q.count(hasOwn) >= q.majority()» {", "false", removal, "want +OK"},
 		{"new keys: a start does not wait for a slow quorum", quorums, "Background(), «usableLimit»)", "time.Second/10", slow, "want -LOCKSET"},
 		{"new keys: a slow quorum counts as dead", voting, "&& «examined >= min(alive, q.majority())»", "true", slow, "want -LOCKSET"},
-		{"new keys: an initialisation stores no terms", "quorums/voting/init.go", "10), «f.Terms»))", `""`,
+		{"new keys: an initialisation stores no terms", "consensus/voting/init.go", "10), «f.Terms»))", `""`,
 			here + "TestSidecarReadsThePatternsOfAQuorumThatNobodyHasUsed", "want -LOCKSET"},
-		{"new keys: a new proxy does not wait", "quorums/voting/change.go", "10), «c.former()», ", `""`, waits, "want -LOCKSET this key is new"},
-		{"new keys: a running proxy does not wait", "quorums/voting/stored.go", "if «wasOther» {", "false",
-			"quorums/lock/TestChangeOnlyCostsTheKeysThatItConcerns", "while the others read it:"},
+		{"new keys: a new proxy does not wait", "consensus/voting/change.go", "10), «c.former()», ", `""`, waits, "want -LOCKSET this key is new"},
+		{"new keys: a running proxy does not wait", "consensus/voting/stored.go", "if «wasOther» {", "false",
+			"consensus/lock/TestChangeOnlyCostsTheKeysThatItConcerns", "while the others read it:"},
 		{"new keys: all keys wait", voting, "return «!keeps(key)» }", "true", waits, "LOCKSET this key is new"},
 		{"new keys: an early search ends the lookups of locks", "quorums/ordinary.go", "&& «news.wereReadAt(began)»;", "true", found, "a client may hold"},
 		{"new keys: an early search settles counters", search, "|| «!wereRead»", "false", found, "has not adopted"},

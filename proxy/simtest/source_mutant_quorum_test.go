@@ -3,24 +3,24 @@ package simtest
 // quorumMutants break the rules by which locks and counters outlast reboots, slow servers and changes.
 func quorumMutants() []unitMutant {
 	const (
-		acquire = "quorums/lock/acquire.go"
-		extend  = "quorums/lock/extend.go"
-		regain  = "quorums/lock/regain.go"
-		call    = "quorums/voting/call.go"
-		change  = "quorums/voting/change.go"
-		check   = "quorums/voting/change_check.go"
-		prepare = "quorums/voting/change_plan.go"
-		seats   = "quorums/voting/seats.go"
-		stored  = "quorums/voting/stored.go"
-		repairs = "quorums/voting/superseded.go"
-		longer  = "quorums/voting/longer_ttl.go"
-		rules   = "quorums/terms/terms.go"
+		acquire = "consensus/lock/acquire.go"
+		extend  = "consensus/lock/extend.go"
+		regain  = "consensus/lock/regain.go"
+		call    = "consensus/voting/call.go"
+		change  = "consensus/voting/change.go"
+		check   = "consensus/voting/change_check.go"
+		prepare = "consensus/voting/change_plan.go"
+		seats   = "consensus/voting/seats.go"
+		stored  = "consensus/voting/stored.go"
+		repairs = "consensus/voting/superseded.go"
+		longer  = "consensus/voting/longer_ttl.go"
+		rules   = "consensus/terms/terms.go"
 
-		outlasts = "quorums/lock/TestQuarantineOutlastsTheLongerLocksOfOtherProxies"
-		goesOn   = "quorums/lock/TestProxyGoesOnWithItsOwnLimitIfTheServersHaveALongerOne"
+		outlasts = "consensus/lock/TestQuarantineOutlastsTheLongerLocksOfOtherProxies"
+		goesOn   = "consensus/lock/TestProxyGoesOnWithItsOwnLimitIfTheServersHaveALongerOne"
 		covers   = "TestClockWatchCoversTheLongerMaxTTL"
 		reboot   = "TestExtendedLockOutlastsARollingReboot"
-		inLock   = "quorums/lock/"
+		inLock   = "consensus/lock/"
 		onlyKeys = inLock + "TestChangeOnlyCostsTheKeysThatItConcerns"
 		replaced = inLock + "TestReplacedServerIsNeverCountedAgain"
 		twoEras  = inLock + "TestVotesOfTwoErasAreNotCounted"
@@ -36,7 +36,7 @@ func quorumMutants() []unitMutant {
 		{"a late copy stays", regain, "case «e.isReleased(r.Keys, r.Token)»:", "false", "TestLateCopyIsRemoved", "the servers have"},
 		{"a label needs no second read", regain, "found[key] = «v.fenceState(key, r.Token)»;",
 			"fenceState{grant: g.companions[(server+1)%3][key].grant}", "TestLateCopyGetsNeitherGrantNorNumber", "like the released lock"},
-		{"the number of a minority is copied", "quorums/lock/fence.go", "«numbers[id] >= majority» {", "true",
+		{"the number of a minority is copied", "consensus/lock/fence.go", "«numbers[id] >= majority» {", "true",
 			"TestNumberOfAMinorityIsNotCopied", "without a number"},
 		{"a copy is younger than its lock", regain, `if «c.grant != ""» &&`, "false", "TestCopyDoesNotEvadeMaxHold", "which is younger"},
 		{"a new vote hides an extension", acquire, "; «before == 0» ||", "true", reboot, "is not extended"},
@@ -46,15 +46,15 @@ func quorumMutants() []unitMutant {
 			"TestExtensionTurnsToAServerThatHasJustReturned", "while C returns"},
 		{"a new proxy's extension does without a slow server", extend, "&& «x.e.isStarting()»:", "false",
 			"TestExtensionOfANewProxyWaitsForTheSlowServerThatHasTheLock", "only examined"},
-		{"a server votes although it has dropped writes", "quorums/voting/examine.go", "if «f.hasDroppedWrites» {", "false",
+		{"a server votes although it has dropped writes", "consensus/voting/examine.go", "if «f.hasDroppedWrites» {", "false",
 			"TestServerThatHasDroppedWritesFromItsFileWaitsForTheirLocks", "is barred because"},
 
 		// A slow quorum is only slow.
 		{"split votes wait for a hanging server", acquire, "if «t.isLimited» ||", "true", "TestSplitVotesDoNotWaitForAHangingServer", "takes"},
-		{"a slow server counts as hanging", "quorums/voting/set.go", "«2*s.replyTime»", "0", inLock + "TestSplitVotesWaitForASlowServer", "want"},
-		{"a round waits for a hanging server", "quorums/counter/round.go", "if «r.isLimited» {", "true",
+		{"a slow server counts as hanging", "consensus/voting/set.go", "«2*s.replyTime»", "0", inLock + "TestSplitVotesWaitForASlowServer", "want"},
+		{"a round waits for a hanging server", "consensus/counter/round.go", "if «r.isLimited» {", "true",
 			inLock + "TestCountersDoNotWaitForAHangingServer", "takes"},
-		{"a refused proposer takes slow servers for fast ones", "quorums/counter/rivals.go", "«cmp.Or(e.thrifty.first[accepting], initialAverage)»", "cmp.Or(time.Duration(0))",
+		{"a refused proposer takes slow servers for fast ones", "consensus/counter/rivals.go", "«cmp.Or(e.thrifty.first[accepting], initialAverage)»", "cmp.Or(time.Duration(0))",
 			"TestManySidecarsShareACounter", "for each round trip"},
 
 		// A change only costs the keys that it concerns.
@@ -65,9 +65,9 @@ func quorumMutants() []unitMutant {
 		{"nobody stores the terms", stored, "if «found.terms != q.Terms» ||", "false", onlyKeys, "before the change:"},
 		{"any proxy repairs", seats, "&& «s.agrees()» &&", `s.whyBarred(Register) == ""`,
 			inLock + "TestOnlyAProxyWithTheSettingsOfTheMajorityRepairs", "has repaired the server"},
-		{"a repair outlasts a change", "quorums/voting/repair.go", "r.turns) || «!q.isVacated(s.index)»:", "false",
+		{"a repair outlasts a change", "consensus/voting/repair.go", "r.turns) || «!q.isVacated(s.index)»:", "false",
 			inLock + "TestRepairEndsIfTheSettingsChangeMeanwhile", "has got the old settings"},
-		{"any proxy initialises", "quorums/voting/examine.go", "«!q.isOutvoted()»", "true",
+		{"any proxy initialises", "consensus/voting/examine.go", "«!q.isOutvoted()»", "true",
 			inLock + "TestOutvotedProxyInitialisesNoServer", "has got the old settings"},
 		{"a shorter max_ttl needs no pause", change, "if «c.From.LockLife > c.To.LockLife» &&", "false",
 			inLock + "TestShorterMaxTTLWaitsForTheLongerLocks", "the rival:"},
@@ -77,7 +77,7 @@ func quorumMutants() []unitMutant {
 		// A proxy goes on if the servers have a longer max_ttl.
 		{"a shorter max_ttl of the servers is no difference", rules, "&& «stored.MaxTTL > own.MaxTTL» {", "true", goesOn, "a longer limit than the servers:"},
 		{"a longer max_ttl needs no persistence", rules, "if «t.Persistent» &&", "true", inLock + "TestLongerMaxTTLIsADifferenceWithoutPersistence", "the old file:"},
-		{"a quarantine only covers the proxy's own locks", "quorums/voting/set.go", "}\n\treturn «q.bound.life»", "Quarantine(q.MaxTTL, q.Drift)",
+		{"a quarantine only covers the proxy's own locks", "consensus/voting/set.go", "}\n\treturn «q.bound.life»", "Quarantine(q.MaxTTL, q.Drift)",
 			outlasts, "a rival after it has read the change:"},
 		{"an earlier quarantine stays short", longer, `if «s.loss.reason != ""» {`, "false", outlasts, "a rival before it has read the change:"},
 		{"a quarantine that has ended stays so", longer, "s.quarantine(«now-s.loss.at», s.loss.reason)", "now - min(s.loss.at, s.quarantineEnd)",
@@ -88,7 +88,7 @@ func quorumMutants() []unitMutant {
 		{"a proxy with a shorter max_ttl repairs", stored, "return «s.differs != nil» || s.identity.Nodes", "s.differs != nil && !s.isOnlyLonger",
 			inLock + "TestProxyWithAShorterMaxTTLRepairsNoServer", "has repaired the server"},
 
-		{"ballots are compared in the server's language", "quorums/counter/scripts.go", `"counter accept", voting.Register, «voting.LuaAbove»`,
+		{"ballots are compared in the server's language", "consensus/counter/scripts.go", `"counter accept", voting.Register, «voting.LuaAbove»`,
 			`"local function above(a, b) return a > b end"`, "TestScriptsIgnoreTheLanguageOfTheServer", "counter accept"},
 
 		// A repair supersedes the earlier server of its seat.
@@ -101,7 +101,7 @@ func quorumMutants() []unitMutant {
 			inLock + "TestRepairBeginsAnewAfterAnotherServerHadTheSeat", "A and D:"},
 		{"nobody spreads the repair of an earlier release", repairs, "; «!known.covers(s.q.repairs)» {", "known == nil",
 			inLock + "TestRepairByAnEarlierReleaseCounts", "A and D:"},
-		{"a repaired server forgets the other repairs", "quorums/voting/repair.go", "«q.repairs.String()»", `""`,
+		{"a repaired server forgets the other repairs", "consensus/voting/repair.go", "«q.repairs.String()»", `""`,
 			inLock + "TestRepairedServerKnowsOfEarlierRepairs", "A and C:"},
 		{"a change counts a superseded server", check, "«slices.ContainsFunc(servers, s.IsSuperseded)»", "false",
 			"cli/TestCheckAndChangeDoNotCountASupersededServer", "another server is replaced:"},
@@ -112,13 +112,13 @@ func quorumMutants() []unitMutant {
 		{"a replaced server counts", seats, "case «s.seats.turns.at(s.index) >= q.seats.turns.at(s.index)»:", "true", replaced, "A and C:"},
 		{"a server counts if it is listed again", seats, "case «isBehind && !q.initialisesItself()»:", "false", replaced, "listed again:"},
 		{"votes of two eras count", call, "case «era != 0 && era != s.q.era»:", "false", twoEras, "A and C:"},
-		{"a round of a counter has no era", "quorums/counter/round.go", "Era: «r.era»}", "0", inLock + "TestReadOfACounterStaysInItsEra", "A and C:"},
-		{"a list that is changed back restores the identity", "quorums/voting/identity.go", `nodes, «i.origin()+"."+strconv.Itoa(changes+1)»`,
+		{"a round of a counter has no era", "consensus/counter/round.go", "Era: «r.era»}", "0", inLock + "TestReadOfACounterStaysInItsEra", "A and C:"},
+		{"a list that is changed back restores the identity", "consensus/voting/identity.go", `nodes, «i.origin()+"."+strconv.Itoa(changes+1)»`,
 			"i.origin()", twoEras, "A and C:"},
 		{"an acquisition fails in a new era", acquire, "case «t.era != t.e.servers.Era()»:", "false", replaced, "the old file, at once:"},
-		{"an extension fails in a new era", "quorums/lock/engine.go", "&& «era != e.servers.Era()» {", "false",
+		{"an extension fails in a new era", "consensus/lock/engine.go", "&& «era != e.servers.Era()» {", "false",
 			"TestHeldLockOutlastsTheNewsOfAReplacedServer", "RINGMAIN.EXTEND"},
-		{"a read fails in a new era", "quorums/lock/query.go", "case «era != e.servers.Era()»:", "false",
+		{"a read fails in a new era", "consensus/lock/query.go", "case «era != e.servers.Era()»:", "false",
 			"TestHeldLockOutlastsTheNewsOfAReplacedServer", "GET"},
 		{"a minority vacates a seat", seats, "return «knowing >= q.majority()»", "knowing > 0",
 			inLock + "TestNewServerWaitsUntilAMajorityKnowsItsTurn", "too early"},

@@ -4,11 +4,11 @@ package simtest
 // which a test compares with the scripts.
 func rivalMutants() []unitMutant {
 	const (
-		rivals = "quorums/counter/rivals.go"
-		round  = "quorums/counter/round.go"
+		rivals = "consensus/counter/rivals.go"
+		round  = "consensus/counter/round.go"
 		model  = "testkit/registers/registers.go"
 
-		inCounter = "quorums/counter/"
+		inCounter = "consensus/counter/"
 		inTurns   = "TestProxiesInTurnsTakeTwoRoundTrips"
 		many      = "TestManySidecarsShareACounter"
 		far       = "TestFarProxyGetsItsTurnBesideABusyNearOne"
@@ -22,15 +22,15 @@ func rivalMutants() []unitMutant {
 	return []unitMutant{
 		{"rivals: a lost reservation is tried first", rivals, "return «!p.rivals.isContested()» &&", "true", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
 		{"rivals: an old reservation is risked", rivals, "!(«isOld» &&", "false", "TestMoreSidecarsThanAStateListsGetNoErrors", "commands fail"},
-		{"rivals: a register stays shared", "quorums/counter/state.go", "«s.version-s.batches[len(s.batches)-proposers].version < latest»", "true", inTurns, trips},
+		{"rivals: a register stays shared", "consensus/counter/state.go", "«s.version-s.batches[len(s.batches)-proposers].version < latest»", "true", inTurns, trips},
 		{"rivals: a refusal proves that nothing was accepted", round, "r.yes+«r.no»+r.unknown", "0", "TestRefusedRepetitionCountsOnce", "the replies are"},
 		{"rivals: a reservation is never trusted again", rivals, "«max(v.distrust-1, 0)»", "v.distrust", inTurns, "after the others have stopped"},
 		{"rivals: an earlier process is a rival", rivals, "&& «!isFirst»", "true", "TestRestartedProxyHasNoRivals", trips},
-		{"rivals: a server keeps its open promise", "quorums/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
+		{"rivals: a server keeps its open promise", "consensus/counter/thrifty.go", "|| «p.rivals.isContested()»)", "false", "TestProxiesInTurnsDoNotNoticeADeadServer", trips},
 		{"rivals: a refusal asks the third server", round, "if «r.no >= r.p.e.majority || r.awaitsRefusals()» {", "false", "TestRefusingMajorityEndsTheRound", "requests"},
 		{"rivals: a finished rival costs a pause", rivals, "&& «r.isLostToOneRival()» {", "false", "TestRefusingMajorityEndsTheRound", trips},
 		{"rivals: an unused promise is not released", rivals, "if «!ok» {", "true", "TestUnchangedTextIsReadWithoutWrites", "is not replaced"},
-		{"rivals: an unused promise is never reserved", "quorums/counter/proposer.go", "if «p.rivals.isContested()» {", "true", unused, "without a rival"},
+		{"rivals: an unused promise is never reserved", "consensus/counter/proposer.go", "if «p.rivals.isContested()» {", "true", unused, "without a rival"},
 		{"rivals: a reservation is open", model, "«promise != following(accepted, accepted)» &&", "true", inCounter + inTurns, trips},
 		{"rivals: nobody's promise is open", model, "«promise[17:] != noBallot[17:]»", "true", inCounter + unused, trips},
 		{"rivals: open promises are replaced", model, "if «isOpen» &&", "false", inCounter + many, inCrowd},
@@ -46,9 +46,9 @@ func rivalMutants() []unitMutant {
 		{"rivals: old proxies starve a new one", rivals, "if «v.isWaiting» && now", "false", "TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns", "commands fail"},
 		{"rivals: all count as old proxies", rivals, "«highest.n-v.firstBallot >= leapsOfOldProxies*ballotLeap»", "true", many, inCrowd},
 		{"rivals: a released promise counts as displaced", rivals, "&& «!v.replaceable.less(v.holder)» {", "true", unused, "displaced"},
-		{"rivals: a reply leaves an earlier attempt in place", "quorums/counter/proposer.go", "&& «p.attempt.less(p.last)» &&", "true",
+		{"rivals: a reply leaves an earlier attempt in place", "consensus/counter/proposer.go", "&& «p.attempt.less(p.last)» &&", "true",
 			"TestReplyWithoutEffectOutlastsAnEarlierAttempt", `got [":0" ":8"]`},
-		{"rivals: a wait outlasts its round", "quorums/counter/proposer.go", "|| «p.rivals.isWaiting» {", "false", "TestRefusedRoundWithoutCommandsIsNoLongWait", "costs"},
+		{"rivals: a wait outlasts its round", "consensus/counter/proposer.go", "|| «p.rivals.isWaiting» {", "false", "TestRefusedRoundWithoutCommandsIsNoLongWait", "costs"},
 		{"rivals: a read renews a reservation", rivals, "-«p.reservedAt» >", "p.batchWait.roundEnded.Monotonic", "TestMoreSidecarsThanAStateListsGetNoErrors", "commands fail"},
 		{"rivals: one refusal ends the round", round, "&& «!r.awaitsRefusals()»:", "true", far, "far proxy"},
 		{"rivals: a far one does not leap", round, "if «r.outbid > 0» {", "false", far, "far proxy"},
@@ -56,7 +56,7 @@ func rivalMutants() []unitMutant {
 		{"rivals: an outbid promise still counts", round, "r.outbid+r.yes, «0»,", "r.yes", different, trips},
 		{"rivals: a ballot is raised into the next epoch", model, "if «(n+1)>>48 != n>>48» {", "false", inCounter + "TestBallotIsNeverRaisedIntoTheNextEpoch", "has"},
 
-		{"each counter has its own request", round, "IsLarge: «r.p.hasText»,", "true", "quorums/lock/TestCountersOfOneIterationShareARequest", "no batch"},
-		{"texts share a request", "quorums/voting/call.go", "&& «!c.IsLarge» &&", "true", "quorums/lock/TestTextsShareNoRequest", "batches"},
+		{"each counter has its own request", round, "IsLarge: «r.p.hasText»,", "true", "consensus/lock/TestCountersOfOneIterationShareARequest", "no batch"},
+		{"texts share a request", "consensus/voting/call.go", "&& «!c.IsLarge» &&", "true", "consensus/lock/TestTextsShareNoRequest", "batches"},
 	}
 }

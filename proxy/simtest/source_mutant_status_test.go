@@ -28,8 +28,8 @@ func statusMutants() []unitMutant {
 		{"one empty server makes a quorum new", quorums, "return len(empty) >= «q.Majority» &&", "1", told, "one empty server: "},
 		{"a proxy forgets that its quorum was used", quorums, "return «q.Initialised» ||", "false", wiped, "seen by the proxy: "},
 		{"a fleet forgets that its quorum was used", quorums, "return «p.Initialised» &&", "false", wiped, "seen by the fleet: "},
-		{"a refusal needs a client", "quorums/voting/limits.go", "; «u.mayRefuse» ||", "false", "TestRefusalIsKnownWithoutAClient", "while it refuses"},
-		{"distance is slowness", "quorums/voting/lag.go", "took-«w.distance()»", "0", "TestOnlyALastingDelayIsSlow", "far away: "},
+		{"a refusal needs a client", "consensus/voting/limits.go", "; «u.mayRefuse» ||", "false", "TestRefusalIsKnownWithoutAClient", "while it refuses"},
+		{"distance is slowness", "consensus/voting/lag.go", "took-«w.distance()»", "0", "TestOnlyALastingDelayIsSlow", "far away: "},
 		{"other settings count as dead servers", quorums, "case «causes[voting.OtherConfig] > spare»:", "false", told, "other settings: "},
 		{"an empty quorum may replace the store", "admin/findings/fleet.go", `«f.Store == "quorum"» { //`, "false", told, "store on a quorum: "},
 	}

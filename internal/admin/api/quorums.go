@@ -1,7 +1,7 @@
 package api
 
 import (
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // QuorumStats has the state of a quorum, and the statistics of its locks and counters.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 func TestAdviceOnTheChartsQuorumLeadsToTheKeeperOrTheSnippet(t *testing.T) {

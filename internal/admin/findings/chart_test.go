@@ -10,8 +10,8 @@ import (
 
 	"ringmain/docs"
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

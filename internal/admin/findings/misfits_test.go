@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/misfit"
+	"ringmain/internal/consensus/misfit"
 )
 
 // refused adds count refusals, the first and the last of them so long ago.

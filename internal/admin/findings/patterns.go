@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/wording"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )

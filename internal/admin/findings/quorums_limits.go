@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 func TestQuorumThatNeedsItsInitialisationComesBeforeThePools(t *testing.T) {

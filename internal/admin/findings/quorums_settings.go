@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/wording"
 )
 

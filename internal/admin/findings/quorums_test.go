@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // withVoters adds a quorum of three with a max_keys of 100, and edits its first n servers.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/metric"
-	"ringmain/internal/quorums/misfit"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

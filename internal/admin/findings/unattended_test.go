@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

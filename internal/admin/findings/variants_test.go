@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
 	"ringmain/internal/pools/move"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/state/traits"

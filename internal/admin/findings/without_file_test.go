@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/quorums/misfit"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/misfit"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

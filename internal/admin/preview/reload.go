@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // atRestart is an effect of all changes that need a restart.

@@ -9,8 +9,8 @@ import (
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/quorums/voting"
 )
 
 // checkHarm returns an error if a valid folder would lock clients or proxies out, or put data at risk. It names all causes at once,

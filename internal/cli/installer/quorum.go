@@ -11,9 +11,9 @@ import (
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/terms"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/terms"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/redisconn"
 )
 

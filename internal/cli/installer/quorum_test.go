@@ -12,9 +12,9 @@ import (
 
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/voting"
 	"ringmain/internal/quorums"
-	"ringmain/internal/quorums/counter"
-	"ringmain/internal/quorums/voting"
 	"ringmain/internal/testkit/redistest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/quorums/voting"
+	"ringmain/internal/consensus/voting"
 )
 
 // These repeat the stored format and the replies of package counter, whose tests import this one.

@@ -67,7 +67,7 @@ var areas = map[string]area{
 	},
 	"quorums": {
 		topics: "quorum locks counters reload_moves reload_patterns",
-		paths:  "internal/quorums/",
+		paths:  "internal/quorums/ internal/consensus/",
 	},
 	"reloads": {
 		topics: "reload settings signals takeover watch_config announce",
