@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/aof"
 	"ringmain/internal/serverinfo"
 )
 

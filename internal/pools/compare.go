@@ -9,8 +9,8 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/replio"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/replication/replio"
 	"ringmain/internal/state"
 	"ringmain/internal/state/traits"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/aof"
+	"ringmain/internal/replication/aof"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

@@ -15,7 +15,6 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/embedded"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/aof"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/move"
@@ -25,6 +24,7 @@ import (
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/aof"
 	"ringmain/internal/state"
 )
 

@@ -106,19 +106,19 @@ func TestLinkThatIsBusyWithACopyStays(t *testing.T) {
 }
 
 func linkMutants() []sourceMutant {
-	const link = "pools/replset/link.go"
+	const link = "replication/replset/link.go"
 	return []sourceMutant{
 		{"a dead link stays", link, "case «stalled >= patience»:", "false", deadStream.run, errNoProgress},
 		{"an idle stream hides a dead link", link, "if «primary.Followers < len(n.record.Awaited())» &&", "false", deadIdleStream.run, errNoProgress},
-		{"a dead handshake goes on", "pools/replio/link.go", "if «from == to» {", "false", deadHandshake.run, errNoProgress},
+		{"a dead handshake goes on", "replication/replio/link.go", "if «from == to» {", "false", deadHandshake.run, errNoProgress},
 		{"a late fork counts as a dead link", link, "case «primary.Saving > 0» &&", "false", lateCopy.run, errNoProgress},
 	}
 }
 
 func linkUnitMutants() []unitMutant {
 	const (
-		link     = "pools/replset/link.go"
-		upstream = "pools/replio/upstream.go"
+		link     = "replication/replset/link.go"
+		upstream = "replication/replio/upstream.go"
 		busy     = "TestBusyLinkIsNotReplaced"
 		dead     = "TestSilentLinkIsReplacedAfterAWaitThatFitsItsCost"
 		cut      = "TestLinkOutlastsACutUnderLoadUnlessWritesAreRefused"
@@ -137,7 +137,7 @@ func linkUnitMutants() []unitMutant {
 		{"a cut under load costs a full copy", link, "&& «l.writes.exceeds(room, backlogTime)»:", "room < 0", cut, "min_copies 1"},
 		{"refused writes wait for a cut to heal", link, "&& «!e.record.RefusesWrites()» &&", "true", cut, "min_copies 3"},
 		{"replacements do not back off", link, "l.patience(e) << «min(l.doublings, maxDoublings)»", "0", dead, "a stream"},
-		{"a dead link counts as missing echoes", "pools/replset/faults.go", "&& «e.stalledFor < missTime»", "true",
+		{"a dead link counts as missing echoes", "replication/replset/faults.go", "&& «e.stalledFor < missTime»", "true",
 			"TestReplicaWithADeadLinkIsDroppedWithoutAPause", "echoes_missing"},
 		{"loopback has no substitute", upstream, "if «!isRemote» || !isOnLoopback", "true", tried, "the machine's own name"},
 		{"a remote replica is told localhost", upstream, "if «isLoopbackEverywhere(name)» &&", "false", tried, "localhost"},

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/replio"
+	"ringmain/internal/replication/replio"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/resp"

@@ -17,7 +17,7 @@ func slownessMutants() []sourceMutant {
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
 		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» &&", "false",
 			frozenMachineScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen replica", "pools/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
+		{"a new coordinator waits once more for a frozen replica", "replication/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
 		{"a new coordinator gives up a primary that only stalls", "pools/fleet/coordinate.go", "&& «w.hasMissed(s.Address, overdueRounds)» {", "true",
 			stallInTakeoverScene.run, errStalled},
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},

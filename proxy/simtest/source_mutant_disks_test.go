@@ -3,8 +3,8 @@ package simtest
 // diskAndClockMutants leave a file that does not load, fill a disk again and again, or misjudge a restart loop or a clock.
 func diskAndClockMutants() []unitMutant {
 	const (
-		file     = "pools/aof/file.go"
-		watch    = "pools/aof/watch.go"
+		file     = "replication/aof/file.go"
+		watch    = "replication/aof/watch.go"
 		loads    = "pools/last_probe_loads.go"
 		outlasts = "TestFailedWriteAndItsCureOutlastAllProxies"
 		later    = "TestOnlyARewriteAfterTheFailureCounts"
@@ -36,9 +36,9 @@ func diskAndClockMutants() []unitMutant {
 		{"only the coordinator asks for a rewrite", file, "return «!f.wasTried» &&", "false",
 			"TestMemberAsksOnceIfTheCoordinatorDoesNot", "finds no note: "},
 		{"servers of a machine rewrite together", watch, "&& «w.takeTurn(l)» {", "true", "TestServersOfAMachineRewriteInTurn", "its neighbour rewrites: "},
-		{"a planned failover ignores a rewrite", "pools/replset/first_file.go", "«slices.Contains(n.view.NeedRewrite, address)»", "false",
+		{"a planned failover ignores a rewrite", "replication/replset/first_file.go", "«slices.Contains(n.view.NeedRewrite, address)»", "false",
 			planned, "a planned failover:"},
-		{"a failover prefers a doubtful file", "pools/replset/candidates.go", "«slices.Contains(needRewrite, s.Address)»", "false",
+		{"a failover prefers a doubtful file", "replication/replset/candidates.go", "«slices.Contains(needRewrite, s.Address)»", "false",
 			planned, "a failover with a choice:"},
 		{"a move switches before a rewrite", "pools/topology/securing_copies.go", "&& «d.NeedsRewrite()» {", "false",
 			"TestSwitchWaitsForARewriteAfterAFailedWrite", "before the rewrite"},

@@ -62,18 +62,18 @@ func (s failoverScene) runInAFleet(seed uint64, trace io.Writer) error {
 
 func sourceMutants() []sourceMutant {
 	const (
-		attach    = "pools/replset/attach.go"
-		ballot    = "pools/replset/ballot.go"
-		disk      = "pools/replset/disk.go"
-		faults    = "pools/replset/faults.go"
-		history   = "pools/replset/history.go"
+		attach    = "replication/replset/attach.go"
+		ballot    = "replication/replset/ballot.go"
+		disk      = "replication/replset/disk.go"
+		faults    = "replication/replset/faults.go"
+		history   = "replication/replset/history.go"
 		progress  = "state/progress.go"
 		voters    = "pools/coordination/voters.go"
 		standIns  = "pools/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
 	return slices.Concat(leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
-		{"a late reply takes its step", "pools/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
+		{"a late reply takes its step", "replication/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
 		{"keys are copied before the replicas know of the move", "pools/topology/copy.go", "«c.awaitAllReplicas»()",
@@ -91,7 +91,7 @@ func sourceMutants() []sourceMutant {
 		{"a file from before a promotion is enough", ballot, "return «wasPrimary» ||", "false", lostPromotionScene.run, errLostWrite},
 		{"a file from before a promotion is enough", ballot, "case «wasDropped»:", "false", nil, nil},
 		{"at a tie, the first server leads", ballot, "if «former != nil && !best.isAhead(former)» {", "false", tieScene.run, errNeedlessChange},
-		{"a restart keeps the term", "pools/replset/term.go", "n.use(«r»)\n\tif before != nil {",
+		{"a restart keeps the term", "replication/replset/term.go", "n.use(«r»)\n\tif before != nil {",
 			"func() *state.Replication { kept := *r; kept.Term = cmp.Or(before, r).Term; return &kept }()", tieScene.run, errSameTerm},
 		{"a replica that may have skipped wins by its counter", ballot, "«isWhole» && !entry.New", "true", runSkipperAhead, errLostWrite},
 		{"a former primary never wins by its counter", ballot, "|| «s.hasWrittenItsData()» ||", "false", lostPromotionScene.run, errLostWrite},
@@ -106,7 +106,7 @@ func sourceMutants() []sourceMutant {
 		{"old failovers leave no proof", history, "«past.HasPassedOn(s.line(), own.Term)»", "false", dumpFromManyFailoversAgo.run, errNoProgress},
 		{"a write is acknowledged although the raise has failed", "backend/passage.go", "|| «needsRaise» && echo.raised", "false",
 			refusedRaiseScene.run, errUncounted},
-		{"the counter counts before all proxies raise it", "pools/replset/counter.go", "state.CountRaised && «n.isEffective()»:", "true",
+		{"the counter counts before all proxies raise it", "replication/replset/counter.go", "state.CountRaised && «n.isEffective()»:", "true",
 			unseenFormatScene.run, errUncounted},
 
 		{"only whole nodes make a majority", voters, "\tif «p.Voters == \"\"» {", "true", deadMachineScene.run, errStalled},
@@ -139,7 +139,7 @@ func sourceMutants() []sourceMutant {
 		{"a script excuses as much as any slow command", "backend/slow.go", "&& «limit > 0»:", "false", shortScriptScene.run, errStalled},
 		{"a script excuses nothing", "backend/slow.go", "«min(limit, longest)»", "0", longScriptScene.run, errNeedlessChange},
 
-		{"a forced failover needs the primary", "pools/replset/orders.go", "«!o.primaryFault.IsZero()»", "false", lastResortScene.run, errRefused},
+		{"a forced failover needs the primary", "replication/replset/orders.go", "«!o.primaryFault.IsZero()»", "false", lastResortScene.run, errRefused},
 		{"the plan of a former fleet hides the advice", "pools/coordination/start.go", "&& «known.Fleet != p.Fleet»:", "false",
 			emptiedInATakeover.runInAFleet, errNoProgress},
 		{"a marker without the latest replica replaces the plan", "pools/topology/resume.go", "if «keepsNodes» &&", "false",

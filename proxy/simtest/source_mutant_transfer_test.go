@@ -6,7 +6,7 @@ func transferMutants() []unitMutant {
 		transfer = "backend/transfer.go"
 		progress = "TestUploadThatMakesProgressIsNotLate"
 		stops    = "TestUploadThatStopsFailsAsSoonAsAnyWrite"
-		replset  = "pools/replset/transfer.go"
+		replset  = "replication/replset/transfer.go"
 		needed   = "TestReceivingReplicaOnlyStaysIfMinCopiesNeedsIt"
 		receipt  = "backend/receipt.go"
 		bounded  = "TestWaitForAReceivingReplicaIsBounded"
@@ -31,7 +31,7 @@ func transferMutants() []unitMutant {
 		{"clients wait for a replica that is not needed", replset, "«copies < n.record.MinCopies»", "copies > 0", needed, "one copy is enough"},
 		{"a replica that is behind makes another needless", replset, "«w.since.IsZero()» ||", "true", needed, "both are receiving"},
 		{"a replica saves up time", replset, "«e.behindFor», maxExcuse)", "maxExcuse", "TestNeededReplicaIsDroppedWhenItsTransferStops", "the drop comes"},
-		{"a transfer counts as missing echoes", "pools/replset/faults.go", "«e.excused > joinLag»:", "false", needed, "it is needed"},
+		{"a transfer counts as missing echoes", "replication/replset/faults.go", "«e.excused > joinLag»:", "false", needed, "it is needed"},
 		{"a held reply gets no time for a transfer", receipt, "if «l.g.MinCopies > 1» &&", "false",
 			"TestReplyWaitsForANeededReplicaThatIsReceiving", "is given up"},
 		{"a transfer holds a reply without bound", receipt, "p.heldFor(now)), «maxExcuse»)", "time.Hour", bounded, "it never ends"},

@@ -32,17 +32,17 @@ func (m unitMutant) folder() string {
 
 func unitMutants() []unitMutant {
 	const (
-		attach      = "pools/replset/attach.go"
+		attach      = "replication/replset/attach.go"
 		consent     = "pools/consent.go"
-		faults      = "pools/replset/faults.go"
-		firstFile   = "pools/replset/first_file.go"
+		faults      = "replication/replset/faults.go"
+		firstFile   = "replication/replset/first_file.go"
 		link        = "pools/move/link.go"
-		modules     = "pools/replio/modules.go"
-		refusals    = "pools/replset/refusals.go"
+		modules     = "replication/replio/modules.go"
+		refusals    = "replication/replset/refusals.go"
 		securing    = "pools/topology/securing.go"
 		setReplicas = "pools/topology/set_replicas.go"
 		lastProbe   = "pools/last_probe.go"
-		waits       = "pools/replset/waits.go"
+		waits       = "replication/replset/waits.go"
 	)
 	return slices.Concat(transferMutants(), paceUnitMutants(), strangerUnitMutants(), patternMutants(), adoptionMutants(), newKeyMutants(), databaseUnitMutants(), absenceUnitMutants(), waitUnitMutants(), cacheErrorMutants(), forgetUnitMutants(), initMutants(), installerMutants(), keeperMutants(), lockScriptMutants(), lackingMutants(), misfitMutants(), plainTransactionMutants(), standbyUnitMutants(), statusMutants(), linkUnitMutants(), routeMutants(), quorumMutants(), rivalMutants(), lockBatchMutants(), lockPadMutants(), counterBackupMutants(), diskAndClockMutants(), wayBackMutants(), memberMutants(), moveInMutants(), machineMutants(), []unitMutant{
 		// A server is only overwritten with proof.

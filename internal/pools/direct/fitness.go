@@ -7,9 +7,9 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/pools/replio"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replio"
 	"ringmain/internal/state/advice"
 )
 

@@ -3,8 +3,8 @@ package rerouting
 import (
 	"crypto/rand"
 
-	"ringmain/internal/pools/replio"
 	"ringmain/internal/pools/topology"
+	"ringmain/internal/replication/replio"
 	"ringmain/proxy/settings"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

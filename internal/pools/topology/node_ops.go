@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

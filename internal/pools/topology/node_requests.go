@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/state/traits"

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/replio"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replio"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

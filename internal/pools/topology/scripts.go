@@ -1,8 +1,8 @@
 package topology
 
 import (
-	"ringmain/internal/pools/replio"
 	"ringmain/internal/remote/erase"
+	"ringmain/internal/replication/replio"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

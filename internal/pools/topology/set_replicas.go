@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

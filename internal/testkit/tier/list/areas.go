@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",
@@ -75,7 +75,7 @@ var areas = map[string]area{
 	},
 	"replicas": {
 		topics: "replicas rebuild restart failover pause progress slowness",
-		paths:  "internal/pools/replset/ internal/pools/replio/",
+		paths:  "internal/replication/replset/ internal/replication/replio/",
 	},
 	"tools": {
 		paths: "internal/testkit/ lab/bench/",

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

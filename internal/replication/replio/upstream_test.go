@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 )
 
 func TestReplicaFollowsAnIPAddressWhereThatIsKnownToWork(t *testing.T) {

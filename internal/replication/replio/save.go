@@ -4,8 +4,8 @@ import (
 	"errors"
 	"strings"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 )
 
 // saveCopy carries out replset.SaveCopy.

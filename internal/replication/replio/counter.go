@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )

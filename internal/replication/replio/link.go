@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
 )
 

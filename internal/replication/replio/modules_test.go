@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"ringmain/internal/pools/replset"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state/traits"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 	"ringmain/internal/state/traits"
 )

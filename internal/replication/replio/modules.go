@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"
 )

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state/traits"
 )
 

@@ -3,8 +3,8 @@ package replio
 import (
 	"slices"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/resp"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

@@ -3,8 +3,8 @@ package replio
 import (
 	"strings"
 
-	"ringmain/internal/pools/replset"
 	"ringmain/internal/remote"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )
