@@ -44,8 +44,8 @@ var notClientsKeys = map[string]string{
 	"proxy/wait/part.go markByKey":                         "deletes the key that it has just made up",
 
 	"internal/pools/direct/needs.go features":          "tries permissions, on a key of Ringmain or with invalid arguments",
-	"internal/pools/move/survey.go tryCommands":        "tries permissions, on a key of Ringmain",
-	"internal/pools/move/erase.go expectErased":        "names the command in errors",
+	"internal/move/survey.go tryCommands":              "tries permissions, on a key of Ringmain",
+	"internal/move/erase.go expectErased":              "names the command in errors",
 	"internal/state/record/record.go Begin":            "replaces a record",
 	"internal/pools/topology/scripts.go Scripts":       "lists scripts, and runs none",
 	"internal/state/record/record.go Add":              "replaces a record",

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"

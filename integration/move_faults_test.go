@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"

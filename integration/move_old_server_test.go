@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

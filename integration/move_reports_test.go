@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/command"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/tier"
 )
 

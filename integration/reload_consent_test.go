@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/tier"
 )
 

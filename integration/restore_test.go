@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

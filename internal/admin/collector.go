@@ -15,7 +15,7 @@ import (
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // maxScrapes is how many requests for metrics can run at the same time. Further requests get an

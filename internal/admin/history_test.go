@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 func TestHistoryKeepsAnHourWithinItsBound(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // mark is an event in the charts, as a sentence. Unlike an Event, it never names keys or clients, so it needs no token.

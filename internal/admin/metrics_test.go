@@ -21,7 +21,7 @@ import (
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

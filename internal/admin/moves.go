@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // maxRate is the highest rate of a move, as in the configuration.

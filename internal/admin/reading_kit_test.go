@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 func (operator *fakeOperator) Rehome(ctx context.Context, pool string, request api.Rehome) (*move.Strays, error) {

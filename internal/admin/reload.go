@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // config sends the configuration in force.

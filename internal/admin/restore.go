@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // restore handles /api/pools/POOL/restore, which is for ringmain restore. Like that of rehome, its preview needs the token.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 func TestQueryOfRestoreIsChecked(t *testing.T) {

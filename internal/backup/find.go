@@ -14,7 +14,7 @@ import (
 	"time"
 	"unicode"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // Finder turns what the user names into RDB files, and never changes what it reads. Its user must call Close, also after an error.

@@ -18,7 +18,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 const (

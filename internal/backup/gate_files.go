@@ -13,7 +13,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/resp"
 )
 

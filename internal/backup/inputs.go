@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // Input is an RDB file to restore.

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/localserver"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // readerSettings has a password to fill in. The server can only be read, and keeps no histograms, which would count as its keys' memory.

@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/backup/rdb"
 	"ringmain/internal/localserver"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/serverinfo"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"ringmain/internal/localserver"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/resp"
 )

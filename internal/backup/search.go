@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // These are the default names in a server's folder.

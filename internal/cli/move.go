@@ -14,7 +14,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/wording"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/redistest"
 )
 

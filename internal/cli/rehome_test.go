@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 func (f *fakeOperator) Rehome(_ context.Context, pool string, request api.Rehome) (*move.Strays, error) {

@@ -17,8 +17,8 @@ import (
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"
+	"ringmain/internal/move"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/state/advice"
 )
 

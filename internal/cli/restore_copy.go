@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // previewAndCopy checks that the pool can take the keys behind the gate, copies them if --yes is given, and prints the result.

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backup"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/wording"
 )
 

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/sample"
 	"ringmain/internal/state"
 )

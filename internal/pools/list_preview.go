@@ -2,8 +2,8 @@ package pools
 
 import (
 	"ringmain/internal/config"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // EstimatePauses adds the pauses to the result of Forecasts. That takes a moment for each pool whose keys move. If the servers do not

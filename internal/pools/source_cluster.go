@@ -10,8 +10,8 @@ import (
 	"ringmain/health"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/backend"
+	"ringmain/internal/discovery"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/layout"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/discovery"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/discovery"
 	"ringmain/internal/pools/layout"
 )
 

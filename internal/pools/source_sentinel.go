@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/discovery"
 	"ringmain/internal/pools/layout"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/topology"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/state"
 	"ringmain/proxy/scripts"
 )

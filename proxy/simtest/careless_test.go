@@ -14,7 +14,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/tier"
 )
 
@@ -206,8 +206,8 @@ var (
 // distanceMutants mix up the databases of a step.
 func distanceMutants() []sourceMutant {
 	return []sourceMutant{
-		{"a new database is only known to later changes", "pools/move/dirty.go", "range «c.readDatabases(changed.from)» {", "nil", lateDatabase.run, errLostWrite},
-		{"a key is written to the previous database", "pools/move/keys.go", "it.to.enter(«it.database»)", "it.to.database", manyDatabases.run, errLostWrite},
+		{"a new database is only known to later changes", "move/dirty.go", "range «c.readDatabases(changed.from)» {", "nil", lateDatabase.run, errLostWrite},
+		{"a key is written to the previous database", "move/keys.go", "it.to.enter(«it.database»)", "it.to.database", manyDatabases.run, errLostWrite},
 	}
 }
 

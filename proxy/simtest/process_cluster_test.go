@@ -15,7 +15,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/testkit/tier"
 )
 

@@ -59,7 +59,7 @@ func rot13(r rune) rune {
 }
 
 // rewordedFolders has the folders in internal that run pools.
-var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication"}
+var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication", "move", "discovery"}
 
 // keptWords has the paths in internal whose sentences are no messages of this release.
 var keptWords = []string{

@@ -45,7 +45,7 @@ func diskAndClockMutants() []unitMutant {
 		{"one long load is a loop", loads, "&& «runID != l.runID»", "true", loop, "aa-bb: "},
 		{"finished loads are a loop", loads, "if «c.Code == state.AnswersAgain» ||", "false", loop, "aa+-bb+-cc: "},
 		{"a reboot is a start", loads, "isLoop := «l.answered» >=", "l.starts", loop, "aa-??-c: "},
-		{"a restore ignores a fast clock", "pools/move/restore_clocks.go", "return «least»", "0", "TestOnlyACertainDifferenceOfClocksShiftsAKey", "a fast clock:"},
+		{"a restore ignores a fast clock", "move/restore_clocks.go", "return «least»", "0", "TestOnlyACertainDifferenceOfClocksShiftsAKey", "a fast clock:"},
 		{"a slow reply is a wrong clock", "serverinfo/clock.go", "behind := «asked».Sub", "answered", "TestNoDelayCountsAsAWrongClock", "is off by -1m0s"},
 	}
 }

@@ -4,7 +4,7 @@ package simtest
 func moveInMutants() []unitMutant {
 	const limits = "TestLimitsFollowFromWhatAServerRefuses"
 	return []unitMutant{
-		{"a stream ends at a full sequence", "pools/move/streams.go", "case «milliseconds < math.MaxUint64»:", "false",
+		{"a stream ends at a full sequence", "move/streams.go", "case «milliseconds < math.MaxUint64»:", "false",
 			"TestRangeOfAStreamContinuesWithTheNextID", `want "6-0"`},
 		{"clients wait for RESP3", "backend/server_errors.go", "«servererr.LacksProtocol(r.text)»", "false",
 			"TestNobodyWaitsForAServerThatLacksRESP3", `clients get "CLUSTERDOWN`},

@@ -36,7 +36,7 @@ func unitMutants() []unitMutant {
 		consent     = "pools/consent.go"
 		faults      = "replication/replset/faults.go"
 		firstFile   = "replication/replset/first_file.go"
-		link        = "pools/move/link.go"
+		link        = "move/link.go"
 		modules     = "replication/replio/modules.go"
 		refusals    = "replication/replset/refusals.go"
 		securing    = "pools/topology/securing.go"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )

@@ -5,7 +5,7 @@ package api
 import (
 	"context"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

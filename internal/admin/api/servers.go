@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

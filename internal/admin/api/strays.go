@@ -1,6 +1,6 @@
 package api
 
-import "ringmain/internal/pools/move"
+import "ringmain/internal/move"
 
 // MaxSources limits the servers outside of the pool in a call of Operator.Rehome.
 const MaxSources = 255

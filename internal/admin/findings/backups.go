@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // checkBackups reports a missing or partial backup, a fall in the number of keys, and an incomplete restore. now is the time of the reading.

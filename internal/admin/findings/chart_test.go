@@ -11,7 +11,7 @@ import (
 	"ringmain/docs"
 	"ringmain/internal/admin/api"
 	"ringmain/internal/consensus/voting"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"

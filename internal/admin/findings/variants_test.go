@@ -6,7 +6,7 @@ import (
 	"ringmain/internal/admin/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/state/traits"

@@ -12,7 +12,7 @@ import (
 
 	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 func durably(r *Reading) { r.Pools[0].Setup, r.Pools[0].Managed = api.SetupDurable, true }

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/move"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/wording"
 )
 

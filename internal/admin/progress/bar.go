@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 )
 
 // barWidth is the number of characters in a bar.

@@ -14,7 +14,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/discovery"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/resp"

@@ -11,8 +11,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/discovery"
 	"ringmain/internal/hostname"
-	"ringmain/internal/pools/discovery"
 )
 
 // SentinelSettings returns how to ask the pool's sentinels, with the password in Config.

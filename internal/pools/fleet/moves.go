@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/admin/api"
+	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 )

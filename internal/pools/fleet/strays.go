@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 )

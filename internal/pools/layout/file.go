@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/discovery"
 	"ringmain/router"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/discovery"
 	"ringmain/router"
 )
 

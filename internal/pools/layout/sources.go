@@ -2,7 +2,7 @@ package layout
 
 import (
 	"ringmain/internal/config"
-	"ringmain/internal/pools/discovery"
+	"ringmain/internal/discovery"
 	"ringmain/internal/state"
 )
 

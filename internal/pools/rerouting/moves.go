@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	proxyservers "ringmain/proxy/servers"

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"ringmain/internal/admin/api"
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

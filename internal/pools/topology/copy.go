@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"

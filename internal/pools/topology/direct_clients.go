@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"ringmain/internal/move"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

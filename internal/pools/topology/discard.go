@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote"
 	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )

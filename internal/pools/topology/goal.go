@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

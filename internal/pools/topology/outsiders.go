@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/move"
 	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

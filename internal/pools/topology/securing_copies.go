@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

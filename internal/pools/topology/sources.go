@@ -7,7 +7,7 @@ import (
 	"net"
 	"slices"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/router"

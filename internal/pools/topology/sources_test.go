@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/move"
 	"ringmain/internal/state"
 )
 

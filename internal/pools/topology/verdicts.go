@@ -3,7 +3,7 @@ package topology
 import (
 	"errors"
 
-	"ringmain/internal/pools/move"
+	"ringmain/internal/move"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/ internal/move/ internal/discovery/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",
@@ -63,7 +63,7 @@ var areas = map[string]area{
 	},
 	"pass-through": {
 		topics: "cluster dns sentinel moved twemproxy import",
-		paths:  "internal/pools/discovery/ internal/hostname/",
+		paths:  "internal/discovery/ internal/hostname/",
 	},
 	"quorums": {
 		topics: "quorum locks counters reload_moves reload_patterns",
