@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/proxy/tenure"

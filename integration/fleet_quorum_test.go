@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/tier"

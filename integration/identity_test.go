@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"

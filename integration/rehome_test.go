@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/testkit/redistest"

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/sidecarcheck"
 	"ringmain/internal/testkit/tier"

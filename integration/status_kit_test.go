@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 )
 

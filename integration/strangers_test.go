@@ -3,7 +3,7 @@ package integration
 import (
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"

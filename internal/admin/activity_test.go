@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // fakeActivity has one lock, or an error.

@@ -18,9 +18,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/metric"
 	"ringmain/internal/metric/hotkeys"

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/state"
 )

@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 )
 
 // backups reports the backups and restores of a pool. One for which none was tried gets no series, and so no alert.

@@ -3,7 +3,7 @@ package admin
 import (
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // failOver makes another server the primary of a node.

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 )
 

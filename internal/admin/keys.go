@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric/hotkeys"
 )
 

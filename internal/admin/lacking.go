@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 )
 

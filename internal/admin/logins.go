@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // addressParameters are the parameters of requests that name servers.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // preview sends what a reload would change.

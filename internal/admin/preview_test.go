@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // changedFile is a Configuration that only has a Preview.

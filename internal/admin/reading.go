@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 )
 

@@ -3,8 +3,8 @@ package admin
 import (
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/state"
 )

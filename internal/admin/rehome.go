@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // rehome handles /api/pools/POOL/rehome. Its preview needs the token, too: it names keys, and logs in at the given addresses.

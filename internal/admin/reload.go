@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

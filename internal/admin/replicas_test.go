@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 )
 
 func (operator *fakeOperator) FailOver(ctx context.Context, pool, node string, f api.Failover) (api.FailedOver, error) {

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

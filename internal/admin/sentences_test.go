@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestEventsAreSentences(t *testing.T) {

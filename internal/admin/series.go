@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // maxGone limits the lines of servers that have left their pools, because DNS can bring new names without end.

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // servers sends the list of a pool's servers.

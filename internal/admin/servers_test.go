@@ -3,7 +3,7 @@ package admin
 import (
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestRefusedChangeOfServersSpellsOutTheEdit(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/state/advice"
 )
 

@@ -2,7 +2,7 @@ package admin
 
 import (
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // usages returns the figures of those servers that report any.

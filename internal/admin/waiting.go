@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 )
 
 const (

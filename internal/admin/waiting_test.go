@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestObstaclesNameAFewServersThatAreNotUp(t *testing.T) {

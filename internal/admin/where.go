@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // where handles /api/where?key=KEY. It asks no server, so it does not tell whether the key exists.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // privateActivity is the activity of clients that need a login.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/proxy/clients"
 	"ringmain/proxy/local"
 )

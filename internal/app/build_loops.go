@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools"

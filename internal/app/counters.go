@@ -3,8 +3,8 @@ package app
 import (
 	"context"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 )
 
 // HiddenCounters implements api.Counters.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 )
 

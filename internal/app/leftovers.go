@@ -3,7 +3,7 @@ package app
 import (
 	"context"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned, except in a durable pool,

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/proxy/scripts"
 )

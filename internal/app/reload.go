@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/preview"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/state/advice"

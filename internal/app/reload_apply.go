@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools"

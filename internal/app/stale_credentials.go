@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/quorums"

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )

@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"

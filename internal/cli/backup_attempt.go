@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/state"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 	"ringmain/internal/app"
 	"ringmain/internal/backup"
 	"ringmain/internal/config"

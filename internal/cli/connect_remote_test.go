@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // startProbes starts the probe port of a proxy with the usual token, and returns its address. unserved is "" if it serves keys.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // costPrinter prints each cost of a change once, as soon as the running Ringmain tells it. A nil one prints nothing. Any goroutine may

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
 )

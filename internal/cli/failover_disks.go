@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 )
 
 // awaitDisks waits while a planned failover of the switcher's node would be refused for lack of a first file. It reports no error: the

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestUsualPatienceOfAFailoverBeginsAnewWithEachProgress(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // fakeMachines has pools whose failovers take effect.

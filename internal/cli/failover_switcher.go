@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func (f *fakeOperator) FailOver(ctx context.Context, pool, node string, request api.Failover) (api.FailedOver, error) {

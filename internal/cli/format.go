@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/cli/installer"
 	"ringmain/internal/cli/production"
 	"ringmain/internal/config"

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/wording"

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/testkit/redistest"
 )

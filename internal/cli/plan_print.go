@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/wording"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/api"
 )
 
 // callPlan runs the command plan for the change between two configurations.

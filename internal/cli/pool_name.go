@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // poolDetails is for the help of commands with an optional POOL.

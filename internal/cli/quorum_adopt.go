@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/wording"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/wording"
 )

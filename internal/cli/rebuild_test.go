@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func (f *fakeOperator) Rebuild(_ context.Context, pool, node, address string, preview bool) (api.Rebuilt, error) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/wording"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 	"unicode"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/serverinfo"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/term"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/config"
 	"ringmain/internal/localserver"

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // warnOfClocks names the wrong clocks of the pool's servers, and that of this machine, which decides what has expired in a file.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

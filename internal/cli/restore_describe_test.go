@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/state"
 )

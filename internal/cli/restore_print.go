@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backup"
 	"ringmain/internal/move"
 	"ringmain/internal/wording"

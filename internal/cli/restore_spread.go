@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"

@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/kube"
 	"ringmain/internal/redisconn"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // This file has the parts of `ringmain servers` and `ringmain top` for nodes with replicas.

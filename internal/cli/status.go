@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
+	"ringmain/internal/api"
 )
 
 var statusCommand = Command{

@@ -9,9 +9,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/preview"
+	"ringmain/internal/api"
 	"ringmain/internal/wording"
 )
 

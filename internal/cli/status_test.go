@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // answerWith serves fixed replies, by path, at the admin.address of the configuration.

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 	"ringmain/internal/wording"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // completeStatus has a warning, but all servers and members.

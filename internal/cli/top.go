@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/term"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 var topCommand = Command{

@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // keyLines returns a heading, and a line for each hot key, but at most n lines in total. If there is no room for any key, it

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gdamore/tcell/v2"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // busyRingmain is a running Ringmain whose figures grow with each request: a second passes, with 1,000 commands of 1 to 2 ms

@@ -3,7 +3,7 @@ package cli
 import (
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // topUsage has a server's own figures, and the rates that follow from them.

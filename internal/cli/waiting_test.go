@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/progress"
+	"ringmain/internal/api"
 )
 
 func TestWaitingCommandReportsLateAndRarely(t *testing.T) {

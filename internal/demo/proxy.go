@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/app"
 	"ringmain/internal/config"
 )

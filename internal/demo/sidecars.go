@@ -7,7 +7,7 @@ import (
 	"net"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/localserver"
 	"ringmain/internal/quorums"

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // This file tells the members where the release's Pods run. They face clients, and so have no token for the API server.

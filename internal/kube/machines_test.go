@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestScalerTellsTheMachinesOfPodsThatStay(t *testing.T) {

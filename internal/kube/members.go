@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 const (

@@ -3,7 +3,7 @@ package pools
 import (
 	"context"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 )
 

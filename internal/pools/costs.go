@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/fleet"

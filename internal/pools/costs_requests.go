@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/state"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"

@@ -3,7 +3,7 @@ package pools
 import (
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"

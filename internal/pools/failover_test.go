@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/replication/aof"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/rerouting"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pools/fleet"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/fleet"

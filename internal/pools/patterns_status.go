@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/state"

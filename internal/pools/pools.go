@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"

@@ -3,7 +3,7 @@ package pools
 import (
 	"context"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"

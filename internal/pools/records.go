@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"

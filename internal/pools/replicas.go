@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/state/advice"

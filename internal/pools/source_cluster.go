@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/discovery"
 	"ringmain/internal/pools/direct"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/store"
 )

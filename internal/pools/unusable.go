@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/redisconn"
 )
 

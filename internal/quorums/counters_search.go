@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/counter"
 	"ringmain/internal/ioloop"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/lock"
 	"ringmain/internal/pace"

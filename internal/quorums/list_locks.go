@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/command"
 	"ringmain/internal/consensus/lock"
 	"ringmain/internal/dbkey"

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/counter"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/testkit/tier"
 )

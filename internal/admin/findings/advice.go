@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state/advice"
 )
 

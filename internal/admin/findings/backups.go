@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

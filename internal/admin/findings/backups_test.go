@@ -1,7 +1,7 @@
 package findings
 
 import (
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 )
 

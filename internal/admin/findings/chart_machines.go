@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // This file finds a machine without which a release of the chart cannot work. The scheduler only spreads Pods over the machines that

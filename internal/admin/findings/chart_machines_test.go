@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // onMachines gives a member of the chart the scaler's answer. Each Pod is written as POD=MACHINE, without the release's name.

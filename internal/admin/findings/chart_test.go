@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/docs"
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/move"
 	"ringmain/internal/state"

@@ -3,7 +3,7 @@ package findings
 import (
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

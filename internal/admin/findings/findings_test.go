@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // longJoin is how long a replica may be joining or awaited before it needs a look.

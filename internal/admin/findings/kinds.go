@@ -1,6 +1,6 @@
 package findings
 
-import "ringmain/internal/admin/api"
+import "ringmain/internal/api"
 
 // Kind names a kind of finding. Scripts depend on these names, so they never change.
 type Kind string

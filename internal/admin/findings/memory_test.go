@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 func TestAdviceForAFullNodeDependsOnItsKeys(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/wording"
 )

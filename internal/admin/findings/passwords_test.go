@@ -1,6 +1,6 @@
 package findings
 
-import "ringmain/internal/admin/api"
+import "ringmain/internal/api"
 
 func otherPasswords(missed bool) func(*Reading) {
 	return inStore(func(f *api.FleetState) {

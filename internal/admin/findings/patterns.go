@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/wording"
 )

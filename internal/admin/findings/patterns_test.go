@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // otherPatterns has each disagreement on locks and counters.

@@ -3,7 +3,7 @@ package findings
 import (
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state/advice"
 )
 

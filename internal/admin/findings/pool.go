@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

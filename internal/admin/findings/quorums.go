@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"

@@ -3,7 +3,7 @@ package findings
 import (
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/state/traits"

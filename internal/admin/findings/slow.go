@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // checkSpeed reports the servers that the speedWatch has found slow.

@@ -3,7 +3,7 @@ package findings
 import (
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // unwritable fills the disks of a number of members.

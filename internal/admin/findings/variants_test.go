@@ -3,7 +3,7 @@ package findings
 import (
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/metric"
 	"ringmain/internal/move"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 	"ringmain/internal/state/advice"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
 	"ringmain/internal/admin/dashboard"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/wording"
 )

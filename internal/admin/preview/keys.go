@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/rerouting"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // UnlessCurrent precedes the advice to delete data whose age only the operator can know.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 // sampleKeys is how many made-up keys are placed to estimate shares.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/metric"
 	"ringmain/proxy/scripts"
 )

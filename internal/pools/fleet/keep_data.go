@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pools/coordination"
 )
 

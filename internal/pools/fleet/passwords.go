@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/rotation"
 	"ringmain/internal/state"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

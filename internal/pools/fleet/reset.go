@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/rerouting"

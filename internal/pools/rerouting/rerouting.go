@@ -6,7 +6,7 @@ import (
 	"context"
 	"log/slog"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"

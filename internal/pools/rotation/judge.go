@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 )
 
 const (

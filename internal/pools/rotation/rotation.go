@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/admin/api"
+	"ringmain/internal/api"
 	"ringmain/internal/store"
 )
 

@@ -59,7 +59,7 @@ var areas = map[string]area{
 	},
 	"operators": {
 		topics: "admin advice dashboard document operate runbooks status tracing usage",
-		paths:  "docs/ internal/admin/ internal/cli/ internal/metric/ internal/tracing/ internal/wording/ internal/state/advice/ lab/deploy/runbooks_",
+		paths:  "docs/ internal/admin/ internal/api/ internal/cli/ internal/metric/ internal/tracing/ internal/wording/ internal/state/advice/ lab/deploy/runbooks_",
 	},
 	"pass-through": {
 		topics: "cluster dns sentinel moved twemproxy import",
