@@ -162,7 +162,7 @@ lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, s
 
 torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
-	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/pools/topology ./internal/consensus/lock \
+	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/topology ./internal/consensus/lock \
 	  ./internal/consensus/counter
 	RINGMAIN_TORTURE=1 $(GO) test -C lab -vet=off -count=1 -timeout 3h ./...
 	for server in $(NEWER); do \

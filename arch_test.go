@@ -20,13 +20,13 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "terms", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings"},
+	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings", "topology"},
+	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "terms", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings", "topology"},
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
 	"backup":  {"api", "disk", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
 	"kube":    {"api", "config", "terms", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
-	"preview": {"api", "config", "move", "pools", "router", "voting", "wording"},
+	"preview": {"api", "config", "move", "pools", "router", "voting", "wording", "topology"},
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
@@ -41,7 +41,7 @@ var mayImport = map[string][]string{
 	"findings": {"misfit", "advice", "api", "dashboard", "metric", "move", "router", "state", "traits", "voting", "wording"},
 	"lock":     {"dbkey", "voting", "resp", "wording"},
 	"counter":  {"dbkey", "voting", "resp"},
-	"topology": {"dbkey", "advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits", "wording", "servererr"},
+	"topology": {"dbkey", "advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits", "wording", "servererr", "config", "discovery", "backend", "hostname", "ioloop", "proxy", "credentials", "api"},
 	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "state", "traits", "wording", "servererr"},
 	"traits":   {"resp", "serverinfo"},
 	"pace":     {"backend", "ioloop"},

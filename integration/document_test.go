@@ -153,7 +153,7 @@ func TestLogMessagesOfReroutingAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	logged := regexp.MustCompile(`\.(?:Warn|Error)\("([^":]+)`).FindAllStringSubmatch(sourceOf(t, "../internal/pools/topology/*.go"), -1)
+	logged := regexp.MustCompile(`\.(?:Warn|Error)\("([^":]+)`).FindAllStringSubmatch(sourceOf(t, "../internal/topology/*.go"), -1)
 	if len(logged) < 7 {
 		t.Errorf("only %d messages found", len(logged))
 	}

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

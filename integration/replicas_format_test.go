@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/coordination"
 )
 
 // replaceAll replaces the proxies one at a time.

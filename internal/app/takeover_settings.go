@@ -11,7 +11,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 )
 
 // mustBeAlone reports whether only one process with this configuration can serve at a time. This is the case if the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )

@@ -16,7 +16,7 @@ import (
 	"unicode/utf8"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 )
 
 // A reload that only changes the layout of a sole proxy's pool is checked like any new version of the pool. But then the present

@@ -19,12 +19,12 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // While the keys of a sole proxy move to a Redis Cluster, its configuration already names the cluster alone. So a key in the cluster says

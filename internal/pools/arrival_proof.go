@@ -15,12 +15,12 @@ import (
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
 )
 
 // During a move to a Redis Cluster, keys exist on both sides, and in the end one side is deleted. A durable pool does this only if the

@@ -9,13 +9,13 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
 	"ringmain/internal/wording"
 )
 

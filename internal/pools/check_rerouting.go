@@ -14,10 +14,10 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/internal/wording"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // With reload --force, an operator consents that one change parts keys, or leaves direct clients behind. The consent outlasts restarts

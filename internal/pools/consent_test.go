@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy/scripts"
 )
 

@@ -11,9 +11,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file weighs a new configuration: it asks cost.Of about each pool, and refuses what waits for a confirmation.

@@ -8,9 +8,9 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/remote"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/layout"
 )
 
 // A dissenter is another proxy whose label on a server has the pool's group, but another digest, other servers or other routes. Pools with

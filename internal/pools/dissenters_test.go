@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/remote"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
+	"ringmain/internal/topology/coordination"
 )
 
 // This file foresees the refusals of topology.Controller.Drain, so that the dashboard offers no button that cannot work. Only the

@@ -23,9 +23,9 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file tries the servers and the store of a configuration for ringmain check, without a running proxy.

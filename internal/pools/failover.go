@@ -9,11 +9,11 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/internal/wording"
 )
 

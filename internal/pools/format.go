@@ -6,8 +6,8 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // SetFormat implements api.Operator.

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 )
 
 // freeze is a part of Prepare. If a pool will no longer be managed, or will use another refuge, no more of its keys are rerouted

@@ -2,8 +2,8 @@ package pools
 
 import (
 	"ringmain/internal/pools/pipeline"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // With these methods, a simulation checks the state of pools, and plants the mistakes that its checks must find.

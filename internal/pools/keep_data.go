@@ -10,9 +10,9 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has what moves.keep_data means for a reload. The controller keeps the promise, and checks each change again.

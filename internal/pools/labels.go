@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/remote"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 	"ringmain/router"
 )

@@ -4,8 +4,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // FleetList is the list of servers that a fleet uses, and what a new configuration would do to it.

@@ -13,11 +13,11 @@ import (
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 )
 
 // A managed pool serves its recorded layout, and its rerouter moves the keys to that of the configuration. So a reload only checks

@@ -20,10 +20,10 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 	"ringmain/resp"
 )

@@ -8,7 +8,7 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 )
 
 // operator implements api.Operator.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
 )
 
 // The members of a fleet search their servers for proxies that do not follow the plan, on the connections of the health checks. This

@@ -13,10 +13,10 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 )
 

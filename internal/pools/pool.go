@@ -17,15 +17,15 @@ import (
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/preflight"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/remote"
 	"ringmain/internal/replication/aof"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 )
 
 // pool is one version of a pool, with all that runs beside it. It implements pipeline.Keeper. A reload calls newPool, findServers,

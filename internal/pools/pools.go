@@ -17,7 +17,6 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
@@ -25,6 +24,7 @@ import (
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/rotation"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/coordination"
 	"ringmain/proxy"
 	"ringmain/router"
 )

@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 )
 
 // After a failover, the address of a node in the file is that of a replica, or of a dead server. So the checks of a reload see each

@@ -14,10 +14,10 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/hostname"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 	"ringmain/router"
 )

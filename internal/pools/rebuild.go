@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // Rebuild implements api.Operator.

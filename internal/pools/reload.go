@@ -11,11 +11,11 @@ import (
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/router"
 )
 

@@ -11,8 +11,8 @@ import (
 	"ringmain/health"
 	"ringmain/internal/api"
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/near"
 )

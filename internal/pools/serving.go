@@ -13,11 +13,11 @@ import (
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/presence"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file tells load balancers and Sentinel listeners whether this proxy can serve keys.

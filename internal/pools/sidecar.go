@@ -12,13 +12,13 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/patterns"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // Sidecar finds out whether the servers of a configuration from URLs belong to a fleet. If so, it turns the configuration into that

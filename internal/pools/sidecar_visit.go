@@ -6,12 +6,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // This file has what a Sidecar asks its servers. Reading a plan counts as a miss in their statistics, and they log it if the account

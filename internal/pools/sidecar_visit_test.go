@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ringmain/health"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/topology/layout"
 )
 
 func TestSidecarWhoseLooksFailUsesAServerOnlyIfNoCoordinatorHasUsedIt(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 )
 
 // source says which servers a pool should have.

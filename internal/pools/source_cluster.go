@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/discovery"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 )
 
 // cluster is the source of a pool that is a Redis Cluster.

@@ -10,7 +10,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/discovery"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 )
 
 // dns is the source of a pool whose servers are the addresses of DNS names.

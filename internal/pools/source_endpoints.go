@@ -11,9 +11,9 @@ import (
 	"ringmain/internal/discovery"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 )
 

@@ -6,7 +6,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/credentials"
 	"ringmain/internal/discovery"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 )
 
 // sentinels is the source of a pool whose primaries and replicas Redis Sentinel knows.

@@ -7,7 +7,7 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/move"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/topology"
 )
 
 // IsDurable reports whether there is a durable pool with this name. Only such a pool keeps strays.

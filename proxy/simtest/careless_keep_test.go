@@ -108,11 +108,11 @@ func TestServerKeepsItsDataWhateverCrashesDuringItsMove(t *testing.T) {
 
 func keepMutants() []sourceMutant {
 	return []sourceMutant{
-		{"a server that keeps its data gets the proof for a sweep", "pools/topology/switch.go", "if «s.keepsData» && next.Weight == 0", "false",
+		{"a server that keeps its data gets the proof for a sweep", "topology/switch.go", "if «s.keepsData» && next.Weight == 0", "false",
 			keepScene{}.run, errNotKept},
-		{"only the file says which server keeps its data", "pools/topology/marking.go", "m.KeepsData = «s.keepsData»", "false",
+		{"only the file says which server keeps its data", "topology/marking.go", "m.KeepsData = «s.keepsData»", "false",
 			keepScene{step: "RESTORE", fault: restartWithoutKeepData}.run, errNotKept},
-		{"kept data passes for any data", "pools/topology/keep_data.go", "return «g.data» && g.record != nil", "false",
+		{"kept data passes for any data", "topology/keep_data.go", "return «g.data» && g.record != nil", "false",
 			keepScene{}.run, errNewPool},
 	}
 }

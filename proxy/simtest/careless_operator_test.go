@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // deed is something that the careless operator does, or that happens to a process. It does not wait.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/topology"
 )
 
 var errPendingDeleted = errors.New("clean deletes strays that rehome was asked for")

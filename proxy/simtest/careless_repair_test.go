@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 )
 
 var (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/topology"
+	"ringmain/internal/topology"
 )
 
 // This file has the scenes about which misplaced keys count as strays, and which of them may be deleted.

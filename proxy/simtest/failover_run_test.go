@@ -13,8 +13,8 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 	"ringmain/router"
 )

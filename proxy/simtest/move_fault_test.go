@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 )
 
 // ambush is a fault that waits for a step of a move.

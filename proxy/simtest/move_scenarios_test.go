@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/rerouting"
 )
 
 // Random faults rarely lead to the situations in this file. Each test brings one about, and fails if it has not reached it.

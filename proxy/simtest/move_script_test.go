@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // These mutants of a move need an order of events that few random runs have.

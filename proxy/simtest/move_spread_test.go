@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // spreads has the values of the setting spread among which the operator chooses. The keys are k0 to k7, and cold0 to cold15.

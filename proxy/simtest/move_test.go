@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/testkit/history"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy/near"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/rerouting"
 )
 
 // In a pool of 33 nodes, a fleet keeps its majority throughout. In one of 16, all its permits expire.

@@ -345,7 +345,7 @@ func databaseScene(name string) func(seed uint64, trace io.Writer) error {
 
 func databaseMutants() []sourceMutant {
 	const (
-		topology  = "pools/topology/"
+		topology  = "topology/"
 		databases = topology + "databases.go"
 	)
 	return []sourceMutant{
@@ -379,7 +379,7 @@ func databaseMutants() []sourceMutant {
 			databaseScene("an earlier proxy in a fleet"), errDatabaseScene},
 		{"a fleet begins with databases beside 0.6.0", databases, "if «c.hashing.Databases == 0» ||", "true",
 			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
-		{"deferred databases never come", "pools/coordination/files.go", "«file.Databases != 0»", "false",
+		{"deferred databases never come", "topology/coordination/files.go", "«file.Databases != 0»", "false",
 			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has the scripts for the plans, permits and lists of a fleet's cache. The key has a value on the server a when they begin.

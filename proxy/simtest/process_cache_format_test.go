@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has the scripts for format 6, which lets the cache of a fleet have rosters.
@@ -244,7 +244,7 @@ func formatScene(name string) func(uint64, io.Writer) error {
 
 func formatMutants() []sourceMutant {
 	const (
-		topology = "pools/topology/"
+		topology = "topology/"
 		rosters  = topology + "format_rosters.go"
 	)
 	row := func(name, file, code, wrong, scene string) sourceMutant {
@@ -252,14 +252,14 @@ func formatMutants() []sourceMutant {
 	}
 	return []sourceMutant{
 		row("a new fleet ignores earlier proxies", rosters, "if «!found» {", "true", "an earlier proxy before the start"),
-		row("0.7.0 counts as a later release", "pools/coordination/outsiders.go", "case «format >= state.RosterFormat»:", "false", "an earlier proxy before the start"),
+		row("0.7.0 counts as a later release", "topology/coordination/outsiders.go", "case «format >= state.RosterFormat»:", "false", "an earlier proxy before the start"),
 		row("the raise ignores earlier proxies", rosters, "if «forced» {", "true", "an earlier proxy before the start"),
 		row("a new fleet looks only once", rosters, "(c.inUse()); «found» {", "false", "an earlier proxy during the start"),
 		row("a durable pool has rosters", rosters, "nil && «!c.isDurable()» }", "true", "a new durable fleet"),
 		row("the raise outlasts no permit", rosters, "err := «c.announce»()", "func() error { return nil }", "a proxy misses the raise"),
 		row("a raise stays incomplete", rosters, "case «c.rosters == state.RostersBegin» &&", "false", "the coordinator dies in the raise"),
 		row("a successor relies on rosters at once", "state/format_rosters.go", "if «r == RostersUsed» {", "false", "the store is lost in format 6"),
-		row("a successor forgets the format", "pools/coordination/role.go", "next.Rosters = «latest.Rosters.Inherited()»", "state.NoRosters", "the store is lost in format 6"),
+		row("a successor forgets the format", "topology/coordination/role.go", "next.Rosters = «latest.Rosters.Inherited()»", "state.NoRosters", "the store is lost in format 6"),
 		row("a fleet without its plan is new", rosters, "«!slices.ContainsFunc(seen, isOfFleet)»", "true", "the store and the notices are lost in format 1"),
 		row("a server that is out keeps its roster", rosters, "&& «c.down(i).IsZero()»:", "false", "going back with a drained server"),
 		row("the way back ignores a failure", rosters, "if «failed != nil» {", "false", "the coordinator dies on the way back"),

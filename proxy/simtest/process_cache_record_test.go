@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
+	"ringmain/internal/topology/rerouting"
 )
 
 // recordScripts happen while the server a of a fleet is out, and b has the key in its refuge. Afterwards a returns, and a client reads.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has the scripts for permits that are given back. Those for safety leave the follower a permit, and try to end a change early.
@@ -387,9 +387,9 @@ func rosterScene(name string) (run func(uint64, io.Writer) error, harm error) {
 
 func rosterMutants() []sourceMutant {
 	const (
-		rosters  = "pools/coordination/rosters.go"
-		prune    = "pools/coordination/rosters_prune.go"
-		follower = "pools/coordination/follower.go"
+		rosters  = "topology/coordination/rosters.go"
+		prune    = "topology/coordination/rosters_prune.go"
+		follower = "topology/coordination/follower.go"
 		holder   = "pools/fleet/holder.go"
 	)
 	row := func(name, file, code, wrong, scene string) sourceMutant {
@@ -406,7 +406,7 @@ func rosterMutants() []sourceMutant {
 		row("a holder leaves with its permit", holder, "«f.revokePermits»()", "func() {}", "a holder stops while it has clients"),
 
 		row("no permit is given back", holder, "if «p.Change == nil» ||", "true", "a failure, a return and a drain"),
-		row("the flush of a refuge loses it", "pools/topology/deletions.go", "«c.set.Fleet.Coordinator.Plan().TrustsRosters()»", "false", "a rolling restart"),
+		row("the flush of a refuge loses it", "topology/deletions.go", "«c.set.Fleet.Coordinator.Plan().TrustsRosters()»", "false", "a rolling restart"),
 		row("a returned server's must age", rosters, "«k.id == c.whole»", "false", "a rolling restart"),
 		row("a dead holder stays until the end of the wait", rosters, "if «!hasLooked» &&", "false", "a holder is killed before a failure"),
 		row("a frozen holder stays", rosters, "&& «c.clock() >= all.expired» &&", "false", "a holder is frozen during a failure"),
@@ -418,7 +418,7 @@ func rosterMutants() []sourceMutant {
 		row("pending commands are not awaited", "backend/settle.go", "return «len(marks) == 0» &&", "true", "a command is pending in a refuge"),
 		row("one event loop is enough", holder, "if «left.Add(-1) == 0» {", "true", "a command is pending in a refuge"),
 		row("subscriptions are not awaited", "../proxy/servers/settle.go", "«s.observer.IsListening(numbers)»", "true", "a subscription on a new server is late"),
-		row("the copier gets no time", "pools/topology/switch.go", "if «a.needsTime» &&", "false", "the last copy of a move is slow"),
+		row("the copier gets no time", "topology/switch.go", "if «a.needsTime» &&", "false", "the last copy of a move is slow"),
 		row("messages get no margin", rosters, "if «movesChannels(p)» &&", "false", "a drained server may have sent a last message"),
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has the scripts for a cache of a sole proxy. The key has a value on the server a when they begin.

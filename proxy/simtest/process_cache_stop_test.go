@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file has the scripts in which the server a of a cache announces its stop.

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/router"
 )
 

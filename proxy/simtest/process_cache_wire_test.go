@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology"
 	"ringmain/resp"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop/sim"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
+	"ringmain/internal/topology/rerouting"
 )
 
 // disturb schedules faults and requests of operators for the next d. Each fault ends after at most seven seconds.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/resp"
 )
 

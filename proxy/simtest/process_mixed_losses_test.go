@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"

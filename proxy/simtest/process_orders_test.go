@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/rerouting"
 )
 
 // In these scenes, the coordinator dies after it has begun an operator's order, and before it has answered.

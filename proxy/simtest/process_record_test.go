@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
+	"ringmain/internal/topology"
 	"ringmain/proxy/fanout"
 	"ringmain/resp"
 )

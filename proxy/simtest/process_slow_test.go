@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 )
 
 // runSlowCommand sends KEYS through any process of a fleet, and keeps one, two or all servers busy with it for seconds. Sometimes,

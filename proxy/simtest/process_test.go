@@ -9,10 +9,10 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/pools/pipeline"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/router"
 )
 

@@ -21,8 +21,8 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/rerouting"
 )
 
 // No decision may depend on the words of a message. The test builds this package again, with an overlay in which the messages of
@@ -59,7 +59,7 @@ func rot13(r rune) rune {
 }
 
 // rewordedFolders has the folders in internal that run pools.
-var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication", "move", "discovery"}
+var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication", "move", "discovery", "topology"}
 
 // keptWords has the paths in internal whose sentences are no messages of this release.
 var keptWords = []string{
@@ -121,7 +121,7 @@ func searchedBy(n ast.Node) []ast.Expr {
 
 // The mutant finds the servers that wait for adoption by their message. With the original words, it would miss only few.
 const (
-	mutatedFile = "pools/topology/server.go"
+	mutatedFile = "topology/server.go"
 	soundLine   = "c.Unadopted = s.unknownData\n"
 	mutatedLine = "c.Unadopted = s.unknownData && (!decidesByWords || suggestsAdopt(c))\n"
 	mutantFile  = `package topology

@@ -378,12 +378,12 @@ func paceMutants() []sourceMutant {
 	const (
 		failures = "pools/fleet/failures.go"
 		polls    = "pools/fleet/polls.go"
-		waits    = "pools/rerouting/waits.go"
+		waits    = "topology/rerouting/waits.go"
 	)
 	return []sourceMutant{
 		{"a fleet hurries no probe", failures, "isAwaited := «hurries» &&", "false", pacedHang.run, errLongWait},
 		{"a hurried verdict counts although no command waits", failures, "return «hurries» && f.vigil", "false", unusedStall.run, errNeedlessFall},
-		{"the coordinator misses that commands wait", "pools/coordination/vigil.go", "«text == waitsWord»", "false", pacedHang.run, errLongWait},
+		{"the coordinator misses that commands wait", "topology/coordination/vigil.go", "«text == waitsWord»", "false", pacedHang.run, errLongWait},
 		{"a sole proxy hurries no probe", waits, "return «hurries» &&", "false", soleHang.run, errLongWait},
 		{"a short stall hurries the probes", failures, ">= «least-askInterval/8»", "askInterval / 2", impatientStutter.run, errNeedlessFall},
 		{"short stalls add up to a long one", waits, "«w.late.Load() >= w.since.Load()»", "true", soleStutter.run, errNeedlessFall},
@@ -392,7 +392,7 @@ func paceMutants() []sourceMutant {
 		{"polls go on while a server is out", failures, `isFailing && «processIn(p, slot) != ""»`, "true", pacedRest.run, errNoise},
 		{"an older probe overrules a return", failures, "if «before == nil» ||", "true", pacedLag.run, errLongWait},
 		{"a verdict waits for a call to the silent server", failures, "if «control == nil» ||", "true", laterHang.run, errLongWait},
-		{"a restart counts twice", "pools/topology/return.go", "«c.takeChanged»(i)", "func(int) bool { return false }", pacedRestart.run, errNeedlessFall},
+		{"a restart counts twice", "topology/return.go", "«c.takeChanged»(i)", "func(int) bool { return false }", pacedRestart.run, errNeedlessFall},
 	}
 }
 

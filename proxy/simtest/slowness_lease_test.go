@@ -32,7 +32,7 @@ var (
 
 // leaseMutants returns the mistakes with which a lease is used after its end.
 func leaseMutants() []sourceMutant {
-	const role = "pools/coordination/role.go"
+	const role = "topology/coordination/role.go"
 	return append(rosterMutants(), []sourceMutant{
 		{"a stall before the sending goes unnoticed", "backend/permit.go", "case «left > 0»:", "true", stallBeforeSendingScene.run, errEndedLease},
 		{"a late reply passes the gate without a permit", "backend/passage.go", "c.passage.permitted = «c.server.HasPermit()»", "true",

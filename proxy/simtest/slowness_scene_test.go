@@ -23,7 +23,7 @@ func slownessMutants() []sourceMutant {
 		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
 		{"a switchover overlooks the stall from which it wakes up", "pools/fleet/coordinate.go", "«f.noteStall»(now) // Run", "func(time.Duration) {}",
 			stallInSwitchoverScene.run, errFailedCommand},
-		{"a first plan that is late ends the role", "pools/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
+		{"a first plan that is late ends the role", "topology/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}
 }
 

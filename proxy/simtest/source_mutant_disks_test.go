@@ -40,7 +40,7 @@ func diskAndClockMutants() []unitMutant {
 			planned, "a planned failover:"},
 		{"a failover prefers a doubtful file", "replication/replset/candidates.go", "«slices.Contains(needRewrite, s.Address)»", "false",
 			planned, "a failover with a choice:"},
-		{"a move switches before a rewrite", "pools/topology/securing_copies.go", "&& «d.NeedsRewrite()» {", "false",
+		{"a move switches before a rewrite", "topology/securing_copies.go", "&& «d.NeedsRewrite()» {", "false",
 			"TestSwitchWaitsForARewriteAfterAFailedWrite", "before the rewrite"},
 		{"one long load is a loop", loads, "&& «runID != l.runID»", "true", loop, "aa-bb: "},
 		{"finished loads are a loop", loads, "if «c.Code == state.AnswersAgain» ||", "false", loop, "aa+-bb+-cc: "},

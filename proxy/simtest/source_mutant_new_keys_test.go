@@ -35,12 +35,12 @@ func newKeyMutants() []unitMutant {
 		{"newcomer: counters start beside it", lookup, `if «pool == ""» {`, "true", warm, "want -"},
 		{"newcomer: its numbers are deleted", newcomers, "if «len(list) == 0» {", "true", warm, "a counter starts over"},
 		{"newcomer: its numbers are not read", search, "list[i].number.With(«n»)", "patterns.Number{Err: n.Err}", warm, "a counter starts over"},
-		{"newcomer: a refuge with keys makes none", "pools/topology/verdicts.go", "|| «why.Code == state.ForeignRefuge» ||", "false",
+		{"newcomer: a refuge with keys makes none", "topology/verdicts.go", "|| «why.Code == state.ForeignRefuge» ||", "false",
 			"app/TestAdoptDeletesNoNumberThatIsAheadOfItsCounter", "want has not adopted yet"},
 		{"newcomer: a search settles beside it", newcomers, "|| «len(sole.Newcomers()) > 0»)", "false",
 			"app/TestNoSearchSettlesCountersWhileANewcomerWaits", "counts as complete"},
-		{"newcomer: a start forgets it", "pools/topology/newcomers.go", "s.newcomer = «true»", "false",
-			"pools/topology/TestNewcomerThatIsDownStaysOneUntilItIsUsed", "has forgotten"},
+		{"newcomer: a start forgets it", "topology/newcomers.go", "s.newcomer = «true»", "false",
+			"topology/TestNewcomerThatIsDownStaysOneUntilItIsUsed", "has forgotten"},
 		{"newcomer: a later number is deleted", search, "if «len(behind) > 0» {", "false", "app/TestAdoptDeletesNoNumberThatIsAheadOfItsCounter", "is not refused"},
 	}
 }

@@ -4,7 +4,7 @@ package simtest
 func patternMutants() []unitMutant {
 	const (
 		admit    = "pools/patterns/admit.go"
-		binding  = "pools/coordination/patterns.go"
+		binding  = "topology/coordination/patterns.go"
 		census   = "pools/patterns/census.go"
 		file     = "pools/patterns/file.go"
 		record   = "pools/patterns/record.go"
@@ -50,7 +50,7 @@ func patternMutants() []unitMutant {
 			"TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing", "it refuses []"},
 		{"patterns: dropped ones stay away", steward, "if «s.Fleet.Plan().Patterns == nil» {", "false",
 			"TestPatternsThatAnEarlierReleaseHasDroppedReturnUnsettled", isGone},
-		{"patterns: they end with the store", "pools/coordination/role.go", "next.Patterns = «latest.Patterns»", "nil", "TestPatternsOutlastTheStore", "are lost"},
+		{"patterns: they end with the store", "topology/coordination/role.go", "next.Patterns = «latest.Patterns»", "nil", "TestPatternsOutlastTheStore", "are lost"},
 		{"patterns: the servers' longer max_ttl is ignored", file, "«known[p.Quorum].LongerTTLs[p.Keys]»", "0", "TestPlanGetsTheLongerTTLOfTheServers", "the plan has"},
 		{"patterns: a mistaken file adds some", delegate, "return «file.isAcceptedBy(p.Quorum)» &&", "true", "TestPatternThatItsQuorumRefusesIsNotAdded", notSettled},
 		{"patterns: a renamed quorum is another", "state/patterns.go", "&& «q.ID == other.ID»", "false",
@@ -86,7 +86,7 @@ func patternMutants() []unitMutant {
 		{"patterns: a member serves new ones at once", admit, "if «file.hasStore» ||", "false", alone, "counts before"},
 		{"patterns: no coordinator knows them", "pools/fleet/patterns.go", "«f.patterns.host.PatternTable().File().IsBoundBy(planned)»", "false", alone, "counts before"},
 		{"patterns: an upgraded plan knows them at once", binding, "«set.HasBound(p.Patterns)»", "true", upgrades, "would refuse"},
-		{"patterns: a new store forgets that it knows them", "pools/coordination/role.go", "= «latest.KnowsPatterns»", "false", upgrades, "served at once"},
+		{"patterns: a new store forgets that it knows them", "topology/coordination/role.go", "= «latest.KnowsPatterns»", "false", upgrades, "served at once"},
 		{"patterns: announced ones are served", file, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
 		{"patterns: a follower serves announced ones", admit, "«isCovered(own, planned)»", "false", "TestFollowerRefusesAnAnnouncedPattern", "does not wait"},
 		{"patterns: the plan in the store does not count", admit, "«k.unfollowed.CanBind»", "false", "TestMemberWithoutAPlanGoesByThatInTheStore", "it refuses []"},

@@ -4,7 +4,7 @@ package simtest
 func routeMutants() []unitMutant {
 	const (
 		detours = "state/routes_detours.go"
-		keeper  = "pools/topology/detours.go"
+		keeper  = "topology/detours.go"
 		gate    = "pools/fleet/routes.go"
 		proof   = "TestDetourNeedsProofAndIsFoundOnce"
 		waits   = "TestFirstPlanWaitsOnlyForWhatACoordinatorWillDo"
@@ -38,11 +38,11 @@ func routeMutants() []unitMutant {
 		{"the store is no witness", gate, "«stored != nil»", "false", "app/TestMemberFindsASilentWitnessInTheStore", old},
 		{"a follower trusts a plan without routes", gate, "«len(p.Routes) > 0»", "true",
 			"TestFollowerHeedsAWitnessAgainstThePlanOfAnEarlierRelease", "it waits: false"},
-		{"a durable pool trusts a server that was out of its cache", "pools/topology/durable.go", "«g.record.Epoch < latest»", "false",
+		{"a durable pool trusts a server that was out of its cache", "topology/durable.go", "«g.record.Epoch < latest»", "false",
 			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the first start serves"},
-		{"a restart forgets that a server was out of its cache", "pools/topology/durable.go", "return «!isSeen» ||", "false",
+		{"a restart forgets that a server was out of its cache", "topology/durable.go", "return «!isSeen» ||", "false",
 			"app/TestServerThatWasOutOfACacheWaitsInADurablePool", "the second start serves"},
-		{"a durable pool forgets the detour of its cache", "pools/topology/durable.go", "«c.startup.hadDetour»", "false",
+		{"a durable pool forgets the detour of its cache", "topology/durable.go", "«c.startup.hadDetour»", "false",
 			"app/TestCacheThatIsListedAgainAsADurablePoolWaitsWithItsKeys", "it serves old values"},
 		{"new routes block a rolling deployment", gate, "«g.attended != 0»", "false", waits, "a rolling deployment: "},
 	}

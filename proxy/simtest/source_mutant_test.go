@@ -68,17 +68,17 @@ func sourceMutants() []sourceMutant {
 		faults    = "replication/replset/faults.go"
 		history   = "replication/replset/history.go"
 		progress  = "state/progress.go"
-		voters    = "pools/coordination/voters.go"
-		standIns  = "pools/coordination/standins.go"
+		voters    = "topology/coordination/voters.go"
+		standIns  = "topology/coordination/standins.go"
 		heartbeat = "pools/fleet/heartbeat.go"
 	)
 	return slices.Concat(leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
 		{"a late reply takes its step", "replication/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
-		{"a switch is marked before the replicas have the copies", "pools/topology/switch.go", "\treturn «c.awaitAllReplicas»()",
+		{"a switch is marked before the replicas have the copies", "topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},
-		{"keys are copied before the replicas know of the move", "pools/topology/copy.go", "«c.awaitAllReplicas»()",
+		{"keys are copied before the replicas know of the move", "topology/copy.go", "«c.awaitAllReplicas»()",
 			"func() error { return nil }", giverFailsInAMove.run, errNoProgress},
-		{"the anchor is always the first node", "pools/topology/move.go", "ch.next = «ch.next.WithAnchorOf(m.c.layout())»",
+		{"the anchor is always the first node", "topology/move.go", "ch.next = «ch.next.WithAnchorOf(m.c.layout())»",
 			"ch.next.WithAnchorOf(state.Layout{})", anchorScene{}.run, errAnchorMoved},
 		{"a plan lacks the anchor", "state/plan.go", "p.Anchor = «d.Layout.AnchorName()»", `""`, anchorScene{fleet: true}.run, errAnchorMoved},
 
@@ -112,23 +112,23 @@ func sourceMutants() []sourceMutant {
 		{"only whole nodes make a majority", voters, "\tif «p.Voters == \"\"» {", "true", deadMachineScene.run, errStalled},
 		{"a change only needs most primaries", voters, "return «silenced»\n", "true", strandedVotersScene.run, errOldValue},
 		{"a voter confirms after its restart", voters, "&& «a.runID == runID» {", "true", restartedVotersScene.run, errOldValue},
-		{"a voter confirms after its restart", "pools/coordination/follower.go", "if «run != runID» &&", "false", nil, nil},
+		{"a voter confirms after its restart", "topology/coordination/follower.go", "if «run != runID» &&", "false", nil, nil},
 		{"new voters need not overlap with the old ones", voters, "p.NextVoters == nil && «p.Voters == \"\"»:", "true",
 			replacedVotersScene.run, errOldValue},
 		{"no restarted voter stands in", standIns, "if «needsStandIns(p)» &&", "false", powerCutScene(threeMachines).run, errStalled},
 		{"an empty voter gets no notice", standIns, "if «info.IsReplica()» ||", "true", emptyVoterScene.run, errStalled},
 		{"a stand-in confirms after its restart", standIns, "«shown.runID == named»", "true", strandedStandInsScene(true).run, errOldValue},
 		{"a stand-in confirms despite a later notice", standIns, "«head.Epoch <= p.Epoch»", "true", strandedStandInsScene(false).run, errOldValue},
-		{"silence counts as an earlier proxy", "pools/topology/format.go", "(slots, state.CountingFormat)\n\tif «len(hosts) > 0» {", "err != nil",
+		{"silence counts as an earlier proxy", "topology/format.go", "(slots, state.CountingFormat)\n\tif «len(hosts) > 0» {", "err != nil",
 			runFoundingInDoubt, errEarlierFormat},
-		{"silence counts as an earlier proxy", "pools/topology/format.go", "(reachedIn(seen)); «err != nil» {", "false", nil, nil},
+		{"silence counts as an earlier proxy", "topology/format.go", "(reachedIn(seen)); «err != nil» {", "false", nil, nil},
 
 		{"a replica without echoes stays", faults, "«e.missedFor >= missTime»", "false", muteReplicaScene.run, errStalled},
 		{"a hung primary counts against its replica", faults, "«w.missed.Before(n.answersSince)»", "false", muteAndHungScene.run, errNeedlessChange},
 		{"a held reply keeps a write overdue", "backend/passage.go", "«held >= 2*muteAfter»", "false",
 			overdueSubscriptionScene.run, errStalled},
 		{"attempts do not back off", attach, "case «backsOff(last)» &&", "false", muteReplicaScene.run, errNeedlessChange},
-		{"one proxy has a replica dropped", "pools/topology/nodes.go", "if «c.agreement.othersReach(address)» {", "false",
+		{"one proxy has a replica dropped", "topology/nodes.go", "if «c.agreement.othersReach(address)» {", "false",
 			hiddenReplicaScene.run, errNeedlessChange},
 		{"a primary that cannot save stays", disk, "«!n.Traits(n.entry.Address).StopsWrites» ||", "true", fullDiskScene.run, errStalled},
 		{"a replica that is out keeps such a primary", ballot, "b.silent(«isAwaited»)", "anyServer", fullDiskAtAStartScene.run, errStalled},
@@ -140,13 +140,13 @@ func sourceMutants() []sourceMutant {
 		{"a script excuses nothing", "backend/slow.go", "«min(limit, longest)»", "0", longScriptScene.run, errNeedlessChange},
 
 		{"a forced failover needs the primary", "replication/replset/orders.go", "«!o.primaryFault.IsZero()»", "false", lastResortScene.run, errRefused},
-		{"the plan of a former fleet hides the advice", "pools/coordination/start.go", "&& «known.Fleet != p.Fleet»:", "false",
+		{"the plan of a former fleet hides the advice", "topology/coordination/start.go", "&& «known.Fleet != p.Fleet»:", "false",
 			emptiedInATakeover.runInAFleet, errNoProgress},
-		{"a marker without the latest replica replaces the plan", "pools/topology/resume.go", "if «keepsNodes» &&", "false",
+		{"a marker without the latest replica replaces the plan", "topology/resume.go", "if «keepsNodes» &&", "false",
 			halfMarkedReplica.runInAFleet, errNoProgress},
 		{"a rebuild spares a kept replica", attach, "&& «yieldsToRebuild(why)» {", "false", rebuildScene.run, errMissingCopy},
 
-		{"an unchanged plan is written again", "pools/coordination/notices.go", "|| «s.isMissed» {", "true", idleFleetScene.run, errNoise},
+		{"an unchanged plan is written again", "topology/coordination/notices.go", "|| «s.isMissed» {", "true", idleFleetScene.run, errNoise},
 		{"an unchanged plan is read again", "pools/fleet/asking.go", "if «known.readsAll» ||", "true", idleFleetScene.run, errNoise},
 		{"a takeover never hurries", heartbeat, "case «f.awaited.Load()» &&", "false", deadCoordinatorScene.run, errStalled},
 		{"a takeover always hurries", heartbeat, "f.awaited.Store(«awaited»)", "true", pausedCoordinatorScene.run, errNeedlessChange},

@@ -39,8 +39,8 @@ func unitMutants() []unitMutant {
 		link        = "move/link.go"
 		modules     = "replication/replio/modules.go"
 		refusals    = "replication/replset/refusals.go"
-		securing    = "pools/topology/securing.go"
-		setReplicas = "pools/topology/set_replicas.go"
+		securing    = "topology/securing.go"
+		setReplicas = "topology/set_replicas.go"
 		lastProbe   = "pools/last_probe.go"
 		waits       = "replication/replset/waits.go"
 	)
@@ -124,23 +124,23 @@ func unitMutants() []unitMutant {
 			"TestConsentKeepsThePoolsPasswordFromAServerThatHasLeft", "whose entry is removed"},
 
 		// Doubt decides nothing.
-		{"a question is asked only once", "pools/topology/doubt.go", "&& «c.world.Now().Before(giveUp)» &&", "false",
+		{"a question is asked only once", "topology/doubt.go", "&& «c.world.Now().Before(giveUp)» &&", "false",
 			"TestServerOfACacheKeepsItsKeysIfItMissesAQuestionAtAStart", "the server has map[]"},
 		{"one failed attempt to attach ends a change", setReplicas, "«c.world.Now().Sub(firstSetback) < setbackTime»", "false",
 			"TestChangeOutlastsOneFailedAttemptToAttachItsReplica", "does not wait for its replica"},
-		{"a silent new server ends a change", "pools/topology/move.go", "&& «!RestsOnSilence(err)» ||", "true",
+		{"a silent new server ends a change", "topology/move.go", "&& «!RestsOnSilence(err)» ||", "true",
 			"TestMoveBeginsAgainIfOnlySilenceHasRefusedIt", "did not answer within 1s: the move makes 1 attempts"},
-		{"the next attempt begins during a handover", "pools/topology/doubt.go", "&& «!m.isHandingOver()»", "true",
+		{"the next attempt begins during a handover", "topology/doubt.go", "&& «!m.isHandingOver()»", "true",
 			"TestPauseAfterASilenceOutlastsAHandoverThatItHasAdmitted", "begins during the handover"},
-		{"a role that has run out counts against a server", "pools/coordination/calls.go", "if «!errors.Is(err, remote.ErrNoPermit)» ||", "true",
+		{"a role that has run out counts against a server", "topology/coordination/calls.go", "if «!errors.Is(err, remote.ErrNoPermit)» ||", "true",
 			"TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal", "the store confirms the role: the command is sent 1 times"},
-		{"a command is repeated without the role", "pools/coordination/calls.go", "if «c.checkRole(ctx) != nil» {", "false",
+		{"a command is repeated without the role", "topology/coordination/calls.go", "if «c.checkRole(ctx) != nil» {", "false",
 			"TestCommandThatTheRoleHasKeptBackIsSentAfterARenewal", "another proxy has the role: the command is sent 2 times"},
-		{"a command that may have been executed is repeated", "pools/rerouting/control.go", "&& «!e.failure.Uncertain»", "true",
+		{"a command that may have been executed is repeated", "topology/rerouting/control.go", "&& «!e.failure.Uncertain»", "true",
 			"TestErrorOfACallTellsWhetherItMayBeRepeated", "sent before the expiry: it waits for a permit: true"},
-		{"the role is not renewed during a write", "pools/coordination/role.go", "«c.storing && value == c.proposed»:", "false",
+		{"the role is not renewed during a write", "topology/coordination/role.go", "«c.storing && value == c.proposed»:", "false",
 			"TestRoleLastsWhileTheStoreIsSlowToWrite", "the role runs out behind a late swap reply"},
-		{"a renewal waits for the one before", "pools/coordination/role.go", "«c.renewals < maxRenewals» &&", "false",
+		{"a renewal waits for the one before", "topology/coordination/role.go", "«c.renewals < maxRenewals» &&", "false",
 			"TestLateConfirmationNeitherLengthensTheRoleNorDelaysTheNext", "the role runs out behind one late answer"},
 		{"a blocked store leaves a member alone", "pools/fleet/members.go", "&& «wasLive(known)» {", "false",
 			"TestMemberDoesNotVoteAloneAfterTheStoreHasBlocked", "[a] are live"},
@@ -170,9 +170,9 @@ func unitMutants() []unitMutant {
 			"TestNewLeaderAssumesThatALeaseWasJustRenewed", "looks as if it had not been renewed"},
 
 		// A store can go back.
-		{"connections of a higher term stay", "pools/coordination/calls.go", "«n != c.plan.Term»", "n < c.plan.Term",
+		{"connections of a higher term stay", "topology/coordination/calls.go", "«n != c.plan.Term»", "n < c.plan.Term",
 			"TestCoordinatorClosesTheConnectionsOfEveryOtherTerm", "closes the connections [1]"},
-		{"a restarted server loses a later notice", "pools/coordination/standins.go", "case ok && «head.Fleet == c.plan.Fleet»:", "false",
+		{"a restarted server loses a later notice", "topology/coordination/standins.go", "case ok && «head.Fleet == c.plan.Fleet»:", "false",
 			"TestServerWithALaterNoticeKeepsItAndDoesNotStandIn", `"former f 99 {}", the stand-in is "restarted"`},
 
 		// No client is sent to another member while its own may still execute its writes.

@@ -347,7 +347,7 @@ func TestResetBeginsACacheEmptyUnlessItsServersMayBeInUse(t *testing.T) {
 }
 
 func addressMutants() []sourceMutant {
-	const reset, follower = "pools/fleet/reset.go", "pools/coordination/follower.go"
+	const reset, follower = "pools/fleet/reset.go", "topology/coordination/follower.go"
 	return []sourceMutant{
 		{"a node is named by its new address", "pools/fleet/heading.go", "named.To = «f.namingIn(f.List()).list(goal.To)»", "goal.To",
 			secondPortAtOnceScene.run, errEditIgnored},

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/testkit/tier"
+	"ringmain/internal/topology/coordination"
 )
 
 // longerThanAnyWait outlasts a takeover and the wait for missing proxies.
@@ -265,8 +265,8 @@ func standbyMutants() []sourceMutant {
 		seats   = "pools/fleet/seats.go"
 		standby = "pools/fleet/standby.go"
 		members = "pools/fleet/members.go"
-		census  = "pools/coordination/census.go"
-		files   = "pools/coordination/files.go"
+		census  = "topology/coordination/census.go"
+		files   = "topology/coordination/files.go"
 	)
 	return []sourceMutant{
 		{"a stopped member keeps its seat", seats, "if ctx.Err() != nil && «f.seat.isLimited()» {", "false", stoppedMembersScene.run, errSeats},
@@ -301,14 +301,14 @@ func standbyMutants() []sourceMutant {
 }
 
 func standbyUnitMutants() []unitMutant {
-	const standby, census = "pools/fleet/standby.go", "pools/coordination/census.go"
+	const standby, census = "pools/fleet/standby.go", "topology/coordination/census.go"
 	return []unitMutant{
 		{"all standbys claim a free seat at once", standby, "Clock()+«p.claimDelay()»", "0", "TestThousandStandbysSpareTheStore", "claims have filled"},
 		{"a crowd polls as often as a few", standby, "«standbys*pollPausePerStandby»", "0", "TestThousandStandbysSpareTheStore", "times a second"},
 		{"a coordinator without servers keeps its seat", "pools/fleet/seats.go", "(«better > 0» ||", "false",
 			"TestCoordinatorLeavesItsSeatOnlyToABetterMember", "misses 3"},
 		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
-		{"any census will do", "pools/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
+		{"any census will do", "topology/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
 		{"former members pile up", census, "«former > maxFormer»", "false", "TestRecordStaysSmallWhileCoordinatorsKeepChanging", "the record has"},
 	}
 }

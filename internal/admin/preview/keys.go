@@ -9,9 +9,9 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/pools/sample"
+	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/router"
 )
 

@@ -11,8 +11,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

@@ -12,9 +12,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
 

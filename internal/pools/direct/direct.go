@@ -18,9 +18,9 @@ import (
 	"ringmain/internal/credentials"
 	"ringmain/internal/discovery"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/topology"
 )
 
 // Access says how to connect to the servers of a pool. It is immutable.

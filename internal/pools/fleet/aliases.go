@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // A configuration can have a server of a cache at another address than the plan, such as its port for TLS. The proxy then connects to this

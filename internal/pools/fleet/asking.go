@@ -11,10 +11,10 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/resp"
 )
 

@@ -3,8 +3,8 @@ package fleet
 import (
 	"context"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // RecordBackup implements rerouting.Rerouter.

@@ -11,10 +11,10 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // All proxies that reroute a pool together share a list of its servers. OutdatedNodes compares this list with the nodes in

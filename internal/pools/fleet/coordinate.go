@@ -9,12 +9,12 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // membership has the fields of the type Fleet that are needed if this proxy uses the store (topology.store). The

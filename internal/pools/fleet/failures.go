@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // This file shortens the steps from the failure of a cache's server to the votes, and keeps old votes from undoing its return. It relies on

@@ -13,11 +13,11 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 const (

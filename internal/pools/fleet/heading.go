@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // HeadsFor reports whether the fleet would change to the layout in a configuration of this proxy. That is not so if the layout is in

@@ -6,10 +6,10 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // The members share their moves.keep_data through coordination.Files, so it counts whichever of them coordinates.

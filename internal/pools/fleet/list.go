@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // State returns the members as the store last had them, or nil if this proxy only follows. Any goroutine may call it.

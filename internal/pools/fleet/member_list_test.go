@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/coordination"
+	"ringmain/internal/topology/coordination"
 )
 
 func TestMemberListHasTheLatestProcessOfEachMember(t *testing.T) {

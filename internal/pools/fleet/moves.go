@@ -10,9 +10,9 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // The coordinator moves the keys. The other members see and steer its move through coordination.Files.

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // order is a request from an operator. Only the coordinator can execute it. So the other proxies write the order into the

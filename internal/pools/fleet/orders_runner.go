@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // failoverPatience is how long a new coordinator waits for the end of an inherited failover, before it answers that the outcome is

@@ -8,10 +8,10 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/internal/wording"
 )
 

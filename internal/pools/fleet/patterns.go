@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/patterns"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/coordination"
 	"ringmain/resp"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
 	proxyservers "ringmain/proxy/servers"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/rerouting"
 )
 
 // While a cache's proxy expects another plan, it also *polls* between its rounds. The answers count like any others, but all rules about

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 func TestPollsAreRarerInLargeFleetsAndEndInALongOutage(t *testing.T) {

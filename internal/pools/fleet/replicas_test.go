@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 func TestNewReplicaIsOnlySilentAfterItHasMissedRequests(t *testing.T) {

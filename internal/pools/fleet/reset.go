@@ -13,10 +13,10 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
-	"ringmain/internal/pools/rerouting"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // Each change of a plan needs a majority of its servers. If these are lost, an operator *resets* a cache: the store gets the first plan of a

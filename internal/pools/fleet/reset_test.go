@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 func TestServersThatRefuseTheLoginAreNotCalledLost(t *testing.T) {

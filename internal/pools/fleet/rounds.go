@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // A proxy asks all servers for the plan in *rounds*. This file collects their answers, and measures their silence. An answer counts even

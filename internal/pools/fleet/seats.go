@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/rerouting"
+	"ringmain/internal/topology/rerouting"
 )
 
 // With topology.max_members, a proxy is a member while it has a *seat*: a live report in the store. Otherwise, it is a standby. Seats only

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
+	"ringmain/internal/topology/coordination"
 )
 
 const (

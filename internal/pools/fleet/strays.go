@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // A member of an earlier release drops order.StrayOrder and order.Strays, or their newer fields, when it writes an order of its own.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // unattended has the reasons for which commands fail until a coordinator acts, although the plan has their servers in use. A follower

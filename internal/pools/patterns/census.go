@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // keepsWord and the ID of a leaving pattern are a word in the connection names of each proxy that still has this pattern.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
+	"ringmain/internal/topology/coordination"
 )
 
 // Fleet is a fleet as its Steward sees it. Any goroutine may call its methods. The first four are those of coordination.Coordinator.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
-	"ringmain/internal/pools/layout"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/layout"
+	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/servers"

@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/topology/coordination"
 	"ringmain/internal/wording"
 )
 

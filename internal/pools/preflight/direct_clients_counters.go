@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/topology/coordination"
 )
 
 // This file searches for direct clients on a server that forbids MONITOR, or is too busy for it. In doubt, a connection counts.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"
+	"ringmain/internal/topology/coordination"
 	"ringmain/resp"
 )
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/topology"
 )
 
 // refuge is a connection to database 15 of a real server.

@@ -22,7 +22,7 @@ var areas = map[string]area{
 	},
 	"caches": {
 		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign strangers leftovers near mixed process_run",
-		paths:  "health/ internal/dbkey/ internal/pools/rerouting/ internal/state/record/ internal/pools/topology/ proxy/near/",
+		paths:  "health/ internal/dbkey/ internal/topology/rerouting/ internal/state/record/ internal/topology/ proxy/near/",
 	},
 	"clients": {
 		topics: "clients frameworks jobs dramatiq goredis programs applications workers as_sentinel haproxy tenure",
@@ -44,7 +44,7 @@ var areas = map[string]area{
 	},
 	"fleets": {
 		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
-		paths:  "internal/pools/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/store/",
+		paths:  "internal/topology/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/store/",
 	},
 	"logins": {
 		topics: "access accounts auth logins restrict rotation tenant tls tokens users",
@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/ internal/move/ internal/discovery/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/ internal/move/ internal/discovery/ internal/topology/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",

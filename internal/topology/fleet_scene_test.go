@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
+	"ringmain/internal/topology/coordination"
 )
 
 // A fleetScene is a coordinator with any number of fakeServers. It implements FleetWorld, and needs a bubble of package synctest.

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // keepDataOf returns the topology.KeepData for the configuration of this proxy.

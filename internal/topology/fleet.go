@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // FleetSettings are the Settings that only a coordinator has.

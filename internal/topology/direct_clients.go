@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
 )
 
 // A *direct client* uses a server past Ringmain. If that server leaves with its data, nothing would tell the client that its writes no

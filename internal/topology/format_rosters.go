@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // This file takes a cache of a fleet into state.RosterFormat and out of it, see "Format 6" in DESIGN.md.

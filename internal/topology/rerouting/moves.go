@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/move"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

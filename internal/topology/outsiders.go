@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"ringmain/internal/move"
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology/coordination"
 )
 
 // findOutsiders finds none, because checkAlone refuses any other proxy.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/pools/coordination"
 	"ringmain/internal/state"
+	"ringmain/internal/topology/coordination"
 )
 
 // ChangeList changes the list of servers. It returns when the new list is in use, and the keys have moved.

@@ -12,9 +12,9 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology"
 	proxyservers "ringmain/proxy/servers"
 	"ringmain/router"
 )

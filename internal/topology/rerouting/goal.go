@@ -12,9 +12,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
+	"ringmain/internal/topology"
 )
 
 // pursuit is how far a sole proxy has got on the way to the layout in its configuration.

@@ -3,8 +3,8 @@ package rerouting
 import (
 	"crypto/rand"
 
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/replication/replio"
+	"ringmain/internal/topology"
 	"ringmain/proxy/settings"
 )
 

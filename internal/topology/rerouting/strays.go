@@ -6,8 +6,8 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/move"
-	"ringmain/internal/pools/topology"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 )
 
 // TendStrays implements Rerouter.
