@@ -29,7 +29,7 @@ INTEGRATION = GO="$(GO)" scripts/integration.sh
 LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
-SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|pools/rotation|$\
+SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|fleet/rotation|$\
 	consensus/(lock|counter|voting)|servererr|testkit/(simredis|tier/list)))
 SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')

@@ -20,7 +20,7 @@ const module = "ringmain"
 // mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
 var mayImport = map[string][]string{
 	"main": {"app", "cli", "config"},
-	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings", "topology"},
+	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings", "topology", "fleet"},
 	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "terms", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings", "topology"},
 
 	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
@@ -30,7 +30,7 @@ var mayImport = map[string][]string{
 	"tracing": {"config", "credentials", "proxy"},
 
 	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"advice", "aof", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn"},
+		"advice", "aof", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn", "fleet"},
 	"quorums": {"patterns", "disk", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
 		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
 
@@ -83,6 +83,7 @@ var mayImport = map[string][]string{
 	"serverinfo":  {"servererr"},
 	"store":       {"hostname", "servererr"},
 	"wording":     nil,
+	"fleet":       {"config", "state", "topology", "backend", "ioloop", "pace", "remote", "coordination", "resp", "store", "health", "redisconn", "servererr", "serverinfo", "advice", "api", "move", "proxy", "router", "erase", "wording", "patterns"},
 
 	// Test kits and measurements, which are not part of the program.
 	"lab":         {"app", "cli", "config", "health", "testkit"},

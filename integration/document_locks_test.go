@@ -68,7 +68,7 @@ func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
 	code := sourceOf(t, "../internal/consensus/lock/*.go") + sourceOf(t, "../internal/consensus/counter/*.go") + sourceOf(t, "../internal/consensus/voting/*.go") +
 		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/session/*.go") +
 		sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
-		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/consensus/lock/scripts/*.go") + sourceOf(t, "../internal/pools/patterns/*.go")
+		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/consensus/lock/scripts/*.go") + sourceOf(t, "../internal/fleet/patterns/*.go")
 	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
 	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")
 	found := 0

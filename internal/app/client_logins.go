@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/rotation"
+	"ringmain/internal/fleet/rotation"
 	"ringmain/proxy/users"
 )
 

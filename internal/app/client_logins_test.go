@@ -9,7 +9,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools/rotation"
+	"ringmain/internal/fleet/rotation"
 )
 
 func TestMembersCompareAccountsAndTheLoginsOfSentinels(t *testing.T) {

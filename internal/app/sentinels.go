@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/presence"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/presence"
 	"ringmain/proxy/sentinel"
 	"ringmain/proxy/tenure"
 )

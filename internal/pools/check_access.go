@@ -8,9 +8,9 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 )
 

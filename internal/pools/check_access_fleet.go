@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ringmain/internal/fleet"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )

@@ -9,8 +9,8 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pools/cost"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/rerouting"

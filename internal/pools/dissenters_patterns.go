@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/remote"
 )
 

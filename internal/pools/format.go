@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/api"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
 	"ringmain/internal/move"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/sample"
 	"ringmain/internal/state"
 )

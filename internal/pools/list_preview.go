@@ -2,8 +2,8 @@ package pools
 
 import (
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
 	"ringmain/internal/move"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 )

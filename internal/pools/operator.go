@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/topology/rerouting"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/coordination"

@@ -10,9 +10,9 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pools/copies"
-	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"
 	"ringmain/internal/store"

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/patterns"
+	"ringmain/internal/fleet"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/state"
 )
 

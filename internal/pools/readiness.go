@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 )
 
 // Awaited says for which first plan this proxy waits. It is "" if all pools of a fleet have had one.

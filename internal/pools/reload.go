@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/topology"
 	"ringmain/internal/topology/layout"

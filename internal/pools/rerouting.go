@@ -9,10 +9,10 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/state"
 	"ringmain/internal/topology"

@@ -10,9 +10,9 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/fleet"
+	"ringmain/internal/fleet/presence"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
-	"ringmain/internal/pools/presence"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"

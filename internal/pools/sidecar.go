@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"

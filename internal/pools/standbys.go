@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"ringmain/internal/fleet"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/store"
 	raftstore "ringmain/internal/store/raft"
 	"ringmain/internal/store/zookeeper"

@@ -7,8 +7,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/api"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 )

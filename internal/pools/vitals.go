@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ringmain/health"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 )
 
 // Vitals is what monitoring asks a Sentinel about some pools, as this proxy sees them at one moment.

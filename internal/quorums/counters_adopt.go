@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/consensus/counter"
 	"ringmain/internal/dbkey"
-	"ringmain/internal/pools/patterns"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/wording"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/pools/patterns"
+	"ringmain/internal/fleet/patterns"
 )
 
 // While a pattern is away, as during a rollback, clients count in the ordinary keys. A counter that is behind its ordinary key afterwards

@@ -9,8 +9,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/counter"
 	"ringmain/internal/dbkey"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pools/patterns"
 )
 
 // A counter may have been an ordinary key until its pattern was deployed. So an unused counter only starts if the pools have no number in

@@ -14,9 +14,9 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/counter"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/patterns"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/store"
 )
 

@@ -16,9 +16,9 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/lock"
 	"ringmain/internal/consensus/voting"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/patterns"
 	"ringmain/proxy"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
@@ -390,7 +390,7 @@ func rosterMutants() []sourceMutant {
 		rosters  = "topology/coordination/rosters.go"
 		prune    = "topology/coordination/rosters_prune.go"
 		follower = "topology/coordination/follower.go"
-		holder   = "pools/fleet/holder.go"
+		holder   = "fleet/holder.go"
 	)
 	row := func(name, file, code, wrong, scene string) sourceMutant {
 		run, harm := rosterScene(scene)
@@ -402,7 +402,7 @@ func rosterMutants() []sourceMutant {
 		row("a removal keeps the id", prune, `«runID + " " + c.newRosterID()»`, "id", "a live holder is removed"),
 		row("one server is enough", rosters, "all.cleared >= «Majority(voters(p.Servers))»", "1", "a holder is unknown to one server"),
 		row("old answers of a returned server count", follower, "&& «primary.knew < a.Epoch» {", "false", "a holder relies on a server that was emptied since"),
-		row("a holder keeps what it gives back", "pools/fleet/fleet.go", "«f.renewPermits»() // the earlier permit", "func() {}", "such a holder freezes as it gives its permit back"),
+		row("a holder keeps what it gives back", "fleet/fleet.go", "«f.renewPermits»() // the earlier permit", "func() {}", "such a holder freezes as it gives its permit back"),
 		row("a holder leaves with its permit", holder, "«f.revokePermits»()", "func() {}", "a holder stops while it has clients"),
 
 		row("no permit is given back", holder, "if «p.Change == nil» ||", "true", "a failure, a return and a drain"),
@@ -412,9 +412,9 @@ func rosterMutants() []sourceMutant {
 		row("a frozen holder stays", rosters, "&& «c.clock() >= all.expired» &&", "false", "a holder is frozen during a failure"),
 		row("a dead holder stays until a change", rosters, "&& «c.clock() >= k.due»", "false", "a holder is killed in calm times"),
 		row("a holder that stops stays", holder, "|| «f.process.Err() == nil» {", "true", "a rolling deployment"),
-		row("a holder that cannot enter deletes nothing", "pools/fleet/holder_entries.go", "if «!resp.IsError(reply)» {", "true", "a holder may not enter"),
+		row("a holder that cannot enter deletes nothing", "fleet/holder_entries.go", "if «!resp.IsError(reply)» {", "true", "a holder may not enter"),
 		row("they are created again and again", rosters, "k.retry = c.clock() + «k.pause»", "0", "a holder may not enter"),
-		row("each round writes", "pools/fleet/holder_entries.go", "|| «shown == entry»:", "false", "an idle fleet"),
+		row("each round writes", "fleet/holder_entries.go", "|| «shown == entry»:", "false", "an idle fleet"),
 		row("pending commands are not awaited", "backend/settle.go", "return «len(marks) == 0» &&", "true", "a command is pending in a refuge"),
 		row("one event loop is enough", holder, "if «left.Add(-1) == 0» {", "true", "a command is pending in a refuge"),
 		row("subscriptions are not awaited", "../proxy/servers/settle.go", "«s.observer.IsListening(numbers)»", "true", "a subscription on a new server is late"),

@@ -242,7 +242,7 @@ func waitMutants() []sourceMutant {
 		{"commands wait without a majority", patience, "|| «!s.permitted()» &&", "false", scene("a second server dies", true), errInVain},
 		{"commands wait in any database", waits, "|| «!s.reroutesDatabase(p.Server)»):", "false", scene("the database is not rerouted", true), errInVain},
 		{"commands wait without a store", patience, "«s.opt.Facts.undecided.Load()»", "false", scene("the store is lost", true), errInVain},
-		{"a store stays lost", "pools/fleet/outage.go", "isLost || «err == nil» {", "false", scene("the store is lost", true), errNotWaited},
+		{"a store stays lost", "fleet/outage.go", "isLost || «err == nil» {", "false", scene("the store is lost", true), errNotWaited},
 		{"each loop waits in vain", patience, "&& «c.server.opt.Facts.exhausted.Load()»", "false", scene("no member runs", true), errInVain},
 		{"a wait in vain is never forgotten", "backend/waiters.go", "if «s.anyExhausted» {", "false", scene("no member runs", true), errNotWaited},
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	realfleet "ringmain/internal/pools/fleet"
+	realfleet "ringmain/internal/fleet"
 	"ringmain/internal/store"
 )
 

@@ -59,7 +59,7 @@ func rot13(r rune) rune {
 }
 
 // rewordedFolders has the folders in internal that run pools.
-var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication", "move", "discovery", "topology"}
+var rewordedFolders = []string{"pools", "state", "remote", "pace", "replication", "move", "discovery", "topology", "fleet"}
 
 // keptWords has the paths in internal whose sentences are no messages of this release.
 var keptWords = []string{

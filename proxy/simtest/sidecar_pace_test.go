@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/pools/fleet"
+	"ringmain/internal/fleet"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
@@ -376,8 +376,8 @@ func TestShortStallsTakeAServerOutNoMoreOftenIfCommandsWait(t *testing.T) {
 // paceMutants make commands wait longer, or take servers out that would have stayed.
 func paceMutants() []sourceMutant {
 	const (
-		failures = "pools/fleet/failures.go"
-		polls    = "pools/fleet/polls.go"
+		failures = "fleet/failures.go"
+		polls    = "fleet/polls.go"
 		waits    = "topology/rerouting/waits.go"
 	)
 	return []sourceMutant{
@@ -399,8 +399,8 @@ func paceMutants() []sourceMutant {
 func paceUnitMutants() []unitMutant {
 	const votes = "TestVotesFromBeforeAReturnDoNotTakeTheServerOutAgain"
 	return []unitMutant{
-		{"old votes undo a return", "pools/fleet/failures.go", "return «returned > 0» &&", "false", votes, "old votes count"},
-		{"a return outweighs all later votes", "pools/fleet/failures.go", "«now-returned < fleetPermit»", "true", votes, "for good"},
-		{"polls pile up on a silent server", "pools/fleet/polls.go", "«!s.pending[address]»", "true", "TestPollsSkipServersThatOweAnAnswer", "the second poll"},
+		{"old votes undo a return", "fleet/failures.go", "return «returned > 0» &&", "false", votes, "old votes count"},
+		{"a return outweighs all later votes", "fleet/failures.go", "«now-returned < fleetPermit»", "true", votes, "for good"},
+		{"polls pile up on a silent server", "fleet/polls.go", "«!s.pending[address]»", "true", "TestPollsSkipServersThatOweAnAnswer", "the second poll"},
 	}
 }

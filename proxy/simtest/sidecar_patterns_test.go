@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/fleet"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/fleet"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )

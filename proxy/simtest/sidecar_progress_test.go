@@ -203,11 +203,11 @@ func outageMutants() []sourceMutant {
 		return func(seed uint64, trace io.Writer) error { return errorOf(s.run(seed, trace)) }
 	}
 	return []sourceMutant{
-		{"a proxy's own verdict ends pending writes", "pools/fleet/refusals.go", "return «now-since[slot] < silenceGrace»", "false",
+		{"a proxy's own verdict ends pending writes", "fleet/refusals.go", "return «now-since[slot] < silenceGrace»", "false",
 			scene("a cut from one sidecar"), errNoticed},
-		{"a proxy that thaws refuses commands", "pools/fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
+		{"a proxy that thaws refuses commands", "fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
 			scene("a crash beside a frozen sidecar"), errNoticed},
-		{"each new coordinator prolongs a hold", "pools/fleet/fleet.go", "«f.holdsTooLong(p, now)» ||", "false",
+		{"each new coordinator prolongs a hold", "fleet/fleet.go", "«f.holdsTooLong(p, now)» ||", "false",
 			scene("a return that kills coordinators"), errEndlessWait},
 		{"a lock waits for the switch of a move", "../proxy/sealing.go", "«s.isForQuorum(cmd, args)»:", "false",
 			withScripts((*sidecarRun).usesTheQuorumDuringASwitch), errLongWait},

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	realfleet "ringmain/internal/pools/fleet"
+	realfleet "ringmain/internal/fleet"
 	"ringmain/internal/state"
 )
 

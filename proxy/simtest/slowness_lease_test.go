@@ -37,7 +37,7 @@ func leaseMutants() []sourceMutant {
 		{"a stall before the sending goes unnoticed", "backend/permit.go", "case «left > 0»:", "true", stallBeforeSendingScene.run, errEndedLease},
 		{"a late reply passes the gate without a permit", "backend/passage.go", "c.passage.permitted = «c.server.HasPermit()»", "true",
 			stallBeforeTheReplyScene.runInAFleet, errLostWrite},
-		{"a permit counts from the answer", "pools/fleet/rounds.go", "f.follower.ObserveAsHolder(s.Address, «s.Asked»,", "f.world.Clock()",
+		{"a permit counts from the answer", "fleet/rounds.go", "f.follower.ObserveAsHolder(s.Address, «s.Asked»,", "f.world.Clock()",
 			stallAfterAskingScene(false).run, errOldValue},
 		{"a coordinator's role never ends", role, "MayActUntil(«sent + c.set.Permit»)", "sent + time.Hour",
 			stalledCoordinatorScene(false).run, errEndedLease},

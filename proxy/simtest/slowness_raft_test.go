@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	realfleet "ringmain/internal/pools/fleet"
+	realfleet "ringmain/internal/fleet"
 )
 
 // modelRaft gives the operations of a modelStore the delays of package raftstore. An operation goes to the leader, from there to a

@@ -11,17 +11,17 @@ import (
 
 // slownessMutants returns the mistakes that make a delay worse.
 func slownessMutants() []sourceMutant {
-	const heartbeat = "pools/fleet/heartbeat.go"
+	const heartbeat = "fleet/heartbeat.go"
 	return []sourceMutant{
 		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
 		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen primary", "pools/fleet/coordinate.go", "if «isCalm» &&", "false",
+		{"a new coordinator waits once more for a frozen primary", "fleet/coordinate.go", "if «isCalm» &&", "false",
 			frozenMachineScene.run, errStalled},
 		{"a new coordinator waits once more for a frozen replica", "replication/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
-		{"a new coordinator gives up a primary that only stalls", "pools/fleet/coordinate.go", "&& «w.hasMissed(s.Address, overdueRounds)» {", "true",
+		{"a new coordinator gives up a primary that only stalls", "fleet/coordinate.go", "&& «w.hasMissed(s.Address, overdueRounds)» {", "true",
 			stallInTakeoverScene.run, errStalled},
-		{"a switchover waits for stalls that have ended", "pools/fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
-		{"a switchover overlooks the stall from which it wakes up", "pools/fleet/coordinate.go", "«f.noteStall»(now) // Run", "func(time.Duration) {}",
+		{"a switchover waits for stalls that have ended", "fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
+		{"a switchover overlooks the stall from which it wakes up", "fleet/coordinate.go", "«f.noteStall»(now) // Run", "func(time.Duration) {}",
 			stallInSwitchoverScene.run, errFailedCommand},
 		{"a first plan that is late ends the role", "topology/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
 	}

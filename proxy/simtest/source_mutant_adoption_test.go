@@ -9,7 +9,7 @@ func adoptionMutants() []unitMutant {
 		lookup   = "quorums/counters_lookup.go"
 		search   = "quorums/counters_search.go"
 		pools    = "pools/lookup_counters.go"
-		settler  = "pools/patterns/settler.go"
+		settler  = "fleet/patterns/settler.go"
 
 		refuses = "TestCounterThatWouldHideANumberIsRefusedUntilItIsAdopted"
 		used    = "TestUsedCountersNeedNoLookupAndAreNotAdopted"

@@ -4,7 +4,7 @@ package simtest
 func memberMutants() []unitMutant {
 	const (
 		attempt = "state/backups_attempt.go"
-		judge   = "pools/rotation/judge.go"
+		judge   = "fleet/rotation/judge.go"
 		overdue = "TestBackupsThatHaveNeverSucceededAreOverdue"
 	)
 	return []unitMutant{
@@ -18,12 +18,12 @@ func memberMutants() []unitMutant {
 		{"one failure makes working backups overdue", attempt, "case «!b.Due.IsZero()»:", "false", overdue, "one failure after others: "},
 		{"a returning member's old password is no warning", judge, "!c.own.has(c.theirs[0]) && «c.wasAway»:", "false",
 			"TestMemberThatWasAwayIsNamedByAll", `want "c lacks!"`},
-		{"restarts of the others excuse a missed step", "pools/rotation/record.go", "|| «slices.Contains(e.Missed, login)»", "false",
+		{"restarts of the others excuse a missed step", "fleet/rotation/record.go", "|| «slices.Contains(e.Missed, login)»", "false",
 			"TestMissedStepStaysAWarningWhileTheOthersRestart", `want "c lacks!"`},
 		{"each step of a rotation is a warning", judge, "add(lacks, «stepGrace»)", "noGrace", "TestRollingRotationIsNoWarning", "a warning after"},
 		{"members cannot have other passwords on purpose", judge, "belongTogether := «c.roams» ||", "true",
 			"TestMembersMayDifferUnlessTheyShareClients", `want ""`},
-		{"the store gets a password's hash", "pools/rotation/blind.go", "EncodeToString(«product»)", "x[:]",
+		{"the store gets a password's hash", "fleet/rotation/blind.go", "EncodeToString(«product»)", "x[:]",
 			"TestNothingInTheStoreFollowsFromAPasswordAlone", "another fleet with this password stores"},
 	}
 }

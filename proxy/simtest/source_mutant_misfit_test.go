@@ -34,7 +34,7 @@ func misfitMutants() []unitMutant {
 			"../proxy/TestSessionsOwnRefusalsHaveTheirCauses", "EXPIRE count:a"},
 		{"a tenant gets the text of any script", "../proxy/quorumkeys/client.go", "(digest); «!isLock» {", "isLock && false",
 			"../proxy/TestAccountWithKeyPrefixCanRunScriptsOnLocks", "another client sent"},
-		{"a new exception removes its whole pattern", "pools/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
+		{"a new exception removes its whole pattern", "fleet/patterns/file.go", "«!next.Leaving»", "false", "TestNewExceptionIsNotCalledTheRemovalOfItsPattern", "the log lacks"},
 		{"a wrong increment is a misfit", "consensus/misfit/cause.go", "; «stores» &&", "(stores || true)", "TestOnlyAValueThatRedisWouldStoreIsAMisfit", "incrby"},
 		{"locks of users crowd out the others", list, "«alike >= maxAlike»", "alike < 0", "TestLocksWithOneBeginningLeaveRoomForOthers", "the sources"},
 		{"bursts hide refusals that go on", findings, "case «goesOn == persists(b, r.At)»:", "goesOn || true", "TestWarningNamesTheRefusalsThatGoOn", "the finding"},

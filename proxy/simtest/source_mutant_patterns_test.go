@@ -3,15 +3,15 @@ package simtest
 // patternMutants break the rules by which a fleet agrees on its locks and counters.
 func patternMutants() []unitMutant {
 	const (
-		admit    = "pools/patterns/admit.go"
+		admit    = "fleet/patterns/admit.go"
 		binding  = "topology/coordination/patterns.go"
-		census   = "pools/patterns/census.go"
-		file     = "pools/patterns/file.go"
-		record   = "pools/patterns/record.go"
-		settler  = "pools/patterns/settler.go"
-		steward  = "pools/patterns/steward.go"
-		table    = "pools/patterns/table.go"
-		delegate = "pools/patterns/delegate.go"
+		census   = "fleet/patterns/census.go"
+		file     = "fleet/patterns/file.go"
+		record   = "fleet/patterns/record.go"
+		settler  = "fleet/patterns/settler.go"
+		steward  = "fleet/patterns/steward.go"
+		table    = "fleet/patterns/table.go"
+		delegate = "fleet/patterns/delegate.go"
 
 		refuses    = "TestProxyRefusesExactlyTheKeysThatItWouldMisplace"
 		waits      = "TestMemberRefusesANewPatternUntilItIsBinding"
@@ -54,7 +54,7 @@ func patternMutants() []unitMutant {
 		{"patterns: the servers' longer max_ttl is ignored", file, "«known[p.Quorum].LongerTTLs[p.Keys]»", "0", "TestPlanGetsTheLongerTTLOfTheServers", "the plan has"},
 		{"patterns: a mistaken file adds some", delegate, "return «file.isAcceptedBy(p.Quorum)» &&", "true", "TestPatternThatItsQuorumRefusesIsNotAdded", notSettled},
 		{"patterns: a renamed quorum is another", "state/patterns.go", "&& «q.ID == other.ID»", "false",
-			"pools/patterns/TestPatternStaysSettledWithOtherServersAndALongerTTL", notSettled},
+			"fleet/patterns/TestPatternStaysSettledWithOtherServersAndALongerTTL", notSettled},
 		{"patterns: labels hide them", "pools/dissenters_patterns.go", "if «shown == label.Patterns» ||", "true", "TestLabelsAndBadgesShowOtherPatterns", "others: "},
 
 		// They settle only without ordinary holders.
@@ -78,13 +78,13 @@ func patternMutants() []unitMutant {
 		{"patterns: the record has unsettled ones", record, "«filter(plan.Patterns.All(), isSettled)»", "plan.Patterns.All()", records, "unsettled: "},
 
 		// Whole sidecars use these rules.
-		{"patterns: event loops refuse nothing", "pools/fleet/patterns.go", "if «p.Patterns != nil» ||", "false", lacks, "counts by itself"},
+		{"patterns: event loops refuse nothing", "fleet/patterns.go", "if «p.Patterns != nil» ||", "false", lacks, "counts by itself"},
 		{"patterns: the first plan has none", steward, "if «len(list) > 0» {", "false", lacks, "counts by itself"},
 		{"patterns: each start scans", "pools/lookup.go", "case «all.patterns.FleetSearches(name)»:", "false", free, "asked for locks"},
 		{"patterns: nobody reads the record", "pools/patterns.go", "UseRecord(p.name, «settled»)", "nil", free, "want +OK"},
 		{"patterns: lookups never resume", "pools/patterns.go", "return «all.patterns.AwaitsSettling()»", "false", resumes, "want -NOQUORUM"},
 		{"patterns: a member serves new ones at once", admit, "if «file.hasStore» ||", "false", alone, "counts before"},
-		{"patterns: no coordinator knows them", "pools/fleet/patterns.go", "«f.patterns.host.PatternTable().File().IsBoundBy(planned)»", "false", alone, "counts before"},
+		{"patterns: no coordinator knows them", "fleet/patterns.go", "«f.patterns.host.PatternTable().File().IsBoundBy(planned)»", "false", alone, "counts before"},
 		{"patterns: an upgraded plan knows them at once", binding, "«set.HasBound(p.Patterns)»", "true", upgrades, "would refuse"},
 		{"patterns: a new store forgets that it knows them", "topology/coordination/role.go", "= «latest.KnowsPatterns»", "false", upgrades, "served at once"},
 		{"patterns: announced ones are served", file, "«p.Stage >= state.StageBinding»", "true", waits, "it refuses []"},
@@ -98,7 +98,7 @@ func patternMutants() []unitMutant {
 		{"patterns: a new pool admits waiting ones", table, "missingIn(«k.waiting», t.inUse)", "k.waiting[:0]", goesOn, "new_pool"},
 		{"patterns: only a coordinator sees ignorers", "pools/patterns.go", "«members == nil || !members.StoreAnswers»", "false",
 			"app/TestFollowerWithoutAMemberWarnsOfAnEarlierRelease", `"may ignore the locks" is missing`},
-		{"patterns: looks grow with the fleet", "pools/patterns/lookout.go", "«l.census.proxies»", "1",
+		{"patterns: looks grow with the fleet", "fleet/patterns/lookout.go", "«l.census.proxies»", "1",
 			"TestLookoutsShareOnePaceAndYieldToACoordinator", "100 proxies look"},
 		{"patterns: a sidecar waits until a lost plan serves", "pools/sidecar.go", "«s.hasMissed(&found)»", "false", missed, "a lost plan: "},
 		{"patterns: a later fleet stops a sidecar", "pools/sidecar.go", "«p.Added < s.began.Unix()»", "true", missed, "a later fleet: "},

@@ -5,7 +5,7 @@ func routeMutants() []unitMutant {
 	const (
 		detours = "state/routes_detours.go"
 		keeper  = "topology/detours.go"
-		gate    = "pools/fleet/routes.go"
+		gate    = "fleet/routes.go"
 		proof   = "TestDetourNeedsProofAndIsFoundOnce"
 		waits   = "TestFirstPlanWaitsOnlyForWhatACoordinatorWillDo"
 		rolling = "TestCoordinatorThatServesOnLeavesTheProofForTheCachesReturn"

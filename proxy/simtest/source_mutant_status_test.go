@@ -3,7 +3,7 @@ package simtest
 // statusMutants keep an application from starting, or hide from its operator why a sidecar's commands fail.
 func statusMutants() []unitMutant {
 	const (
-		unattended = "pools/fleet/unattended.go"
+		unattended = "fleet/unattended.go"
 		unusable   = "pools/unusable.go"
 		quorums    = "admin/findings/quorums.go"
 		restart    = "TestRestartIsReportedUntilThePlanKnowsIt"

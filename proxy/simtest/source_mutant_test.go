@@ -70,7 +70,7 @@ func sourceMutants() []sourceMutant {
 		progress  = "state/progress.go"
 		voters    = "topology/coordination/voters.go"
 		standIns  = "topology/coordination/standins.go"
-		heartbeat = "pools/fleet/heartbeat.go"
+		heartbeat = "fleet/heartbeat.go"
 	)
 	return slices.Concat(leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
 		{"a late reply takes its step", "replication/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
@@ -147,14 +147,14 @@ func sourceMutants() []sourceMutant {
 		{"a rebuild spares a kept replica", attach, "&& «yieldsToRebuild(why)» {", "false", rebuildScene.run, errMissingCopy},
 
 		{"an unchanged plan is written again", "topology/coordination/notices.go", "|| «s.isMissed» {", "true", idleFleetScene.run, errNoise},
-		{"an unchanged plan is read again", "pools/fleet/asking.go", "if «known.readsAll» ||", "true", idleFleetScene.run, errNoise},
+		{"an unchanged plan is read again", "fleet/asking.go", "if «known.readsAll» ||", "true", idleFleetScene.run, errNoise},
 		{"a takeover never hurries", heartbeat, "case «f.awaited.Load()» &&", "false", deadCoordinatorScene.run, errStalled},
 		{"a takeover always hurries", heartbeat, "f.awaited.Store(«awaited»)", "true", pausedCoordinatorScene.run, errNeedlessChange},
 		{"a starved member hurries", heartbeat, "«hasPassed(starvedTime, w.late)»", "true", starvedFleetScene.run, errNeedlessChange},
 		{"a starved member hurries", heartbeat, "hurriedTimeout+«2*f.slack(now)»", "0", nil, nil},
-		{"a coordinator that misses a server keeps its role", "pools/fleet/reach.go", "«other.Reached > f.reach.own»", "false",
+		{"a coordinator that misses a server keeps its role", "fleet/reach.go", "«other.Reached > f.reach.own»", "false",
 			hiddenCandidateScene.run, errStalled},
-		{"a member without a plan reaches no server", "pools/fleet/reach.go", "FirstPlan(«f.files.storedLayout().Servers»)", "nil",
+		{"a member without a plan reaches no server", "fleet/reach.go", "FirstPlan(«f.files.storedLayout().Servers»)", "nil",
 			planlessMembersScene.run, errStalled},
 	})
 }

@@ -347,9 +347,9 @@ func TestResetBeginsACacheEmptyUnlessItsServersMayBeInUse(t *testing.T) {
 }
 
 func addressMutants() []sourceMutant {
-	const reset, follower = "pools/fleet/reset.go", "topology/coordination/follower.go"
+	const reset, follower = "fleet/reset.go", "topology/coordination/follower.go"
 	return []sourceMutant{
-		{"a node is named by its new address", "pools/fleet/heading.go", "named.To = «f.namingIn(f.List()).list(goal.To)»", "goal.To",
+		{"a node is named by its new address", "fleet/heading.go", "named.To = «f.namingIn(f.List()).list(goal.To)»", "goal.To",
 			secondPortAtOnceScene.run, errEditIgnored},
 		{"a durable pool is reset", reset, "case «f.isDurable()»:", "false", resetOfADurablePoolScene.run, errNotRefused},
 		{"servers that answer are given up", reset, "case «!f.loss.lacksMajority.Load()»:", "false", resetOfLivingServersScene.run, errNotRefused},

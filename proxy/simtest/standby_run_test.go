@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	realfleet "ringmain/internal/pools/fleet"
+	realfleet "ringmain/internal/fleet"
 )
 
 var (

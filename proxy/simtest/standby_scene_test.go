@@ -262,9 +262,9 @@ var standbyKeepsDataScene = standbyScene{3, func(r *standbyRun) {
 
 func standbyMutants() []sourceMutant {
 	const (
-		seats   = "pools/fleet/seats.go"
-		standby = "pools/fleet/standby.go"
-		members = "pools/fleet/members.go"
+		seats   = "fleet/seats.go"
+		standby = "fleet/standby.go"
+		members = "fleet/members.go"
 		census  = "topology/coordination/census.go"
 		files   = "topology/coordination/files.go"
 	)
@@ -284,7 +284,7 @@ func standbyMutants() []sourceMutant {
 		{"a standby answers from its last poll", standby, "s.requests.Add(«1»)", "int64(0)", operatorOnAStandbyScene.run, errStaleView},
 
 		{"an edit ignores the standbys", census, "case «t.List != list»,", "false", lastStandbyScene(3).run, errNeedlessChange},
-		{"only members with the setting look for standbys", "pools/fleet/census.go", "TagsIn(«lists»...)", "lists[:min(len(lists), f.seat.limit)]",
+		{"only members with the setting look for standbys", "fleet/census.go", "TagsIn(«lists»...)", "lists[:min(len(lists), f.seat.limit)]",
 			lastStandbyScene(0).run, errNeedlessChange},
 		{"one sidecar cannot roll back", census, "if «c.Size == 0» {", "true", rollbackScene(1).run, errEditIgnored},
 		{"standbys do not count for a rollback", files, "changed += «changedStandbys»", "0", rollbackScene(7).run, errEditIgnored},
@@ -301,11 +301,11 @@ func standbyMutants() []sourceMutant {
 }
 
 func standbyUnitMutants() []unitMutant {
-	const standby, census = "pools/fleet/standby.go", "topology/coordination/census.go"
+	const standby, census = "fleet/standby.go", "topology/coordination/census.go"
 	return []unitMutant{
 		{"all standbys claim a free seat at once", standby, "Clock()+«p.claimDelay()»", "0", "TestThousandStandbysSpareTheStore", "claims have filled"},
 		{"a crowd polls as often as a few", standby, "«standbys*pollPausePerStandby»", "0", "TestThousandStandbysSpareTheStore", "times a second"},
-		{"a coordinator without servers keeps its seat", "pools/fleet/seats.go", "(«better > 0» ||", "false",
+		{"a coordinator without servers keeps its seat", "fleet/seats.go", "(«better > 0» ||", "false",
 			"TestCoordinatorLeavesItsSeatOnlyToABetterMember", "misses 3"},
 		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
 		{"any census will do", "topology/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},

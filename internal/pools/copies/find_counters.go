@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"ringmain/internal/config"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
 	"ringmain/router"

@@ -26,7 +26,7 @@ var areas = map[string]area{
 	},
 	"clients": {
 		topics: "clients frameworks jobs dramatiq goredis programs applications workers as_sentinel haproxy tenure",
-		paths:  "proxy/sentinel/ internal/pools/presence/",
+		paths:  "proxy/sentinel/ internal/fleet/presence/",
 	},
 	"commands": {
 		topics: "differential blocking corpus faulty arguments info keyless malformed modules monitor order pipeline pipelines pubsub scenes " +
@@ -44,7 +44,7 @@ var areas = map[string]area{
 	},
 	"fleets": {
 		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
-		paths:  "internal/topology/coordination/ internal/pools/fleet/ internal/pools/follow/ internal/store/",
+		paths:  "internal/topology/coordination/ internal/fleet/ internal/pools/follow/ internal/store/",
 	},
 	"logins": {
 		topics: "access accounts auth logins restrict rotation tenant tls tokens users",
@@ -52,7 +52,7 @@ var areas = map[string]area{
 	},
 	"moves": {
 		topics: "move moves adopt costs identity keep_data deletion misplaced spread careless check",
-		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/ internal/move/ internal/discovery/ internal/topology/",
+		paths:  "internal/pools/ internal/store/ internal/embedded/ internal/state/ internal/remote/ internal/pace/ internal/replication/ internal/move/ internal/discovery/ internal/topology/ internal/fleet/",
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 
 	"ringmain/internal/api"
+	"ringmain/internal/fleet/rotation"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/rotation"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 )

@@ -3,7 +3,7 @@ package fleet
 import (
 	"time"
 
-	"ringmain/internal/pools/presence"
+	"ringmain/internal/fleet/presence"
 	"ringmain/internal/state"
 )
 

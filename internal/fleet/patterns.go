@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pace"
-	"ringmain/internal/pools/patterns"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/coordination"
