@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"ringmain/internal/api"
-	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
+	"ringmain/internal/kube/even"
 )
 
 // balance spreads the primaries evenly over the machines. It begins once all the replicas that this needs are in sync. At the deadline,

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ringmain/internal/api"
-	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
+	"ringmain/internal/kube/even"
 )
 
 // origin is the value of --from: a machine, or the address of one server.

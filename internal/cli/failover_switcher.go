@@ -13,8 +13,8 @@ import (
 
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/api"
-	"ringmain/internal/cli/even"
 	"ringmain/internal/config"
+	"ringmain/internal/kube/even"
 )
 
 // This file has what `failover --from` and `failover --balance` share. Both read the pools, and ask for ordinary failovers of single

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"ringmain/internal/cli/even"
+	"ringmain/internal/kube/even"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/state"
 )
