@@ -28,7 +28,6 @@ var notClientsKeys = map[string]string{
 	"lab/":                "no part of the program",
 	"internal/testkit/":   "no part of the program",
 	"internal/command/":   "describes clients' commands",
-	"internal/quorums/":   "has servers of its own, with locks and counters",
 	"internal/consensus/": "works on the servers of quorums",
 
 	"internal/admin/waiting.go reportProgress":             "deletes an HTTP header",
