@@ -40,7 +40,7 @@ const (
 
 // Fleet is the part of a fleet that runs in this proxy. It reroutes a pool together with the other proxies. It reads the
 // plan from the pool's servers, and follows it. If this proxy uses the store, it can also become the coordinator, and then
-// changes the plan. ../coordination/DESIGN.md explains how the proxies work together.
+// changes the plan. ../topology/coordination/DESIGN.md explains how the proxies work together.
 type Fleet struct {
 	formats     formats
 	host        rerouting.Pool

@@ -1,5 +1,5 @@
 // Package record defines how the proxies of a fleet record the keys that clients read or write while their owner is out. Event
-// loops add to a record, and the coordinator begins and reads it. See "The record" in ../topology/DESIGN.md.
+// loops add to a record, and the coordinator begins and reads it. See "The record" in ../../topology/DESIGN.md.
 //
 // Each refuge has its own part of a record, in one key. The key is a hash whose fields are the names, or a string with
 // the reason why names are missing. Only Begin creates the key, so its eviction is noticed.
