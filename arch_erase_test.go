@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"go/types"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -113,7 +114,7 @@ func deletes(node ast.Node) bool {
 func TestOnlyPackageEraseDeletesKeysOfClients(t *testing.T) {
 	used := map[string]bool{}
 	for _, s := range sources(t) {
-		if s.isTest() || s.part() == "erase" {
+		if s.isTest() || path.Dir(s.path) == "internal/remote/erase" {
 			continue
 		}
 	deletions:

@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -17,79 +18,25 @@ import (
 
 const module = "ringmain"
 
-// mayImport has the parts that the code of a part may import, besides itself. Tests may import anything. See partOf.
-var mayImport = map[string][]string{
-	"main": {"app", "cli", "config"},
-	"app":  {"admin", "advice", "api", "backend", "command", "config", "credentials", "health", "ioloop", "metric", "pools", "preview", "proxy", "quorums", "resp", "router", "tracing", "wording", "findings", "topology", "fleet"},
-	"cli":  {"admin", "api", "app", "backup", "command", "config", "demo", "even", "kube", "localserver", "health", "metric", "move", "pools", "preview", "terms", "voting", "quorums", "resp", "router", "advice", "state", "serverinfo", "wording", "servererr", "redisconn", "findings", "topology"},
+// notInProgram has the parts that only tests and measurements use. They may import anything, and the program none of them.
+var notInProgram = []string{"integration", "lab", "testkit", "chartfiles"}
 
-	"demo":    {"api", "app", "config", "localserver", "redisconn", "quorums", "voting"},
-	"backup":  {"api", "disk", "health", "localserver", "move", "resp", "serverinfo", "state", "wording", "servererr"},
-	"kube":    {"api", "config", "terms", "voting", "even", "health", "serverinfo", "state", "servererr", "redisconn"},
-	"preview": {"api", "config", "move", "pools", "router", "voting", "wording", "topology"},
-	"tracing": {"config", "credentials", "proxy"},
-
-	"pools": {"patterns", "dbkey", "api", "backend", "config", "credentials", "discovery", "embedded", "erase", "health", "hostname", "ioloop", "metric", "move", "pace", "proxy", "resp", "router",
-		"advice", "aof", "coordination", "remote", "replio", "replset", "state", "store", "topology", "traits", "serverinfo", "wording", "servererr", "redisconn", "fleet"},
-	"quorums": {"patterns", "disk", "servererr", "dbkey", "api", "backend", "command", "config", "counter", "credentials", "embedded", "health", "ioloop", "lock",
-		"pace", "proxy", "voting", "resp", "store", "wording", "redisconn"},
-
-	"proxy":    {"misfit", "dbkey", "backend", "command", "ioloop", "lock", "metric", "record", "resp", "router", "serverinfo", "servererr"},
-	"backend":  {"hostname", "ioloop", "metric", "resp", "serverinfo", "servererr"},
-	"api":      {"advice", "move", "state", "voting"},
-	"admin":    {"misfit", "api", "dashboard", "health", "metric", "move", "voting", "router", "advice", "state", "wording", "findings"},
-	"findings": {"misfit", "advice", "api", "dashboard", "metric", "move", "router", "state", "traits", "voting", "wording"},
-	"lock":     {"dbkey", "voting", "resp", "wording"},
-	"counter":  {"dbkey", "voting", "resp"},
-	"topology": {"dbkey", "advice", "coordination", "erase", "move", "pace", "record", "remote", "replio", "replset", "resp", "router", "serverinfo", "state", "traits", "wording", "servererr", "config", "discovery", "backend", "hostname", "ioloop", "proxy", "credentials", "api"},
-	"move":     {"erase", "ioloop", "pace", "resp", "serverinfo", "state", "traits", "wording", "servererr"},
-	"traits":   {"resp", "serverinfo"},
-	"pace":     {"backend", "ioloop"},
-
-	"patterns":     {"dbkey", "command", "config", "coordination", "pace", "proxy", "remote", "state", "store"},
-	"coordination": {"advice", "erase", "move", "pace", "remote", "resp", "router", "serverinfo", "state"},
-	"replio":       {"erase", "hostname", "remote", "replset", "resp", "serverinfo", "state", "traits", "servererr"},
-	"aof":          {"remote", "resp", "serverinfo", "state"},
-	"replset":      {"advice", "state", "traits"},
-	"remote":       {"command", "resp", "serverinfo"},
-	"advice":       {"state"},
-	"state":        {"router", "traits"},
-
-	"credentials": {"config", "ioloop", "servererr"},
-	"discovery":   {"health", "hostname", "serverinfo", "servererr", "redisconn"},
-
-	"command":     {"resp"},
-	"config":      {"command", "router", "terms", "wording"},
-	"dashboard":   {"docs"},
-	"dbkey":       nil,
-	"disk":        nil,
-	"docs":        nil,
-	"embedded":    nil,
-	"erase":       nil,
-	"even":        nil,
-	"health":      {"hostname", "resp", "serverinfo", "servererr"},
-	"hostname":    nil,
-	"ioloop":      {"hostname", "metric"},
-	"localserver": nil,
-	"metric":      nil,
-	"misfit":      {"resp"},
-	"terms":       {"command"},
-	"voting":      {"resp", "serverinfo", "servererr", "terms", "wording"},
-	"record":      nil,
-	"redisconn":   {"health"},
-	"resp":        {"servererr"},
-	"router":      nil,
-	"servererr":   nil,
-	"serverinfo":  {"servererr"},
-	"store":       {"hostname", "servererr"},
-	"wording":     nil,
-	"fleet":       {"config", "state", "topology", "backend", "ioloop", "pace", "remote", "coordination", "resp", "store", "health", "redisconn", "servererr", "serverinfo", "advice", "api", "move", "proxy", "router", "erase", "wording", "patterns"},
-
-	// Test kits and measurements, which are not part of the program.
-	"lab":         {"app", "cli", "config", "health", "testkit"},
-	"integration": {"app", "cli", "config", "testkit"},
-	"testkit": {"app", "backend", "command", "config", "counter", "embedded", "health", "ioloop", "lock",
-		"metric", "pace", "proxy", "voting", "resp", "router", "state", "topology"},
+// exclusions has the imports that the layers of ARCHITECTURE.md would allow, but the design does not. Paths lack "internal/". One that ends
+// in "/..." includes its subpackages.
+var exclusions = []struct{ from, to, but, because string }{
+	{from: "admin admin/findings admin/dashboard kube/... backup/... demo", to: "pools/... fleet/... topology/...",
+		because: "they know pools through package api"},
+	{from: "admin/findings", to: "admin config quorums health redisconn remote/...", because: "findings follow from readings alone"},
+	{from: "api", to: "proxy/... config credentials remote/... store/... backend health redisconn", because: "it only has types"},
+	{from: "topology topology/coordination", to: "proxy/... api config credentials discovery store/... backend ioloop/... health redisconn",
+		because: "they reach the world through interfaces"},
+	{from: "proxy/...", to: "config credentials move discovery replication/... consensus/... remote/... pace state/... store/... embedded health redisconn",
+		but: "consensus/misfit consensus/lock/scripts state/record", because: "sessions are state machines"},
+	{from: "consensus/...", to: "remote/... pace state/... store/... backend ioloop/... health redisconn", because: "the engines are state machines"},
+	{from: "replication/replset", to: "replication/... consensus/... remote/... pace store/... backend ioloop/... health redisconn resp",
+		because: "it is a state machine"},
+	{from: "state/...", to: "store/... embedded backend ioloop/... health redisconn", because: "it only has formats"},
+	{from: "remote/erase", to: "remote state/... backend health redisconn", because: "callers supply the connection, and the reason"},
 }
 
 // mayImportInProxy has the packages below proxy that each of them may import. Package proxy itself may import all of them, and none
@@ -136,8 +83,8 @@ var mayImportInProxy = map[string][]string{
 	"simtest": nil, // has only tests
 }
 
-// dataPlane are the parts that do no I/O.
-var dataPlane = []string{"findings", "api", "backend", "command", "metric", "proxy", "voting", "resp", "router", "advice", "replset", "state"}
+// dataPlane has the packages that do no I/O, as in exclusions.
+const dataPlane = "admin/findings api backend command metric/... proxy/... consensus/... resp router/... replication/replset state/..."
 
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}
@@ -152,19 +99,32 @@ func (s source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
 
 func (s source) part() string { return partOf(path.Dir(s.path)) }
 
-// partOf returns the part of the program that a folder belongs to. A part is a folder at the top or directly in internal,
-// with all that it contains, except for the folders that mayImport names as parts of their own.
+// partOf returns the part of the program that a folder belongs to: a folder at the top or directly in internal, or main.go.
 func partOf(folder string) string {
-	names := strings.Split(strings.TrimPrefix(folder, "internal/"), "/")
-	switch {
-	case folder == ".":
-		return "main"
-	case len(names) > 1:
-		if _, isPart := mayImport[names[1]]; isPart {
-			return names[1]
+	if folder == "." {
+		return "main.go"
+	}
+	part, _, _ := strings.Cut(strings.TrimPrefix(folder, "internal/"), "/")
+	return part
+}
+
+// isAmong reports whether a list of packages, as in exclusions, has a folder.
+func isAmong(folder, list string) bool {
+	folder = strings.TrimPrefix(folder, "internal/")
+	return slices.ContainsFunc(strings.Fields(list), func(pattern string) bool {
+		top, withAll := strings.CutSuffix(pattern, "/...")
+		return folder == top || withAll && strings.HasPrefix(folder, top+"/")
+	})
+}
+
+// ownImports returns the folders of this module that a file imports.
+func (s source) ownImports() (folders []string) {
+	for _, p := range s.imports() {
+		if folder, ours := strings.CutPrefix(p, module+"/"); ours {
+			folders = append(folders, folder)
 		}
 	}
-	return names[0]
+	return folders
 }
 
 func (s source) imports() []string {
@@ -219,25 +179,42 @@ var parseSources = sync.OnceValues(func() ([]source, error) {
 })
 
 func TestImportsGoDownwardsOnly(t *testing.T) {
+	rows := rowsOfLayers(t)
 	for _, s := range sources(t) {
-		if s.isTest() {
-			continue
-		}
 		from := s.part()
-		allowed, known := mayImport[from]
-		if !known {
-			t.Errorf("%s: %s is not in mayImport: add it", s.path, from)
+		if s.isTest() || slices.Contains(notInProgram, from) {
 			continue
 		}
-		for _, p := range s.imports() {
-			rest, ours := strings.CutPrefix(p, module+"/")
-			if !ours {
+		for _, folder := range s.ownImports() {
+			if to := partOf(folder); to != from && rows[to] <= rows[from] {
+				t.Errorf("%s: imports %s, which is not below %s in the layers of ARCHITECTURE.md", s.path, folder, from)
+			}
+		}
+	}
+}
+
+func TestPackagesDoWithoutTheirExclusions(t *testing.T) {
+	folders := map[string]bool{}
+	for _, s := range sources(t) {
+		folders[path.Dir(s.path)] = true
+		for _, x := range exclusions {
+			if s.isTest() || !isAmong(path.Dir(s.path), x.from) {
 				continue
 			}
-			to := partOf(rest)
-			if to != from && !slices.Contains(allowed, to) {
-				t.Errorf("%s: %s may not import %s", s.path, from, p)
+			for _, folder := range s.ownImports() {
+				if isAmong(folder, x.to) && !isAmong(folder, x.but) {
+					t.Errorf("%s: may not import %s: %s", s.path, folder, x.because)
+				}
 			}
+		}
+	}
+	patterns := dataPlane
+	for _, x := range exclusions {
+		patterns += " " + x.from + " " + x.to + " " + x.but
+	}
+	for pattern := range strings.FieldsSeq(patterns) {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(folders)), func(folder string) bool { return isAmong(folder, pattern) }) {
+			t.Errorf("%s matches no package: correct exclusions or dataPlane", pattern)
 		}
 	}
 }
@@ -273,7 +250,7 @@ func TestPackagesOfTheProxyImportWhatTheirTableSays(t *testing.T) {
 
 func TestDataPlaneDoesNoIO(t *testing.T) {
 	for _, s := range sources(t) {
-		if s.isTest() || !slices.Contains(dataPlane, s.part()) {
+		if s.isTest() || !isAmong(path.Dir(s.path), dataPlane) {
 			continue
 		}
 		for _, p := range s.imports() {
