@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/scan"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -76,10 +77,8 @@ func (r reply) field(name string) reply {
 
 // page parses the reply to SCAN and its relatives. cursor is "" if the reply is invalid.
 func (r reply) page() (cursor string, elements []string) {
-	if both := r.list(); len(both) == 2 {
-		return both[0].text(), both[1].texts()
-	}
-	return "", nil
+	elements, cursor, _ = scan.Parse[string](r)
+	return cursor, elements
 }
 
 // Databases returns the numbers of the databases with keys in a reply to INFO, in ascending order, and the number of keys in each. It

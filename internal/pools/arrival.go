@@ -222,21 +222,22 @@ func errNoCluster(primaries []string) error {
 
 // clearNode deletes all keys on a node but Ringmain's own.
 func clearNode(ctx context.Context, client redisconn.Client) error {
-	err := closeMoves(ctx, client) // unlike in onNode, a refusal counts, because late copies would stay
-	for cursor := uint64(0); err == nil; {
-		var keys []string
-		if keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, ""); err == nil {
+	if err := closeMoves(ctx, client); err != nil { // unlike in onNode, a refusal counts, because late copies would stay
+		return err
+	}
+	for page, err := range direct.Scan(ctx, client, 0, "") {
+		if err == nil {
 			err = direct.InDatabase(ctx, client, 0, func(p redis.Pipeliner) {
-				for _, key := range slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, config.Reserved) }) {
+				for _, key := range slices.DeleteFunc(page.Keys, func(key string) bool { return strings.HasPrefix(key, config.Reserved) }) {
 					_ = direct.Eraser(ctx, p).Keys(erase.Copied, key) // the pipeline has the error
 				}
 			})
 		}
-		if cursor == 0 {
-			break
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // toCluster is the part of handover.run for a Redis Cluster.
@@ -301,10 +302,10 @@ func checkEmpty(ctx context.Context, a *direct.Access, primaries []string, giver
 			info, err := client.Info(ctx, "server").Result()
 			runIDs[i] = health.RunIDIn(info)
 			inUse := slices.Contains(slices.Collect(maps.Values(givers)), runIDs[i])
-			for cursor, more := uint64(0), true; err == nil && more && !inUse; more = cursor != 0 {
-				var keys []string
-				keys, cursor, err = direct.ScanPage(ctx, client, 0, cursor, "")
-				inUse = slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) })
+			if err == nil && !inUse {
+				var isEmpty bool
+				isEmpty, err = direct.HasOnlyOwnKeys(ctx, client, 0)
+				inUse = err == nil && !isEmpty
 			}
 			if inUse {
 				return state.Forcible(fmt.Errorf("the node at %s of the Redis Cluster is in use already: to move the pool's keys, use an empty cluster. "+

@@ -58,16 +58,15 @@ func (s side) eachPage(ctx context.Context, f func(keys []string) error) error {
 	isOwn := func(key string) bool { return strings.HasPrefix(key, config.Reserved) }
 	for _, address := range s.addresses {
 		err := s.access.Do(ctx, address, func(client redisconn.Client) error {
-			for cursor := uint64(0); ; {
-				keys, next, err := direct.ScanPage(ctx, client, 0, cursor, "")
+			for page, err := range direct.Scan(ctx, client, 0, "") {
 				if err == nil {
-					err = f(slices.DeleteFunc(keys, isOwn))
+					err = f(slices.DeleteFunc(page.Keys, isOwn))
 				}
-				if err != nil || next == 0 {
+				if err != nil {
 					return err
 				}
-				cursor = next
 			}
+			return nil
 		})
 		if err != nil {
 			return err

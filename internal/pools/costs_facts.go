@@ -267,23 +267,19 @@ func countOn(ctx context.Context, client redisconn.Client, cfg *config.Pool, eno
 		return err
 	}
 	pages := 0
-	for _, database := range databases {
-		if !holdsKeys(cfg, database) {
-			continue
+	hasEnough := func() bool { return pages >= enough && found.Keys > 0 }
+	for _, database := range slices.DeleteFunc(databases, func(database int) bool { return !holdsKeys(cfg, database) }) {
+		if hasEnough() {
+			return nil
 		}
-		for cursor, more := uint64(0), true; more; more = cursor != 0 {
-			if pages >= enough && found.Keys > 0 {
-				return nil
-			}
-			pages++
-			var keys []string
-			if keys, cursor, err = direct.ScanPage(ctx, client, database, cursor, ""); err != nil {
-				return err
-			}
-			for _, key := range keys {
+		for page, err := range direct.Scan(ctx, client, database, "") {
+			for _, key := range page.Keys {
 				if !strings.HasPrefix(key, config.Reserved) && wanted(key) {
 					found.Keys++
 				}
+			}
+			if pages++; err != nil || !page.Last && hasEnough() {
+				return err
 			}
 		}
 	}

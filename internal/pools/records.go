@@ -141,20 +141,20 @@ func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found 
 // refuse and log if the account may not read it. It scans first, because the script
 // counts as a read in the server's statistics.
 func hasMarker(ctx context.Context, client redisconn.Client, database int, dropsNotes bool) (bool, error) {
-	var names []string
-	var cursor uint64
-	for page := 0; page < recordPages && len(names) == 0; page++ {
-		var err error
-		names, cursor, err = direct.ScanPage(ctx, client, database, cursor, state.MarkerKey)
-		if err != nil || len(names) == 0 && cursor == 0 {
+	var isListed bool
+	for page, err := range direct.Scan(ctx, client, database, state.MarkerKey) {
+		if isListed = len(page.Keys) > 0; err != nil || !isListed && page.Last {
 			return false, err
+		}
+		if isListed || page.Number == recordPages {
+			break
 		}
 	}
 	var reply *redis.Cmd
 	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, state.MarkerKey) }
 	err := direct.InDatabase(ctx, client, database, ask)
 	if direct.IsUnsupported(err) {
-		return len(names) > 0, nil
+		return isListed, nil
 	}
 	if err != nil {
 		return false, err

@@ -90,13 +90,14 @@ func sampleOn(ctx context.Context, client redisconn.Client, cfg *config.Pool, pa
 			continue
 		}
 		var names []string
-		left := int64(pages) * database.Keys / max(1, info.AllKeys())
-		for cursor, more := uint64(0), true; more; more = cursor != 0 && left > 0 {
-			var page []string
-			if page, cursor, err = direct.ScanPage(ctx, client, database.Number, cursor, ""); err != nil {
+		share := int64(pages) * database.Keys / max(1, info.AllKeys())
+		for page, err := range direct.Scan(ctx, client, database.Number, "") {
+			if err != nil {
 				return keys, err
 			}
-			names, left = append(names, page...), left-1
+			if names = append(names, page.Keys...); int64(page.Number) >= share {
+				break
+			}
 		}
 		for _, name := range names {
 			keys = append(keys, sample.Key{Name: []byte(name), Weight: float64(database.Keys) / float64(len(names))})

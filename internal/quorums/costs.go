@@ -109,15 +109,13 @@ func countersOn(ctx context.Context, cfg *config.Config, quorum string, server i
 // scanCounters is countersOn for a client. It leaves out the registers without a value.
 func scanCounters(ctx context.Context, client redisconn.Client, wanted func([]byte) bool) (map[string]bool, bool) {
 	keys := map[string]bool{}
-	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		registers, next, err := client.Scan(ctx, cursor, counter.KeyPrefix+"*", countPage).Result()
+	for page, err := range redisconn.Scan(ctx, client, counter.KeyPrefix+"*", countPage) {
 		if err != nil || len(keys) >= maxCounted {
 			return keys, false
 		}
-		cursor = next
 		values := map[string]*redis.StringCmd{}
 		if _, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for _, register := range registers {
+			for _, register := range page.Keys {
 				if key := strings.TrimPrefix(register, counter.KeyPrefix); wanted([]byte(dbkey.Key(key))) {
 					values[key] = p.GetRange(ctx, register, counter.ValueOffset, counter.ValueOffset+1)
 				}

@@ -129,13 +129,11 @@ func (c comparison) count(ctx context.Context) (n int, _ error) {
 func (c comparison) search(ctx context.Context) (map[string][]gap, error) {
 	suspects, bytes := map[string][]gap{}, 0
 	for server, client := range c.clients[:len(c.clients)/2+1] {
-		for cursor, more := uint64(0), true; more; more = cursor != 0 {
-			companions, next, err := client.Scan(ctx, cursor, lock.CompanionOf("*"), comparePage).Result()
+		for page, err := range redisconn.Scan(ctx, client, lock.CompanionOf("*"), comparePage) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", c.addresses[server], err)
 			}
-			cursor = next
-			found, err := c.look(ctx, companions)
+			found, err := c.look(ctx, page.Keys)
 			if err != nil {
 				return nil, err
 			}

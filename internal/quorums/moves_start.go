@@ -157,19 +157,18 @@ func askMajority(ctx context.Context, limit time.Duration, s *setup, q *runner, 
 
 // scanStrays calls add for the strays on a server. It reports whether it has passed on all of them.
 func (all *Quorums) scanStrays(ctx context.Context, q *runner, client redisconn.Client, isStray func(key string) bool, add func(key string, until time.Time) bool) bool {
-	const page = 1000
+	const count = 1000
 	prefix := lock.CompanionOf("")
-	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		names, next, err := client.Scan(ctx, cursor, prefix+"*", page).Result()
+	for page, err := range redisconn.Scan(ctx, client, prefix+"*", count) {
 		if err != nil {
 			return false
 		}
-		if cursor = next; first {
+		if page.Number == 1 {
 			q.answered.Add(1)
 		}
 		left := map[string]*redis.DurationCmd{}
 		if _, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for _, name := range names {
+			for _, name := range page.Keys {
 				if key := strings.TrimPrefix(name, prefix); isStray(key) {
 					left[key] = p.PTTL(ctx, name)
 				}

@@ -9,11 +9,13 @@ package redisconn
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/health"
+	"ringmain/internal/scan"
 )
 
 // Commands has the methods of go-redis that Ringmain calls on a Client or a Conn. Add others as needed.
@@ -68,6 +70,11 @@ func NewPooled(address string, connections int, timeout time.Duration) Client {
 	return wrap(redis.NewClient(&redis.Options{
 		Addr: address, Protocol: 2, DisableIdentity: true, PoolSize: connections, ReadTimeout: timeout, MaxRetries: -1,
 	}))
+}
+
+// Scan returns the pages of SCAN in the selected database. match can be "".
+func Scan(ctx context.Context, c Commands, match string, count int64) iter.Seq2[scan.Page, error] {
+	return scan.Pages(0, func(cursor uint64) ([]string, uint64, error) { return c.Scan(ctx, cursor, match, count).Result() })
 }
 
 // client implements Client. Both fields have the same value: embedding the concrete type would generate all its methods once more.

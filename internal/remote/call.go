@@ -3,7 +3,9 @@ package remote
 import (
 	"errors"
 	"fmt"
+	"iter"
 
+	"ringmain/internal/scan"
 	"ringmain/resp"
 )
 
@@ -99,6 +101,18 @@ func (ask Asker) Integer(args ...string) (int64, error) {
 		err = fmt.Errorf("%s: %w", args[0], ErrReply)
 	}
 	return n, err
+}
+
+// HScan returns the pages of a hash, with about 1,000 fields each.
+func (ask Asker) HScan(key string) iter.Seq2[scan.Page, error] {
+	return scan.Pages("0", func(cursor string) ([]string, string, error) {
+		reply, err := ask.Call([]string{"HSCAN", key, cursor, "COUNT", "1000"}).Result()
+		pairs, next, ok := scan.Parse[string](reply)
+		if err == nil && !ok {
+			err = fmt.Errorf("HSCAN: %w", ErrReply)
+		}
+		return pairs, next, err
+	})
 }
 
 func (ask Asker) Call(args []string) *Call {

@@ -2,9 +2,11 @@ package topology
 
 import (
 	"fmt"
+	"iter"
 	"strconv"
 
 	"ringmain/internal/remote"
+	"ringmain/internal/scan"
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
 )
@@ -78,43 +80,16 @@ func runIDIn(info string, err error) (string, error) {
 }
 
 // scan executes a SCAN for about count keys.
-func (c *caller) scan(i, database int, cursor string, count int) (next string, keys []string, err error) {
+func (c *caller) scan(i, database int, cursor string, count int) (keys []string, next string, err error) {
 	reply, err := c.call(i, database, "SCAN", cursor, "COUNT", strconv.Itoa(count))
-	if err != nil {
-		return "", nil, err
+	keys, next, ok := scan.Parse[string](reply)
+	if err == nil && !ok {
+		err = remote.ErrReply
 	}
-	next, keys, ok := parseScan(reply)
-	if !ok {
-		return "", nil, remote.ErrReply
-	}
-	return next, keys, nil
+	return keys, next, err
 }
 
-// parseScan parses the reply to SCAN. ok is false if the reply is invalid.
-func parseScan(reply []byte) (cursor string, keys []string, ok bool) {
-	n, rest, ok := resp.Array(reply)
-	if !ok || n != 2 {
-		return "", nil, false
-	}
-	first, rest, err := resp.Element(rest)
-	if err != nil {
-		return "", nil, false
-	}
-	next, ok := resp.Bulk(first)
-	n, rest, isArray := resp.Array(rest)
-	if !ok || !isArray {
-		return "", nil, false
-	}
-	for range n {
-		var element []byte
-		if element, rest, err = resp.Element(rest); err != nil {
-			return "", nil, false
-		}
-		key, ok := resp.Bulk(element)
-		if !ok {
-			return "", nil, false
-		}
-		keys = append(keys, string(key))
-	}
-	return string(next), keys, true
+// scanAll returns the pages of a database, with about deleteBatch keys each.
+func (c *caller) scanAll(i, database int) iter.Seq2[scan.Page, error] {
+	return scan.Pages("0", func(cursor string) ([]string, string, error) { return c.scan(i, database, cursor, deleteBatch) })
 }

@@ -221,20 +221,17 @@ func (k *routeKeeper) deleteOn(i int, isOutdated func(key string) bool) error {
 	}
 	deleted := 0
 	for database := range serverinfo.Info(info).Databases() {
-		for cursor := "0"; ; {
-			var keys []string
-			if cursor, keys, err = c.scan(i, database.Number, cursor, deleteBatch); err != nil {
+		for page, err := range c.scanAll(i, database.Number) {
+			if err != nil {
 				return err
 			}
-			keys = slices.DeleteFunc(keys, func(key string) bool { return strings.HasPrefix(key, erase.OwnPrefix) || !isOutdated(key) })
+			keys := slices.DeleteFunc(page.Keys, func(key string) bool { return strings.HasPrefix(key, erase.OwnPrefix) || !isOutdated(key) })
 			if len(keys) > 0 {
 				if err := c.eraser(i, database.Number).Keys(erase.Outdated, keys...); err != nil {
 					return err
 				}
 			}
-			if deleted += len(keys); cursor == "0" {
-				break
-			}
+			deleted += len(keys)
 		}
 	}
 	if deleted > 0 {

@@ -51,7 +51,7 @@ func (e *errand) discardOn(i int, found *move.Strays) error {
 		}
 		database := databases[0]
 		var keys []string
-		cursor, keys, err = c.scan(i, database, cursor, board.Batch())
+		keys, cursor, err = c.scan(i, database, cursor, board.Batch())
 		if err != nil {
 			return 0, false, c.aboutNode(i, err)
 		}

@@ -106,7 +106,7 @@ func (c *Controller) holdsOwnKeys(i int) bool {
 	}
 	var keys []string
 	err = c.askAgain(func() (err error) {
-		_, keys, err = c.scan(i, homeDatabase, "0", scanCount)
+		keys, _, err = c.scan(i, homeDatabase, "0", scanCount)
 		return err
 	})
 	own := 0

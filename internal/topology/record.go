@@ -289,16 +289,12 @@ func (r *refugeRecords) readRefuge(i, k, refuge int, into *nameSet) (lost string
 func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, err error) {
 	c := r.c
 	database := c.refuges().SeenAs(refuge)
-	for cursor := "0"; ; {
-		reply, err := c.call(k, refuge, "HSCAN", record.Key(i), cursor, "COUNT", strconv.Itoa(deleteBatch))
+	ask := remote.Asker(func(args ...string) ([]byte, error) { return c.world.Call(k, refuge, args...) })
+	for page, err := range ask.HScan(record.Key(i)) {
 		if err != nil {
 			return "", err
 		}
-		next, fields, ok := parseScan(reply)
-		if !ok {
-			return "", fmt.Errorf("HSCAN: %w", remote.ErrReply)
-		}
-		for pair := range slices.Chunk(fields, 2) {
+		for pair := range slices.Chunk(page.Keys, 2) {
 			name := dbkey.Name(database, pair[0])
 			if _, known := into.names[name]; !known && pair[0] != record.Room {
 				into.names[name], into.size = struct{}{}, into.size+len(name)+keyCost
@@ -307,10 +303,8 @@ func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, 
 		if into.size > maxRecord {
 			return tooManyKeys, nil
 		}
-		if cursor = next; cursor == "0" {
-			return "", nil
-		}
 	}
+	return "", nil
 }
 
 // servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or

@@ -184,7 +184,7 @@ func (w *sweeper) cleanSome(i int, progress *cleaning) (work float64, err error)
 	c := w.c
 	database := progress.databases[0]
 	asked := c.world.Now()
-	cursor, keys, err := c.scan(i, database, progress.cursor, w.batch(progress))
+	keys, cursor, err := c.scan(i, database, progress.cursor, w.batch(progress))
 	if err != nil {
 		return 0, err
 	}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"errors"
+	"slices"
 
 	"ringmain/internal/move"
 	"ringmain/internal/remote/erase"
@@ -278,18 +279,9 @@ func (c *Controller) hasOnlyOwnKeys(i int) (bool, error) {
 		return false, err
 	}
 	for _, database := range databases {
-		for cursor := "0"; ; {
-			var keys []string
-			if cursor, keys, err = c.scan(i, database, cursor, deleteBatch); err != nil {
+		for page, err := range c.scanAll(i, database) {
+			if err != nil || slices.ContainsFunc(page.Keys, func(key string) bool { return !move.Belongs(key, i, owner) }) {
 				return false, err
-			}
-			for _, key := range keys {
-				if !move.Belongs(key, i, owner) {
-					return false, nil
-				}
-			}
-			if cursor == "0" {
-				break
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/scan"
 	"ringmain/proxy/session"
 	"ringmain/proxy/tenant"
 	"ringmain/resp"
@@ -144,7 +145,10 @@ func (t *keyCount) pageDone(part int) {
 		t.serverDone()
 		return
 	}
-	cursor, ok := t.readPage(part, page)
+	keys, cursor, ok := scan.Parse[[]byte](page)
+	for _, key := range keys {
+		t.countKey(part, key)
+	}
 	switch {
 	case !ok && resp.IsError(page):
 		t.fail(page)
@@ -166,30 +170,6 @@ func (t *keyCount) pageDone(part int) {
 }
 
 func (t *keyCount) outdated() bool { return t.s.Servers().Snapshot().Epoch != t.snapshot.Epoch }
-
-// readPage counts the account's keys in a page, and returns the cursor for the next page. ok is false if the page is
-// not a valid reply to SCAN.
-func (t *keyCount) readPage(part int, page []byte) (cursor []byte, ok bool) {
-	n, rest, ok := resp.Array(page)
-	if !ok || n != 2 {
-		return nil, false
-	}
-	element, rest, err := resp.Element(rest)
-	if cursor, ok = resp.Bulk(element); err != nil || !ok {
-		return nil, false
-	}
-	if n, rest, ok = resp.Array(rest); !ok {
-		return nil, false
-	}
-	for range n {
-		if element, rest, err = resp.Element(rest); err != nil {
-			return nil, false
-		}
-		key, _ := resp.Bulk(element)
-		t.countKey(part, key)
-	}
-	return cursor, true
-}
 
 // countKey counts a key if it belongs to the account, and if the account's commands on this key go to the place where
 // it was found.

@@ -59,13 +59,12 @@ func findKey(ctx context.Context, client redisconn.Client, isWanted func(key str
 		return "", -1, err
 	}
 	for _, database := range databases {
-		for cursor, more := uint64(0), true; more; more = cursor != 0 {
-			var keys []string
-			if keys, cursor, err = direct.ScanPage(ctx, client, database, cursor, ""); err != nil {
+		for page, err := range direct.Scan(ctx, client, database, "") {
+			if err != nil {
 				return "", -1, err
 			}
-			if i := slices.IndexFunc(keys, isWanted); i >= 0 {
-				return keys[i], database, nil
+			if i := slices.IndexFunc(page.Keys, isWanted); i >= 0 {
+				return page.Keys[i], database, nil
 			}
 		}
 	}

@@ -91,32 +91,29 @@ type keySearch struct {
 
 // scan searches a database with at most maxPages calls of SCAN.
 func (s keySearch) scan(ctx context.Context, database, maxPages int) error {
-	for cursor, pages := uint64(0), 0; pages == 0 || cursor != 0; pages++ {
-		if pages == maxPages {
-			return errTooManyKeys
-		}
-		keys, next, err := direct.ScanPage(ctx, s.client, database, cursor, s.match)
+	for page, err := range direct.Scan(ctx, s.client, database, s.match) {
 		if err != nil {
 			return err
 		}
-		cursor, keys = next, slices.DeleteFunc(keys, func(key string) bool { return !s.wanted([]byte(key)) })
-		if len(keys) == 0 {
-			continue
-		}
-		var replies []*redis.Cmd
-		if err := direct.InDatabase(ctx, s.client, database, func(pipe redis.Pipeliner) {
-			for _, key := range keys {
-				replies = append(replies, pipe.Do(ctx, "PTTL", key))
-			}
-		}); err != nil {
-			return err
-		}
-		for i, reply := range replies {
-			ms, err := reply.Int64()
-			if err != nil {
+		if keys := slices.DeleteFunc(page.Keys, func(key string) bool { return !s.wanted([]byte(key)) }); len(keys) > 0 {
+			var replies []*redis.Cmd
+			if err := direct.InDatabase(ctx, s.client, database, func(pipe redis.Pipeliner) {
+				for _, key := range keys {
+					replies = append(replies, pipe.Do(ctx, "PTTL", key))
+				}
+			}); err != nil {
 				return err
 			}
-			s.found(keys[i], ms)
+			for i, reply := range replies {
+				ms, err := reply.Int64()
+				if err != nil {
+					return err
+				}
+				s.found(keys[i], ms)
+			}
+		}
+		if page.Number == maxPages && !page.Last {
+			return errTooManyKeys
 		}
 	}
 	return nil

@@ -219,12 +219,11 @@ type place struct {
 // searchDatabase looks for old copies in a database, and adds them to the result found. If s.remove is set, it deletes
 // them.
 func (s *copySearch) searchDatabase(ctx context.Context, client redisconn.Conn, at place, found *api.Copies) error {
-	for cursor := uint64(0); ; {
-		keys, next, err := client.Scan(ctx, cursor, "", direct.Page).Result()
+	for page, err := range redisconn.Scan(ctx, client, "", direct.Page) {
 		if err != nil {
 			return err
 		}
-		old, unsure := s.oldCopies(keys, at)
+		old, unsure := s.oldCopies(page.Keys, at)
 		found.Examples = addExamples(found.Examples, old)
 		found.UnsureExamples = addExamples(found.UnsureExamples, unsure)
 		found.Keys += len(old)
@@ -240,10 +239,8 @@ func (s *copySearch) searchDatabase(ctx context.Context, client redisconn.Conn, 
 				return err
 			}
 		}
-		if cursor = next; cursor == 0 {
-			return nil
-		}
 	}
+	return nil
 }
 
 // addExamples appends the beginnings of some of the keys to a list, until the list has copyExamples elements.

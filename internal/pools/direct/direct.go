@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"ringmain/internal/discovery"
 	"ringmain/internal/pace"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/scan"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/topology"
 )
@@ -156,6 +158,11 @@ func Databases(ctx context.Context, client redisconn.Commands) (list []int, err 
 	return list, err
 }
 
+// Scan returns the pages of SCAN in a database. match can be "".
+func Scan(ctx context.Context, client redisconn.Client, database int, match string) iter.Seq2[scan.Page, error] {
+	return scan.Pages(0, func(cursor uint64) ([]string, uint64, error) { return ScanPage(ctx, client, database, cursor, match) })
+}
+
 // ScanPage executes one SCAN in a database. match can be "".
 func ScanPage(ctx context.Context, client redisconn.Client, database int, cursor uint64, match string) (keys []string, next uint64, err error) {
 	var page *redis.ScanCmd
@@ -167,16 +174,12 @@ func ScanPage(ctx context.Context, client redisconn.Client, database int, cursor
 
 // HasOnlyOwnKeys reports whether a database has no keys but Ringmain's own.
 func HasOnlyOwnKeys(ctx context.Context, client redisconn.Client, database int) (bool, error) {
-	for cursor := uint64(0); ; {
-		keys, next, err := ScanPage(ctx, client, database, cursor, "")
-		if err != nil || slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) }) {
+	for page, err := range Scan(ctx, client, database, "") {
+		if err != nil || slices.ContainsFunc(page.Keys, func(key string) bool { return !strings.HasPrefix(key, config.Reserved) }) {
 			return false, err
 		}
-		if next == 0 {
-			return true, nil
-		}
-		cursor = next
 	}
+	return true, nil
 }
 
 // InDatabase executes a pipeline in a database, and returns the first error. A client must use database 0 before all others.

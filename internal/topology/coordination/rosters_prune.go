@@ -9,7 +9,6 @@ import (
 
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
-	"ringmain/resp"
 )
 
 // This file removes the entries of dead holders. A mistake is harmless: the roster gets a new id, and the holder enters again.
@@ -67,37 +66,21 @@ const maxRosterPages = 20
 // readEntries returns the entries of a server's roster. After an error, some are missing.
 func (c *Coordinator) readEntries(server int) entries {
 	found := entries{}
-	for cursor, pages := "0", 0; pages == 0 || cursor != "0" && pages < maxRosterPages; pages++ {
-		reply, err := c.inRefuge(c.ctx, server).Call([]string{"HSCAN", state.RosterKey, cursor, "COUNT", "1000"}).Result()
+	for page, err := range c.inRefuge(c.ctx, server).HScan(state.RosterKey) {
 		if err != nil {
 			return found
 		}
-		cursor = found.addPage(reply)
+		for pair := range slices.Chunk(page.Keys, 2) {
+			if len(pair) == 2 && pair[0] != state.RosterID {
+				found[pair[0]] = state.ParseRosterEntry(pair[1])
+			}
+		}
+		if page.Number == maxRosterPages {
+			break
+		}
 	}
 	c.known[server].size = len(found)
 	return found
-}
-
-// addPage adds the entries in a reply to HSCAN, and returns its cursor, or "0" if it is invalid.
-func (all entries) addPage(reply []byte) (cursor string) {
-	_, rest, _ := resp.Array(reply)
-	next := func() string {
-		var element []byte
-		element, rest, _ = resp.Element(rest)
-		text, _ := resp.Bulk(element)
-		return string(text)
-	}
-	cursor = next()
-	n, rest, ok := resp.Array(rest)
-	if !ok {
-		return "0"
-	}
-	for ; n >= 2 && len(rest) > 0; n -= 2 {
-		if holder, text := next(), next(); holder != state.RosterID {
-			all[holder] = state.ParseRosterEntry(text)
-		}
-	}
-	return cursor
 }
 
 // disconnected returns those entries whose connections have ended or are idle, as far as the server tells.

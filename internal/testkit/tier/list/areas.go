@@ -31,7 +31,7 @@ var areas = map[string]area{
 	"commands": {
 		topics: "differential blocking corpus faulty arguments info keyless malformed modules monitor order pipeline pipelines pubsub scenes " +
 			"scripts standalone strict tracking transactions wait watch_changes config_set all_keys one_node modes split pools",
-		paths: "proxy/ resp/ router/ internal/command/ internal/serverinfo/ internal/servererr/",
+		paths: "proxy/ resp/ router/ internal/command/ internal/scan/ internal/serverinfo/ internal/servererr/",
 	},
 	"connections": {
 		topics: "churn drain fault flood hedging write idle limits large_values loops memory shared sizes slow_link threads disconnect fence huge " +
