@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/local"
 	"ringmain/proxy/locate"
@@ -89,8 +90,8 @@ func TestPlainKeysWithQuorumPatternsDoNotAllocate(t *testing.T) {
 type immediateExecutor struct{ reply []byte }
 
 // Execute implements Executor.
-func (p immediateExecutor) Execute(_ ioloop.Loop, _ QuorumCall, done func([]byte)) (cancel func()) {
-	done(p.reply)
+func (p immediateExecutor) Execute(_ ioloop.Loop, _ QuorumCall, done misfit.ReplyFunc) (cancel func()) {
+	done(p.reply, nil)
 	return nil
 }
 

@@ -6,27 +6,34 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
 )
 
 // fakeExecutor is an Executor that answers when the test calls done.
 type fakeExecutor struct {
 	calls     []*fakeCall
-	immediate string // if set, the reply to all calls, which is sent at once
+	immediate string        // if set, the reply to all calls, which is sent at once
+	refusal   *misfit.Error // replaces immediate
 }
 
 type fakeCall struct {
 	QuorumCall
 	done      func([]byte)
+	fail      func(*misfit.Error)
 	cancelled int
 }
 
 // Execute implements Executor.
-func (k *fakeExecutor) Execute(_ ioloop.Loop, call QuorumCall, done func([]byte)) (cancel func()) {
-	c := &fakeCall{QuorumCall: call.Copy(nil), done: done}
+func (k *fakeExecutor) Execute(_ ioloop.Loop, call QuorumCall, done misfit.ReplyFunc) (cancel func()) {
+	c := &fakeCall{QuorumCall: call.Copy(nil), done: func(reply []byte) { done(reply, nil) }, fail: done.Fail}
 	k.calls = append(k.calls, c)
+	if k.refusal != nil {
+		c.fail(k.refusal)
+		return nil
+	}
 	if k.immediate != "" {
-		done([]byte(k.immediate))
+		c.done([]byte(k.immediate))
 		return nil
 	}
 	return func() { c.cancelled++ }

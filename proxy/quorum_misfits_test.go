@@ -30,7 +30,7 @@ func TestRefusalIsLoggedOnceAMinuteWithACutKeyAndNoToken(t *testing.T) {
 	sc.core.Log = slog.New(slog.NewTextHandler(&log, nil))
 	sc.locks.immediate = "+OK\r\n"
 	sc.sendsAll("SET lock:granted t NX PX 100\r\n")
-	sc.locks.immediate = "-ERR a TTL of 2m0s is more than max_ttl\r\n"
+	sc.locks.refusal = misfit.LongTTL.Errorf("a TTL of 2m0s is more than max_ttl")
 	for range 100 {
 		sc.sendsAll(`SET "lock:\n` + strings.Repeat("k", 1000) + "\" secret NX EX 120\r\n")
 		sc.loop.now = sc.loop.now.Add(time.Second)
@@ -46,9 +46,24 @@ func TestRefusalCountsAfterItsClientHasLeft(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	call := sc.executes("DEL lock:a\r\n", "del: DEL lock:a, keys at [1], RESP2")
 	sc.s.Closed(nil)
-	call.done([]byte("-ERR set allow_del\r\n"))
+	call.fail(misfit.Delete.Errorf("set allow_del"))
 	if got := sc.misfits().Refusals; len(got) != 1 || got[0].Source.Cause != misfit.Delete {
 		t.Errorf("the refusals are %+v", got)
+	}
+}
+
+func TestRefusalIsRecordedByItsCauseWhateverItsWords(t *testing.T) {
+	for _, cause := range []misfit.Cause{misfit.None, misfit.ShortTTL} {
+		sc := newQuorumScene(t, 1)
+		sc.locks.refusal = &misfit.Error{Cause: cause, Text: "ERR more than max_ttl", Advice: "set allow_del"}
+		sc.sends("GET lock:a\r\n")
+		if got := string(sc.client.takeOutput()); got != "-ERR more than max_ttl; set allow_del\r\n" {
+			t.Errorf("the reply is %q", got)
+		}
+		got := sc.misfits().Refusals
+		if len(got) != min(1, int(cause)) || len(got) == 1 && (got[0].Source.Cause != cause || got[0].Example.Error != "ERR more than max_ttl") {
+			t.Errorf("the refusals with the cause %d are %+v", cause, got)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package quorums
 
 import (
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy"
@@ -20,7 +21,7 @@ type executor struct {
 }
 
 // Execute implements proxy.Executor.
-func (x *executor) Execute(from ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
+func (x *executor) Execute(from ioloop.Loop, call proxy.QuorumCall, done misfit.ReplyFunc) (cancel func()) {
 	if from == ioloop.Loop(x.quorum.loop) {
 		if !x.synchronous {
 			call = call.Copy(nil)
@@ -41,9 +42,9 @@ func (x *executor) Execute(from ioloop.Loop, call proxy.QuorumCall, done func(re
 }
 
 // do executes a command on the quorum's event loop.
-func (x *executor) do(c voting.Command, done func(reply []byte)) (cancel func()) {
+func (x *executor) do(c voting.Command, done misfit.ReplyFunc) (cancel func()) {
 	if text := x.quorum.set.Dispute(&c); text != "" {
-		done(redcon.AppendError(nil, text))
+		done.Fail(misfit.Failure(text))
 		return nil
 	}
 	return x.engine().Do(c, done)
@@ -86,13 +87,14 @@ const (
 type remoteCommand struct {
 	executor    *executor
 	cmd         voting.Command
-	memory      proxy.CallBuffer   // for the arguments of cmd
-	synchronous bool               // see executor; if set, the method finish keeps the remoteCommand for reuse
-	done        func(reply []byte) // called on the loop that the command came from
+	memory      proxy.CallBuffer // for the arguments of cmd
+	synchronous bool             // see executor; if set, the method finish keeps the remoteCommand for reuse
+	done        misfit.ReplyFunc // called on the loop that the command came from
 	reply       []byte
+	err         *misfit.Error // the error in reply
 	// promise has the latest time for sending the reply, and another reply to send after that time.
 	promise voting.Promise
-	onReply func(reply []byte) // called by the engine with the reply, on the quorum's loop
+	onReply misfit.ReplyFunc // called by the engine with the reply, on the quorum's loop
 	// cancel is the function that the engine has returned. cancelled is set when the reply is no longer needed. Both are
 	// only used on the quorum's loop.
 	cancel    func()
@@ -111,8 +113,8 @@ func (m *mailbox) newCommand() *remoteCommand {
 		return c
 	}
 	c := &remoteCommand{}
-	c.onReply = func(reply []byte) {
-		c.reply = reply
+	c.onReply = func(reply []byte, err *misfit.Error) {
+		c.reply, c.err = reply, err
 		if m.answered = append(m.answered, c); len(m.answered) == 1 { // the first reply of this iteration
 			m.to.AtEnd(m.sendReplies)
 		}
@@ -131,7 +133,7 @@ func (m *mailbox) finish(c *remoteCommand) {
 		c.reply = c.promise.Instead
 		m.cancel(c)
 	}
-	c.done(c.reply)
+	c.done(c.reply, c.err)
 	if c.synchronous && len(m.reusable) < maxFreeCommands && c.memory.Size() <= maxFreeMemory {
 		*c = remoteCommand{memory: c.memory, onReply: c.onReply}
 		m.reusable = append(m.reusable, c)

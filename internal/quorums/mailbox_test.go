@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy"
@@ -42,11 +43,11 @@ type grantingEngine struct {
 	cancelled int
 }
 
-func (g *grantingEngine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
+func (g *grantingEngine) Do(c voting.Command, done misfit.ReplyFunc) (cancel func()) {
 	if g.promises > 0 {
 		*c.Promise = voting.Promise{Latest: g.clock.now.Plus(g.promises), Instead: []byte("-NOQUORUM too late\r\n")}
 	}
-	done([]byte("+OK\r\n"))
+	done([]byte("+OK\r\n"), nil)
 	return func() { g.cancelled++ }
 }
 
@@ -70,7 +71,7 @@ func TestLateReplyIsReplacedByError(t *testing.T) {
 		q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: clock}}}
 		x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
 		got := ""
-		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte) { got = string(reply) })
+		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte, _ *misfit.Error) { got = string(reply) })
 		from.run()
 		to.run()
 		clock.now = clock.now.Plus(test.takes)
@@ -88,12 +89,12 @@ type renewingEngine struct {
 	renewals int
 }
 
-func (g *renewingEngine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
-	return g.grantingEngine.Do(c, func(reply []byte) {
+func (g *renewingEngine) Do(c voting.Command, done misfit.ReplyFunc) (cancel func()) {
+	return g.grantingEngine.Do(c, func(reply []byte, _ *misfit.Error) {
 		if g.renewals > 0 {
 			c.Promise.Renew = func() { g.renewals--; g.Do(c, done) }
 		}
-		done(reply)
+		done(reply, nil)
 	})
 }
 
@@ -114,7 +115,7 @@ func TestLateReplyGoesBackToBeRenewed(t *testing.T) {
 		q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: clock}}}
 		x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
 		got := ""
-		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte) { got += string(reply) })
+		x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func(reply []byte, _ *misfit.Error) { got += string(reply) })
 		for round := range 5 {
 			from.run()
 			to.run()
@@ -133,7 +134,7 @@ func TestGrantIsCancelledIfClientDisconnects(t *testing.T) {
 	from, to := &manualLoop{}, &manualLoop{}
 	q := &runner{set: unstartedSet(), mailboxes: []*mailbox{{from: from, to: to, clock: engine.clock}}}
 	x := &executor{quorum: q, engine: func() voting.Engine { return engine }}
-	cancel := x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func([]byte) {})
+	cancel := x.Execute(from, proxy.QuorumCall{Name: "set", Args: [][]byte{[]byte("SET")}}, func([]byte, *misfit.Error) {})
 	from.run()
 	to.run()
 	cancel() // before the reply has arrived

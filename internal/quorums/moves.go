@@ -8,9 +8,8 @@ import (
 	"time"
 	"weak"
 
-	"github.com/tidwall/redcon"
-
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/embedded"
@@ -334,7 +333,7 @@ type refusal struct {
 }
 
 // Execute implements proxy.Executor.
-func (r refusal) Execute(_ ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
+func (r refusal) Execute(_ ioloop.Loop, call proxy.QuorumCall, done misfit.ReplyFunc) (cancel func()) {
 	seconds := int64(1)
 	for _, i := range call.Keys {
 		seconds = max(seconds, int64((r.moves.remainingWait(call.Args[i], r.world.Now())+time.Second-1)/time.Second))
@@ -343,7 +342,7 @@ func (r refusal) Execute(_ ioloop.Loop, call proxy.QuorumCall, done func(reply [
 	if r.moves.reloaded {
 		lead, event = "NOQUORUM the configuration was reloaded", "reload"
 	}
-	done(redcon.AppendError(nil, fmt.Sprintf("%s, and this key is now stored on other servers. Clients may still hold its lock "+
+	done.Fail(misfit.Failure(fmt.Sprintf("%s, and this key is now stored on other servers. Clients may still hold its lock "+
 		"from before the %s, so the key can be used in %d s", lead, event, seconds)))
 	return nil
 }

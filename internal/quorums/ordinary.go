@@ -11,10 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tidwall/redcon"
-
 	"ringmain/internal/config"
 	"ringmain/internal/consensus/lock"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/ioloop"
@@ -251,7 +250,7 @@ type lockExecutor struct {
 }
 
 // Execute implements proxy.Executor.
-func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done func(reply []byte)) (cancel func()) {
+func (x *lockExecutor) Execute(loop ioloop.Loop, call proxy.QuorumCall, done misfit.ReplyFunc) (cancel func()) {
 	if x.all.pools == nil || !x.all.needsLookups(x.ordinary) || len(call.Keys) > maxLookups {
 		return x.next.Execute(loop, call, done)
 	}
@@ -281,7 +280,7 @@ type checkedCall struct {
 	*lockExecutor
 	loop       ioloop.Loop
 	call       proxy.QuorumCall
-	done       func(reply []byte)
+	done       misfit.ReplyFunc
 	pending    int          // lookups without a result
 	needsAll   bool         // the command is refused if a lookup fails
 	timer      ioloop.Timer // nil if needsAll is set
@@ -322,9 +321,9 @@ func (c *checkedCall) proceed() {
 		return
 	}
 	answered := false
-	c.cancelNext = c.next.Execute(c.loop, c.call, func(reply []byte) {
+	c.cancelNext = c.next.Execute(c.loop, c.call, func(reply []byte, err *misfit.Error) {
 		answered = true
-		c.done(reply)
+		c.done(reply, err)
 	})
 	if c.cancelled && !answered {
 		c.cancel()
@@ -333,7 +332,7 @@ func (c *checkedCall) proceed() {
 
 func (c *checkedCall) refuse(text string) {
 	if c.decide() {
-		c.done(redcon.AppendError(nil, text))
+		c.done.Fail(misfit.Failure(text))
 	}
 }
 

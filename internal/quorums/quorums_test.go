@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
@@ -292,15 +293,15 @@ func TestStalledConnectionIsReplaced(t *testing.T) {
 // countingEngine is an engine that counts cancelled commands.
 type countingEngine struct {
 	cancelled int
-	waits     []func([]byte)
+	waits     []misfit.ReplyFunc
 }
 
-func (e *countingEngine) Do(c voting.Command, done func([]byte)) (cancel func()) {
+func (e *countingEngine) Do(c voting.Command, done misfit.ReplyFunc) (cancel func()) {
 	if c.Name == "wait" {
 		e.waits = append(e.waits, done)
 		return func() { e.cancelled++ }
 	}
-	done(append([]byte(c.Name), c.Args[0]...))
+	done(append([]byte(c.Name), c.Args[0]...), nil)
 	return nil
 }
 
@@ -330,7 +331,7 @@ func executeMany(loop ioloop.Loop, sender *executor) (replies []string) {
 		arg := make([]byte, 0, 8) // reused after Execute has returned
 		for i := range commands {
 			arg = fmt.Append(arg[:0], i)
-			sender.Execute(loop, proxy.QuorumCall{Name: "get", Args: [][]byte{arg}}, func(reply []byte) {
+			sender.Execute(loop, proxy.QuorumCall{Name: "get", Args: [][]byte{arg}}, func(reply []byte, _ *misfit.Error) {
 				if replies = append(replies, string(reply)); len(replies) == commands {
 					close(done)
 				}
@@ -350,7 +351,7 @@ func TestEngineLearnsThatClientHasDisconnected(t *testing.T) {
 	for _, loop := range r.loops {
 		replied := make(chan struct{})
 		loop.Post(func() {
-			cancel := x.Execute(loop, proxy.QuorumCall{Name: "wait"}, func([]byte) { close(replied) })
+			cancel := x.Execute(loop, proxy.QuorumCall{Name: "wait"}, func([]byte, *misfit.Error) { close(replied) })
 			cancel()
 		})
 		for end := time.Now().Add(testTimeout); ; {
@@ -358,7 +359,7 @@ func TestEngineLearnsThatClientHasDisconnected(t *testing.T) {
 			r.onLoop(func() {
 				if cancelled = e.cancelled; cancelled == 1 {
 					e.cancelled = 0
-					e.waits[0](nil)
+					e.waits[0](nil, nil)
 					e.waits = nil
 				}
 			})

@@ -37,7 +37,7 @@ type request struct {
 	// answered is set when the executor has called done. submitted is set when Execute has returned. When both are set,
 	// the request can be used for another command.
 	answered, submitted bool
-	receive             func(reply []byte) // q.done, kept here because each use of q.done as a value allocates memory
+	receive             misfit.ReplyFunc // q.done, kept here because each use of q.done as a value allocates memory
 }
 
 // Pending has a session's pending commands on quorum keys. The zero value has none.
@@ -63,12 +63,12 @@ func (q *request) submit(s *session.Session, pending *Pending, executor session.
 }
 
 // done is called by the executor with its reply.
-func (q *request) done(reply []byte) {
+func (q *request) done(reply []byte, err *misfit.Error) {
 	q.finish()
 	q.answered = true
 	s := q.s
-	if cause, text := q.causeOf(reply); cause != misfit.None {
-		report(s, Refusal{text, cause, q.pattern, q.key}, misfit.Example{Command: q.name, Database: q.database, Error: text})
+	if err != nil && err.Cause != misfit.None {
+		report(s, Refusal{err.Error(), err.Cause, q.pattern, q.key}, misfit.Example{Command: q.name, Database: q.database, Error: err.Text})
 	}
 	if !s.Gone() {
 		q.reply(reply)
@@ -76,13 +76,6 @@ func (q *request) done(reply []byte) {
 	if q.submitted { // otherwise, Execute has not returned yet, and submit still uses q
 		q.pool.put(q)
 	}
-}
-
-func (q *request) causeOf(reply []byte) (cause misfit.Cause, text string) {
-	if q.pattern.Kind == session.KindCounter {
-		return misfit.OfCounterReply(q.name, reply)
-	}
-	return misfit.OfReply(reply)
 }
 
 // reply sends the reply to the client.

@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
 	"ringmain/proxy/locate"
 )
@@ -84,14 +85,14 @@ func (c QuorumCall) Copy(m *CallBuffer) QuorumCall {
 
 // Executor executes commands on quorum keys. Any event loop may call it.
 type Executor interface {
-	// Execute executes a command. It calls done exactly once on the given event loop, perhaps before it returns. reply
-	// is the complete reply, and belongs to done. Commands from the same loop on the same key are executed in order.
+	// Execute executes a command. It calls done exactly once on the given event loop, perhaps before it returns.
+	// Commands from the same loop on the same key are executed in order.
 	//
 	// If cancel is not nil, the caller can call it when the client no longer waits for the reply. This is the case when
 	// the client has disconnected, or was unblocked with CLIENT UNBLOCK. If a lock is granted after that, the Executor
 	// releases it again, because the client will not learn that it holds the lock. cancel must be called on the same
 	// event loop as done, at most once, and only as long as done has not been called.
-	Execute(loop ioloop.Loop, call QuorumCall, done func(reply []byte)) (cancel func())
+	Execute(loop ioloop.Loop, call QuorumCall, done misfit.ReplyFunc) (cancel func())
 }
 
 // LockLister lists locks for operators. Any event loop may call it.

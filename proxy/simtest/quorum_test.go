@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/testkit/tier"
@@ -75,7 +76,7 @@ func quorumKeys(keep func(*quorumModel), lock string) func(*scene) []proxy.Quoru
 
 // Execute implements proxy.Executor. Commands on the same key are executed in order, and others
 // after random delays. Some commands get their reply at once.
-func (k *quorumModel) Execute(from ioloop.Loop, call proxy.QuorumCall, done func([]byte)) (cancel func()) {
+func (k *quorumModel) Execute(from ioloop.Loop, call proxy.QuorumCall, done misfit.ReplyFunc) (cancel func()) {
 	call = call.Copy(nil)
 	now := k.s.w.Now()
 	at, free := now+k.s.between(0, 3*time.Millisecond), true
@@ -84,7 +85,7 @@ func (k *quorumModel) Execute(from ioloop.Loop, call proxy.QuorumCall, done func
 		at, free = max(at, last+1), free && last < now
 	}
 	if free && k.s.w.Rand().IntN(8) == 0 {
-		done(k.execute(call))
+		done(k.execute(call), nil)
 		return nil
 	}
 	for _, i := range call.Keys {
@@ -92,7 +93,7 @@ func (k *quorumModel) Execute(from ioloop.Loop, call proxy.QuorumCall, done func
 	}
 	k.s.chaos.After(at-now, func() {
 		reply := k.execute(call)
-		k.s.chaos.After(k.s.between(0, 3*time.Millisecond), func() { from.Post(func() { done(reply) }) })
+		k.s.chaos.After(k.s.between(0, 3*time.Millisecond), func() { from.Post(func() { done(reply, nil) }) })
 	})
 	return func() {}
 }

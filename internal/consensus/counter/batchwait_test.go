@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -38,7 +39,7 @@ func (s *batchTest) Call(c voting.Call, done func(voting.Answer)) {
 // submit submits commands in one iteration.
 func (s *batchTest) submit(commands int) {
 	for range commands {
-		s.engine.Do(command("incr a"), func([]byte) { s.replies++ })
+		s.engine.Do(command("incr a"), func([]byte, *misfit.Error) { s.replies++ })
 	}
 	s.end()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -45,7 +46,7 @@ func BenchmarkIncr(b *testing.B) {
 				commands = append(commands, command(fmt.Sprintf("incr k%d", i)))
 			}
 			replies := 0
-			done := func([]byte) { replies++ }
+			done := func([]byte, *misfit.Error) { replies++ }
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				f.engine.Do(commands[i%load.keys], done)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
 	"ringmain/resp"
@@ -14,21 +15,16 @@ import (
 
 // Do executes a command; see voting.Engine. cancel is always nil, because commands are executed even if the client
 // disconnects. c.Args and c.Keys are only used during the call.
-func (e *Engine) Do(c voting.Command, done func(reply []byte)) (cancel func()) {
+func (e *Engine) Do(c voting.Command, done misfit.ReplyFunc) (cancel func()) {
 	p := &e.patterns[c.Pattern]
-	refuse := func(text string) { done(failure(text).append(nil, c.Protocol)) }
-	o, perKey, text := parse(&c)
-	switch {
-	case text == unknown:
-		refuse("ERR '" + c.Name + "' is not supported on counter keys (" + p.Name + "): they allow " + Allows)
-		return nil
-	case text != "":
-		refuse(text)
+	o, perKey, err := parse(&c, p)
+	if err != nil {
+		done.Fail(err)
 		return nil
 	}
 	for _, k := range c.Keys {
 		if !IsName(c.Args[k]) {
-			refuse("ERR the name of a counter is longer than 1024 bytes")
+			done.Fail(misfit.Other.Errorf("the name of a counter is longer than 1024 bytes"))
 			return nil
 		}
 	}
@@ -55,16 +51,12 @@ func (e *Engine) register(key []byte) []byte {
 	return e.name
 }
 
-const (
-	// Allows has the names of the supported commands, for error messages.
-	Allows  = "INCR, DECR, INCRBY, DECRBY, GET, MGET, SET without a TTL, SETNX, GETSET, GETDEL, DEL, UNLINK, EXISTS, TYPE, STRLEN, TTL and PTTL"
-	unknown = "unknown"
-)
+// Allows has the names of the supported commands, for error messages.
+const Allows = "INCR, DECR, INCRBY, DECRBY, GET, MGET, SET without a TTL, SETNX, GETSET, GETDEL, DEL, UNLINK, EXISTS, TYPE, STRLEN, TTL and PTTL"
 
 // parse converts a command to an operation. If perKey is true, the caller must execute this operation on each key
-// separately, and combine the results. text is "" or an error reply. If the command is not supported, text is the
-// constant unknown.
-func parse(c *voting.Command) (o operation, perKey bool, text string) {
+// separately, and combine the results.
+func parse(c *voting.Command, p *Pattern) (o operation, perKey bool, err *misfit.Error) {
 	args := c.Args
 	arity := 2 // the number of arguments, including the command's name; a negative arity such as -2 means at least 2
 	switch c.Name {
@@ -75,12 +67,12 @@ func parse(c *voting.Command) (o operation, perKey bool, text string) {
 	case "incrby", "decrby", "getset", "setnx":
 		arity = 3
 		if len(args) == arity {
-			text = parseWithInteger(&o, c.Name, args[2])
+			err = parseWithInteger(&o, c.Name, args[2])
 		}
 	case "set":
 		arity = -3
 		if len(args) >= 3 {
-			text = parseSet(&o, args)
+			err = parseSet(&o, args)
 		}
 	case "get":
 		o.op = opGet
@@ -99,45 +91,48 @@ func parse(c *voting.Command) (o operation, perKey bool, text string) {
 	case "ttl", "pttl":
 		o.op = opTTL
 	default:
-		return o, false, unknown
+		return o, false, misfit.Unsupported.Errorf("'%s' is not supported on counter keys (%s): they allow %s", c.Name, p.Name, Allows)
 	}
 	if n := len(args); arity > 0 && n != arity || n < -arity {
-		return o, false, resp.TextWrongArity(c.Name)
+		return o, false, misfit.AsInRedis(resp.TextWrongArity(c.Name))
 	}
 	perKey = perKey && (len(c.Keys) > 1 || c.Name == "mget") // MGET returns a list even for one key
-	return o, perKey, text
+	return o, perKey, err
 }
 
-// parseWithInteger parses a command that has a key and an integer as its arguments. text is an error reply or "".
-func parseWithInteger(o *operation, name string, arg []byte) (text string) {
-	o.arg, text = integer(arg)
+// parseWithInteger parses a command that has a key and an integer as its arguments.
+func parseWithInteger(o *operation, name string, arg []byte) *misfit.Error {
+	var isInteger bool
+	o.arg, isInteger = resp.ParseInteger(arg)
 	switch {
 	case name == "getset":
 		o.op, o.replyForm = opSet, replyOld
 	case name == "setnx":
 		o.op, o.replyForm, o.when = opSet, replyCount, ifMissing
-	case name == "decrby" && o.arg == math.MinInt64:
-		return "ERR decrement would overflow"
+	case name == "decrby" && isInteger && o.arg == math.MinInt64:
+		return misfit.AsInRedis("ERR decrement would overflow")
 	case name == "decrby":
 		o.arg = -o.arg
 	}
-	return text
+	return o.integerError(isInteger)
 }
 
-// integer parses an argument that must be an integer. text is an error reply or "".
-func integer(arg []byte) (n int64, text string) {
-	n, ok := resp.ParseInteger(arg)
-	if !ok {
-		return 0, resp.TextNotInteger
+// integerError refuses an argument that is no integer. Redis would store any value, but increments only by integers, too.
+func (o *operation) integerError(isInteger bool) *misfit.Error {
+	switch {
+	case isInteger:
+		return nil
+	case o.op == opSet:
+		return &misfit.Error{Cause: misfit.NotInteger, Text: resp.TextNotInteger}
 	}
-	return n, ""
+	return misfit.AsInRedis(resp.TextNotInteger)
 }
 
 // ttlOptions are the options of SET that set a TTL. The next argument is the TTL.
 var ttlOptions = []string{"EX", "PX", "EXAT", "PXAT"}
 
 // parseSet parses the options of SET. KEEPTTL has no effect, because counters have no TTL.
-func parseSet(o *operation, args [][]byte) (text string) {
+func parseSet(o *operation, args [][]byte) *misfit.Error {
 	o.op = opSet
 	ttl := false
 	for i := 3; i < len(args); i++ {
@@ -153,15 +148,16 @@ func parseSet(o *operation, args [][]byte) (text string) {
 			ttl = true
 			i++
 		default:
-			return resp.TextSyntax
+			return misfit.AsInRedis(resp.TextSyntax)
 		}
 	}
 	if ttl {
-		return "ERR a TTL is not supported on counter keys, which never expire; keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`" +
-			" (only for rate limits, because these keys then start over)"
+		return misfit.Expiry.Errorf("a TTL is not supported on counter keys, which never expire; keep rate limits in a pool: give them a pattern of their own with mode: owner, first in `counters`" +
+			" (only for rate limits, because these keys then start over)")
 	}
-	o.arg, text = integer(args[2])
-	return text
+	var isInteger bool
+	o.arg, isInteger = resp.ParseInteger(args[2])
+	return o.integerError(isInteger)
 }
 
 // joinedReply collects the results of a command with several keys. Each key has its own register, so the command is
@@ -172,7 +168,7 @@ type joinedReply struct {
 	list     bool // the reply is a list with the result for each key; if false, it is the sum of the results
 	writes   bool // the command can change the keys
 	protocol int
-	done     func(reply []byte)
+	done     misfit.ReplyFunc
 }
 
 // add stores the result for one key. After the last result, it sends the reply.
@@ -188,7 +184,7 @@ func isUncertain(r *result) bool { return strings.HasPrefix(r.text, uncertain) }
 
 // reply returns the encoded reply. If the command has failed for some keys, the reply is an error. This error is
 // UNCERTAIN if the command has changed other keys, or may have changed them.
-func (j *joinedReply) reply() []byte {
+func (j *joinedReply) reply() ([]byte, *misfit.Error) {
 	sum, done := int64(0), 0
 	var failed *result
 	for i := range j.results {
@@ -203,15 +199,16 @@ func (j *joinedReply) reply() []byte {
 	}
 	switch {
 	case failed != nil && j.writes && done > 0 && !isUncertain(failed):
-		return failure(uncertain+" some of the keys were changed, others not: "+failed.text).append(nil, j.protocol)
+		r := refusal(failed.cause, uncertain+" some of the keys were changed, others not: "+failed.text)
+		return r.append(nil, j.protocol), r.err()
 	case failed != nil:
-		return failed.append(nil, j.protocol)
+		return failed.append(nil, j.protocol), failed.err()
 	case !j.list:
-		return result{n: sum}.append(nil, j.protocol)
+		return result{n: sum}.append(nil, j.protocol), nil
 	}
 	reply := redcon.AppendArray(nil, len(j.results))
 	for _, r := range j.results {
 		reply = r.append(reply, j.protocol)
 	}
-	return reply
+	return reply, nil
 }

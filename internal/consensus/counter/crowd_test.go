@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -74,7 +75,7 @@ func (p *crowdProxy) Call(c voting.Call, done func(voting.Answer)) {
 // send sends a command, and calls then after its reply.
 func (p *crowdProxy) send(line string, then func()) {
 	sent := p.clock.now
-	p.engine.Do(command(line), func(reply []byte) {
+	p.engine.Do(command(line), func(reply []byte, _ *misfit.Error) {
 		switch {
 		case reply[0] == '-':
 			p.failures = append(p.failures, string(reply))

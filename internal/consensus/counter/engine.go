@@ -2,11 +2,11 @@ package counter
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"strconv"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -161,7 +161,7 @@ func (e *Engine) Stats() Stats {
 func (e *Engine) Next(register int, done func(n int64, err error)) {
 	e.submit([]byte(fenceRegister+strconv.Itoa(register)), &e.fences, operation{op: opAdd, arg: 1, onResult: func(r result) {
 		if r.kind == isError {
-			done(0, errors.New(r.text))
+			done(0, r.err())
 			return
 		}
 		done(r.n, nil)
@@ -176,7 +176,7 @@ func (e *Engine) submit(register []byte, pattern *Pattern, o operation) {
 		o.reply(nil, failure("NOQUORUM counters need a quorum with persistence: fsync_always"))
 		return
 	case e.waiting >= maxWaiting:
-		o.reply(nil, failure("TRYAGAIN too many commands wait for counters"))
+		o.reply(nil, refusal(misfit.Overload, "TRYAGAIN too many commands wait for counters"))
 		return
 	}
 	e.waiting++

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -46,7 +47,7 @@ func command(line string) voting.Command {
 // do executes a command and returns its reply, or "" if there is none yet.
 func (f *fixture) do(line string) string {
 	var got string
-	f.engine.Do(command(line), func(reply []byte) {
+	f.engine.Do(command(line), func(reply []byte, _ *misfit.Error) {
 		if got != "" {
 			panic("two replies to " + line)
 		}
@@ -139,10 +140,10 @@ func TestCommandsDuringRoundShareNextOne(t *testing.T) {
 	f.do("set a 0")
 	var first, second int
 	before := f.engine.Stats().Rounds
-	f.engine.Do(command("incr a"), func([]byte) {
+	f.engine.Do(command("incr a"), func([]byte, *misfit.Error) {
 		first++
 		for range 100 { // the engine is still delivering the first round's replies
-			f.engine.Do(command("incr a"), func([]byte) { second++ })
+			f.engine.Do(command("incr a"), func([]byte, *misfit.Error) { second++ })
 		}
 	})
 	if first != 1 || second != 100 {
@@ -173,9 +174,9 @@ func TestCommandsOfOneIterationShareRound(t *testing.T) {
 	endIteration()
 	before, replies := f.engine.Stats().Rounds, 0
 	for range 100 {
-		f.engine.Do(command("incr a"), func([]byte) {
+		f.engine.Do(command("incr a"), func([]byte, *misfit.Error) {
 			if replies++; replies == 100 {
-				f.engine.Do(command("get a"), func(reply []byte) {
+				f.engine.Do(command("get a"), func(reply []byte, _ *misfit.Error) {
 					if string(reply) != "$3\r\n100\r\n" {
 						t.Errorf("the value is %q", reply)
 					}
@@ -217,7 +218,7 @@ func TestCommandsWaitBrieflyForMajority(t *testing.T) {
 	f := newFixture(3)
 	f.barred[0], f.barred[1] = "down", "down"
 	var got string
-	f.engine.Do(command("incr a"), func(reply []byte) { got = string(reply) })
+	f.engine.Do(command("incr a"), func(reply []byte, _ *misfit.Error) { got = string(reply) })
 	f.clock.pass(voting.ReconnectTime / 2)
 	if got != "" {
 		t.Fatalf("refused before a reconnection can have succeeded: %q", got)
@@ -234,7 +235,7 @@ func TestCommandsWaitBrieflyForMajority(t *testing.T) {
 		t.Errorf("with a majority again: %q", got)
 	}
 	f.barred[0] = "down"
-	f.engine.Do(command("incr a"), func(reply []byte) { got = string(reply) })
+	f.engine.Do(command("incr a"), func(reply []byte, _ *misfit.Error) { got = string(reply) })
 	f.barred[0] = ""
 	f.clock.pass(2 * sweepEvery)
 	if got != ":2\r\n" {
@@ -257,7 +258,7 @@ func TestMaxKeysPreventsNewCounters(t *testing.T) {
 	}
 	// Another proxy does not know yet that k1 exists.
 	other := New(Settings{Patterns: f.engine.patterns}, f.reliableServers, f.clock, rand.New(rand.NewPCG(3, 4)), 8)
-	other.Do(command("incr k1"), func(reply []byte) {
+	other.Do(command("incr k1"), func(reply []byte, _ *misfit.Error) {
 		if string(reply) != ":2\r\n" {
 			t.Errorf("changing an existing counter: %q", reply)
 		}
@@ -289,7 +290,7 @@ func TestChangesThatCancelOutCanBeUncertain(t *testing.T) {
 	f.engine.servers = delayed
 	var replies []string
 	do := func(line string) {
-		f.engine.Do(command(line), func(reply []byte) { replies = append(replies, string(reply)) })
+		f.engine.Do(command(line), func(reply []byte, _ *misfit.Error) { replies = append(replies, string(reply)) })
 	}
 	do("incr a")
 	delayed.answer()
@@ -332,14 +333,14 @@ func TestReadIgnoresAnswersToEarlierRequests(t *testing.T) {
 		f.engine.servers = held
 		var replies []string
 		do := func(line string) {
-			f.engine.Do(command(line), func(reply []byte) { replies = append(replies, string(reply)) })
+			f.engine.Do(command(line), func(reply []byte, _ *misfit.Error) { replies = append(replies, string(reply)) })
 		}
 		do(first) // the servers have promised a ballot, but the answers are held back
 		promises := held.answers
 		held.answers = nil
 		other := New(Settings{Patterns: f.engine.patterns}, f.reliableServers, f.clock, rand.New(rand.NewPCG(3, 4)), 8)
 		acknowledged := false
-		other.Do(command("set a 5"), func([]byte) { acknowledged = true })
+		other.Do(command("set a 5"), func([]byte, *misfit.Error) { acknowledged = true })
 		f.clock.pass(10 * minRivalPatience)
 		if !acknowledged {
 			t.Fatal("the other proxy's change is not acknowledged")

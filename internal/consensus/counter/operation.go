@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/resp"
 )
@@ -62,7 +63,7 @@ type operation struct {
 	since     voting.Instant // time of arrival
 	// Exactly one of the functions done and onResult is set. done gets the encoded reply, and onResult gets the
 	// result.
-	done     func(reply []byte)
+	done     misfit.ReplyFunc
 	onResult func(result)
 }
 
@@ -79,9 +80,10 @@ const (
 
 // result is the result of an operation.
 type result struct {
-	kind kind
-	n    int64  // for isInt and isBulk
-	text string // for isStatus and isError, and for the operation opLoad
+	kind  kind
+	cause misfit.Cause // for isError
+	n     int64        // for isInt and isBulk
+	text  string       // for isStatus and isError, and for the operation opLoad
 }
 
 // apply executes the operation on the value v. It returns the new value, and the result for the client.
@@ -90,7 +92,7 @@ func (o *operation) apply(v value) (after value, r result) {
 	case opAdd:
 		sum := v.n + o.arg
 		if (o.arg > 0) != (sum > v.n) && o.arg != 0 {
-			return v, failure("ERR increment or decrement would overflow")
+			return v, refusal(misfit.None, "ERR increment or decrement would overflow")
 		}
 		return value{n: sum, exists: true}, result{n: sum}
 	case opSet:
@@ -192,9 +194,22 @@ func (o *operation) reply(buf []byte, r result) []byte {
 	}
 	from := len(buf)
 	buf = r.append(buf, int(o.protocol))
-	o.done(buf[from:len(buf):len(buf)])
+	o.done(buf[from:len(buf):len(buf)], r.err())
 	return buf
 }
 
-// failure returns an error as a result.
-func failure(text string) result { return result{kind: isError, text: text} }
+// refusal returns an error as a result. text begins with its code.
+func refusal(cause misfit.Cause, text string) result {
+	return result{kind: isError, cause: cause, text: text}
+}
+
+// failure is for errors without a declared cause, such as NOQUORUM.
+func failure(text string) result { return refusal(misfit.Undeclared(text), text) }
+
+// err returns nil unless r is an error.
+func (r result) err() *misfit.Error {
+	if r.kind != isError {
+		return nil
+	}
+	return &misfit.Error{Cause: r.cause, Text: r.text}
+}

@@ -1,9 +1,9 @@
 package counter
 
 import (
-	"errors"
 	"slices"
-	"strings"
+
+	"ringmain/internal/consensus/misfit"
 )
 
 // A counter that was never changed is unused, even if servers have promised ballots for it. It may have been an ordinary key until its
@@ -29,7 +29,7 @@ type Register struct {
 func (e *Engine) Inspect(p *Pattern, key string, done func(Register, error)) {
 	e.submit(e.register([]byte(key)), p, operation{op: opInspect, onResult: func(r result) {
 		if r.kind == isError {
-			done(Register{}, errors.New(r.text))
+			done(Register{}, r.err())
 			return
 		}
 		done(Register{IsUsed: r.kind != isNull, Exists: r.kind == isBulk, N: r.n}, nil)
@@ -41,17 +41,15 @@ func (e *Engine) Inspect(p *Pattern, key string, done func(Register, error)) {
 func (e *Engine) Adopt(p *Pattern, key string, n int64, done func(adopted bool, err error)) {
 	e.submit(e.register([]byte(key)), p, operation{op: opAdopt, arg: n, onResult: func(r result) {
 		if r.kind == isError {
-			done(false, errors.New(r.text))
+			done(false, r.err())
 			return
 		}
 		done(r.n == 1, nil)
 	}})
 }
 
-const tooManyKeys = ": there are as many keys as max_keys allows, "
-
 // IsAtMaxKeys reports whether an error from Adopt is due to Pattern.MaxKeys.
-func IsAtMaxKeys(err error) bool { return strings.Contains(err.Error(), tooManyKeys) }
+func IsAtMaxKeys(err error) bool { return misfit.From(err).Cause == misfit.MaxKeys }
 
 // isOwn reports whether an operation is Ringmain's own, and not a client's.
 func isOwn(o operation) bool { return o.op == opCopy || o.op == opAdopt || o.op == opInspect }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ringmain/internal/consensus/misfit"
 )
 
 // pool implements Ordinary. While it hangs, its answers wait for release.
@@ -68,7 +70,9 @@ func (f *fixture) expect(t *testing.T, steps ...string) {
 // send appends the replies to a list when they arrive.
 func (f *fixture) send(replies *[]string, lines ...string) {
 	for _, line := range lines {
-		f.engine.Do(command(line), func(reply []byte) { *replies = append(*replies, strings.ReplaceAll(string(reply), "\r\n", " ")) })
+		f.engine.Do(command(line), func(reply []byte, _ *misfit.Error) {
+			*replies = append(*replies, strings.ReplaceAll(string(reply), "\r\n", " "))
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package counter
 import (
 	"strconv"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -97,7 +98,7 @@ func (p *proposer) refuseNew() {
 		after, r := o.apply(value{})
 		if after.exists {
 			p.e.stats.NoQuorum++
-			r = failure("ERR " + p.pattern.Name + tooManyKeys + strconv.Itoa(p.pattern.MaxKeys))
+			r = refusal(misfit.MaxKeys, "ERR "+p.pattern.Name+": there are as many keys as max_keys allows, "+strconv.Itoa(p.pattern.MaxKeys))
 		}
 		o.answered = true
 		p.e.waiting--

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ringmain/internal/consensus/misfit"
 )
 
 // delayedFixture is a fixture with servers whose answers the test releases.
@@ -28,7 +30,7 @@ func newDelayedFixture(t *testing.T) *delayedFixture {
 }
 
 func (d *delayedFixture) send(line string) {
-	d.engine.Do(command(line), func(reply []byte) { d.replies = append(d.replies, strings.TrimSpace(string(reply))) })
+	d.engine.Do(command(line), func(reply []byte, _ *misfit.Error) { d.replies = append(d.replies, strings.TrimSpace(string(reply))) })
 }
 
 // INCR is sent, and 1.5 s later DECR. The servers refuse the first round, so the next one has both commands. Before the

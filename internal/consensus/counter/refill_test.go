@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/registers"
 )
@@ -79,7 +80,7 @@ func TestRepairCopiesAllRegistersDuringChanges(t *testing.T) {
 		want := f.do("get " + key)
 		f.clock.pass(maxRetry)
 		var got string
-		other.Do(command("get "+key), func(reply []byte) { got = strings.ReplaceAll(string(reply), "\r\n", " ") })
+		other.Do(command("get "+key), func(reply []byte, _ *misfit.Error) { got = strings.ReplaceAll(string(reply), "\r\n", " ") })
 		f.clock.pass(maxRetry)
 		if got != want && want != "" || !strings.HasPrefix(got, "$") {
 			t.Errorf("%s is %q, %q by another proxy", key, want, got)
@@ -101,7 +102,7 @@ func TestRepairAgreesOnManyRegistersAtOnce(t *testing.T) {
 	f.barred[2], f.barred[0] = "", "down"
 	other := New(Settings{Patterns: f.engine.patterns}, servers, f.clock, rand.New(rand.NewPCG(3, 4)), 8)
 	for i := range counters {
-		other.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte) {
+		other.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte, _ *misfit.Error) {
 			if string(reply) != fmt.Sprintf(":%d\r\n", i+1) {
 				t.Errorf("k%d: %q", i, reply)
 			}

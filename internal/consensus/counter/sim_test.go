@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/countercheck"
 	"ringmain/internal/testkit/registers"
@@ -579,7 +580,7 @@ func (s *sim) execute(p *simProxy, id int, verb, key string, number int64, c *cl
 	if verb == "set" || verb == "incrby" {
 		args = append(args, strconv.AppendInt(nil, number, 10))
 	}
-	p.engine.Do(voting.Command{Name: verb, Args: args, Keys: []int{1}, Protocol: 2}, func(reply []byte) {
+	p.engine.Do(voting.Command{Name: verb, Args: args, Keys: []int{1}, Protocol: 2}, func(reply []byte, _ *misfit.Error) {
 		if !c.over {
 			s.replied(c, string(reply))
 			end()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -62,7 +63,7 @@ func (s *variedServers) runClients(counters int, line string, think, d time.Dura
 			if sent >= end {
 				return
 			}
-			s.engine.Do(command(fmt.Sprintf("%s k%d", line, i)), func([]byte) {
+			s.engine.Do(command(fmt.Sprintf("%s k%d", line, i)), func([]byte, *misfit.Error) {
 				sum += s.clock.now - sent
 				replies++
 				s.clock.After(think, next)
@@ -129,7 +130,7 @@ func TestFastClientsDoNotWaitForSlowOnes(t *testing.T) {
 		client := func(think time.Duration, replied func()) {
 			var next func()
 			next = func() {
-				s.engine.Do(command("incr a"), func([]byte) { replied(); s.clock.After(think, next) })
+				s.engine.Do(command("incr a"), func([]byte, *misfit.Error) { replied(); s.clock.After(think, next) })
 			}
 			next()
 		}

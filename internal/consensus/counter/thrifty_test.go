@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -65,7 +66,7 @@ func TestRoundAsksOnlyMajority(t *testing.T) {
 	// Another proxy asks the same two servers, which agree.
 	other := New(Settings{Patterns: f.engine.patterns}, r, f.clock, rand.New(rand.NewPCG(3, 4)), 8)
 	got := ""
-	other.Do(command("get a"), func(reply []byte) { got = string(reply) })
+	other.Do(command("get a"), func(reply []byte, _ *misfit.Error) { got = string(reply) })
 	if rounds := other.Stats().Rounds; got != "$1\r\n2\r\n" || rounds != 1 {
 		t.Errorf("another proxy reads %q in %d rounds", got, rounds)
 	}
@@ -111,7 +112,7 @@ func TestAllServersAreAskedAfterSlowAnswer(t *testing.T) {
 	f, r := newRecorder()
 	r.silent = f.engine.firstServer([]byte(clientRegister + "a"))
 	got := ""
-	f.engine.Do(command("incr a"), func(reply []byte) { got = string(reply) })
+	f.engine.Do(command("incr a"), func(reply []byte, _ *misfit.Error) { got = string(reply) })
 	patience := f.engine.thrifty.patience(accepting, f.engine.timeout)
 	f.clock.pass(patience - time.Microsecond)
 	if got != "" || len(r.askedSince()) != 2 {
@@ -161,15 +162,15 @@ func TestSlowServerDoesNotDelayCounters(t *testing.T) {
 			// average executes commands one after the other, and returns the average time of one.
 			average := func() (each time.Duration) {
 				begun, n := s.clock.now, -1
-				var next func([]byte)
-				next = func([]byte) {
+				var next func([]byte, *misfit.Error)
+				next = func([]byte, *misfit.Error) {
 					if n++; n == commands {
 						each = (s.clock.now - begun) / commands
 						return
 					}
 					e.Do(command(fmt.Sprint(line, " k", i)), next)
 				}
-				next(nil)
+				next(nil, nil)
 				s.clock.pass(time.Minute)
 				return each
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -74,7 +75,7 @@ func TestBurstIsExecutedWithinServerCapacity(t *testing.T) {
 	const keys = 10_000 // with two rounds for each key, the servers are busy for a second
 	replies := map[byte]int{}
 	for i := range keys {
-		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte) { replies[reply[0]]++ })
+		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte, _ *misfit.Error) { replies[reply[0]]++ })
 	}
 	s.clock.pass(2 * time.Second)
 	if replies[':'] != keys {
@@ -91,7 +92,7 @@ func TestOverloadIsNotUncertain(t *testing.T) {
 	const keys = 15_000 // the servers are busy for six seconds
 	done, refused, other := 0, 0, 0
 	for i := range keys {
-		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte) {
+		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte, _ *misfit.Error) {
 			switch {
 			case reply[0] == ':':
 				done++
@@ -116,7 +117,7 @@ func TestSlowServersGetFewerRequestsAtOnce(t *testing.T) {
 	s.service = 500 * time.Microsecond // a hundred requests take the whole timeout
 	replies := map[byte]int{}
 	for i := range 3000 {
-		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte) { replies[reply[0]]++ })
+		e.Do(command(fmt.Sprintf("incr k%d", i)), func(reply []byte, _ *misfit.Error) { replies[reply[0]]++ })
 	}
 	s.clock.pass(2*time.Second + sweepEvery)
 	if replies[':'] < 1000 || replies[':']+replies['-'] != 3000 {
@@ -126,7 +127,7 @@ func TestSlowServersGetFewerRequestsAtOnce(t *testing.T) {
 	s.clock.pass(time.Second)
 	clear(replies)
 	for i := range 5000 {
-		e.Do(command(fmt.Sprintf("incr l%d", i)), func(reply []byte) { replies[reply[0]]++ })
+		e.Do(command(fmt.Sprintf("incr l%d", i)), func(reply []byte, _ *misfit.Error) { replies[reply[0]]++ })
 	}
 	s.clock.pass(time.Second)
 	if replies[':'] != 5000 {
@@ -137,7 +138,7 @@ func TestSlowServersGetFewerRequestsAtOnce(t *testing.T) {
 func TestFencingNumbersDoNotWaitBehindCounters(t *testing.T) {
 	s, e := newBusyServers()
 	for i := range 10_000 {
-		e.Do(command(fmt.Sprintf("incr k%d", i)), func([]byte) {})
+		e.Do(command(fmt.Sprintf("incr k%d", i)), func([]byte, *misfit.Error) {})
 	}
 	drawn := 0
 	e.Next(3, func(_ int64, err error) {

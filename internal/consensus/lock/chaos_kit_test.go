@@ -356,7 +356,7 @@ func (c *client) execute(p *proxy, line string, reply func(r string)) {
 	}
 	r := Request{Keys: []string{c.key}, Token: c.token, TTL: time.Duration(parseInt(":"+ttl)) * time.Millisecond}
 	p.engine.AcquireOrExtend(r, func(result Result) {
-		reply(map[Verdict]string{Yes: "+OK", No: "$-1", Failed: "-" + result.Text}[result.Verdict])
+		reply(map[Verdict]string{Yes: "+OK", No: "$-1", Failed: fmt.Sprint("-", result.Err)}[result.Verdict])
 	})
 }
 

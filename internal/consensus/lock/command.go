@@ -2,13 +2,13 @@ package lock
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"time"
 
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/consensus/lock/scripts"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/dbkey"
 	"ringmain/resp"
@@ -19,7 +19,7 @@ type command struct {
 	voting.Command
 	e       *Engine
 	pattern *Pattern
-	done    func(reply []byte)
+	done    misfit.ReplyFunc
 }
 
 // commands lists the commands that clients can use on lock keys. least and most are the minimum and maximum number of
@@ -57,38 +57,38 @@ const (
 )
 
 // Do executes a client's command; see voting.Engine.
-func (e *Engine) Do(request voting.Command, done func(reply []byte)) (cancel func()) {
+func (e *Engine) Do(request voting.Command, done misfit.ReplyFunc) (cancel func()) {
 	c := &command{Command: request, e: e, pattern: &e.settings.Patterns[request.Pattern], done: done}
 	known, ok := commands[c.Name]
 	switch {
 	case !ok:
 		return c.refuse(strings.ToUpper(strings.ReplaceAll(c.Name, "|", " ")))
 	case len(c.Args) < known.least || known.most > 0 && len(c.Args) > known.most:
-		return c.fail(resp.TextWrongArity(c.Name))
+		return c.fail(misfit.AsInRedis(resp.TextWrongArity(c.Name)))
 	case len(c.Keys) > maxKeys:
-		return c.fail(fmt.Sprintf("ERR at most %d lock keys in one command", maxKeys))
+		return c.fail(misfit.Other.Errorf("at most %d lock keys in one command", maxKeys))
 	}
 	for _, k := range c.Keys {
 		if len(dbkey.Key(c.Args[k])) > maxSize {
-			return c.fail(fmt.Sprintf("ERR lock keys are at most %d bytes long", maxSize))
+			return c.fail(misfit.Other.Errorf("lock keys are at most %d bytes long", maxSize))
 		}
 	}
 	return known.carryOut(c)
 }
 
-func (c *command) fail(text string) (cancel func()) {
-	c.done(errorReply(text))
+func (c *command) fail(err *misfit.Error) (cancel func()) {
+	c.done.Fail(err)
 	return nil
 }
 
 // refuse replies that a command, or one of its options, cannot be used on lock keys. unsupported is this command or
 // option, for example "SET GET".
 func (c *command) refuse(unsupported string) (cancel func()) {
-	return c.fail(c.refusal(unsupported))
+	return c.fail(c.refusal(misfit.Unsupported, unsupported))
 }
 
-func (c *command) refusal(unsupported string) string {
-	return fmt.Sprintf("ERR %s is not supported on lock keys (%s): they allow %s", unsupported, c.pattern.Name, c.pattern.Allows())
+func (c *command) refusal(cause misfit.Cause, unsupported string) *misfit.Error {
+	return cause.Errorf("%s is not supported on lock keys (%s): they allow %s", unsupported, c.pattern.Name, c.pattern.Allows())
 }
 
 // Allows lists the commands that the pattern's keys support, for error messages.
@@ -113,34 +113,35 @@ func (c *command) request(token []byte, ttl time.Duration) Request {
 	return r
 }
 
-// tokenError checks the length of a token. It returns an error reply or "".
-func tokenError(token []byte) string {
+// tokenError checks the length of a token.
+func tokenError(token []byte) *misfit.Error {
 	switch {
 	case len(token) == 0:
-		return "ERR a lock's token must not be empty"
+		return misfit.Other.Errorf("a lock's token must not be empty")
 	case len(token) > maxSize:
-		return fmt.Sprintf("ERR a lock's token is at most %d bytes long", maxSize)
+		return misfit.Other.Errorf("a lock's token is at most %d bytes long", maxSize)
 	}
-	return ""
+	return nil
 }
 
-// ttlError checks that a TTL is within the limits of a pattern. It returns an error reply or "".
-func (e *Engine) ttlError(pattern int, ttl time.Duration) string {
+// ttlError checks that a TTL is within the limits of a pattern.
+func (e *Engine) ttlError(pattern int, ttl time.Duration) *misfit.Error {
 	p := &e.settings.Patterns[pattern]
 	switch {
 	case ttl < p.MinTTL:
-		return fmt.Sprintf("ERR a TTL of %v is less than min_ttl of lock keys (%s), %v", ttl, p.Name, p.MinTTL)
+		return misfit.ShortTTL.Errorf("a TTL of %v is less than min_ttl of lock keys (%s), %v", ttl, p.Name, p.MinTTL)
 	case ttl > p.MaxTTL:
-		return fmt.Sprintf("ERR a TTL of %v is more than max_ttl of lock keys (%s), %v; shorten it, or raise max_ttl or --max-ttl (at most 1h)",
-			ttl, p.Name, p.MaxTTL)
+		err := misfit.LongTTL.Errorf("a TTL of %v is more than max_ttl of lock keys (%s), %v", ttl, p.Name, p.MaxTTL)
+		err.Advice = "shorten it, or raise max_ttl or --max-ttl (at most 1h)"
+		return err
 	}
-	return ""
+	return nil
 }
 
-// invalid checks a token and a TTL. It returns an error reply or "".
-func (c *command) invalid(token []byte, ttl time.Duration) string {
-	if text := tokenError(token); text != "" {
-		return text
+// invalid checks a token and a TTL.
+func (c *command) invalid(token []byte, ttl time.Duration) *misfit.Error {
+	if err := tokenError(token); err != nil {
+		return err
 	}
 	return c.e.ttlError(c.Pattern, ttl)
 }
@@ -151,16 +152,16 @@ func (c *command) invalid(token []byte, ttl time.Duration) string {
 func (c *command) answer(reply func(Result) []byte) func(Result) {
 	return func(r Result) {
 		if r.Verdict == Failed {
-			c.done(errorReply(r.Text))
+			c.done.Fail(r.Err)
 			return
 		}
 		if c.Promise != nil && r.latest != (voting.Instant{}) {
-			*c.Promise = voting.Promise{Latest: r.latest, Instead: errorReply(c.late(r))}
+			*c.Promise = voting.Promise{Latest: r.latest, Instead: redcon.AppendError(nil, c.late(r))}
 			if r.lease.terms.canGrow() {
 				c.Promise.Renew = func() { c.renew(r, reply) }
 			}
 		}
-		c.done(reply(r))
+		c.done(reply(r), nil)
 	}
 }
 
@@ -190,24 +191,24 @@ func (c *command) setnx() (cancel func()) {
 	if ttl == 0 {
 		return c.fail(c.needTTL())
 	}
-	if text := c.invalid(c.Args[2], ttl); text != "" {
-		return c.fail(text)
+	if err := c.invalid(c.Args[2], ttl); err != nil {
+		return c.fail(err)
 	}
 	return c.e.Acquire(c.request(c.Args[2], ttl), c.answer(func(r Result) []byte { return boolReply(r.Verdict == Yes) }))
 }
 
-func (c *command) needTTL() string {
-	return fmt.Sprintf("ERR lock keys need a TTL (%s): SET key token NX PX ms, or set default_ttl", c.pattern.Name)
+func (c *command) needTTL() *misfit.Error {
+	return misfit.NoTTL.Errorf("lock keys need a TTL (%s): SET key token NX PX ms, or set default_ttl", c.pattern.Name)
 }
 
 // read reads the state of all locks of the command. encode converts these states to the reply for the client.
 func (c *command) read(encode func(all []State) []byte) (cancel func()) {
-	return c.e.Query(c.request(nil, 0), func(states []State, text string) {
-		if text != "" {
-			c.done(errorReply(text))
+	return c.e.Query(c.request(nil, 0), func(states []State, err *misfit.Error) {
+		if err != nil {
+			c.done.Fail(err)
 			return
 		}
-		c.done(encode(states))
+		c.done(encode(states), nil)
 	})
 }
 
@@ -265,7 +266,7 @@ func (c *command) ttl() (cancel func()) {
 // del executes DEL or UNLINK. It also releases locks that other clients hold, so it is only allowed with allow_del.
 func (c *command) del() (cancel func()) {
 	if !c.pattern.AllowDel {
-		return c.fail(fmt.Sprintf("ERR %s is not supported on lock keys (%s), because it would also release other clients' locks: use DELEX key IFEQ token, or set allow_del",
+		return c.fail(misfit.Delete.Errorf("%s is not supported on lock keys (%s), because it would also release other clients' locks: use DELEX key IFEQ token, or set allow_del",
 			strings.ToUpper(c.Name), c.pattern.Name))
 	}
 	return c.e.Force(c.request(nil, 0), c.answer(func(r Result) []byte { return intReply(int64(r.Count)) }))
@@ -279,7 +280,7 @@ func (c *command) delex() (cancel func()) {
 	case len(c.Args) == 2 || len(c.Args) == 4:
 		return c.refuse("DELEX without IFEQ")
 	}
-	return c.fail(resp.TextWrongArity(c.Name))
+	return c.fail(misfit.AsInRedis(resp.TextWrongArity(c.Name)))
 }
 
 // delifeq executes DELIFEQ key token, as in Valkey. RINGMAIN.UNLOCK does the same.
@@ -287,44 +288,48 @@ func (c *command) delifeq() (cancel func()) { return c.compareAndDelete(c.Args[2
 
 // compareAndDelete releases a lock if it has the given token.
 func (c *command) compareAndDelete(token []byte) (cancel func()) {
-	if text := tokenError(token); text != "" {
-		return c.fail(text)
+	if err := tokenError(token); err != nil {
+		return c.fail(err)
 	}
 	return c.e.Release(c.request(token, 0), c.answer(func(r Result) []byte { return intReply(int64(r.Count)) }))
 }
 
 // milliseconds parses an option with a number of milliseconds, such as PX 1000. Args[i] must be the name of the
-// option, and the next argument must be the number. text is an error reply or "".
-func (c *command) milliseconds(i int, option string) (d time.Duration, text string) {
+// option, and the next argument must be the number.
+func (c *command) milliseconds(i int, option string) (d time.Duration, err *misfit.Error) {
 	if !bytes.EqualFold(c.Args[i], []byte(option)) {
-		return 0, resp.TextSyntax
+		return 0, misfit.AsInRedis(resp.TextSyntax)
 	}
 	n, ok := parseNumber(c.Args[i+1])
 	if !ok {
-		return 0, resp.TextNotInteger
+		return 0, misfit.AsInRedis(resp.TextNotInteger)
 	}
 	if d, ok = multiply(n, time.Millisecond); !ok {
-		return 0, fmt.Sprintf("ERR invalid expire time in '%s' command", c.Name)
+		return 0, invalidExpiry(c.Name)
 	}
-	return d, ""
+	return d, nil
+}
+
+func invalidExpiry(command string) *misfit.Error {
+	return misfit.AsInRedis("ERR invalid expire time in '" + command + "' command")
 }
 
 // lock executes RINGMAIN.LOCK key token PX ms [WAIT ms].
 func (c *command) lock() (cancel func()) {
-	ttl, text := c.milliseconds(3, "px")
+	ttl, err := c.milliseconds(3, "px")
 	wait := time.Duration(0)
 	switch {
-	case text != "":
+	case err != nil:
 	case len(c.Args) == 6:
-		text = resp.TextSyntax
+		err = misfit.AsInRedis(resp.TextSyntax)
 	case len(c.Args) == 7 && string(c.Args[6]) != "0":
-		wait, text = c.milliseconds(5, "wait")
+		wait, err = c.milliseconds(5, "wait")
 	}
-	if text == "" {
-		text = c.invalid(c.Args[2], ttl)
+	if err == nil {
+		err = c.invalid(c.Args[2], ttl)
 	}
-	if text != "" {
-		return c.fail(text)
+	if err != nil {
+		return c.fail(err)
 	}
 	return c.e.AcquireWaiting(c.request(c.Args[2], ttl), wait, c.answer(func(r Result) []byte {
 		if r.Verdict == Yes {
@@ -336,20 +341,20 @@ func (c *command) lock() (cancel func()) {
 
 // extend executes RINGMAIN.EXTEND key token PX ms.
 func (c *command) extend() (cancel func()) {
-	ttl, text := c.milliseconds(3, "px")
-	if text == "" {
-		text = c.invalid(c.Args[2], ttl)
+	ttl, err := c.milliseconds(3, "px")
+	if err == nil {
+		err = c.invalid(c.Args[2], ttl)
 	}
-	if text != "" {
-		return c.fail(text)
+	if err != nil {
+		return c.fail(err)
 	}
 	return c.e.Extend(c.request(c.Args[2], ttl), c.answer(func(r Result) []byte { return boolReply(r.Verdict == Yes) }))
 }
 
 // fence executes RINGMAIN.FENCE key token.
 func (c *command) fence() (cancel func()) {
-	if text := tokenError(c.Args[2]); text != "" {
-		return c.fail(text)
+	if err := tokenError(c.Args[2]); err != nil {
+		return c.fail(err)
 	}
 	return c.e.Fence(c.request(c.Args[2], 0), c.answer(func(r Result) []byte {
 		if r.Verdict == Yes {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -94,15 +95,15 @@ const (
 	// No means that the operation was refused. An acquisition is refused if another token holds one of the locks. All
 	// other operations are refused if the request's token does not hold the lock.
 	No
-	// Failed means that there is an error, in Result.Text.
+	// Failed means that there is an error, in Result.Err.
 	Failed
 )
 
 // Result is the result of an operation.
 type Result struct {
 	Verdict Verdict
-	// Text is the error reply if the Verdict is Failed. It begins with NOQUORUM, LOCKSET, UNCERTAIN or ERR.
-	Text string
+	// Err is the error reply if the Verdict is Failed. Its code is NOQUORUM, LOCKSET, UNCERTAIN, TRYAGAIN or ERR.
+	Err *misfit.Error
 	// If the Verdict is Yes, Validity is how much longer the client can rely on the lock.
 	Validity time.Duration
 	// If the Verdict is No, Left is how much longer another token holds the lock, according to the servers' answers.
@@ -126,7 +127,15 @@ type Result struct {
 	overtaken bool
 }
 
-func failed(text string) Result { return Result{Verdict: Failed, Text: text} }
+// failed is for errors without a declared cause, such as NOQUORUM.
+func failed(text string) Result { return failedWith(misfit.Failure(text)) }
+
+func failedWith(err *misfit.Error) Result { return Result{Verdict: Failed, Err: err} }
+
+// overloaded is the result of a request that finds a queue full.
+func (e *Engine) overloaded(r Request) Result {
+	return failedWith(misfit.Overload.Errorf("too many commands wait for locks of %s", e.pattern(r).Name))
+}
 
 // spare returns how many servers can fail while the others are still a majority.
 func (e *Engine) spare() int { return e.servers.Len() - e.majority }
@@ -165,7 +174,7 @@ func (e *Engine) scheduleUrgent(r Request, done func(Result), operate operation)
 // enqueue adds a task to the gate. If too many tasks are waiting there, the operation fails at once.
 func (e *Engine) enqueue(t *task, r Request, done func(Result)) (cancel func()) {
 	if !e.gate.enter(t) {
-		done(failed(fmt.Sprintf("ERR too many commands wait for locks of %s", e.pattern(r).Name)))
+		done(e.overloaded(r))
 		return nil
 	}
 	return e.canceller(t, done)
@@ -205,7 +214,7 @@ func (d *delivery) finish(result Result) {
 	d.madeOp = result.takenOp
 	if d.cancelled {
 		d.release()
-		result = failed(textGone)
+		result = failedWith(errGone)
 	}
 	d.done(result)
 }
@@ -263,12 +272,12 @@ func (e *Engine) canceller(t *task, done func(Result)) (cancel func()) {
 			return
 		}
 		e.gate.leave(t)
-		done(failed(textGone))
+		done(failedWith(errGone))
 	}
 }
 
-// textGone is the error of an operation whose client has disconnected. It is never sent.
-const textGone = "ERR the client has disconnected"
+// errGone is the error of an operation whose client has disconnected. It is never sent.
+var errGone = misfit.None.Errorf("the client has disconnected")
 
 func (e *Engine) pattern(r Request) *Pattern { return &e.settings.Patterns[r.Pattern] }
 

@@ -526,7 +526,7 @@ func TestFailedExtensionKeepsHeldLock(t *testing.T) {
 	r := Request{Keys: []string{"lock:a"}, Token: "t", TTL: 10 * time.Second}
 	sc.proxies[0].engine.AcquireOrExtend(r, func(result Result) { got = &result })
 	sc.until(func() bool { return got != nil })
-	if got.Verdict != Failed || !strings.HasPrefix(got.Text, "NOQUORUM") {
+	if got.Verdict != Failed || !strings.HasPrefix(got.Err.Text, "NOQUORUM") {
 		t.Fatalf("got %+v", got)
 	}
 	sc.servers[1].resume()

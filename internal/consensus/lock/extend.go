@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -75,7 +76,7 @@ func (e *Engine) addToRemaining(r Request, done func(Result)) {
 		}
 		r.TTL += left.Truncate(time.Millisecond)
 		if longest := e.pattern(r).MaxTTL; r.TTL > longest {
-			done(failed(fmt.Sprintf("ERR the lock would have a TTL of %v, more than max_ttl, %v", r.TTL, longest)))
+			done(failedWith(misfit.LongTTL.Errorf("the lock would have a TTL of %v, more than max_ttl, %v", r.TTL, longest)))
 			return
 		}
 		e.extend(r, done)
@@ -217,7 +218,7 @@ func (x *extension) decide() {
 		result.lease = &lease{r: x.r, op: x.op, terms: x.terms, began: x.began}
 		x.end(result)
 	case count[extendNotHeld]+count[extendTooOld] > x.e.spare() && count[extendTooOld] > 0:
-		x.end(failed(fmt.Sprintf("ERR the lock has been held for longer than max_hold, %v", x.e.pattern(x.r).MaxHold)))
+		x.end(failedWith(misfit.LongHold.Errorf("the lock has been held for longer than max_hold, %v", x.e.pattern(x.r).MaxHold)))
 	case count[extendNotHeld] > x.e.spare():
 		x.end(Result{Verdict: No, Left: x.left})
 	case count[extendPending] > 0 && x.era == x.e.servers.Era(): // more answers are needed for a decision

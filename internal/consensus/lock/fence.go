@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -50,8 +51,8 @@ func (e *Engine) acquireFenced(r Request, done func(Result)) {
 // reports an error.
 func (t *attempt) finishFenced(numbered Result, done func(Result)) {
 	fail := func() {
-		text := cmp.Or(numbered.Text, "NOQUORUM assigning a fencing number took too long")
-		t.e.releaseOp(t.r, t.op, func(Result) { done(failed(text)) })
+		err := cmp.Or(numbered.Err, misfit.Failure("NOQUORUM assigning a fencing number took too long"))
+		t.e.releaseOp(t.r, t.op, func(Result) { done(failedWith(err)) })
 	}
 	if numbered.Verdict != Yes {
 		fail()
@@ -71,7 +72,7 @@ func (t *attempt) finishFenced(numbered Result, done func(Result)) {
 // the token does not hold the lock, the result is No.
 func (e *Engine) Fence(r Request, done func(Result)) (cancel func()) {
 	if why := e.noFencingReason(e.pattern(r)); why != "" {
-		done(failed("ERR there are no fencing numbers: " + why))
+		done(failedWith(misfit.NoFencing.Errorf("there are no fencing numbers: %s", why)))
 		return nil
 	}
 	return e.scheduleUrgent(r, done, func(done func(Result)) { e.fence(r, maxRounds, done) })
@@ -181,7 +182,7 @@ func summarise(all []companion, majority int) (n fenceState) {
 func (e *Engine) assignNumber(r Request, grant string, ops []string, done func(Result)) {
 	e.fences.Next(register(r.Keys[0]), func(n int64, err error) {
 		if err != nil {
-			done(failed(err.Error()))
+			done(failedWith(misfit.From(err)))
 			return
 		}
 		e.acrossEras(func(done func(Result)) { e.storeNumber(r, grant, ops, n, done) }, done)
@@ -244,7 +245,7 @@ func (v *numberVotes) result(n int64) (result Result, decided bool) {
 	case len(v.stored) >= e.majority || v.refused > e.spare(): // the lock has expired by now, or too many servers have refused the number
 		return Result{Verdict: No}, true
 	case v.larger > e.spare():
-		return Result{Verdict: Failed, Text: "UNCERTAIN another proxy is assigning a fencing number to the lock", overtaken: true}, true
+		return Result{Verdict: Failed, Err: misfit.Failure("UNCERTAIN another proxy is assigning a fencing number to the lock"), overtaken: true}, true
 	case v.awaited > 0:
 		return Result{}, false
 	}

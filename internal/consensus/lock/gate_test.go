@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -201,7 +202,7 @@ func TestReleaseOfSeveralLocksDoesNotWaitAndCannotBeCancelled(t *testing.T) {
 		c.Args = append(c.Args, []byte(arg))
 	}
 	reply := ""
-	if cancel := sc.proxies[0].engine.Do(c, func(r []byte) { reply = string(r) }); cancel != nil {
+	if cancel := sc.proxies[0].engine.Do(c, func(r []byte, _ *misfit.Error) { reply = string(r) }); cancel != nil {
 		cancel()
 	}
 	sc.pass(250 * time.Millisecond)

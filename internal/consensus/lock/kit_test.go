@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -84,9 +85,13 @@ func (n *network) identify(set *voting.Set) {
 	}
 }
 
-// command executes a command line on a proxy. Each ~ is removed, so the word ~ is an empty argument.
+// command executes a command line on a proxy.
 func (p *proxy) command(line string, done func(reply string)) (cancel func()) {
-	var c voting.Command
+	return p.engine.Do(p.parse(line), func(reply []byte, _ *misfit.Error) { done(string(reply)) })
+}
+
+// parse removes each ~, so the word ~ is an empty argument.
+func (p *proxy) parse(line string) (c voting.Command) {
 	for _, word := range strings.Fields(line) {
 		c.Args = append(c.Args, []byte(strings.ReplaceAll(word, "~", "")))
 	}
@@ -98,7 +103,7 @@ func (p *proxy) command(line string, done func(reply string)) (cancel func()) {
 			c.Keys = append(c.Keys, 1+i)
 		}
 	}
-	return p.engine.Do(c, func(reply []byte) { done(string(reply)) })
+	return c
 }
 
 // do executes a command and returns its reply.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -15,8 +16,8 @@ type State struct {
 	Left time.Duration
 }
 
-// Query reads the state of locks. text is an error reply or "".
-func (e *Engine) Query(r Request, done func(states []State, text string)) (cancel func()) {
+// Query reads the state of locks.
+func (e *Engine) Query(r Request, done func(states []State, err *misfit.Error)) (cancel func()) {
 	return e.queryBy(e.schedule, r, done)
 }
 
@@ -25,7 +26,7 @@ type scheduler func(r Request, done func(Result), operate operation) (cancel fun
 
 // queryBy is like Query, but uses the given scheduler. So the caller can choose whether the query waits until the
 // servers have capacity for it.
-func (e *Engine) queryBy(schedule scheduler, r Request, done func(states []State, text string)) (cancel func()) {
+func (e *Engine) queryBy(schedule scheduler, r Request, done func(states []State, err *misfit.Error)) (cancel func()) {
 	var states []State
 	read := func(done func(Result)) {
 		e.query(r.Keys, func(all []State, text string) {
@@ -37,7 +38,7 @@ func (e *Engine) queryBy(schedule scheduler, r Request, done func(states []State
 			done(Result{})
 		})
 	}
-	return schedule(r, func(result Result) { done(states, result.Text) }, read)
+	return schedule(r, func(result Result) { done(states, result.Err) }, read)
 }
 
 // query asks the servers for the state of locks. The caller ensures that no other operation of this proxy works on the

@@ -10,9 +10,6 @@ import (
 	"ringmain/resp"
 )
 
-// errorReply encodes an error.
-func errorReply(text string) []byte { return redcon.AppendError(nil, text) }
-
 func intReply(n int64) []byte { return redcon.AppendInt(nil, n) }
 
 // intsReply encodes an array of integers.

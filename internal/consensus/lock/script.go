@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"ringmain/internal/consensus/lock/scripts"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/dbkey"
 	"ringmain/internal/wording"
 	"ringmain/resp"
@@ -25,24 +26,24 @@ type script struct {
 
 // eval executes EVAL, EVALSHA and their read-only variants.
 func (c *command) eval() (cancel func()) {
-	entry, text := c.recognise()
-	if text != "" {
-		return c.fail(text)
+	entry, err := c.recognise()
+	if err != nil {
+		return c.fail(err)
 	}
 	first := 3 // the index of the first key: EVAL text numkeys key …
 	if c.Keys[0] != first || len(c.Args) < first+len(c.Keys) {
-		return c.fail(resp.TextSyntax)
+		return c.fail(misfit.AsInRedis(resp.TextSyntax))
 	}
 	s := &script{command: c, entry: entry, argv: c.Args[first+len(c.Keys):]}
-	if text := s.argumentError(); text != "" {
-		return c.fail(text)
+	if err := s.argumentError(); err != nil {
+		return c.fail(err)
 	}
 	if s.entry.Class == scripts.Query {
 		return s.query()
 	}
-	r, text := s.operation()
-	if text != "" {
-		return c.fail(text)
+	r, err := s.operation()
+	if err != nil {
+		return c.fail(err)
 	}
 	switch s.entry.Class {
 	case scripts.Release:
@@ -59,61 +60,60 @@ func (c *command) eval() (cancel func()) {
 	return c.e.AcquireOrExtend(r, s.answer(s.replyOr(s.entry.Other)))
 }
 
-// recognise finds the script that a command refers to. text is an error reply or "".
-func (c *command) recognise() (entry *scripts.Entry, text string) {
+// recognise finds the script that a command refers to.
+func (c *command) recognise() (entry *scripts.Entry, err *misfit.Error) {
 	source := c.Args[1]
 	if strings.HasPrefix(c.Name, "evalsha") {
 		if entry, ok := scripts.BySHA(string(source)); ok {
-			return entry, ""
+			return entry, nil
 		}
 		if source = c.Text; source == nil {
-			return nil, "NOSCRIPT No matching script. Please use EVAL."
+			return nil, misfit.AsInRedis("NOSCRIPT No matching script. Please use EVAL.")
 		}
 	}
 	if entry, ok := scripts.Recognise(string(source)); ok {
-		return entry, ""
+		return entry, nil
 	}
-	return nil, c.refusal(fmt.Sprintf("the script %x, which is not a known lock script,", sha1.Sum(source)))
+	return nil, c.refusal(misfit.UnknownScript, fmt.Sprintf("the script %x, which is not a known lock script,", sha1.Sum(source)))
 }
 
-// argumentError returns an error reply if quorums do not support the script, or if the script's arguments are
-// unexpected. Otherwise, it returns "".
-func (s *script) argumentError() string {
+// argumentError refuses a script that quorums do not support, or whose arguments are unexpected.
+func (s *script) argumentError() *misfit.Error {
 	of := "the script of " + s.entry.Libraries[0]
 	switch {
 	case s.entry.Class == scripts.Unsupported:
-		return fmt.Sprintf("ERR %s is not supported on lock keys (%s): %s", of, s.pattern.Name, s.entry.Why)
+		return misfit.UnknownScript.Errorf("%s is not supported on lock keys (%s): %s", of, s.pattern.Name, s.entry.Why)
 	case strings.HasSuffix(s.Name, "_ro") && s.entry.Class != scripts.Query:
-		return "ERR Write commands are not allowed from read-only scripts."
+		return misfit.AsInRedis("ERR Write commands are not allowed from read-only scripts.")
 	case s.entry.Keys > 0 && len(s.Keys) != s.entry.Keys:
-		return fmt.Sprintf("ERR %s is for %d key, not %d", of, s.entry.Keys, len(s.Keys))
+		return misfit.UnknownScript.Errorf("%s is for %d key, not %d", of, s.entry.Keys, len(s.Keys))
 	case len(s.argv) < s.entry.Args:
-		return fmt.Sprintf("ERR %s takes %s after its keys, not %d", of, wording.Count(s.entry.Args, "argument"), len(s.argv))
+		return misfit.UnknownScript.Errorf("%s takes %s after its keys, not %d", of, wording.Count(s.entry.Args, "argument"), len(s.argv))
 	case s.entry.Selects:
 		return s.databaseError(of)
 	}
-	return ""
+	return nil
 }
 
-// databaseError returns an error reply unless the keys are those of the database that the script selects. The session has named them
+// databaseError returns an error unless the keys are those of the database that the script selects. The session has named them
 // so if that database has locks. of describes the script.
-func (s *script) databaseError(of string) string {
+func (s *script) databaseError(of string) *misfit.Error {
 	selected, ok := parseNumber(s.argv[0])
 	if !ok || selected < 0 {
-		return fmt.Sprintf("ERR %s takes the number of a database after its keys", of)
+		return misfit.UnknownScript.Errorf("%s takes the number of a database after its keys", of)
 	}
 	if database, _ := dbkey.Split(s.Args[s.Keys[0]]); int64(database) != selected {
-		return fmt.Sprintf("ERR %s selects database %d, which has no lock keys (%s): add %[2]d to Ringmain's setting `databases`, or to --databases",
+		return misfit.Database.Errorf("%s selects database %d, which has no lock keys (%s): add %[2]d to Ringmain's setting `databases`, or to --databases",
 			of, selected, s.pattern.Name)
 	}
-	return ""
+	return nil
 }
 
-// operation returns a Request that has the same effect as the script. text is an error reply or "".
-func (s *script) operation() (r Request, text string) {
+// operation returns a Request that has the same effect as the script.
+func (s *script) operation() (r Request, err *misfit.Error) {
 	token := s.argv[s.entry.Token-1]
-	if text := tokenError(token); text != "" {
-		return r, text
+	if err := tokenError(token); err != nil {
+		return r, err
 	}
 	r = s.request(token, 0)
 	slices.Sort(r.Keys)
@@ -121,41 +121,41 @@ func (s *script) operation() (r Request, text string) {
 	if s.entry.Prefix > 0 {
 		n, ok := parseNumber(s.argv[s.entry.Prefix-1])
 		if !ok || n <= 0 {
-			return r, fmt.Sprintf("ERR the script of %s has no token", s.entry.Libraries[0])
+			return r, misfit.UnknownScript.Errorf("the script of %s has no token", s.entry.Libraries[0])
 		}
 		r.Prefix = int(min(n, int64(len(token))))
 	}
 	if s.entry.TTL == 0 {
-		return r, ""
+		return r, nil
 	}
-	r.TTL, text = s.ttlArgument()
+	r.TTL, err = s.ttlArgument()
 	r.Add = s.entry.Adds > 0 && string(s.argv[s.entry.Adds-1]) == "0"
-	if text == "" && !r.Add { // if r.Add is set, Extend checks the TTL when it has added the remaining time
-		text = s.e.ttlError(s.Pattern, r.TTL)
+	if err == nil && !r.Add { // if r.Add is set, Extend checks the TTL when it has added the remaining time
+		err = s.e.ttlError(s.Pattern, r.TTL)
 	}
-	return r, text
+	return r, err
 }
 
-// ttlArgument parses the TTL in the script's arguments. text is an error reply or "".
-func (s *script) ttlArgument() (ttl time.Duration, text string) {
+// ttlArgument parses the TTL in the script's arguments.
+func (s *script) ttlArgument() (ttl time.Duration, err *misfit.Error) {
 	n, ok := parseNumber(s.argv[s.entry.TTL-1])
 	if !ok {
-		return 0, resp.TextNotInteger
+		return 0, misfit.AsInRedis(resp.TextNotInteger)
 	}
 	if n <= 0 && s.entry.Persists {
-		return 0, fmt.Sprintf("ERR lock keys (%s) need a TTL, which the script of %s would remove", s.pattern.Name, s.entry.Libraries[0])
+		return 0, misfit.NoTTL.Errorf("lock keys (%s) need a TTL, which the script of %s would remove", s.pattern.Name, s.entry.Libraries[0])
 	}
 	unit := time.Millisecond
 	if s.entry.Unit == scripts.Seconds {
 		unit = time.Second
 	}
 	if ttl, ok = multiply(n, unit); !ok {
-		return 0, fmt.Sprintf("ERR invalid expire time in '%s' command", s.Name)
+		return 0, invalidExpiry(s.Name)
 	}
 	if s.entry.Unit == scripts.UnixMilliseconds {
 		ttl = (ttl - s.e.clock.Now().Wall).Truncate(time.Millisecond)
 	}
-	return ttl, ""
+	return ttl, nil
 }
 
 // replyOr returns a callback, which encodes the reply that the script would return. If the result is No, the callback
@@ -179,11 +179,11 @@ func (s *script) release(r Request) (cancel func()) {
 		return s.e.Release(r, func(result Result) {
 			switch {
 			case result.Verdict == Failed:
-				s.done(errorReply(result.Text))
+				s.done.Fail(result.Err)
 			case s.entry.Each || result.Count == len(r.Keys):
-				s.done(s.encode(s.entry.OK, outcome{count: result.Count}))
+				s.done(s.encode(s.entry.OK, outcome{count: result.Count}), nil)
 			case s.entry.Gone == s.entry.Other: // the reply is the same, whether the lock is free or another token holds it
-				s.done(s.encode(s.entry.Other, outcome{}))
+				s.done(s.encode(s.entry.Other, outcome{}), nil)
 			default: // query finds out whether the lock is free or another token holds it
 				s.query()
 			}
@@ -194,14 +194,14 @@ func (s *script) release(r Request) (cancel func()) {
 	}
 	// The method Release compares the tokens again, so it does no harm if the lock changes after this query. Like a
 	// release, the query cannot be cancelled, and does not wait until the servers have capacity for it.
-	s.e.queryBy(s.e.scheduleUrgent, r, func(states []State, text string) {
+	s.e.queryBy(s.e.scheduleUrgent, r, func(states []State, err *misfit.Error) {
 		switch o := outcomeOf(states, r.Token); {
-		case text != "":
-			s.done(errorReply(text))
+		case err != nil:
+			s.done.Fail(err)
 		case o.mine:
 			releaseAll()
 		default:
-			s.done(s.encode(s.entry.Other, outcome{}))
+			s.done(s.encode(s.entry.Other, outcome{}), nil)
 		}
 	})
 	return nil
@@ -259,7 +259,7 @@ func (s *script) encode(reply scripts.Reply, o outcome) []byte {
 	case scripts.Bulk:
 		return redcon.AppendBulkString(nil, reply.Text)
 	case scripts.Failure:
-		return errorReply(reply.Text)
+		return redcon.AppendError(nil, reply.Text)
 	case scripts.KeyCount:
 		return intReply(int64(o.count))
 	case scripts.TTL:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/consensus/lock/scripts"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/difftest"
 	"ringmain/internal/testkit/lockscripts"
@@ -152,7 +153,7 @@ func (w *comparison) onEngine(protocol, first, n int, args ...string) difftest.R
 		}
 	}
 	var raw []byte
-	w.engine.Do(c, func(reply []byte) { raw = reply })
+	w.engine.Do(c, func(reply []byte, _ *misfit.Error) { raw = reply })
 	reply, err := difftest.NewReader(strings.NewReader(string(raw))).Read()
 	if err != nil || reply.Raw != string(raw) {
 		w.t.Fatalf("%q is no reply: %v", raw, err)

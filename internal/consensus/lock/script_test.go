@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/consensus/voting"
 )
 
@@ -93,7 +94,7 @@ func TestUnsupportedScriptsGetErrorsAndReachNoServer(t *testing.T) {
 			}
 		}
 		replies := 0
-		e.Do(request, func(reply []byte) {
+		e.Do(request, func(reply []byte, _ *misfit.Error) {
 			replies++
 			if !strings.HasPrefix(string(reply), c.begin) {
 				t.Errorf("%.200q: %q, not %q", c.args, reply, c.begin)
@@ -111,7 +112,7 @@ func TestSeenScriptIsRefusedByDigest(t *testing.T) {
 	for _, a := range []string{"EVALSHA", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "1", "lock:a"} {
 		request.Args = append(request.Args, []byte(a))
 	}
-	e.Do(request, func(reply []byte) {
+	e.Do(request, func(reply []byte, _ *misfit.Error) {
 		if !strings.HasPrefix(string(reply), "-ERR the script e0e1f9fabfc9d4800c877a703b823ac0578ff8db, which is not a known") {
 			t.Errorf("%q", reply)
 		}

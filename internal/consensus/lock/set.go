@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/resp"
 )
 
@@ -90,7 +91,7 @@ func (o *setOptions) addPair(word string, argument []byte) bool {
 func (c *command) set() (cancel func()) {
 	o, ok := parseSet(c.Args[3:])
 	if !ok {
-		return c.fail(resp.TextSyntax)
+		return c.fail(misfit.AsInRedis(resp.TextSyntax))
 	}
 	token := c.Args[2]
 	switch {
@@ -105,12 +106,12 @@ func (c *command) set() (cancel func()) {
 	case o.ifeq != nil && !bytes.Equal(o.ifeq, token):
 		return c.refuse("SET IFEQ with a different new value")
 	}
-	ttl, text := c.setTTL(o)
-	if text == "" {
-		text = c.invalid(token, ttl)
+	ttl, err := c.setTTL(o)
+	if err == nil {
+		err = c.invalid(token, ttl)
 	}
-	if text != "" {
-		return c.fail(text)
+	if err != nil {
+		return c.fail(err)
 	}
 	r, reply := c.request(token, ttl), c.answer(func(r Result) []byte { return okOrNull(r.Verdict == Yes, c.Protocol) })
 	if o.nx {
@@ -128,40 +129,40 @@ func (c *command) set() (cancel func()) {
 // answerNotHeld answers a SET XX whose token does not hold the lock. Redis would replace another holder, and nil would claim that there
 // is none, so that is an error. The refusals of the extension do not tell: they can come from what a failed attempt has left on a minority.
 func (c *command) answerNotHeld(r Request) {
-	c.e.queryBy(c.e.scheduleUrgent, r, func(states []State, text string) {
+	c.e.queryBy(c.e.scheduleUrgent, r, func(states []State, err *misfit.Error) {
 		switch {
-		case text != "":
-			c.fail(text)
+		case err != nil:
+			c.fail(err)
 		case states[0].Held && states[0].Token != r.Token:
 			c.refuse("SET XX with another token than the holder's")
 		default:
-			c.done(resp.AppendNull(nil, c.Protocol))
+			c.done(resp.AppendNull(nil, c.Protocol), nil)
 		}
 	})
 }
 
 // setTTL returns the TTL from the options of a SET. If the options contain no TTL, the result is the pattern's default
-// TTL. text is an error reply or "".
-func (c *command) setTTL(o setOptions) (ttl time.Duration, text string) {
+// TTL.
+func (c *command) setTTL(o setOptions) (ttl time.Duration, err *misfit.Error) {
 	if o.unit == "" {
 		if c.pattern.DefaultTTL == 0 {
 			return 0, c.needTTL()
 		}
-		return c.pattern.DefaultTTL, ""
+		return c.pattern.DefaultTTL, nil
 	}
 	n, ok := parseNumber(o.value)
 	if !ok {
-		return 0, resp.TextNotInteger
+		return 0, misfit.AsInRedis(resp.TextNotInteger)
 	}
 	unit := time.Millisecond
 	if o.unit[0] == 'E' { // EX or EXAT
 		unit = time.Second
 	}
 	if ttl, ok = multiply(n, unit); !ok {
-		return 0, "ERR invalid expire time in 'set' command"
+		return 0, invalidExpiry(c.Name)
 	}
 	if strings.HasSuffix(o.unit, "AT") {
 		ttl = (ttl - c.e.clock.Now().Wall).Truncate(time.Millisecond)
 	}
-	return ttl, ""
+	return ttl, nil
 }

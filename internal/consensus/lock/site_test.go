@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/consensus/counter"
+	"ringmain/internal/consensus/misfit"
 	common "ringmain/internal/consensus/terms"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/testkit/registers"
@@ -179,7 +180,7 @@ func (p *sidecar) send(line string, done func(reply string)) {
 		done("-" + text)
 		return
 	}
-	engine.Do(c, func(reply []byte) { done(string(reply)) })
+	engine.Do(c, func(reply []byte, _ *misfit.Error) { done(string(reply)) })
 }
 
 // eachWire calls f for the wire of each proxy that lists a server.

@@ -60,7 +60,7 @@ func (e *Engine) AcquireWaiting(r Request, maxWait time.Duration, done func(Resu
 	}
 	w := &waiter{e: e, r: r, queue: queue, size: len(key) + len(r.Token) + 512, done: d.finish}
 	if len(queue.waiters) >= maxQueued || e.waiting >= maxQueuedAll || e.waitingBytes+w.size > maxQueuedBytes {
-		done(failed("ERR too many commands wait for locks of " + e.pattern(r).Name))
+		done(e.overloaded(r))
 		return nil
 	}
 	e.waiters[key] = queue
@@ -74,7 +74,7 @@ func (e *Engine) AcquireWaiting(r Request, maxWait time.Duration, done func(Resu
 	return func() {
 		w.disconnected = true
 		d.cancel()
-		w.stop(failed(textGone))
+		w.stop(failedWith(errGone))
 	}
 }
 
@@ -97,7 +97,7 @@ func (w *waiter) try(first bool) {
 	if first {
 		w.e.gate.enterFirst(w.task)
 	} else if !w.e.gate.enter(w.task) {
-		w.end(failed("ERR too many commands wait for locks of " + w.e.pattern(w.r).Name))
+		w.end(w.e.overloaded(w.r))
 	}
 }
 

@@ -2,13 +2,6 @@
 // in a cache. Libraries often hide a refusal, or mistake it for a held lock, so only the operator can notice either.
 package misfit
 
-import (
-	"bytes"
-	"strings"
-
-	"ringmain/resp"
-)
-
 // Cause is why a command is refused, although Redis would execute it.
 type Cause uint8
 
@@ -104,58 +97,3 @@ var explanations = [Causes]Explanation{
 
 // Explain returns the zero Explanation for None.
 func (c Cause) Explain() Explanation { return explanations[c] }
-
-// overloaded is in the only refusal that can have another code than ERR.
-const overloaded = "too many commands wait"
-
-// phrases tells the causes of the engines' errors. The first match applies. Any other error with the code ERR is Other, so that a new
-// one cannot go unnoticed.
-var phrases = []struct {
-	text  string
-	cause Cause
-}{
-	{resp.TextSyntax, None},
-	{resp.TextNotInteger, None},
-	{"ERR wrong number of arguments", None},
-	{"ERR invalid expire time", None},
-	{"decrement would overflow", None},
-	{"ERR Write commands are not allowed", None},
-	{"ERR ERROR", None}, // the scripts of aioredlock say so if another client has the lock
-	{"ERR the client has disconnected", None},
-
-	{"more than max_ttl", LongTTL},
-	{"less than min_ttl", ShortTTL},
-	{"need a TTL", NoTTL},
-	{"longer than max_hold", LongHold},
-	{"set allow_del", Delete},
-	{"ERR a TTL is not supported on counter keys", Expiry},
-	{" selects database ", Database},
-	{"ERR the script ", UnknownScript},
-	{" is not supported on ", Unsupported},
-	{"there are no fencing numbers", NoFencing},
-	{"as max_keys allows", MaxKeys},
-	{overloaded, Overload},
-}
-
-// OfCounterReply is OfReply for a command on a counter. Redis would store any value, but increments only by integers, too.
-func OfCounterReply(command string, reply []byte) (cause Cause, text string) {
-	if stores := command == "set" || command == "setnx" || command == "getset"; stores && bytes.HasPrefix(reply, []byte("-"+resp.TextNotInteger)) {
-		return NotInteger, resp.TextNotInteger
-	}
-	return OfReply(reply)
-}
-
-// OfReply returns the Cause in the complete reply of a quorum's engine, and unless that is None, the error. These errors have neither keys
-// nor tokens.
-func OfReply(reply []byte) (cause Cause, text string) {
-	if !bytes.HasPrefix(reply, []byte("-")) || !bytes.HasPrefix(reply, []byte("-ERR ")) && !bytes.Contains(reply, []byte(overloaded)) {
-		return None, ""
-	}
-	text = strings.TrimSuffix(string(reply[1:]), "\r\n")
-	for _, p := range phrases {
-		if strings.Contains(text, p.text) {
-			return p.cause, text
-		}
-	}
-	return Other, text
-}

@@ -1,6 +1,8 @@
 package misfit
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -13,21 +15,14 @@ func TestEachCauseHasAReasonAndACure(t *testing.T) {
 	}
 }
 
-// TestRefusedCommandsReachTheLogWithTheirCures, in package integration, gets the errors from the engines.
 func TestOnlyRefusalsHaveACause(t *testing.T) {
-	for reply, want := range map[string]Cause{
-		"+OK": None, "$-1": None, "$15\r\n-ERR need a TTL": None, "-ERR syntax error": None, "-ERR ERROR": None,
-		"-ERR increment or decrement would overflow":     None,
-		"-NOSCRIPT No matching script. Please use EVAL.": None, "-NOQUORUM the servers are overloaded": None, "-ERR the client has disconnected": None,
-		"-TRYAGAIN too many commands wait for counters": Overload, "-ERR too many commands wait for locks of locks[0]": Overload,
-		"-ERR the lock has been held for longer than max_hold, 1m0s":                LongHold,
-		"-ERR counters[0]: there are as many keys as max_keys allows, 5":            MaxKeys,
-		"-ERR the script of Redisson is not supported on lock keys (locks[0]): why": UnknownScript,
-		"-ERR the script of a library selects database 7, which has no lock keys":   Database,
-		"-ERR something new": Other,
+	for err, want := range map[*Error]Cause{
+		AsInRedis("ERR syntax error"): None, Failure("NOQUORUM the servers are overloaded"): None, From(errors.New("UNCERTAIN perhaps")): None,
+		LongHold.Errorf("more than max_ttl"): LongHold, From(fmt.Errorf("stopped: %w", MaxKeys.Errorf("full"))): MaxKeys,
+		Failure("ERR something new"): Other, From(errors.New("ERR from elsewhere")): Other,
 	} {
-		if got, _ := OfReply([]byte(reply + "\r\n")); got != want {
-			t.Errorf("%q has the cause %d, want %d", reply, got, want)
+		if err.Cause != want {
+			t.Errorf("%q has the cause %d, want %d", err, err.Cause, want)
 		}
 	}
 }
@@ -36,14 +31,6 @@ func TestCuresThatTakeCountersOffTheQuorumSayThatTheyStartOver(t *testing.T) {
 	for _, c := range []Cause{Expiry, Unsupported, Transaction} {
 		if cure := c.Explain().Cure; !strings.Contains(cure, "start over") {
 			t.Error(cure)
-		}
-	}
-}
-
-func TestOnlyAValueThatRedisWouldStoreIsAMisfit(t *testing.T) {
-	for command, want := range map[string]Cause{"set": NotInteger, "setnx": NotInteger, "getset": NotInteger, "incrby": None} {
-		if got, _ := OfCounterReply(command, []byte("-ERR value is not an integer or out of range\r\n")); got != want {
-			t.Errorf("%s has the cause %d, want %d", command, got, want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ type Refusal struct {
 type Example struct {
 	Command  string
 	Database int
-	// Error is that of an engine, see OfReply. It is "" for the others, which can quote keys.
+	// Error is the Text of an engine's Error. It is "" for the others, which can quote keys.
 	Error string
 	// Owner is a result of RateLimits, or "". It is derived from a key.
 	Owner string

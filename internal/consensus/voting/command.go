@@ -1,5 +1,7 @@
 package voting
 
+import "ringmain/internal/consensus/misfit"
+
 // Command is a client's command for the lock engine or the counter engine. All its keys match the same pattern.
 type Command struct {
 	// Name is the command's name in lower case, such as "set". Subcommands have the form "client|id".
@@ -37,12 +39,11 @@ func (p *Promise) Broken(now Instant) bool { return p.Latest != (Instant{}) && n
 // Engine executes commands. It must only be used on one event loop.
 type Engine interface {
 	// Do executes a command or refuses it. done is called on the event loop, perhaps before Do returns: exactly once, and
-	// once more for each Promise.Renew. reply is the complete encoded reply, and done owns its bytes. Commands of one client
-	// on one key are executed in the order of the calls.
+	// once more for each Promise.Renew. Commands of one client on one key are executed in the order of the calls.
 	//
 	// The caller calls cancel if the client will not get the reply: because the client has disconnected, or because the
 	// reply was too late for its Promise. The engine then need not execute the command. If the command has already taken
 	// a lock, the engine releases this lock. It also calls done if the command was cancelled. cancel can be called at any
 	// time, even after done. It is nil if the command cannot be cancelled.
-	Do(c Command, done func(reply []byte)) (cancel func())
+	Do(c Command, done misfit.ReplyFunc) (cancel func())
 }
