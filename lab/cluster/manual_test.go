@@ -152,7 +152,9 @@ func (d *drill) blocks(heading string, values ...string) []pagetest.Block {
 // advised returns the distinct commands in the recorded findings that match a pattern.
 func (d *drill) advised(pattern string) []string {
 	d.Helper()
-	text := strings.NewReplacer(" -n prod", "", ".prod.", "."+d.namespace.name+".", `\u003e`, ">").Replace(d.read("internal/admin/findings/testdata/kinds/*"))
+	const folder = "internal/admin/findings/testdata/"
+	recorded := d.read(folder+"kinds/*") + d.read(folder+"shared.txt") + d.read(folder+"clauses.txt")
+	text := strings.NewReplacer(" -n prod", "", ".prod.", "."+d.namespace.name+".").Replace(recorded)
 	wanted := regexp.MustCompile(pattern)
 	commands := slices.DeleteFunc(commandsIn(text), func(command string) bool { return !wanted.MatchString(command) })
 	if len(commands) == 0 {

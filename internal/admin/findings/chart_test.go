@@ -90,101 +90,149 @@ var (
 	})
 )
 
-// troubles returns edits that bring about every kind of finding, and every condition in each place that can have one.
-func troubles() []func(*Reading) { return slices.Concat(troublesOfKinds(), troublesOfConditions()) }
+// scenario is an edit of a healthy reading. Its name stands in the recordings, and is one word, or family/word.
+type scenario struct {
+	name string
+	edit func(*Reading)
+}
 
-func troublesOfKinds() []func(*Reading) {
+func editsOf(lists ...[]scenario) (edits []func(*Reading)) {
+	for _, s := range slices.Concat(lists...) {
+		edits = append(edits, s.edit)
+	}
+	return edits
+}
+
+// troubles returns edits that bring about every kind of finding, and every condition in each place that can have one.
+func troubles() []func(*Reading) { return editsOf(troublesOfKinds(), troublesOfConditions()) }
+
+func troublesOfKinds() []scenario {
 	slow := &Slowness{Own: 1, Peers: 0.1}
-	return []func(*Reading){
-		inState(1, "rerouted", "is about to stop"), deadMember, overdueBackup, stalling(manyStalls, time.Second), stalling(1, time.Minute), inState(0, "starting", ""),
-		inState(0, "rerouted", "is drained"), inState(0, "rerouted", "does not answer"), unusable(0, "does not answer"),
-		stuckPlan, unusableFor(state.Restarted), barredQuorum(voting.NoIdentity), barredQuorum(voting.OtherConfig),
-		withQuorum("votes", "down", "votes"), withQuorum("votes", "quarantine", "quarantine"), withQuorum("down"),
-		newQuorum, wipedQuorum, refusingQuorum(voting.OutOfMemory), quorumNearLimits,
-		all(withVoters(0, nil), func(r *Reading) { r.Quorums[0].Difference = voting.OtherPatterns }),
-		reporting("a", filled(95, 0)), withPolicy("allkeys-lru", 0, ServerReading{OOM: 1}),
-		reporting("a", ServerReading{Slow: slow, SlowReplicas: map[string]*Slowness{chartAddress("b-0"): slow}}),
-		reporting("a", ServerReading{Usage: api.Usage{Persistence: api.Persistence{SaveFailed: true}}}),
-		reporting("a", ServerReading{Waits: slices.Repeat([]api.Wait{{Cause: "reply", Seconds: 9}}, 7)}),
-		withMove(move.Status{Phase: move.Copying}), withMove(move.Status{Phase: move.Failed, Since: noon, Note: "to try again, run ringmain reload"}),
-		func(r *Reading) {
+	var waits []api.Wait
+	for seconds := 9.0; seconds > 2; seconds-- {
+		waits = append(waits, api.Wait{Cause: "reply", Seconds: seconds})
+	}
+	return []scenario{
+		{"planned_stop", inState(1, "rerouted", "is about to stop")},
+		{"dead_member", deadMember},
+		{"overdue_backup", overdueBackup},
+		{"many_stalls", stalling(manyStalls, time.Second)},
+		{"long_stall", stalling(1, time.Minute)},
+		{"starting", inState(0, "starting", "")},
+		{"drained", inState(0, "rerouted", "is drained")},
+		{"rerouted", inState(0, "rerouted", "does not answer")},
+		{"unusable", unusable(0, "does not answer")},
+		{"stuck_plan", stuckPlan},
+		{"unusable_restarted", unusableFor(state.Restarted)},
+		{"voters_without_identity", barredQuorum(voting.NoIdentity)},
+		{"voters_with_other_config", barredQuorum(voting.OtherConfig)},
+		{"voter_down", withQuorum("votes", "down", "votes")},
+		{"voters_in_quarantine", withQuorum("votes", "quarantine", "quarantine")},
+		{"quorum_down", withQuorum("down")},
+		{"new_quorum", newQuorum},
+		{"wiped_quorum", wipedQuorum},
+		{"quorum_full", refusingQuorum(voting.OutOfMemory)},
+		{"quorum_near_limits", quorumNearLimits},
+		{"voters_with_other_patterns", all(withVoters(0, nil), func(r *Reading) { r.Quorums[0].Difference = voting.OtherPatterns })},
+		{"nearly_full", reporting("a", filled(95, 0))},
+		{"full_with_eviction", withPolicy("allkeys-lru", 0, ServerReading{OOM: 1})},
+		{"slow", reporting("a", ServerReading{Slow: slow, SlowReplicas: map[string]*Slowness{chartAddress("b-0"): slow}})},
+		{"save_failed", reporting("a", ServerReading{Usage: api.Usage{Persistence: api.Persistence{SaveFailed: true}}})},
+		{"long_waits", reporting("a", ServerReading{Waits: waits})},
+		{"move_copies", withMove(move.Status{Phase: move.Copying})},
+		{"move_failed", withMove(move.Status{Phase: move.Failed, Since: noon, Note: "to try again, run ringmain reload"})},
+		{"proxy_in_trouble", func(r *Reading) {
 			r.Blocked, r.Stopping, r.Reloads.LastFailed, r.Buffers, r.BufferLimit = true, true, true, 1, 1
 			r.SlowStore, r.SlowDisks = slow, []api.SlowDisk{{Member: "ringmain-1.ringmain-members.prod.svc:7390", Folder: "/data/raft"}}
 			r.Certificates = []Certificate{{Setting: "pools.main.tls", Urgency: 1}}
 			r.StaleCredentials = []StaleCredential{{Server: "a:1"}, {Server: "a:1", Certificates: true}}
 			r.Outdated = []api.OutdatedClients{{Kind: api.PlainClients}}
 			r.uncounted = map[api.Server]time.Time{{Pool: "main", Node: "a"}: noon.Add(-time.Hour)}
-		},
-		func(r *Reading) { r.Commands, r.Errors = 100, 100 },
-		otherPatterns(), otherPatterns("10.0.0.8"), longLocks, rateLimits, cachingLocks, refusedBatches, cachingJobs, mistakenPatterns,
-		func(r *Reading) {
+		}},
+		{"errors", func(r *Reading) { r.Commands, r.Errors = 100, 100 }},
+		{"other_patterns", otherPatterns()},
+		{"other_patterns_with_objector", otherPatterns("10.0.0.8")},
+		{"long_locks", longLocks},
+		{"rate_limits", rateLimits},
+		{"cached_locks", cachingLocks},
+		{"refused_batches", refusedBatches},
+		{"cached_jobs", cachingJobs},
+		{"mistaken_patterns", mistakenPatterns},
+		{"server_limits", func(r *Reading) {
 			r.Pools[0].Servers[0].Limits = []api.ServerLimit{{Text: "refuses HELLO.", StopsMove: true}, {Text: "does not show some settings."}}
-		},
-		func(r *Reading) {
+		}},
+		{"hidden_counters", func(r *Reading) {
 			r.HiddenCounters = []api.HiddenCounters{{Quorum: "safe", Unadopted: []string{"counter:*"}, Behind: []string{"counter:*"}}, {Quorum: "safe", Left: 2}, {Pool: "main"},
 				{Newcomer: api.Newcomer{Pool: "main", Node: "a"}}}
-		},
-		func(r *Reading) {
+		}},
+		{"full_restarted_emptied", func(r *Reading) {
 			reporting("a", ServerReading{OOM: 1})(r)
 			p := &r.Pools[0]
 			p.Spread, p.Servers[0].RestartedAt, p.Servers[1].EmptiedAt, p.Servers[2].Strays = &api.Spread{Anchor: "a"}, noon, noon, 2
-		},
-		backupWithout("safe"), unwritable(1), otherPasswords(true),
-		onMachines("0=m1 1=m1 2=m2 redis-a-0=m3"), onMachines("0=m1 1=m1 2=m2"),
-		inPool(func(p *api.PoolState) {
+		}},
+		{"backup_without_quorum", backupWithout("safe")},
+		{"store_unwritable", unwritable(1)},
+		{"other_passwords", otherPasswords(true)},
+		{"two_members_on_a_machine", onMachines("0=m1 1=m1 2=m2 redis-a-0=m3")},
+		{"only_members_placed", onMachines("0=m1 1=m1 2=m2")},
+		{"pool_in_trouble", inPool(func(p *api.PoolState) {
 			p.Backups.Restores, p.Backups.Fall = []state.OpenRestore{{Began: noon}}, state.KeyFall{At: noon, From: 9, To: 1}
 			p.Outsiders, p.Dissenters, p.MisplacedScripts = []api.Outsider{{}}, []api.Dissenter{{}}, []string{"abc"}
 			p.Unfollowed, p.UnusedURLs, p.Recorded, p.Format = "see ringmain status", []string{"a:1"}, []string{"a"}, state.ReplicasFormat
 			p.Trouble = "rerouting has ended; correct this, then restart Ringmain"
 			p.Outlook = "the list will change when these members have the same nodes, too: x. Edit their files, then reload or restart them"
 			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes
-		}),
-		inPool(func(p *api.PoolState) {
+		})},
+		{"unconfirmed", inPool(func(p *api.PoolState) {
 			p.Unconfirmed, p.Outlook, p.OutlookAsks.Steps = true, "to accept that, run ringmain reload --force", advice.RunCommand
-		}),
-		inPool(func(p *api.PoolState) { p.Retries, p.View.PermitSeconds, p.Servers = true, 0, nil }),
-		inPool(func(p *api.PoolState) { p.Servers[0].State, p.Servers[0].Replica = "down", true }),
-		inStore(func(f *api.FleetState) { f.StoreAnswers = false }),
-		inStore(func(f *api.FleetState) { f.Members[0].Coordinator = false }),
-		inNode(func(n *api.Replication) { n.MinCopies, n.FailedOverAt, n.OneMachine, n.CannotSave = 3, noon, "m", true }),
-		inNode(func(n *api.Replication) { n.Replicas[0].Stalls = true }),
-		inPool(func(p *api.PoolState) {
+		})},
+		{"no_servers", inPool(func(p *api.PoolState) { p.Retries, p.View.PermitSeconds, p.Servers = true, 0, nil })},
+		{"read_replica_down", inPool(func(p *api.PoolState) { p.Servers[0].State, p.Servers[0].Replica = "down", true })},
+		{"store_silent", inStore(func(f *api.FleetState) { f.StoreAnswers = false })},
+		{"no_coordinator", inStore(func(f *api.FleetState) { f.Members[0].Coordinator = false })},
+		{"node_in_trouble", inNode(func(n *api.Replication) { n.MinCopies, n.FailedOverAt, n.OneMachine, n.CannotSave = 3, noon, "m", true })},
+		{"replica_stalls", inNode(func(n *api.Replication) { n.Replicas[0].Stalls = true })},
+		{"rewrites", inPool(func(p *api.PoolState) {
 			p.Servers[0].AppendOnlyFile = state.Condition{Code: state.NeedsRewrite}
 			p.Servers[1].AppendOnlyFile = state.Condition{Code: state.RewritesFile, Progress: "1 of 9 keys"}
-		}),
-		inNode(func(n *api.Replication) { n.Replicas[0].AppendOnlyFile.Code = state.RewriteFails }),
-		inPool(func(p *api.PoolState) {
+		})},
+		{"replica_rewrite_fails", inNode(func(n *api.Replication) { n.Replicas[0].AppendOnlyFile.Code = state.RewriteFails })},
+		{"neighbour_rewrite_fails", inPool(func(p *api.PoolState) {
 			p.Servers[0].AppendOnlyFile = state.Condition{Code: state.NeedsRewrite, Cause: state.RewriteFails, Other: "a:7000"}
 			p.Servers[1].AppendOnlyFile = p.Servers[0].AppendOnlyFile
-		}),
-		all(serverDown(state.Condition{Code: state.RefusesConnections}), inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile.Code = state.NeedsRewrite })),
-		inPool(func(p *api.PoolState) {
+		})},
+		{"down_before_rewrite", all(serverDown(state.Condition{Code: state.RefusesConnections}), inPool(func(p *api.PoolState) { p.Servers[0].AppendOnlyFile.Code = state.NeedsRewrite }))},
+		{"wrong_clock", inPool(func(p *api.PoolState) {
 			p.WrongClocks = []api.WrongClock{{Address: p.Servers[0].Address, AheadSeconds: 600}}
-		}),
-		inNode(func(n *api.Replication) { n.Copies, n.Replicas = 1, nil }),
-		inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaOut}) }),
-		inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaJoining}) }),
-		inNode(func(n *api.Replication) {
+		})},
+		{"no_replica", inNode(func(n *api.Replication) { n.Copies, n.Replicas = 1, nil })},
+		{"second_replica_out", inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaOut}) })},
+		{"second_replica_joins", inNode(func(n *api.Replication) { n.Replicas = append(n.Replicas, api.Replica{State: api.ReplicaJoining}) })},
+		{"first_file_and_risks", inNode(func(n *api.Replication) {
 			n.Unsaved, n.Condition = true, state.Condition{Code: state.FirstFileFails}
 			n.Reason = advice.Clause(nodeA, n.Condition)
 			for _, f := range riskFindings {
 				n.Risks = append(n.Risks, api.Risk{Kind: string(f.kind), Role: state.RoleInFile, Text: state.RoleInFile.Danger()})
 			}
-		}),
+		})},
 	}
 }
 
-func troublesOfConditions() (list []func(*Reading)) {
+func troublesOfConditions() (list []scenario) {
 	for _, code := range state.Codes() {
 		for _, choice := range []string{"", chartAddress("b-0")} {
 			c := state.Condition{Code: code, Address: chartAddress("b-0"), Other: chartAddress("a-0"), Choice: choice, Node: "a", Keys: 7, Detail: "d"}
 			if code == state.NodeWaits || code == state.PossiblyStale {
 				c.Cause = state.NoPrimary
 			}
-			list = append(list, serverDown(c), replicaOut(c),
-				inPool(func(p *api.PoolState) { p.Condition, p.Trouble = c, advice.PoolWaits(advice.Subject{Pool: "main"}, c) }))
+			name := string(code)
+			if choice != "" {
+				name += "+choice"
+			}
+			waits := inPool(func(p *api.PoolState) { p.Condition, p.Trouble = c, advice.PoolWaits(advice.Subject{Pool: "main"}, c) })
+			list = append(list, scenario{"server/" + name, serverDown(c)}, scenario{"replica/" + name, replicaOut(c)}, scenario{"pool/" + name, waits})
 			if choice == "" && strings.HasPrefix(advice.Clause(nodeA, c), "waits for ") {
-				list = append(list, withMove(move.Status{Phase: move.Securing, Note: advice.MoveWaits(c), Condition: c}))
+				list = append(list, scenario{"move/" + name, withMove(move.Status{Phase: move.Securing, Note: advice.MoveWaits(c), Condition: c})})
 			}
 		}
 	}

@@ -89,14 +89,21 @@ func TestMisfitsNameKeysOnlyToThoseWhoMaySeeThem(t *testing.T) {
 }
 
 // variantsOfMisfits has more causes than a finding names, and the advice for a proxy without a file.
-func variantsOfMisfits() (list []func(*Reading)) {
+func variantsOfMisfits() []scenario {
+	var list []func(*Reading)
 	for cause := misfit.None + 1; cause < misfit.Causes; cause++ {
 		list = append(list, refused(cause, misfit.Example{Command: "get"}, 1, 0, 0))
 	}
 	fromFlags := all(withQuorum("votes"), func(r *Reading) { r.FromFlags = true })
-	return []func(*Reading){all(list...), all(fromFlags, longLocks), all(fromFlags, rateLimits), all(fromFlags, cachingLocks),
-		all(fromFlags, refusedBatches), all(fromFlags, mistakenPatterns),
-		refused(misfit.UndeclaredKey, misfit.Example{Command: "evalsha", Script: "0123abcd"}, 1, 0, 0)}
+	return []scenario{
+		{"all_refusals", all(list...)},
+		{"flags/long_locks", all(fromFlags, longLocks)},
+		{"flags/rate_limits", all(fromFlags, rateLimits)},
+		{"flags/cached_locks", all(fromFlags, cachingLocks)},
+		{"flags/refused_batches", all(fromFlags, refusedBatches)},
+		{"flags/mistaken_patterns", all(fromFlags, mistakenPatterns)},
+		{"undeclared_key", refused(misfit.UndeclaredKey, misfit.Example{Command: "evalsha", Script: "0123abcd"}, 1, 0, 0)},
+	}
 }
 
 func TestFivePatternsAreNamedAndTheOthersCounted(t *testing.T) {

@@ -3,10 +3,14 @@ package findings
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"ringmain/internal/api"
@@ -21,7 +25,7 @@ type platform struct {
 	// setUp comes before the trouble. Its pool has a fleet, which isAlone takes away afterwards.
 	setUp                 func(*Reading)
 	isAlone, hasServerCLI bool
-	// isMain is set if each condition and whole replies are recorded, too.
+	// isMain is set if the scenarios for each condition run, too.
 	isMain bool
 }
 
@@ -52,56 +56,82 @@ func platforms() []platform {
 	}
 }
 
-// statusReply is the part of /api/status that ringmain status reads.
-type statusReply struct {
-	Level    Level           `json:"level"`
-	Findings []Finding       `json:"findings"`
-	Pools    []api.PoolState `json:"pools"`
-	Quorums  []Quorum        `json:"quorums"`
+// outcome has the findings of a scenario on a platform.
+type outcome struct {
+	scenario, platform string
+	reading            *Reading
+	findings           []Finding
 }
 
-func (p platform) replyTo(trouble func(*Reading)) statusReply {
-	r := readingAt(10, p.setUp, trouble)
+func (p platform) outcomeOf(s scenario) outcome {
+	r := readingAt(10, p.setUp, s.edit)
 	if p.isAlone {
 		r.Pools[0].View, r.Pools[0].Fleet = nil, nil
 	}
 	r.HasServerCLI = p.hasServerCLI
-	list := Diagnose(readingAt(0), r)
-	return statusReply{list[0].Level, list, r.Pools, append([]Quorum{}, r.Quorums...)}
+	return outcome{s.name, p.name, r, Diagnose(readingAt(0), r)}
 }
 
-// recording has distinct lines of JSON, each with the labels of the cases that lead to it.
-type recording struct {
-	lines  []string
-	labels map[string][]string // by line
+// outcomes returns all combinations of scenarios and platforms. Tests share the result, and must not change it.
+var outcomes = sync.OnceValue(func() (list []outcome) {
+	everywhere := slices.Concat(troublesOfKinds(), variantsOfKinds(), variantsOfMisfits())
+	known := map[[2]string][]Finding{} // by scenario and platform
+	for i, s := range slices.Concat(everywhere, troublesOfConditions(), variantsOfConditions()) {
+		for _, p := range platforms() {
+			if !p.isMain && i >= len(everywhere) {
+				continue
+			}
+			o := p.outcomeOf(s)
+			known[[2]string{s.name, p.name}] = o.findings
+			// Most conditions ignore their Choice, and would double the lists of scenarios.
+			if base, found := strings.CutSuffix(s.name, "+choice"); !found || !reflect.DeepEqual(o.findings, known[[2]string{base, p.name}]) {
+				list = append(list, o)
+			}
+		}
+	}
+	return list
+})
+
+// sighting is one finding of an outcome. Its scenario has a suffix for the second finding of a kind, and for revealed prefixes.
+type sighting struct {
+	Finding
+	outcome
+	// follows is the kind of the finding before it, or "".
+	follows Kind
 }
 
-// recordings has a recording for each path of a file.
-type recordings map[string]*recording
+func (s sighting) String() string {
+	return fmt.Sprintf("%s in %s on %s: %s %s", s.Kind, s.scenario, s.platform, s.Text, s.Action)
+}
 
-func (files recordings) add(t *testing.T, path, label string, value any) {
+func sightings() (list []sighting) {
+	for _, o := range outcomes() {
+		var previous Kind
+		counts := map[Kind]int{}
+		for _, f := range o.findings {
+			s := sighting{f, o, previous}
+			if counts[f.Kind]++; counts[f.Kind] > 1 {
+				s.scenario += fmt.Sprint("#", counts[f.Kind])
+			}
+			list, previous = append(list, s), f.Kind
+			if f.PrefixesHidden {
+				for i, shown := range revealed(f) {
+					variant := s
+					variant.Finding, variant.scenario = shown, fmt.Sprint(s.scenario, "+revealed", i+1)
+					list = append(list, variant)
+				}
+			}
+		}
+	}
+	return list
+}
+
+func asJSON(t *testing.T, value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files[path] == nil {
-		files[path] = &recording{labels: map[string][]string{}}
-	}
-	r, line := files[path], string(text)
-	if r.labels[line] == nil {
-		r.lines = append(r.lines, line)
-	}
-	if !slices.Contains(r.labels[line], label) {
-		r.labels[line] = append(r.labels[line], label)
-	}
-}
-
-func (r *recording) String() string {
-	var b strings.Builder
-	for _, line := range r.lines {
-		b.WriteString("# " + strings.Join(r.labels[line], ", ") + "\n" + line + "\n")
-	}
-	return b.String()
+	return string(text)
 }
 
 // expectFile compares a file with a text, or with -update writes it.
@@ -132,41 +162,88 @@ func revealed(f Finding) (list []Finding) {
 	return list
 }
 
-// testdata/kinds has each variant of each finding. testdata/replies.txt has a whole reply for each kind and main platform, from which
-// package cli records what ringmain status prints.
+// testdata/README.md explains the files.
 func TestFindingsAreAsRecorded(t *testing.T) {
-	files, hasReply := recordings{}, map[string]bool{}
-	record := func(p platform, trouble func(*Reading)) {
-		whole := p.replyTo(trouble)
-		for _, f := range whole.Findings {
-			path := "testdata/kinds/" + string(f.Kind) + ".txt"
-			files.add(t, path, p.name, f)
-			if f.PrefixesHidden {
-				for _, shown := range revealed(f) {
-					files.add(t, path, p.name, shown)
-				}
-			}
-			if label := string(f.Kind) + " on " + p.name; p.isMain && !hasReply[label] {
-				hasReply[label] = true
-				files.add(t, "testdata/replies.txt", label, whole)
-			}
-		}
+	all := newRecording()
+	for _, s := range sightings() {
+		all.add(t, s)
 	}
-	everywhere := slices.Concat(troublesOfKinds(), variantsOfKinds(), variantsOfMisfits())
-	for i, trouble := range slices.Concat(everywhere, troublesOfConditions(), variantsOfConditions()) {
-		for _, p := range platforms() {
-			if p.isMain || i < len(everywhere) {
-				record(p, trouble)
-			}
-		}
-	}
-	for path, r := range files {
-		expectFile(t, path, r.String())
+	files := all.files()
+	for path, text := range files {
+		expectFile(t, path, text)
 	}
 	stored, _ := filepath.Glob("testdata/kinds/*")
 	for _, path := range stored {
-		if files[filepath.ToSlash(path)] == nil {
-			t.Errorf("no trouble leads to the findings in %s", path)
+		if files[filepath.ToSlash(path)] == "" {
+			t.Errorf("no scenario leads to the findings in %s", path)
+		}
+	}
+}
+
+// statusReply is the part of /api/status that ringmain status reads.
+type statusReply struct {
+	Level    Level           `json:"level"`
+	Findings []Finding       `json:"findings"`
+	Pools    []api.PoolState `json:"pools"`
+	Quorums  []Quorum        `json:"quorums"`
+}
+
+// Package cli records what ringmain status prints for these replies. It needs the healthy one first.
+func TestRepliesAreAsRecorded(t *testing.T) {
+	examples := []string{"healthy on machine", "dead on chart", "quorum_down on machine", "cached_locks on machine"}
+	phrase := regexp.MustCompile(`"(\w+)":"(?:[^"\\ ]|\\.)* (?:[^"\\]|\\.)*"`)
+	whole, hasReply := make([]string, len(examples)), map[Kind]bool{}
+	var wordless string
+	for _, o := range outcomes() {
+		label := o.scenario + " on " + o.platform
+		entry := func() string {
+			return "# " + label + "\n" + asJSON(t, statusReply{o.findings[0].Level, o.findings, o.reading.Pools, append([]Quorum{}, o.reading.Quorums...)}) + "\n"
+		}
+		if i := slices.Index(examples, label); i >= 0 {
+			whole[i] = entry()
+		}
+		if slices.ContainsFunc(o.findings, func(f Finding) bool { return !hasReply[f.Kind] }) {
+			wordless += phrase.ReplaceAllString(entry(), `"$1":"($1)"`)
+		}
+		for _, f := range o.findings {
+			hasReply[f.Kind] = true
+		}
+	}
+	if i := slices.Index(whole, ""); i >= 0 {
+		t.Fatalf("there is no scenario %s", examples[i])
+	}
+	expectFile(t, "testdata/replies.txt", strings.Join(whole, ""))
+	expectFile(t, "testdata/wordless_replies.txt", wordless)
+}
+
+// A changed line counts twice in a diff. With the source and other tests, rewording must still change fewer than 50.
+func TestNoPhraseIsRecordedOnManyLines(t *testing.T) {
+	const phraseWords, maxLines = 5, 20
+	paths, _ := filepath.Glob("testdata/kinds/*")
+	others, _ := filepath.Glob("testdata/*.txt")
+	word := regexp.MustCompile("`[^`]*`|[Nn]ode a\\b|pool main\\b|[^\\s`]+") // a command or a name counts as one
+	label := regexp.MustCompile(`^[a-z]+[:+] `)
+	places := map[string][]string{} // by phrase
+	for _, path := range slices.Concat(paths, others, []string{"../../cli/testdata/status.txt", "../../../docs/findings.md"}) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, line := range strings.Split(string(text), "\n") {
+			if strings.HasPrefix(line, "\t") { // scenarios, or rows of a table
+				continue
+			}
+			words, place := word.FindAllString(label.ReplaceAllString(line, ""), -1), fmt.Sprint(path, ":", i+1)
+			for ; len(words) >= phraseWords; words = words[1:] {
+				if phrase := strings.Join(words[:phraseWords], " "); !slices.Contains(places[phrase], place) {
+					places[phrase] = append(places[phrase], place)
+				}
+			}
+		}
+	}
+	for phrase, list := range places {
+		if len(list) > maxLines {
+			t.Errorf("%q is on %d lines, such as %s: let clausesOf return the part that varies", phrase, len(list), list[len(list)-1])
 		}
 	}
 }

@@ -52,7 +52,7 @@ func TestSidecarIsToldOfNoFileOrSettingWithoutTheWayToIt(t *testing.T) {
 	// Even `ringmain config` does not lead to these. Without a file, a reload only retries or confirms a change.
 	notThere := regexp.MustCompile(`apply\.sh|password files?|ringmain reload`)
 	retries := regexp.MustCompile("try again, run ringmain reload|reload` tries again|reload --force")
-	edits := slices.Concat(troubles(), variantsOfKinds(), variantsOfConditions(), variantsOfMisfits())
+	edits := editsOf(troublesOfKinds(), troublesOfConditions(), variantsOfKinds(), variantsOfConditions(), variantsOfMisfits())
 	for cause := misfit.None + 1; cause < misfit.Causes; cause++ {
 		edits = append(edits, refused(cause, misfit.Example{Command: "get"}, 1, 0, 0))
 	}
