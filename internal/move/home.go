@@ -244,10 +244,7 @@ func (h *Homing) scanSome(at *turn) {
 	c := h.c
 	g := c.parties[h.sources[at.source].Server]
 	g.mustUse(at.database)
-	cursor, keys := g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.pageKeys())).page()
-	if cursor == "" {
-		g.stop(fmt.Errorf("node %q does not answer SCAN like Redis", g.Name))
-	}
+	cursor, keys := g.mustPage("SCAN", g.do("SCAN", at.cursor, "COUNT", strconv.Itoa(c.pageKeys())))
 	at.advance(cursor)
 	examined := len(keys)
 	keys = slices.DeleteFunc(keys, func(key string) bool {

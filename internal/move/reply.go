@@ -2,6 +2,7 @@ package move
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -78,6 +79,14 @@ func (r reply) field(name string) reply {
 // page parses the reply to SCAN and its relatives. cursor is "" if the reply is invalid.
 func (r reply) page() (cursor string, elements []string) {
 	elements, cursor, _ = scan.Parse[string](r)
+	return cursor, elements
+}
+
+// mustPage is page for the reply to a command. An invalid one stops the link.
+func (l *link) mustPage(command string, r reply) (cursor string, elements []string) {
+	if cursor, elements = r.page(); cursor == "" {
+		l.stop(fmt.Errorf("node %q does not answer %s like Redis", l.Name, command))
+	}
 	return cursor, elements
 }
 

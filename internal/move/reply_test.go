@@ -1,6 +1,7 @@
 package move
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -41,4 +42,17 @@ func FuzzPieces(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestMalformedPageStopsTheLink(t *testing.T) {
+	for page, want := range map[string]string{
+		"*2\r\n$1\r\n0\r\n*0\r\n":       "<nil>",
+		"*2\r\n$1\r\n0\r\n_\r\n":        `node "a" does not answer HSCAN like Redis`,
+		"*2\r\n$1\r\n0\r\n*1\r\n*0\r\n": `node "a" does not answer HSCAN like Redis`,
+	} {
+		l := &link{Server: Server{Name: "a"}}
+		if cursor, _ := l.mustPage("HSCAN", reply(page)); fmt.Sprint(l.err) != want || (cursor == "0") != (l.err == nil) {
+			t.Errorf("%q: got the cursor %q and %v, want %s", page, cursor, l.err, want)
+		}
+	}
 }

@@ -147,7 +147,7 @@ func (h *Homing) tryFieldTTLs(g *party, it *item) {
 	}
 	for cursor := "0"; !h.restorePreview.accepted[known] && h.c.failure() == nil; {
 		var pairs []string
-		cursor, pairs = g.do("HSCAN", it.key, cursor, "COUNT", "1000").page()
+		cursor, pairs = g.mustPage("HSCAN", g.do("HSCAN", it.key, cursor, "COUNT", "1000"))
 		if fields, _ := unzip(pairs); len(fields) > 0 {
 			ttls := g.do(append([]string{"HPTTL", it.key, "FIELDS", digits(int64(len(fields)))}, fields...)...).list()
 			if slices.ContainsFunc(ttls, func(ttl reply) bool { return ttl.number() >= 0 }) {

@@ -1,7 +1,6 @@
 package move
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -60,10 +59,7 @@ func (c *Copier) copyPages(turn []*position) (cost float64) {
 	var items []*item
 	examined := 0
 	for _, at := range turn {
-		cursor, keys := at.check("SCAN", at.takeAhead()).page()
-		if cursor == "" {
-			at.stop(fmt.Errorf("node %q does not answer SCAN like Redis", at.Name))
-		}
+		cursor, keys := at.mustPage("SCAN", at.check("SCAN", at.takeAhead()))
 		examined += len(keys)
 		keys = slices.DeleteFunc(keys, func(key string) bool { return !c.moves(at.party, key) })
 		items = append(items, c.itemsOf(at.party, at.left[0], keys)...)
