@@ -93,27 +93,24 @@ func specCheck(s command.KeySpec) string {
 }
 
 // checkSort checks the options of SORT. The part of a pattern before its '*' must keep all its keys with the script's.
-const checkSort = `local i=2
+var checkSort = `local i=2
 	while i<n and not bad do
 		local option,k=tostring(a[i]):upper(),tostring(a[i+1])
 		if option=='STORE' then bad=stray(a[i+1]) i=i+1
 		elseif option=='BY' or option=='GET' then
 			local star=k:find('*',1,true)
 			if star and wide(k:sub(1,star-1)) then
-				bad,text=k,option..'` + sortDenied + `'
+				bad,text=k,option..'` + sortDenied.text() + `'
 			end
 			i=i+1
 		end
 		i=i+1
 	end `
 
-// sortDenied follows BY or GET in the error of a Redis Cluster for a pattern of SORT.
-const sortDenied = " option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
-
-const (
+var (
 	refuseKeys = `bad,text='',"the script calls '"..name:lower()..
-		"' but declares no keys:` + passTheKeys + `" `
-	refuseOneServer = `bad,text='',"'"..name:lower().."` + reachesOneServer + `" `
+		"' but declares no keys:` + passTheKeys.text() + `" `
+	refuseOneServer = `bad,text='',"'"..name:lower().."` + reachesOneServer.text() + `" `
 )
 
 // keylessCheck returns the check for a command in a script that declares no keys, and may therefore run on any server.

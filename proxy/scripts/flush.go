@@ -118,11 +118,9 @@ func (s *Script) hiddenFlushes() flushSet {
 	return 0
 }
 
-const barredReason = "a script can only call it if the account's allow_commands has it."
-
 // barredText returns the error for a flush in a script.
 func barredText(name string) string {
-	return command.Named(name).Denied(barredReason)
+	return command.Named(name).Denied(barredFlush.text())
 }
 
 // barredReply returns the error reply for the first command of a set, which must not be empty.

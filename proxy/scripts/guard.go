@@ -51,7 +51,7 @@ func quote(text string) string {
 func isAlphanumeric(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z' }
 
 // The parts of a guard. R is the real table redis, and t replaces it.
-const (
+var (
 	luaBegin = `local R,type,used,words=redis,type local P,t,s=R.pcall,{} `
 
 	// luaCheck returns the error for a refused command. Its placeholders are the numbers of the checks by name, flushSet.barCheck,
@@ -73,9 +73,9 @@ const (
 			c=at and tonumber(all:sub(at+1,at+2)) or %d
 			checks[name]=c
 		end`
-	luaRefuse        = `return {err='ERR '..(text or '` + nonLocalKey + `')}`
+	luaRefuse        = `return {err='ERR '..(text or '` + nonLocalKey.text() + `')}`
 	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
-		"' on a key that is spread, but declares no keys:` + passTheKeys + `")}`
+		"' on a key that is spread, but declares no keys:` + passTheKeys.text() + `")}`
 	// luaReport has a placeholder for the hashed part of `k`. After the first use, the report has the first word of each hashed part, and
 	// an empty one for those that do not fit. Each follows a tab.
 	luaReport = `used=used or (name..' '..bad:sub(1,64)):sub(1,100):gsub('[^ -~]','?')
@@ -103,7 +103,7 @@ const (
 
 	// luaHide hides the real redis.call from a script that reflects.
 	luaHide = `local function none()
-			local text='ERR a script whose keys Ringmain checks cannot compile code'
+			local text='ERR ` + compilesCode.text() + `'
 			error(tables and {err=text} or text,0)
 		end
 		local G=setmetatable({redis=t,server=s,load=none,loadstring=none},{__index=_G,__metatable=false})

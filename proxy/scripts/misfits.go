@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"bytes"
 	"slices"
 
 	"ringmain/internal/command"
@@ -11,35 +10,17 @@ import (
 
 // This file recognises the scripts that the operator is told about.
 
-// Parts of the errors of guards.
-const (
-	nonLocalKey      = "Script attempted to access a non local key in a cluster node"
-	passTheKeys      = " pass the name of each key in KEYS, so that Ringmain can find its server."
-	reachesOneServer = "' in a script would reach one server of several: send it outside of the script."
-)
-
-// guardErrors has their causes. A guard runs on a server, so only its text comes back, perhaps within the script's own error.
-var guardErrors = []struct {
-	text  string
-	cause misfit.Cause
-}{
-	{nonLocalKey, misfit.UndeclaredKey}, {sortDenied, misfit.UndeclaredKey}, {passTheKeys, misfit.NoKeys},
-	{missesKeys, misfit.Search}, {reachesOneServer, misfit.Search},
-}
-
 // reportRefusal tells the operator if the error reply of a guarded call comes from its guard. script is nil for a function.
 func reportRefusal(s Session, pool string, cmd *command.Command, script *Script, reply []byte) {
-	for _, e := range guardErrors {
-		if !bytes.Contains(reply, []byte(e.text)) {
-			continue
-		}
-		example := misfit.Example{Command: cmd.Name, Database: s.Client().Database}
-		if script != nil {
-			example.Script = string(script.Digest[:8])
-		}
-		s.ReportRefusal(misfit.Refusal{Cause: e.cause, Pool: pool}, example, nil, e.cause.Explain().Reason)
+	cause := causeOf(reply)
+	if cause == misfit.None {
 		return
 	}
+	example := misfit.Example{Command: cmd.Name, Database: s.Client().Database}
+	if script != nil {
+		example.Script = string(script.Digest[:8])
+	}
+	s.ReportRefusal(misfit.Refusal{Cause: cause, Pool: pool}, example, nil, cause.Explain().Reason)
 }
 
 // IsCrossSlot reports whether the error in keys is CROSSSLOT.

@@ -49,7 +49,7 @@ func (c Checker) Check(keys *locate.Keys, cmd *command.Command, args [][]byte) {
 	if !keys.Mixed && locate.IsSort(cmd) {
 		var option string
 		option, keys.Other = locate.FindPattern(args, func(pattern []byte) bool { return !c.patternHasTag(pattern, keys.First) })
-		keys.Mixed, refusal = option != "", "ERR "+option+sortDenied
+		keys.Mixed, refusal = option != "", "ERR "+option+sortDenied.text()
 	}
 	switch {
 	case keys.Mixed && c.IsStrict(keys.First), c.isProbe(keys, cmd, args):

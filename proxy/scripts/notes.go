@@ -1,7 +1,6 @@
 package scripts
 
 import (
-	"bytes"
 	"regexp"
 	"slices"
 	"time"
@@ -87,7 +86,7 @@ const notesFor = time.Second
 
 // noteRefusal tells all servers of a pool if the error reply of a guarded script is a refusal of a search or a flush.
 func (g *Planner) noteRefusal(pool string, s *Script, reply []byte) {
-	isRefusal := bytes.Contains(reply, []byte(missesKeys)) || bytes.Contains(reply, []byte(barredReason))
+	isRefusal := missesKeys.isIn(reply) || barredFlush.isIn(reply)
 	if !isRefusal || g.loop.Elapsed() < s.nextRefusalNote {
 		return
 	}

@@ -22,14 +22,11 @@ var searchPatterns = map[string]string{
 
 var searchNames = slices.Sorted(maps.Keys(searchPatterns))
 
-// missesKeys is the part of a guard's error by which noteRefusal knows a search.
-const missesKeys = "' in a script would miss the keys on other servers:"
-
 // luaSearch has a placeholder for an element of searchPatterns. s is the part of the pattern before its first special character.
-const luaSearch = `local p='*' %s p=tostring(p)
+var luaSearch = `local p='*' %s p=tostring(p)
 	local s=p:match('^[^*?[\\]*')
 	if s==p and stray(p) or s~=p and wide(s) then
-		return {err="ERR '"..name:lower().."` + missesKeys + ` send it outside of the script, "..
+		return {err="ERR '"..name:lower().."` + missesKeys.text() + ` send it outside of the script, "..
 			"or match only keys that have the script's hash tag or are not spread."}
 	end `
 
