@@ -78,7 +78,7 @@ func (r reply) field(name string) reply {
 
 // page parses the reply to SCAN and its relatives. cursor is "" if the reply is invalid.
 func (r reply) page() (cursor string, elements []string) {
-	elements, cursor, _ = scan.Parse[string](r)
+	elements, cursor, _ = scan.Parse(r)
 	return cursor, elements
 }
 

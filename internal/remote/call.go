@@ -107,7 +107,7 @@ func (ask Asker) Integer(args ...string) (int64, error) {
 func (ask Asker) HScan(key string) iter.Seq2[scan.Page, error] {
 	return scan.Pages("0", func(cursor string) ([]string, string, error) {
 		reply, err := ask.Call([]string{"HSCAN", key, cursor, "COUNT", "1000"}).Result()
-		pairs, next, ok := scan.Parse[string](reply)
+		pairs, next, ok := scan.Parse(reply)
 		if err == nil && !ok {
 			err = fmt.Errorf("HSCAN: %w", ErrReply)
 		}

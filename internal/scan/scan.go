@@ -31,23 +31,29 @@ func Pages[C comparable](zero C, read func(cursor C) (keys []string, next C, err
 	}
 }
 
-// Parse splits a complete reply. Unless it is a cursor and an array of strings, all results are zero. Byte slices point into reply.
-func Parse[T string | []byte](reply []byte) (keys []T, cursor T, ok bool) {
+// Header splits a complete reply into its cursor and the n encoded elements in rest, without copying. n is 0 unless ok is set.
+func Header(reply []byte) (cursor []byte, n int, rest []byte, ok bool) {
 	parts, rest, _ := resp.Array(reply)
 	element, rest, _ := resp.Element(rest)
-	next, isText := resp.Bulk(element)
-	n, rest, isArray := resp.Array(rest)
-	if parts != 2 || !isText || !isArray {
-		return nil, cursor, false
+	if cursor, ok = resp.Bulk(element); !ok || parts != 2 {
+		return nil, 0, nil, false
 	}
-	keys = make([]T, n) // resp.Array bounds n by the reply's size
-	for i := range keys {
+	n, rest, ok = resp.Array(rest)
+	return cursor, n, rest, ok
+}
+
+// Parse decodes a complete reply. Unless it is a cursor and an array of strings, all results are zero.
+func Parse(reply []byte) (keys []string, cursor string, ok bool) {
+	next, n, rest, ok := Header(reply)
+	keys = make([]string, n) // resp.Array bounds n by the reply's size
+	for i := 0; ok && i < n; i++ {
+		var element []byte
 		element, rest, _ = resp.Element(rest)
-		key, isText := resp.Bulk(element)
-		if !isText {
-			return nil, cursor, false
-		}
-		keys[i] = T(key)
+		element, ok = resp.Bulk(element)
+		keys[i] = string(element)
 	}
-	return keys, T(next), true
+	if !ok {
+		return nil, "", false
+	}
+	return keys, string(next), true
 }

@@ -94,7 +94,7 @@ var malformed = []string{
 
 func TestParseReturnsCursorAndKeys(t *testing.T) {
 	for reply, want := range valid {
-		if keys, cursor, ok := Parse[string]([]byte(reply)); !ok || cursor != want[0] || !slices.Equal(keys, want[1:]) {
+		if keys, cursor, ok := Parse([]byte(reply)); !ok || cursor != want[0] || !slices.Equal(keys, want[1:]) {
 			t.Errorf("%q: got %q, %q, %v", reply, keys, cursor, ok)
 		}
 	}
@@ -108,13 +108,13 @@ func TestParseReturnsNoPartOfAMalformedReply(t *testing.T) {
 		}
 	}
 	for _, reply := range replies {
-		if keys, cursor, ok := Parse[string]([]byte(reply)); ok || keys != nil || cursor != "" {
+		if keys, cursor, ok := Parse([]byte(reply)); ok || keys != nil || cursor != "" {
 			t.Errorf("%q: got %q, %q, %v", reply, keys, cursor, ok)
 		}
 	}
 }
 
-// FuzzParse checks that both forms of Parse agree, and that what they accept survives a round trip.
+// FuzzParse checks that Header agrees with Parse, and that what they accept survives a round trip.
 func FuzzParse(f *testing.F) {
 	for reply := range valid {
 		f.Add([]byte(reply))
@@ -123,11 +123,11 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(reply))
 	}
 	f.Fuzz(func(t *testing.T, reply []byte) {
-		keys, cursor, ok := Parse[string](reply)
+		keys, cursor, ok := Parse(reply)
 		got := fmt.Sprintf("%q %q %v", keys, cursor, ok)
-		rawKeys, rawCursor, rawOK := Parse[[]byte](reply)
-		if raw := fmt.Sprintf("%q %q %v", rawKeys, rawCursor, rawOK); raw != got {
-			t.Fatalf("as strings %s, as bytes %s", got, raw)
+		next, n, _, hasHeader := Header(reply)
+		if !hasHeader && n != 0 || ok && (!hasHeader || string(next) != cursor || n != len(keys)) {
+			t.Fatalf("got %s, but the header %q %d %v", got, next, n, hasHeader)
 		}
 		if !ok {
 			if keys != nil || cursor != "" {
@@ -135,7 +135,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		keys, cursor, ok = Parse[string](resp.AppendCommand(fmt.Appendf(nil, "*2\r\n$%d\r\n%s\r\n", len(cursor), cursor), rawKeys...))
+		keys, cursor, ok = Parse(resp.AppendCommand(fmt.Appendf(nil, "*2\r\n$%d\r\n%s\r\n", len(cursor), cursor), keys...))
 		if again := fmt.Sprintf("%q %q %v", keys, cursor, ok); again != got {
 			t.Fatalf("got %s, and %s after a round trip", got, again)
 		}

@@ -82,7 +82,7 @@ func runIDIn(info string, err error) (string, error) {
 // scan executes a SCAN for about count keys.
 func (c *caller) scan(i, database int, cursor string, count int) (keys []string, next string, err error) {
 	reply, err := c.call(i, database, "SCAN", cursor, "COUNT", strconv.Itoa(count))
-	keys, next, ok := scan.Parse[string](reply)
+	keys, next, ok := scan.Parse(reply)
 	if err == nil && !ok {
 		err = remote.ErrReply
 	}

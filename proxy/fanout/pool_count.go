@@ -145,8 +145,11 @@ func (t *keyCount) pageDone(part int) {
 		t.serverDone()
 		return
 	}
-	keys, cursor, ok := scan.Parse[[]byte](page)
-	for _, key := range keys {
+	cursor, n, rest, ok := scan.Header(page)
+	for range n {
+		var element []byte
+		element, rest, _ = resp.Element(rest) // the connection has framed the page
+		key, _ := resp.Bulk(element)
 		t.countKey(part, key)
 	}
 	switch {
