@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # contributor.sh SERVER COMMAND...: runs a command as on a contributor's machine: without root, with temporary paths as long as those of
-# macOS, and with no other server in PATH than redis-8.8 or valkey-9.0 from faulty-servers.sh. Valkey has only its own names there.
+# macOS, and with no other server in PATH than redis-8.8 or valkey-9.0 from conda-servers.sh. Valkey has only its own names there.
 set -euo pipefail
 server=${1:?usage: contributor.sh SERVER COMMAND...}
 scripts=$(dirname "$0")
-"$scripts/faulty-servers.sh"
+"$scripts/conda-servers.sh"
 
 work=$(mktemp -d "$("$scripts/tmpdir.sh")/ringmain-XXXXXX")
 trap 'chmod -R u+w "$work"; rm -rf "$work"' EXIT

@@ -86,7 +86,7 @@ npm_ci() {
 finish() {
   if wants all; then
     "$(dirname "$0")/servers.sh"
-    "$(dirname "$0")/faulty-servers.sh"
+    "$(dirname "$0")/conda-servers.sh"
     "$(dirname "$0")/kubernetes.sh"
     "$(dirname "$0")/nfpm.sh" >/dev/null
     npm_ci "$(dirname "$0")/../integration/clients/node"

@@ -1,16 +1,17 @@
+#!/usr/bin/env bash
 # servers.sh: fetches newer servers for the tests, with their libraries, from Debian's later suites into the user's
 # cache folder. It does not change the system's packages or apt sources, and needs no root. It does nothing if the
-# servers are there. To get newer packages, delete the folder. If the system's Node is too old for the Node clients, it
+# servers are there, in the versions below. If the system's Node is too old for the Node clients, it
 # also fetches a newer one. So it does with Django, which has a Redis cache of its own from version 4.
 #
 # Each server has a folder with the executable file `server`. Tests choose one by the folder's name:
 # RINGMAIN_REDIS=valkey-8. internal/testkit/redistest uses the same folder.
 set -euo pipefail
 
-servers=( # executable file, suite, package, program
-  "redis-8/server trixie redis-server redis-server"
-  "valkey-8/server trixie valkey-server valkey-server"
-  "valkey-9/server sid valkey-server valkey-server"
+# Only a stable suite keeps its versions. conda-servers.sh has the servers that none has.
+servers=( # executable file, suite, package, program, and for a server its version or the beginning of it
+  "redis-8/server trixie redis-server redis-server 8.0"
+  "valkey-8/server trixie valkey-server valkey-server 8.1.1"
   "django-4/python trixie python3-django python3"
 )
 node=$(node --version 2>/dev/null || echo v0)
@@ -27,10 +28,15 @@ fail() {
 [ -n "${XDG_CACHE_HOME:-${HOME:-}}" ] || fail "neither HOME nor XDG_CACHE_HOME is set: no folder to put the servers into"
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/ringmain/servers
 
+is() { # is FILE [VERSION]
+  [ -x "$1" ] && [[ -z ${2:-} || $("$1" --version) == *" v=$2"[.\ ]* ]]
+}
+
 missing() { # prints the lines of servers that are not there yet
-  local line
+  local line file version
   for line in "${servers[@]}"; do
-    [ -x "$cache/${line%% *}" ] || echo "$line"
+    read -r file _ _ _ version <<<"$line"
+    is "$cache/$file" "$version" || echo "$line"
   done
 }
 [ -n "$(missing)" ] || exit 0
@@ -100,10 +106,11 @@ relocate_node() {
   local library
   library=$(find "$unpacked/root" -name 'libnode.so.*' -type f)
   sed -i 's|/usr/share/nodejs/|/proc/self/fd/9/./|g' "$library"
+  # shellcheck disable=SC2016 # $here is for the written script
   sed -i '/^here=/a exec 9<"$here/root/usr/share/nodejs"' "$unpacked/node"
 }
 
-# fetch FOLDER/FILE SUITE PACKAGE PROGRAM
+# fetch FOLDER/FILE SUITE PACKAGE PROGRAM VERSION
 fetch() {
   local archives=$work/$2/cache/archives root=$unpacked/root folder=${1%/*} run=$unpacked/${1#*/}
   local program loader libraries deb
@@ -132,6 +139,7 @@ RUN
   chmod 755 "$run"
   if [ "$4" = node ]; then relocate_node; fi
   "$run" --version
+  is "$run" "$5" || fail "$2 no longer has $3 $5: put the version above into scripts/servers.sh, and run make release-servers"
   rm -rf "${cache:?}/$folder"
   mv -T "$unpacked" "$cache/$folder"
 }
@@ -155,10 +163,10 @@ RUN
 }
 
 for line in "${todo[@]}"; do
-  read -r file suite package program <<<"$line"
+  read -r file suite package program version <<<"$line"
   if [ "$program" = python3 ]; then
     fetch_library "$file" "$suite" "$package"
   else
-    fetch "$file" "$suite" "$package" "$program"
+    fetch "$file" "$suite" "$package" "$program" "$version"
   fi
 done

@@ -10,8 +10,8 @@ import (
 )
 
 // newerServers are the servers that the tests run besides Redis 7.0. Rows of the table with the given product must have
-// exactly the same COMMAND INFO as the server. For valkey-9, no rows are compared exactly, because the installed
-// version may be newer than the table.
+// exactly the same COMMAND INFO as the server. For valkey-9, no rows are compared exactly, because the pinned
+// version may be raised before the table follows.
 var newerServers = []struct {
 	name    string
 	product string
