@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# deps.sh [redis|lint|image]: installs what building and testing need besides Go, on Debian and its relatives. With an
-# argument it installs only what `make test`, `make lint` or the container image needs; Redis also with Homebrew. It does
+# deps.sh [redis|lint|image|release]: installs what building and testing need besides Go, on Debian and its relatives. With an
+# argument it installs only what `make test`, `make lint`, the container image or release.sh needs; Redis also with Homebrew. It does
 # nothing if everything is installed. Services that it installs are stopped and disabled.
 set -euo pipefail
 part=${1:-all}
@@ -13,7 +13,11 @@ need() { # need COMMAND PACKAGE
 need_file() { # need_file PATTERN PACKAGE
   compgen -G "$1" >/dev/null || packages+=("$2")
 }
-if wants image; then
+if wants release; then
+  need curl curl
+  need jq jq
+fi
+if wants image || wants release; then
   need buildah buildah
   [ -s "${CERTIFICATES:-/etc/ssl/certs/ca-certificates.crt}" ] || packages+=(ca-certificates)
 fi
@@ -48,6 +52,7 @@ if wants all; then
   need mmdebstrap mmdebstrap
   need ip iproute2
   need rpm rpm
+  need docker-registry docker-registry
   need mandoc mandoc
   need zsh zsh
   need fish fish
@@ -88,7 +93,8 @@ finish() {
     "$(dirname "$0")/servers.sh"
     "$(dirname "$0")/conda-servers.sh"
     "$(dirname "$0")/kubernetes.sh"
-    "$(dirname "$0")/nfpm.sh" >/dev/null
+    "$(dirname "$0")/tool.sh" nfpm >/dev/null
+    "$(dirname "$0")/tool.sh" go-licenses >/dev/null
     npm_ci "$(dirname "$0")/../integration/clients/node"
   fi
   if wants lint; then
@@ -151,7 +157,7 @@ export DEBIAN_FRONTEND=noninteractive
 # list, and stay as they are.
 for package in "${packages[@]}"; do
   case $package in
-    redis-server | nutcracker | stunnel4 | prometheus | haproxy) service=$package ;;
+    redis-server | nutcracker | stunnel4 | prometheus | haproxy | docker-registry) service=$package ;;
     etcd-server) service=etcd ;;
     *) continue ;;
   esac

@@ -63,7 +63,7 @@ package() { # package FORMAT ARCHITECTURE
     sed 's/](LICENSE)/](copyright)/' "$work/linux-$2/usr/share/doc/ringmain/README.md" >"$ROOT/usr/share/doc/ringmain/README.md"
   fi
   backdate "$ROOT"
-  nfpm=$(scripts/nfpm.sh)
+  nfpm=$(scripts/tool.sh nfpm)
   "$nfpm" package --config deploy/packages/nfpm.yaml --packager "$1" --target "$out" >/dev/null
 }
 
@@ -77,12 +77,13 @@ for platform in $platforms; do
   target=Linux
   if [ "$os" = darwin ]; then target=Darwin; fi
   PREFIX=/usr SYSCONFDIR=/etc DESTDIR=$work/$os-$arch PROGRAM=$program NATIVE=$work/native TARGET=$target scripts/install.sh
+  GOOS=$os GOARCH=$arch scripts/licences.sh >"$work/$os-$arch/usr/share/doc/ringmain/THIRD-PARTY-LICENSES"
   if has tar.gz; then archive "$os" "$arch"; fi
   [ "$os" = linux ] || continue
   if has deb; then package deb "$arch"; fi
   if has rpm; then package rpm "$arch"; fi
   if has image; then
-    GOARCH=$arch IMAGE=${IMAGE:-localhost/ringmain:${VERSION//+/_}} scripts/image.sh "$out/ringmain-$VERSION-image-$arch.tar"
+    GOARCH=$arch PROGRAM=$program IMAGE=${IMAGE:-localhost/ringmain:${VERSION//+/_}} scripts/image.sh "$out/ringmain-$VERSION-image-$arch.tar"
   fi
 done
 cd "$out"
