@@ -2,6 +2,7 @@
 
 GO ?= go
 FUZZTIME ?= 10m
+MODULE := $(shell sed -n 's/^module //p' go.mod)
 
 # The newer servers that scripts/servers.sh fetches.
 NEWER = redis-8 valkey-8 valkey-9
@@ -14,7 +15,7 @@ RELEASE = release-simulations release-units release-integration release-variants
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
 # no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
 UNOPTIMISED = github.com/redis/go-redis/v9 k8s.io/... sigs.k8s.io/... go.etcd.io/... google.golang.org/grpc/... github.com/redis/rueidis/... $\
-	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... ringmain/integration
+	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... $(MODULE)/integration
 TESTFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' -ldflags=-w -gcflags=all=-dwarf=false $\
 	$(foreach package,$(UNOPTIMISED),'-gcflags=$(package)=-dwarf=false -N -l')
 COMPILING = deps test test-area lint $(GATE) $(filter-out release-valkey,$(RELEASE))
@@ -29,7 +30,7 @@ INTEGRATION = GO="$(GO)" scripts/integration.sh
 LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
-SEQUENTIAL = ^ringmain/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|fleet/rotation|$\
+SEQUENTIAL = ^$(MODULE)/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|fleet/rotation|$\
 	consensus/(lock|counter|voting)|servererr|testkit/(simredis|tier/list)))
 SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')

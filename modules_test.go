@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"compress/gzip"
+	"io"
 	"os"
 	"testing"
 
@@ -31,5 +34,25 @@ func TestLabUsesTheSameVersionsAsTheProduct(t *testing.T) {
 		if other, shared := lab[path]; shared && other != version {
 			t.Errorf("%s is %s in go.mod, but %s in lab/go.mod: use the later version in both", path, version, other)
 		}
+	}
+}
+
+// The compiler finds the profile's functions by name, and silently ignores the others.
+func TestProfileHasThePathOfTheModule(t *testing.T) {
+	goMod, err := os.ReadFile("go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	compressed, err := os.ReadFile("default.pgo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	reader, err := gzip.NewReader(bytes.NewReader(compressed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	profile, err := io.ReadAll(reader)
+	if want := modfile.ModulePath(goMod) + "/proxy."; err != nil || !bytes.Contains(profile, []byte(want)) {
+		t.Errorf("default.pgo has no function that begins with %s (%v): run make profile", want, err)
 	}
 }

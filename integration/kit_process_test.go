@@ -74,7 +74,8 @@ var binary = sync.OnceValues(func() (string, error) {
 		return path, nil
 	}
 	path := filepath.Join(binaryDir, "ringmain")
-	out, err := exec.Command("go", "build", "-pgo=off", "-o", path, "ringmain").CombinedOutput()
+	const module = "ringmain"
+	out, err := exec.Command("go", "build", "-pgo=off", "-o", path, module).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}

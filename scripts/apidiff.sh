@@ -15,10 +15,18 @@ trap 'rm -rf "$tmp"' EXIT
 mkdir "$tmp/release"
 git archive "$release" go.mod go.sum internal "${libraries[@]}" | tar -x -C "$tmp/release"
 
+# The release may have had another module path, which apidiff would take for a change of each imported type.
+module=$(sed -n 's/^module //p' go.mod)
+earlier=$(sed -n 's/^module //p' "$tmp/release/go.mod")
+if [ "$earlier" != "$module" ]; then
+  "${GO:-go}" -C "$tmp/release" mod edit -module "$module"
+  find "$tmp/release" -name '*.go' -exec sed -i.old "s|\"$earlier/|\"$module/|" {} +
+fi
+
 status=0
 for library in "${libraries[@]}"; do
-  (cd "$tmp/release" && "$apidiff" -w "$tmp/$library.api" "ringmain/$library")
-  changes=$("$apidiff" -incompatible "$tmp/$library.api" "ringmain/$library")
+  (cd "$tmp/release" && "$apidiff" -w "$tmp/$library.api" "$module/$library")
+  changes=$("$apidiff" -incompatible "$tmp/$library.api" "$module/$library")
   if [ -n "$changes" ]; then
     printf 'apidiff: programs that use %s of %s would break:\n%s\n' "$library" "$release" "$changes" >&2
     status=1

@@ -4,10 +4,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 area=${1:?name an area, as in make test-area AREA=quorums: internal/testkit/tier/list/areas.go has all}
 go=${GO:-go}
-list=ringmain/internal/testkit/tier/list
+list=$(sed -n 's/^module //p' go.mod)/internal/testkit/tier/list
 
-integration=$("$go" run $list ./integration "+$area")
-lab=$("$go" run -C lab $list ./... "+$area")
+integration=$("$go" run "$list" ./integration "+$area")
+lab=$("$go" run -C lab "$list" ./... "+$area")
 mapfile -t packages < <("$go" list ./... | grep -v /integration)
 
 status=0

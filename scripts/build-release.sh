@@ -17,6 +17,7 @@ fi
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
+module=$(sed -n 's/^module //p' "$source/go.mod")
 # Without optimisation, the release's own packages compile in half the time. Its libraries come from the build cache.
-CGO_ENABLED=0 "${GO:-go}" build -C "$source" -pgo=off -buildvcs=false '-gcflags=ringmain/...=-dwarf=false -N -l' -o "$program.new" .
+CGO_ENABLED=0 "${GO:-go}" build -C "$source" -pgo=off -buildvcs=false "-gcflags=$module/...=-dwarf=false -N -l" -o "$program.new" .
 mv "$program.new" "$program"

@@ -6,11 +6,12 @@ out=${1:?usage: build.sh FILE}
 [[ $out == /* ]] || out=$PWD/$out
 cd "$(dirname "$0")/.."
 version=$(scripts/version.sh)
+module=$(sed -n 's/^module //p' go.mod)
 # Commands for real servers do not pass through these packages. Without inlining, they take less room.
 small=()
 for packages in net/http google.golang.org/protobuf github.com/{alicebob,gdamore/tcell,goccy/go-yaml,hashicorp,prometheus,redis/go-redis} \
-  ringmain/internal/{admin,cli,demo,kube}; do
+  "$module"/internal/{admin,cli,demo,kube}; do
   small+=("-gcflags=$packages/...=-l")
 done
 CGO_ENABLED=0 ${GO:-go} build -trimpath -buildvcs=false "${small[@]}" \
-  -ldflags "-s -w -buildid= -X ringmain/internal/app.Version=$version" -o "$out" .
+  -ldflags "-s -w -buildid= -X $module/internal/app.Version=$version" -o "$out" .

@@ -12,8 +12,9 @@ while [ $# -gt 0 ] && [ "$1" != -- ]; do
   shift
 done
 
+module=$(sed -n 's/^module //p' "$scripts/../go.mod")
 # The race detector needs cgo, for which the list would compile all packages once more.
-plan=$(CGO_ENABLED=0 "${GO:-go}" run ringmain/internal/testkit/tier/list "${choice[@]}")
+plan=$(CGO_ENABLED=0 "${GO:-go}" run "$module/internal/testkit/tier/list" "${choice[@]}")
 if [ -z "$plan" ]; then
   echo "$name: no test is chosen"
   exit 0

@@ -1,4 +1,4 @@
-// The linters of `make lint`. scripts/deps.sh installs them.
+// The linters of `make lint`, which scripts/deps.sh installs, and the command that changes the path of the module.
 module ringmain/ci/tools
 
 go 1.26.0
@@ -10,7 +10,10 @@ tool (
 	ringmain/ci/tools/crossvet
 )
 
-require golang.org/x/tools v0.53.0
+require (
+	golang.org/x/mod v0.43.0
+	golang.org/x/tools v0.53.0
+)
 
 require (
 	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect
@@ -26,7 +29,6 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0-rc.3 // indirect
 	golang.org/x/exp v0.0.0-20261121134650-e1094eeca1b5 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
-	golang.org/x/mod v0.43.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 	honnef.co/go/tools v0.8.2 // indirect

@@ -216,7 +216,8 @@ func (f *fleet) build(ctx context.Context) (string, error) {
 		f.scratch = dir
 	}
 	binary := filepath.Join(f.scratch, "ringmain")
-	out, err := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-o", binary, "ringmain").CombinedOutput()
+	const module = "ringmain"
+	out, err := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-o", binary, module).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("building Ringmain: %w\n%s", err, out)
 	}

@@ -42,7 +42,7 @@ var (
 
 // repository returns the root folder, also from within the lab.
 func repository() (string, error) {
-	out, err := goList("-m", "-f", "{{.Dir}}", "ringmain")
+	out, err := goList("-m", "-f", "{{.Dir}}", module)
 	return strings.TrimSpace(string(out)), err
 }
 

@@ -19,8 +19,11 @@ import (
 	"strings"
 )
 
+// module is the path in go.mod.
+const module = "ringmain"
+
 // kits begins the import paths of the test kits.
-const kits = "ringmain/internal/testkit/"
+const kits = module + "/internal/testkit/"
 
 // symbol is the full name of a function or method, or of a package's variable or constant.
 type symbol string
@@ -107,7 +110,7 @@ func (g *graph) add(p goPackage, packages map[string]goPackage) error {
 	if _, err := config.Check(path, positions, files, info); err != nil {
 		return err
 	}
-	_, folder, _ := strings.Cut(p.ForTest, "/")
+	_, folder, _ := strings.Cut(p.ForTest, module+"/")
 	for i, file := range files {
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {

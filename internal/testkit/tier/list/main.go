@@ -65,7 +65,7 @@ func parseArguments(arguments []string) (packages []string, wanted map[string]bo
 	labels, areaNames := slices.Concat(declarations, places), slices.Sorted(maps.Keys(areas))
 	wanted = map[string]bool{}
 	for _, argument := range arguments {
-		if strings.HasPrefix(argument, ".") || strings.HasPrefix(argument, "ringmain") {
+		if strings.HasPrefix(argument, ".") || strings.HasPrefix(argument, module) {
 			packages = append(packages, argument)
 			continue
 		}
