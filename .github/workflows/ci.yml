@@ -7,6 +7,7 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call: # release.yml runs the gate
 
 permissions:
   contents: read
