@@ -115,7 +115,7 @@ func TestOutlookDeclaresItsStepsAndQuotesOnlyTheTrouble(t *testing.T) {
 	record.Enter("A", "host-a", list("abe"))
 	record.Enter("B", "host-b", list("abd"))
 	got := outlook("main", record, list("abe"), list("abc"), []string{"A", "B"}, naming{}).Public()
-	if want := advice.RunCommand | advice.EditNodes; got.Asks.Steps != want {
+	if want := advice.RunCommand | advice.EditNodes | advice.NamesNodes | advice.NamesFile; got.Asks.Steps != want {
 		t.Errorf("steps %b, want %b for %q", got.Asks.Steps, want, got.Text)
 	}
 	if quotes := got.Asks.Quotes; len(quotes) != 1 || quotes[0].Text != "a key (see the log) is too large" {

@@ -34,7 +34,7 @@ func (f *Fleet) Outlook(cfg *config.Pool) rerouting.Outlook {
 		return rerouting.Outlook{}
 	case f.files.register == nil:
 		const text = "this proxy only follows, so its nodes change nothing: the list changes when the files of all members have changed"
-		return rerouting.Outlook{Message: advice.Say(text, advice.EditNodes)}
+		return rerouting.Outlook{Message: advice.Say(text, advice.EditNodes|advice.NamesFile)}
 	}
 	return rerouting.Outlook{Message: advice.Say("the list cannot change while the topology.store does not answer", advice.NoSteps)}
 }
@@ -87,6 +87,7 @@ func listChange(record *coordination.Files, file, used state.Layout, live []stri
 
 // fileOutlook says what becomes of the nodes in a member's file.
 func fileOutlook(pool string, record *coordination.Files, file, used state.Layout, live []string, names naming) advice.Message {
+	const editNodesInFile = advice.EditNodes | advice.NamesNodes | advice.NamesFile
 	to := names.layout(file)
 	steps, change := state.Steps(used.Servers, to.Servers), "the list stays as it is"
 	if state.Fingerprint(to) != state.Fingerprint(used) {
@@ -97,10 +98,10 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 	switch unnamed := len(awaited) - len(named); {
 	case verdict == coordination.NoEdit && file.Databases != used.Databases:
 		return advice.Say(fmt.Sprintf("the databases in this file are outdated, and change nothing: the fleet reroutes %v", used.Databases),
-			advice.NoSteps)
+			advice.NamesFile|advice.NamesDatabases)
 	case verdict == coordination.NoEdit && file.Hashing != used.Hashing:
 		return advice.Say(fmt.Sprintf("the hash settings in this file are outdated, and change nothing: the fleet has %v", used.Hashing),
-			advice.NoSteps)
+			advice.NamesFile)
 	case verdict == coordination.NoEdit:
 		return advice.Say(fmt.Sprintf("the configured nodes are outdated, and change nothing: replace them with those that ringmain servers %s shows", pool),
 			advice.EditNodes|advice.RunCommand)
@@ -108,18 +109,18 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 		return advice.Say(fmt.Sprintf("%s when these standbys have the same nodes and moves.keep_data as the members: %s. Edit the files, then reload or restart", change, some(named)),
 			advice.EditNodes)
 	case record.Census.Limited && record.Census.Age == pace.Never && verdict != coordination.AwaitsFiles && verdict != coordination.AwaitsKeepData:
-		return advice.Say(change+" if all standbys have the same nodes, too", advice.NoSteps)
+		return advice.Say(change+" if all standbys have the same nodes, too", advice.NamesNodes)
 	case verdict == coordination.OldFile && len(steps) > 0 && record.Census.Size > 0:
 		return advice.Say(fmt.Sprintf("the nodes in this file are an earlier list, which only comes back if most of the fleet's %d proxies are started with it: to go back now, run ringmain servers %s %v",
-			record.Census.Size, pool, steps[0]), advice.EditNodes|advice.RunCommand)
+			record.Census.Size, pool, steps[0]), editNodesInFile|advice.RunCommand)
 	case verdict == coordination.OldFile && len(steps) > 0:
 		return advice.Say(fmt.Sprintf("the nodes in this file are an earlier list, which a single new member does not bring back: to go back, run ringmain servers %s %v", pool, steps[0]),
-			advice.EditNodes|advice.RunCommand)
+			editNodesInFile|advice.RunCommand)
 	case verdict == coordination.OldFile:
-		return advice.Say("the nodes in this file change nothing, because a single new member cannot stop a change", advice.EditNodes)
+		return advice.Say("the nodes in this file change nothing, because a single new member cannot stop a change", editNodesInFile)
 	case verdict == coordination.AwaitsFiles && len(named) > 0:
 		return advice.Say(fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named)),
-			advice.EditNodes)
+			editNodesInFile)
 	case verdict == coordination.AwaitsFiles:
 		return advice.Say(fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, wording.Count(unnamed, "member")),
 			advice.NoSteps)

@@ -81,7 +81,7 @@ func (f *Finding) completed(r *Reading, todo action) action {
 		}
 	}
 	if usesFlags(r) {
-		todo = join(todo, say(withoutFile(f.Text+" "+todo.text)))
+		todo = join(todo, say(withoutFile(f.Text+" "+todo.text, todo.steps)))
 	}
 	return todo
 }

@@ -181,7 +181,7 @@ func troublesOfKinds() []scenario {
 			p.Unfollowed, p.UnusedURLs, p.Recorded, p.Format = "see ringmain status", []string{"a:1"}, []string{"a"}, state.ReplicasFormat
 			p.Trouble = "rerouting has ended; correct this, then restart Ringmain"
 			p.Outlook = "the list will change when these members have the same nodes, too: x. Edit their files, then reload or restart them"
-			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes
+			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes|advice.NamesNodes|advice.NamesFile
 		})},
 		{"unconfirmed", inPool(func(p *api.PoolState) {
 			p.Unconfirmed, p.Outlook, p.OutlookAsks.Steps = true, "to accept that, run ringmain reload --force", advice.RunCommand

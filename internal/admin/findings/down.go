@@ -170,7 +170,7 @@ func (d *poolFindings) replacement(s api.ServerState) action {
 	}
 	switch {
 	case d.View == nil && len(dead) == len(d.Servers):
-		return say(place + ", and restart Ringmain").with(advice.RestartProxies)
+		return say(place + ", and restart Ringmain").with(advice.RestartProxies | advice.NamesFile)
 	case d.Setup == api.SetupCache && slices.ContainsFunc(dead, func(s api.ServerState) bool { return s.State == "down" }),
 		d.View != nil && len(dead) > 1:
 		return say("start an empty server at the same address, because the list cannot change while so many are down")
@@ -183,7 +183,7 @@ func (d *poolFindings) replacement(s api.ServerState) action {
 		}
 		return say("start an empty server, and run " + command)
 	}
-	return say(place + ", and run `ringmain reload" + force + "`").with(advice.RunCommand)
+	return say(place + ", and run `ringmain reload" + force + "`").with(advice.RunCommand | advice.NamesFile)
 }
 
 func isDead(s api.ServerState) bool {
@@ -210,9 +210,9 @@ func (d *poolFindings) replicaReplacement(s api.ServerState, dead string) action
 		return say("start an empty server, and run " + d.command("servers %s replicas %s %s --yes", d.Name, s.Node, strings.Join(list, " ")))
 	case dead == "":
 		return say(fmt.Sprintf("start an empty server, add it to the `replicas` of node %s in the file, and run `ringmain reload`", s.Node)).
-			with(advice.RunCommand)
+			with(advice.RunCommand | advice.NamesFile)
 	}
-	return say("start an empty server, put its address in place of that one in the file, and run `ringmain reload`").with(advice.RunCommand)
+	return say("start an empty server, put its address in place of that one in the file, and run `ringmain reload`").with(advice.RunCommand | advice.NamesFile)
 }
 
 func hasReplicas(s api.ServerState) bool {

@@ -123,7 +123,7 @@ func (f *Finding) ShowPrefixes(sample func() (api.Anchored, bool)) {
 	todo := f.withKeys
 	if f.shortage != nil {
 		if todo = f.shortage.makeRoomFor(sample()); f.shortage.hasNoFile {
-			todo = join(todo, say(withoutFile(todo.text)))
+			todo = join(todo, say(withoutFile(todo.text, todo.steps)))
 		}
 	}
 	f.Action, f.PrefixesHidden = todo.text, false

@@ -137,8 +137,7 @@ func describeRefusals(s refusals, now time.Time) string {
 	}
 	switch s.Source.Cause {
 	case misfit.LongTTL, misfit.ShortTTL, misfit.Other: // the cure depends on the figures
-		figures, _, _ := strings.Cut(strings.TrimPrefix(s.Example.Error, "ERR "), "; shorten it") // the action says that
-		reason = cmp.Or(figures, reason)
+		reason = cmp.Or(strings.TrimPrefix(s.Example.Error, "ERR "), reason)
 	}
 	times := "once,"
 	if s.Count > 1 {

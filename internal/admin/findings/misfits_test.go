@@ -24,7 +24,7 @@ func refused(cause misfit.Cause, example misfit.Example, count uint64, first, la
 }
 
 var (
-	longLocks  = refused(misfit.LongTTL, misfit.Example{Command: "set", Database: 1, Error: "ERR a TTL of 2m0s is more than max_ttl; shorten it"}, 9, time.Hour, time.Second)
+	longLocks  = refused(misfit.LongTTL, misfit.Example{Command: "set", Database: 1, Error: "ERR a TTL of 2m0s is more than max_ttl"}, 9, time.Hour, time.Second)
 	rateLimits = refused(misfit.Expiry, misfit.Example{Command: "expire", Owner: "counter:private:*"}, 1, 0, 0)
 
 	refusedBatches = refused(misfit.Splittable, misfit.Example{Command: "set"}, 9, time.Hour, time.Second)

@@ -64,7 +64,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkSharedMachines()
 	if len(p.Recorded) > 0 {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
-		d.add(LevelWarning, KindRecorded, text, say(wording.Sentence(api.RecordAdvice)))
+		d.add(LevelWarning, KindRecorded, text, say(wording.Sentence(api.RecordAdvice)).with(advice.NamesFile))
 		d.list[len(d.list)-1].Nodes = p.Recorded
 	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
@@ -223,6 +223,7 @@ func (d *poolFindings) checkMove(r *Reading) {
 		}
 		if r.FromFlags {
 			todo = join(todo, say("Without a file, that is `RINGMAIN_NODES` and `RINGMAIN_DATABASES`, or their flags."))
+			todo.steps &^= advice.NamesNodes | advice.NamesDatabases // or the note would repeat that
 		}
 		d.add(LevelNotice, KindList, "Pool "+d.Name+" does not use the servers in this proxy's configuration.", todo)
 	}

@@ -132,7 +132,7 @@ func raiseMaxKeys(r *Reading) action {
 		return say("Raise `max_keys` in the entries of the value `quorum.counters`, with `helm upgrade`." + memory)
 	case r.FromFlags:
 		return say("No flag sets it: save this proxy's configuration with `ringmain config`, raise `max_keys` under `counters`, " +
-			"and start all proxies with that file." + memory)
+			"and start all proxies with that file." + memory).with(advice.ShowsConfigCommand)
 	}
 	return say("Raise `max_keys` under `counters` for all proxies, and reload them." + memory)
 }

@@ -23,6 +23,10 @@ var uncodedSteps = map[advice.Steps]*regexp.Regexp{
 	advice.UseServerCLI:     regexp.MustCompile("`(CONFIG SET|SLOWLOG GET|SCRIPT KILL)|run BGREWRITEAOF"),
 	advice.ShowsLogCommand:  regexp.MustCompile(` logs `),
 	advice.ShowsSendCommand: regexp.MustCompile(`redis-cli`),
+	advice.NamesNodes:       regexp.MustCompile(`\b(in|same|the) nodes(,| in)`),
+	advice.NamesDatabases:   regexp.MustCompile(`\bdatabases in\b`),
+	advice.NamesFile: regexp.MustCompile(`\b(this|same|earlier|present|password|members') files?\b|\bEdit (its|the|their) files?\b|\bfiles of all\b|` +
+		`\b(with|in|to) the file\b|\bwith their file\b`),
 }
 
 // uncoded returns a text without a code as an action.

@@ -74,6 +74,9 @@ func TestSidecarIsToldOfNoFileOrSettingWithoutTheWayToIt(t *testing.T) {
 					if !strings.Contains(text, "`ringmain config`") {
 						wrong += settingIn(text) + file.FindString(otherFiles.ReplaceAllString(text, ""))
 					}
+					if strings.Count(text, "Without a file") > 1 {
+						wrong += "a second note"
+					}
 					if wrong != "" {
 						t.Errorf("%s: %q in %s", f.Kind, wrong, text)
 					}
@@ -103,16 +106,28 @@ func TestKeysAddressesAndServerSettingsGetNoNote(t *testing.T) {
 	for _, text := range []string{"Node redis_a:6379 does not answer.", "They use `\"app_queues:default\"`.", "Raise `maxmemory`.",
 		"The fleet has lost its store: it cannot react if a server fails.",
 		"Give it an append-only file (`CONFIG SET appendonly yes`, also in its configuration file)."} {
-		if note := withoutFile(text); note != "" {
+		if note := withoutFile(text, advice.NoSteps); note != "" {
 			t.Errorf("%s gets the note %q", text, note)
 		}
 	}
 }
 
 func TestNoteNamesTheVariableOfEachSetting(t *testing.T) {
-	note := withoutFile("Raise `max_ttl` of locks[1], or set `default_ttl` or `allow_del`.")
+	note := withoutFile("Raise `max_ttl` of locks[1], or set `default_ttl` or `allow_del`.", advice.NoSteps)
 	if got := strings.Count(note, "RINGMAIN_"); got != 4 {
 		t.Errorf("%d variables are in %q", got, note)
+	}
+}
+
+func TestNoteFollowsTheStepsWhateverTheWords(t *testing.T) {
+	const words = "Edit the file, and list them in nodes, or run ringmain config."
+	for steps, want := range map[advice.Steps]string{
+		advice.NoSteps: "^$", advice.NamesFile: "^For a setting", advice.NamesDatabases: "RINGMAIN_DATABASES`. For a setting",
+		advice.NamesNodes | advice.ShowsConfigCommand: "RINGMAIN_NODES`.$",
+	} {
+		if note := withoutFile(words, steps); !regexp.MustCompile(want).MatchString(note) {
+			t.Errorf("the steps %b get the note %q", steps, note)
+		}
 	}
 }
 

@@ -19,6 +19,13 @@ const (
 	// ShowsLogCommand and ShowsSendCommand mark advice that already has the command for ReadLog or SendCommand.
 	ShowsLogCommand
 	ShowsSendCommand
+
+	// A proxy without a file gets a note for these. A setting with an underscore, a path or backticks needs no step.
+	NamesFile      // the configuration file of a proxy
+	NamesNodes     // the setting, as an ordinary word
+	NamesDatabases // likewise
+	// ShowsConfigCommand marks advice that already says how such a proxy gets a file.
+	ShowsConfigCommand
 )
 
 // NoSteps is for a text that asks for none of the steps.
@@ -34,7 +41,7 @@ var clauseSteps = map[state.Code]Steps{
 	state.NodesRetired:       EditNodes | RestartProxies,
 	state.NodeSilent:         EditNodes | RestartProxies,
 	state.MixedNodes:         EditNodes | RestartProxies,
-	state.OtherLayout:        EditNodes | RestartProxies,
+	state.OtherLayout:        EditNodes | RestartProxies | NamesNodes,
 	state.ProxyDissents:      RestartProxies,
 	state.KeysMisplaced:      RestartProxies,
 	state.PlanLost:           RunCommand | RestartProxies,
