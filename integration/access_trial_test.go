@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/preview"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -130,7 +130,7 @@ func TestFleetRefusesNewServersThatAMemberOrASidecarCouldNotUse(t *testing.T) {
 
 	sidecar := startURLProxy(t, currentProgram(t), "redis://:of-old@"+old.Addr())
 	sidecar.awaitPlan()
-	eventually(t, "the sidecar checks the server", func() bool { return strings.Contains(old.do("CLIENT", "LIST"), remote.JoinedName) })
+	eventually(t, "the sidecar checks the server", func() bool { return strings.Contains(old.do("CLIENT", "LIST"), peers.JoinedName) })
 	p.write(after, poolLogin, own)
 	p.refuses("has its login and TLS from a URL", "reload")
 	sidecar.findsAllKeys()

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -21,7 +21,7 @@ func breakAt(relay *redistest.Relay, breaks func(request []byte, isCoordinator b
 	relay.Filter(redistest.ToServer, func(l *redistest.Link) redistest.Filter {
 		isCoordinator := false
 		return func(request []byte) []byte {
-			isCoordinator = isCoordinator || bytes.Contains(request, []byte("\r\n"+remote.NamePrefix+remote.ControlPrefix))
+			isCoordinator = isCoordinator || bytes.Contains(request, []byte("\r\n"+peers.NamePrefix+peers.ControlPrefix))
 			if !breaks(bytes.ToUpper(request), isCoordinator) {
 				return request
 			}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"ringmain/internal/api"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -165,7 +165,7 @@ func TestStartClosesNoConnectionOfAPoolOfAnotherKind(t *testing.T) {
 		s := startRedis(t, 3)
 		startSole(t, map[string]string{durablePool: cachePool, cachePool: durablePool}[mode], nodesAt(s[:2]...)).Kill()
 		theirs := dial(t, s[1].Addr())
-		expect(t, "CLIENT SETNAME", theirs.do("CLIENT", "SETNAME", remote.NamePrefix+"other"), "+OK\r\n")
+		expect(t, "CLIENT SETNAME", theirs.do("CLIENT", "SETNAME", peers.NamePrefix+"other"), "+OK\r\n")
 
 		p := startSole(t, mode, nodesAt(s[2]))
 		p.restartWith(nodesAt(s[1])...)

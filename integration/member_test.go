@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -169,7 +169,7 @@ func TestMemberThatIsLostWithTheOnlyServerInItsVariableBeginsNoNewPool(t *testin
 	a.Kill()
 	succeed(t, a.Restart())
 	eventually(t, "the sidecar is back", func() bool { // the member would not wait for one that stalls
-		return strings.Contains(fmt.Sprint(execute(t, a, "CLIENT", "LIST")), remote.JoinedName)
+		return strings.Contains(fmt.Sprint(execute(t, a, "CLIENT", "LIST")), peers.JoinedName)
 	})
 	succeed(t, member.Restart())
 	member.awaitText("status", "follow a plan that its servers have lost")

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -163,7 +163,7 @@ func TestCopierKeepsIdleConnectionsFromTimingOut(t *testing.T) {
 	relay.Filter(redistest.ToServer, func(*redistest.Link) redistest.Filter {
 		copies := false
 		return func(request []byte) []byte {
-			copies = copies || bytes.Contains(request, []byte(remote.CopierSuffix+"\r\n"))
+			copies = copies || bytes.Contains(request, []byte(peers.CopierSuffix+"\r\n"))
 			if copies && string(request) == "*1\r\n$4\r\nPING\r\n" {
 				pings.Add(1)
 			}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -99,7 +99,7 @@ func TestCacheThatForgetsChangesItsListOnlyWhenAllProxiesFollow(t *testing.T) {
 	list := startRedis(t, 4)
 	member := startMemberOf(t, cachePool, nodesAt(list[:3]...), forgets)
 	outsider := dial(t, list[0].Addr())
-	expect(t, "SETNAME", outsider.do("CLIENT", "SETNAME", remote.NamePrefix+"0123abcd:00ff:1"), "+OK\r\n")
+	expect(t, "SETNAME", outsider.do("CLIENT", "SETNAME", peers.NamePrefix+"0123abcd:00ff:1"), "+OK\r\n")
 
 	member.write(nodesAt(list...), forgets)
 	member.hangUp()

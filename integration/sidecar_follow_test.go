@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/ledger"
 	"ringmain/internal/testkit/redistest"
@@ -133,7 +133,7 @@ func TestSidecarsUnderLoadFollowAPlanThatAppearsLater(t *testing.T) {
 		bystander, err := list[0].Dial() // a stall can also close those of the sidecars
 		succeed(t, err)
 		defer bystander.Close()
-		_, err = bystander.Do("CLIENT", "SETNAME", remote.NamePrefix+"0123abcd")
+		_, err = bystander.Do("CLIENT", "SETNAME", peers.NamePrefix+"0123abcd")
 		succeed(t, err)
 
 		// The fleet has another name for the pool than the sidecars.

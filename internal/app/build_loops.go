@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
@@ -130,7 +131,7 @@ func (a *App) buildQuorums() (err error) {
 	if a.takeover.predecessor != nil {
 		inherited = a.takeover.predecessor.Rules
 	}
-	a.quorums, err = quorums.New(quorums.Settings{Inherited: inherited, Config: a.cfg(), Passwords: a.passwords, ClientName: "ringmain-" + a.incarnation, Log: a.log})
+	a.quorums, err = quorums.New(quorums.Settings{Inherited: inherited, Config: a.cfg(), Passwords: a.passwords, ClientName: peers.Name(a.incarnation), Log: a.log})
 	a.onStop(a.quorums.Close)
 	return err
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/quorums"
-	"ringmain/internal/remote"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -142,7 +142,7 @@ func TestFollowerWithoutAMemberWarnsOfAnEarlierRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer earlier.Close()
-	for _, step := range [][2]string{{remote.CountingPlansName, "may ignore the locks"}, {remote.PlansName, "All is well"}} {
+	for _, step := range [][2]string{{peers.CountingPlansName, "may ignore the locks"}, {peers.PlansName, "All is well"}} {
 		if _, err := earlier.Do("CLIENT", "SETNAME", step[0]); err != nil {
 			t.Fatal(err)
 		}

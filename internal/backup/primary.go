@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ringmain/health"
+	"ringmain/internal/peers"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
@@ -25,8 +26,6 @@ const (
 	// maxText limits INFO and the marker, and bufferSize is that of a connection, both in bytes.
 	maxText    = 4 << 20
 	bufferSize = 256 << 10
-	// clientName lacks the prefix of Ringmain's connections, so that no proxy takes it for another proxy.
-	clientName = "backup-of-ringmain"
 	// announcedHost is what INFO shows as the connection's host. Sentinel takes each address there for a replica, but no resolver
 	// accepts a name with an empty label.
 	announcedHost = "ringmain..backup"
@@ -95,7 +94,7 @@ func (p *primary) logIn(password string) (err error) {
 	if err != nil {
 		return err
 	}
-	return p.try("CLIENT", "SETNAME", clientName)
+	return p.try("CLIENT", "SETNAME", peers.BackupName)
 }
 
 func (p *primary) close() {

@@ -11,7 +11,7 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
 	"ringmain/internal/topology/rerouting"
@@ -55,7 +55,7 @@ type knownNotice struct {
 // servers. The new connections use most of these options.
 func newPlanConns(world pace.World, loop ioloop.Loop, opt *backend.Options, vigil *coordination.Vigil) *planConns {
 	own := *rerouting.ControlOptions([]*backend.Options{opt})[0]
-	own.ClientName = remote.PlansName
+	own.ClientName = peers.PlansName
 	own.Request += own.Request / 2                                        // nothing waits for an answer, and a new connection is work for a server that has only stalled
 	own.Log = slog.New(slog.DiscardHandler)                               // the health checks already log which servers do not work
 	own.Backoff = backend.Backoff{Min: askInterval / 4, Max: askInterval} // commands wait for the permit after a slow command
@@ -170,7 +170,7 @@ func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 // inbox, however late they are, and count for the vigil if they take no longer than prompt. ask also closes the connections to all other
 // servers.
 func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, asked, prompt time.Duration) {
-	usual, name, readsMarkers := remote.PlansName+a.suffix, a.vigil.ConnName()+a.suffix, a.readsMarkers
+	usual, name, readsMarkers := peers.PlansName+a.suffix, a.vigil.ConnName()+a.suffix, a.readsMarkers
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
 		a.setUsualName(usual)

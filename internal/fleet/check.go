@@ -7,8 +7,8 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
 	"ringmain/internal/topology/rerouting"
@@ -67,7 +67,7 @@ func askOnce(ctx context.Context, p *config.Pool, targetAt func(address string) 
 // plan: the refuge.
 func readNotice(ctx context.Context, t health.Target, refuge int, address string) notice {
 	n := notice{address: address}
-	t.ClientName = remote.PlansName
+	t.ClientName = peers.PlansName
 	client := redisconn.New(t)
 	defer func() { _ = client.Close() }() // an error does not matter, because no request is pending
 	var text, info *redis.StringCmd

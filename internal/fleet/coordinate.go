@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
@@ -168,7 +169,7 @@ func (w *coordinatorWorld) controlOptions(p *state.Plan) []*backend.Options {
 		if slot < len(list) {
 			opt.Name, opt.Address = list[slot].Name, list[slot].Address
 		}
-		opt.ClientName, opt.Permit = remote.NamePrefix+remote.ControlName(p.Term), &w.permit
+		opt.ClientName, opt.Permit = peers.Name(peers.ControlName(p.Term)), &w.permit
 		opt.Request = min(opt.Request, fleetPermit) // a server that hangs must not delay changes to the other servers
 	}
 	return options
@@ -180,7 +181,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 		Pool: f.pool, Servers: c.List(), Hashing: c.Resumed().Layout.Hashing, Owner: state.Layout.Owner, Refuge: f.refuge,
 		Moves:       f.coordinatorMoves(ctx),
 		MaxOut:      f.cfg.MaxDownInFleet,
-		Incarnation: remote.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
+		Incarnation: peers.ControlName(c.Term()), Interval: time.Duration(f.cfg.Health.Interval),
 		Flush: f.cfg.OnNodeReturn == "flush",
 		Fleet: &topology.FleetSettings{
 			Coordinator: c,

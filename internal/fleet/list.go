@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 	proxyservers "ringmain/proxy/servers"
@@ -26,7 +26,7 @@ func (f *Fleet) planFor(p *state.Plan) (made *proxyservers.Plan, err error) {
 	const ownKeys = 2 // the marker and the notice
 	view, uses, held := p.Apply(f.refuge)
 	made = rerouting.LoopPlan(f.first, uses, f.refuge, ownKeys)
-	made.View, made.Held, made.ConnName = view, held, remote.NamePrefix+remote.DataName(f.incarnation, p.Moved)
+	made.View, made.Held, made.ConnName = view, held, peers.DataName(f.incarnation, p.Moved)
 	made.Keeping.Shared, made.Keeping.Rosters = true, p.TrustsRosters()
 	made.Keeping.Layout = p.Layout(f.hashing).Stamp()
 	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases

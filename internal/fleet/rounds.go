@@ -134,7 +134,7 @@ func (f *Fleet) runRound(ctx context.Context, addresses map[string]bool, asked t
 	f.planConns.readsMarkers = f.follower.Plan() == nil
 	f.planConns.suffix = f.objections()
 	if f.seat.isLimited() {
-		f.planConns.suffix += "," + f.tag.of(f.file()).Word()
+		f.planConns.suffix += f.tag.of(f.file()).Word()
 	}
 	f.planConns.ask(ctx, f.refuge, addresses, asked, f.promptTime(asked))
 	f.polls.last = asked

@@ -17,12 +17,11 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
-	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 )
@@ -66,7 +65,7 @@ const (
 // the same.
 func onNode(ctx context.Context, a *direct.Access, address string, f func(redisconn.Client) error) error {
 	moving := *a
-	moving.ClientName = remote.NamePrefix + remote.FollowerName + remote.CopierSuffix
+	moving.ClientName = peers.CopierName(peers.FollowerName)
 	return moving.Do(ctx, address, func(client redisconn.Client) error {
 		if err := closeMoves(ctx, client); err != nil && !direct.IsUnsupported(err) {
 			return err
@@ -78,8 +77,8 @@ func onNode(ctx context.Context, a *direct.Access, address string, f func(redisc
 // closeMoves closes the connections with the name of a copier on a node, except for that of the client.
 func closeMoves(ctx context.Context, client redisconn.Client) error {
 	list, err := client.ClientList(ctx).Result()
-	for c := range serverinfo.Clients(list) {
-		if err == nil && strings.HasSuffix(c.Name, remote.CopierSuffix) {
+	for _, c := range peers.ConnsIn(list) {
+		if err == nil && c.Copies {
 			err = client.ClientKillByFilter(ctx, "ID", c.ID).Err()
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"ringmain/internal/fleet"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
 
@@ -40,8 +40,8 @@ func (p *pool) checkSidecars(ctx context.Context, after *direct.Access, joining 
 			continue
 		}
 		list, _ := p.access.Load().Words(ctx, address, "CLIENT", "LIST") // the coordinator refuses a move if a server does not tell
-		for _, conn := range remote.ConnsIn(list) {
-			if conn.Name == remote.JoinedName {
+		for _, conn := range peers.ConnsIn(list) {
+			if conn.Kind == peers.Joined {
 				return fmt.Errorf("pools.%s.addresses: the sidecar at %s has its login and TLS from a URL, but the server at %s needs others than %s. "+
 					"First give each sidecar a file with store: follow, and this pool's auth, tls and addresses", p.name, conn.Address, joining[i], address)
 			}

@@ -10,11 +10,11 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/cost"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 )
 
 // No record leads a starting process from a file that misses keys to the earlier one. So a running process leaves a cost.Note on the
@@ -51,7 +51,7 @@ func CheckStart(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 		if err != nil || refusal != nil { // New reports err
 			return
 		}
-		a.ClientName = remote.NamePrefix + remote.FollowerName
+		a.ClientName = peers.ReaderName
 		empty, mayHaveNotes := cost.Glance(ctx, a, addresses)
 		has := func(n cost.Note, days int) bool {
 			found, _ := n.Read(ctx, a, mayHaveNotes, w.Now(), days)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ringmain/internal/api"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/follow"
-	"ringmain/internal/remote"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/layout"
 )
@@ -38,6 +38,9 @@ func searchPause(round time.Duration, random float64) time.Duration {
 	return time.Duration(max(float64(minSearchPause)*(0.8+random/5), float64(round)*(0.5+random)))
 }
 
+// dissenter has the name of such a proxy, and the id and address of one of its connections.
+type dissenter struct{ ID, Name, Address string }
+
 // census is what a reply to CLIENT LIST says about the proxies on a server.
 type census struct {
 	// searchers counts the proxies, and a proxy once for each of its groups.
@@ -45,28 +48,28 @@ type census struct {
 	// hasOwn is set if this process has a named connection, showsLabel if one has the present label, and hasPeer if another process has any.
 	hasOwn, showsLabel, hasPeer bool
 	// dissenters has the oldest connection of each, up to maxDissenters.
-	dissenters []remote.Conn
+	dissenters []dissenter
 	// byPatterns has the names of those that only differ in their locks and counters.
 	byPatterns []string
 }
 
 // takeCensus reads a reply to CLIENT LIST for the process with the name own. Dedicated connections and subscriptions keep their labels
 // in a reload, so a proxy agrees if any of its connections does.
-func takeCensus(list, own string, label remote.Label) (c census) {
-	conns := remote.ConnsIn(list)
+func takeCensus(list, own string, label peers.Label) (c census) {
+	conns := peers.ConnsIn(list)
 	processes, groups, listed := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	sameKeys, sameServers, sameRoutes := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, conn := range conns {
-		name, _, isProxy := conn.Process()
-		if !isProxy {
+		name := conn.Process()
+		if name == "" {
 			continue
 		}
 		processes[name], c.hasPeer = true, c.hasPeer || name != own
-		if shown := conn.Label(); shown.Group != "" {
+		if shown := conn.Label; shown.Group != "" {
 			groups[name+shown.Group] = true
 			if shown.Group == label.Group && shown.Digest == label.Digest {
 				sameKeys[name] = true
-				sameServers[name] = sameServers[name] || shown.Servers == label.Servers || shown.Servers == remote.UnknownServers
+				sameServers[name] = sameServers[name] || shown.Servers == label.Servers || shown.Servers == peers.UnknownServers
 				sameRoutes[name] = sameRoutes[name] || shown.Servers != "" && !label.RoutesDiffer(shown)
 			}
 			c.showsLabel = c.showsLabel || name == own && shown == label
@@ -74,13 +77,12 @@ func takeCensus(list, own string, label remote.Label) (c census) {
 	}
 	c.searchers, c.hasOwn = max(len(processes), len(groups)), processes[own]
 	for _, conn := range conns {
-		name, _, _ := conn.Process()
-		shown := conn.Label()
-		differs := !sameKeys[name] || !sameServers[name] && shown.Servers != "" && label.Servers != remote.UnknownServers ||
+		name, shown := conn.Process(), conn.Label
+		differs := !sameKeys[name] || !sameServers[name] && shown.Servers != "" && label.Servers != peers.UnknownServers ||
 			!sameRoutes[name] && label.RoutesDiffer(shown)
 		if shown.Group == label.Group && name != own && differs && !listed[name] && !conn.Subscribes && len(c.dissenters) < maxDissenters {
-			listed[name], conn.Name = true, name
-			c.dissenters = append(c.dissenters, conn)
+			listed[name] = true
+			c.dissenters = append(c.dissenters, dissenter{conn.ID, name, conn.Address})
 		}
 	}
 	return c
@@ -92,17 +94,17 @@ type dissenterSearch struct {
 	round   time.Duration // see searchRound
 	due     time.Duration // of the next search
 	// found is the result of the latest search. Its connections are looked at again at the time recheck, unless that is 0.
-	found   []remote.Conn
+	found   []dissenter
 	recheck time.Duration
 	// lasting has those that were seen twice. A proxy needs a moment to show its labels after a reload.
-	lasting []remote.Conn
+	lasting []dissenter
 	// byPatterns is that of the census which has seen them last.
 	byPatterns []string
 	// isBlind is set if the first search came before all servers were known. It is then repeated once.
 	isBlind bool
 	// hasPeer is set once a search has found another proxy. Then the connections were last given the label shown, in the layout shownIn.
 	hasPeer bool
-	shown   remote.Label
+	shown   peers.Label
 	shownIn *layout.Layout
 }
 
@@ -117,7 +119,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	}
 	l, now := h.pool.Layout(), h.pool.all.world.Clock()
 	label := h.pool.fullLabel(l, slot)
-	if s.stopped || label == (remote.Label{}) {
+	if s.stopped || label == (peers.Label{}) {
 		return
 	}
 	show := func() {
@@ -126,14 +128,14 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	}
 	switch {
 	case s.hasPeer && (s.shown != label || s.shownIn != l): // at once, or the others would take this proxy for a dissenter
-		if show(); s.isBlind && label.Servers != remote.UnknownServers {
+		if show(); s.isBlind && label.Servers != peers.UnknownServers {
 			s.due, s.isBlind = now, false
 		}
 	case now >= s.due:
 		list, err := clientList()
 		c := takeCensus(list, h.pool.connName, label)
 		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database, follow.PlacementOf(h.pool.all.cfg()))
-		s.isBlind = s.due == 0 && label.Servers == remote.UnknownServers
+		s.isBlind = s.due == 0 && label.Servers == peers.UnknownServers
 		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
 		if s.hasPeer = s.hasPeer || c.hasOwn && c.hasPeer; s.hasPeer && err == nil && !c.showsLabel {
 			show()
@@ -163,8 +165,8 @@ func (s *dissenterSearch) searched(c census, size int, err error, now time.Durat
 	case err != nil:
 		s.round = max(s.round, min(2*max(s.round, minSearchPause/2), maxFailedPause))
 	default:
-		s.lasting = slices.DeleteFunc(slices.Clone(c.dissenters), func(conn remote.Conn) bool {
-			return !slices.ContainsFunc(s.found, func(earlier remote.Conn) bool { return earlier.Name == conn.Name })
+		s.lasting = slices.DeleteFunc(slices.Clone(c.dissenters), func(conn dissenter) bool {
+			return !slices.ContainsFunc(s.found, func(earlier dissenter) bool { return earlier.Name == conn.Name })
 		})
 		s.round, s.found, s.recheck = searchRound(c.searchers, size), c.dissenters, 0
 		s.byPatterns = c.byPatterns

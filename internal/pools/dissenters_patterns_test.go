@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"testing"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 )
 
 func TestLabelsAndBadgesShowOtherPatterns(t *testing.T) {
 	const a, b = "aaaaaaaa", "bbbbbbbb"
-	label := func(patterns string) remote.Label { return remote.Label{Group: a, Digest: a, Patterns: patterns} }
+	label := func(patterns string) peers.Label { return peers.Label{Group: a, Digest: a, Patterns: patterns} }
 	for name, c := range map[string]struct {
 		own, other, badge string
 		want              int
@@ -31,15 +31,15 @@ func TestLabelsAndBadgesShowOtherPatterns(t *testing.T) {
 
 func TestSidecarFromURLsIsComparedWithAPoolOfAnyName(t *testing.T) {
 	const a, b = "aaaaaaaa", "bbbbbbbb"
-	own := remote.Label{Group: groupOf("cache", 0), Digest: a, Patterns: a}
+	own := peers.Label{Group: groupOf("cache", 0), Digest: a, Patterns: a}
 	for name, c := range map[string]struct {
-		other remote.Label
+		other peers.Label
 		want  int
 	}{
-		"same keys":      {remote.Label{Group: groupOf("main", 0), Digest: a}, 1},
-		"same patterns":  {remote.Label{Group: groupOf("main", 0), Digest: a, Patterns: a}, 0},
-		"other keys":     {remote.Label{Group: groupOf("main", 0), Digest: b}, 0},
-		"other database": {remote.Label{Group: groupOf("main", 1), Digest: a}, 0},
+		"same keys":      {peers.Label{Group: groupOf("main", 0), Digest: a}, 1},
+		"same patterns":  {peers.Label{Group: groupOf("main", 0), Digest: a, Patterns: a}, 0},
+		"other keys":     {peers.Label{Group: groupOf("main", 0), Digest: b}, 0},
+		"other database": {peers.Label{Group: groupOf("main", 1), Digest: a}, 0},
 	} {
 		var found census
 		list := fmt.Sprintf("id=1 name=ringmain-2%s\nid=2 name=ringmain-2:else:1\n", c.other)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/topology/layout"
 	"ringmain/router"
 )
@@ -67,7 +67,7 @@ func TestSearchesEndOrSlowDownIfAServerDoesNotTell(t *testing.T) {
 }
 
 func TestDissenterCountsOnceItIsSeenTwice(t *testing.T) {
-	seen := census{searchers: 2, hasOwn: true, dissenters: []remote.Conn{{ID: "7", Name: "ringmain-0b"}}}
+	seen := census{searchers: 2, hasOwn: true, dissenters: []dissenter{{ID: "7", Name: "ringmain-0b"}}}
 	var s dissenterSearch
 	check := func(when string, want int) {
 		t.Helper()
@@ -100,8 +100,8 @@ func TestCensusFindsOnlyOtherDigestsOfTheGroup(t *testing.T) {
 	} {
 		list += fmt.Sprintf("id=%d name=%s\n", id, rest)
 	}
-	c := takeCensus(list, "ringmain-0a", remote.Label{Group: "11111111", Digest: "aaaaaaaa"})
-	if !slices.Equal(c.dissenters, []remote.Conn{{ID: "10", Name: "ringmain-10"}}) || c.searchers != 7 || !c.showsLabel || !c.hasPeer {
+	c := takeCensus(list, "ringmain-0a", peers.Label{Group: "11111111", Digest: "aaaaaaaa"})
+	if !slices.Equal(c.dissenters, []dissenter{{ID: "10", Name: "ringmain-10"}}) || c.searchers != 7 || !c.showsLabel || !c.hasPeer {
 		t.Errorf("got %+v", c)
 	}
 }
@@ -116,30 +116,30 @@ func TestCensusFindsOtherServersOnlyIfBothProxiesKnowTheirs(t *testing.T) {
 	} {
 		list += fmt.Sprintf("id=%d name=ringmain-%s\n", id, rest)
 	}
-	for servers, want := range map[string][]remote.Conn{"cccccccc": {{ID: "6", Name: "ringmain-0e"}}, remote.UnknownServers: nil} {
-		if c := takeCensus(list, "ringmain-0a", remote.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: servers}); !slices.Equal(c.dissenters, want) {
+	for servers, want := range map[string][]dissenter{"cccccccc": {{ID: "6", Name: "ringmain-0e"}}, peers.UnknownServers: nil} {
+		if c := takeCensus(list, "ringmain-0a", peers.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: servers}); !slices.Equal(c.dissenters, want) {
 			t.Errorf("with the servers %s: %+v", servers, c)
 		}
 	}
 }
 
 func TestCensusFindsOtherRoutesOnlyAmongTheSamePools(t *testing.T) {
-	labelOf := func(routes ...config.Route) remote.Label {
-		return remote.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: "cccccccc", Routes: routesLabelOf(&config.Config{Routes: routes})}
+	labelOf := func(routes ...config.Route) peers.Label {
+		return peers.Label{Group: "11111111", Digest: "aaaaaaaa", Servers: "cccccccc", Routes: routesLabelOf(&config.Config{Routes: routes})}
 	}
 	rest, locks := config.Route{Pool: "main"}, config.Route{Prefix: "lock:", Pool: "locks"}
 	own, other := labelOf(locks, rest), labelOf(config.Route{Prefix: "locks:", Pool: "locks"}, rest)
 	for name, test := range map[string]struct {
-		shown      []remote.Label
+		shown      []peers.Label
 		dissenters int
 	}{
-		"another prefix":          {[]remote.Label{other}, 1},
-		"and a connection before": {[]remote.Label{{Group: own.Group, Digest: own.Digest}, other}, 1},
-		"corrected by a reload":   {[]remote.Label{other, own}, 0},
-		"another order":           {[]remote.Label{labelOf(rest, locks)}, 0},
-		"a route without effect":  {[]remote.Label{labelOf(locks, rest, config.Route{Prefix: "lock:a", Pool: "locks"})}, 0},
-		"a further pool":          {[]remote.Label{labelOf(locks, rest, config.Route{Prefix: "page:", Pool: "pages"})}, 0},
-		"no routes":               {[]remote.Label{labelOf()}, 0},
+		"another prefix":          {[]peers.Label{other}, 1},
+		"and a connection before": {[]peers.Label{{Group: own.Group, Digest: own.Digest}, other}, 1},
+		"corrected by a reload":   {[]peers.Label{other, own}, 0},
+		"another order":           {[]peers.Label{labelOf(rest, locks)}, 0},
+		"a route without effect":  {[]peers.Label{labelOf(locks, rest, config.Route{Prefix: "lock:a", Pool: "locks"})}, 0},
+		"a further pool":          {[]peers.Label{labelOf(locks, rest, config.Route{Prefix: "page:", Pool: "pages"})}, 0},
+		"no routes":               {[]peers.Label{labelOf()}, 0},
 	} {
 		list := ""
 		for id, label := range test.shown {
@@ -152,7 +152,7 @@ func TestCensusFindsOtherRoutesOnlyAmongTheSamePools(t *testing.T) {
 }
 
 // labelOfA returns the label of the server at a:1 in a pool with these settings.
-func labelOfA(t *testing.T, pool, settings string) remote.Label {
+func labelOfA(t *testing.T, pool, settings string) peers.Label {
 	t.Helper()
 	cfg, err := config.Parse("test", fmt.Appendf(nil, "pools: {%s: {%s}}", pool, settings))
 	if err != nil {

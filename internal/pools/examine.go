@@ -22,8 +22,8 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/foreign"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/rerouting"
 )
@@ -47,7 +47,7 @@ type Examined struct {
 // offline returns a Pools that can only make pools and open its store.
 func offline() *Pools {
 	log := slog.New(slog.DiscardHandler)
-	return &Pools{world: Real{}, log: log, passwords: credentials.NewPasswords(log), incarnation: remote.FollowerName} // so that no rerouter takes this for a proxy
+	return &Pools{world: Real{}, log: log, passwords: credentials.NewPasswords(log), incarnation: peers.FollowerName} // so that no rerouter takes this for a proxy
 }
 
 // Examine finds the servers of all pools like a proxy, and tries them. It changes no data.

@@ -13,10 +13,10 @@ import (
 	"ringmain/internal/backend"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/internal/topology"
 	"ringmain/internal/topology/layout"
 	"ringmain/internal/topology/rerouting"
@@ -124,7 +124,7 @@ func (h *handover) run(ctx context.Context) (err error) {
 	h.board.Begin(what, h.from.all.world.Now())
 	h.from.handovers.Store(h.board)
 	h.to.handovers.Store(h.board)
-	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), h.from.connName+remote.CopierSuffix); err == nil && h.job.Cluster {
+	if h.job, err = handoverJob(h.from, h.to.Layout(), h.to.access.Load(), peers.CopierName(h.from.all.incarnation)); err == nil && h.job.Cluster {
 		err = h.toCluster(ctx)
 	} else if err == nil {
 		h.hold()
@@ -286,7 +286,7 @@ func (h *handover) fence(ctx context.Context) error {
 				}
 			}
 			list, err := client.ClientList(ctx).Result()
-			if slices.ContainsFunc(follow.ProxiesIn(list), func(proxy string) bool { return proxy != all.incarnation && proxy != remote.FollowerName }) {
+			if slices.ContainsFunc(follow.ProxiesIn(list), func(proxy string) bool { return proxy != all.incarnation && proxy != peers.FollowerName }) {
 				return fmt.Errorf("another proxy is connected to node %q, although topology.sole_proxy is true: stop that proxy", s.Name)
 			}
 			return err

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/topology/layout"
 	"ringmain/proxy"
 	"ringmain/router"
@@ -24,8 +24,8 @@ const labelKeys = 4096
 //
 // A digest describes the result of the settings, not their spelling: which made-up keys the server owns. These have no hash tag and cannot
 // try each prefix well, so hash_tag and spread are added, unless the server owns all keys or none.
-func labelsOf(l *layout.Layout, cfg *config.Pool) []remote.Label {
-	labels := make([]remote.Label, len(l.Slots))
+func labelsOf(l *layout.Layout, cfg *config.Pool) []peers.Label {
+	labels := make([]peers.Label, len(l.Slots))
 	if !cfg.UsesListedServers() {
 		return labels
 	}
@@ -47,36 +47,36 @@ func labelsOf(l *layout.Layout, cfg *config.Pool) []remote.Label {
 		if n := len(keys) / 2; n > 0 && n < labelKeys {
 			keys = fmt.Appendf(keys, "%q %q", cfg.HashTag, prefixes)
 		}
-		labels[slot] = remote.Label{Group: group, Digest: shortHash(keys)}
+		labels[slot] = peers.Label{Group: group, Digest: shortHash(keys)}
 	}
 	return labels
 }
 
-// groupOf returns remote.Label.Group.
+// groupOf returns peers.Label.Group.
 func groupOf(pool string, database int) string {
 	return shortHash(fmt.Appendf(nil, "%q %d", pool, database))
 }
 
 func shortHash(b []byte) string {
 	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:remote.LabelDigits/2])
+	return hex.EncodeToString(sum[:peers.LabelDigits/2])
 }
 
 // labelled is a layout with the result of labelsOf.
 type labelled struct {
 	layout *layout.Layout
-	labels []remote.Label
+	labels []peers.Label
 }
 
 // label returns the label of a server slot in a layout of the pool. Any goroutine may call it.
-func (p *pool) label(l *layout.Layout, slot int) remote.Label {
+func (p *pool) label(l *layout.Layout, slot int) peers.Label {
 	latest := p.labelled.Load()
 	if latest == nil || latest.layout != l {
 		latest = &labelled{l, labelsOf(l, p.Config())}
 		p.labelled.Store(latest)
 	}
 	label := latest.labels[slot]
-	if label != (remote.Label{}) {
+	if label != (peers.Label{}) {
 		label.Patterns = p.all.patterns.File().Digest()
 	}
 	return label
@@ -87,12 +87,12 @@ func (p *pool) label(l *layout.Layout, slot int) remote.Label {
 const promptInterval = recheckPause / 2
 
 // fullLabel is label with the parts that a proxy shows once it has met another. Any goroutine may call it.
-func (p *pool) fullLabel(l *layout.Layout, slot int) remote.Label {
+func (p *pool) fullLabel(l *layout.Layout, slot int) peers.Label {
 	label := p.label(l, slot)
 	switch {
-	case label == remote.Label{}:
+	case label == peers.Label{}:
 	case time.Duration(p.Config().Health.Interval) > promptInterval:
-		label.Servers = remote.UnknownServers
+		label.Servers = peers.UnknownServers
 	default:
 		label.Servers, label.Routes = p.serversLabel(l), p.routesLabel()
 	}
@@ -105,7 +105,7 @@ type routed struct {
 	label  string
 }
 
-// routesLabel returns the value of remote.Label.Routes for the configuration in force. Any goroutine may call it.
+// routesLabel returns the value of peers.Label.Routes for the configuration in force. Any goroutine may call it.
 func (p *pool) routesLabel() string {
 	cfg, latest := p.all.cfg(), p.routed.Load()
 	if latest == nil || latest.config != cfg {
@@ -131,7 +131,7 @@ func routesLabelOf(cfg *config.Config) string {
 	return shortHash(fmt.Appendf(nil, "%q", pools)) + shortHash(fmt.Append(nil, routes))
 }
 
-// serversLabel returns the value of remote.Label.Servers for a layout of the pool. Any goroutine may call it.
+// serversLabel returns the value of peers.Label.Servers for a layout of the pool. Any goroutine may call it.
 func (p *pool) serversLabel(l *layout.Layout) string {
 	var processes []string
 	for slot := range l.Primaries {
@@ -140,7 +140,7 @@ func (p *pool) serversLabel(l *layout.Layout) string {
 		}
 		process := p.Options[slot].Facts.Process()
 		if process == "" || p.checks.status(slot).label() != "up" {
-			return remote.UnknownServers
+			return peers.UnknownServers
 		}
 		processes = append(processes, process)
 	}
@@ -166,7 +166,7 @@ func (p *pool) relabel(ctx context.Context) {
 }
 
 // showLabel makes sure that a server has a connection with a label, even if no client has needed one.
-func (p *pool) showLabel(ctx context.Context, l *layout.Layout, slot int, label remote.Label) {
+func (p *pool) showLabel(ctx context.Context, l *layout.Layout, slot int, label peers.Label) {
 	name, database, first := p.connName+label.String(), p.Config().Database, p.all.loops.list[0].Core
 	p.all.loops.post(ctx, func(c *proxy.Core) {
 		if ctx.Err() != nil || p.Layout() != l {

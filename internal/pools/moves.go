@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/topology"
 	"ringmain/internal/topology/layout"
@@ -254,7 +254,7 @@ func (c *Change) surveyJob(ctx context.Context, p *pool) (move.Job, error) {
 	job.Refuges = p.served().Refuges().List()
 	for i := range job.Servers {
 		s := &job.Servers[i]
-		s.Way = wayTo(a, s.Way.Address, remote.NamePrefix+remote.FollowerName)
+		s.Way = wayTo(a, s.Way.Address, peers.ReaderName)
 		_, _ = a.Locate(ctx, s.Way.Address) // the survey reports a server that cannot be found
 		s.Unchecked = s.Joins
 		if s.Gives = s.Name != "" && !s.Joins; s.Gives && p.stateOf(from.Servers[i].Name) != "up" {

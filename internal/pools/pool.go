@@ -17,10 +17,10 @@ import (
 	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/pipeline"
 	"ringmain/internal/pools/preflight"
-	"ringmain/internal/remote"
 	"ringmain/internal/replication/aof"
 	"ringmain/internal/state"
 	"ringmain/internal/topology"
@@ -82,11 +82,11 @@ func (all *Pools) newPool(name string, next *config.Config) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: remote.NamePrefix + all.incarnation}
+	p := &pool{all: all, name: name, log: all.log.With("pool", name), connName: peers.Name(all.incarnation)}
 	a = a.WithLogins(all.passwords.Draft)
 	a.ClientName, a.Aliases = p.connName, &direct.Aliases{}
 	if cfg.IsManaged() {
-		a.ClientName = remote.NamePrefix + remote.FollowerName // so that a rerouter does not mistake these connections for those of another proxy
+		a.ClientName = peers.ReaderName // so that a rerouter does not mistake these connections for those of another proxy
 	}
 	if next.SeeksPlan() {
 		p.sidecar = all.sidecar

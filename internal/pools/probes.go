@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/hostname"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/layout"
@@ -73,7 +73,7 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 		t.ClientName = h.pool.connName
 	}
 	if cfg.FromPlan {
-		t.ClientName = remote.JoinedName
+		t.ClientName = peers.JoinedName
 	}
 	if cfg.Embedded == 0 && !cfg.IsManaged() {
 		t.NameSuffix = h.pool.all.guard.Badge

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/fleet"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
@@ -30,7 +30,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	if all.first == nil { // a later version of a pool has other names for its connections, so that those of earlier versions are closed
 		all.versions++
 		for _, opt := range p.Options {
-			opt.ClientName += "." + strconv.Itoa(all.versions)
+			opt.ClientName = peers.WithVersion(opt.ClientName, all.versions)
 		}
 	}
 	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: all.world, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}

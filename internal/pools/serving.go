@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"ringmain/health"
 	"ringmain/internal/config"
 	"ringmain/internal/fleet"
 	"ringmain/internal/fleet/presence"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
-	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/rerouting"
@@ -161,16 +159,16 @@ func (w watched) Evict(ctx context.Context, incarnation string) error {
 	}
 	errs := make([]error, len(addresses))
 	direct.Each(w.all.world, addresses, func(i int) {
-		errs[i] = killNamed(ctx, p.access.Load(), addresses[i], remote.NamePrefix+incarnation+"@")
+		errs[i] = killPlanned(ctx, p.access.Load(), addresses[i], incarnation)
 	})
 	return errors.Join(errs...)
 }
 
-// killNamed closes a server's connections whose names begin with prefix, except for subscriptions.
-func killNamed(ctx context.Context, a *direct.Access, address, prefix string) error {
+// killPlanned closes a server's connections for the commands of a process in a fleet, except for subscriptions.
+func killPlanned(ctx context.Context, a *direct.Access, address, incarnation string) error {
 	clients, err := a.Words(ctx, address, "CLIENT", "LIST")
-	for c := range serverinfo.Clients(clients) {
-		if err == nil && strings.HasPrefix(c.Name, prefix) && !c.Subscribes {
+	for _, c := range peers.ConnsIn(clients) {
+		if err == nil && c.Kind == peers.Planned && c.Owner == incarnation && !c.Subscribes {
 			_, err = a.Words(ctx, address, "CLIENT", "KILL", "ID", c.ID)
 		}
 	}

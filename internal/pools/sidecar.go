@@ -13,8 +13,8 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/coordination"
@@ -71,7 +71,7 @@ func NewSidecar(ctx context.Context, w World, cfg *config.Config, log *slog.Logg
 	if err != nil {
 		return nil, err
 	}
-	access.ClientName = remote.NamePrefix + remote.NoticesName
+	access.ClientName = peers.NoticesName
 	s := &Sidecar{world: w, log: log, urls: cfg.URLs, access: access, wake: make(chan struct{}, 1)}
 	s.cleared, s.closed, s.hinted = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	s.missed = map[string]int{}

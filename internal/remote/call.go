@@ -128,3 +128,6 @@ type Call struct {
 	Reply            []byte
 	Err              error
 }
+
+// KillBatch is how many connections a controller closes in one round trip.
+const KillBatch = 64

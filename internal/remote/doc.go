@@ -1,3 +1,2 @@
-// Package remote has the commands that Ringmain itself sends to the servers of a managed pool, and the names by which it tells its
-// own connections apart there.
+// Package remote has the commands that Ringmain itself sends to the servers of a managed pool.
 package remote

@@ -29,16 +29,6 @@ func Clients(list string) iter.Seq[Client] {
 	}
 }
 
-// HasClient reports whether the name of a connection in the reply to CLIENT LIST begins with prefix.
-func HasClient(list, prefix string) bool {
-	for c := range Clients(list) {
-		if strings.HasPrefix(c.Name, prefix) {
-			return true
-		}
-	}
-	return false
-}
-
 func readClient(line string) (c Client) {
 	for field := range strings.FieldsSeq(line) {
 		switch name, value, _ := strings.Cut(field, "="); name {

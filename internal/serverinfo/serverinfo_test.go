@@ -45,15 +45,6 @@ func TestClientsAreNotConfusedWithTheirLibraries(t *testing.T) {
 	}
 }
 
-func TestAClientIsFoundByTheBeginningOfItsName(t *testing.T) {
-	const list = "id=3 name=proxy:1 lib-name=other\n"
-	for prefix, want := range map[string]bool{"proxy:": true, "proxy:1": true, "roxy": false, "other": false} {
-		if got := HasClient(list, prefix); got != want {
-			t.Errorf("%q: got %v", prefix, got)
-		}
-	}
-}
-
 func TestEachReplicaHasAnOffset(t *testing.T) {
 	const info = Info("role:master\r\nslave0:ip=::1,state=online,offset=70,lag=0\r\nslave1:state=wait_bgsave,offset=x\r\n" +
 		"master_repl_offset:90\r\n")

@@ -3,7 +3,7 @@ package topology
 import (
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -96,7 +96,7 @@ type changes interface {
 type company interface {
 	// closes reports whether a connection of another process, or of an earlier version of the pool, is to be closed now. One with
 	// subscriptions writes nothing, and its clients would miss messages.
-	closes(remote.Conn) bool
+	closes(peers.Conn) bool
 	// othersAreBack reports whether all processes that run have connected again since then.
 	othersAreBack() bool
 	// inspect ends rerouting if a server of a cache has company that does not follow the Controller. It returns false then, and

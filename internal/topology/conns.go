@@ -3,24 +3,24 @@ package topology
 import (
 	"slices"
 	"strconv"
-	"strings"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 )
 
 // foreignConns returns the connections from Ringmain processes to a server, except for those of this Controller and of the event
 // loops that it controls. If database is not allDatabases, the result has only the connections that use it, see isIn. The result
 // never has connections that are only used to read notices.
-func (c *Controller) foreignConns(server, database int) ([]remote.Conn, error) {
+func (c *Controller) foreignConns(server, database int) ([]peers.Conn, error) {
 	list, err := c.callString(server, homeDatabase, "CLIENT", "LIST")
 	return c.foreignIn(list, database), err
 }
 
 // foreignIn is foreignConns for a reply to CLIENT LIST.
-func (c *Controller) foreignIn(list string, database int) (conns []remote.Conn) {
-	own := remote.NamePrefix + c.set.Incarnation
-	for _, conn := range remote.ConnsIn(list) {
-		foreign := strings.HasPrefix(conn.Name, remote.NamePrefix) && conn.Name != own+conn.Label().String() && !conn.Follows()
+func (c *Controller) foreignIn(list string, database int) (conns []peers.Conn) {
+	own := peers.Name(c.set.Incarnation)
+	for _, conn := range peers.ConnsIn(list) {
+		foreign := conn.IsOurs() && conn.Name != own+conn.Label.String() && !conn.Follows()
 		if foreign && (database == allDatabases || c.isIn(conn, database)) {
 			conns = append(conns, conn)
 		}
@@ -31,7 +31,7 @@ func (c *Controller) foreignIn(list string, database int) (conns []remote.Conn) 
 const allDatabases = -1
 
 // isIn reports whether a connection uses a database. The main refuge stands for all refuges.
-func (c *Controller) isIn(conn remote.Conn, database int) bool {
+func (c *Controller) isIn(conn peers.Conn, database int) bool {
 	used, err := strconv.Atoi(conn.Database)
 	return err == nil && (used == database || database == c.set.Refuge && c.refuges().Has(used))
 }
@@ -88,7 +88,7 @@ func (c *Controller) killConns(server, database int) error {
 func (c *Controller) closeCopiers(i int) error {
 	conns, err := c.foreignConns(i, allDatabases)
 	for _, conn := range conns {
-		if strings.HasSuffix(conn.Name, remote.CopierSuffix) && err == nil {
+		if conn.Copies && err == nil {
 			_, err = c.callInteger(i, homeDatabase, "CLIENT", "KILL", "ID", conn.ID)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/wording"
 )
@@ -101,7 +101,7 @@ func (a *attempt) job() (move.Job, error) {
 			j.Way.Address = c.servers[i].Address
 			j.Traits, j.Replicas = c.copyTraits(i)
 		}
-		j.Way.Name = remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix
+		j.Way.Name = peers.CopierName(c.set.Incarnation)
 		if c.servers[i].state != up {
 			j.Gives = false
 			j.Takes = false

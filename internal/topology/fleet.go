@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
@@ -269,9 +270,9 @@ func (*fleet) inspect(int) bool { return true }
 
 // closes spares the health checks of outsiders, by which they are found. A pool that was not managed until now also spares their
 // commands, because they are about to follow.
-func (a *fleet) closes(conn remote.Conn) bool {
+func (a *fleet) closes(conn peers.Conn) bool {
 	isFounding := a.c.startup.founds && !a.c.started
-	return !conn.Subscribes && !conn.ShowsBadge() && !(isFounding && conn.IsUnplanned())
+	return !conn.Subscribes && conn.Kind != peers.Badged && !(isFounding && conn.IsUnplanned())
 }
 
 func (a *fleet) othersAreBack() bool {

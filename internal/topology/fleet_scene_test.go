@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 	"ringmain/internal/topology/coordination"
@@ -43,7 +43,7 @@ func newFleetScene(t *testing.T, n int) *fleetScene {
 	ended := s.pace.Go(coordinator.Run)
 	t.Cleanup(func() { <-ended })
 	s.controller = New(Settings{
-		Pool: "main", Servers: list, Refuge: testRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: remote.ControlName(1),
+		Pool: "main", Servers: list, Refuge: testRefuge, MaxOut: func(n int) int { return (n - 1) / 2 }, Incarnation: peers.ControlName(1),
 		Interval: time.Second, Log: slog.New(slog.DiscardHandler), StatusChanged: func(int, state.Status) {},
 		Fleet: &FleetSettings{Coordinator: coordinator, Busy: func() bool { return s.busy }},
 		Pace:  s.pace,

@@ -2,10 +2,10 @@ package topology
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"time"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
@@ -123,7 +123,7 @@ func (u *startup) hasJustStarted(i int) bool {
 // findEarlierPool returns an obstacle if a sidecar on a server without a record follows a plan. The server has then lost its data, and
 // so has the store. A new pool would lead the sidecars away from their other servers.
 func (u *startup) findEarlierPool(i int, clientList string) *state.Condition {
-	if !slices.ContainsFunc(remote.ConnsIn(clientList), func(conn remote.Conn) bool { return conn.Name == remote.JoinedName }) {
+	if !peers.Has(clientList, func(id peers.Identity) bool { return id.Kind == peers.Joined }) {
 		return nil
 	}
 	return &state.Condition{Code: state.PlanLost, Node: u.c.servers[i].Name}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/replication/replio"
 	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
@@ -74,7 +74,7 @@ func (c *Controller) newNodeSet(world Nodes) nodeSet {
 		},
 	}
 	if c.set.Fleet == nil { // a coordinator closes them before its first call
-		servers.Earlier = func(list string) []remote.Conn { return c.foreignIn(list, allDatabases) }
+		servers.Earlier = func(list string) []peers.Conn { return c.foreignIn(list, allDatabases) }
 	} else {
 		servers.Pipeline = c.set.Fleet.Coordinator.PipelineAt
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"ringmain/internal/dbkey"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
@@ -311,8 +312,8 @@ func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, 
 // availability, but never leads to an old value, see Planned.Recorded.
 func (c *Controller) servesEarlierRelease(k int) bool {
 	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
-	return slices.ContainsFunc(remote.ConnsIn(list), func(conn remote.Conn) bool {
-		return conn.Name == remote.NamePrefix+remote.FollowerName && conn.Database == strconv.Itoa(c.set.Refuge)
+	return slices.ContainsFunc(peers.ConnsIn(list), func(conn peers.Conn) bool {
+		return conn.Kind == peers.Reader && conn.Database == strconv.Itoa(c.set.Refuge)
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
@@ -68,7 +68,7 @@ func (e *errand) homeJob(outside []source) (move.Job, []source) {
 		gives := inUse && e.order.Files == nil
 		job.Servers = append(job.Servers, move.Server{
 			Name: s.Name, RunID: s.runID, Gives: gives, Takes: inUse && layout.HasKeys(i), Out: !inUse,
-			Way: move.Way{Address: s.Address, Name: remote.NamePrefix + c.set.Incarnation + remote.CopierSuffix},
+			Way: move.Way{Address: s.Address, Name: peers.CopierName(c.set.Incarnation)},
 		})
 		job.Servers[i].Traits, job.Servers[i].Replicas = c.copyTraits(i)
 		if gives {

@@ -2,9 +2,8 @@ package topology
 
 import (
 	"slices"
-	"strings"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -57,7 +56,7 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 
 // isKept reports whether a server has a marker that a coordinator has written to its present process. g may be nil.
 func isKept(g *findings) bool {
-	return g != nil && g.hasValidMarker() && isCoordinator(g.marker.Incarnation)
+	return g != nil && g.hasValidMarker() && peers.IsCoordinator(g.marker.Incarnation)
 }
 
 // examineUnlisted returns the findings of the servers that only the configuration lists, if they have a record of their own.
@@ -123,12 +122,12 @@ func (a *fleet) supersedes(m *state.Marker) bool {
 	if m.Placement == c.placement() && c.layout().Reaches(*m.Layout) {
 		return false
 	}
-	if m.Phase == state.Switching && isCoordinator(m.Incarnation) { // a fleet only switches with its plan
+	if m.Phase == state.Switching && peers.IsCoordinator(m.Incarnation) { // a fleet only switches with its plan
 		return false
 	}
 	recorded := a.resumed.Epoch
 	keepsNodes := m.Placement == c.placement() && slices.EqualFunc(m.Layout.WithKeys(), c.layout().WithKeys(), state.Listed.Overlaps)
-	if keepsNodes && m.Epoch < recorded && isCoordinator(m.Incarnation) { // other replicas reach the plan before the other nodes' markers
+	if keepsNodes && m.Epoch < recorded && peers.IsCoordinator(m.Incarnation) { // other replicas reach the plan before the other nodes' markers
 		return false
 	}
 	// A process that is in use by the plan has got the markers of all its other layouts.
@@ -136,16 +135,12 @@ func (a *fleet) supersedes(m *state.Marker) bool {
 	return inUse || recorded > 0 && m.Epoch > recorded
 }
 
-func isCoordinator(incarnation string) bool {
-	return strings.HasPrefix(incarnation, remote.ControlPrefix)
-}
-
 // predecessorOf rejects the markers from before the plan's epoch: a coordinator in between may have changed the record without them.
 func (a *fleet) predecessorOf(r *state.Replication) func(*state.Marker) bool {
 	if r == nil || a.restarted || !slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.Replication == r }) {
 		return nil
 	}
-	return func(m *state.Marker) bool { return isCoordinator(m.Incarnation) && m.Epoch >= a.resumed.Epoch }
+	return func(m *state.Marker) bool { return peers.IsCoordinator(m.Incarnation) && m.Epoch >= a.resumed.Epoch }
 }
 
 // resumeProof takes the state of the latest move from the markers. A server that cannot tell goes out, and is judged when it returns.

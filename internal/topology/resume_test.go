@@ -3,7 +3,7 @@ package topology
 import (
 	"testing"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -14,9 +14,9 @@ func TestOnlyACoordinatorsMarkerSinceThePlanIsThePredecessors(t *testing.T) {
 		marker state.Marker
 		want   bool
 	}{
-		"in the plan's epoch": {state.Marker{Incarnation: remote.ControlName(3), Epoch: 7}, true},
-		"in a later epoch":    {state.Marker{Incarnation: remote.ControlName(3), Epoch: 8}, true},
-		"in an earlier epoch": {state.Marker{Incarnation: remote.ControlName(2), Epoch: 6}, false},
+		"in the plan's epoch": {state.Marker{Incarnation: peers.ControlName(3), Epoch: 7}, true},
+		"in a later epoch":    {state.Marker{Incarnation: peers.ControlName(3), Epoch: 8}, true},
+		"in an earlier epoch": {state.Marker{Incarnation: peers.ControlName(2), Epoch: 6}, false},
 		"of a sole proxy":     {state.Marker{Incarnation: "1a2b3c4d", Epoch: 8}, false},
 	} {
 		if got := a.predecessorOf(record)(&c.marker); got != c.want {

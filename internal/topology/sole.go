@@ -3,10 +3,9 @@ package topology
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -85,7 +84,7 @@ func (a *sole) flushRefuges(due []int) {
 	}
 }
 
-func (a *sole) closes(conn remote.Conn) bool {
+func (a *sole) closes(conn peers.Conn) bool {
 	if !a.isOtherProcess(conn) {
 		return !conn.Subscribes
 	}
@@ -127,6 +126,6 @@ func (a *sole) checkAlone() error {
 
 // isOtherProcess reports whether a connection of Ringmain is from another process. During a reload, another pool of this process can
 // still be connected to a server that has just joined.
-func (a *sole) isOtherProcess(conn remote.Conn) bool {
-	return !strings.HasPrefix(conn.Name, remote.NamePrefix+state.ProcessOf(a.c.set.Incarnation))
+func (a *sole) isOtherProcess(conn peers.Conn) bool {
+	return conn.Owner != state.ProcessOf(a.c.set.Incarnation)
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/router"
 )
@@ -147,7 +147,7 @@ func (e *errand) examineOutside() (sources []source, err error) {
 // outsideServer returns the entry of a job for a server outside of the pool. Another pool may be using it, so the connection has the
 // name of one that only reads.
 func outsideServer(name string, way move.Way) move.Server {
-	way.Name = remote.NamePrefix + remote.NoticesName
+	way.Name = peers.NoticesName
 	return move.Server{Name: name, Gives: true, Way: way}
 }
 

@@ -29,7 +29,7 @@ type Settings struct {
 	// last are not rerouted.
 	MaxOut func(n int) int
 	// Incarnation identifies the Controller. It is different in each process. The Controller's
-	// connections to servers are named NamePrefix + Incarnation.
+	// connections to servers are named peers.Name(Incarnation).
 	Incarnation string
 	// Interval is the time between two inspections of each server, and the pause before a retry.
 	Interval time.Duration

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -169,7 +169,7 @@ func (r *carelessRun) executes(host *server, client int64, raw [][]byte) {
 		return
 	}
 	r.enter(d, args)
-	r.spring(stepOf(d, args, strings.HasSuffix(connection, remote.CopierSuffix)))
+	r.spring(stepOf(d, args, strings.HasSuffix(connection, peers.CopierSuffix)))
 }
 
 // changesData reports whether a command writes or deletes.

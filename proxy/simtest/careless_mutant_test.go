@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
@@ -58,7 +58,7 @@ func (c *mutantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, n
 
 func (c *mutantConn) Write(b []byte) {
 	c.ioConn.Write(b)
-	c.copies = c.copies || bytes.Contains(b, []byte(remote.CopierSuffix))
+	c.copies = c.copies || bytes.Contains(b, []byte(peers.CopierSuffix))
 	for len(b) > 0 && !c.copies {
 		n, _ := element(b)
 		c.pending = append(c.pending, stringsIn(history.Parse(b[:n])))

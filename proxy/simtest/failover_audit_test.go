@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/resp"
 )
@@ -277,9 +277,9 @@ func (r *failoverRun) appends(s *groupServer, w *appended) {
 // checkController checks that a server takes no command from a controller after one from its successor.
 func (r *failoverRun) checkController(s *groupServer, id int64, args [][]byte) {
 	_, name := s.Sender(id)
-	digits, isCoordinator := strings.CutPrefix(strings.TrimSuffix(name, remote.CopierSuffix), remote.NamePrefix+"control-")
+	digits, isCoordinator := strings.CutPrefix(strings.TrimSuffix(name, peers.CopierSuffix), peers.NamePrefix+"control-")
 	if !isCoordinator && !r.shared {
-		digits = name[len(remote.NamePrefix):][:8] // see program.boot
+		digits = name[len(peers.NamePrefix):][:8] // see program.boot
 	}
 	number, err := strconv.Atoi(digits)
 	if err != nil { // a reload tries whether the server allows the command

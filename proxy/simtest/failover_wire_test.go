@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/testkit/history"
 	"ringmain/resp"
 )
@@ -80,7 +80,7 @@ func (c *wire) Write(b []byte) {
 	switch {
 	case c.kind == forClients && bytes.Contains(b, []byte("SSUBSCRIBE")):
 		c.kind = forEchoes
-	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(remote.PlansName)):
+	case c.kind == forControl && bytes.Contains(b[:min(len(b), 200)], []byte(peers.PlansName)):
 		c.kind = forNotices
 	}
 	if r.mutant.isSet() {

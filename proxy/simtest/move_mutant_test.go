@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/tier"
@@ -61,7 +61,7 @@ func (c *moverConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, ni
 
 func (c *moverConn) Write(b []byte) {
 	m := &c.r.mutant
-	if !c.copies && !bytes.Contains(b, []byte(remote.CopierSuffix)) {
+	if !c.copies && !bytes.Contains(b, []byte(peers.CopierSuffix)) {
 		c.ioConn.Write(b)
 		return
 	}
@@ -71,7 +71,7 @@ func (c *moverConn) Write(b []byte) {
 		for _, word := range history.Parse(b[:n]).([]any) {
 			args = append(args, word.(string))
 		}
-		b, c.copies = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], remote.CopierSuffix)
+		b, c.copies = b[n:], c.copies || strings.HasSuffix(args[len(args)-1], peers.CopierSuffix)
 		if endsBatch := args[0] == "PING" && len(args) == 2; endsBatch && c.skipped {
 			c.skipped = false
 			c.loop.After(0, func() { c.Handler.Data(fmt.Appendf(nil, "+PONG\r\n$%d\r\n%s\r\n", len(args[1]), args[1])) })

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"ringmain/internal/move"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 )
@@ -13,7 +13,7 @@ import (
 // These mutants of a move need an order of events that few random runs have.
 var (
 	sparesLateWrites = hideConns("no fence on the source", "@")
-	sparesLateCopies = hideConns("no fence on the destination", remote.CopierSuffix+" ")
+	sparesLateCopies = hideConns("no fence on the destination", peers.CopierSuffix+" ")
 )
 
 // In these scripts, the key moves from a to d. It must never be missing, unless a client has deleted it.

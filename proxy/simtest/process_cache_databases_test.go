@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
@@ -185,8 +185,8 @@ func changeDuringOutage(s *cacheScene) {
 
 // connectEarlierProxy imitates a follower of 0.6.0, until upgrade is called.
 func (s *cacheScene) connectEarlierProxy() (upgrade func()) {
-	c := s.directly(nodeB, 0, "CLIENT", "SETNAME", remote.CountingPlansName)
-	return func() { c.transmit(nil, "CLIENT", "SETNAME", remote.PlansName) }
+	c := s.directly(nodeB, 0, "CLIENT", "SETNAME", peers.CountingPlansName)
+	return func() { c.transmit(nil, "CLIENT", "SETNAME", peers.PlansName) }
 }
 
 func earlierProxyDelaysDatabases(s *cacheScene) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/rerouting"
 )
@@ -154,7 +154,7 @@ func (s *cacheScene) atEachPlan(judge func(*state.Plan) (fault string)) {
 
 // connectProxyOf070 opens a connection with the name that 0.7.0 uses to read the plan.
 func (s *cacheScene) connectProxyOf070() {
-	s.directly(nodeB, 0, "CLIENT", "SETNAME", remote.DatabasesPlansName)
+	s.directly(nodeB, 0, "CLIENT", "SETNAME", peers.DatabasesPlansName)
 }
 
 func (s *cacheScene) lowerFormat() {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/proxy/servers"
@@ -72,7 +72,7 @@ var (
 		})
 	}}
 
-	sparesPredecessor = hideConns("the previous process is not fenced", remote.NamePrefix)
+	sparesPredecessor = hideConns("the previous process is not fenced", peers.NamePrefix)
 )
 
 // hideConns returns a mutant that does not recognise a connection as Ringmain's if its line in CLIENT LIST has a certain part.
@@ -80,7 +80,7 @@ func hideConns(name, part string) cacheMutant {
 	return wireMutant(name, editReplies(func(q query) bool { return q.is("CLIENT", "LIST") }, func(_ query, list string) (changed string) {
 		for line := range strings.Lines(list) {
 			if strings.Contains(line, part) {
-				line = strings.Replace(line, "name="+remote.NamePrefix, "name=", 1)
+				line = strings.Replace(line, "name="+peers.NamePrefix, "name=", 1)
 			}
 			changed += line
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/topology/rerouting"
@@ -171,8 +171,8 @@ func (s *cacheScene) downgrade(p *process) {
 	p.file.Pools["main"].OnNodeReturn = "flush"
 	s.addRule(func(q query) []byte {
 		if notice := s.noticeOn(q.to); q.isFrom(p) && q.readsNotice() && notice != "" {
-			if q.name() == remote.PlansName {
-				q.raw("CLIENT", "SETNAME", remote.NamePrefix+remote.FollowerName)
+			if q.name() == peers.PlansName {
+				q.raw("CLIENT", "SETNAME", peers.ReaderName)
 			}
 			return bulkReply(withoutRecords(notice))
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/topology/rerouting"
@@ -127,7 +127,7 @@ func TestReturningServerOfASoleProxyHasNoOldValues(t *testing.T) {
 		}},
 		{name: "another proxy ends rerouting", catches: []cacheMutant{endsReroutingHastily}, play: func(s *cacheScene) {
 			s.writeInOutage()
-			s.connect(s.servers[nodeB].Address()).send("CLIENT", "SETNAME", remote.NamePrefix+"another")
+			s.connect(s.servers[nodeB].Address()).send("CLIENT", "SETNAME", peers.NamePrefix+"another")
 			s.awaitStatus(nodeA, "not rerouted", func(status state.Status) bool { return !status.Rerouted })
 			s.settle()
 			s.main.control.Pause()

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
 	"ringmain/internal/testkit/history"
@@ -54,7 +54,7 @@ func (q query) readsNotice() bool {
 }
 func (q query) addsToRecord() bool { return q.is("EVAL", record.Add) }
 func (q query) sweeps() bool {
-	return q.is("SCAN") && q.isFromRerouter() && !strings.HasSuffix(q.name(), remote.CopierSuffix)
+	return q.is("SCAN") && q.isFromRerouter() && !strings.HasSuffix(q.name(), peers.CopierSuffix)
 }
 
 // flushesOwnRefuge recognises the last command that a returning server gets before the event loops hold its commands.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 )
 
 // controllerTrip is how much longer than others the commands of a controller take.
@@ -34,7 +34,7 @@ func (c *distantConn) Opened(conn ioloop.Conn, err error) {
 func (c *distantConn) WritePieces(pieces [][]byte) { c.Write(bytes.Join(pieces, nil)) }
 
 func (c *distantConn) Write(b []byte) {
-	c.other = c.other || bytes.Contains(b, []byte(remote.CopierSuffix)) || bytes.Contains(b, []byte(remote.FollowerName+"\r\n"))
+	c.other = c.other || bytes.Contains(b, []byte(peers.CopierSuffix)) || bytes.Contains(b, []byte(peers.FollowerName+"\r\n"))
 	trip := controllerTrip
 	if c.other {
 		trip = c.otherTrip

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/topology/rerouting"
@@ -211,7 +211,7 @@ func (i *foreignProxy) Opened(conn ioloop.Conn, err error) {
 	if i.conn = conn; err != nil {
 		return
 	}
-	conn.Write(resp.AppendCommand(nil, "CLIENT", "SETNAME", remote.NamePrefix+"another"))
+	conn.Write(resp.AppendCommand(nil, "CLIENT", "SETNAME", peers.NamePrefix+"another"))
 	i.f.chaos.After(i.lasts, conn.Abort)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -167,7 +167,7 @@ var idleFleetScene = progressScene{progressCase{members: 1, followers: 1, nodes:
 	r.observe = func(host *server, id int64, args [][]byte) {
 		command := fmt.Sprintf("%s", args[:min(2, len(args))])
 		_, sender := host.Sender(id)
-		readsPlan := command == "[GET "+state.NoticeKey+"]" && strings.HasPrefix(sender, remote.PlansName)
+		readsPlan := command == "[GET "+state.NoticeKey+"]" && strings.HasPrefix(sender, peers.PlansName)
 		if readsPlan || command == "[EVAL "+state.PutNotice+"]" || string(args[0]) == "SET" || string(args[0]) == "INCR" {
 			r.fail(errNoise, "%s gets %.60s", host.Address(), command)
 		}

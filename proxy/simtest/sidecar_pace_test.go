@@ -13,7 +13,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/fleet"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 	"ringmain/resp"
@@ -227,7 +227,7 @@ func (r *pacedRun) rests() {
 	expectCalm := func(when string) {
 		requests := map[string]int{}
 		witness.OnExecute = func(id int64, args [][]byte) {
-			if host, name := witness.Sender(id); strings.HasPrefix(name, remote.PlansName) && len(args) > 1 && string(args[1]) == state.NoticeKey {
+			if host, name := witness.Sender(id); strings.HasPrefix(name, peers.PlansName) && len(args) > 1 && string(args[1]) == state.NoticeKey {
 				requests[host]++
 			}
 		}
@@ -383,7 +383,7 @@ func paceMutants() []sourceMutant {
 	return []sourceMutant{
 		{"a fleet hurries no probe", failures, "isAwaited := «hurries» &&", "false", pacedHang.run, errLongWait},
 		{"a hurried verdict counts although no command waits", failures, "return «hurries» && f.vigil", "false", unusedStall.run, errNeedlessFall},
-		{"the coordinator misses that commands wait", "topology/coordination/vigil.go", "«text == waitsWord»", "false", pacedHang.run, errLongWait},
+		{"the coordinator misses that commands wait", "topology/coordination/vigil.go", "«words.Waits»", "false", pacedHang.run, errLongWait},
 		{"a sole proxy hurries no probe", waits, "return «hurries» &&", "false", soleHang.run, errLongWait},
 		{"a short stall hurries the probes", failures, ">= «least-askInterval/8»", "askInterval / 2", impatientStutter.run, errNeedlessFall},
 		{"short stalls add up to a long one", waits, "«w.late.Load() >= w.since.Load()»", "true", soleStutter.run, errNeedlessFall},

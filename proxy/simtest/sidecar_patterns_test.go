@@ -11,7 +11,7 @@ import (
 	"ringmain/health"
 	"ringmain/internal/fleet"
 	"ringmain/internal/pace"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -132,7 +132,7 @@ func TestSidecarsLookLocksUpAgainBesideAnEarlierRelease(t *testing.T) {
 		r.startFleet(2)
 		r.awaitStage(state.StageSettled)
 		key := "lock:held" + sidecarTags()[0]
-		_, leave := r.sendTo(r.cache[0].Address(), "CLIENT SETNAME "+remote.CountingPlansName)
+		_, leave := r.sendTo(r.cache[0].Address(), "CLIENT SETNAME "+peers.CountingPlansName)
 		_, end := r.sendTo(r.cache[0].Address(), "SET "+key+" first PX 15000")
 		r.awaitStage(state.StageBinding)
 		_, _ = leave(), end()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/sidecarcheck"
@@ -64,7 +64,7 @@ func namesApplicationKey(args [][]byte) bool {
 
 // isOwnConnection reports whether a text has the name of a connection on which Ringmain deletes or copies keys by itself.
 func isOwnConnection(text string) bool {
-	return strings.Contains(text, remote.ControlPrefix) || strings.Contains(text, remote.CopierSuffix)
+	return strings.Contains(text, peers.ControlPrefix) || strings.Contains(text, peers.CopierSuffix)
 }
 
 // watchServer follows the notices and the clients' commands that a server of the cache executes.

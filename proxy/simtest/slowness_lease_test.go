@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
@@ -165,7 +165,7 @@ func stalledCoordinatorScene(stopsClock bool) progressScene {
 			_, name := host.Sender(id)
 			isHandshake := slices.Contains([]string{"HELLO", "CLIENT", "PING", "SELECT"}, string(args[0])) ||
 				string(args[0]) == "INFO" && len(args) == 2
-			if name == remote.NamePrefix+remote.ControlName(term) && !isHandshake {
+			if name == peers.NamePrefix+peers.ControlName(term) && !isHandshake {
 				r.fail(errEndedLease, "%s executes %.60q of the former coordinator", host.Address(), args)
 			}
 			r.executes(host, id, args)

@@ -7,22 +7,20 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
 )
 
-// keepsWord and the ID of a leaving pattern are a word in the connection names of each proxy that still has this pattern.
-const keepsWord = "keeps."
-
 // Objections returns the words that a proxy with this file appends to the name of the connections on which it asks for the plan.
-func (f File) Objections(planned []state.Pattern) (words string) {
+func (f File) Objections(planned []state.Pattern) string {
+	var words peers.Words
 	for _, p := range planned {
 		if p.Leaving && f.has(p) {
-			words += "," + keepsWord + p.ID
+			words.Keeps = append(words.Keeps, p.ID)
 		}
 	}
-	return words
+	return words.String()
 }
 
 // census is what the replies to CLIENT LIST say about the proxies of a pool.
@@ -47,28 +45,22 @@ func takeCensus(clientLists []string) census {
 			c.suspects[o.Name] = hostOf(o.Address)
 		}
 		proxies := 0
-		for _, conn := range remote.ConnsIn(list) {
+		for _, conn := range peers.ConnsIn(list) {
 			switch host := hostOf(conn.Address); {
-			case strings.HasPrefix(conn.Name, remote.DatabasesPlansName):
+			case conn.Format >= state.DatabasesFormat:
 				proxies++
-				c.addObjections(conn.Name, host)
-			case strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName:
+				for _, id := range conn.Words.Keeps {
+					c.objectors[id] = append(c.objectors[id], host)
+				}
+			case conn.Kind == peers.Plans:
 				c.ignorers = append(c.ignorers, host)
-			case conn.Name == remote.NamePrefix+remote.NoticesName, conn.Name == remote.NamePrefix+remote.FollowerName && conn.Command == "get":
+			case conn.Kind == peers.Notices, conn.Kind == peers.Reader && conn.Command == "get":
 				c.suspects[conn.ID+" "+conn.Address] = host
 			}
 		}
 		c.proxies, c.size = max(c.proxies, proxies), max(c.size, len(list))
 	}
 	return c
-}
-
-func (c *census) addObjections(name, host string) {
-	for word := range strings.SplitSeq(name, ",") {
-		if id, ok := strings.CutPrefix(word, keepsWord); ok {
-			c.objectors[id] = append(c.objectors[id], host)
-		}
-	}
 }
 
 // confirm makes ignorers of the suspects that an earlier census had, too.

@@ -15,7 +15,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 )
@@ -240,7 +240,7 @@ func (s *scene) ClientList(_ context.Context, slot int) (string, error) {
 	case s.failsList:
 		return "", errors.New("no answer")
 	}
-	return fmt.Sprintf("id=1 addr=10.0.0.1:5 name=%s\nid=2 addr=10.0.0.2:5 name=%s cmd=get\n", remote.PlansName+s.follower.Objections(s.plan.Patterns.All()), s.other), nil
+	return fmt.Sprintf("id=1 addr=10.0.0.1:5 name=%s\nid=2 addr=10.0.0.2:5 name=%s cmd=get\n", peers.PlansName+s.follower.Objections(s.plan.Patterns.All()), s.other), nil
 }
 
 func (s *scene) FindKeys(_ context.Context, address, _ string, wanted func([]byte) bool, found func(string, int64)) error {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -101,7 +101,7 @@ func TestSearchThatCanMissAHolderSettlesNothing(t *testing.T) {
 func TestProxyThatIgnoresThePatternsUnsettlesThemUntilItsHoldersEnd(t *testing.T) {
 	for _, name := range []string{nameOf060, nameOf060 + ",1", "ringmain-notices", "ringmain-follower", "ringmain-abc.12345678-12345678"} {
 		play(t, func(s *scene) {
-			s.other = remote.JoinedName
+			s.other = peers.JoinedName
 			s.after(soon, settled)
 			s.other = name
 			if s.after(soon, binding); !slices.Equal(s.plan.Patterns.Ignorers, []string{"10.0.0.2"}) {
@@ -130,7 +130,7 @@ func TestStartingProxiesUnsettleNothing(t *testing.T) {
 	play(t, func(s *scene) {
 		s.after(soon, settled)
 		for _, incarnation := range "0123456789" {
-			s.other = remote.NamePrefix + string(incarnation)
+			s.other = peers.NamePrefix + string(incarnation)
 			s.after(time.Second, settled)
 		}
 	})

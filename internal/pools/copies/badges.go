@@ -10,11 +10,10 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
-	"ringmain/internal/serverinfo"
 	"ringmain/router"
 )
 
@@ -182,7 +181,7 @@ func (c *Change) readBadges(ctx context.Context, server badgeServer, next bool) 
 	defer cancel()
 	defer func() { _ = client.Close() }()
 	list, err := client.ClientList(ctx).Result()
-	if err == nil && !serverinfo.HasClient(list, remote.NamePrefix+c.g.Incarnation) {
+	if err == nil && !peers.Has(list, func(id peers.Identity) bool { return id.Owner == c.g.Incarnation }) {
 		err = errors.New("the server refuses CLIENT SETNAME")
 	}
 	return follow.BadgesIn(list, c.g.Incarnation), err

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"ringmain/internal/config"
 	"ringmain/internal/fleet/patterns"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/router"
 )
 
@@ -74,14 +73,14 @@ func (g *Guard) CheckPatterns(ctx context.Context, pools []string, digest string
 
 // otherPatternsIn finds a proxy that shows neither the placement of this one in its badge, nor its patterns in a label.
 func (g *Guard) otherPatternsIn(list, digest string, a *direct.Access, now *Present) (address string, found bool) {
-	conns, badges, placement := remote.ConnsIn(list), follow.BadgesIn(list, g.Incarnation), follow.PlacementOf(now.Config)
+	conns, badges, placement := peers.ConnsIn(list), follow.BadgesIn(list, g.Incarnation), follow.PlacementOf(now.Config)
 	for _, proxy := range slices.Compact(slices.Sorted(slices.Values(follow.ProxiesIn(list)))) {
-		onlyReads := proxy == remote.FollowerName && a.Config.IsManaged() // as do the members of a fleet that has not started
+		onlyReads := proxy == peers.FollowerName && a.Config.IsManaged() // as do the members of a fleet that has not started
 		if g.isOwn(proxy, a, now.Config) || onlyReads || badges[proxy].Placement == placement {
 			continue
 		}
-		own := slices.DeleteFunc(slices.Clone(conns), func(c remote.Conn) bool { return !strings.HasPrefix(c.Name, remote.NamePrefix+proxy) })
-		hasPatterns := func(c remote.Conn) bool { return digest != "" && !c.Subscribes && c.Label().Patterns == digest }
+		own := slices.DeleteFunc(slices.Clone(conns), func(c peers.Conn) bool { return c.Owner != proxy })
+		hasPatterns := func(c peers.Conn) bool { return digest != "" && !c.Subscribes && c.Label.Patterns == digest }
 		if len(own) > 0 && !slices.ContainsFunc(own, hasPatterns) {
 			return own[0].Address, true
 		}

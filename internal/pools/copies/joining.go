@@ -3,12 +3,10 @@ package copies
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
-	"ringmain/internal/remote"
-	"ringmain/internal/serverinfo"
 )
 
 // joinsFleet reports whether this proxy only adds a pool that other members of a fleet serve already. Its keys are then current, and the
@@ -21,10 +19,7 @@ func (c *Change) joinsFleet(ctx context.Context, pool string) bool {
 	served := make([]bool, len(next.Nodes))
 	direct.Each(c.g.World, next.Nodes, func(i int) {
 		list, _ := c.Access[pool].Words(ctx, next.Nodes[i].Address, "CLIENT", "LIST") // no reply is no evidence
-		for client := range serverinfo.Clients(list) {
-			proxy, _, inFleet := strings.Cut(client.Name, "@")
-			served[i] = served[i] || inFleet && strings.HasPrefix(proxy, remote.NamePrefix) && proxy != remote.NamePrefix+c.g.Incarnation
-		}
+		served[i] = peers.Has(list, func(id peers.Identity) bool { return id.Kind == peers.Planned && id.Owner != c.g.Incarnation })
 	})
 	return slices.Contains(served, true)
 }

@@ -5,11 +5,10 @@ import (
 	"fmt"
 
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
-	"ringmain/internal/serverinfo"
 )
 
 // otherProxies are the other proxies that are connected to a server.
@@ -35,12 +34,13 @@ func (g *Guard) otherProxiesOn(ctx context.Context, client redisconn.Commands, a
 
 // clientList returns the reply to CLIENT LIST, unless that would not show other proxies. client must come from a.
 func clientList(ctx context.Context, client redisconn.Commands, a *direct.Access) (string, error) {
+	own := peers.Parse(a.ClientName).Owner
 	list, err := client.ClientList(ctx).Result()
 	const refused = "the server refuses %[1]s, so it is not known whether clients of another proxy use its keys: allow %[1]s for Ringmain's account"
 	switch {
 	case isReply(err):
 		return "", fmt.Errorf(refused+" (%[2]w)", "CLIENT LIST", err)
-	case err == nil && !serverinfo.HasClient(list, a.ClientName):
+	case err == nil && !peers.Has(list, func(id peers.Identity) bool { return id.Owner == own }):
 		return "", fmt.Errorf(refused, "CLIENT SETNAME")
 	}
 	return list, err
@@ -48,7 +48,7 @@ func clientList(ctx context.Context, client redisconn.Commands, a *direct.Access
 
 // isOwn reports whether a result of follow.ProxiesIn is this proxy.
 func (g *Guard) isOwn(proxy string, a *direct.Access, cfg *config.Config) bool {
-	return proxy == g.Incarnation || proxy == remote.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
+	return proxy == g.Incarnation || proxy == peers.FollowerName && a.Config.IsManaged() && !cfg.Topology.Shared()
 }
 
 // differFrom reports whether one of the proxies shows another placement.

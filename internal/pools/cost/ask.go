@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/pools/follow"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"
 )
@@ -95,21 +95,20 @@ func existing(ctx context.Context, client redisconn.Client, keys []string) (n in
 
 // readClients sets Clients and Proxies from the reply to CLIENT LIST.
 func (s *Server) readClients(list string, isOutsider func(string, follow.Badge) bool) {
-	if !serverinfo.HasClient(list, remote.NamePrefix) { // the server refuses names, so Ringmain's connections look like any other
+	if !peers.Has(list, peers.Identity.IsOurs) { // the server refuses names, so Ringmain's connections look like any other
 		return
 	}
 	for c := range serverinfo.Clients(list) {
-		isClient := !strings.HasPrefix(c.Name, remote.NamePrefix) && !strings.HasPrefix(c.Name, "sentinel-") &&
-			!strings.ContainsAny(c.Flags, "SM")
+		isClient := peers.Parse(c.Name).Kind == peers.Foreign && !strings.ContainsAny(c.Flags, "SM")
 		if isClient && len(s.Clients) < maxClients {
 			s.Clients = append(s.Clients, strings.TrimSpace(c.Name[:min(len(c.Name), 64)]+" "+c.Address))
 		}
 	}
 	badges := follow.BadgesIn(list, "")
 	for _, proxy := range follow.ProxiesIn(list) {
-		name := remote.NamePrefix + proxy
+		name := peers.Name(proxy)
 		isNew := len(s.Proxies) < maxClients && !slices.Contains(s.Proxies, name)
-		if isNew && proxy != remote.FollowerName && isOutsider(proxy, badges[proxy]) {
+		if isNew && proxy != peers.FollowerName && isOutsider(proxy, badges[proxy]) {
 			s.Proxies = append(s.Proxies, name)
 		}
 	}

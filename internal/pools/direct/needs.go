@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
@@ -39,7 +40,7 @@ const (
 // features has every command that Ringmain sends on its own, except BGREWRITEAOF, which has no harmless form.
 var features = []Feature{
 	{Name: Fence, Without: withoutFence,
-		tries: []string{"CLIENT SETNAME ringmain-follower", "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}},
+		tries: []string{"CLIENT SETNAME " + peers.ReaderName, "CLIENT ID", "CLIENT KILL ID ID", "INFO server"}},
 	{Name: "keys", Without: "clients get errors for the commands and keys that the account lacks",
 		tries: []string{"GET KEY", "SET KEY 1 XX", "BLPOP KEY 0.01 !not an integer"}}, // Redis 5 only takes whole seconds
 	{Name: "pubsub", Without: "clients get errors for the channels that the account lacks", tries: []string{"PUBLISH KEY 1"}},

@@ -10,6 +10,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
@@ -114,7 +115,7 @@ func sameLogin(a, b config.Auth) bool {
 func (a *Access) trialTarget(address string) health.Target {
 	t := a.Target(address)
 	t.Timeout = max(t.Timeout, time.Duration(a.Config.Timeouts.Connect), trialTimeout)
-	t.ClientName = remote.NamePrefix + remote.FollowerName // so that no rerouter takes this for a proxy
+	t.ClientName = peers.ReaderName // so that no rerouter takes this for a proxy
 	return t
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"ringmain/internal/config"
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/serverinfo"
 )
 
@@ -27,7 +27,7 @@ func Dissenter(cfg *config.Config, own string) func(clientList string) (host str
 	same := sync.OnceValue(func() map[string]bool { return unmanagedPlacements(cfg) })
 	return func(clientList string) (string, bool) {
 		for client := range serverinfo.Clients(clientList) {
-			if _, b, ok := parse(client.Name); !ok || same()[b.Placement] {
+			if b := badgeOf(peers.Parse(client.Name)); b.Placement == "" || same()[b.Placement] {
 				continue
 			}
 			if host, _, err := net.SplitHostPort(client.Address); err == nil {
@@ -37,7 +37,7 @@ func Dissenter(cfg *config.Config, own string) func(clientList string) (host str
 		}
 		badges := BadgesIn(clientList, own)
 		return "", slices.ContainsFunc(ProxiesIn(clientList), func(proxy string) bool {
-			return proxy != own && proxy != remote.FollowerName && badges[proxy].Placement == ""
+			return proxy != own && proxy != peers.FollowerName && badges[proxy].Placement == ""
 		})
 	}
 }

@@ -35,6 +35,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"ringmain/internal/peers"
 )
 
 const (
@@ -44,7 +46,7 @@ const (
 	// ignored.
 	maxAhead = time.Minute
 	// maxSteps is the maximum length of Badge.From.
-	maxSteps = 4
+	maxSteps = peers.MaxBadgeSteps - 1
 )
 
 // Badge says which placement a proxy uses. Times are in milliseconds since 1970. They come from the clocks of the

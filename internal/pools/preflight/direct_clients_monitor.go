@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ringmain/internal/config"
+	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/remote"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state/traits"
 	"ringmain/internal/topology/coordination"
@@ -45,7 +45,7 @@ func watchMonitor(ctx context.Context, a *direct.Access, address string, client 
 	defer end()
 	defer a.World.AfterFunc(listening, end)()
 
-	commands := [][]string{{"CLIENT", "SETNAME", remote.NamePrefix + remote.FollowerName}, {"MONITOR"}}
+	commands := [][]string{{"CLIENT", "SETNAME", peers.ReaderName}, {"MONITOR"}}
 	if target.Password != nil && target.Password() != "" {
 		commands = append([][]string{{"AUTH", cmp.Or(target.Username, "default"), target.Password()}}, commands...)
 	}
@@ -130,9 +130,10 @@ func (own ownAddresses) applicationIn(line string) string {
 	origin, words, isWhole := strings.Cut(rest, `] "`)
 	_, address, _ := strings.Cut(origin, " ")
 	name, _, _ := strings.Cut(words, `"`)
+	newName, isRenaming := strings.CutPrefix(strings.ToLower(words), `client" "setname" "`)
 	switch {
 	case !isWhole, address == "lua", own[address]:
-	case strings.HasPrefix(strings.ToLower(words), `client" "setname" "`+remote.NamePrefix) && len(own) < maxOwnAddresses:
+	case isRenaming && peers.Parse(newName).IsOurs() && len(own) < maxOwnAddresses:
 		own[address] = true
 	case coordination.UsesData(name):
 		return address

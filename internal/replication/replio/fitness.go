@@ -3,6 +3,7 @@ package replio
 import (
 	"strings"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/replication/replset"
 	"ringmain/internal/serverinfo"
@@ -76,7 +77,7 @@ func lacksOneOf(ask remote.Asker, commands [][]string) (state.Condition, error) 
 
 func isWatched(ask remote.Asker) (state.Condition, error) {
 	list, err := ask.Text("CLIENT", "LIST")
-	if serverinfo.HasClient(list, "sentinel-") {
+	if peers.Has(list, func(id peers.Identity) bool { return id.Kind == peers.Sentinel }) {
 		return state.Condition{Code: state.WatchedBySentinel}, nil
 	}
 	return state.Condition{}, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
@@ -26,7 +27,7 @@ type Servers struct {
 	Now   func() time.Time
 	// Earlier returns the connections in a reply to CLIENT LIST whose delayed commands could change the server's role. It is nil if
 	// Call closes them.
-	Earlier func(clientList string) []remote.Conn
+	Earlier func(clientList string) []peers.Conn
 	Settings
 }
 

@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
@@ -167,19 +166,17 @@ func (c *Coordinator) withRenewal(ctx context.Context, ask remote.Asker) remote.
 
 // isEarlierControl reports whether a connection is from an earlier coordinator. Its term can be higher: terms begin again if the store
 // is lost while no member knows a plan. A later coordinator only connects after this one has lost its role, and so can close nothing.
-func (c *Coordinator) isEarlierControl(conn remote.Conn) bool {
-	term, isControl := strings.CutPrefix(strings.TrimSuffix(conn.Name, remote.CopierSuffix), remote.NamePrefix+remote.ControlPrefix)
-	n, err := strconv.ParseUint(term, 10, 64)
-	return isControl && err == nil && n != c.plan.Term
+func (c *Coordinator) isEarlierControl(conn peers.Conn) bool {
+	return conn.HasTerm && conn.Term != c.plan.Term
 }
 
 // kill closes those connections to a server for which mustClose returns true.
-func (c *Coordinator) kill(ask remote.Asker, mustClose func(remote.Conn) bool) error {
+func (c *Coordinator) kill(ask remote.Asker, mustClose func(peers.Conn) bool) error {
 	list, err := ask.Text("CLIENT", "LIST")
 	if err != nil {
 		return err
 	}
-	conns := slices.DeleteFunc(remote.ConnsIn(list), func(conn remote.Conn) bool { return !mustClose(conn) })
+	conns := slices.DeleteFunc(peers.ConnsIn(list), func(conn peers.Conn) bool { return !mustClose(conn) })
 	for batch := range slices.Chunk(conns, remote.KillBatch) {
 		left := len(batch)
 		for _, conn := range batch {

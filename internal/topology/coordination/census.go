@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -39,11 +39,9 @@ type FileTag struct {
 // Name names the process for operators.
 func (t FileTag) Name() string { return t.Host + "/" + t.Process }
 
-const tagPrefix = "file."
-
-// Word returns the tag as a word for the name of a connection. Earlier releases ignore it.
+// Word returns the tag as a word to append to the name of a connection. Earlier releases ignore it.
 func (t FileTag) Word() string {
-	return tagPrefix + strings.Join([]string{t.Process, t.List, t.KeepData, string(t.Origin)}, ".")
+	return peers.Words{File: &peers.File{Process: t.Process, List: t.List, KeepData: t.KeepData, Origin: string(t.Origin)}}.String()
 }
 
 // ShortName returns the part of an incarnation that identifies it in a FileTag.
@@ -65,7 +63,7 @@ const maxTagIdle = 3
 // TagsIn returns one tag for each process in some replies to CLIENT LIST, sorted by process.
 func TagsIn(clientLists ...string) (tags []FileTag) {
 	for _, list := range clientLists {
-		for _, conn := range remote.ConnsIn(list) {
+		for _, conn := range peers.ConnsIn(list) {
 			if tag, ok := tagOf(conn); ok && conn.Idle <= maxTagIdle {
 				tags = append(tags, tag)
 			}
@@ -75,15 +73,13 @@ func TagsIn(clientLists ...string) (tags []FileTag) {
 	return slices.CompactFunc(tags, func(a, b FileTag) bool { return a.Process == b.Process })
 }
 
-func tagOf(conn remote.Conn) (tag FileTag, ok bool) {
-	_, word, _ := strings.Cut(conn.Name, ","+tagPrefix)
-	word, _, _ = strings.Cut(word, ",")
-	fields := strings.SplitN(word, ".", 5) // a later release may add some
-	if len(fields) < 4 || !conn.Follows() {
+func tagOf(conn peers.Conn) (tag FileTag, ok bool) {
+	f := conn.Words.File
+	if f == nil {
 		return FileTag{}, false
 	}
 	host, _, _ := net.SplitHostPort(conn.Address) // a socket has none
-	return FileTag{Process: fields[0], List: fields[1], KeepData: fields[2], Origin: Origin(fields[3]), Host: cmp.Or(host, conn.Address)}, true
+	return FileTag{Process: f.Process, List: f.List, KeepData: f.KeepData, Origin: Origin(f.Origin), Host: cmp.Or(host, conn.Address)}, true
 }
 
 // Census is what a proxy knows about the whole fleet, besides Files. The zero value is a current census of a fleet without standbys.

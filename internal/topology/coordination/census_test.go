@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 )
 
 func taggedConn(tag FileTag, idle int) string {
-	return fmt.Sprintf("id=1 addr=%s:5000 name=%s,2,%s,later idle=%d\n", tag.Host, remote.PlansName, tag.Word(), idle)
+	return fmt.Sprintf("id=1 addr=%s:5000 name=%s,2%s,later idle=%d\n", tag.Host, peers.PlansName, tag.Word(), idle)
 }
 
 func TestCensusFindsEachRunningProcessOnce(t *testing.T) {
@@ -28,7 +28,7 @@ func FuzzTagsIn(f *testing.F) {
 	f.Add(taggedConn(FileTag{Process: "a", List: "1", Origin: WasStanding, Host: "10.0.0.1"}, 0))
 	f.Fuzz(func(t *testing.T, list string) {
 		for _, tag := range TagsIn(list) {
-			if !strings.Contains(list, tag.Word()) {
+			if !strings.Contains(list, tag.Word()[1:]) {
 				t.Errorf("%q is made up", tag.Word())
 			}
 		}

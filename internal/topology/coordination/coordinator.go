@@ -69,7 +69,7 @@ type CoordinatorSettings struct {
 
 // A Coordinator uses a FleetWorld to send commands to the servers and to the store, from several goroutines. Call works like that of
 // topology.World, but sends no commands after the time that MayActUntil has set. It checks this right before it sends the command,
-// when the connection is ready. The connections are named NamePrefix + ControlName(term).
+// when the connection is ready. The connections are named after peers.ControlName(term).
 type FleetWorld interface {
 	Call(ctx context.Context, server, database int, args ...string) (reply []byte, err error)
 	// CallAt is Call for database 0 of the server at an address.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/serverinfo"
 )
 
@@ -36,7 +36,7 @@ func UsesData(name string) bool {
 
 // IsInfrastructure reports whether a connection is from Ringmain, a Sentinel, a replica or MONITOR.
 func IsInfrastructure(c serverinfo.Client) bool {
-	return strings.HasPrefix(c.Name, remote.NamePrefix) || strings.HasPrefix(c.Name, "sentinel-") || strings.ContainsAny(c.Flags, "SMO")
+	return peers.Parse(c.Name).Kind != peers.Foreign || strings.ContainsAny(c.Flags, "SMO")
 }
 
 // DirectClientsIn returns the connections of applications in a reply to CLIENT LIST. That only shows the latest command of each, so

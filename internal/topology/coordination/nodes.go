@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 )
@@ -108,7 +109,7 @@ const popPermits = 2
 func (c *Coordinator) awaitPops(ctx context.Context, server int) {
 	for until := c.clock() + popPermits*c.set.Permit; c.clock() < until; {
 		list, err := c.inSlot(ctx, server, 0).Text("CLIENT", "LIST")
-		if err != nil || !slices.ContainsFunc(remote.ConnsIn(list), func(conn remote.Conn) bool { return conn.Pops() }) {
+		if err != nil || !slices.ContainsFunc(peers.ConnsIn(list), peers.Conn.Pops) {
 			return // the next step notices if the server has failed
 		}
 		if !c.mon.Sleep(ctx, c.clock()+c.set.Retry) {
@@ -131,7 +132,7 @@ func (c *Coordinator) CloseOlder(ctx context.Context, server int) error {
 	defer c.mon.Unlock()
 	for c.clock() < c.sparesUntil {
 		hasSpared := false
-		err := c.kill(c.inSlot(ctx, server, 0), func(conn remote.Conn) bool {
+		err := c.kill(c.inSlot(ctx, server, 0), func(conn peers.Conn) bool {
 			spares := c.isOlder(conn) && conn.Idle <= maxSparedIdle
 			hasSpared = hasSpared || spares
 			return c.isOlder(conn) && !spares
@@ -151,6 +152,6 @@ func (c *Coordinator) closeOlder(ctx context.Context, server int) error {
 }
 
 // isOlder reports whether a connection may carry commands from a plan whose permits have expired.
-func (c *Coordinator) isOlder(conn remote.Conn) bool {
-	return conn.CarriesCommands() && conn.Moved() < c.closable
+func (c *Coordinator) isOlder(conn peers.Conn) bool {
+	return conn.CarriesCommands() && conn.Moved < c.closable
 }

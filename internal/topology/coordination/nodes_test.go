@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 	"ringmain/router"
@@ -146,7 +146,7 @@ func TestConnectionsStayUntilThePermitsOfTheirMovedHaveExpired(t *testing.T) {
 		c := w.coordinate(durablePlan("abc"))
 		w.serve(c, replicatedPlan(1))
 		first := w.guard(c, 0)
-		const client = "id=%d addr=proxy:1 name=" + remote.NamePrefix + "ab12@%d db=0\n"
+		const client = "id=%d addr=proxy:1 name=" + peers.NamePrefix + "ab12@%d db=0\n"
 		w.clients[0] = fmt.Sprintf(client, 7, 0) + fmt.Sprintf(client, 8, c.Plan().Moved)
 		closesOlder := func(when string, want ...string) {
 			t.Helper()
@@ -187,7 +187,7 @@ func TestSwitchWaitsBrieflyForAProxyToReplaceItsConnections(t *testing.T) {
 			if err := c.Announce(t.Context(), usesOf(next), router.View{}); err != nil {
 				t.Fatal(err)
 			}
-			w.clients[0] = fmt.Sprintf("id=7 addr=proxy:1 name=%sab12@0 idle=%d db=0\n", remote.NamePrefix, test.idle)
+			w.clients[0] = fmt.Sprintf("id=7 addr=proxy:1 name=%sab12@0 idle=%d db=0\n", peers.NamePrefix, test.idle)
 			closing := w.Begin(func() error { return c.CloseOlder(t.Context(), 0) })
 			if test.ends > 0 {
 				if w.Advance(testPermit / 2); closing.HasSucceeded() || len(w.killed) > 0 {
@@ -205,7 +205,7 @@ func TestSwitchWaitsBrieflyForAProxyToReplaceItsConnections(t *testing.T) {
 }
 
 func TestSwitchoverWaitsBrieflyForProxiesToEndTheirPops(t *testing.T) {
-	const proxy = "name=" + remote.NamePrefix + "ab12@0 "
+	const proxy = "name=" + peers.NamePrefix + "ab12@0 "
 	for name, test := range map[string]struct {
 		conn   string
 		closes bool          // after one permit

@@ -6,21 +6,21 @@ import (
 	"slices"
 	"strings"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
 // OutsidersIn returns one connection of each outsider in the reply to CLIENT LIST.
 func OutsidersIn(clientList string) (found []state.Outsider) {
-	conns := remote.ConnsIn(clientList)
+	conns := peers.ConnsIn(clientList)
 	settled := map[string]bool{} // the proxies that follow, or are in found
 	for _, conn := range conns {
-		if name, _, _ := conn.Process(); conn.IsPlanned() {
-			settled[name] = true
+		if conn.Kind == peers.Planned {
+			settled[conn.Process()] = true
 		}
 	}
 	for _, conn := range conns {
-		name, _, _ := conn.Process()
+		name := conn.Process()
 		if conn.IsUnplanned() && !conn.Subscribes && !settled[name] { // subscriptions keep the names from before a plan
 			settled[name] = true
 			found = append(found, state.Outsider{Name: name, Address: conn.Address})
@@ -32,17 +32,16 @@ func OutsidersIn(clientList string) (found []state.Outsider) {
 // EarlierProxiesIn returns the hosts in a reply to CLIENT LIST whose proxies may not know a format from 3 on: those that read notices
 // under the name of an earlier release, and outsiders, which do not tell their release.
 func EarlierProxiesIn(clientList string, format int) (hosts []string) {
-	knowing := remote.CountingPlansName
+	knowing := state.CountingFormat
 	switch {
 	case format >= state.RosterFormat:
-		knowing = remote.PlansName
+		knowing = state.RosterFormat
 	case format >= state.DatabasesFormat:
-		knowing = remote.DatabasesPlansName
+		knowing = state.DatabasesFormat
 	}
 	var addresses []string
-	for _, conn := range remote.ConnsIn(clientList) {
-		claims := strings.HasPrefix(conn.Name, remote.ClaimPrefix) && conn.Name != remote.JoinedName
-		if conn.Name == remote.NamePrefix+remote.NoticesName || claims && !strings.HasPrefix(conn.Name, knowing) {
+	for _, conn := range peers.ConnsIn(clientList) {
+		if conn.Kind == peers.Notices || conn.Kind == peers.Plans && conn.Format < knowing {
 			addresses = append(addresses, conn.Address)
 		}
 	}

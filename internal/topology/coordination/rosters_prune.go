@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -98,7 +98,7 @@ func (c *Coordinator) disconnected(server int, all entries) entries {
 	if err != nil {
 		return nil
 	}
-	for _, conn := range remote.ConnsIn(list) {
+	for _, conn := range peers.ConnsIn(list) {
 		live[conn.ID] = conn.Idle <= maxHolderIdle
 	}
 	maps.DeleteFunc(all, func(_ string, e state.RosterEntry) bool { return live[strconv.FormatInt(e.Client, 10)] })

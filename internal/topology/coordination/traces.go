@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 )
 
@@ -67,7 +66,7 @@ func (t *trace) exists() bool { return t.plan != nil || t.marker != nil }
 
 // isSole reports whether a sole proxy has written the marker. A notice beside it is from an earlier fleet.
 func (t *trace) isSole() bool {
-	return t.marker != nil && !strings.HasPrefix(t.marker.Incarnation, remote.ControlPrefix)
+	return t.marker != nil && !peers.IsCoordinator(t.marker.Incarnation)
 }
 
 func (t *trace) isOfFleet() bool { return t.exists() && !t.isSole() }

@@ -2,12 +2,11 @@ package coordination
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 )
 
@@ -36,9 +35,6 @@ type Vigil struct {
 	waits  bool
 	waited time.Duration
 }
-
-// waitsWord is among the claims of a cache's proxy while its commands wait for a server. Earlier releases ignore it.
-const waitsWord = "waits"
 
 // watched is what a Vigil knows about a server.
 type watched struct {
@@ -184,16 +180,13 @@ func (v *Vigil) Update(p *state.Plan, until, now, slow time.Duration, excuse fun
 func (v *Vigil) ConnName() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	words := []string{remote.PlansName}
+	words := peers.Words{Waits: v.waits}
 	for i := range v.servers {
 		if v.servers[i].claimed {
-			words = append(words, strconv.Itoa(i))
+			words.Claims = append(words.Claims, i)
 		}
 	}
-	if v.waits {
-		words = append(words, waitsWord)
-	}
-	return strings.Join(words, ",")
+	return peers.PlansName + words.String()
 }
 
 // SetWaiting says whether commands of this proxy wait for a server of a cache.
@@ -243,17 +236,15 @@ func (v *Vigil) Witness(decides, permitted bool, now time.Duration) string {
 func (v *Vigil) ReadClaims(clientList string, now time.Duration) {
 	var claimed [state.MaxSlots]bool
 	mayWait := clientList == ""
-	for line := range strings.Lines(clientList) {
-		if !strings.Contains(line, remote.ClaimPrefix) {
+	for conn := range serverinfo.Clients(clientList) {
+		if conn.Idle > maxClaimIdle {
 			continue
 		}
-		for _, conn := range remote.ConnsIn(line) {
-			slots, ok := strings.CutPrefix(conn.Name, remote.ClaimPrefix)
-			for text := range strings.SplitSeq(slots, ",") {
-				mayWait = mayWait || ok && text == waitsWord && conn.Idle <= maxClaimIdle
-				if slot, err := strconv.ParseUint(text, 10, 16); ok && err == nil && slot < state.MaxSlots && conn.Idle <= maxClaimIdle {
-					claimed[slot] = true
-				}
+		words := peers.Parse(conn.Name).Words
+		mayWait = mayWait || words.Waits
+		for _, slot := range words.Claims {
+			if slot < state.MaxSlots {
+				claimed[slot] = true
 			}
 		}
 	}

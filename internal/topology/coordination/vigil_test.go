@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"ringmain/internal/remote"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/tier"
 )
@@ -276,7 +276,7 @@ func TestInvalidClaimsAreIgnored(t *testing.T) {
 	none := func(int) time.Duration { return 0 }
 	v.Update(plan, 0, time.Minute, lullSlow, none)
 	now := time.Minute + 2*lullFall
-	v.ReadClaims("id=1 name="+remote.ClaimPrefix+"-1,255,99999999999,x,,1 idle=0\nid=2 name=other lib-name="+remote.ClaimPrefix+"0,0 idle=0\n", now)
+	v.ReadClaims("id=1 name="+peers.ClaimPrefix+"-1,255,99999999999,x,,1 idle=0\nid=2 name=other lib-name="+peers.ClaimPrefix+"0,0 idle=0\n", now)
 	if got := [3]bool{v.Excuses(0, now), v.Excuses(1, now), v.Excuses(state.MaxSlots, now)}; got != [3]bool{false, true, false} {
 		t.Errorf("excused: %v", got)
 	}

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
@@ -91,7 +91,7 @@ func NewSole(s Settings, from Handover) *Sole {
 	r.controller = topology.New(topology.Settings{
 		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
-		Incarnation: strings.TrimPrefix(s.Options[0].ClientName, remote.NamePrefix), Previous: previous, Forced: from.Forced,
+		Incarnation: peers.IncarnationIn(s.Options[0].ClientName), Previous: previous, Forced: from.Forced,
 		Moves: s.Moves(func() context.Context { return r.ctx }, r.board), Pace: s.World, Log: s.Log,
 		Copies:         CopiesOf(s.Pool),
 		HeedsStops:     func() bool { return s.Pool.Config().HandOver },

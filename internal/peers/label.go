@@ -1,4 +1,4 @@
-package remote
+package peers
 
 import "strings"
 
@@ -38,15 +38,13 @@ func (l Label) String() string {
 	return strings.TrimRight("."+l.Group+"-"+l.Digest+"-"+l.Servers+"-"+l.Routes+"-"+l.Patterns, "-")
 }
 
-// Label returns the zero Label if the name of the connection has none.
-func (c *Conn) Label() Label {
-	_, rest, ok := c.Process()
-	rest, hasDot := strings.CutPrefix(rest, ".")
-	group, digest, _ := strings.Cut(rest, "-")
+// parseLabel reads what follows the dot. A version has the zero Label.
+func parseLabel(text string) Label {
+	group, digest, _ := strings.Cut(text, "-")
 	digest, servers, _ := strings.Cut(digest, "-")
 	servers, routes, _ := strings.Cut(servers, "-")
 	routes, patterns, _ := strings.Cut(routes, "-")
-	if !ok || !hasDot || len(group) != LabelDigits || len(digest) != LabelDigits ||
+	if len(group) != LabelDigits || len(digest) != LabelDigits ||
 		servers != "" && len(servers) != LabelDigits || routes != "" && len(routes) != 2*LabelDigits || patterns != "" && len(patterns) != LabelDigits {
 		return Label{}
 	}
