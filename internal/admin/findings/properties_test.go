@@ -57,15 +57,16 @@ func TestAdviceNamesOnlyTheToolsOfItsPlatform(t *testing.T) {
 	})
 }
 
-// withoutReferences returns the sentences that do not refer to the manual. Each of two runbooks can be followed by the same hint.
-func withoutReferences(text string) []string {
-	return slices.DeleteFunc(sentencesOf(text), func(sentence string) bool { return strings.Contains(sentence, "docs/") })
+// sentencesWithoutHint splits a text of the finding, and omits the chart's hint that can follow each of two runbooks.
+func (s sighting) sentencesWithoutHint(text string) []string {
+	hint := strings.TrimPrefix(runbookAt(s.reading.Site, false, damagedRunbook).text, section(damagedRunbook).text)
+	return sentencesOf(strings.ReplaceAll(text, hint, ""))
 }
 
 func TestFindingsAreWholeSentencesAndSayNothingTwice(t *testing.T) {
 	expectOfAll(t, func(s sighting) string {
 		for _, text := range []string{s.Text, s.Action} {
-			sentences := withoutReferences(text)
+			sentences := s.sentencesWithoutHint(text)
 			switch {
 			case s.Text == "", text != "" && !strings.HasSuffix(text, "."), text != strings.TrimSpace(text), strings.Contains(text, ".. "):
 				return "a sentence is incomplete"
@@ -144,7 +145,7 @@ func TestSentencesOfAKindKeepTheirOrder(t *testing.T) {
 		if len(s.Nodes) > 1 { // each can have the same advice
 			return ""
 		}
-		sentences := withoutReferences(s.Action)
+		sentences := s.sentencesWithoutHint(s.Action)
 		for i, later := range sentences {
 			for _, earlier := range sentences[:i] {
 				if seen[[3]string{string(s.Kind), later, earlier}] {

@@ -102,7 +102,7 @@ var quotedHeading = regexp.MustCompile(`"([A-Z][^"]+)"`)
 // onlyNames reports whether a sentence does nothing but refer to a runbook.
 func onlyNames(sentence, runbook string) bool {
 	m := quotedHeading.FindStringSubmatch(sentence)
-	return m != nil && section(m[1]).link == runbook && see(section(m[1])).text == sentence
+	return sentence == see(page(runbook)).text || m != nil && section(m[1]).link == runbook && sentence == see(section(m[1])).text
 }
 
 // ofClauses stands for the kind of a clause, which is recorded for all kinds together.
