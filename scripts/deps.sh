@@ -135,6 +135,7 @@ fi
 # existing policy-rc.d is left as it is.
 policy=/usr/sbin/policy-rc.d
 policy_is_ours=
+# shellcheck disable=SC2317 # the trap calls it
 restore() {
   if [ -n "$policy_is_ours" ]; then "${root[@]}" rm -f "$policy"; fi
 }

@@ -3,7 +3,7 @@
 #
 #   check    Checks that the tree is clean and at TAG, and that the sources, the chart and the changelog agree with it. All steps do this.
 #   build    Builds the archives, packages, images and the chart into dist/, with SHA256SUMS
-#   push     Pushes one image for all architectures, and the chart. It moves the tag latest if TAG is the highest release.
+#   push     Pushes or replaces one image for all architectures, and the chart. It moves the tag latest if TAG is the highest release.
 #   publish  Pushes, and publishes the files of dist/ as a release on GitHub. It never changes a published release.
 #
 # GitHub Actions sets the first four variables. `scripts/deps.sh release` installs the programs.
