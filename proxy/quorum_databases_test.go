@@ -3,6 +3,7 @@ package proxy
 import (
 	"testing"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/router"
 )
 
@@ -56,7 +57,7 @@ func TestUnlistedDatabaseHasNoLocksForAScriptThatStaysInIt(t *testing.T) {
 func TestMisfitsHaveTheDatabaseThatAScriptSelects(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	sc.core.Caches, sc.core.StrictKeys = map[string]bool{"main": true}, map[string]bool{"main": true}
-	sc.locks.immediate = "-ERR the script selects database 3, which has no lock keys\r\n"
+	sc.locks.refusal = misfit.Database.Errorf("the script selects database 3, which has no lock keys")
 	sc.sendsAll("EVALSHA " + selectingRelease + " 1 lock:x 3 t\r\nEVALSHA " + selectingRelease + " 1 mutex:x 3 t\r\n")
 	got := sc.misfits()
 	if len(got.Refusals) != 1 || got.Refusals[0].Example.Database != 3 || len(got.Cached) != 1 || got.Cached[0].Source.Database != 3 || !got.Cached[0].Source.IsUnlisted {
