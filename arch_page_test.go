@@ -132,7 +132,7 @@ func TestWaysOfArchitectureLeadThroughCodeThatExists(t *testing.T) {
 	}
 }
 
-// tellsNothing has the reserved names that no other proxy reads.
+// tellsNothing has the names with which no proxy tells another anything.
 var tellsNothing = map[string]string{
 	"absent":       "never exists",
 	"creates":      "a consumer group that the copier deletes at once",
@@ -142,6 +142,10 @@ var tellsNothing = map[string]string{
 	"room":         "a field of a record",
 	"staged":       "a key that the copier is still writing",
 	"uses":         "a guard's reply to its own proxy",
+
+	"peers.Foreign":  "not of a proxy",
+	"peers.Sentinel": "not of a proxy",
+	"peers.Unknown":  "of a later release",
 }
 
 var (
@@ -154,7 +158,7 @@ var (
 	note = regexp.MustCompile(`^(-- |return ')[Rr]ingmain`)
 )
 
-// toldIn returns the first words of the reserved names in a file, and its path if it has the text of a note.
+// toldIn returns the first words of the reserved names in a file, its kinds of connection names, and its path if it has the text of a note.
 func toldIn(s source) (names []string) {
 	ast.Inspect(s.file, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -165,6 +169,12 @@ func toldIn(s source) (names []string) {
 			if note.MatchString(stringIn(n)) {
 				names = append(names, s.path)
 			}
+		case *ast.GenDecl:
+			if first, ok := firstValueOf(n); ok && s.part() == "peers" && first.Type != nil && types.ExprString(first.Type) == "Kind" {
+				for _, spec := range n.Specs {
+					names = append(names, "peers."+spec.(*ast.ValueSpec).Names[0].Name)
+				}
+			}
 		case *ast.BinaryExpr:
 			if word := firstWord.FindString(stringIn(n.Y)); word != "" && reservedPrefix.MatchString(types.ExprString(n.X)) {
 				names = append(names, word)
@@ -173,6 +183,13 @@ func toldIn(s source) (names []string) {
 		return true
 	})
 	return names
+}
+
+func firstValueOf(d *ast.GenDecl) (first *ast.ValueSpec, ok bool) {
+	if len(d.Specs) > 0 {
+		first, ok = d.Specs[0].(*ast.ValueSpec)
+	}
+	return first, ok
 }
 
 func TestArchitectureHasAllThatProxiesTellEachOther(t *testing.T) {
@@ -186,7 +203,7 @@ func TestArchitectureHasAllThatProxiesTellEachOther(t *testing.T) {
 	}
 	listed := slices.Collect(maps.Keys(tellsNothing))
 	for _, name := range slices.Concat(namesInTable(sectionOf(t, "What proxies tell each other"))...) {
-		if !strings.HasSuffix(name, ".go") {
+		if !strings.Contains(name, ".") {
 			name = firstWord.FindString(name)
 		}
 		listed = append(listed, name)
