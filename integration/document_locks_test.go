@@ -69,6 +69,7 @@ func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
 		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/session/*.go") +
 		sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
 		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/consensus/lock/scripts/*.go") + sourceOf(t, "../internal/fleet/patterns/*.go")
+	code = regexp.MustCompile(`misfit\.\w+\.Errorf\(\s*"`).ReplaceAllString(code, `"ERR `) // as that method does
 	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
 	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")
 	found := 0
