@@ -18,11 +18,9 @@ import (
 const (
 	// maxAge is the time after which the Prober replaces its connection by a new one. This is
 	// necessary because the address may lead to another server by then, but the old connection still
-	// leads to the old server.
-	maxAge = 2 * time.Second
-	// maxAgeTLS replaces maxAge for TLS connections. It is longer, because a new TLS connection is
-	// more work for the server.
-	maxAgeTLS = 3 * time.Second
+	// leads to the old server. It does so earlier if the next probe would come after latestAge, which
+	// leaves half a second of the 5 s that the manual promises.
+	maxAge, latestAge = 3 * time.Second, 4500 * time.Millisecond
 	// If a new connection is slow, the server gets the next one after slowAgeFactor times as long, but after maxSlowAge at the latest.
 	slowAgeFactor, maxSlowAge = 20, 10 * time.Second
 	// unknownIdleTimeout is the idle timeout that Ringmain assumes if the server does not report its
@@ -198,8 +196,9 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 	if client != nil {
 		var found Found
 		if former, found = p.ask(ctx, client, false); former.Kind != Failed {
+			pause := time.Since(p.seen)
 			p.learn(found, false)
-			if time.Since(p.dialled) < p.maxAge() {
+			if !p.isOld(time.Since(p.dialled), pause) {
 				return former
 			}
 		}
@@ -257,13 +256,9 @@ func closeOnCancel(ctx context.Context, client probeClient) (stop func() bool) {
 	})
 }
 
-// maxAge returns the time after which the connection is replaced.
-func (p *Prober) maxAge() time.Duration {
-	ifSlow := min(slowAgeFactor*p.dialTook, maxSlowAge)
-	if p.target.TLS != nil {
-		return max(maxAgeTLS, ifSlow)
-	}
-	return max(maxAge, ifSlow)
+// isOld reports whether a connection of this age must be replaced. pause is the time since the previous probe.
+func (p *Prober) isOld(age, pause time.Duration) bool {
+	return age >= min(slowAgeFactor*p.dialTook, maxSlowAge) && (age >= maxAge || age+pause > latestAge)
 }
 
 // learn stores the facts from a successful probe, and sets Found.Moved. previousFailed is true if the

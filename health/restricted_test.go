@@ -113,6 +113,19 @@ func TestServerWithTooManyClientsIsUpWhileTheOldConnectionWorks(t *testing.T) {
 	}
 }
 
+func TestProberDialsAsSeldomAsNoticingAnotherServerInFiveSecondsAllows(t *testing.T) {
+	const ms = time.Millisecond
+	for pause, want := range map[time.Duration]time.Duration{100 * ms: 3100 * ms, 1000 * ms: 4000 * ms, 2000 * ms: 4000 * ms, 2800 * ms: 2800 * ms} {
+		p, after := Prober{dialTook: ms}, pause
+		for !p.isOld(after-p.dialTook, pause) {
+			after += pause
+		}
+		if after != want {
+			t.Errorf("with a probe every %v, it dials every %v, want %v", pause, after, want)
+		}
+	}
+}
+
 func TestProbeReportsFactsAboutTheServer(t *testing.T) {
 	var server testServer
 	p := NewProber(Target{Network: "tcp", Timeout: testTimeout, Address: fakeServer(t, server.answer)})
