@@ -140,6 +140,7 @@ type usage struct {
 	bytes                float64 // in both directions
 	roundTrips           float64 // its reads from sockets
 	writes               float64 // changes of its data
+	lists, dials         float64 // CLIENT LIST calls, and new connections
 }
 
 func usageOf(server *redistest.Server) (u usage, err error) {
@@ -155,6 +156,10 @@ func usageOf(server *redistest.Server) (u usage, err error) {
 			u.commands = n
 		case "total_net_input_bytes", "total_net_output_bytes":
 			u.bytes += n
+		case "total_connections_received":
+			u.dials = n
+		case "cmdstat_client|list":
+			_, _ = fmt.Sscanf(value, "calls=%f", &u.lists) // otherwise 0
 		case "total_reads_processed":
 			u.roundTrips = n
 		case "rdb_changes_since_last_save":

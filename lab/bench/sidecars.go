@@ -49,9 +49,9 @@ func runSidecars(ctx context.Context, o options) error {
 		return err
 	}
 	fmt.Printf("%s\n\nLoads are for one sidecar and one server: commands, round trips, writes, bytes and CPU time per second. "+
-		"CPU is in %% of a core.\n\n", machine())
-	fmt.Println("| sidecars | load on the cache | load on the quorum | CPU of a member | of a standby | of a follower | ratio | rerouted after |")
-	fmt.Println("|---|---|---|---|---|---|---|---|")
+		"CPU is in %% of a core. The last column is for all sidecars and one server of the cache, per minute.\n\n", machine())
+	fmt.Println("| sidecars | load on the cache | load on the quorum | CPU of a member | of a standby | of a follower | ratio | rerouted after | CLIENT LIST, dials |")
+	fmt.Println("|---|---|---|---|---|---|---|---|---|")
 	for _, size := range sizes {
 		if err := measureSidecars(ctx, o, binary, size, follower.proxies[1].Server); err != nil {
 			return fmt.Errorf("%+v: %w", size, err)
@@ -196,7 +196,8 @@ func measureSidecars(ctx context.Context, o options, binary string, size sidecar
 	for _, u := range loads {
 		row += fmt.Sprintf(" | %.1f, %.1f, %.2f, %.0f B, %.0f µs", u.commands/n, u.roundTrips/n, max(0, u.writes/n), u.bytes/n, 1e6*u.cpuSeconds/n)
 	}
-	fmt.Printf("%s | %.2f | %.2f | %.2f | %.2f | %.2f s |\n", row, 100*cpu[0], 100*cpu[1], 100*cpu[2], cpu[1]/cpu[2], median(pauses))
+	fmt.Printf("%s | %.2f | %.2f | %.2f | %.2f | %.2f s | %.1f, %.1f |\n", row, 100*cpu[0], 100*cpu[1], 100*cpu[2], cpu[1]/cpu[2], median(pauses),
+		60*loads[0].lists, 60*loads[0].dials)
 	return nil
 }
 
@@ -211,6 +212,8 @@ func watchIdle(ctx context.Context, d time.Duration, servers, proxies [][]*redis
 				loads[i].commands += share * u.commands
 				loads[i].roundTrips += share * u.roundTrips
 				loads[i].writes += share * u.writes
+				loads[i].lists += share * u.lists
+				loads[i].dials += share * u.dials
 				loads[i].bytes += share * u.bytes
 				loads[i].cpuSeconds += share * u.cpuSeconds
 				err = errors.Join(err, failed)
