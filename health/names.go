@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"ringmain/internal/serverinfo"
+
 	"github.com/redis/go-redis/v9"
 )
 
@@ -24,6 +26,13 @@ func (p *Prober) ClientsByID(ctx context.Context, ids ...string) (string, error)
 
 // Info is like ClientList, but returns the reply to INFO.
 func (p *Prober) Info(ctx context.Context) (string, error) { return p.text(ctx, "INFO") }
+
+// Connections is like ClientList, but returns only the number of the server's clients, which costs it little. The result is 0 if the server
+// does not tell.
+func (p *Prober) Connections(ctx context.Context) int {
+	info, _ := p.text(ctx, "INFO", "clients") // "" after an error
+	return int(serverinfo.Info(info).Number("connected_clients"))
+}
 
 // HasScript is like ClientList, but reports whether the server has a script with one of these SHA-1 digests.
 func (p *Prober) HasScript(ctx context.Context, digests ...string) (bool, error) {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/coordination"
@@ -20,14 +20,16 @@ import (
 const (
 	// censusServers is how many servers a census asks.
 	censusServers = 3
-	// CLIENT LIST blocks a server for longer if it has many connections, so each adds censusPausePerConn to the pause after a census.
-	censusPause, censusPausePerConn = 500 * time.Millisecond, 2 * time.Millisecond
-	// The coordinator of a fleet with standbys also takes one every idlePauses of these pauses, and checks the summary every summaryInterval.
+	// The coordinator of a fleet with standbys also takes one every idlePauses of the pause after a census, unless its shared readings
+	// confirm the latest. It checks the summary every summaryInterval.
 	idlePauses      = 8
 	summaryInterval = 5 * time.Second
 	// maxOutsiders limits summary.Outsiders.
 	maxOutsiders = 20
 )
+
+// censusPause is the pause after a census whose longest reply had size bytes. A decision may be waiting, so it begins half a second early.
+func censusPause(size int) time.Duration { return peers.Pause(1, size) - time.Second/2 }
 
 // census finds the standbys of a fleet, see coordination.Census. Any goroutine may use it.
 type census struct {
@@ -41,6 +43,8 @@ type census struct {
 type takenCensus struct {
 	tags         []coordination.FileTag
 	asked, pause time.Duration
+	// confirmed is when the shared readings last had the same tags, or 0.
+	confirmed time.Duration
 }
 
 // summary is what a coordinator with topology.max_members tells standbys and its successors. It has a register of its own, because members
@@ -80,7 +84,7 @@ func (c *census) isOlder(pauses, now time.Duration) bool {
 // Census returns what this proxy knows about the standbys. Only the coordinator keeps that current. Any goroutine may call it.
 func (f *Fleet) Census() coordination.Census {
 	c := coordination.Census{Limited: f.seat.isLimited(), Size: f.census.known().Size, Age: pace.Never}
-	if latest, now := f.census.latest.Load(), f.world.Clock(); latest != nil && !f.census.isOlder(2*idlePauses, now) {
+	if latest, now := f.census.latest.Load(), f.world.Clock(); latest != nil && now-max(latest.asked, latest.confirmed) <= 2*idlePauses*latest.pause {
 		c.Tags, c.Age = latest.tags, now-latest.asked
 	}
 	return c
@@ -89,10 +93,10 @@ func (f *Fleet) Census() coordination.Census {
 // takeCensuses takes a census whenever one is wanted, until ctx ends. A proxy without topology.max_members may have standbys beside it, too.
 func (f *Fleet) takeCensuses(ctx context.Context) {
 	for f.world.Wait(ctx, pace.Never, f.census.wanted) {
-		taken := takenCensus{asked: f.world.Clock(), pause: censusPause}
+		taken := takenCensus{asked: f.world.Clock(), pause: censusPause(0)}
 		lists := f.host.ClientLists(ctx, f.censusAddresses())
 		for _, list := range lists {
-			taken.pause = max(taken.pause, censusPause+time.Duration(strings.Count(list, "\n"))*censusPausePerConn)
+			taken.pause = max(taken.pause, censusPause(len(list)))
 		}
 		if len(lists) > 0 || !f.seat.isLimited() {
 			taken.tags = coordination.TagsIn(lists...)
@@ -100,6 +104,31 @@ func (f *Fleet) takeCensuses(ctx context.Context) {
 		}
 		f.world.Wait(ctx, f.world.Clock()+taken.pause, nil)
 	}
+}
+
+// sharedLists is rerouting.Pool.SharedLists without the time.
+func (f *Fleet) sharedLists(addresses []string) []string {
+	lists, _ := f.host.SharedLists(addresses)
+	return lists
+}
+
+// confirmCensus reports whether the shared readings show the tags of the latest census, which then stays valid.
+func (f *Fleet) confirmCensus(now time.Duration) bool {
+	latest := f.census.latest.Load()
+	if latest == nil {
+		return false
+	}
+	if now-latest.confirmed < latest.pause { // spares parsing long lists
+		return true
+	}
+	lists, asked := f.host.SharedLists(f.censusAddresses())
+	if lists == nil || !slices.Equal(coordination.TagsIn(lists...), latest.tags) {
+		return false
+	}
+	next := *latest
+	next.asked, next.confirmed = max(latest.asked, asked), now
+	f.census.latest.CompareAndSwap(latest, &next) // a new census wins
+	return true
 }
 
 // censusAddresses returns some servers in use, or else of the list. Each proxy asks all of them for the plan.
@@ -131,9 +160,13 @@ func (f *Fleet) dependsOnCensus() bool {
 
 // awaitCensus waits a moment for a new census, if the outlook of this proxy's file depends on one.
 func (f *Fleet) awaitCensus(ctx context.Context) {
-	if !f.dependsOnCensus() {
-		return
+	if f.dependsOnCensus() {
+		f.awaitNewCensus(ctx)
 	}
+}
+
+// awaitNewCensus asks for a census, and waits a moment for it.
+func (f *Fleet) awaitNewCensus(ctx context.Context) {
 	began := f.world.Clock()
 	notify(f.census.wanted)
 	f.awaitBriefly(ctx, func() bool {
@@ -160,17 +193,14 @@ func (w *summaryWriter) isReady(ctx context.Context) bool {
 // write stores the summary of a reviewed record. After a failure, the next call tries again.
 func (w *summaryWriter) write(ctx context.Context, reviewed *coordination.Files, live []string) {
 	c, now := &w.f.census, w.f.world.Clock()
-	if c.isOlder(idlePauses, now) {
+	if c.isOlder(idlePauses, now) && !w.f.confirmCensus(now) {
 		notify(c.wanted)
 	}
 	s, outsiders := c.known(), w.f.host.Outsiders()
 	s.Size, s.Outsiders = reviewed.Census.Size, outsiders[:min(len(outsiders), maxOutsiders)]
 	if reviewed.Census.Age != pace.Never {
 		standbys := reviewed.Census.Standbys(live)
-		s.Standbys, s.OtherKeepData = len(standbys), ""
-		if i := slices.IndexFunc(standbys, reviewed.LacksKeepDataOf); i >= 0 {
-			s.OtherKeepData = standbys[i].Name()
-		}
+		s.Standbys, s.OtherKeepData = len(standbys), otherKeepData(reviewed, standbys)
 	}
 	c.summary.Store(&s)
 	encoded, _ := json.Marshal(s) // cannot fail: it has only strings and numbers

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"ringmain/internal/api"
 	"ringmain/internal/config"
@@ -45,7 +46,7 @@ func (f *Fleet) keepSetting(list []state.Listed) (named []string, wanted []state
 }
 
 // checkKeepData refuses an order that moves keys while a member lacks the setting. It may run 0.5.0, and be the coordinator.
-func (f *Fleet) checkKeepData() error {
+func (f *Fleet) checkKeepData(ctx context.Context) error {
 	if f.files.known.Load() == nil {
 		return nil
 	}
@@ -53,10 +54,24 @@ func (f *Fleet) checkKeepData() error {
 	if names := record.WithoutKeepData(live); len(names) > 0 {
 		return api.Refused("pool %q: keys only move %s", f.pool, whenAllKeepData(record, names))
 	}
-	if standby := f.census.known().OtherKeepData; standby != "" {
+	known := f.census.known()
+	standby := known.OtherKeepData
+	if known.Standbys > 0 && standby == "" { // the summary may lack a recent reload of a standby
+		f.awaitNewCensus(ctx)
+		standby = otherKeepData(record, f.Census().Standbys(live))
+	}
+	if standby != "" {
 		return api.Refused("pool %q: keys only move when the members have the same moves.keep_data as the standby %s. Edit the files, then reload them", f.pool, standby)
 	}
 	return nil
+}
+
+// otherKeepData returns the name of a standby whose moves.keep_data the members lack, or "".
+func otherKeepData(record *coordination.Files, standbys []coordination.FileTag) string {
+	if i := slices.IndexFunc(standbys, record.LacksKeepDataOf); i >= 0 {
+		return standbys[i].Name()
+	}
+	return ""
 }
 
 // whenAllKeepData says that a change waits for the members with some names.

@@ -101,7 +101,7 @@ const (
 
 // Drain implements rerouting.Rerouter.
 func (f *Fleet) Drain(ctx context.Context, server int) error {
-	if err := f.checkKeepData(); err != nil {
+	if err := f.checkKeepData(ctx); err != nil {
 		return err
 	}
 	return f.request(ctx, order{Action: drain, Server: server, Node: f.nodeAt(server)})
@@ -125,7 +125,7 @@ func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
 func (f *Fleet) ChangeList(ctx context.Context, change state.ListChange) error {
 	switch change.Action {
 	case state.AddServer, state.RemoveServer, state.MoveServer, state.WeighServer:
-		if err := f.checkKeepData(); err != nil {
+		if err := f.checkKeepData(ctx); err != nil {
 			return err
 		}
 	}

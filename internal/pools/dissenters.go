@@ -17,10 +17,6 @@ import (
 // labels search for them on the connections of the health checks. This only informs operators: nobody can tell which proxy is right.
 
 const (
-	// CLIENT LIST blocks a server for longer if it has many connections. So all proxies together ask it about once in a second, plus a
-	// second for each searchBytes of the reply. Each waits for about minSearchPause or more.
-	searchBytes    = 200 << 10
-	minSearchPause = 30 * time.Second
 	// maxFailedPause limits the pause after searches without a reply, which double it.
 	maxFailedPause = time.Hour
 	// recheckPause is the time between two looks at the connections of known dissenters, of which there are at most maxDissenters.
@@ -28,14 +24,9 @@ const (
 	maxDissenters = 8
 )
 
-// searchRound returns the time within which each of a server's proxies may search once. size is that of the reply, in bytes.
-func searchRound(proxies, size int) time.Duration {
-	return time.Duration(proxies) * (time.Second + time.Duration(size)*time.Second/searchBytes)
-}
-
 // searchPause returns the time until a proxy's next search. random is in [0,1), and spreads proxies that have started together.
 func searchPause(round time.Duration, random float64) time.Duration {
-	return time.Duration(max(float64(minSearchPause)*(0.8+random/5), float64(round)*(0.5+random)))
+	return time.Duration(max(float64(peers.RestPause)*(0.8+random/5), float64(round)*(0.5+random)))
 }
 
 // dissenter has the name of such a proxy, and the id and address of one of its connections.
@@ -91,7 +82,7 @@ func takeCensus(list, own string, label peers.Label) (c census) {
 // dissenterSearch is what a prober knows about dissenters. It is immutable once it is published. Times are those of World.Clock.
 type dissenterSearch struct {
 	stopped bool          // the server does not tell
-	round   time.Duration // see searchRound
+	round   time.Duration // within which each proxy of the server may search once, see peers.Pause
 	due     time.Duration // of the next search
 	// found is the result of the latest search. Its connections are looked at again at the time recheck, unless that is 0.
 	found   []dissenter
@@ -163,12 +154,12 @@ func (s *dissenterSearch) searched(c census, size int, err error, now time.Durat
 		*s = dissenterSearch{stopped: true}
 		return
 	case err != nil:
-		s.round = max(s.round, min(2*max(s.round, minSearchPause/2), maxFailedPause))
+		s.round = max(s.round, min(2*max(s.round, peers.RestPause/2), maxFailedPause))
 	default:
 		s.lasting = slices.DeleteFunc(slices.Clone(c.dissenters), func(conn dissenter) bool {
 			return !slices.ContainsFunc(s.found, func(earlier dissenter) bool { return earlier.Name == conn.Name })
 		})
-		s.round, s.found, s.recheck = searchRound(c.searchers, size), c.dissenters, 0
+		s.round, s.found, s.recheck = peers.Pause(c.searchers, size), c.dissenters, 0
 		s.byPatterns = c.byPatterns
 		if len(s.found) > 0 {
 			s.recheck = now + recheckPause

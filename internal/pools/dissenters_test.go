@@ -34,12 +34,12 @@ func TestSearchesOfAllProxiesTogetherLoadAServerLittle(t *testing.T) {
 			total += n
 		}
 		perSecond := float64(total) / period.Seconds()
-		if perSecond > 1 || perSecond*float64(size) > searchBytes || slices.Max(searches) > 90 {
+		if perSecond > 1 || perSecond*float64(size) > peers.BytesPerSecond || slices.Max(searches) > 90 {
 			t.Errorf("%d proxies: %.2f searches and %.0f bytes a second, and up to %d searches a minute",
 				proxies, perSecond, perSecond*float64(size), slices.Max(searches))
 		}
 	}
-	if pause := searchPause(searchRound(2, 1400), 0.999); pause > 30*time.Second {
+	if pause := searchPause(peers.Pause(2, 1400), 0.999); pause > 30*time.Second {
 		t.Errorf("two proxies search only every %v", pause)
 	}
 }

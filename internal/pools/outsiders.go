@@ -3,29 +3,22 @@ package pools
 import (
 	"context"
 	"slices"
-	"time"
 
 	"ringmain/internal/api"
 	"ringmain/internal/fleet"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/coordination"
 )
 
 // The members of a fleet search their servers for proxies that do not follow the plan, on the connections of the health checks. This
-// only informs operators. Before keys move, the coordinator searches by itself.
+// only informs operators. Before keys move, the coordinator searches by itself. It also uses these readings while it has nothing to decide.
 
-const (
-	// outsiderInterval is the pause between two searches on a server. CLIENT LIST blocks a server for longer if it has many
-	// connections, so each outsiderBytes of its reply add a second.
-	outsiderInterval = 3 * time.Second
-	outsiderBytes    = 40 << 10
-)
-
-// outsiderSearch is what a prober knows about outsiders.
+// outsiderSearch is what a prober knows about outsiders. It is immutable once it is published.
 type outsiderSearch struct {
-	due  time.Duration // of World.Clock
-	seen []state.Outsider
+	reading peers.Reading // by World.Clock
+	seen    []state.Outsider
 	// lasting has those that two searches in a row have seen. A sidecar needs a moment to follow a new plan.
 	lasting []state.Outsider
 }
@@ -40,15 +33,19 @@ func (h *checks) searchOutsiders(ctx context.Context, p *prober) {
 	if f.Plan() == nil || !f.Plan().UsesServers() {
 		return
 	}
-	before, now := p.outsiders.Load(), h.pool.all.world.Clock()
-	if before != nil && now < before.due {
+	var before outsiderSearch
+	if s := p.outsiders.Load(); s != nil {
+		before = *s
+	}
+	list := func() (string, error) { return p.ClientList(ctx) }
+	if !before.reading.Renew(h.pool.all.world.Clock(), p.Connections(ctx), list) { // the coordinator reports a refusal
+		p.outsiders.Store(&before)
 		return
 	}
-	list, _ := p.ClientList(ctx) // the coordinator reports a refusal
-	search := &outsiderSearch{due: now + outsiderInterval + time.Duration(len(list)/outsiderBytes)*time.Second}
-	search.seen = coordination.OutsidersIn(list)
+	search := &outsiderSearch{reading: before.reading, seen: coordination.OutsidersIn(before.reading.List)}
 	for _, o := range search.seen {
-		if before != nil && slices.ContainsFunc(before.seen, o.IsSameProxy) {
+		search.reading.Rests = false
+		if slices.ContainsFunc(before.seen, o.IsSameProxy) {
 			search.lasting = append(search.lasting, o)
 		}
 	}

@@ -243,13 +243,7 @@ func (p *pool) lookForIgnorers(ctx context.Context, plan *state.Plan) {
 		if s.Name == "" || s.Down != "" || isSilence(p.lastProbesOf(slot, s.Address)[s.Address].condition) {
 			continue
 		}
-		p.lookout.Look(plan, p.all.world.Clock(), func() (list string, err error) {
-			err = p.access.Load().Do(ctx, s.Address, func(client redisconn.Client) (err error) {
-				list, err = client.ClientList(ctx).Result()
-				return err
-			})
-			return list, err
-		})
+		p.lookout.Look(plan, p.all.world.Clock(), func() (string, error) { return p.checks.clientList(ctx, s.Address) })
 		return
 	}
 }

@@ -104,6 +104,28 @@ func (h *checks) setProber(slot int, next *prober) {
 	}
 }
 
+// proberAt returns the prober of the server at an address, or nil.
+func (h *checks) proberAt(address string) *prober {
+	for slot := range h.probers {
+		if p := h.probers[slot].Load(); p != nil && p.server.Address == address {
+			return p
+		}
+	}
+	return nil
+}
+
+// clientList reads CLIENT LIST on the connection of the health checks. It opens another one if that is busy or fails.
+func (h *checks) clientList(ctx context.Context, address string) (string, error) {
+	if p := h.proberAt(address); p != nil && p.mu.TryLock() {
+		list, err := p.ClientList(ctx)
+		p.mu.Unlock()
+		if err == nil {
+			return list, nil
+		}
+	}
+	return h.pool.access.Load().Words(ctx, address, "CLIENT", "LIST")
+}
+
 // connect makes the first probers.
 func (h *checks) connect() {
 	for slot, server := range h.pool.Layout().Slots {

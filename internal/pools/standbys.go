@@ -3,6 +3,7 @@ package pools
 import (
 	"context"
 	"slices"
+	"time"
 
 	"ringmain/internal/fleet"
 	"ringmain/internal/pools/direct"
@@ -35,6 +36,23 @@ func (h host) ClientLists(ctx context.Context, addresses []string) []string {
 		lists[i], _ = h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the health checks report failures
 	})
 	return slices.DeleteFunc(lists, func(list string) bool { return list == "" })
+}
+
+func (h host) SharedLists(addresses []string) (lists []string, asked time.Duration) {
+	now := h.all.world.Clock()
+	asked = now
+	for _, address := range addresses {
+		p := h.checks.proberAt(address)
+		if p == nil {
+			return nil, 0
+		}
+		search := p.outsiders.Load()
+		if search == nil || !search.reading.IsCurrent(now) {
+			return nil, 0
+		}
+		lists, asked = append(lists, search.reading.List), min(asked, search.reading.Asked)
+	}
+	return lists, asked
 }
 
 func (h host) Outsiders() []state.Outsider { return h.checks.outsiders() }

@@ -84,7 +84,7 @@ func IgnorersIn(clientList string) []string {
 
 // pause returns the time until the next census.
 func (c *census) pause() time.Duration {
-	return censusInterval + time.Duration(c.size/censusBytes)*time.Second
+	return peers.Pause(peers.Members, c.size)
 }
 
 func hostOf(address string) string {

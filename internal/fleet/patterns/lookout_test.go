@@ -18,7 +18,7 @@ func TestLookoutsShareOnePaceAndYieldToACoordinator(t *testing.T) {
 		for now := time.Duration(0); now < time.Hour; now += time.Second {
 			l.Look(plan, now, func() (string, error) { looks++; return list, nil })
 		}
-		if all := looks * proxies; all != int(time.Hour/censusInterval) {
+		if all := looks * proxies; all != int(time.Hour/peers.Pause(peers.Members, 0)) {
 			t.Errorf("%d proxies look %d times in an hour", proxies, all)
 		}
 		if got := strings.Join(l.Ignorers(plan), " "); got != "old" {

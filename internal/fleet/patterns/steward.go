@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/coordination"
@@ -39,14 +40,8 @@ type Finder interface {
 	Unadopted() []string
 }
 
-const (
-	// stewardInterval is how often the coordinator reads the tally.
-	stewardInterval = time.Second
-	// censusInterval is the pause between two censuses. CLIENT LIST blocks a server for longer if it has many connections, so each
-	// censusBytes of its reply add a second.
-	censusInterval = 3 * time.Second
-	censusBytes    = 100 << 10
-)
+// stewardInterval is how often the coordinator reads the tally.
+const stewardInterval = time.Second
 
 // Steward adds, settles and removes the patterns in a plan, for one term of a coordinator. Only one goroutine may use it.
 type Steward struct {
@@ -56,6 +51,8 @@ type Steward struct {
 	Log      *slog.Logger
 	// Heeded returns the patterns that this proxy heeds.
 	Heeded func() []state.Pattern
+	// SharedLists returns the current peers.Reading of each server, or nil if one lacks it. It may be nil.
+	SharedLists func(addresses []string) []string
 
 	census    census
 	censusDue time.Duration
@@ -117,7 +114,9 @@ func (s *Steward) step(ctx context.Context) {
 	if s.World.Clock() < s.censusDue && !hasSearched && !maySearch {
 		return
 	}
-	s.countProxies(ctx)
+	if !s.countAtRest() {
+		s.countProxies(ctx)
+	}
 	s.isUnstored = !s.edit(func(next *state.Patterns) {
 		if s.census.isComplete || len(s.census.ignorers) > 0 {
 			next.Ignorers = someHosts(s.census.ignorers)
@@ -170,6 +169,31 @@ func (s *Steward) bind(ctx context.Context) {
 	}
 }
 
+// countAtRest is countProxies with the shared readings, and reports whether these suffice: no pattern may be about to settle or to
+// leave, and they must show nothing new.
+func (s *Steward) countAtRest() bool {
+	plan := s.Fleet.Plan()
+	isChanging := func(p state.Pattern) bool { return !isSettled(p) || p.Leaving }
+	if s.SharedLists == nil || !s.census.isClean() || slices.ContainsFunc(plan.Patterns.List, isChanging) {
+		return false
+	}
+	var addresses []string
+	for _, server := range plan.Servers {
+		if isInUse(server) {
+			addresses = append(addresses, server.Address)
+		}
+	}
+	lists := s.SharedLists(addresses)
+	next := takeCensus(lists)
+	if next.isComplete = plan.UsesServers() && lists != nil; !next.isClean() {
+		return false
+	}
+	s.census, s.censusDue = next, s.World.Clock()+next.pause()/peers.Members // sooner, because the readings have their own delay
+	return true
+}
+
+func isInUse(server state.Planned) bool { return server.Name != "" && server.Down == "" }
+
 // countProxies replaces s.census.
 func (s *Steward) countProxies(ctx context.Context) {
 	plan := s.Fleet.Plan()
@@ -192,7 +216,7 @@ func (s *Steward) countProxies(ctx context.Context) {
 func eachInUse(world pace.World, plan *state.Plan, ask func(slot int) error) error {
 	work, errs := pace.Group{World: world}, make([]error, len(plan.Servers))
 	for slot, server := range plan.Servers {
-		if server.Name != "" && server.Down == "" {
+		if isInUse(server) {
 			work.Go(func() {
 				if err := ask(slot); err != nil {
 					errs[slot] = fmt.Errorf("node %s: %w", server.Name, err)

@@ -5,6 +5,7 @@ package rerouting
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"ringmain/internal/api"
 	"ringmain/internal/backend"
@@ -134,6 +135,9 @@ type Pool interface {
 	MayHaveOwnStore() bool
 	// ClientLists returns the replies to CLIENT LIST of those servers that give one. It waits for about health.timeout.
 	ClientLists(ctx context.Context, addresses []string) []string
+	// SharedLists is like ClientLists, but returns this member's peers.Reading of each server without I/O, or nil unless all are current.
+	// asked is the time of the oldest, by World.Clock.
+	SharedLists(addresses []string) (lists []string, asked time.Duration)
 	// Outsiders returns the proxies that this member has found not to follow the plan.
 	Outsiders() []state.Outsider
 	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.

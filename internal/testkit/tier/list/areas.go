@@ -44,7 +44,7 @@ var areas = map[string]area{
 	},
 	"fleets": {
 		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
-		paths:  "internal/topology/coordination/ internal/fleet/ internal/pools/follow/ internal/store/",
+		paths:  "internal/topology/coordination/ internal/fleet/ internal/peers/ internal/pools/follow/ internal/store/",
 	},
 	"logins": {
 		topics: "access accounts auth logins restrict rotation tenant tls tokens users",
