@@ -56,7 +56,7 @@ func TestPasswordThatOnlyWorksUntilARestartIsRefusedOrReported(t *testing.T) {
 				changePassword(t, s, "good", "next")
 			}
 			if kind == "pool" {
-				r.awaitPage(t, "/api/status", "All is well")
+				r.awaitPage(t, "/api/status", allIsWell)
 			}
 			r.warnsOf("", text(inFile), false)
 		})

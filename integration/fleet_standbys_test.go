@@ -70,13 +70,13 @@ func TestRollbackOfAMistypedServerEndsItsWarning(t *testing.T) {
 			_, _ = d.run("reload") // it fails with the move
 		}
 	}
-	all[0].statusIs(0, "All is well")
+	all[0].statusIs(0, allIsWell)
 	reloadAll(mistyped)
 	all[0].expects("cannot be used")
 	reloadAll(three)
 	for _, d := range all {
 		d.uses(three)
-		d.statusIs(0, "All is well")
+		d.statusIs(0, allIsWell)
 	}
 }
 
@@ -86,7 +86,7 @@ func operateStandbys(t *testing.T, store option) {
 	three, four := nodesAt(list[:3]...), nodesAt(list...)
 	all := deploySidecars(t, 5, store, three)
 	standby := awaitStandbys(t, all, 2)[0]
-	standby.statusIs(0, "All is well", "live, coordinator", "Standbys: 2, including this proxy.")
+	standby.statusIs(0, allIsWell, "live, coordinator", "Standbys: 2, including this proxy.")
 	standby.must("drain", "main/a")
 	standby.must("undrain", "main/a")
 
@@ -103,7 +103,7 @@ func operateStandbys(t *testing.T, store option) {
 		}
 	}
 	for _, d := range all {
-		d.statusIs(0, "All is well", "Standbys: 2")
+		d.statusIs(0, allIsWell, "Standbys: 2")
 		if status := d.statusText(); strings.Contains(status, `"silent"`) || strings.Contains(status, `"gone"`) {
 			t.Errorf("replaced sidecars are still shown: %s", status)
 		}

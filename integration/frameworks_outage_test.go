@@ -42,7 +42,7 @@ func (s *plainSidecars) recover() {
 	s.t.Helper()
 	for _, p := range s.sidecars {
 		p.awaitServers(s.cache...)
-		p.awaitText("status", "All is well")
+		p.awaitText("status", allIsWell)
 	}
 }
 

@@ -92,7 +92,7 @@ func moveInFromHosted(t *testing.T, proxies proxyCount, byACL bool) {
 	p.awaitServing()
 	p.awaitCounting()
 	expectKeys(p.last().Server)
-	p.statusIs(0, "All is well")
+	p.statusIs(0, allIsWell)
 }
 
 func TestServerThatHasLeftWithItsDataDoesNotRejoinUnasked(t *testing.T) {

@@ -133,7 +133,7 @@ func TestHiddenSettingsAreNamedBeforeAMoveAndDoNotStopIt(t *testing.T) {
 	p.statusIs(0, setting)
 	p.prints(setting, "check", "--servers")
 	p.change(nodesAt(old))
-	p.statusIs(0, "All is well") // it is no longer meant to leave
+	p.statusIs(0, allIsWell) // it is no longer meant to leave
 	p.write(nodesAt(open[0]))
 	p.prints(setting, "plan")
 	p.prints(setting, "reload")
@@ -150,7 +150,7 @@ func TestNotificationsAndRefusedCommandsAreNamedBeforeAMove(t *testing.T) {
 	p := startSole(t, durablePool, nodesAt(announcing), keeping(announcing.Addr()))
 	p.statusIs(0, `notify-keyspace-events "xE"`)
 	p.change(nodesAt(announcing))
-	p.statusIs(0, "All is well") // it is no longer meant to leave
+	p.statusIs(0, allIsWell) // it is no longer meant to leave
 
 	hosted := redistest.Start(t, "rename-command", "MEMORY hidden", "rename-command", "SYNC absent")
 	startSole(t, durablePool, nodesAt(hosted), keeping(hosted.Addr())).statusIs(3, "cannot move", "refuses MEMORY USAGE", "backup fails")

@@ -12,7 +12,7 @@ import (
 // rebuildAndChangeFormat uses both commands on a site with all its keys. flags selects the proxy.
 func (s *runbookSite) rebuildAndChangeFormat(flags string) {
 	s.t.Helper()
-	const healthy = "All is well: all 2 nodes are up, with 4 servers.\n…"
+	const healthy = allIsWell + ": all 2 nodes are up, with 4 servers.\n…"
 	s.run("ringmain status"+flags, healthy)
 	s.run("ringmain rebuild b redis-b1:6379 --yes"+flags, "ringmain rebuild: … is the primary …")
 	s.run("ringmain rebuild b redis-b2:6379"+flags, "… would lose its 509 keys…\n…\n… only one copy instead of 2.\nNothing has changed yet…")
@@ -59,7 +59,7 @@ func TestEachMemberRebuildsAReplicaAndChangesTheFormat(t *testing.T) {
 	s.writeFile("follower", "follower:6380", strings.Replace(s.file, "sole_proxy: true", "store: follow", 1))
 	s.start("follower:6380", "ringmain --config follower/config.yaml")
 	const flags = " --config follower/config.yaml"
-	s.run("ringmain status"+flags, "All is well: …\n…")
+	s.run("ringmain status"+flags, allIsWell+": …\n…")
 	s.run("ringmain format"+flags, "Pool main has format 3.\n…")
 	s.run("ringmain format 2"+flags, "ringmain format: this proxy only follows …")
 	s.run("ringmain rebuild b redis-b2:6379 --yes"+flags, "ringmain rebuild: this proxy only follows …")

@@ -148,7 +148,7 @@ func TestWriteCounterBeginsOnceTheAccountMayRaiseIt(t *testing.T) {
 	}
 	p.changeAccount("+multi")
 	p.awaitCounting()
-	p.statusIs(0, "All is well")
+	p.statusIs(0, allIsWell)
 }
 
 func TestWriteCounterThatBecomesForbiddenHoldsWritesUntilTheRecordSaysSo(t *testing.T) {

@@ -26,7 +26,7 @@ func TestPoolHealsAfterAnOrderlyRestartOfEverything(t *testing.T) {
 			p.startServers()
 			p.startProxies()
 		})
-		p.statusIs(0, "All is well")
+		p.statusIs(0, allIsWell)
 	})
 }
 
@@ -52,7 +52,7 @@ func TestReplicaThatIsAheadLeadsAfterAPowerCut(t *testing.T) {
 			})
 			p.expectPrimary(n, replica)
 		}
-		p.statusIs(0, "All is well")
+		p.statusIs(0, allIsWell)
 	})
 }
 

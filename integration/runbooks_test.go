@@ -146,7 +146,7 @@ func startRunbookSite(t *testing.T, introduction string, in incident) *runbookSi
 	} else {
 		s.start(rehearsalProxy, "ringmain")
 	}
-	healthy := fmt.Sprintf("All is well: all %d nodes are up, with %d servers.\n…", nodes, 2*nodes)
+	healthy := fmt.Sprintf(allIsWell+": all %d nodes are up, with %d servers.\n…", nodes, 2*nodes)
 	s.run("ringmain status", healthy)
 	s.run("redis-cli -p 6380 MSET $(seq 1000 | sed 's/.*/session:& user-&/')", "OK")
 	// A replica's copy is on its disk only after this rewrite.

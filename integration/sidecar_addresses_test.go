@@ -29,7 +29,7 @@ func startCacheSidecars(t *testing.T, nodes string) []*envProxy {
 	}
 	sidecars := []*envProxy{startEnvProxy(t, first.variables), startEnvProxy(t, first.variables)}
 	for _, p := range sidecars {
-		p.awaitText("status", "All is well")
+		p.awaitText("status", allIsWell)
 	}
 	return sidecars
 }
@@ -76,7 +76,7 @@ func TestCacheKeepsItsKeysWhenTLSIsTurnedOnAtAnotherPort(t *testing.T) {
 	succeed(t, sidecars[1].Restart())
 	for _, p := range sidecars {
 		p.awaitText("servers", rows...)
-		p.awaitText("status", "All is well")
+		p.awaitText("status", allIsWell)
 	}
 	expectPlainThrough(t, sidecars...)
 	for i := range 30 {

@@ -197,7 +197,7 @@ func (r *recipeShell) uses(ports ...string) {
 		if !happens(time.Minute, func() bool {
 			out, _ = r.run(fmt.Sprint("ringmain status --admin 127.0.0.1:938", i)) // the output decides
 			return len(regexp.MustCompile(`(?m):(`+strings.Join(ports, "|")+`) +up$`).FindAllString(out, -1)) == len(ports) &&
-				strings.HasPrefix(out, fmt.Sprintf("All is well: all %d nodes are up", len(ports)))
+				strings.HasPrefix(out, fmt.Sprintf(allIsWell+": all %d nodes are up", len(ports)))
 		}) {
 			r.t.Fatalf("sidecar %d does not use %v:\n%s", i, ports, out)
 		}

@@ -49,7 +49,7 @@ func TestTransactionsOnTheOnlyNodeWithKeysSpareThePoolsOwnKeys(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode string) {
 		p := startSole(t, mode, nodesAt(startRedis(t, 2)...), "spread: []")
 		compareWithOneRedis(t, func() *wire { return dial(t, p.Addr()) }, oneNodeOnKeys[:6], oneNodeOnServer[:2])
-		p.statusIs(0, "All is well")
+		p.statusIs(0, allIsWell)
 	})
 }
 

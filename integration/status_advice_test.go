@@ -68,7 +68,7 @@ func TestAdviceForAServerThatStaysDeadLeadsToAHealthyPool(t *testing.T) {
 				s := startRedis(t, c.nodes+1)
 				p := start(t, c.mode, nodesAt(s[1:]...))
 				storePlain(t, p.Addr())
-				p.statusIs(0, "All is well", "Pool main ("+strings.Fields(c.name)[0]+")")
+				p.statusIs(0, allIsWell, "Pool main ("+strings.Fields(c.name)[0]+")")
 				lost := len(keysOnServers(t, s[1:2], 0))
 				s[1].Kill()
 				f := p.advises(c.kind, "If it stays dead")
@@ -77,7 +77,7 @@ func TestAdviceForAServerThatStaysDeadLeadsToAHealthyPool(t *testing.T) {
 					last.advises(c.kind, "` on a member")
 				}
 				p.replaces(f, s[0], nodesAt(slices.Concat(s[:1], s[2:])...))
-				p.statusIs(0, "All is well", s[0].Addr())
+				p.statusIs(0, allIsWell, s[0].Addr())
 				expectEqual(t, "the keys of the other servers", countPlain(t, p.Addr()), plainKeys-lost)
 			})
 		})
@@ -90,14 +90,14 @@ func TestAdviceForADeadServerOfAPassThroughPoolLeadsToItsSuccessor(t *testing.T)
 	s := startRedis(t, 3)
 	d := deployWith(t, currentProgram(t), func(*config.Config) {}, nodesAt(s[:2]...), passThroughPool)
 	storePlain(t, d.Addr())
-	d.statusIs(0, "All is well", "Pool main (pass-through)")
+	d.statusIs(0, allIsWell, "Pool main (pass-through)")
 	restore(t, s[2], dumpOf(t, s[1]))
 	s[1].Kill()
 	f := d.advises("down", "successor")
 	d.edit(nodesAt(s[0], s[2]))
 	expectEqual(t, "the advice for a server with data", strings.Contains(f.Action, "`ringmain reload`, with --force"), true)
 	d.prints("reloaded", "reload", "--force")
-	d.statusIs(0, "All is well")
+	d.statusIs(0, allIsWell)
 	expectPlain(t, d.Addr(), s[0], s[2])
 }
 
@@ -147,7 +147,7 @@ func TestAdviceForALostStoreRestoresIt(t *testing.T) {
 	s, raft := startRedis(t, 3), newRaftMembers(t, 3)
 	p := startManaged(t, durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(s...), nil)
 	storePlain(t, p.Addr())
-	p.statusIs(0, "All is well", "Fleet of pool main", "coordinator")
+	p.statusIs(0, allIsWell, "Fleet of pool main", "coordinator")
 	loseDisks := func(members ...int) {
 		for _, i := range members {
 			p.proxies[i].Kill()
@@ -162,7 +162,7 @@ func TestAdviceForALostStoreRestoresIt(t *testing.T) {
 	loseDisks(1, 2)
 	p.advises("store_silent", "stop all members, empty the data folder of each")
 	loseDisks(0, 1, 2)
-	p.statusIs(0, "All is well", "coordinator")
+	p.statusIs(0, allIsWell, "coordinator")
 	p.awaitServing()
 	expectPlain(t, p.Addr(), s...)
 }
@@ -183,7 +183,7 @@ func TestAdviceForLostKeysAndStraysBringsThemHome(t *testing.T) {
 		p.follows(p.advises("strays", ""), nil)
 		p.advises("from_dump", "`CONFIG SET appendonly yes`")
 		execute(t, s[0], "CONFIG", "SET", "appendonly", "yes")
-		p.statusIs(0, "All is well")
+		p.statusIs(0, allIsWell)
 		expectPlain(t, p.Addr(), s[:2]...)
 
 		restore(t, s[2], dumpOf(t, s[1]))
@@ -221,7 +221,7 @@ func TestAdviceForAFullServerDependsOnThePool(t *testing.T) {
 			execute(t, s[0], "CONFIG", "SET", "maxmemory", "64mb")
 		}
 		storePlain(t, p.Addr())
-		p.statusIs(0, "All is well")
+		p.statusIs(0, allIsWell)
 	})
 }
 
@@ -254,7 +254,7 @@ func TestAdviceForTheFullNodeOfTheKeysThatStayTogetherGivesItRoom(t *testing.T) 
 		t.Fatalf("the advice is: %s", action)
 	}
 	p.change(nodesAt(s...), `spread: ["cache:", `+named[0][1]+"]")
-	p.statusIs(0, "All is well")
+	p.statusIs(0, allIsWell)
 }
 
 func TestAdviceForAFullNodeLeavesOutThePrefixOfAScriptWithUndeclaredKeys(t *testing.T) {

@@ -34,7 +34,7 @@ func TestWrongClockIsNamedBeforeKeysEndEarly(t *testing.T) {
 	storePlain(t, p.Addr())
 	backup := filepath.Join(t.TempDir(), "backup")
 	p.must("backup", backup, "--min-free", "0")
-	p.prints("All is well", "status")
+	p.prints(allIsWell, "status")
 
 	p.write([]string{nodeWith(primary)[0] + " " + replica})
 	p.prints(warning, "check", "--servers")

@@ -9,9 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/api"
 	"ringmain/internal/testkit/redistest"
 )
+
+const allIsWell = findings.AllIsWell
 
 // verdictFinding is a finding of /api/status.
 type verdictFinding struct {

@@ -177,10 +177,10 @@ func TestSlowServerIsAFindingButBlockingCommandsAreNot(t *testing.T) {
 	p.awaitMetric(`ringmain_server_slow{node="c",pool="main"} 1`)
 	f := p.advises("slow", "ringmain drain")
 	stop()
-	p.statusIs(0, "All is well")
+	p.statusIs(0, allIsWell)
 	p.follows(f, nil)
 	p.statusIs(0, "is drained")
 	p.follows(p.advises("drained", ""), nil)
-	p.statusIs(0, "All is well")
+	p.statusIs(0, allIsWell)
 	expectPlain(t, p.Addr(), s...)
 }

@@ -48,7 +48,7 @@ pools: {main: {nodes: ['%s'], addresses: [{address: '%[3]s', tls: {ca_file: %s}}
 	if reply := dialTLS(t, server.Addr(), certs.client(t, "", "")).do("CONFIG", "SET", "tls-cert-file", newCert, "tls-key-file", newKey); reply != "+OK\r\n" {
 		t.Fatal(reply)
 	}
-	r.awaitPage(t, "/api/status", "All is well")
+	r.awaitPage(t, "/api/status", allIsWell)
 
 	for _, life := range []time.Duration{-time.Minute, time.Hour} {
 		certs.issue(t, "front", life)

@@ -95,7 +95,7 @@ func TestAdoptionCopiesOnlyTheNumbersOfUnusedCounters(t *testing.T) {
 	}
 	proxy.await("counters_behind", proxy.status)
 	do(t, proxy.Addresses()[0], "INCRBY n:used 48", "INCRBY n:deleted 49")
-	proxy.await("All is well", proxy.status)
+	proxy.await(allIsWell, proxy.status)
 }
 
 func TestAdoptionWaitsForProxiesWithoutThePattern(t *testing.T) {
@@ -192,7 +192,7 @@ func TestReroutedCounterDoesNotStartOver(t *testing.T) {
 	servers, cache, counters := cacheAndCounters(t)
 	file := singleMember(t) + strings.Replace(cache, "health: {fall: 20, timeout: 10s}, ", "", 1)
 	proxy := runApp(t, file)
-	proxy.await("All is well", proxy.status)
+	proxy.await(allIsWell, proxy.status)
 	proxy.await("[OK]", func() string { return proxy.reply("SET", "n:old", 4711) })
 	for _, server := range servers {
 		if fmt.Sprint(do(t, server.Addr(), "EXISTS n:old")) == "1" {

@@ -124,25 +124,25 @@ func TestStatusKnowsThatAFullQuorumFailsCounters(t *testing.T) {
 		}
 	}
 	statusAfterINCR := func() string { return proxy.reply("INCR", "n:a") + proxy.status() }
-	proxy.await("All is well", statusAfterINCR)
+	proxy.await(allIsWell, statusAfterINCR)
 	limit(1)
 	proxy.await("its locks and counters fail", proxy.status) // before a client has tried
 	limit(0)
-	proxy.await("All is well", statusAfterINCR)
+	proxy.await(allIsWell, statusAfterINCR)
 }
 
 func TestFollowerWithoutAMemberWarnsOfAnEarlierRelease(t *testing.T) {
 	servers, cache, counters := cacheAndCounters(t)
 	member := runApp(t, singleMember(t)+cache+counters)
 	follower := runApp(t, "topology: {store: follow}\n"+cache+counters)
-	follower.await("All is well", follower.status)
+	follower.await(allIsWell, follower.status)
 	member.stop()
 	earlier, err := redistest.Dial(servers[0].Addr(), runningTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer earlier.Close()
-	for _, step := range [][2]string{{peers.CountingPlansName, "may ignore the locks"}, {peers.PlansName, "All is well"}} {
+	for _, step := range [][2]string{{peers.CountingPlansName, "may ignore the locks"}, {peers.PlansName, allIsWell}} {
 		if _, err := earlier.Do("CLIENT", "SETNAME", step[0]); err != nil {
 			t.Fatal(err)
 		}

@@ -11,9 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 )
+
+const allIsWell = findings.AllIsWell
 
 // runningTimeout limits each wait for a runningApp.
 const runningTimeout = time.Minute

@@ -17,7 +17,7 @@ func TestFirstStatusVouchesForNoServerThatFails(t *testing.T) {
 			t.Errorf("the first status lacks %q: %s", want, got)
 		}
 	}
-	expect("", "All is well")
+	expect("", allIsWell)
 	expect("auth: {username: nobody, password: wrong}, ", "wrong user or password")
 	if err := list[0].Stop(); err != nil {
 		t.Fatal(err)
@@ -33,7 +33,7 @@ func TestFollowerSaysThatRestartedServersNeedAMember(t *testing.T) {
 	cache, topology := "pools: {main: {on_node_down: reroute, health: {fall: 20, timeout: 10s}, nodes: "+nodes+"}}", singleMember(t)
 	member := runApp(t, topology+cache)
 	follower := runApp(t, "topology: {store: follow}\n"+cache)
-	follower.await("All is well", follower.status)
+	follower.await(allIsWell, follower.status)
 	member.stop()
 	for i, want := range []string{"so the coordinator must take it back", "too many have lost the plan"} {
 		list[i].Kill()
@@ -43,7 +43,7 @@ func TestFollowerSaysThatRestartedServersNeedAMember(t *testing.T) {
 		follower.await(want, follower.status)
 	}
 	runApp(t, topology+cache)
-	follower.await("All is well", follower.status)
+	follower.await(allIsWell, follower.status)
 }
 
 func TestStatusTellsANewQuorumFromOneWithOtherSettings(t *testing.T) {

@@ -29,7 +29,7 @@ func TestCleanDeletesNothingOnAServerOfOthers(t *testing.T) {
 				"[{name: a, address: '%s'}, {name: b, address: '%s'}, {name: c, address: '%s'}]}}\n",
 				servers[3].Addr(), servers[0].Addr(), servers[1].Addr(), relay.Addr())
 			proxy := runApp(t, pools+"routes: [{prefix: 'job:', pool: jobs}, {pool: main}]\n")
-			proxy.await("All is well", proxy.status)
+			proxy.await(allIsWell, proxy.status)
 			if _, err := proxy.pools.CleanLeftovers(t.Context(), "main", true); err != nil {
 				t.Fatalf("the pool's own servers are refused: %v", err)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/config"
 )
 
@@ -96,7 +97,7 @@ func TestUnreadableFilesAskForSudo(t *testing.T) {
 	startAPI(t, &fakeOperator{only: "main"}, token, token)
 	forbid("token")
 	dir := moveToInstalled(t)
-	expectPrinted(t, ExitOK, "All is well", "status")
+	expectPrinted(t, ExitOK, findings.AllIsWell, "status")
 	for _, line := range []string{"drain a", "reload", "check", "explain k", "quorum init q", "top --keys"} {
 		expectPrinted(t, ExitError, "run it with sudo", line)
 	}

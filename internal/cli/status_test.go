@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/admin/findings"
 	"ringmain/internal/api"
 )
 
@@ -94,7 +95,7 @@ func TestStatusReadsTheAPIWithoutAToken(t *testing.T) {
 	if err := json.Unmarshal([]byte(stdout), &v); err != nil || code != ExitOK {
 		t.Fatalf("exit code %d, %q, %q", code, stdout, stderr)
 	}
-	if v.Level != "ok" || !strings.HasPrefix(v.Findings[0].Text, "All is well") || len(v.Pools) != 2 || v.Pools[1].Servers[1].Node != "c" {
+	if v.Level != "ok" || !strings.HasPrefix(v.Findings[0].Text, findings.AllIsWell) || len(v.Pools) != 2 || v.Pools[1].Servers[1].Node != "c" {
 		t.Error(stdout)
 	}
 }

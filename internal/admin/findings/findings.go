@@ -128,15 +128,18 @@ func Diagnose(before, r *Reading) (list []Finding) {
 	return list
 }
 
+// AllIsWell begins the text of KindOK.
+const AllIsWell = "All is well"
+
 func allWell(r *Reading) Finding {
 	nodes, servers := 0, 0
 	for _, p := range r.Pools {
 		nodes += countNodes(p.Servers)
 		servers += countServers(p)
 	}
-	text := "All is well: the node is up"
+	text := AllIsWell + ": the node is up"
 	if nodes != 1 {
-		text = fmt.Sprintf("All is well: all %d nodes are up", nodes)
+		text = fmt.Sprintf(AllIsWell+": all %d nodes are up", nodes)
 	}
 	if servers > nodes {
 		text += fmt.Sprintf(", with %d servers", servers)
