@@ -49,7 +49,7 @@ func TestSharedReadingsKeepACensusValidWhileTheyAgreeWithIt(t *testing.T) {
 	if f.Census().Tags != nil {
 		t.Fatal("an old census is valid")
 	}
-	pool.asked = now - 20 * time.Second
+	pool.asked = now - 20*time.Second
 	if !f.confirmCensus(now) {
 		t.Fatal("the same tags confirm nothing")
 	}
