@@ -18,7 +18,7 @@ func TestIdleSidecarsSeldomListAndDial(t *testing.T) {
 	for range sidecars {
 		last = runApp(t, "topology: {store: quorum, quorum: safe, max_members: 3}\n"+cache+counters)
 	}
-	last.await("All is well", last.status)
+	last.await(allIsWell, last.status)
 	conn, err := redistest.Dial(servers[0].Addr(), runningTimeout)
 	if err != nil {
 		t.Fatal(err)
