@@ -121,8 +121,8 @@ func (f *Fleet) confirmCensus(now time.Duration) bool {
 	if now-latest.confirmed < latest.pause { // spares parsing long lists
 		return true
 	}
-	lists, asked := f.host.SharedLists(f.censusAddresses())
-	if lists == nil || !slices.Equal(coordination.TagsIn(lists...), latest.tags) {
+	shared, asked := f.host.SharedLists(f.censusAddresses())
+	if shared == nil || !slices.Equal(coordination.TagsIn(shared...), latest.tags) {
 		return false
 	}
 	next := *latest
