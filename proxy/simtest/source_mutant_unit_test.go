@@ -170,7 +170,7 @@ func unitMutants() []unitMutant {
 			"TestNewLeaderAssumesThatALeaseWasJustRenewed", "looks as if it had not been renewed"},
 
 		// A store can go back.
-		{"connections of a higher term stay", "topology/coordination/calls.go", "«n != c.plan.Term»", "n < c.plan.Term",
+		{"connections of a higher term stay", "topology/coordination/calls.go", "«conn.Term != c.plan.Term»", "conn.Term < c.plan.Term",
 			"TestCoordinatorClosesTheConnectionsOfEveryOtherTerm", "closes the connections [1]"},
 		{"a restarted server loses a later notice", "topology/coordination/standins.go", "case ok && «head.Fleet == c.plan.Fleet»:", "false",
 			"TestServerWithALaterNoticeKeepsItAndDoesNotStandIn", `"former f 99 {}", the stand-in is "restarted"`},
