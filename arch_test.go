@@ -26,6 +26,9 @@ var notInProgram = []string{"integration", "lab", "testkit", "chartfiles"}
 var exclusions = []struct{ from, to, but, because string }{
 	{from: "admin admin/findings admin/dashboard kube/... backup/... demo", to: "pools/... fleet/... topology/...",
 		because: "they know pools through package api"},
+	{from: "admin admin/dashboard pools/...", to: "quorums", because: "package app connects them"},
+	{from: "move remote replication/... fleet/patterns", to: "health redisconn", because: "they run in the simulation"},
+	{from: "backend command metric/... resp router/...", to: "health localserver disk", because: "they do no I/O"},
 	{from: "admin/findings", to: "admin config quorums health redisconn remote/...", because: "findings follow from readings alone"},
 	{from: "api", to: "proxy/... config credentials remote/... store/... backend health redisconn", because: "it only has types"},
 	{from: "topology topology/coordination", to: "proxy/... api config credentials discovery store/... backend ioloop/... health redisconn",
