@@ -39,8 +39,8 @@ check() {
   [[ $tag =~ ^v([0-9]+\.[0-9]+\.[0-9]+)(-(alpha|beta|rc)\.[0-9]+)?$ ]] || fail "the tag must look like v1.2.3 or v1.2.3-rc.1"
   number=${BASH_REMATCH[1]} prerelease=${BASH_REMATCH[2]} version=${tag#v}
   commit=$(git rev-parse --quiet --verify "refs/tags/$tag^{commit}") || fail "this clone lacks the tag $tag: create or fetch it"
-  [ "$commit" = "$(git rev-parse HEAD)" ] || fail "the tree is not at $tag: run git checkout $tag"
-  [ -z "$(git status --porcelain)" ] || fail "the tree differs from $tag: remove what git status shows"
+  [ "$commit" = "$(git rev-parse HEAD)" ] || fail "the tree is not at $tag: check it out, or if it is not pushed yet, move it with git tag -f $tag"
+  [ -z "$(git status --porcelain)" ] || fail "the tree differs from $tag: commit or remove what git status shows"
   source=$(sed -n 's/^const release = "\(.*\)"$/\1/p' internal/app/version.go)
   [ "$source" = "$number" ] || fail "internal/app/version.go has $source, but the tag is $tag: correct one of them"
   [ "$(grep -cxF -e "version: $number" -e "appVersion: \"$number\"" deploy/helm/ringmain/Chart.yaml)" = 2 ] ||
