@@ -31,6 +31,8 @@ if [ -n "${PROGRAM:-}" ]; then cp "$PROGRAM" "$tmp/context/ringmain"; else scrip
 cat LICENSE >"$tmp/context/licenses/LICENSE"
 scripts/licences.sh >"$tmp/context/licenses/THIRD-PARTY-LICENSES"
 cp "$certificates" "$tmp/context/ca-certificates.crt"
+notice=/usr/share/doc/ca-certificates/copyright # of the machine's own certificates, on Debian and its relatives
+if [ -z "${CERTIFICATES:-}" ] && [ -s "$notice" ]; then cat "$notice" >"$tmp/context/licenses/CA-CERTIFICATES"; fi
 chmod 755 "$tmp/context/ringmain"
 chmod 644 "$tmp/context/ca-certificates.crt"
 

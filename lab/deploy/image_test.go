@@ -170,7 +170,7 @@ func TestImageHoldsOnlyTheProgramTheCertificatesAndAFolderForData(t *testing.T) 
 	u := mustImage(t)
 	want := map[string]int64{"etc": 0o755, "etc/ssl": 0o755, "etc/ssl/certs": 0o755,
 		"etc/ssl/certs/ca-certificates.crt": 0o644, "ringmain": 0o755, "data": 0o755,
-		"licenses": 0o755, "licenses/LICENSE": 0o644, "licenses/" + thirdParty: 0o644}
+		"licenses": 0o755, "licenses/LICENSE": 0o644, "licenses/" + thirdParty: 0o644, "licenses/CA-CERTIFICATES": 0o644}
 	for name, f := range u.files {
 		mode, ok := want[name]
 		if !ok {
