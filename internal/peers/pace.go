@@ -40,11 +40,12 @@ type Reading struct {
 // is unknown.
 func (r *Reading) Renew(now time.Duration, count int, list func() (string, error)) bool {
 	n := min(count, r.counted) // a health check that replaces its connection has two for a moment
-	if r.counted = count; now < r.due {
+	isSame := n > 0 && n == r.connections
+	r.counted, r.Rests = count, r.Rests && isSame // after a restart, the number may be back before the pause ends
+	if now < r.due {
 		return false
 	}
-	isSame := n > 0 && n == r.connections
-	if r.Rests && isSame && now < r.Asked+RestPause {
+	if r.Rests && now < r.Asked+RestPause {
 		r.expires = now + grace
 		return false
 	}

@@ -75,3 +75,16 @@ func TestReadingKeepsItsShortestPauseWhileItCannotRest(t *testing.T) {
 		}
 	}
 }
+
+func TestReadingNoticesARestartWithinItsPause(t *testing.T) {
+	w := watched{conns: 10, list: strings.Repeat("x", BytesPerSecond)}
+	w.run(time.Minute)
+	for w.run(time.Second) == 0 { // until the next regular reading
+	}
+	w.conns -= 2
+	w.run(time.Second)
+	w.conns, w.list = 10, "restarted"
+	if w.run(Pause(Members, BytesPerSecond)); w.List != "restarted" {
+		t.Error("a number that has fallen and returned is forgotten")
+	}
+}
