@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"ringmain/internal/serverinfo"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 )
 
 // The test counts for twelve health checks of each sidecar, and begins anew if the fleet was not at rest. Each check has one ROLE, and so
-// has each of its new connections.
+// has each of its new connections. The pruning of rosters adds up to three CLIENT LIST ID, which the server counts as lists.
 func TestIdleSidecarsSeldomListAndDial(t *testing.T) {
-	const sidecars, roles, maxLists, maxDials = 4, 60, 1, 13
+	const sidecars, roles, maxLists, maxDials = 4, 60, 4, 13
 	servers, cache, counters := cacheAndCounters(t)
 	var last *runningApp
 	for range sidecars {
@@ -48,4 +49,46 @@ func TestIdleSidecarsSeldomListAndDial(t *testing.T) {
 		}
 		return result
 	})
+}
+
+// A frozen proxy changes no number of connections. The member's health checks serve as the clock.
+func TestFrozenHolderLeavesTheRosterOfAFleetAtRest(t *testing.T) {
+	const rolesUntilRest, maxRoles = 12, 25
+	servers, cache, _ := cacheAndCounters(t)
+	member := runApp(t, singleMember(t)+cache)
+	member.await(allIsWell, member.status)
+	connect := func() func(...any) any {
+		conn, err := redistest.Dial(servers[0].Addr(), runningTimeout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		do := func(args ...any) any {
+			reply, err := conn.Do(args...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return reply
+		}
+		do("SELECT", "15") // the refuge
+		return do
+	}
+	holder, observer := connect(), connect()
+	roles := func() (n int) {
+		_, calls, _ := strings.Cut(observer("INFO", "commandstats").(string), "cmdstat_role:calls=")
+		_, _ = fmt.Sscanf(calls, "%d", &n) // otherwise 0
+		return n
+	}
+	has := func(field string) string { return fmt.Sprint(observer("HEXISTS", state.RosterKey, field)) }
+	member.await("1", func() string { return has(state.RosterID) })
+	holder("HSET", state.RosterKey, "frozen", state.RosterEntry{Fleet: "f", Client: holder("CLIENT", "ID").(int64)}.String())
+	frozenAt := roles() + rolesUntilRest
+	member.await("true", func() string { holder("PING"); return fmt.Sprint(roles() >= frozenAt) })
+	if has("frozen") != "1" {
+		t.Fatal("a live holder is removed")
+	}
+	member.await("0", func() string { return has("frozen") })
+	if took := roles() - frozenAt; took > maxRoles {
+		t.Errorf("the holder is only removed after %d ROLE", took)
+	}
 }

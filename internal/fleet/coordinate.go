@@ -103,7 +103,7 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 		return f.stalls.PresentSlack(now)
 	}
 	isOpen := false
-	set.HasBound, set.SharedLists = f.hasBound, f.sharedLists
+	set.HasBound = f.hasBound
 	set.Prepare = func(p *state.Plan) { isOpen = w.open(p) }
 	c := coordination.TakeRole(ctx, set, w, f.incarnation)
 	if isOpen {

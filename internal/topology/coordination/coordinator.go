@@ -65,8 +65,6 @@ type CoordinatorSettings struct {
 	Prepare func(*state.Plan)
 	// HasBound, if not nil, reports whether a plan binds all patterns in this proxy's file. It must not block.
 	HasBound func(*state.Patterns) bool
-	// SharedLists, if not nil, returns the current peers.Reading of each server, or nil if one lacks it. It must not block.
-	SharedLists func(addresses []string) []string
 }
 
 // A Coordinator uses a FleetWorld to send commands to the servers and to the store, from several goroutines. Call works like that of

@@ -39,7 +39,7 @@ func (c *Coordinator) prunePause(k *knownRoster) time.Duration {
 func (c *Coordinator) pruneDead(server int) {
 	k := &c.known[server]
 	before, id := k.suspects, k.id
-	dead := c.disconnected(server, c.doubted(server, c.readEntries(server)))
+	dead := c.disconnected(server, c.readEntries(server))
 	k.suspects = maps.Clone(dead)
 	maps.DeleteFunc(dead, func(holder string, e state.RosterEntry) bool {
 		was, isSuspect := before[holder]
@@ -48,16 +48,6 @@ func (c *Coordinator) pruneDead(server int) {
 	maps.DeleteFunc(k.suspects, func(holder string, _ state.RosterEntry) bool { _, is := dead[holder]; return is })
 	c.prune(server, id, dead)
 	k.due = c.clock() + c.prunePause(k)
-}
-
-// doubted removes the entries for which the shared reading has a live connection, so that a fleet at rest need not ask.
-func (c *Coordinator) doubted(server int, all entries) entries {
-	if c.set.SharedLists != nil && server < len(c.plan.Servers) {
-		for _, list := range c.set.SharedLists([]string{c.plan.Servers[server].Address}) {
-			all.dropLive(list)
-		}
-	}
-	return all
 }
 
 // pruneLagging removes the holders that do not follow an announcement, or only those of them without a live connection.
@@ -95,7 +85,7 @@ func (c *Coordinator) readEntries(server int) entries {
 
 // disconnected returns those entries whose connections have ended or are idle, as far as the server tells.
 func (c *Coordinator) disconnected(server int, all entries) entries {
-	args := []string{"CLIENT", "LIST", "ID"}
+	args, live := []string{"CLIENT", "LIST", "ID"}, map[string]bool{"0": true}
 	for _, holder := range slices.Sorted(maps.Keys(all)) {
 		if client := all[holder].Client; client != 0 {
 			args = append(args, strconv.FormatInt(client, 10))
@@ -108,17 +98,11 @@ func (c *Coordinator) disconnected(server int, all entries) entries {
 	if err != nil {
 		return nil
 	}
-	all.dropLive(list)
-	return all
-}
-
-// dropLive removes the entries that name no connection, or a live one in a reply to CLIENT LIST.
-func (all entries) dropLive(list string) {
-	live := map[string]bool{"0": true}
 	for _, conn := range peers.ConnsIn(list) {
 		live[conn.ID] = conn.Idle <= maxHolderIdle
 	}
 	maps.DeleteFunc(all, func(_ string, e state.RosterEntry) bool { return live[strconv.FormatInt(e.Client, 10)] })
+	return all
 }
 
 // prune removes entries from the roster with an id.
