@@ -11,9 +11,9 @@ import (
 )
 
 // The test counts for twelve health checks of each sidecar, and begins anew if the fleet was not at rest. Each check has one ROLE, and so
-// has each of its new connections. The pruning of rosters adds up to three CLIENT LIST ID, which the server counts as lists.
+// has each of its new connections. The pruning of rosters adds one CLIENT LIST ID, which the server counts as a list.
 func TestIdleSidecarsSeldomListAndDial(t *testing.T) {
-	const sidecars, roles, maxLists, maxDials = 4, 60, 4, 13
+	const sidecars, roles, maxLists, maxDials = 4, 60, 2, 13
 	servers, cache, counters := cacheAndCounters(t)
 	var last *runningApp
 	for range sidecars {

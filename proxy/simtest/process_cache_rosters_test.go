@@ -108,6 +108,15 @@ func quickRosterScripts() []cacheScript {
 			s.require("the change waits for its permit, and no longer", longest > 1100*time.Millisecond && longest < 1200*time.Millisecond)
 			s.expectShortWaits(func() { s.bringBack(nodeA) })
 		}},
+		{name: "a killed holder is removed during the wait", play: func(s *cacheScene) {
+			s.follower.kill()
+			s.unreachable[nodeA] = true
+			plans := s.main.rerouter.(*fleet.Fleet)
+			s.until("the failure is announced", func() bool { return plans.Plan().Change != nil })
+			s.require("it is still listed", s.holdersOn(nodeB) == 2)
+			s.run(600 * time.Millisecond)
+			s.require("it is removed before its permit ends", s.holdersOn(nodeB) == 1 && !s.main.statuses[nodeA].Rerouted)
+		}},
 		{name: "a holder is frozen during a failure", play: func(s *cacheScene) {
 			s.follower.control.Pause()
 			s.unreachable[nodeA] = true
@@ -122,7 +131,7 @@ func quickRosterScripts() []cacheScript {
 			s.relaunch(s.follower)
 			s.require("it has two entries", s.holdersOn(nodeB) == 3)
 			s.run(8 * time.Second)
-			s.require("one is left", s.holdersOn(nodeB) == 2)
+			s.require("one is left", s.holdersOn(nodeA) == 2 && s.holdersOn(nodeB) == 2 && s.holdersOn(nodeC) == 2)
 			s.expectShortWaits(func() { s.takeAway(nodeA) })
 		}},
 		{name: "a rolling deployment", play: func(s *cacheScene) {
@@ -408,7 +417,8 @@ func rosterMutants() []sourceMutant {
 		row("no permit is given back", holder, "if «p.Change == nil» ||", "true", "a failure, a return and a drain"),
 		row("the flush of a refuge loses it", "topology/deletions.go", "«c.set.Fleet.Coordinator.Plan().TrustsRosters()»", "false", "a rolling restart"),
 		row("a returned server's must age", rosters, "«k.id == c.whole»", "false", "a rolling restart"),
-		row("a dead holder stays until the end of the wait", rosters, "if «!hasLooked» &&", "false", "a holder is killed before a failure"),
+		row("a dead holder stays until the end of the wait", rosters, "if «!hasLooked» &&", "false", "a killed holder is removed during the wait"),
+		row("a suspect alerts no other server", prune, "if «len(before) == 0» &&", "false", "a holder is killed in calm times"),
 		row("a frozen holder stays", rosters, "&& «c.clock() >= all.expired» &&", "false", "a holder is frozen during a failure"),
 		row("a dead holder stays until a change", rosters, "&& «c.clock() >= k.due»", "false", "a holder is killed in calm times"),
 		row("a holder that stops stays", holder, "|| «f.process.Err() == nil» {", "true", "a rolling deployment"),

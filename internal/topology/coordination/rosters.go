@@ -125,7 +125,7 @@ func (c *Coordinator) beginRoster(ctx context.Context, server int) {
 func (c *Coordinator) learnRoster(server int, id string) {
 	if k := &c.known[server]; k.id != id {
 		k.id, k.since = id, c.clock()
-		k.due = c.clock() + c.prunePause(k)
+		k.due = c.nextSearch(server)
 	}
 }
 

@@ -27,15 +27,30 @@ type entries map[string]state.RosterEntry
 // maxHolderIdle is the number of seconds after which a holder's connection without a command counts as dead.
 const maxHolderIdle = 3
 
-// prunePause returns the time until the next search, so that its cost for each second is bounded.
-func (c *Coordinator) prunePause(k *knownRoster) time.Duration {
+// maxPruneTurns is the number of servers that take turns: a dead holder shows on any of them.
+const maxPruneTurns = 3
+
+// nextSearch returns the time of a server's next search. Some server has its turn every five permits, or less often with large rosters,
+// so that the cost for each second is bounded.
+func (c *Coordinator) nextSearch(server int) time.Duration {
+	k, now := &c.known[server], c.clock()
 	if len(k.suspects) > 0 {
-		return c.set.Permit
+		return now + c.set.Permit
 	}
-	return 5*c.set.Permit + c.set.Permit/40*time.Duration(k.size)
+	var place, turns time.Duration = 0, 1
+	for other := range c.plan.Servers {
+		if other != server && c.mayTendRoster(other) {
+			if turns = min(turns+1, maxPruneTurns); other < server {
+				place++
+			}
+		}
+	}
+	pause := 5 * c.set.Permit * time.Duration(1+k.size/200)
+	round := turns * pause
+	return now + round - (now+round-place%turns*pause)%round
 }
 
-// pruneDead removes the holders that have had no live connection twice in a row.
+// pruneDead removes the holders that have had no live connection twice in a row. A first suspect ends the other servers' pauses.
 func (c *Coordinator) pruneDead(server int) {
 	k := &c.known[server]
 	before, id := k.suspects, k.id
@@ -47,7 +62,12 @@ func (c *Coordinator) pruneDead(server int) {
 	})
 	maps.DeleteFunc(k.suspects, func(holder string, _ state.RosterEntry) bool { _, is := dead[holder]; return is })
 	c.prune(server, id, dead)
-	k.due = c.clock() + c.prunePause(k)
+	k.due = c.nextSearch(server)
+	for other := range c.plan.Servers {
+		if len(before) == 0 && len(k.suspects) > 0 && len(c.known[other].suspects) == 0 {
+			c.known[other].due = 0
+		}
+	}
 }
 
 // pruneLagging removes the holders that do not follow an announcement, or only those of them without a live connection.
