@@ -167,6 +167,24 @@ func (r *pacedRun) crashes() {
 	r.expectFalls(1)
 }
 
+// drains has announcements that no failure foretells. Once all sidecars have one, it must end before their next round.
+func (r *pacedRun) drains() {
+	var lastWithout time.Duration
+	r.watch(func() {
+		if slices.ContainsFunc(r.present(), func(p *sidecar) bool { return p.pools.Rerouter("main").(*fleet.Fleet).Plan().Change == nil }) {
+			lastWithout = r.w.Now()
+		} else if r.w.Now()-lastWithout > 200*time.Millisecond {
+			r.abort(fmt.Errorf("%w: all sidecars stay with an announcement", errLongWait))
+		}
+	})
+	for range 3 {
+		end := r.drain(r.victim)
+		r.director.sleep(r.between(3*time.Second, 4*time.Second))
+		end()
+		r.director.sleep(r.between(3*time.Second, 4*time.Second))
+	}
+}
+
 func (r *pacedRun) restarts() {
 	// All but the last are over before the first probe.
 	for n, longest := range []time.Duration{40, 40, 40, 40, 120} {
@@ -302,6 +320,7 @@ var (
 	unusedStall  = paceScene{sidecars: 5, play: (*pacedRun).stallsUnused}
 	pacedCrash   = paceScene{sidecars: 5, play: (*pacedRun).crashes}
 	pacedRestart = paceScene{sidecars: 5, play: (*pacedRun).restarts}
+	pacedDrain   = paceScene{sidecars: 5, play: (*pacedRun).drains}
 	pacedHang    = paceScene{sidecars: 5, play: (*pacedRun).hangs}
 	laterHang    = paceScene{sidecars: 3, play: (*pacedRun).stallsAndHangs}
 	pacedLag     = paceScene{sidecars: 5, play: (*pacedRun).lags}
@@ -321,6 +340,7 @@ var (
 func TestCommandsOfACacheWaitNoLongerThanAFailureNeeds(t *testing.T) {
 	for name, scene := range map[string]paceScene{
 		"crash": pacedCrash, "restart": pacedRestart, "hang": pacedHang, "hang after stalls": laterHang, "lagging health checks": pacedLag,
+		"drain":        pacedDrain,
 		"stall":        {sidecars: 5, play: (*pacedRun).stalls},
 		"sole crash":   {play: (*pacedRun).crashes},
 		"sole restart": {play: (*pacedRun).restarts},
@@ -388,7 +408,7 @@ func paceMutants() []sourceMutant {
 		{"a short stall hurries the probes", failures, ">= «least-askInterval/8»", "askInterval / 2", impatientStutter.run, errNeedlessFall},
 		{"short stalls add up to a long one", waits, "«w.late.Load() >= w.since.Load()»", "true", soleStutter.run, errNeedlessFall},
 		{"an idle proxy foresees no change", polls, "isFailing := «f.seesFailure(p, now)»", "false", pacedCrash.run, errLongWait},
-		{"an announcement begins no polls", polls, "&& «p.Change == nil» {", "true", pacedCrash.run, errLongWait},
+		{"an announcement begins no polls", polls, "&& «p.Change == nil» {", "true", pacedDrain.run, errLongWait},
 		{"polls go on while a server is out", failures, `isFailing && «processIn(p, slot) != ""»`, "true", pacedRest.run, errNoise},
 		{"an older probe overrules a return", failures, "if «before == nil» ||", "true", pacedLag.run, errLongWait},
 		{"a verdict waits for a call to the silent server", failures, "if «control == nil» ||", "true", laterHang.run, errLongWait},
