@@ -42,14 +42,14 @@ func (r *sidecarRun) usesTheQuorumDuringASwitch() {
 	r.awaitSettled()
 	others := slices.DeleteFunc(r.serving(), func(p *sidecar) bool { return p.fleet().View().Decides })
 	r.planned = func(plan *state.Plan) {
-		if plan.Copies {
+		if plan.Moves() {
 			r.planned = nil
 			others[1].freeze(time.Second, others[1].control)
 		}
 	}
 	var undrain func()
 	drained := r.director.Go(func() { undrain = r.drain(r.cache[0]) })
-	r.awaitAll(func(p *sidecar) bool { return p != others[0] || p.fleet().Plan().Copies }, "sees no switch")
+	r.awaitAll(func(p *sidecar) bool { return p != others[0] || p.fleet().Plan().Moves() }, "sees no switch")
 	conn, _ := (&simWorld{simPace: r.director}).Dialer(health.Target{Address: others[0].address(0), Timeout: 10 * time.Second})(context.Background())
 	const release = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 	for _, command := range [][]string{
@@ -57,7 +57,7 @@ func (r *sidecarRun) usesTheQuorumDuringASwitch() {
 		{"MULTI"}, {"INCR", "counter:switch"}, {"EXEC"},
 		{"SET", "lock:switch", "mine", "NX", "PX", "1000"}, {"WATCH", "lock:switch"}, {"GET", "lock:switch"}, {"MULTI"}, {"DEL", "lock:switch"}, {"EXEC"},
 	} {
-		if reply, _ := roundTrip(conn, command...); len(reply) == 0 || reply[0] == '-' || !others[0].fleet().Plan().Copies {
+		if reply, _ := roundTrip(conn, command...); len(reply) == 0 || reply[0] == '-' || !others[0].fleet().Plan().Moves() {
 			r.abort(fmt.Errorf("%w: %q gets %q, or waits for the switch", errLongWait, command, reply))
 		}
 	}

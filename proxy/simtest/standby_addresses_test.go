@@ -200,12 +200,16 @@ func (r *standbyRun) expectReset(p *process) {
 	err := r.reset(p, true)
 	r.expect(0, errors.Join(errRefused, err), func() bool { return err == nil })
 	r.expectNoReset()
-	err = r.reset(p, false)
+	if err = r.reset(p, false); err != nil && r.hasReset() {
+		err = errors.Join(errFormerPlan, err) // the request has waited for the new plan in vain
+	}
 	r.expect(0, errors.Join(errRefused, err), func() bool { return err == nil })
 }
 
+func (r *standbyRun) hasReset() bool { return strings.Contains(r.store.texts["plan/main"], `"reset"`) }
+
 func (r *standbyRun) expectNoReset() {
-	r.expect(0, errNotRefused, func() bool { return !strings.Contains(r.store.texts["plan/main"], `"reset"`) })
+	r.expect(0, errNotRefused, func() bool { return !r.hasReset() })
 }
 
 func (r *standbyRun) expectRefusal(p *process, reason string) {

@@ -115,9 +115,11 @@ func blindMembersScene(servers int) standbyScene {
 var failedServerScene = standbyScene{8, func(r *standbyRun) {
 	members := r.members()
 	areSame := func() bool { return slices.Equal(r.members(), members) }
-	r.crash(r.servers[0], 7*time.Second)
-	r.expect(3*time.Second, errStalled, reroute(r.processes))
-	r.expectFor(12*time.Second, errSeats, areSame)
+	for range 4 { // at different moments between two reports
+		r.crash(r.servers[0], 7*time.Second)
+		r.expect(3*time.Second, errStalled, reroute(r.processes))
+		r.expectFor(12*time.Second+time.Duration(r.w.Rand().IntN(1000))*time.Millisecond, errSeats, areSame)
+	}
 }}
 
 // Proxies without the setting take the seats, but not the coordinator's. Then all lose the setting, and get it again.
