@@ -51,6 +51,9 @@ func TestManagedPoolsGoBackTo030WithAllKeys(t *testing.T) {
 				p.uses(nodesAt(list[:3]...))
 				writeKeys(t, dial(t, p.Addr()), "k")
 				p.change(nodesAt(list...))
+				if kind == "fleet" && mode == cachePool { // a new one has format 6
+					p.prints("0.7.0 can serve it", "format", "main", "5")
+				}
 				for _, d := range p.proxies {
 					d.replaceBy(former)
 					p.expectAllKeys()
