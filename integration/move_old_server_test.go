@@ -135,6 +135,10 @@ func TestHiddenSettingsAreNamedBeforeAMoveAndDoNotStopIt(t *testing.T) {
 	p.change(nodesAt(old))
 	p.statusIs(0, allIsWell) // it is no longer meant to leave
 	p.write(nodesAt(open[0]))
+	p.await("an inspection has ended keep_data", func() bool {
+		out, err := p.run("plan")
+		return err == nil && !strings.Contains(out, "keeps its data")
+	})
 	p.prints(setting, "plan")
 	p.prints(setting, "reload")
 
