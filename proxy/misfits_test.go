@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"crypto/sha1"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -13,15 +15,21 @@ func TestOnlyJobQueuesInACacheAreNoticed(t *testing.T) {
 		pop = `EVAL "return redis.call('lpop', KEYS[1])" 1 `
 		add = `EVAL "return redis.call('setex', KEYS[1], 9, 1)" 1 `
 	)
+	byDigest := func(eval string) string {
+		body := strings.Split(eval, `"`)[1]
+		return fmt.Sprintf("%srecent\r\nEVALSHA %x 1 ", eval, sha1.Sum([]byte(body)))
+	}
 	for input, want := range map[string]bool{
 		"BRPOP celery 1": true, "BLPOP a b c d 1": true, "BLMOVE a a LEFT RIGHT 1": true, "BRPOPLPUSH a a 1": true, "BZPOPMIN marker 1": true,
 		"BLMPOP 1 1 a LEFT": true, "XREADGROUP GROUP g c STREAMS a >": true, "LPUSH queue:default x": true, "MULTI\r\nRPUSH rq:queue:a x": true,
 		"GET a\r\nLPOP jobs": true, "LMPOP 1 tasks LEFT": true, pop + "app_database_queues:default": true, pop + "{bull}:mail:wait": true,
 		"LPUSH mailQueue x": true, "ZADD arq:queue 1 x": true, "RPOPLPUSH {a}new {a}busy": true, "LMOVE {a}new {a}busy LEFT RIGHT": true,
+		byDigest(pop) + "bull:mail:wait": true,
 
 		"LPUSH recent x": false, "RPOP recent": false, "RPOPLPUSH ring ring": false, "RPUSH jobs:newest x": false, "LRANGE queue 0 -1": false,
 		"LPUSH bulletin x": false, "SET queue:size 1": false, "XREAD BLOCK 1 STREAMS a 0": false, "BLPOP lock-signal:a 1": false,
 		pop + "recent": false, add + "illuminate:queue:restart": false, "BLMPOP 1 x a LEFT": false, "ZADD scores 1 x": false,
+		byDigest(pop) + "recent": false, byDigest(add) + "illuminate:queue:restart": false,
 	} {
 		cache, other := newRerouteScene(t, 3), newPoolScene(t, 3)
 		cache.sends(input + "\r\n")

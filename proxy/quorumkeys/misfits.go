@@ -7,6 +7,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
+	"ringmain/proxy/scripts"
 )
 
 // This file recognises the commands that show a lock or a job queue. Keys that match no pattern do not belong in a cache then.
@@ -54,7 +55,11 @@ func MayShowMisfit(cmd *command.Command, args [][]byte) bool {
 // NoteMisfit tells the operator if a request shows a lock or a job queue in a cache, whether or not it will succeed. Its keys must have the
 // account's key_prefix. Locks are only noticed beside a quorum.
 func (c Client) NoteMisfit(cmd *command.Command, args [][]byte) {
-	key, sign := cmd.FirstKey(args), signs[cmd.ID()].sign
+	sign := signs[cmd.ID()].sign
+	if sign == runs && scripts.ByDigest(cmd) && !c.s.Loop.Scripts.MovesJobs(cmd, args) { // a digest is cheaper to look up than a key to search
+		return
+	}
+	key := cmd.FirstKey(args)
 	own := key
 	if t := c.s.Tenant(); t != nil {
 		own = bytes.TrimPrefix(key, t.Prefix())

@@ -40,6 +40,9 @@ func hasWord(key []byte, words []string) bool {
 
 // isWordOf reports whether a run of letters and digits is one of words in any case, or ends with one as jobLock does.
 func isWordOf(run []byte, words []string) bool {
+	if len(run) == 0 || run[len(run)-1] <= '9' { // most runs are numbers, and no word ends with a digit
+		return false
+	}
 	return slices.ContainsFunc(words, func(w string) bool {
 		at := len(run) - len(w)
 		begins := at == 0 || at > 0 && run[at] == w[0]-'a'+'A' && 'a' <= run[at-1] && run[at-1] <= 'z'
