@@ -8,19 +8,32 @@ import (
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // The test counts for twelve health checks of each sidecar, and begins anew if the fleet was not at rest. Each check has one ROLE, and so
 // has each of its new connections. The pruning of rosters adds one CLIENT LIST ID, which the server counts as a list.
 func TestIdleSidecarsSeldomListAndDial(t *testing.T) {
-	const sidecars, roles, maxLists, maxDials = 4, 60, 2, 13
-	servers, cache, counters := cacheAndCounters(t)
+	tier.Long(t)
+	t.Parallel()
+	t.Run("without patterns", func(t *testing.T) {
+		servers, cache, quorum := cacheAndQuorum(t, "")
+		awaitQuietSidecars(t, servers[0], cache+quorum, 2)
+	})
+	t.Run("with patterns", func(t *testing.T) { // their steward takes a census every 3 s
+		servers, cache, counters := cacheAndCounters(t)
+		awaitQuietSidecars(t, servers[0], cache+counters, 2+4)
+	})
+}
+
+func awaitQuietSidecars(t *testing.T, server *redistest.Server, file string, maxLists int64) {
+	const sidecars, roles, maxDials = 4, 60, 13
 	var last *runningApp
 	for range sidecars {
-		last = runApp(t, "topology: {store: quorum, quorum: safe, max_members: 3}\n"+cache+counters)
+		last = runApp(t, "topology: {store: quorum, quorum: safe, max_members: 3}\n"+file)
 	}
 	last.await(allIsWell, last.status)
-	conn, err := redistest.Dial(servers[0].Addr(), runningTimeout)
+	conn, err := redistest.Dial(server.Addr(), runningTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,14 +13,19 @@ import (
 
 // cacheAndCounters starts a cache and a quorum for n:*, and returns the servers of the cache, and both parts of a file.
 func cacheAndCounters(t *testing.T) (servers []*redistest.Server, cache, counters string) {
+	return cacheAndQuorum(t, "counters: [{keys: 'n:*', quorum: safe, deadline: 10s}]\n")
+}
+
+// cacheAndQuorum returns two parts of a file. The second has an initialised quorum and the given patterns.
+func cacheAndQuorum(t *testing.T, patterns string) (servers []*redistest.Server, cache, quorum string) {
 	tier.Long(t)
 	t.Parallel()
 	servers, nodes := startServers(t, 3)
 	cache = "pools: {main: {on_node_down: reroute, health: {fall: 20, timeout: 10s}, nodes: " + nodes + "}}\n"
 	_, nodes = startServers(t, 3, "appendonly", "yes", "appendfsync", "always")
-	counters = "quorums: {safe: {node_timeout: 400ms, nodes: " + nodes + "}}\ncounters: [{keys: 'n:*', quorum: safe, deadline: 10s}]\n"
-	initialise(t, singleMember(t)+cache+counters, "safe")
-	return servers, cache, counters
+	quorum = "quorums: {safe: {node_timeout: 400ms, nodes: " + nodes + "}}\n" + patterns
+	initialise(t, singleMember(t)+cache+quorum, "safe")
+	return servers, cache, quorum
 }
 
 func initialise(t *testing.T, file, quorum string) {

@@ -106,12 +106,6 @@ func (f *Fleet) takeCensuses(ctx context.Context) {
 	}
 }
 
-// sharedLists is rerouting.Pool.SharedLists without the time.
-func (f *Fleet) sharedLists(addresses []string) []string {
-	lists, _ := f.host.SharedLists(addresses)
-	return lists
-}
-
 // confirmCensus reports whether the shared readings show the tags of the latest census, which then stays valid.
 func (f *Fleet) confirmCensus(now time.Duration) bool {
 	latest := f.census.latest.Load()

@@ -117,7 +117,6 @@ func (f *Fleet) startSteward(ctx context.Context, work *pace.Group, c *coordinat
 		list, _ := table.Planned(f.pool)
 		return list
 	}
-	steward.SharedLists = f.sharedLists
 	steward.Found(table.File())
 	work.Go(func() { steward.Run(ctx) })
 }

@@ -23,7 +23,6 @@ func patternMutants() []unitMutant {
 		misses     = "TestSearchThatCanMissAHolderSettlesNothing"
 		unknown    = "TestHolderOfUnknownDurationCountsForTheLifeOfALock"
 		ignores    = "TestProxyThatIgnoresThePatternsUnsettlesThemUntilItsHoldersEnd"
-		shares     = "TestStewardUsesSharedReadingsOnlyWhileItHasNothingToDecide"
 		stragglers = "TestStragglersNeverRemoveAPattern"
 		outlives   = "TestMemberThatOutlivesTheOthersRemovesNoPattern"
 		removes    = "TestDeliberateRemovalEndsAPatternAfterItsLocks"
@@ -72,8 +71,6 @@ func patternMutants() []unitMutant {
 		{"patterns: no census follows the search", settler, "if «!c.isClean()» {", "false", misses, "outsider_connects"},
 		{"patterns: an ignorer unsettles nothing", settler, "case «len(c.ignorers) > 0»:", "false", ignores, isSettled},
 		{"patterns: an ignorer is forgotten", steward, "if «s.isUnstored» {", "false", "TestIgnorerDuringAChangeOfThePlanIsRemembered", isSettled},
-		{"patterns: a shared reading settles", steward, "return «!isSettled(p)» ||", "false", shares, isSettled},
-		{"patterns: a shared reading removes", steward, "|| «p.Leaving» }", "false", shares, isGone},
 		{"patterns: each start unsettles", census, "earlier.suspects[key]; «ok» {", "true", "TestStartingProxiesUnsettleNothing", notSettled},
 		{"patterns: the record overrules the plan", table, "if «k.hasPlan» {\n\t\treturn", "false", pools, "overrules the plan"},
 		{"patterns: embedded locks are left to the fleet", table, "|| «!next.file.hasEmbeddedLocks» &&", "true", pools, "job:*=toy"},

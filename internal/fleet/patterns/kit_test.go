@@ -122,9 +122,6 @@ type scene struct {
 	afterSearch func()
 	// listDelay delays the next CLIENT LIST.
 	listDelay time.Duration
-	// lists counts the steward's own readings. shared has the shared ones, or is nil.
-	lists  int
-	shared []string
 
 	keepsPermits, refusesPlans, failsSearch, failsList, failsQuorum, isFew bool
 }
@@ -143,10 +140,6 @@ func play(t *testing.T, script func(s *scene)) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		steward := &Steward{World: bubble{}, Fleet: s, Register: &s.tally, Log: slog.New(slog.DiscardHandler), Heeded: func() []state.Pattern { return nil }}
-		steward.SharedLists = func([]string) []string {
-			defer s.lock()()
-			return s.shared
-		}
 		go steward.Run(t.Context())
 		script(s)
 	})
@@ -238,7 +231,6 @@ func (s *scene) ClientList(_ context.Context, slot int) (string, error) {
 	unlock := s.lock()
 	delay := s.listDelay
 	s.listDelay = 0
-	s.lists++
 	unlock()
 	time.Sleep(delay)
 	defer s.lock()()

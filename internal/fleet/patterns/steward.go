@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ringmain/internal/pace"
-	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/store"
 	"ringmain/internal/topology/coordination"
@@ -51,8 +50,6 @@ type Steward struct {
 	Log      *slog.Logger
 	// Heeded returns the patterns that this proxy heeds.
 	Heeded func() []state.Pattern
-	// SharedLists returns the current peers.Reading of each server, or nil if one lacks it. It may be nil.
-	SharedLists func(addresses []string) []string
 
 	census    census
 	censusDue time.Duration
@@ -114,9 +111,7 @@ func (s *Steward) step(ctx context.Context) {
 	if s.World.Clock() < s.censusDue && !hasSearched && !maySearch {
 		return
 	}
-	if !s.countAtRest() {
-		s.countProxies(ctx)
-	}
+	s.countProxies(ctx)
 	s.isUnstored = !s.edit(func(next *state.Patterns) {
 		if s.census.isComplete || len(s.census.ignorers) > 0 {
 			next.Ignorers = someHosts(s.census.ignorers)
@@ -169,32 +164,7 @@ func (s *Steward) bind(ctx context.Context) {
 	}
 }
 
-// countAtRest is countProxies with the shared readings, and reports whether these suffice: no pattern may be about to settle or to
-// leave, and they must show nothing new.
-func (s *Steward) countAtRest() bool {
-	plan := s.Fleet.Plan()
-	isChanging := func(p state.Pattern) bool { return !isSettled(p) || p.Leaving }
-	if s.SharedLists == nil || !s.census.isClean() || slices.ContainsFunc(plan.Patterns.List, isChanging) {
-		return false
-	}
-	var addresses []string
-	for _, server := range plan.Servers {
-		if isInUse(server) {
-			addresses = append(addresses, server.Address)
-		}
-	}
-	lists := s.SharedLists(addresses)
-	next := takeCensus(lists)
-	if next.isComplete = plan.UsesServers() && lists != nil; !next.isClean() {
-		return false
-	}
-	s.census, s.censusDue = next, s.World.Clock()+next.pause()/peers.Members // sooner, because the readings have their own delay
-	return true
-}
-
-func isInUse(server state.Planned) bool { return server.Name != "" && server.Down == "" }
-
-// countProxies replaces s.census.
+// countProxies replaces s.census. It asks the servers itself: a proxy that replaces another can be missing in a peers.Reading for 30 s.
 func (s *Steward) countProxies(ctx context.Context) {
 	plan := s.Fleet.Plan()
 	lists := make([]string, len(plan.Servers))
@@ -216,7 +186,7 @@ func (s *Steward) countProxies(ctx context.Context) {
 func eachInUse(world pace.World, plan *state.Plan, ask func(slot int) error) error {
 	work, errs := pace.Group{World: world}, make([]error, len(plan.Servers))
 	for slot, server := range plan.Servers {
-		if isInUse(server) {
+		if server.Name != "" && server.Down == "" {
 			work.Go(func() {
 				if err := ask(slot); err != nil {
 					errs[slot] = fmt.Errorf("node %s: %w", server.Name, err)

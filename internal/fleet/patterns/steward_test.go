@@ -116,28 +116,6 @@ func TestProxyThatIgnoresThePatternsUnsettlesThemUntilItsHoldersEnd(t *testing.T
 	}
 }
 
-func TestStewardUsesSharedReadingsOnlyWhileItHasNothingToDecide(t *testing.T) {
-	play(t, func(s *scene) {
-		s.shared = []string{"", ""}
-		s.pass(2 * time.Second)
-		s.other = nameOf060
-		s.after(long, binding) // the shared readings are outdated
-		s.other = ""
-		s.after(soon, settled)
-		before := s.lists
-		if s.after(time.Hour, settled); s.lists != before {
-			s.Errorf("at rest, it has sent CLIENT LIST %d times", s.lists-before)
-		}
-		s.shared, s.other = []string{"", "id=1 name=" + nameOf060}, nameOf060
-		s.after(2*time.Second, binding)
-		s.shared, s.other = []string{"", ""}, ""
-		s.after(soon, settled)
-		s.follower = fileOf("lock:*=q")
-		s.members["first"].file = fileOf()
-		s.after(long, leaving) // only its own readings show the objection
-	})
-}
-
 func TestIgnorerDuringAChangeOfThePlanIsRemembered(t *testing.T) {
 	play(t, func(s *scene) {
 		s.after(soon, settled)
