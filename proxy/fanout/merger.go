@@ -1,6 +1,8 @@
 package fanout
 
 import (
+	"sync"
+
 	"github.com/tidwall/redcon"
 
 	"ringmain/proxy/session"
@@ -99,14 +101,18 @@ func emitShort(emit func([]byte), cmd *Command, parts []Part) {
 // call: each element takes one unit, or more if it is long.
 func (m *merger) Step(units int) (done bool) {
 	if m.parts != nil {
-		return m.stepValues(units)
+		b := batches.Get().(*batch)
+		done = m.stepValues(b, units)
+		b.flush(m.emit)
+		batches.Put(b)
+		return done
 	}
 	return m.keys.step(&m.command, m.emit, units)
 }
 
 // stepValues emits the elements in the order of the client's keys. It takes the element of each key from the reply
 // to the part that has this key. Begin has checked that the replies have enough elements.
-func (m *merger) stepValues(units int) (done bool) {
+func (m *merger) stepValues(b *batch, units int) (done bool) {
 	for cmd := &m.command; ; {
 		for m.nextKey == len(cmd.Order) {
 			if len(cmd.OrderRest) == 0 {
@@ -122,7 +128,7 @@ func (m *merger) stepValues(units int) (done bool) {
 			p.Reply = p.Reply[1:]
 		}
 		n, ended, _ := m.framer.Scan(p.Reply[0])
-		m.emit(p.Reply[0][:n])
+		b.add(m.emit, p.Reply[0][:n])
 		p.Reply[0] = p.Reply[0][n:]
 		m.size += n
 		if units -= 1 + n/bytesPerUnit; ended {
@@ -131,6 +137,34 @@ func (m *merger) stepValues(units int) (done bool) {
 			}
 			m.nextKey, m.size = m.nextKey+1, 0
 		}
+	}
+}
+
+// batch joins short elements, which cost less to copy than to emit one by one.
+type batch struct {
+	used  int
+	bytes [4 << 10]byte
+}
+
+var batches = sync.Pool{New: func() any { return new(batch) }}
+
+// add emits a piece after the earlier ones, at the latest in the next flush.
+func (b *batch) add(emit func([]byte), piece []byte) {
+	if len(piece) > bytesPerUnit {
+		b.flush(emit)
+		emit(piece)
+		return
+	}
+	if b.used+len(piece) > len(b.bytes) {
+		b.flush(emit)
+	}
+	b.used += copy(b.bytes[b.used:], piece)
+}
+
+func (b *batch) flush(emit func([]byte)) {
+	if b.used > 0 {
+		emit(b.bytes[:b.used])
+		b.used = 0
 	}
 }
 

@@ -73,3 +73,26 @@ func TestLongElementsCountAsMoreWork(t *testing.T) {
 		t.Errorf("%d elements of 20 units each are passed in a step of 10 units", m.nextKey)
 	}
 }
+
+func TestShortValuesAreJoinedAndKeepTheirPlacesAmongLongOnes(t *testing.T) {
+	const keys = 600
+	want, order := fmt.Sprintf("*%d\r\n", keys), make([]int32, keys)
+	parts := make([]Part, 2)
+	for i := range parts {
+		parts[i] = Part{Keys: keys / 2, Reply: [][]byte{fmt.Appendf(nil, "*%d\r\n", keys/2)}}
+	}
+	for i := range order {
+		value := fmt.Sprintf("%030d", i)
+		if i%250 == 7 {
+			value += strings.Repeat("x", i*bytesPerUnit/7)
+		}
+		element := fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)
+		order[i], want = int32(i%2), want+element
+		parts[i%2].Reply = append(parts[i%2].Reply, []byte(element))
+	}
+	var pieces []string
+	MergeAll(func(b []byte) { pieces = append(pieces, string(b)) }, &Command{Kind: Values, Order: order}, parts)
+	if got := strings.Join(pieces, ""); got != want || len(pieces) > keys/20 {
+		t.Errorf("the reply has %d pieces, and is right: %t", len(pieces), got == want)
+	}
+}
