@@ -55,7 +55,7 @@ func newGNUCheck() func(line string) string {
 
 func TestRecipesForTheOperatorsComputerNeedNoGNUTools(t *testing.T) {
 	check := newGNUCheck()
-	for _, pattern := range []string{"*.md", "../README.md", "../deploy/README.md", "../deploy/helm/ringmain/templates/NOTES.txt"} {
+	for _, pattern := range []string{"*.md", "reference/*.md", "../README.md", "../deploy/README.md", "../deploy/helm/ringmain/templates/NOTES.txt"} {
 		paths, err := filepath.Glob(pattern)
 		if len(paths) == 0 {
 			t.Fatalf("no file matches %s (%v)", pattern, err)

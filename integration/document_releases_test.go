@@ -9,6 +9,19 @@ import (
 	"testing"
 )
 
+// manualPages returns the paths of the guides and the generated references.
+func manualPages(t *testing.T) (pages []string) {
+	t.Helper()
+	for _, pattern := range []string{"../docs/*.md", "../docs/reference/*.md"} {
+		found, err := filepath.Glob(pattern)
+		if len(found) == 0 {
+			t.Fatalf("no file matches %s (%v)", pattern, err)
+		}
+		pages = append(pages, found...)
+	}
+	return pages
+}
+
 // The manual describes the present release. What differs in earlier ones belongs in docs/releases.md or the changelog.
 func TestOnlyTheReleasesPageNamesAnEarlierRelease(t *testing.T) {
 	changelog, err := os.ReadFile("../CHANGELOG.md")
@@ -20,11 +33,9 @@ func TestOnlyTheReleasesPageNamesAnEarlierRelease(t *testing.T) {
 	if len(releases) < 2 {
 		t.Fatalf("the changelog has the releases %q", releases)
 	}
-	pages, err := filepath.Glob("../docs/*.md")
-	succeed(t, err)
 	// The releases of twemproxy have numbers like ours.
 	version, found := regexp.MustCompile(`(twemproxy\s)?(\d+(?:\.\d+)+)`), 0
-	for _, page := range append(pages, "../README.md") {
+	for _, page := range append(manualPages(t), "../README.md") {
 		text, err := os.ReadFile(page)
 		succeed(t, err)
 		for _, match := range version.FindAllStringSubmatch(string(text), -1) {

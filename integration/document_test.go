@@ -45,10 +45,7 @@ func TestMetricsInDocumentsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages, err := filepath.Glob("../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	pages := manualPages(t)
 	for _, folders := range []string{"*", "*/*", "*/*/*"} {
 		designs, err := filepath.Glob("../" + folders + "/DESIGN.md")
 		if err != nil {

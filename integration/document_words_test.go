@@ -14,11 +14,9 @@ func guides(t *testing.T) map[string]string {
 	succeed(t, err)
 	pages := map[string]string{}
 	for _, path := range append(paths, "../README.md") {
-		if text := pageText(t, path); !strings.Contains(text, "Generated from the ") {
-			pages[path] = text
-		}
+		pages[path] = pageText(t, path)
 	}
-	if len(pages) < 25 {
+	if len(pages) < 15 {
 		t.Fatalf("only %d guides found", len(pages))
 	}
 	return pages

@@ -52,7 +52,7 @@ put 755 "$to/bin/ringmain" <"$program"
 "$native" generate fish | put 644 "$fish"
 # The manual, and all files that its pages have links to. Some pages also have links to pages for developers, which are not
 # installed. Of these links, only the text stays.
-for file in README.md CHANGELOG.md SECURITY.md LICENSE config.yaml docs/*.md docs/*.png docs/*.svg docs/examples/* bench/results/*.{md,svg} \
+for file in README.md CHANGELOG.md SECURITY.md LICENSE config.yaml docs/*.{md,png,svg} docs/{examples,reference}/* bench/results/*.{md,svg} \
   $(find -L deploy/{compose,fleet,grafana,helm,kubernetes,prometheus} -type f); do
   case $file in
     *.md) sed -E 's/\[([^]]*)\]\(([^():]*DESIGN|ARCHITECTURE|GLOSSARY|CONTRIBUTING)\.md(#[^)]*)?\)/\1/g' "$file" ;;

@@ -4,14 +4,15 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md")
+var update = flag.Bool("update", false, "write docs/reference/commands.md")
 
-const pagePath = "../../docs/commands.md"
+const pagePath = "../../docs/reference/commands.md"
 
 func TestDocsPageIsCurrent(t *testing.T) {
 	page := commandsPage()
@@ -25,7 +26,7 @@ func TestDocsPageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page {
-		t.Errorf("docs/commands.md is out of date: run go generate ./...")
+		t.Errorf("docs/reference/commands.md is out of date: run go generate ./...")
 	}
 }
 
@@ -60,10 +61,10 @@ const pageRules = `
 |---|---|
 | Commands with one key | The server of the key executes the command. The client gets its reply unchanged. |
 | ` + "`MGET`" + `, ` + "`MSET`" + `, ` + "`DEL`" + `, ` + "`UNLINK`" + `, ` + "`EXISTS`" + `, ` + "`TOUCH`" + ` | The keys can be on several servers. The servers execute their parts at the same time, and Ringmain merges the replies. If Ringmain already knows that one of these servers is down, it sends nothing and returns an error. |
-| All other commands with several keys | All keys must be on one server. Otherwise, the reply is ` + "`CROSSSLOT Keys in request don't hash to the same slot …`" + `. Keys with the same hash tag, such as ` + "`{user1}:name`" + ` and ` + "`{user1}:mail`" + `, are always on the same server, and so are all keys that are [not spread](keys.md#spread-only-what-is-named). |
+| All other commands with several keys | All keys must be on one server. Otherwise, the reply is ` + "`CROSSSLOT Keys in request don't hash to the same slot …`" + `. Keys with the same hash tag, such as ` + "`{user1}:name`" + ` and ` + "`{user1}:mail`" + `, are always on the same server, and so are all keys that are [not spread](../keys.md#spread-only-what-is-named). |
 | Commands for a whole database: ` + "`DBSIZE`" + `, ` + "`SCAN`" + `, ` + "`KEYS`" + `, ` + "`RANDOMKEY`" + `, ` + "`FLUSHDB`" + `, ` + "`FLUSHALL`" + `, ` + "`INFO`" + ` | All servers of the default pool, which is explained below, execute them. |
 | Scripts and functions | They run on the server that has all their keys. When a client loads a script or function, all servers get it. If a server has lost a script, Ringmain loads it there again before it sends ` + "`EVALSHA`" + `. |
-| Commands on locks and counters | If a [quorum](quorums.md) stores the key, [special rules](compatibility.md#keys-of-locks-and-counters) apply. |
+| Commands on locks and counters | If a [quorum](../quorums.md) stores the key, [special rules](../compatibility.md#keys-of-locks-and-counters) apply. |
 
 **Default pool.** If you have several pools, some commands only use one of them: the pool of the route without a prefix. If a
 listener has a ` + "`pool`" + ` of its own, this pool is the default pool for the listener's clients.
@@ -109,7 +110,10 @@ its row follows the documentation of a newer version or of a module. All other c
 
 `
 
-// commandsPage returns the text of docs/commands.md.
+// guideLink matches a link in Differences, which is relative to docs.
+var guideLink = regexp.MustCompile(`\]\(([\w-]+\.md)`)
+
+// commandsPage returns the text of docs/reference/commands.md.
 func commandsPage() string {
 	var b strings.Builder
 	b.WriteString(pageHead)
@@ -121,7 +125,7 @@ func commandsPage() string {
 		for i, name := range d.Commands {
 			names[i] = title(name)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", strings.Join(names, ", "), d.What, d.Why)
+		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(names, ", "), guideLink.ReplaceAllString(d.What+" | "+d.Why, "](../$1"))
 	}
 	for _, g := range groups {
 		writeGroup(&b, g.name)

@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-const combinationsPath = "../../docs/combinations.md"
+const combinationsPath = "../../docs/reference/combinations.md"
 
 const combinationsHead = `<!-- Generated from the checks in package config: go generate ./... -->
 # Features that do not combine
 
-The features of a pool, such as [rerouting](caches.md), [discovery](pass-through.md),
-[reads from replicas](pass-through.md#reads-from-replicas) and the [near cache](near-cache.md), work together in any combination
+The features of a pool, such as [rerouting](../caches.md), [discovery](../pass-through.md),
+[reads from replicas](../pass-through.md#reads-from-replicas) and the [near cache](../near-cache.md), work together in any combination
 that is not in this table. ` + "`ringmain check`" + ` refuses the pairs below, or warns if one of the two merely has no effect.
 
 | feature | with | result | reason | instead |
@@ -181,6 +181,6 @@ func TestReferenceOfCombinationsIsCurrentAndNamesAlternatives(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(combinationsPath); err != nil || string(have) != page {
-		t.Errorf("docs/combinations.md is out of date: run go generate ./... (%v)", err)
+		t.Errorf("docs/reference/combinations.md is out of date: run go generate ./... (%v)", err)
 	}
 }

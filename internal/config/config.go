@@ -17,7 +17,7 @@ import (
 // Config afterwards, so any goroutine may read it.
 //
 // The comments of the fields with a yaml tag are the configuration reference,
-// docs/configuration.md. Fields with the tag docs:"-" have only one legal value and are
+// docs/reference/configuration.md. Fields with the tag docs:"-" have only one legal value and are
 // not documented. The tag reload says how a setting is reloaded, see reloadMode.
 type Config struct {
 	// Listeners are the addresses that clients connect to: 1 to 64. If a listener has no other settings, write just
@@ -199,7 +199,7 @@ type User struct {
 	// PreviousPasswordEnv is the name of an environment variable with the previous password.
 	PreviousPasswordEnv string `yaml:"previous_password_env" reload:"live"`
 	// Access is what the user may do: `read`; `write`, which includes reading; or `admin`, which
-	// is everything. docs/commands.md lists what each command needs.
+	// is everything. docs/reference/commands.md lists what each command needs.
 	Access string `yaml:"access" reload:"live"`
 	// AllowCommands are further commands that the user may execute, such as `[keys, flushdb, client list]`. A name such as `client`
 	// stands for all its subcommands. The user's scripts can only call FLUSHALL, FLUSHDB and SWAPDB if the user may.

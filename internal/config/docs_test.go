@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-const docsPath = "../../docs/configuration.md"
+const docsPath = "../../docs/reference/configuration.md"
 
 // docsHead is the text before the tables, with ~ for the backticks that a raw string cannot contain.
 var docsHead = strings.ReplaceAll(`<!-- Generated from the comments in package config: go generate ./... -->
@@ -77,7 +77,7 @@ func TestConfigurationReferenceIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page {
-		t.Errorf("docs/configuration.md is out of date: run go generate ./...")
+		t.Errorf("docs/reference/configuration.md is out of date: run go generate ./...")
 	}
 }
 
@@ -397,12 +397,16 @@ func (p *page) prose(in reflect.Type, comment string) string {
 		}
 		return word
 	})
-	text = docsFile.ReplaceAllString(text, "[docs/$1.md]($1.md)")
+	text = guideLink.ReplaceAllString(text, "](../$1")
+	text = docsFile.ReplaceAllString(text, "[docs/$1.md](../$1.md)")
 	return strings.ReplaceAll(text, "|", `\|`)
 }
 
+// guideLink matches a link in a comment, which is relative to docs.
+var guideLink = regexp.MustCompile(`\]\(([\w-]+\.md)`)
+
 // docsFile matches another page of the documentation.
-var docsFile = regexp.MustCompile(`\bdocs/([\w-]+)\.md\b`)
+var docsFile = regexp.MustCompile(`\bdocs/([\w/-]+)\.md\b`)
 
 var identifier = regexp.MustCompile(`\b[A-Z][A-Za-z]*\b`)
 

@@ -214,7 +214,7 @@ func edits(a, b string) int {
 	return last[len(b)]
 }
 
-// placesOf returns up to three places in docs/configuration.md that have this key.
+// placesOf returns up to three places in docs/reference/configuration.md that have this key.
 func placesOf(key string) []string {
 	var places []string
 	var walk func(t reflect.Type, path string)

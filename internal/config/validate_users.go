@@ -87,7 +87,7 @@ func commandInsteadOf(word string) string {
 	if meant := similar(strings.ToLower(strings.TrimPrefix(clip(word), "+")), names); meant != "" {
 		return fmt.Sprintf("did you mean %q?", meant)
 	}
-	return "list single names from docs/commands.md, as in [keys, client list]"
+	return "list single names from docs/reference/commands.md, as in [keys, client list]"
 }
 
 // userPools checks the accounts that are limited to one pool. They can only log in on a listener that is bound to this

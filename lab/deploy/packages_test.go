@@ -70,7 +70,7 @@ func only(t *testing.T, elements ...string) string {
 // different names in the two packages.
 var installed = []string{"bin/ringmain", "lib/systemd/system/ringmain.service", "share/man/man1/ringmain.1.gz",
 	"share/bash-completion/completions/ringmain", "share/fish/vendor_completions.d/ringmain.fish",
-	"share/doc/ringmain/README.md", "share/doc/ringmain/" + thirdParty, "share/doc/ringmain/docs/configuration.md"}
+	"share/doc/ringmain/README.md", "share/doc/ringmain/" + thirdParty, "share/doc/ringmain/docs/reference/configuration.md"}
 
 func TestPackagesContainTheProgramWithItsFiles(t *testing.T) {
 	dir := mustPackages(t)

@@ -224,7 +224,7 @@ func TestNoPhraseIsRecordedOnManyLines(t *testing.T) {
 	word := regexp.MustCompile("`[^`]*`|[Nn]ode a\\b|pool main\\b|[^\\s`]+") // a command or a name counts as one
 	label := regexp.MustCompile(`^[a-z]+[:+] `)
 	places := map[string][]string{} // by phrase
-	for _, path := range slices.Concat(paths, others, []string{"../../cli/testdata/status.txt", "../../../docs/findings.md"}) {
+	for _, path := range slices.Concat(paths, others, []string{"../../cli/testdata/status.txt", "../../../docs/reference/findings.md"}) {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

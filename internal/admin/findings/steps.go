@@ -6,7 +6,7 @@ import "ringmain/internal/state/advice"
 type stepNote struct {
 	// An action gets the note if it has step, and lacks unless.
 	step, unless advice.Steps
-	// name is for docs/findings.md.
+	// name is for docs/reference/findings.md.
 	name string
 	// onGenerated is the note for a generated machine, where a plain redis-cli lacks the password and TLS, or "".
 	onGenerated string

@@ -7,7 +7,7 @@ import "ringmain/internal/state/advice"
 // row declares what all findings of a kind have in common.
 type row struct {
 	kind Kind
-	// meaning is for docs/findings.md.
+	// meaning is for docs/reference/findings.md.
 	meaning string
 	// runbook is the heading in docs/runbooks.md that the action ends with, unless the check has chosen a section for the cause.
 	runbook string
@@ -17,7 +17,7 @@ type row struct {
 	steps advice.Steps
 }
 
-// table has all kinds, under the headings of docs/findings.md.
+// table has all kinds, under the headings of docs/reference/findings.md.
 var table = []struct {
 	heading string
 	rows    []row

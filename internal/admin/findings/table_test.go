@@ -42,26 +42,26 @@ const pageHead = `# Findings
 
 <!-- Generated from the table in internal/admin/findings/table.go by go generate. -->
 
-[The status](monitoring.md) and the [dashboard](dashboard.md) report these kinds of findings. Texts can change, so scripts should go by the kind.
+[The status](../monitoring.md) and the [dashboard](../dashboard.md) report these kinds of findings. Texts can change, so scripts should go by the kind.
 
 The tables give each kind's usual runbook, and the [steps](#steps) that its advice always has. A finding can name another runbook and
-further steps for its cause, such as a server's [condition](conditions.md). A finding about a durable pool otherwise refers to
+further steps for its cause, such as a server's [condition](../conditions.md). A finding about a durable pool otherwise refers to
 %s.
 `
 
 const stepsHead = `
 ## Steps
 
-On [generated machines](production.md) and in the [Helm chart](kubernetes.md), a note after the advice says how to take these steps.
+On [generated machines](../production.md) and in the [Helm chart](../kubernetes.md), a note after the advice says how to take these steps.
 The commands here are for the first member of the release "ringmain" in the namespace "prod".
 
 | step | platform | note |
 |---|---|---|
 `
 
-// markdownLink returns a link from a page of the manual to a reference. Unlike the dashboard's anchors, Markdown's have no commas.
+// markdownLink returns a link from docs/reference to a guide. Unlike the dashboard's anchors, Markdown's have no commas.
 func markdownLink(title string, reference action) string {
-	return "[" + title + "](" + strings.NewReplacer("docs/", "", ",", "").Replace(reference.link) + ")"
+	return "[" + title + "](" + strings.NewReplacer("docs/", "../", ",", "").Replace(reference.link) + ")"
 }
 
 func runbookCell(r row, chart advice.Site) string {
@@ -105,5 +105,5 @@ func TestPageOfFindingsIsCurrent(t *testing.T) {
 			fmt.Fprintf(&b, "| %s | Generated machine | %s |\n", note.name, note.onGenerated)
 		}
 	}
-	expectFile(t, "../../../docs/findings.md", b.String())
+	expectFile(t, "../../../docs/reference/findings.md", b.String())
 }

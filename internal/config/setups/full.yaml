@@ -90,7 +90,7 @@ admin:
 #     previous_password_file:
 #     previous_password_env:
 #     previous_password:
-#     # read, write (includes read) or admin; docs/commands.md lists what each command needs.
+#     # read, write (includes read) or admin; docs/reference/commands.md lists what each command needs.
 #     access: write
 #     # Further commands, such as [keys, flushdb, client list].
 #     allow_commands:

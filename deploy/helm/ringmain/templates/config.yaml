@@ -31,7 +31,7 @@
 {{- end -}}
 {{- range .Values.auth.allowCommands -}}
 {{- if not (has . ($.Files.Get "files/commands.txt" | replace "\r" "" | splitList "\n")) -}}
-{{- fail (printf "auth.allowCommands: %q is no command that clients can use: list names from docs/commands.md, as in [flushall, config get]" .) -}}
+{{- fail (printf "auth.allowCommands: %q is no command that clients can use: list names from docs/reference/commands.md, as in [flushall, config get]" .) -}}
 {{- end -}}
 {{- end -}}
 {{- with .Values.tls -}}
