@@ -92,7 +92,7 @@ func TestExampleOfACacheInDocumentsIsValid(t *testing.T) {
 }
 
 func TestExamplesOfFleetsInDocumentsAreValid(t *testing.T) {
-	blocks := blocksOf(t, "../docs/fleet.md", "yaml")
+	blocks := blocksOf(t, "../docs/servers.md", "yaml")
 	if len(blocks) < 4 {
 		t.Fatalf("there are %d examples, want one for members with each kind of store, and one for sidecars", len(blocks))
 	}
@@ -101,7 +101,7 @@ func TestExamplesOfFleetsInDocumentsAreValid(t *testing.T) {
 		if i > 0 { // the others only show what differs
 			block += "pools:" + pools
 		}
-		c, err := config.Parse("docs/fleet.md", []byte(block))
+		c, err := config.Parse("docs/servers.md", []byte(block))
 		if err != nil {
 			t.Errorf("%s%v", block, err)
 			continue

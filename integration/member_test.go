@@ -75,7 +75,7 @@ func TestFiveSidecarsBecomeAFleetAndGetTwoServersAsTheManualSays(t *testing.T) {
 
 	var member *envProxy
 	variables := map[string]string{}
-	for _, step := range stepsOfSection(t, "fleet.md", "## From sidecars to a fleet", strings.NewReplacer(places...)) {
+	for _, step := range stepsOfSection(t, "servers.md", "## From sidecars to a fleet", strings.NewReplacer(places...)) {
 		switch words := strings.Fields(step.command); {
 		case words[0] == "export" && len(words) == 2:
 			name, value, _ := strings.Cut(words[1], "=")
