@@ -51,14 +51,14 @@ func termsOf(t *testing.T, table string) (terms []string) {
 }
 
 func TestGuidesUseNoTermThatTheirWordListLacks(t *testing.T) {
-	_, words, _ := strings.Cut(pageText(t, "how-it-works.md"), "\n## Words\n")
+	_, words, _ := strings.Cut(pageText(t, "start.md"), "\n## Words\n")
 	known := append(termsOf(t, words), everydayTerms...)
 	private := slices.DeleteFunc(termsOf(t, pageText(t, "../GLOSSARY.md")), func(term string) bool { return slices.Contains(known, term) })
 	use := regexp.MustCompile(`(?i)\b(` + strings.ReplaceAll(strings.Join(private, "|"), " ", `\s+`) + `)s?\b`)
 	codeOrTarget := regexp.MustCompile("(?s)```.*?```|`[^`]*`|\\]\\([^)]*\\)")
 	for page, text := range guides(t) {
 		for _, term := range use.FindAllString(codeOrTarget.ReplaceAllString(text, "…"), -1) {
-			t.Errorf("%s uses %q from GLOSSARY.md: use a common word, or add it to \"Words\" in docs/how-it-works.md", page, term)
+			t.Errorf("%s uses %q from GLOSSARY.md: use a common word, or add it to \"Words\" in docs/start.md", page, term)
 		}
 	}
 }

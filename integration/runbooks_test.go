@@ -24,7 +24,11 @@ func TestTutorialPrintsWhatItsPageShows(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Shipped)
 	t.Parallel()
-	newRehearsal(t).follow(pageText(t, "tutorial.md"))
+	_, tutorial, found := strings.Cut(pageText(t, "start.md"), "\n## Try a durable pool\n")
+	if !found {
+		t.Fatal("docs/start.md has no tutorial")
+	}
+	newRehearsal(t).follow(tutorial)
 }
 
 // incident brings about what a runbook is for.
