@@ -33,7 +33,8 @@ func TestProductionPagesLeadThroughTheFirstYear(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	t.Parallel()
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
-		y := &firstYear{site: s, blocks: blocksOfPage(s.t, read(s.t, root, "docs", "move-in.md")+read(s.t, root, "docs", "changes.md"))}
+		fromOneRedis, _, _ := strings.Cut(read(s.t, root, "docs", "move-in.md"), "\n## Come from Sentinel\n")
+		y := &firstYear{site: s, blocks: blocksOfPage(s.t, fromOneRedis+read(s.t, root, "docs", "changes.md"))}
 		for _, heading := range []string{addQuorum, addPatterns, "Move a server of the quorum", endedCertificates, lostFolder} {
 			delete(y.blocks, heading) // has a test of its own
 		}
