@@ -225,10 +225,10 @@ func TestChartIsWellFormedAndShowsValuesBeyondItsScale(t *testing.T) {
 	}
 }
 
-func TestMissedGoalsAreBold(t *testing.T) {
+func TestSummaryComparesWithTheBetterPeer(t *testing.T) {
 	var b strings.Builder
 	measuredComparison(0.7, 0.8, 1.2).summary(&b, false)
-	for _, want := range []string{"| GET, 1 client | 0.80 | 2.00 | 1.00 | 0.80 | 0.95 | 1.00 |", "| MGET of 50 keys | 0.80 | 2.00 | 1.00 | **0.80** | 0.50 | 1.00 |"} {
+	for _, want := range []string{"| GET, 1 client | 0.80 | 2.00 | 1.00 | 0.80 | 1.00 |\n", "| MGET of 50 keys | 0.80 | 2.00 | 1.00 | 0.80 | 1.00 |\n"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}
@@ -337,24 +337,7 @@ func TestTheFileSystemOfAFolderIsThatOfItsNearestMount(t *testing.T) {
 	}
 }
 
-func TestGoalIsMetOnTheRightSideOfItsBound(t *testing.T) {
-	throughput, latency := goal{atLeast: true, bound: 0.8}, goal{bound: 2}
-	for _, c := range []struct {
-		goal  goal
-		ratio float64
-		want  string
-	}{
-		{throughput, 0.81, "met"}, {throughput, 0.8, "met"}, {throughput, 0.79, "**missed**"},
-		{latency, 1.9, "met"}, {latency, 2, "met"}, {latency, 2.1, "**missed**"},
-		{throughput, math.NaN(), "not measured"},
-	} {
-		if got := c.goal.verdict(c.ratio); got != c.want {
-			t.Errorf("%s, %v: %s, want %s", c.goal.text(), c.ratio, got, c.want)
-		}
-	}
-}
-
-func TestEveryGoalIsMeasured(t *testing.T) {
+func TestEveryRatioIsMeasured(t *testing.T) {
 	q := &quorumFleet{proxy: &redistest.Server{}, memoryProxy: &redistest.Server{}, plainProxy: &redistest.Server{}, durableProxy: &redistest.Server{}}
 	locks, closeClients := q.lockCases()
 	defer closeClients()
@@ -366,10 +349,10 @@ func TestEveryGoalIsMeasured(t *testing.T) {
 			sides[d.name+": "+s.name] = true
 		}
 	}
-	for _, g := range goals {
-		for _, name := range []string{g.side, g.other} {
-			if !sides[g.load+": "+name] {
-				t.Errorf("nothing measures %s: %s", g.load, name)
+	for _, p := range pairings {
+		for _, name := range []string{p.side, p.other} {
+			if !sides[p.load+": "+name] {
+				t.Errorf("nothing measures %s: %s", p.load, name)
 			}
 		}
 	}

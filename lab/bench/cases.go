@@ -63,19 +63,18 @@ func keySpace(size int) int {
 type comparedLoad struct {
 	benchCase
 	title string
-	goal  float64 // the most CPU time that Ringmain should need, relative to the better peer
 }
 
 var comparedLoads = []comparedLoad{
-	{benchCase{opGet, 1, 1, 32}, "GET, 1 client", 0.95},
-	{benchCase{opGet, 1, 50, 32}, "GET, 50 clients", 0.85},
-	{benchCase{opGet, 1, 1000, 32}, "GET, 1,000 clients", 0.85},
-	{benchCase{opGet, 16, 50, 32}, "GET, pipelines of 16", 0.70},
-	{benchCase{opMget, 1, 50, 32}, "MGET of 50 keys", 0.50},
-	{benchCase{opGet, 16, 50, 4 << 10}, "GET of 4 KiB, pipelines of 16", 0.70},
-	{benchCase{opGet, 1, 50, 64 << 10}, "GET of 64 KiB", 0.70},
-	{benchCase{opSet, 1, 50, 64 << 10}, "SET of 64 KiB", 0.80},
-	{benchCase{opGet, 1, 10, 1 << 20}, "GET of 1 MiB, 10 clients", 0.60},
+	{benchCase{opGet, 1, 1, 32}, "GET, 1 client"},
+	{benchCase{opGet, 1, 50, 32}, "GET, 50 clients"},
+	{benchCase{opGet, 1, 1000, 32}, "GET, 1,000 clients"},
+	{benchCase{opGet, 16, 50, 32}, "GET, pipelines of 16"},
+	{benchCase{opMget, 1, 50, 32}, "MGET of 50 keys"},
+	{benchCase{opGet, 16, 50, 4 << 10}, "GET of 4 KiB, pipelines of 16"},
+	{benchCase{opGet, 1, 50, 64 << 10}, "GET of 64 KiB"},
+	{benchCase{opSet, 1, 50, 64 << 10}, "SET of 64 KiB"},
+	{benchCase{opGet, 1, 10, 1 << 20}, "GET of 1 MiB, 10 clients"},
 }
 
 // duration returns the duration of a run of this case, as a multiple of the normal duration. With many clients, runs must

@@ -63,9 +63,6 @@ func (c *comparison) markdown(chartFile string) string {
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
-// goalRuns is the smallest number of runs that can show whether a goal is met.
-const goalRuns = 10
-
 func (c *comparison) method(b *strings.Builder) {
 	fmt.Fprintf(b, "## Method\n\n"+
 		"`make bench` starts all programs on one machine, which also runs the load generator, redis-benchmark. Before that, other\n"+
@@ -84,40 +81,39 @@ func (c *comparison) method(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "The programs take turns, in %d rounds with runs of about %v; it took %v in total. Figures are medians of the runs, and\n"+
 		"ratios are medians of the ratios within each round.\n", rounds, c.slice, c.took.Round(time.Second))
-	if rounds < goalRuns {
-		fmt.Fprintf(b, "The goals are for medians of at least %d runs.\n", goalRuns)
-	}
 	b.WriteString("\n- **CPU** is the user and system time for one command.\n" +
 		"- **Farthest run** is the largest factor between the CPU time of a single run and the median.\n\n")
 }
 
-// summary writes a table of the proxies' CPU times, for clients on TCP or on a Unix socket. The goals are for TCP.
+// summary writes a table of the proxies' CPU times, for clients on TCP or on a Unix socket.
 func (c *comparison) summary(b *strings.Builder, socket bool) {
 	if socket {
 		b.WriteString("## Clients on a Unix socket\n\n")
 	} else {
-		b.WriteString("## Clients on TCP\n\nCPU µs for one command, without the servers behind a proxy. Ratios that miss their goal are bold.\n\n")
+		b.WriteString("## Clients on TCP\n\nCPU µs for one command, without the servers behind a proxy.\n\n")
 	}
 	b.WriteString("| load |")
 	for _, t := range c.targets {
 		fmt.Fprintf(b, " %s |", displayName(t))
 	}
-	last := map[bool]string{false: "goal", true: "of Ringmain's on TCP"}[socket]
 	peer := map[bool]string{false: twemproxy, true: "the better peer"}[slices.Contains(c.targets, predixy)]
-	fmt.Fprintf(b, " of %s's | %s | p99, of twemproxy's |\n|%s\n", peer, last, strings.Repeat("---|", len(c.targets)+4))
+	fmt.Fprintf(b, " of %s's |", peer)
+	columns := len(c.targets) + 3
+	if socket {
+		b.WriteString(" of Ringmain's on TCP |")
+		columns++
+	}
+	fmt.Fprintf(b, " p99, of twemproxy's |\n|%s\n", strings.Repeat("---|", columns))
 	for _, r := range c.results {
 		fmt.Fprintf(b, "| %s |", r.title)
 		for _, t := range c.targets {
 			fmt.Fprintf(b, " %s |", short(r.series[sideName(t, socket)].median(cpu)))
 		}
-		ratio := r.relativeToBest(socket, cpu)
-		text, beside := short(ratio), r.goal
+		fmt.Fprintf(b, " %s |", short(r.relativeToBest(socket, cpu)))
 		if socket {
-			beside = medianRatio(r.series[sideName(ringmain, true)], r.series[ringmain], cpu)
-		} else if ratio > r.goal {
-			text = "**" + text + "**"
+			fmt.Fprintf(b, " %s |", short(medianRatio(r.series[sideName(ringmain, true)], r.series[ringmain], cpu)))
 		}
-		fmt.Fprintf(b, " %s | %s | %s |\n", text, short(beside), short(r.relative(twemproxy, socket, p99)))
+		fmt.Fprintf(b, " %s |\n", short(r.relative(twemproxy, socket, p99)))
 	}
 	b.WriteString("\n")
 }

@@ -2,60 +2,37 @@ package main
 
 import (
 	"fmt"
-	"math"
 	"runtime"
 	"strings"
 	"time"
 )
 
-// goal is a requirement for a ratio between two sides. The ratio is the result of the first side,
-// divided by the result of the second side.
-type goal struct {
+// pairing is a row of the table of ratios: the result of side, divided by that of other.
+type pairing struct {
 	load        string
-	side, other string // the names of the first side and of the second side
+	side, other string
 	number      string
 	pick        func(sample) float64
-	atLeast     bool // if true, the ratio must be at least bound; otherwise, it must be at most bound
-	bound       float64
 }
 
-// goals are the requirements for locks and counters.
-var goals = func() []goal {
-	all := []goal{
-		{hotP1, countersSide, plainSide, "throughput", rps, true, 0.7},
-		{hotP1, memorySide, plainSide, "throughput", rps, true, 0.7},
-		{hotP1, countersSide, durableSide, "throughput", rps, true, 0.8},
-		{hotP16, countersSide, durableSide, "throughput", rps, true, 1.2},
-		{thousandKeys, countersSide, durableSide, "throughput", rps, true, 0.7},
-		{hotP1, countersSide, durableSide, "p99", p99, false, 2},
-		{hotP16, countersSide, durableSide, "p99", p99, false, 2},
-		{lockPair + ", c=1", locksSide, redsyncSide, "p50", p50, false, 1},
-		{fmt.Sprintf("%s, c=%d", lockPair, manyClients), locksSide, redsyncSide, "p50", p50, false, 0.7},
-		{farQuorum, inTurnsSide, pingSide, "p50", p50, false, 2.2},
+var pairings = func() []pairing {
+	all := []pairing{
+		{hotP1, countersSide, plainSide, "throughput", rps},
+		{hotP1, memorySide, plainSide, "throughput", rps},
+		{hotP1, countersSide, durableSide, "throughput", rps},
+		{hotP16, countersSide, durableSide, "throughput", rps},
+		{thousandKeys, countersSide, durableSide, "throughput", rps},
+		{hotP1, countersSide, durableSide, "p99", p99},
+		{hotP16, countersSide, durableSide, "p99", p99},
+		{lockPair + ", c=1", locksSide, redsyncSide, "p50", p50},
+		{fmt.Sprintf("%s, c=%d", lockPair, manyClients), locksSide, redsyncSide, "p50", p50},
+		{farQuorum, inTurnsSide, pingSide, "p50", p50},
 	}
 	for _, n := range etcdClients {
-		all = append(all, goal{againstEtcd, countersSide, etcdSide(n), "throughput", rps, true, 10})
+		all = append(all, pairing{againstEtcd, countersSide, etcdSide(n), "throughput", rps})
 	}
 	return all
 }()
-
-// verdict returns a text that says whether a ratio meets the goal.
-func (g goal) verdict(ratio float64) string {
-	switch {
-	case math.IsNaN(ratio):
-		return "not measured"
-	case g.atLeast && ratio >= g.bound, !g.atLeast && ratio <= g.bound:
-		return "met"
-	}
-	return "**missed**"
-}
-
-func (g goal) text() string {
-	if g.atLeast {
-		return "at least " + short(g.bound)
-	}
-	return "at most " + short(g.bound)
-}
 
 func (r *quorumReport) fileName() string {
 	if r.quick {
@@ -94,7 +71,7 @@ func (r *quorumReport) markdown() string {
 		"  no fencing numbers. No two clients want the same lock.\n"+
 		"- **CPU** is the user and system time for one operation: of the proxy, of all servers, and of the load generator, which\n"+
 		"  includes the libraries of redsync and etcd.\n\n", r.loops, manyClients)
-	r.goalTable(&b)
+	r.ratioTable(&b)
 	r.diskCost(&b)
 	r.roundTripTable(&b)
 	r.medianTable(&b)
@@ -107,15 +84,15 @@ func (r *quorumReport) markdown() string {
 	return b.String()
 }
 
-func (r *quorumReport) goalTable(b *strings.Builder) {
-	b.WriteString("## Goals\n\n| load | clients | number | ratio of | to | is | must be | |\n|---|---|---|---|---|---|---|---|\n")
-	for _, g := range goals {
-		measured := r.loadCase(g.load)
+func (r *quorumReport) ratioTable(b *strings.Builder) {
+	b.WriteString("## Ratios\n\n| load | clients | number | ratio of | to | is |\n|---|---|---|---|---|---|\n")
+	for _, p := range pairings {
+		measured := r.loadCase(p.load)
 		if measured == nil {
 			continue
 		}
-		ratio := measured.ratio(g.side, g.other, g.pick)
-		fmt.Fprintf(b, "| %s | %d | %s | %s | %s | %s | %s | %s |\n", g.load, measured.clients, g.number, g.side, g.other, short(ratio), g.text(), g.verdict(ratio))
+		ratio := measured.ratio(p.side, p.other, p.pick)
+		fmt.Fprintf(b, "| %s | %d | %s | %s | %s | %s |\n", p.load, measured.clients, p.number, p.side, p.other, short(ratio))
 	}
 	b.WriteString("\n")
 }
