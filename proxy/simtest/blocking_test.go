@@ -134,7 +134,7 @@ func (r *blockingRun) listsEmpty() bool {
 }
 
 var popOfDisconnectedClient = exempt("a client was disconnected for each missing element",
-	"docs/errors.md", "`UNCERTAIN`, or the connection ends | Perhaps, or in part")
+	"docs/guarantees.md", "A job can be lost if its worker is disconnected during a pop.")
 
 // check returns an error if an element was given to several clients, or was lost. killed is the number of clients that
 // were disconnected: each of them may have lost the element that was on its way to it.

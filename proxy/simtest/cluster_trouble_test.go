@@ -24,9 +24,9 @@ const (
 
 var (
 	nodeLostWithinAReply = exempt("a client is disconnected after a connection to a node of the cluster was broken or delayed",
-		"docs/errors.md", "It hit a [limit](limits.md), or a server failed in the middle of a reply.")
+		"docs/guarantees.md", "If a server fails in the middle of a reply, that client is disconnected.")
 	replyOfANodeLost = exempt("a write gets UNCERTAIN after a connection to a node of the cluster was broken or delayed",
-		"docs/errors.md", "The reply was lost or late. The command will not run later.")
+		"docs/guarantees.md", "If its reply is lost or late, the client gets `UNCERTAIN` or is disconnected")
 )
 
 // appender appends numbered parts to its keys and reads them. A part's number is that of its command, so the values

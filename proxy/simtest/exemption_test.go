@@ -10,7 +10,7 @@ import (
 // exemption is a case in which a checker does not hold Ringmain to a promise, because the manual makes an exception.
 type exemption struct {
 	event    string // what must have happened in the run, and to which node, server or key
-	page     string // a path from the root of the repository, such as docs/replicas.md
+	page     string // a path from the root of the repository, such as docs/guarantees.md
 	sentence string // as it stands on the page, apart from line breaks
 }
 

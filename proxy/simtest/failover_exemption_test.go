@@ -13,71 +13,75 @@ import (
 // After these events, a node may lack acknowledged writes.
 var (
 	lossOfAllCopies = exempt("the node's primary and replicas in sync have all crashed, and one had not saved everything",
-		"docs/replicas.md", "If the primary and its replicas in sync all restart, the node has what they have saved.")
+		"docs/guarantees.md", "If the primary and its replicas in sync all restart, the node has what they have saved.")
 	lossOfLonePrimary = exempt("the node's new primary has lost data before its first marker, without a replica in sync",
-		"docs/guarantees.md", primaryFailsAlone)
+		"docs/guarantees.md", keepsWhatIsSaved)
 	lateStream = exempt("the write has reached a replica that was not in sync, and only after the primary had lost it in a crash",
-		"docs/guarantees.md", primaryFailsAlone)
+		"docs/guarantees.md", keepsWhatIsSaved)
 	uncountedWrite = exempt("the primary has lost the write in a crash, and the replica has it without the count behind it",
-		"docs/replicas.md", "A write survives if the file of any copy has it, together with the count that follows it.")
+		"docs/guarantees.md", "A write survives if the file of any copy has it, together with the write counter that follows it.")
 	unlistedNode = exempt("the node has left the file, all listed nodes have lost data, and a controller has begun without a record",
-		"docs/replicas.md", unlistedServerIsHidden)
+		"docs/guarantees.md", unlistedServerIsHidden)
 	forcedPrimary = exempt("an operator has forced a primary on the node",
-		"docs/replicas.md", "The node's other servers then get a copy of that server's data, in place of theirs.")
+		"docs/guarantees.md", forcedFailoverLosesWrites)
 	rebuiltReplica = exempt("an operator has rebuilt a replica, and the primary has lost the write in a crash",
-		"docs/replicas.md", "It deletes the replica's data, and never changes the primary's.")
+		"docs/guarantees.md", "`rebuild` deletes a replica's data, and never changes the primary's.")
 	outdatedStore = exempt("the fleet's store has gone back, and the pool has not been whole since",
-		"docs/guarantees.md", "The store of a fleet is restored from a backup | **old**")
+		"docs/guarantees.md", "**A fleet's store is restored from a backup.**")
 	missedVolume = exempt("a server of the node has run without its volume, and has restarted with it",
-		"docs/replicas.md", "Writes in between are then lost, unless you [back them up](backup.md) first")
+		"docs/guarantees.md", "Writes in between are then lost, unless you back them up first.")
 	savedReplicaLogin = exempt("the node's primary has crashed right after ACL SAVE, and a replica has copied it",
-		"docs/replicas.md", "If it restarts before that, they copy whatever it has loaded.")
+		"docs/guarantees.md", "If a primary restarts right after `CONFIG REWRITE` or `ACL SAVE`, its replicas copy whatever it has loaded.")
 )
 
 // After these events, a replica that a record has in sync is no copy.
 var (
 	skippingReplica = exempt("the replica has skipped a command since its last full copy",
-		"docs/replicas.md", "Even then, a write that the replica [skips](#unequal-servers) is acknowledged until Ringmain notices")
+		"docs/guarantees.md", "Even with `min_copies: 2`, a write that a replica skips is acknowledged until Ringmain notices")
 	unauditedReplica = exempt("the replica is weaker than the first primary, and has lost its statistics since its last full copy",
-		"docs/replicas.md", "Could skip, and has lost its statistics in a restart or by `CONFIG RESETSTAT` | Likewise")
+		"docs/guarantees.md", "A replica that could skip commands cannot take over once it has lost its statistics")
 	unconfirmedReplica = exempt("a start has taken the replica's state from a marker, and has not heard from the replica yet",
-		"docs/replicas.md", "Until a replica in that record has answered, commands wait for it, and it cannot take over.")
+		"docs/guarantees.md", "After the start of a sole proxy, or the loss of a store, a replica cannot take over until it has answered.")
 	unlistedCopy = exempt("the server has left the file, and a controller has begun without a record",
-		"docs/replicas.md", unlistedServerIsHidden)
+		"docs/guarantees.md", unlistedServerIsHidden)
 )
 
 // After these events, a node may wait for ringmain failover --force or ringmain rebuild.
 var (
 	noRunningCopy = exempt("the node's primary and replicas in sync have all crashed",
-		"docs/replicas.md", "All copies have restarted, and nothing proves their order")
+		"docs/guarantees.md", replicaMayHaveMore)
 	lonePromotedPrimary = exempt("the node's new primary has crashed before its first marker, without a replica in sync",
-		"docs/replicas.md", newPrimaryIsAlone)
+		"docs/durable.md", newPrimaryIsAlone)
 	loneForcedPrimary = exempt("a primary of the node has crashed after a forced failover, before the node was whole",
-		"docs/replicas.md", newPrimaryIsAlone)
+		"docs/durable.md", newPrimaryIsAlone)
 	loneAfterAnnouncedStop = exempt("the node's only copy has crashed before its first marker, after an announced stop in this node",
-		"docs/replicas.md", newPrimaryIsAlone)
+		"docs/durable.md", newPrimaryIsAlone)
 	primaryLostWithRecord = exempt("the node's primary has crashed, and was not replaced before a controller began without a record",
-		"docs/replicas.md", "The primary is gone or empty, and so is the proxy or store that knew whether its replica was in sync")
+		"docs/durable.md", "The primary is gone or empty, and so is the proxy or store that knew whether its replica was in sync")
 )
 
-const unlistedServerIsHidden = "A server that is no longer in the file is only found if a listed one still has the record."
+const unlistedServerIsHidden = "A server that has left the file is then only found if a listed one still has the record."
 
-const primaryFailsAlone = "The primary fails while no replica is in sync | error until it returns; then as in a pass-through pool"
+const forcedFailoverLosesWrites = "`failover --force` accepts the loss of the writes that the chosen server lacks, and the node's other " +
+	"servers get its data in place of theirs."
 
-const newPrimaryIsAlone = "The primary is gone or empty while it has the only copy, as after a failure, a forced failover or an announced stop"
+const replicaMayHaveMore = "A replica stays out if nothing rules out that it has writes which the primary has lost, as can happen " +
+	"after all copies have restarted."
+
+const newPrimaryIsAlone = "The primary is gone or empty while it has the only copy."
 
 // These events excuse other things: a node that stays out, a lost edit, a refused write, and a lost job.
 var (
 	lossAroundMove = exempt("the node has lost all its copies during a move, or one of its servers has loaded data from before the end of that move",
-		"docs/moves.md", "A server stays out if it has another node's data, or old copies that clients would see.")
+		"docs/guarantees.md", "A server stays out if it has another node's data, or leftovers that clients would see.")
 	forgottenEdit = exempt("the fleet has lost its store during an edit",
-		"docs/fleet.md", "If no member stayed up, an unfinished edit ends where it is.")
+		"docs/guarantees.md", "If it is lost, and no member stays up, an unfinished edit of `nodes` ends where it is.")
 	laterPlan = exempt("the fleet's store has gone back, and a proxy has had no permit for long",
-		"docs/fleet.md", "never a backup: a proxy that knows a later plan may then serve nothing until it restarts")
+		"docs/guarantees.md", "If it is restored from a backup, a proxy that knows a later plan may serve nothing until it restarts.")
 	tooFewCopies = exempt("the node needs two copies, and one of its servers has failed or changed its role",
-		"docs/replicas.md", "With 2, it answers writes with `NOREPLICAS` until a replica is in sync.")
+		"docs/durable.md", "With `min_copies: 2`, it answers writes with `NOREPLICAS` until a replica is in sync.")
 	failedPop = exempt("a pop of the queue's worker has failed since its last job",
-		"docs/replicas.md", "So a job whose pop was under way at a crash can be lost, together with the connection of its worker.")
+		"docs/guarantees.md", "A job can be lost if its worker is disconnected during a pop.")
 )
 
 // nodeExemptions has the events of one node that exemptions depend on.

@@ -52,7 +52,7 @@ var (
 )
 
 var forcedSkipper = exempt("an operator has forced a primary on the node of a server that has skipped a command",
-	"docs/guarantees.md", "You choose a server with `failover --force` | **old**")
+	"docs/guarantees.md", forcedFailoverLosesWrites)
 
 // checkNoSkipperLeads checks that only an operator makes a server the primary that has skipped a command.
 func (r *failoverRun) checkNoSkipperLeads(g *replicaGroup, record *state.Replication) {

@@ -90,7 +90,7 @@ func newHedgingClient(s *scene, number, n int) *pipeliner {
 }
 
 var readOnFailingReplica = exempt("connections to replicas break, and the read's error names a replica",
-	"docs/pass-through.md", "A read that is pending on a failing replica returns `CLUSTERDOWN`")
+	"docs/guarantees.md", "A read that is pending on a failing replica returns `CLUSTERDOWN`")
 
 // allowLostReads makes the client accept that reads fail, because connections to replicas break.
 func (t *pipeliner) allowLostReads() {

@@ -25,7 +25,7 @@ type lateWriteAudit struct {
 }
 
 var killUnconfirmed = exempt("the write's own error says that it may still be executed",
-	"docs/guarantees.md", "Without this confirmation, the error ends in `or may still be executed`.")
+	"docs/guarantees.md", "If the server does not confirm that, the error ends in `or may still be executed`.")
 
 func (a *lateWriteAudit) replied(args []string, reply []byte) {
 	switch {

@@ -79,7 +79,7 @@ func runWorkers(seed uint64, trace io.Writer, m mutant) error {
 }
 
 var popCutByOutage = exempt("a pop has lost its connection for each missing job",
-	"docs/outages.md", "the client's connection is closed, because the pop may have taken a job.")
+	"docs/durable.md", "the client's connection is closed, because the pop may have taken a job.")
 
 func (r *workerRun) startWorker(number int) *client {
 	timeout := []time.Duration{100 * time.Millisecond, 2 * time.Second}[number/blockingLists]

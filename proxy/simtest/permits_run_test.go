@@ -387,7 +387,8 @@ func (r *permitRun) giveUpVictim() error {
 	return fmt.Errorf("the victim cannot be given up: %w", err)
 }
 
-var nodeGivenUp = exempt("the operator's command gives up the key's node", "docs/moves.md", "**A dead server** leaves without its keys.")
+var nodeGivenUp = exempt("the operator's command gives up the key's node",
+	"docs/guarantees.md", "**A dead server leaves without its keys,** which a durable pool wants you to confirm with `--force`.")
 
 // forgetKeys tells the history that some of the clients' keys may have been lost between from and now.
 func (r *permitRun) forgetKeys(from time.Duration, isLost func(key string) bool) {

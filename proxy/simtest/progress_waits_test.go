@@ -12,14 +12,14 @@ import (
 
 // scriptExcuse is for a silent primary that has been sent a script. It may be running that script until its busy-reply-threshold.
 var scriptExcuse = exempt("the node's primary is silent while a script is pending",
-	"docs/replicas.md", "While a script is pending, the failover first waits for the server's `busy-reply-threshold`, and a second more.")
+	"docs/durable.md", "While a script is pending, the failover first waits for the server's `busy-reply-threshold`, and a second more.")
 
 // scriptTime is that wait for a model server.
 const scriptTime = 6 * time.Second
 
 // lostDial is for a replica that min_copies needs, and whose kernel doubles the pause before each attempt to reach the primary.
 var lostDial = exempt("a replica has been attached while its link to the primary was cut",
-	"docs/replicas.md", "Its kernel tries less and less often, so after the repair it can need as long again to connect")
+	"docs/guarantees.md", "A replica whose link was cut can need as long again to reconnect")
 
 // timeToNextDial returns how long the victim's replicas may need to connect to their primary.
 func (r *progressRun) timeToNextDial() (longest time.Duration) {
@@ -34,15 +34,15 @@ func (r *progressRun) timeToNextDial() (longest time.Duration) {
 
 // keptCopy is for a replica that keeps writes which exist nowhere else.
 var keptCopy = exempt("the server has an acknowledged write that the node's restarted primary lacks",
-	"docs/replicas.md", "A replica turns out to have writes that its primary has lost")
+	"docs/durable.md", "The node serves, but a replica stays out because it may have writes that the primary has lost.")
 
 // A move can have brought keys with such a marker, and it raises no write counter.
 var laterMarker = exempt("the server has a later marker than the file from which the node's primary has restarted",
-	"docs/replicas.md", "the replica has a later marker than the primary's file had")
+	"docs/guarantees.md", replicaMayHaveMore)
 
 // unorderedCopy is for a replica that may have such writes, and may also have skipped others.
 var unorderedCopy = exempt("the primary has lost its promotion in a crash, and a server that has never been a replica has the later term",
-	"docs/replicas.md", "or the primary has lost its promotion while its first replica was joining")
+	"docs/guarantees.md", replicaMayHaveMore)
 
 // keepsOnlyCopy reports whether a node in use leaves a server out that really has more than its primary.
 func (r *progressRun) keepsOnlyCopy(g *replicaGroup) bool {

@@ -13,9 +13,9 @@ import (
 
 var (
 	keyGetsAnotherHome = exempt("a reload gives the key another server or database",
-		"docs/reload.md", "In a pass-through pool, a key that gets another server is missing")
+		"docs/guarantees.md", "**A key that gets another server or database is missing,**")
 	copyOfOtherListener = exempt("the key moves within its pool, to a place where the other listener's clients can read it",
-		"docs/reload.md", "a key that one pool's listener can read never counts as an old copy of the other pool.")
+		"docs/guarantees.md", "a key that one pool's listener can read never counts as a leftover of the other")
 )
 
 // The methods in this file must run in a task of the proxy.

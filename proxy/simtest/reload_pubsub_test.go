@@ -35,7 +35,7 @@ type repeatedMessage struct {
 }
 
 var messageAtNewDefault = exempt("another pool becomes the subscriber's default between the two arrivals of a message",
-	"docs/reload.md", "If the pools share a server, a message can arrive twice at that moment.")
+	"docs/guarantees.md", "When another pool becomes the default, and the pools share a server, a message can arrive twice.")
 
 // reloadChannels are the channels to which all subscribers listen.
 var reloadChannels = []string{"ab", "ac", "b"}
