@@ -26,7 +26,7 @@ type entrance int
 const (
 	// threeServers is a Ringmain with one pool of three servers, over which it scatters all keys.
 	threeServers entrance = iota
-	// spreadPool is the first example of docs/clients.md: three servers, with spread.
+	// spreadPool is the first example of docs/applications.md: three servers, with spread.
 	spreadPool
 	// routedListener and jobsListener are the listeners in its second example.
 	routedListener
@@ -107,7 +107,7 @@ func (f framework) target(t *testing.T) clientTarget {
 	if f.via == threeServers {
 		return clientTarget{inside: start(t, servers(redis[:3]...)), nodes: redis, sharded: true}
 	}
-	page, err := os.ReadFile("../docs/clients.md")
+	page, err := os.ReadFile("../docs/applications.md")
 	if err != nil {
 		t.Fatal(err)
 	}

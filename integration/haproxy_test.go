@@ -17,7 +17,7 @@ import (
 // startHAProxy runs HAProxy with the manual's lines in front of three members.
 func startHAProxy(t *testing.T, members []*sentinelProxy) *redistest.Server {
 	t.Helper()
-	page, err := os.ReadFile("../docs/sentinel.md")
+	page, err := os.ReadFile("../docs/applications.md")
 	succeed(t, err)
 	block := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(page)
 	if block == nil {

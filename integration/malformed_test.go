@@ -199,7 +199,8 @@ var (
 	otherProtocol = regexp.MustCompile(`^\x16\x03|[^\s]+\s+[^\s]+\s+"?HTTP/1\.`)
 )
 
-// alike compares two outcomes. docs/compatibility.md lists the differences from Redis.
+// alike compares two outcomes. Unlike Redis, Ringmain always refuses a line of 64 to about 160 KiB without a line break, sends the
+// earlier replies before it closes a connection for POST or Host:, and closes one that speaks HTTP or TLS to a plain listener.
 func alike(m malformed, got, want outcome) likeness {
 	if got.closed == want.closed && withoutIdentity(got.replies) == withoutIdentity(want.replies) {
 		return equal
