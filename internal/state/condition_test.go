@@ -12,7 +12,7 @@ import (
 )
 
 func TestEveryCodeIsKnownAndDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/conditions.md")
+	manual, err := os.ReadFile("../../docs/errors.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestEveryCodeIsKnownAndDocumented(t *testing.T) {
 			t.Errorf("%s is missing in codes", code)
 		}
 		if !strings.Contains(string(manual), "`"+string(code)+"`") {
-			t.Errorf("%s is missing in docs/conditions.md", code)
+			t.Errorf("%s is missing in docs/errors.md", code)
 		}
 	}
 	if len(declared) != len(codes) {
