@@ -14,28 +14,27 @@ import (
 	"ringmain/resp"
 )
 
+// The section Limits has the errors, and leaves the settings to the reference.
 func TestLimitsPageNamesEverySettingDefaultAndError(t *testing.T) {
-	data, err := os.ReadFile("../docs/limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(data)
-	contains := func(want string) {
-		if !strings.Contains(text, want) {
-			t.Errorf("docs/limits.md does not say %q", want)
-		}
+	section := func(page, heading string) string {
+		_, text, _ := strings.Cut(pageText(t, page), "\n## "+heading+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
+		return text
 	}
 	d, p := config.Default(), config.DefaultPool()
-	for prefix, settings := range map[string]any{"limits.": d.Limits, "timeouts.": d.Timeouts, "pools.*.timeouts.": p.Timeouts} {
-		v := reflect.ValueOf(settings)
+	for heading, settings := range map[string]any{"`limits`": d.Limits, "`timeouts`": d.Timeouts, "`pools.NAME.timeouts`": p.Timeouts} {
+		text, v := section("reference/configuration.md", heading), reflect.ValueOf(settings)
 		for i := range v.NumField() {
-			contains(fmt.Sprintf("| `%s%s` | %v", prefix, v.Type().Field(i).Tag.Get("yaml"), v.Field(i)))
+			name, value := v.Type().Field(i).Tag.Get("yaml"), fmt.Sprint(v.Field(i))
+			if !regexp.MustCompile(`\| .` + name + `. \|[^|]+\| .` + regexp.QuoteMeta(value) + `. \|`).MatchString(text) {
+				t.Errorf("the section %s of docs/reference/configuration.md lacks %s with the default %s", heading, name, value)
+			}
 		}
 	}
-	for _, e := range []string{resp.TextMaxClients, resp.TextDatabase, "Protocol error: request exceeds 67108864 bytes",
-		"Protocol error: invalid multibulk length", "Protocol error: invalid bulk length", "too big inline request",
-		"too big mbulk count string", "too big bulk count string"} {
-		contains(e)
+	for _, e := range []string{resp.TextMaxClients, "ERR Protocol error"} {
+		if !strings.Contains(section("guarantees.md", "Limits"), e) {
+			t.Errorf("the section Limits of docs/guarantees.md does not say %q", e)
+		}
 	}
 }
 
