@@ -19,7 +19,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// firstYear follows the pages that continue docs/production.md, block by block, while an application runs.
+// firstYear follows docs/move-in.md and the changes in docs/machines.md, block by block, while an application runs.
 type firstYear struct {
 	*site
 	blocks map[string][]string // those that are left, by heading
@@ -34,7 +34,7 @@ func TestProductionPagesLeadThroughTheFirstYear(t *testing.T) {
 	t.Parallel()
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		fromOneRedis, _, _ := strings.Cut(read(s.t, root, "docs", "move-in.md"), "\n## Come from Sentinel\n")
-		y := &firstYear{site: s, blocks: blocksOfPage(s.t, fromOneRedis+read(s.t, root, "docs", "changes.md"))}
+		y := &firstYear{site: s, blocks: blocksOfPage(s.t, fromOneRedis+changeRecipes(s.t))}
 		for _, heading := range []string{addQuorum, addPatterns, "Move a server of the quorum", endedCertificates, lostFolder} {
 			delete(y.blocks, heading) // has a test of its own
 		}

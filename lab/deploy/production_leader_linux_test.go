@@ -26,7 +26,7 @@ func TestLeaderKeepsItsLockThroughRoutineWork(t *testing.T) {
 	hosts := []string{"db1", "db2", "db3"}
 	onSite(t, append(hosts, "db4"), func(s *site) {
 		q := newQuorumSite(s, `REDISCLI_AUTH=$(cat production/db1/password) redis-cli `)
-		production := scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
+		production := scriptsOfPage(s.t, upkeepRecipes(s.t))
 		q.run(`ringmain generate production db1 db2 db3 --quorum --counters 'serial:*'
 sed -i 's/max_ttl: 2m/max_ttl: 15s/' production/*/config.yaml; production/apply.sh`)
 		e := startElection(s, hosts)

@@ -17,8 +17,8 @@ import (
 func TestProductionPageLosesNoWrite(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
-		t, scripts := s.t, scriptsOfPage(s.t, read(s.t, root, "docs", "production.md"))
-		changes := scriptsOfPage(t, read(t, root, "docs", "changes.md"))
+		t, scripts := s.t, scriptsOfPage(s.t, upkeepRecipes(s.t))
+		changes := scriptsOfPage(t, changeRecipes(t))
 		scripts["Change a setting"], scripts["Add machines"] = changes["Change a setting"], changes["Add machines"]
 		delete(scripts, onlyABackup) // has a test of its own
 		replaceFirst := strings.ReplaceAll(scripts["Replace a machine"], "db2", "db1")
@@ -99,6 +99,32 @@ ssh db1 'ls /var/lib/ringmain-backup/*/d.rdb'`)
 			t.Errorf("these parts of the page are not tested: %q", slices.Collect(maps.Keys(scripts)))
 		}
 	})
+}
+
+// The headings that divide docs/machines.md.
+const (
+	changesHeading = "\n## Change a running set-up\n"
+	ownFileHeading = "\n## Run a proxy with your own file\n"
+)
+
+// upkeepRecipes returns the part of docs/machines.md that sets machines up and maintains them.
+func upkeepRecipes(t *testing.T) string {
+	return partOfMachinesPage(t, "\n", changesHeading)
+}
+
+// changeRecipes returns the part of docs/machines.md that changes a generated set-up.
+func changeRecipes(t *testing.T) string {
+	return partOfMachinesPage(t, changesHeading, ownFileHeading)
+}
+
+// partOfMachinesPage returns the text between two marks. Subsections become sections, so that blocksOfPage tells them apart.
+func partOfMachinesPage(t *testing.T, begin, end string) string {
+	_, part, _ := strings.Cut(read(t, root, "docs", "machines.md"), begin)
+	part, _, found := strings.Cut(part, end)
+	if !found {
+		t.Fatalf("docs/machines.md lacks %q, or %q after it", begin, end)
+	}
+	return strings.ReplaceAll(part, "\n### ", "\n## ")
 }
 
 var fencedBlock = regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$")

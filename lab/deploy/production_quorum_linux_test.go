@@ -9,7 +9,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// The headings in docs/changes.md about the quorum.
+// The headings in docs/machines.md about the quorum.
 const (
 	addQuorum   = "Add a quorum"
 	addPatterns = "Add locks or counters"
@@ -21,14 +21,14 @@ const shortenLocks = "sed -i 's/max_ttl: 2m/max_ttl: 5s/' production/*/config.ya
 // quorumSite is a site whose machines have a quorum.
 type quorumSite struct {
 	*site
-	blocks map[string][]string // of docs/changes.md, by heading
+	blocks map[string][]string // of changeRecipes, by heading
 	client string              // begins a command of the application
 	count  int                 // the value of serial:n
 	locks  int                 // how many were taken
 }
 
 func newQuorumSite(s *site, client string) *quorumSite {
-	q := &quorumSite{site: s, client: client, blocks: blocksOfPage(s.t, read(s.t, root, "docs", "changes.md"))}
+	q := &quorumSite{site: s, client: client, blocks: blocksOfPage(s.t, changeRecipes(s.t))}
 	q.installPackages("db1", "db2", "db3")
 	return q
 }

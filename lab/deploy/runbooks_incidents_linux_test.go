@@ -45,7 +45,7 @@ until ssh db2 "grep 'Bad file format' /var/log/units/ringmain-server@7002"; do s
 	"A server is full": func(d *drill, text string) {
 		d.do("server db2 7002 CONFIG SET maxmemory 500kb")
 		d.follow(text)
-		d.do(d.recipe("changes.md", "Raise the memory"))
+		d.do(d.recipe("machines.md", "Raise the memory"))
 		d.expectHealth()
 	},
 	"A node has one copy": func(d *drill, text string) {
@@ -110,7 +110,7 @@ func (d *drill) dropReplica() {
 
 // addQuorum gives the site a quorum with short locks, on which serial:n is 1.
 func (d *drill) addQuorum() {
-	d.do(strings.Replace(d.recipe("changes.md", addQuorum), "production/apply.sh", shortenLocks+"production/apply.sh", 1))
+	d.do(strings.Replace(d.recipe("machines.md", addQuorum), "production/apply.sh", shortenLocks+"production/apply.sh", 1))
 	d.do("until [ \"$(redis-cli -h db1 -p 6380 INCR serial:n)\" = '(integer) 1' ]; do sleep 0.2; done")
 }
 
@@ -138,7 +138,7 @@ touch slow
 
 // loseTwoMachines also takes the steps to which the runbook links.
 func (d *drill) loseTwoMachines(text string) {
-	install, _, _ := strings.Cut(d.recipe("production.md", "Replace a machine"), "ssh db2 sudo ringmain status")
+	install, _, _ := strings.Cut(d.recipe("machines.md", "Replace a machine"), "ssh db2 sudo ringmain status")
 	d.destroy("db2")
 	d.destroy("db3")
 	for _, host := range []string{"db2", "db3"} {

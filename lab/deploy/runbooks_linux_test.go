@@ -30,7 +30,7 @@ func TestRunbooksWorkAsPrintedOnGeneratedMachines(t *testing.T) {
 			t.Parallel()
 			onSite(t, []string{"db1", "db2", "db3"}, func(s *site) {
 				d := &drill{site: s, shell: drillShell}
-				generate, install, _ := strings.Cut(d.recipe("production.md", "Set up"), "\n")
+				generate, install, _ := strings.Cut(d.recipe("machines.md", "Set up"), "\n")
 				d.run(strings.Replace(generate, "--spread cache:", "--spread session:", 1))
 				// On a busy machine, everysec would postpone writes to the file.
 				d.run("sed -i 's/^appendfsync everysec/appendfsync always/' production/*/server.conf\n" + install)
@@ -42,7 +42,7 @@ func TestRunbooksWorkAsPrintedOnGeneratedMachines(t *testing.T) {
 	}
 }
 
-// drill follows runbooks on a site that is set up as docs/production.md says.
+// drill follows runbooks on a site that is set up as docs/machines.md says.
 type drill struct {
 	*site
 	shell string // precedes each command, and keeps the variables and functions that the page has defined

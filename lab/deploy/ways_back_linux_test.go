@@ -8,7 +8,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// The headings of the ways back: two in docs/changes.md, and one in docs/production.md.
+// The headings of the ways back in docs/machines.md.
 const (
 	endedCertificates = "If certificates have ended"
 	lostFolder        = "If the folder is lost"
@@ -31,7 +31,7 @@ func (q *quorumSite) verifyAll() {
 	q.expect(q.on("db3")+"EXISTS $(seq 300 | sed s/^/cart:/)\n"+q.on("db3")+"SET a b\n"+q.client+"-h db2 -p 6382 SET a b", `^300\nOK\nOK\n$`)
 }
 
-// followBlock runs a block of docs/changes.md, which must do without force.
+// followBlock runs a block of changeRecipes, which must do without force.
 func (q *quorumSite) followBlock(heading string, index int) {
 	q.t.Helper()
 	block := q.blocks[heading][index]
@@ -134,7 +134,7 @@ func TestLostFolderIsRecoveredAsPrinted(t *testing.T) {
 func TestPoolIsBuiltAgainFromABackupAsPrinted(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	onSite(t, []string{"db1", "db2", "db3"}, func(s *site) {
-		q, page := startWithEverything(s), blocksOfPage(s.t, read(s.t, root, "docs", "production.md"))
+		q, page := startWithEverything(s), blocksOfPage(s.t, upkeepRecipes(s.t))
 		q.run(page["Back up and watch"][0] + "mv main-*.tar backup.tar")
 		q.expect("cat production/db1/*password production/db1/token | grep -acFf - backup.tar || true", `^0\n$`)
 		q.run("rm -r production")
