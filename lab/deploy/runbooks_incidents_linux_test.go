@@ -146,9 +146,10 @@ func (d *drill) loseTwoMachines(text string) {
 		d.do(strings.ReplaceAll(install, "db2", host))
 	}
 	_, sections := pagetest.Sections(read(d.t, root, "docs", "runbooks.md"))
-	_, steps, _ := strings.Cut(sections["The store is lost"], "**Steps.**")
-	steps, _, _ = strings.Cut(steps, "**Check.**")
-	d.follow(steps)
+	emptyStore := pagetest.Blocks(sections["The store is lost"])[1] // between the symptom and the check
+	for _, step := range emptyStore.Steps() {
+		d.expect(step.Command, step.Output)
+	}
 	d.follow(text)
 }
 
