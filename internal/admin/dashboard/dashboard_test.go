@@ -50,3 +50,51 @@ func TestEveryReferenceLeadsToAFileOfThePage(t *testing.T) {
 		t.Errorf("%d references, %v", found, err)
 	}
 }
+
+func servedRunbooks() string {
+	w := httptest.NewRecorder()
+	Files()[runbooksPath].ServeHTTP(w, httptest.NewRequest("GET", runbooksPath, nil))
+	return w.Body.String()
+}
+
+// printedAnchors has the runbooks that findings and alerts link to, by the first release that does. Installed alert rules and proxies
+// that are not upgraded yet keep printing them, so never remove one.
+var printedAnchors = map[string][]string{
+	"0.4.0": {
+		"a-node-has-one-copy", "a-server-is-down", "a-server-is-full", "a-server-is-slow", "a-server-stays-dead", "restore-a-backup", "strays",
+		"the-store-is-lost",
+	},
+	"0.5.0": {
+		"a-change-does-not-finish", "a-disk-is-full", "a-node-does-not-count-its-writes", "a-replica-keeps-failing", "a-server-is-a-risk",
+		"commands-wait", "rebuild-a-replica",
+	},
+	"0.6.0": {
+		"a-certificate-ends-soon", "a-replica-is-slow", "a-script-uses-keys-on-the-wrong-node", "a-server-loads,-copies-or-saves",
+		"backups-have-stopped", "clients-use-an-old-password-or-no-tls", "in-the-pods-of-the-chart", "proxies-place-keys-differently",
+		"the-number-of-keys-has-fallen", "the-pod-of-a-member-is-down", "the-pod-of-a-server-is-down", "the-store-is-slow", "this-proxy-is-slow",
+	},
+	"0.7.0": {
+		"a-clock-is-wrong", "a-full-disk-has-left-zero-bytes", "a-member-cannot-write", "a-member-has-other-passwords",
+		"a-quorum-has-no-majority", "a-quorum-is-at-a-limit", "a-quorum-is-slow", "a-replica-cannot-connect", "a-server-of-a-quorum-is-down",
+		"an-append-only-file-is-damaged", "pods-share-a-machine",
+	},
+}
+
+func TestLinksOfEarlierReleasesLeadToARunbook(t *testing.T) {
+	page := servedRunbooks()
+	for release, anchors := range printedAnchors {
+		for _, anchor := range anchors {
+			if !strings.Contains(page, ` id="`+anchor+`">`) {
+				t.Errorf("%s links to #%s, which the page lacks", release, anchor)
+			}
+		}
+	}
+}
+
+func TestRunbooksUseOnlyMarkdownThatThePageShows(t *testing.T) {
+	// An indented block, a link or emphasis that is left over, an escaped bar, or a list without empty lines
+	unconverted := regexp.MustCompile("(?m)^.*(`|\\]\\(|\\*\\*|\\\\\\|).*|^(\\d+\\.|-) .*")
+	for _, line := range unconverted.FindAllString(servedRunbooks(), -1) {
+		t.Errorf("the dashboard would show this as it is written: %s", line)
+	}
+}
