@@ -237,7 +237,7 @@ func TestSentinelClientsGoOnWhenTheirProxyIsStopped(t *testing.T) {
 	})
 }
 
-// The steps are those of "Keep the applications as they are" in docs/migrate.md.
+// The steps are those of "Keep the applications as they are" in docs/move-in.md.
 func TestSentinelClientsComeToRingmainUnchanged(t *testing.T) {
 	tier.All(t, "needs client libraries")
 	tier.Long(t)

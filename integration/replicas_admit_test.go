@@ -132,7 +132,7 @@ func TestUnfitReplicasAreRefusedByCheckReloadAndStart(t *testing.T) {
 	}
 }
 
-// The steps are those of "Keep your servers" in docs/migrate.md.
+// The steps are those of "Keep your servers" in docs/move-in.md.
 func TestWayFromSentinelHasNoDowntime(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

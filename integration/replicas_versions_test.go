@@ -111,7 +111,7 @@ func withNewerServers(t *testing.T, test func(t *testing.T, path string)) {
 	}
 }
 
-// The steps are those of "Upgrade Redis" in docs/replicas.md, with each stop and start as a step. Each run ends with a crash of the primary.
+// The steps are those of "Upgrade Redis" in docs/durable.md, with each stop and start as a step. Each run ends with a crash of the primary.
 func TestUpgradeOfRedisFailsNoCommandAndLosesNothingInACrash(t *testing.T) {
 	tier.Variant(t, "further servers")
 	tier.Needs(t, tier.Race)

@@ -137,13 +137,13 @@ func (s *switcher) read(ctx context.Context) error {
 	case len(s.nodes) > 0:
 		return nil
 	case s.pool == "":
-		return errors.New("no pool has replicas that Ringmain could promote: see docs/replicas.md")
+		return errors.New("no pool has replicas that Ringmain could promote: see docs/durable.md")
 	case !names[s.pool]:
 		return api.NoPool(s.pool, names)
 	case s.node != "":
 		return fmt.Errorf("pool %q has no node %q with replicas: ringmain servers %[1]s lists its nodes", s.pool, s.node)
 	}
-	return fmt.Errorf("pool %q has no replicas that Ringmain could promote: see docs/replicas.md", s.pool)
+	return fmt.Errorf("pool %q has no replicas that Ringmain could promote: see docs/durable.md", s.pool)
 }
 
 // noteProgress begins the patience anew if a server has got further since the previous reading.

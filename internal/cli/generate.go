@@ -32,9 +32,9 @@ const productionDetails = `For a durable pool without a single point of failure,
 
 This creates a folder for each, with Ringmain's file, the servers' settings, systemd units, a daily
 backup, new secrets and a script that installs them. It overwrites nothing, and says what to do next.
-docs/production.md has the whole way, and docs/move-in.md that from a running Redis.
+docs/machines.md has the whole way, and docs/move-in.md that from a running Redis.
 
-Later, --update changes these files, as docs/changes.md shows:
+Later, --update changes these files, as docs/machines.md#change-a-running-set-up shows:
 
   ringmain generate production --update production --maxmemory 8gb
   ringmain generate production --update production --locks 'lock:*' --counters 'serial:*'

@@ -19,7 +19,7 @@ func (p productionFlags) describe(s *production.Setup, dir string, added []strin
 		text.WriteString(describeTimers(s))
 	}
 	if p.isNew() && *p.spread == "" {
-		text.WriteString("\nAll keys will share node a, until you name the prefixes of independent keys with --spread: see docs/keys.md.\n")
+		text.WriteString("\nAll keys will share node a, until you name the prefixes of independent keys with --spread: see docs/applications.md#keep-keys-together.\n")
 	}
 	if *p.cache != "" {
 		text.WriteString("\nThe cache is the master \"cache\" for Sentinel clients, and port 6382 for .NET and others. Its servers have port 7000.\n")
@@ -125,7 +125,7 @@ func nextSteps(s *production.Setup, dir string, added []string) string {
 		text += fmt.Sprintf("\n\n  ringmain generate production --update %s --continue\n", shellPath(dir))
 	}
 	if len(added) == len(s.Hosts) {
-		text += "\ndocs/production.md shows how to connect applications.\n" +
+		text += "\ndocs/machines.md shows how to connect applications.\n" +
 			"For .NET's StackExchange.Redis, list port 6380 of each machine: with serviceName, commands can overtake each other.\n"
 	}
 	return text

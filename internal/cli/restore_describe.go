@@ -91,7 +91,7 @@ func describeOrigin(o *backup.Origin) string {
 		say("The backup lacks the counters of quorum %s: restore them from an earlier one.", q.Name)
 	}
 	say("A backup has no passwords, certificates or further settings. Repeat your other edits, such as databases and notify-keyspace-events in server.conf.")
-	say(`"Start again from a backup" in docs/production.md has all steps.`)
+	say(`"Start again from a backup" in docs/machines.md has all steps.`)
 	return b.String()
 }
 

@@ -61,10 +61,10 @@ const pageRules = `
 |---|---|
 | Commands with one key | The server of the key executes the command. The client gets its reply unchanged. |
 | ` + "`MGET`" + `, ` + "`MSET`" + `, ` + "`DEL`" + `, ` + "`UNLINK`" + `, ` + "`EXISTS`" + `, ` + "`TOUCH`" + ` | The keys can be on several servers. The servers execute their parts at the same time, and Ringmain merges the replies. If Ringmain already knows that one of these servers is down, it sends nothing and returns an error. |
-| All other commands with several keys | All keys must be on one server. Otherwise, the reply is ` + "`CROSSSLOT Keys in request don't hash to the same slot …`" + `. Keys with the same hash tag, such as ` + "`{user1}:name`" + ` and ` + "`{user1}:mail`" + `, are always on the same server, and so are all keys that are [not spread](../keys.md#spread-only-what-is-named). |
+| All other commands with several keys | All keys must be on one server. Otherwise, the reply is ` + "`CROSSSLOT Keys in request don't hash to the same slot …`" + `. Keys with the same hash tag, such as ` + "`{user1}:name`" + ` and ` + "`{user1}:mail`" + `, are always on the same server, and so are all keys that are [not spread](../applications.md#spread-only-what-is-named). |
 | Commands for a whole database: ` + "`DBSIZE`" + `, ` + "`SCAN`" + `, ` + "`KEYS`" + `, ` + "`RANDOMKEY`" + `, ` + "`FLUSHDB`" + `, ` + "`FLUSHALL`" + `, ` + "`INFO`" + ` | All servers of the default pool, which is explained below, execute them. |
 | Scripts and functions | They run on the server that has all their keys. When a client loads a script or function, all servers get it. If a server has lost a script, Ringmain loads it there again before it sends ` + "`EVALSHA`" + `. |
-| Commands on locks and counters | If a [quorum](../quorums.md) stores the key, [special rules](../compatibility.md#keys-of-locks-and-counters) apply. |
+| Commands on locks and counters | If a [quorum](../quorums.md) stores the key, [special rules](../applications.md#keys-of-locks-and-counters) apply. |
 
 **Default pool.** If you have several pools, some commands only use one of them: the pool of the route without a prefix. If a
 listener has a ` + "`pool`" + ` of its own, this pool is the default pool for the listener's clients.

@@ -15,8 +15,8 @@ const combinationsPath = "../../docs/reference/combinations.md"
 const combinationsHead = `<!-- Generated from the checks in package config: go generate ./... -->
 # Features that do not combine
 
-The features of a pool, such as [rerouting](../caches.md), [discovery](../pass-through.md),
-[reads from replicas](../pass-through.md#reads-from-replicas) and the [near cache](../near-cache.md), work together in any combination
+The features of a pool, such as [rerouting](../caches.md), [discovery](../move-in.md#use-servers-that-someone-else-runs),
+[reads from replicas](../move-in.md#read-from-the-owners-replicas) and the [near cache](../caches.md#cache-hot-keys-in-the-proxy), work together in any combination
 that is not in this table. ` + "`ringmain check`" + ` refuses the pairs below, or warns if one of the two merely has no effect.
 
 | feature | with | result | reason | instead |

@@ -33,7 +33,7 @@ type Config struct {
 	// quota of the cgroup.
 	Loops int `yaml:"loops" reload:"restart,the number of event loops"`
 	// Zone is where this proxy runs, such as eu-1a or `${ZONE}`: at most 64 visible ASCII characters. [Reads from
-	// replicas](replicas.md#read-from-replicas) prefer servers in the same zone.
+	// replicas](durable.md#read-from-replicas) prefer servers in the same zone.
 	Zone     string   `yaml:"zone" reload:"live"`
 	Limits   Limits   `yaml:"limits" reload:"live"`
 	Timeouts Timeouts `yaml:"timeouts" reload:"live"`
@@ -82,12 +82,12 @@ type Listener struct {
 	Address string `yaml:"address" reload:"live"`
 	// Mode is the kind of server that clients see. With `standalone`, it is a plain Redis, which refuses CLUSTER. With
 	// `sentinel`, it is a Sentinel, which serves no keys. With `replica`, it is as with `standalone`, but
-	// [Sentinel clients take it for a replica](sentinel.md#offer-a-replica). If empty, it is a plain Redis that also answers cluster clients.
+	// [Sentinel clients take it for a replica](applications.md#offer-a-replica). If empty, it is a plain Redis that also answers cluster clients.
 	Mode string `yaml:"mode" reload:"live"`
-	// SentinelNames are the master names under which [Sentinel listeners](sentinel.md) name this listener. If empty, one listener
+	// SentinelNames are the master names under which [Sentinel listeners](applications.md#outlive-a-proxy) name this listener. If empty, one listener
 	// of each pool has the pool's name. That of the default route's pool, or else usually of the first listener's pool, also has `mymaster`.
 	SentinelNames []string `yaml:"sentinel_names" reload:"live"`
-	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](sentinel.md#let-the-members-agree), so
+	// Agree makes the Sentinel listeners of a fleet's members [give each client the same answer](applications.md#let-the-members-agree), so
 	// that a short stall costs no connection. It takes effect once all members have it, and has none on other proxies.
 	Agree bool `yaml:"agree" reload:"live"`
 	// Auth is the login that a listener with `mode: sentinel` requires. Users apply there only with AcceptUsers.
@@ -191,7 +191,7 @@ type User struct {
 	// PasswordEnv is the name of an environment variable with the password.
 	PasswordEnv string `yaml:"password_env" reload:"live"`
 	// PreviousPassword is a second password that is also valid. With it, clients can still log in with the old
-	// password after you have changed the password, as docs/deploy.md explains. Remove it when all clients use the
+	// password after you have changed the password, as docs/machines.md#change-passwords explains. Remove it when all clients use the
 	// new password. Give at most one of PreviousPassword, PreviousPasswordFile and PreviousPasswordEnv.
 	PreviousPassword Secret `yaml:"previous_password" reload:"live"`
 	// PreviousPasswordFile is a file with the previous password. It works like PasswordFile, but may be empty.

@@ -18,10 +18,10 @@ type Moves struct {
 	// MaxPause is how long commands may wait while Ringmain copies the last changes: 1ms to 3s. If this is not enough, the
 	// commands continue, and Ringmain tries again.
 	MaxPause Duration `yaml:"max_pause" reload:"live"`
-	// MaxBusyPause is how long [some writes](moves.md#busy-keys) may wait before that: those to large keys that keep changing, and
+	// MaxBusyPause is how long [some writes](servers.md#when-a-move-meets-trouble) may wait before that: those to large keys that keep changing, and
 	// commands on consumer groups. 1ms to 1m; less than `max_pause` counts as that.
 	MaxBusyPause Duration `yaml:"max_busy_pause" reload:"live"`
-	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](moves.md#what-arrives), such as the compaction rules
+	// AcceptLoss lets a durable pool move keys of which [a part cannot be copied](servers.md#when-a-move-meets-trouble), such as the compaction rules
 	// of time series. Otherwise, such a key ends the move.
 	AcceptLoss bool `yaml:"accept_loss" reload:"live"`
 	// KeepData is a list with the addresses of servers of a durable pool that keep all their keys when they leave it, such as the Redis that you

@@ -10,7 +10,7 @@ import (
 )
 
 // NearCache says which keys Ringmain caches in its own memory. Servers report changes of these keys with CLIENT
-// TRACKING. See docs/near-cache.md for what clients can rely on.
+// TRACKING. See docs/caches.md#cache-hot-keys-in-the-proxy for what clients can rely on.
 type NearCache struct {
 	// Keys are patterns that select the keys to cache: at most 100, written as for the command KEYS. Choose keys that are
 	// read often and seldom change. If empty, nothing is cached.

@@ -44,7 +44,7 @@ type Pool struct {
 	// server. So keys with the same text are on the same server. "" turns this off.
 	HashTag string `yaml:"hash_tag" reload:"hashing"`
 	// Spread has up to 100 prefixes, such as `["cache:", "session:"]`. A key is only hashed if its hash tag, or else the key itself, begins
-	// with one of them. All other keys [stay together on one node](keys.md#spread-only-what-is-named). Without this setting, all keys are
+	// with one of them. All other keys [stay together on one node](applications.md#spread-only-what-is-named). Without this setting, all keys are
 	// hashed, and with `[]`, none.
 	Spread Prefixes `yaml:"spread" reload:"hashing"`
 	// Anchor is the node of a managed pool in use that has the keys which are not spread, or "" for the first node.
@@ -53,25 +53,25 @@ type Pool struct {
 	Databases router.Databases `yaml:"-"`
 	// StrictKeys refuses commands, transactions and scripts that use hashed keys with different hash tags together, as a Redis
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
-	// Ringmain only [reports such uses](keys.md).
+	// Ringmain only [reports such uses](applications.md#keep-keys-together).
 	StrictKeys bool `yaml:"strict_keys" reload:"live"`
 	// SplitTransactions runs a transaction with keys on several servers as one transaction on each of them, instead of
-	// refusing it. It is then [atomic only for each server](keys.md#split-transactions). After WATCH, it is still refused.
+	// refusing it. It is then [atomic only for each server](applications.md#split-transactions). After WATCH, it is still refused.
 	// If this is unset, a pool that reroutes splits only those with nothing but GET, SET, DEL and the like, and other pools split nothing.
 	SplitTransactions Switch `yaml:"split_transactions" reload:"live"`
-	// AllowConfigSet lets admin accounts [change settings about data](clients.md#change-settings-of-the-servers) on all
+	// AllowConfigSet lets admin accounts [change settings about data](applications.md#change-settings-of-the-servers) on all
 	// servers of the pool with CONFIG SET, such as `notify-keyspace-events` and `maxmemory-policy`.
 	AllowConfigSet bool `yaml:"allow_config_set" reload:"live"`
-	// Managed confirms that all keys on the servers belong to this pool. Keys then [move with their servers](moves.md), and
+	// Managed confirms that all keys on the servers belong to this pool. Keys then [move with their servers](servers.md), and
 	// Ringmain deletes them on their former ones. It needs `topology.sole_proxy` or a `topology.store`. `on_node_down: reroute`
 	// implies it.
 	Managed bool  `yaml:"managed" reload:"managed"`
 	Moves   Moves `yaml:"moves" reload:"live"`
 	// MinCopies is how many servers of a node must have a write before Ringmain acknowledges it: 1 to 17. A node with fewer
-	// servers in sync refuses writes. More than 1 needs a managed pool with enough [replicas](replicas.md) in every node.
+	// servers in sync refuses writes. More than 1 needs a managed pool with enough [replicas](durable.md) in every node.
 	MinCopies int `yaml:"min_copies" reload:"nodes"`
 	// HandOver lets a server announce its stop with `CONFIG SET replica-priority 0`. In a
-	// [node with replicas](replicas.md#let-a-server-announce-its-stop), Ringmain then gives its role to another server, and drops it.
+	// [node with replicas](durable.md#let-a-server-announce-its-stop), Ringmain then gives its role to another server, and drops it.
 	// A [cache](caches.md#stop-a-server-without-errors) reroutes its keys.
 	HandOver bool `yaml:"hand_over" reload:"live"`
 	// OnNodeDown is what happens to the keys of a server that is down. `fail`: commands on these keys return an error
@@ -169,10 +169,10 @@ type Node struct {
 	Master string `yaml:"master" reload:"section"`
 	// Weight is the server's share of the keys, compared with the other servers: 1 to 100. A server with weight 2
 	// stores twice as many keys as one with weight 1. The maximum is 1 with `jump`, 1,000,000 with `ketama` and
-	// 2,000,000 with `modula`. With `ring`, the [sum of all weights](limits.md#fixed-limits) is limited too.
+	// 2,000,000 with `modula`. With `ring`, the [sum of all weights](guarantees.md#limits) is limited too.
 	Weight int `yaml:"weight" reload:"section"`
 	// Replicas are the addresses of the server's replicas: at most 16. In a managed pool, Ringmain [sets them up and
-	// fails over](replicas.md), so any server of the node can be the primary. In other pools, you set up the replication
+	// fails over](durable.md), so any server of the node can be the primary. In other pools, you set up the replication
 	// yourself. Replicas answer reads if `reads` of the pool is `replica` or `any`.
 	Replicas []string `yaml:"replicas" reload:"section"`
 }

@@ -154,7 +154,7 @@ func fixedServers(pool string, cfg *config.Pool, fromURLs bool, change api.Serve
 		return api.Refused("pool %q has discovery: %s, so change its servers there: Ringmain follows by itself", pool, cfg.Discovery)
 	case fromURLs:
 		return api.Refused("the servers of pool %q are this proxy's URLs, and other URLs would leave keys behind: start a member with --data, "+
-			`and run the command there. See "From sidecars to a fleet" in docs/fleet.md`, pool)
+			`and run the command there. See "From sidecars to a fleet" in docs/servers.md`, pool)
 	case cfg.BySentinel():
 		return api.Refused("the servers of pool %q are the primaries that Sentinel reports: change pools.%[1]s.nodes in the configuration, then run ringmain reload", pool)
 	}

@@ -57,7 +57,7 @@ node with replicas has one, and TLS is for clients, without their handshakes.
 `
 
 const guardHeading = `
-A script that builds the name of its key gets a [guard](../../docs/keys.md#how-scripts-are-checked). It is compared with one that reads
+A script that builds the name of its key gets a [guard](../../docs/applications.md#refuse-such-uses). It is compared with one that reads
 ` + "`KEYS[1]`" + `, in the plain pool.
 
 | load | Ringmain | servers | servers' CPU without a guard, µs per command |

@@ -103,7 +103,7 @@ func diagnoseTransactions(r *Reading) []Finding {
 	for _, cure := range distinct(cures) {
 		f.todo = join(f.todo, say(cure))
 	}
-	f.todo = join(f.todo, say("The log names a client."), see(page("docs/keys.md")))
+	f.todo = join(f.todo, say("The log names a client."), see(page("docs/applications.md#keep-keys-together")))
 	return []Finding{f}
 }
 
@@ -187,7 +187,7 @@ func patternSteps(r *Reading) action {
 	case r.Site.InChart():
 		return page("docs/kubernetes.md#change-the-patterns").between("The patterns are in the values `quorum.locks` and `quorum.counters`: see ", ".")
 	case r.HasServerCLI:
-		return page("docs/changes.md#add-locks-or-counters").between("Change the patterns in the generated folder, and run `apply.sh`: see ", ".")
+		return page("docs/machines.md#add-locks-or-counters").between("Change the patterns in the generated folder, and run `apply.sh`: see ", ".")
 	case r.FromFlags:
 		return page(sidecarPatternsPage).between("To change patterns or their TTLs, first save `ringmain config > old.yaml`. "+
 			"Then run `ringmain quorum change "+name+" --from old.yaml` with the new settings, and restart the proxies: see ", ".")
@@ -224,7 +224,7 @@ func diagnoseCachedQueues(r *Reading) (list []Finding) {
 		if len(commands) == 0 {
 			continue
 		}
-		cure := join(say("Leave job queues on another Redis, or give them a durable pool."), see(page("docs/clients.md#frameworks")))
+		cure := join(say("Leave job queues on another Redis, or give them a durable pool."), see(page("docs/applications.md#frameworks")))
 		list = append(list, Finding{Level: LevelNotice, Kind: KindQueueInCache, Pool: p.Name, PrefixesHidden: true,
 			Text: "Clients seem to keep a job queue in pool " + p.Name + " (" + strings.Join(commands, ", ") + "), a cache that can forget " +
 				"its jobs whenever a server restarts.",

@@ -150,7 +150,7 @@ func (m machineServers) memoryPages() action {
 	if !m.d.Managed || m.d.site.InChart() { // the page is about generated machines
 		return runbook
 	}
-	return join(say("More memory needs no restart (docs/changes.md#raise-the-memory)."), runbook)
+	return join(say("More memory needs no restart (docs/machines.md#raise-the-memory)."), runbook)
 }
 
 func (machineServers) mendSaving(s api.ServerState) action {

@@ -42,17 +42,17 @@ const pageHead = `# Findings
 
 <!-- Generated from the table in internal/admin/findings/table.go by go generate. -->
 
-[The status](../monitoring.md) and the [dashboard](../dashboard.md) report these kinds of findings. Texts can change, so scripts should go by the kind.
+[The status](../monitoring.md) and the [dashboard](../monitoring.md#open-the-dashboard) report these kinds of findings. Texts can change, so scripts should go by the kind.
 
 The tables give each kind's usual runbook, and the [steps](#steps) that its advice always has. A finding can name another runbook and
-further steps for its cause, such as a server's [condition](../conditions.md). A finding about a durable pool otherwise refers to
+further steps for its cause, such as a server's [condition](../errors.md#act-on-a-condition-in-a-script). A finding about a durable pool otherwise refers to
 %s.
 `
 
 const stepsHead = `
 ## Steps
 
-On [generated machines](../production.md) and in the [Helm chart](../kubernetes.md), a note after the advice says how to take these steps.
+On [generated machines](../machines.md) and in the [Helm chart](../kubernetes.md), a note after the advice says how to take these steps.
 The commands here are for the first member of the release "ringmain" in the namespace "prod".
 
 | step | platform | note |

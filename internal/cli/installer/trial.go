@@ -132,7 +132,7 @@ func (c *change) tryServer(ctx context.Context, s *server) error {
 	}
 	if isOutOfDate(err) {
 		return fmt.Errorf("the folder's certificate for the server on port %s, or its authority, is not valid now (%w): if this machine's clock is right, "+
-			`use --rotate certificates of ringmain generate production, as "If certificates have ended" in docs/changes.md shows`, s.port, err)
+			`use --rotate certificates of ringmain generate production, as "If certificates have ended" in docs/machines.md shows`, s.port, err)
 	}
 	if err != nil {
 		return fmt.Errorf("the proxy could not use the server on port %s (%w): the password and TLS in the server's files must match auth and tls of its pool or quorum", s.port, err)

@@ -248,7 +248,7 @@ func (c *change) finish(ctx context.Context, u *update) {
 		}
 	}
 	if len(u.needRestart) > 0 {
-		c.printf(`warning: the server on port %s needs a restart for %s: see "Reboot the machines" in docs/production.md`, u.server.port, strings.Join(u.needRestart, ", "))
+		c.printf(`warning: the server on port %s needs a restart for %s: see "Reboot the machines" in docs/machines.md`, u.server.port, strings.Join(u.needRestart, ", "))
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package production makes the files for `ringmain generate production`: a durable pool on three or more machines, each with a proxy
-// and its servers. docs/production.md describes their use.
+// and its servers. docs/machines.md describes their use.
 package production
 
 import (

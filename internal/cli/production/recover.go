@@ -11,7 +11,7 @@ import (
 )
 
 // IfFolderIsLost ends the errors that an operator meets without the set-up's folder.
-const IfFolderIsLost = `If it is lost, get it back from the machines with ringmain generate production --recover: see "If the folder is lost" in docs/changes.md`
+const IfFolderIsLost = `If it is lost, get it back from the machines with ringmain generate production --recover: see "If the folder is lost" in docs/machines.md`
 
 // Recover returns the set-up that the machines run, from a series of their Exports. It lacks the authority's key, which no machine has.
 // lost names the machines without an export, whose files follow from the others'. certificates is a folder with the operator's own for

@@ -9,7 +9,7 @@ admin:
   address: 127.0.0.1:9380     # for the dashboard, metrics and commands such as `ringmain reload`
 
 topology:
-  sole_proxy: true            # all clients use this one proxy; for several, see docs/fleet.md
+  sole_proxy: true            # all clients use this one proxy; for several, see docs/servers.md#run-several-proxies
 
 databases: [0, 1]             # these are rerouted; Ringmain reserves databases 14 and 15 for that
 

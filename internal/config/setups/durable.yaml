@@ -9,7 +9,7 @@ admin:
   address: 127.0.0.1:9380     # for the dashboard, metrics and commands such as `ringmain reload`
 
 topology:
-  sole_proxy: true            # all clients use this one proxy; for several, see docs/production.md
+  sole_proxy: true            # all clients use this one proxy; for several, see docs/machines.md
 
 pools:
   main:

@@ -86,7 +86,7 @@ admin:
 #     password_env:
 #     password:
 #     # A second valid password, for the time in which clients change to the new one. Give at
-#     # most one of the three. See "Change passwords" in docs/deploy.md.
+#     # most one of the three. See "Change passwords" in docs/machines.md.
 #     previous_password_file:
 #     previous_password_env:
 #     previous_password:
@@ -193,7 +193,7 @@ pools:
     # - weight is the server's share of the keys, relative to the others (1 to 100, more
     #   with ketama and modula; the default is 1).
     # - replicas are the addresses of the server's replicas (at most 16). In a managed pool,
-    #   Ringmain sets them up and fails over: see docs/replicas.md. Also see `reads` below.
+    #   Ringmain sets them up and fails over: see docs/durable.md. Also see `reads` below.
     # A list of addresses is enough, too: nodes: [127.0.0.1:7001, 127.0.0.1:7002]
     # nodes:
     #   - {name: a, address: 127.0.0.1:7001, weight: 1, replicas: []}
@@ -274,7 +274,7 @@ pools:
     # as Spring Session does when it starts. Never paths, passwords, addresses or replication.
     allow_config_set: false
     # With true, keys move with their servers when you change `nodes` or the hash settings, or
-    # drain a server; docs/moves.md has examples. All keys on the servers must belong to this
+    # drain a server; docs/servers.md has examples. All keys on the servers must belong to this
     # pool, because Ringmain deletes keys where they do not belong. Also set `sole_proxy: true`
     # or a store in `topology` below. on_node_down: reroute implies it.
     managed: false
@@ -309,7 +309,7 @@ pools:
     # back; docs/caches.md explains how. Ringmain DELETES data: some or all keys on the server
     # that is back, and everything in refuge_database on every server. So only this pool may use
     # the servers, and only through this proxy: confirm this with `sole_proxy: true` in
-    # `topology` below. (docs/fleet.md explains how several proxies can use reroute.) If a
+    # `topology` below. (docs/servers.md#run-several-proxies explains how several proxies can use reroute.) If a
     # server has keys that belong elsewhere at the first start, Ringmain does not use it until you
     # run `ringmain adopt main`. To use reroute, remove the line `on_node_down: fail`, and `# `
     # (with the space) from the lines below.
@@ -343,7 +343,7 @@ pools:
     #   budget_percent: 5
 
     # Ringmain answers GET for these keys from its own memory. Choose keys that are read often
-    # and seldom change. See docs/near-cache.md for what clients can rely on.
+    # and seldom change. See docs/caches.md#cache-hot-keys-in-the-proxy for what clients can rely on.
     near_cache:
       # Patterns of keys (at most 100), such as ["config:*"]. If there are none, nothing is cached.
       keys:
@@ -442,7 +442,7 @@ pools:
 # servers. They need appendonly yes, appendfsync always and maxmemory-policy noeviction, and no
 # replica may ever replace one of them. Prepare them once with `ringmain quorum init safe`.
 # Remove `# ` (with the space) from quorums, locks and counters. A reload applies this, without a
-# restart: see docs/reload.md.
+# restart: see docs/servers.md#reload-the-configuration.
 # quorums:
 #   safe:
 #     # 3 or 5 addresses. All proxies must have the same list in the same order. The servers
@@ -535,7 +535,7 @@ topology:
   # alone. quorum: on one of the quorums above. etcd, zookeeper: in this program. raft: on the
   # proxies' own disks. follow: this proxy takes no part in the decisions, and reads them from the
   # servers of the pool. Of the proxies that take part, one makes the decisions. If it fails,
-  # another one takes over. docs/fleet.md has examples.
+  # another one takes over. docs/servers.md#run-several-proxies has examples.
   store: local
   # true confirms that only this proxy connects to the servers of these pools: no other proxy, and
   # no client directly. With store: local, managed pools and rerouting require true.

@@ -94,7 +94,7 @@ func (w *weighing) ended() {
 	}
 	if len(failing) > 0 {
 		c := api.Cost{Kind: api.CostEnded, Text: "clients have recently used commands that need all their keys on one node, and that will fail: " +
-			strings.Join(firstNames(failing), ", ") + ". See \"Pools with one node\" in docs/compatibility.md."}
+			strings.Join(firstNames(failing), ", ") + ". See \"Pools with one node\" in docs/applications.md."}
 		if len(starts) > 0 {
 			c.Detail = "The patterns begin with " + some(distinct(starts)) + ": leave these keys out of the pool's spread."
 		}

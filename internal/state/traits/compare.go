@@ -83,7 +83,7 @@ func isOlder(s, other Server) string {
 	if !s.isOlderThan(other.Traits) {
 		return ""
 	}
-	return fmt.Sprintf("runs %s, which may lack commands of %s at %s: run one product and version on both, see \"Upgrade Redis\" in docs/replicas.md.",
+	return fmt.Sprintf("runs %s, which may lack commands of %s at %s: run one product and version on both, see \"Upgrade Redis\" in docs/durable.md.",
 		s.Release, other.Release, other.Address)
 }
 

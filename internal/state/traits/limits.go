@@ -108,7 +108,7 @@ func ReadLimits(ask Asker) (limits []Limit, _ error) {
 	if err := cmp.Or(errAbout, errCommands, errSettings); err != nil {
 		return nil, err
 	}
-	const otherWay = `, or else stop the applications, and see "Copy the data to a new pool" in docs/migrate.md.`
+	const otherWay = `, or else stop the applications, and see "Copy the data to a new pool" in docs/move-in.md.`
 	info, _ := resp.Bulk(about)
 	switch release := short(serverinfo.Info(info).Release()); {
 	case len(refused) > 0 && IsRedisBefore(release, "6.0"):

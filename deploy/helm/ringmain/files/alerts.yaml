@@ -275,7 +275,7 @@ groups:
             Set maxmemory-policy allkeys-lru, so that it evicts keys instead of refusing writes.
             {{- else if eq $labels.setup "durable" -}}
             Raise maxmemory on it and its replicas, or add a server. Do not let it evict, because that loses data.
-            More memory needs no restart: see docs/changes.md#raise-the-memory.
+            More memory needs no restart: see docs/machines.md#raise-the-memory.
             If it has the keys that are not spread, add the prefixes that `ringmain status --prefixes` names to the pool's spread instead of a server.
             {{- else -}}
             Raise its maxmemory. If it holds only a cache, set maxmemory-policy allkeys-lru.

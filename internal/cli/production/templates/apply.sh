@@ -91,7 +91,7 @@ done
 
 for host in $hosts; do
   echo "== $host: check"
-  [ -d "$host" ] || fail "the folder $host is missing: put it back (see \"If the folder is lost\" in docs/changes.md), or name the other hosts. Nothing has changed."
+  [ -d "$host" ] || fail "the folder $host is missing: put it back (see \"If the folder is lost\" in docs/machines.md), or name the other hosts. Nothing has changed."
   on "$host" "mkdir -m 700 $work $work/$host" || fail "cannot reach $host. To go on without it, name the other hosts. Nothing has changed."
   copied="$copied $host"
   (cd "$host" && tar -chf - .) | ssh "$host" "cd $work/$host && tar -xf -"
