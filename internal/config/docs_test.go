@@ -398,15 +398,15 @@ func (p *page) prose(in reflect.Type, comment string) string {
 		return word
 	})
 	text = guideLink.ReplaceAllString(text, "](../$1")
-	text = docsFile.ReplaceAllString(text, "[docs/$1.md](../$1.md)")
+	text = docsFile.ReplaceAllString(text, "[docs/$1](../$1)")
 	return strings.ReplaceAll(text, "|", `\|`)
 }
 
 // guideLink matches a link in a comment, which is relative to docs.
 var guideLink = regexp.MustCompile(`\]\(([\w-]+\.md)`)
 
-// docsFile matches another page of the documentation.
-var docsFile = regexp.MustCompile(`\bdocs/([\w/-]+)\.md\b`)
+// docsFile matches another page of the documentation, or a section of it.
+var docsFile = regexp.MustCompile(`\bdocs/([\w/-]+\.md\b(?:#[\w-]+)?)`)
 
 var identifier = regexp.MustCompile(`\b[A-Z][A-Za-z]*\b`)
 
