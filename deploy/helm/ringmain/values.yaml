@@ -13,7 +13,7 @@ image:
 # For this image, such as [{name: registry}].
 imagePullSecrets: []
 
-# Sets no user or group ids, so that OpenShift can choose them.
+# Sets no user or group ids, so that OpenShift can choose them. A change replaces all Pods, which empties a cache.
 openShift: false
 
 auth:
@@ -149,11 +149,12 @@ members:
   nodeSelector: {}
   tolerations: []
 
-# Proxies that serve the clients instead of the members. Set one of the first two values.
+# Proxies that serve the clients instead of the members. Set one of the first two values. When you add the first ones, the Service refuses
+# new connections until one is ready.
 followers:
   # With servers.zones, each zone gets half, rounded up.
   replicas: 0
-  # One on each node, which serves the clients on that node.
+  # One on each node, which serves the clients on that node. They use no other, so tolerations must cover all their nodes.
   perNode: false
   # Also for the sidecar in the notes.
   resources:
@@ -165,7 +166,7 @@ followers:
 # The Pod that adds, removes and updates servers. Its values also apply to the quorum's keeper.
 scaler: {}
 
-# Not for a cache. It needs an image of 0.6.0 or later.
+# In a cache, only for the counters of a quorum. It needs an image of 0.6.0 or later.
 backup:
   # Adds a volume for backups, a schedule, and a Pod in which you can back up and restore. Members restart, and get a token.
   enabled: false
@@ -176,7 +177,7 @@ backup:
   keep: 7
   # More arguments of the scheduled `ringmain backup`, such as [--warn-after, 8d] for a weekly one.
   args: []
-  # It stays after `helm uninstall`, and never shrinks.
+  # It stays after `helm uninstall`, and never shrinks. So Helm cannot roll back to a smaller size: upgrade to the other values instead.
   volume:
     size: 10Gi
     storageClass: ""
