@@ -188,7 +188,7 @@ func (s *Setup) offerTLS() error {
 			}
 		}
 		if d.has(mainPool+".tls") || fileAt(d, mainPool+".auth.password_file") != ServerPasswordFile {
-			d.fail(errors.New("pool main has its own tls or auth, so go on by hand: see docs/machines.md#run-a-proxy-with-your-own-file"))
+			d.fail(errors.New("pool main has its own tls or auth, so go on by hand: see docs/machines.md#let-other-machines-connect"))
 		}
 		for _, owner := range s.ownServers(d) {
 			d.set(owner+".tls", poolTLS)
