@@ -10,8 +10,13 @@ import (
 // runbooksPath is where the page links to, with the Anchor of a section.
 const runbooksPath = prefix + "runbooks.html"
 
-// Anchor returns the fragment that leads to a heading of the runbooks.
-func Anchor(heading string) string { return strings.ReplaceAll(strings.ToLower(heading), " ", "-") }
+// Anchor returns the fragment that leads to a heading of the runbooks, here and in other renderings of Markdown.
+func Anchor(heading string) string { return strings.ReplaceAll(anchorWithCommas(heading), ",", "") }
+
+// anchorWithCommas returns the fragment that releases up to 0.7.0 print.
+func anchorWithCommas(heading string) string {
+	return strings.ReplaceAll(strings.ToLower(heading), " ", "-")
+}
 
 var (
 	heading = regexp.MustCompile(`^(#+) (.*)`)
@@ -45,6 +50,9 @@ func runbooksPage(markdown string) []byte {
 func writeBlock(b *strings.Builder, block string) {
 	switch h := heading.FindStringSubmatch(block); {
 	case h != nil:
+		if earlier := anchorWithCommas(h[2]); earlier != Anchor(h[2]) {
+			fmt.Fprintf(b, `<span id="%s"></span>`, earlier)
+		}
 		fmt.Fprintf(b, "<h%d id=\"%s\">%s</h%[1]d>\n", len(h[1]), Anchor(h[2]), h[2])
 	case strings.HasPrefix(block, "|"):
 		b.WriteString("<table>")

@@ -38,10 +38,10 @@ export function setText(node, text) {
 
 // linked returns a text as nodes, with a link for the section of the runbooks that it names.
 function linked(text) {
-  return text.split(/"([\w ]+)" in docs\/runbooks\.md/).map((part, i) => {
+  return text.split(/"([\w ,]+)" in docs\/runbooks\.md/).map((part, i) => {
     if (i % 2 === 0) return part;
     const link = element('a', '', `the runbook "${part}"`);
-    link.href = `/dashboard/runbooks.html#${part.toLowerCase().replaceAll(' ', '-')}`;
+    link.href = `/dashboard/runbooks.html#${part.toLowerCase().replaceAll(',', '').replaceAll(' ', '-')}`;
     return link;
   });
 }
