@@ -13,7 +13,7 @@ var (
 	evictedKey = exempt("a server evicts the key", "docs/guarantees.md",
 		"So any key can be missing at any time, as if it were evicted")
 	nearCacheLags = exempt("a key in the near cache changes without a reply to a client of this proxy", "docs/guarantees.md",
-		"can return an old value for up to 1 s, if the key is written through another proxy, directly, without being declared, " +
+		"can return an old value for up to 1 s, if the key is written through another proxy, directly, without being declared, "+
 			"or with `UNCERTAIN`.")
 	lateWriteInAFleet = exempt("a write through a proxy of a fleet has no definite outcome", "docs/guarantees.md",
 		"Write the key again through the same proxy, because other processes know nothing of that write.")
