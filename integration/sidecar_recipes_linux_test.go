@@ -2,10 +2,12 @@ package integration
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ringmain/internal/api"
 	"ringmain/internal/testkit/certtest"
 )
 
@@ -17,7 +19,13 @@ func runningSidecars(t *testing.T) *recipeShell {
 		r.load.start(i, r.address(fmt.Sprint("638", i)))
 	}
 	r.uses("7001", "7002", "7003")
-	eventually(t, "locks and counters no longer need the cache", func() bool { return r.logged("a pattern is settled") >= 2 })
+	for i := range r.sidecars {
+		sidecar := &ringmain{admin: []string{r.address(fmt.Sprint("938", i))}}
+		eventually(t, "each sidecar knows that locks and counters no longer need the cache", func() bool {
+			p := sidecar.poolState(t).Patterns
+			return p != nil && len(p.Planned) >= 2 && !slices.ContainsFunc(p.Planned, func(p api.Pattern) bool { return !p.Settled })
+		})
+	}
 	return r
 }
 
