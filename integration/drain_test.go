@@ -181,6 +181,18 @@ func TestASecondSignalEndsTheProcessAtOnce(t *testing.T) {
 	}
 }
 
+func TestStopWithoutClientsWarnsOfNone(t *testing.T) {
+	r := startFrom(t, fmt.Sprintf(`
+listeners: [{address: '127.0.0.1:0'}]
+drain: {delay: 1m}
+pools: {main: {nodes: ['%s']}}
+`, redistest.Start(t).Addr()))
+	r.stop() // cuts the delay short, like a second signal
+	if !r.log.contains("all clients are disconnected") {
+		t.Error("the log does not say that all clients have left")
+	}
+}
+
 // When the process stops, BLPOP returns null, as after a timeout.
 func TestBlockedClientsGetNullWhenTheProcessStops(t *testing.T) {
 	tier.Needs(t, tier.Race)

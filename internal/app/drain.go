@@ -38,7 +38,7 @@ func (a *App) endSessions(ctx, secondSignal context.Context, stoppingSince time.
 	gone := ioloop.AwaitAll(ctx, ioloop.Receive, a.loops, func(w *worker, done func()) {
 		w.core.Drain(func() { w.sentinel.Drain(done) })
 	})
-	if !gone {
+	if !gone && a.clients() > 0 { // ctx may have ended before the loops were asked
 		why := "drain.timeout has passed"
 		if secondSignal.Err() != nil {
 			why = "there was a second signal"
