@@ -313,7 +313,8 @@ func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, 
 func (c *Controller) servesEarlierRelease(k int) bool {
 	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
 	return slices.ContainsFunc(peers.ConnsIn(list), func(conn peers.Conn) bool {
-		return conn.Kind == peers.Reader && conn.Database == strconv.Itoa(c.set.Refuge)
+		mayRead := conn.Command == "get" || conn.Command == "" // this release searches the refuge under the same name
+		return conn.Kind == peers.Reader && conn.Database == strconv.Itoa(c.set.Refuge) && mayRead
 	})
 }
 

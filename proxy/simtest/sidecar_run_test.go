@@ -96,7 +96,7 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 		if trace == nil {
 			host.OnExecute = nil
 		}
-		host.TellsIdle = true
+		host.TellsActivity = true
 		host.SyncsAlways = !slices.Contains(r.cache, host)
 		host.Interpret = func(body string) simredis.Effect {
 			return lua.Effect(cmp.Or(mistake, strings.NewReplacer()).Replace(body))

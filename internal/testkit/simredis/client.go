@@ -20,6 +20,7 @@ type client struct {
 	user   string
 	since  time.Time
 	active time.Time // of its latest input
+	latest string    // the name of its latest command
 	gone   bool      // set if no more commands of the client are executed
 
 	replica *downstream // nil unless the client has sent PSYNC
@@ -116,6 +117,7 @@ func (c *client) leave() {
 // execute runs a command, queues it in a transaction, or refuses it.
 func (c *client) execute(args [][]byte) {
 	cmd, fault := find(args)
+	c.latest = cmd.name
 	switch {
 	case fault != "":
 		c.reject(cmd, fault)

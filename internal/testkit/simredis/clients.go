@@ -1,6 +1,7 @@
 package simredis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,13 +65,13 @@ func (c *client) describe() string {
 	if c.multi != nil {
 		multi = len(c.multi.queue)
 	}
-	idle := 0
-	if c.s.TellsIdle {
-		idle = int(c.s.loop.Now().Sub(c.active).Seconds())
+	idle, latest := 0, ""
+	if c.s.TellsActivity {
+		idle, latest = int(c.s.loop.Now().Sub(c.active).Seconds()), " cmd="+cmp.Or(c.latest, "NULL")
 	}
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d user=%s resp=%d",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=8 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d%s user=%s resp=%d",
 		c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), c.name, int64(c.s.loop.Now().Sub(c.since).Seconds()), idle, c.flags(), c.db,
-		len(c.channels), len(c.patterns), len(c.shards), multi, c.user, c.proto)
+		len(c.channels), len(c.patterns), len(c.shards), multi, latest, c.user, c.proto)
 }
 
 // flags returns the client's flags in CLIENT LIST.

@@ -63,8 +63,8 @@ type Server struct {
 	RewriteTime time.Duration
 	// SyncsAlways makes CONFIG GET tell of an append-only file with appendfsync always, as a quorum demands.
 	SyncsAlways bool
-	// TellsIdle makes CLIENT LIST show how long each client has been idle, instead of 0.
-	TellsIdle bool
+	// TellsActivity makes CLIENT LIST show each client's latest command, and how long it has been idle instead of 0.
+	TellsActivity bool
 	// Interpret, if set, returns the effect of a script that DefineScript has not defined, or nil if it is invalid. See Lua.
 	Interpret func(body string) Effect
 	// HandshakeTime is how long each new connection keeps the server of a Host busy.
