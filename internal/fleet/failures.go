@@ -94,11 +94,15 @@ func (f *Fleet) seesFailure(p *state.Plan, now time.Duration) bool {
 // trustReturns withdraws this proxy's findings about the servers that the plan p brings back. before is the previous plan, or nil. If the
 // findings were right, the next probes repeat them.
 func (f *Fleet) trustReturns(before, p *state.Plan) {
-	if before == nil || f.isDurable() {
+	if before == nil {
 		return
 	}
 	for slot := range p.Servers {
 		if process := processIn(p, slot); process == "" || process == processIn(before, slot) {
+			continue
+		}
+		if f.isDurable() {
+			f.trustRestart(before, p, slot)
 			continue
 		}
 		f.failures.awaited[slot].Store(false)
@@ -106,6 +110,16 @@ func (f *Fleet) trustReturns(before, p *state.Plan) {
 		f.mu.Lock()
 		f.failures.returned[slot] = f.world.Clock()
 		f.mu.Unlock()
+		f.HealthChanged(context.Background(), slot, state.Condition{})
+		f.host.Trust(slot)
+	}
+}
+
+// trustRestart withdraws the finding that a durable pool's server refuses connections, if p brings it back at the same address. A refusal
+// would otherwise cut off the commands that have waited for it.
+func (f *Fleet) trustRestart(before, p *state.Plan, slot int) {
+	isInPlace := slot < len(before.Servers) && before.Servers[slot].Address == p.Servers[slot].Address
+	if isInPlace && f.ownFindings()[slot].Code == state.RefusesConnections {
 		f.HealthChanged(context.Background(), slot, state.Condition{})
 		f.host.Trust(slot)
 	}

@@ -97,3 +97,28 @@ func TestVotesFromBeforeAReturnDoNotTakeTheServerOutAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestDurablePoolDoesNotRefuseARestartedServerForItsFormerProcess(t *testing.T) {
+	refuses, silent := state.Condition{Code: state.RefusesConnections}, state.Condition{Code: state.NoAnswer}
+	before := &state.Plan{Servers: make([]state.Planned, 1)}
+	before.Servers[0].Address, before.Servers[0].RunID, before.Servers[0].Down = "a:1", "old", "is out"
+	for what, c := range map[string]struct {
+		address, down string
+		finding       state.Condition
+		stays         bool
+	}{
+		"a restart":     {"a:1", "", refuses, false},
+		"still out":     {"a:1", "is out", refuses, true},
+		"a failover":    {"b:1", "", refuses, true},
+		"an own outage": {"a:1", "", silent, true},
+	} {
+		next, pool := &state.Plan{Servers: make([]state.Planned, 1)}, &trustingPool{}
+		next.Servers[0].Address, next.Servers[0].RunID, next.Servers[0].Down = c.address, "new", c.down
+		f := &Fleet{world: &stoppedClock{now: time.Hour}, host: pool, vigil: coordination.NewVigil(fleetPermit, true)}
+		f.down = map[int]state.Condition{0: c.finding}
+		f.trustReturns(before, next)
+		if own := f.ownFindings(); (own[0] == c.finding) != c.stays || (len(pool.trusted) == 0) != c.stays {
+			t.Errorf("%s: the findings are %v, and %v are trusted", what, own, pool.trusted)
+		}
+	}
+}
