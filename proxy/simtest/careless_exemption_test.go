@@ -3,7 +3,7 @@ package simtest
 const keepsWhatIsSaved = "A node that has no replica in sync is as safe as one Redis: its keys are unavailable while its server is " +
 	"down, and it keeps what that server has saved."
 
-const noRecordInFile = "If none of them has the pool's record any more, or all are new, the pool begins empty or waits for `adopt`."
+const noRecordInFile = "If none that answers has the pool's record, as when all are new, the pool begins empty or waits for `adopt`."
 
 // The exemptions of the careless ledger for a start.
 var (

@@ -236,7 +236,10 @@ func (r *moveRun) change() {
 
 // restartWithFile lets a sole proxy learn of its new file by a restart.
 func (r *moveRun) restartWithFile(p *process) {
-	isUsed := func(s *server) bool { return state.HasAddress(p.rerouter.Layout().Servers, s.Address()) }
+	isUsed := func(s *server) bool {
+		slot := slices.IndexFunc(p.rerouter.Layout().Servers, func(l state.Listed) bool { return l.Address == s.Address() })
+		return slot >= 0 && p.statuses[slot].InUse
+	}
 	r.mayBeginAnew = r.mayBeginAnew || !r.durable && p.serves && !slices.ContainsFunc(r.listed, isUsed)
 	r.calm = false
 	r.restart(p, 10*time.Millisecond)

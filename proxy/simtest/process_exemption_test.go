@@ -25,7 +25,7 @@ var (
 		"The leftovers of its own move, once the new server has them safely. It keeps all other keys in the wrong place as [strays]")
 	fileLostRecord = exempt("the only server in the file of a sole proxy that had a marker restarts empty", "docs/guarantees.md",
 		noRecordInFile)
-	fileListsFormerServers = exempt("a cache restarts with none of its servers, and a former one that was out still has its marker",
+	fileListsFormerServers = exempt("a cache restarts with none of its servers in use, and one that was out still has its marker",
 		"docs/guarantees.md", "A running pool does not use a server that turns out to be another pool's")
 	subscriberDisconnected = exempt("the connection of the subscriber has ended", "docs/guarantees.md",
 		"As on one Redis, a subscriber that may have missed a message loses its connection, so that it can subscribe again and catch up")
