@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -119,13 +120,8 @@ pools:
 func (f *sentinelFleet) awaitAgreement(t *testing.T) {
 	t.Helper()
 	// Until the last member has entered the roster, the others can agree on a substitute.
-	var complete tenure.Roster
-	for _, m := range f.members {
-		complete.Members = append(complete.Members, tenure.Member{Address: m.keys, Stint: "any", Ceded: []string{"any"}})
-	}
-	favourite, _ := complete.Named("127.0.0.1:1")
+	named := favouriteOf(f.members).keys
 	eventuallyWithin(t, 3*testTimeout, "the members agree", func() bool {
-		named := favourite.Address
 		for i, m := range f.members {
 			if !strings.Contains(m.Log(), "the members agree") || m.names() != named || askOnce(m.Addr(), "PING") != "PONG" {
 				return false
@@ -136,6 +132,16 @@ func (f *sentinelFleet) awaitAgreement(t *testing.T) {
 		}
 		return f.members[0].keys == named
 	})
+}
+
+// favouriteOf returns the member to which some members send clients at 127.0.0.1 once all substitutes have given way.
+func favouriteOf(members []*sentinelProxy) *sentinelProxy {
+	var complete tenure.Roster
+	for _, m := range members {
+		complete.Members = append(complete.Members, tenure.Member{Address: m.keys, Stint: "any", Ceded: []string{"any"}})
+	}
+	favourite, _ := complete.Named("127.0.0.1:1")
+	return members[slices.IndexFunc(members, func(m *sentinelProxy) bool { return m.keys == favourite.Address })]
 }
 
 // withBothRules runs a test on a fleet without `agree`, and on one with it.

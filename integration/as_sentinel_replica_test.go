@@ -78,13 +78,17 @@ func TestSentinelClientsFollowTheReplicaOfTheirMember(t *testing.T) {
 	w := dial(t, f.members[1].sentinel)
 	w.do("SUBSCRIBE", "+slave")
 	succeed(t, f.members[0].Terminate(testTimeout))
-	event := w.next()
-	i := slices.IndexFunc(f.members, func(m *sentinelProxy) bool { return strings.Contains(event, "slave "+m.replica+" ") })
-	if i <= 0 {
-		t.Fatalf("the event %q names no other member's replica", event)
+	heir := favouriteOf(f.members[1:])
+	for announced := f.members[0]; announced != heir; { // just after the start, a substitute can come first
+		event := w.next()
+		i := slices.IndexFunc(f.members, func(m *sentinelProxy) bool { return strings.Contains(event, "slave "+m.replica+" ") })
+		if i <= 0 {
+			t.Fatalf("the event %q names no other member's replica", event)
+		}
+		announced = f.members[i]
 	}
 	eventually(t, "it is the replica of the new master", func() bool {
-		return listed(f.members[1]) == f.members[i].replica && f.members[1].names() == f.members[i].keys
+		return listed(f.members[1]) == heir.replica && f.members[1].names() == heir.keys
 	})
 }
 
