@@ -104,6 +104,17 @@ var recordScripts = []struct {
 		s.relaunch(s.follower)
 		s.write(s.follower)
 	}},
+	{name: "a proxy searches the refuges for locks", events: func(s *cacheScene) {
+		for _, server := range []int{nodeB, nodeC} {
+			s.servers[server].TellsActivity = true
+			c := s.connect(s.servers[server].Address())
+			for _, command := range [][]string{{"CLIENT", "SETNAME", peers.ReaderName}, {"SELECT", "15"}, {"SCAN", "0"}} {
+				c.send(command...).succeeds()
+			}
+		}
+		s.run(3 * time.Second)
+		s.write(s.follower)
+	}},
 	{name: "a proxy of an earlier release becomes the coordinator", emptied: "on_node_return is flush", events: func(s *cacheScene) {
 		s.write(s.follower)
 		s.downgrade(s.main)
