@@ -52,10 +52,10 @@ func readRequest(b []byte) (args [][]byte, n int, fault protocolError) {
 }
 
 // readLine returns the first line of b without the CRLF or LF at its end. n is the length of the line including this end, or 0 if
-// the line is not complete.
+// the line is not complete. As in Redis, a zero byte ends the search, so a TLS handshake gets no answer, whatever its random bytes are.
 func readLine(b []byte) (line []byte, n int, fault protocolError) {
 	i := bytes.IndexByte(b[:min(len(b), maxHeader)], '\n')
-	if i < 0 {
+	if i < 0 || bytes.IndexByte(b[:i], 0) >= 0 {
 		if len(b) >= maxHeader {
 			return nil, 0, "too big inline request"
 		}

@@ -140,6 +140,20 @@ func TestInlineCommandsAndProtocolErrors(t *testing.T) {
 	})
 }
 
+func TestTLSHandshakeGetsNoAnswer(t *testing.T) {
+	eachSeed(t, simredis.Options{}, func(f *fixture) {
+		p := f.dial()
+		if _, err := p.Write([]byte("PING\r\n\x16\x03\x01\x05\xc6\x01\x00random\nPING\r\n")); err != nil {
+			f.Fatal(err)
+		}
+		f.expect(p, "+PONG\r\n")
+		if err := p.CloseWrite(); err != nil {
+			f.Fatal(err)
+		}
+		f.expectEnd(p)
+	})
+}
+
 func TestNothingIsExecutedAfterQuitOrKillOfItself(t *testing.T) {
 	for last, reply := range map[string]string{"QUIT": "+OK\r\n", "CLIENT KILL ID 1 SKIPME no": ":1\r\n"} {
 		eachSeed(t, simredis.Options{}, func(f *fixture) {
