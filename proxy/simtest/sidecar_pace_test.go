@@ -410,7 +410,7 @@ func paceMutants() []sourceMutant {
 		{"an idle proxy foresees no change", polls, "isFailing := «f.seesFailure(p, now)»", "false", pacedCrash.run, errLongWait},
 		{"an announcement begins no polls", polls, "&& «p.Change == nil» {", "true", pacedDrain.run, errLongWait},
 		{"polls go on while a server is out", failures, `isFailing && «processIn(p, slot) != ""»`, "true", pacedRest.run, errNoise},
-		{"an older probe overrules a return", failures, "if «before == nil» ||", "true", pacedLag.run, errLongWait},
+		{"an older probe overrules a return", failures, "if «before == nil» {", "true", pacedLag.run, errLongWait},
 		{"a verdict waits for a call to the silent server", failures, "if «control == nil» ||", "true", laterHang.run, errLongWait},
 		{"a restart counts twice", "topology/return.go", "«c.takeChanged»(i)", "func(int) bool { return false }", pacedRestart.run, errNeedlessFall},
 	}
