@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -139,6 +140,9 @@ func (c *directConn) await(until time.Duration, cond func() bool) error {
 func (c *directConn) Write(b []byte) (int, error) {
 	if !c.dialled && c.err == nil {
 		c.dialled = true
+		if bytes.HasPrefix(b, []byte("\x16\x03")) { // a TLS handshake, whose limit is a context in real time
+			c.noDeadline = false
+		}
 		var loop ioloop.Loop = c.world.loop
 		if c.world.tap != nil {
 			loop = tapped{loop, c.world.tap}
