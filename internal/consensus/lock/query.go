@@ -55,6 +55,9 @@ func (e *Engine) query(keys []string, done func(states []State, text string)) {
 				done(nil, v.undecidedError())
 				return true
 			}
+			if v.more && v.mayLastLonger(k, states[k]) {
+				return false
+			}
 		}
 		done(states, "")
 		return true
@@ -105,7 +108,7 @@ func (v *answers) undecidedError() string {
 }
 
 // state returns the state of a key, according to the answers so far. certain is true if further answers cannot change
-// this state.
+// its holder.
 func (v *answers) state(key int) (s State, certain bool) {
 	byToken := map[string][]reading{}
 	holder := "" // the token that holds the lock on the most servers
@@ -132,6 +135,19 @@ func (v *answers) state(key int) (s State, certain bool) {
 		}, true
 	}
 	return State{}, len(held)+unanswered < majority
+}
+
+// mayLastLonger reports whether further answers can show that a lock in the state s has more time left. That is so if the read has
+// overtaken another proxy's extension on one server. Smaller differences than NodeTimeout come from the network.
+func (v *answers) mayLastLonger(key int, s State) bool {
+	enough := s.Left + v.e.clock.Now().Since(v.began) + v.e.settings.NodeTimeout
+	possible := 0
+	for _, readings := range v.all {
+		if readings == nil || readings[key].held && readings[key].token == s.Token && readings[key].left() > enough {
+			possible++
+		}
+	}
+	return s.Held && possible >= v.e.majority
 }
 
 // nthLargest calls value for each reading, and returns the n-th largest result. There must be at least n readings.
