@@ -124,7 +124,7 @@ func TestScriptThatWouldBeRefusedDoesNotRunAfterALoadElsewhere(t *testing.T) {
 		{"return redis.call('DBSIZE')", "1", "k1"},
 		{"return redis.call('KEYS', 'k*')", "1", "{t}"},
 		{"return redis.call('FLUSHDB')", "1", "{t}"},
-		{"repeat local page = redis.pcall('SCAN', 0, 'MATCH', ARGV[1] .. '*') until true", "1", "k1", "k"},
+		{"repeat local page = redis.pcall('SCAN', 0, 'MATCH', ARGV[1] .. '*') return page until true", "1", "k1", "k"},
 		{"for _, key in ipairs(redis.call('KEYS', KEYS[1])) do redis.call('DEL', key) end", "1", "k*"},
 	} {
 		first.do("SCRIPT", "LOAD", call[0])
