@@ -124,6 +124,9 @@ func TestSentinelListenerRepliesLikeARealSentinel(t *testing.T) {
 				if newer() && strings.HasPrefix(request, "COMMAND INFO") { // for no subcommands, the latest Valkey has an array, and Redis a set
 					got, want = strings.ReplaceAll(got, "~0\r\n", "*0\r\n"), strings.ReplaceAll(want, "~0\r\n", "*0\r\n")
 				}
+				if head, _, hasLua := strings.Cut(want, "$modules *1\r\n"); newer() && hasLua { // Valkey 9.1 lists its scripting engine
+					want = head + "$modules *0\r\n"
+				}
 				if got != want {
 					difference = fmt.Sprintf("%s:\n got %q\nwant %q", request, got, want)
 					return false
