@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"ringmain/internal/api"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -25,8 +27,8 @@ func TestCleanDeletesNothingOnAServerOfOthers(t *testing.T) {
 			servers, _ := startServers(t, 5)
 			other, relay := servers[4], redistest.StartRelay(t, servers[2].Addr())
 			do(t, other.Addr(), "SET job:1 theirs", "SET "+tc.key+" theirs")
-			pools := fmt.Sprintf("topology: {sole_proxy: true}\npools: {jobs: {nodes: ['%s']}, main: {on_node_down: reroute, nodes: "+
-				"[{name: a, address: '%s'}, {name: b, address: '%s'}, {name: c, address: '%s'}]}}\n",
+			pools := fmt.Sprintf("topology: {sole_proxy: true}\npools: {jobs: {nodes: ['%s']}, main: {on_node_down: reroute, "+
+				"moves: {max_pause: 3s}, nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}, {name: c, address: '%s'}]}}\n",
 				servers[3].Addr(), servers[0].Addr(), servers[1].Addr(), relay.Addr())
 			proxy := runApp(t, pools+"routes: [{prefix: 'job:', pool: jobs}, {pool: main}]\n")
 			proxy.await(allIsWell, proxy.status)
@@ -46,9 +48,15 @@ func TestCleanDeletesNothingOnAServerOfOthers(t *testing.T) {
 			if !tc.isDrained {
 				proxy.await(tc.want, proxy.status)
 			}
-			_, ofLeftovers := proxy.pools.CleanLeftovers(t.Context(), "main", true)
-			_, ofReload := proxy.pools.Clean(t.Context(), configWith(t, pools+"routes: [{prefix: 'none:', pool: jobs}, {pool: main}]\n"), "main", true)
-			for _, err := range []error{ofLeftovers, ofReload} {
+			next := configWith(t, pools+"routes: [{prefix: 'none:', pool: jobs}, {pool: main}]\n")
+			for _, clean := range []func() ([]api.Copies, error){
+				func() ([]api.Copies, error) { return proxy.pools.CleanLeftovers(t.Context(), "main", true) },
+				func() ([]api.Copies, error) { return proxy.pools.Clean(t.Context(), next, "main", true) },
+			} {
+				_, err := clean()
+				for end := time.Now().Add(runningTimeout); isOvertaken(err) && time.Now().Before(end); {
+					_, err = clean()
+				}
 				if err == nil || !strings.Contains(err.Error(), tc.want) {
 					t.Errorf("clean answers %v", err)
 				}
@@ -58,4 +66,9 @@ func TestCleanDeletesNothingOnAServerOfOthers(t *testing.T) {
 			}
 		})
 	}
+}
+
+// isOvertaken reports whether a search gave up because the pool changed meanwhile, as it does in the last steps of a drain.
+func isOvertaken(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "have changed during the search")
 }
