@@ -19,6 +19,7 @@ type crowd struct {
 	rng     *rand.Rand
 	proxies []*crowdProxy
 	numbers map[string]bool // the replies to INCR so far
+	jitter  time.Duration   // the average of a further delay of each message, as on a busy machine
 }
 
 // crowdProxy is one of the proxies of a crowd, with the outcomes of its commands.
@@ -59,7 +60,13 @@ func (p *crowdProxy) Call(c voting.Call, done func(voting.Answer)) {
 		done(voting.Answer{Outcome: voting.NotDone, Reason: why})
 		return
 	}
-	way := func() time.Duration { return p.roundTrip/2 + time.Duration(p.rng.Int64N(int64(p.roundTrip/20))) }
+	way := func() time.Duration {
+		d := p.roundTrip/2 + time.Duration(p.rng.Int64N(int64(p.roundTrip/20)))
+		if p.jitter > 0 {
+			d += time.Duration(p.rng.ExpFloat64() * float64(p.jitter))
+		}
+		return d
+	}
 	p.clock.After(way(), func() {
 		before := p.acceptors[c.Server].Keys[c.Keys[0]]
 		p.reliableServers.Call(c, func(a voting.Answer) {

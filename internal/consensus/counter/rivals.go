@@ -33,9 +33,10 @@ const (
 	// rivalMemory is how long a proposer stays more patient after it has replaced a rival's open promise.
 	rivalMemory = time.Minute
 	// If a busy rival makes the servers raise a ballot differently, the next one is higher by ballotLeap, and needs no raising.
-	ballotLeap = 4096
-	// leapsOfOldProxies is explained in mayReplace.
-	leapsOfOldProxies = 8
+	ballotLeap = 1024
+	// oldLeap and leapsOfOldProxies are explained in mayReplace.
+	oldLeap           = 4096
+	leapsOfOldProxies = 16
 )
 
 // rivals is what a proposer knows about the other proposers of its register. Times are those of the monotonic clock.
@@ -72,10 +73,11 @@ func (v *rivals) allowReplacing(b ballot) {
 
 // mayReplace returns the highest open promise that a request for promises may replace now. highest is the highest known ballot.
 //
-// Proxies up to 0.6.0 do not take turns, and leap after each refusal. Among several of them, some promise is always open. So a proposer that
-// has waited for longer than tooLong, and seen that many leaps, replaces any.
+// Proxies up to 0.6.0 do not take turns, and leap by oldLeap after each refusal. Among several of them, some promise is always open. So a
+// proposer that has waited for longer than tooLong, and seen that many leaps, replaces any. The smaller leaps of a crowd that does take turns
+// must not add up to as much, or all its proposers would outbid each other until their commands fail.
 func (v *rivals) mayReplace(highest ballot, now, tooLong time.Duration) ballot {
-	if v.isWaiting && now-v.firstRefusal > tooLong && highest.n-v.firstBallot >= leapsOfOldProxies*ballotLeap {
+	if v.isWaiting && now-v.firstRefusal > tooLong && highest.n-v.firstBallot >= leapsOfOldProxies*oldLeap {
 		return ballot{n: math.MaxUint64}
 	}
 	if now >= v.respect {

@@ -124,6 +124,22 @@ func TestManySidecarsShareACounter(t *testing.T) {
 	}
 }
 
+// Uneven delays split the servers' promises more often, so the proposers leap more often.
+func TestSidecarsOnBusyMachinesKeepTakingTurns(t *testing.T) {
+	const end = 5 * time.Second
+	for seed := range uint64(8) {
+		c := newEqualCrowd(t, 20)
+		c.rng, c.jitter = rand.New(rand.NewPCG(seed, 5)), crowdTrip/10
+		for _, p := range c.proxies {
+			p.sendAtRandom(time.Second/15, end)
+		}
+		c.clock.pass(end + 3*time.Second)
+		if _, failures := c.results(); len(failures) > 0 {
+			t.Fatalf("seed %d: %d commands fail: %s", seed, len(failures), failures[0])
+		}
+	}
+}
+
 func TestFarProxyGetsItsTurnBesideABusyNearOne(t *testing.T) {
 	for seed, down := range []string{"", "down"} {
 		c := newCrowd(t, 300*time.Microsecond, 40*time.Millisecond)
@@ -287,7 +303,7 @@ func TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns(t *testing.T) {
 	p.rounds("incr a")
 	var outbid func()
 	outbid = func() {
-		c.promiseTo(ballot{c.highestPromise().n + ballotLeap, c.rng.Uint64()})
+		c.promiseTo(ballot{c.highestPromise().n + oldLeap, c.rng.Uint64()})
 		if c.clock.now < end {
 			c.clock.After(time.Duration(c.rng.ExpFloat64()*float64(crowdTrip/2)), outbid)
 		}
