@@ -29,7 +29,8 @@ var packages = sync.OnceValues(func() (string, error) {
 // makePackages builds some formats for this platform, like `make packages`.
 func makePackages(tree, dir, version, formats string) error {
 	cmd := exec.Command(filepath.Join(tree, "scripts", "packages.sh"), dir)
-	cmd.Env = append(os.Environ(), "VERSION="+version, "FORMATS="+formats, "PLATFORMS=linux/"+runtime.GOARCH, "SOURCE_DATE_EPOCH=1000000000")
+	cmd.Env = append(os.Environ(), "VERSION="+version, "FORMATS="+formats, "PLATFORMS=linux/"+runtime.GOARCH, "SOURCE_DATE_EPOCH=1000000000",
+		"GOFLAGS=") // the tests' flags would compile the program once more, and not as it ships
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("scripts/packages.sh: %w\n%s", err, out)
 	}
