@@ -92,12 +92,12 @@ func (c *chaos) checkLeftovers() {
 var mutants = map[string]uint64{
 	"a majority of the live servers":                   1,
 	"no quarantine":                                    15,
-	"no drift allowance":                               418,
+	"no drift allowance":                               495,
 	"release by plain DEL":                             1,
-	"rollback of votes that were not created":          2,
-	"late deletes that do not look at the op":          17,
+	"rollback of votes that were not created":          5,
+	"late deletes that do not look at the op":          21,
 	"votes that come late count":                       27,
-	"time while a machine is suspended does not count": 98,
+	"time while a machine is suspended does not count": 124,
 	"numbers drawn in advance":                         2,
 }
 
