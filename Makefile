@@ -85,7 +85,8 @@ test-all: ## runs the gate, .ci/run: test, lint and the next eight targets; it n
 	@.ci/run
 
 test-build: deps ## builds what the gate's tests start
-	@GO="$(GO)" scripts/build-tests.sh plain race shipped others
+	@GO="$(GO)" scripts/build-tests.sh plain
+	@printf '%s\n' others 'race shipped' | GO="$(GO)" xargs -L 1 -P 2 scripts/build-tests.sh
 
 test-simulations: deps ## runs the simulations and mutants in the gate's list, with all their seeds
 	@$(CHOSEN) simulations+Gate ./proxy/simtest +Gate

@@ -26,7 +26,7 @@ for name in "$@"; do
     foreign) build "$dir" -tags foreign ;;
     shipped)
       "$go" test -vet=off -c -o "$dir/integration.test" ./integration
-      GOFLAGS='' scripts/build.sh "$dir/ringmain"
+      GOFLAGS='' GOGC=400 scripts/build.sh "$dir/ringmain" # the same program, with fewer collections in the compiler
       ;;
     others)
       "$go" build -C lab -o "$PWD/tmp/bin/clients" ./clients
