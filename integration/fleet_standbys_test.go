@@ -22,7 +22,7 @@ func withSeats(store option) option {
 
 func deploySidecars(t *testing.T, n int, store option, nodes []string) (all []*deployed) {
 	for range n {
-		all = append(all, deploy(t, currentProgram(t), withSeats(store), nodes))
+		all = append(all, deployWith(t, currentProgram(t), withSeats(store), nodes, cachePool, "moves: {"+patientPause+"}"))
 	}
 	return all
 }
