@@ -223,7 +223,7 @@ func (b *burst) settle(pages int) {
 			b.left[s.lane] = append(b.left[s.lane], string(p.name))
 		}
 		for _, t := range s.waits {
-			t.next() // it only slows the burst down, so the account need not have it
+			t.nextOfWait() // it only slows the burst down, so the account need not have it
 		}
 	}
 }

@@ -50,13 +50,19 @@ type link struct {
 	// database is the one in which the next command runs. selectable has those that the server has accepted.
 	database   int
 	selectable map[int]bool
-	// selects has the numbers of the pending SELECTs of sendIn. A command's number is how many were sent before it, and answered counts the replies.
-	selects  []int
+	// skipped has the pending commands whose replies next skips, and answered counts the replies.
+	skipped  []skippedCommand
 	answered int
 	// roundTrip is the shortest time that a batch was seen to take, or 0.
 	roundTrip time.Duration
 	// about is the section server of INFO.
 	about serverinfo.Info
+}
+
+// skippedCommand is a SELECT of sendIn, or a PING of nextOfWait.
+type skippedCommand struct {
+	number   int // how many commands were sent before it
+	isSelect bool
 }
 
 // socket passes the input of a connection from the event loop to a goroutine. It implements ioloop.Handler.
@@ -235,13 +241,18 @@ func (l *link) enter(database int) {
 	if database == l.database {
 		return
 	}
+	l.sendSkipped("SELECT", strconv.Itoa(database))
+	l.database = database
+}
+
+// sendSkipped queues a command whose reply next skips.
+func (l *link) sendSkipped(args ...string) {
 	number := l.answered + l.queued
 	for _, pending := range l.batches {
 		number += pending
 	}
-	l.selects = append(l.selects, number)
-	l.send("SELECT", strconv.Itoa(database))
-	l.database = database
+	l.skipped = append(l.skipped, skippedCommand{number, args[0] == "SELECT"})
+	l.send(args...)
 }
 
 // flush sends the queued commands as a batch.
@@ -281,13 +292,33 @@ func (l *link) takeAhead() reply {
 
 // next returns the next reply, which can be an error.
 func (l *link) next() reply {
+	l.skip()
+	return l.nextInBatch()
+}
+
+// nextOfWait is next for WAIT. If the rest of a later command arrives while WAIT blocks, Valkey 9.1.0 does not go on before it gets further
+// input (https://github.com/valkey-io/valkey/pull/4531). So a PING follows the reply.
+func (l *link) nextOfWait() reply {
+	l.skip()
+	l.awaitReply()
+	batchBytes := l.batchBytes // the next page is as long as the last
+	l.sendSkipped("PING")
+	l.flush()
+	l.batchBytes = batchBytes
+	return l.nextInBatch()
+}
+
+// skip sends the queued commands, and takes the replies that come before the one that next returns.
+func (l *link) skip() {
 	l.flush()
 	l.takeAhead()
-	for len(l.selects) > 0 && l.selects[0] == l.answered {
-		l.selects = l.selects[1:]
-		l.check("SELECT", l.nextInBatch())
+	for len(l.skipped) > 0 && l.skipped[0].number == l.answered {
+		isSelect := l.skipped[0].isSelect
+		l.skipped = l.skipped[1:]
+		if r := l.nextInBatch(); isSelect {
+			l.check("SELECT", r)
+		}
 	}
-	return l.nextInBatch()
 }
 
 // nextInBatch returns the reply to the oldest pending command.
@@ -316,8 +347,17 @@ func (l *link) nextInBatch() reply {
 	return r
 }
 
-// receive waits for a reply. Way.Reply begins again whenever a part of the reply arrives, or a part of a long batch has left.
+// receive waits for a reply, and takes it.
 func (l *link) receive() (r reply) {
+	if l.awaitReply(); l.err != nil {
+		return nil
+	}
+	r, l.replies = l.replies[0], l.replies[1:]
+	return r
+}
+
+// awaitReply waits for a reply. Way.Reply begins again whenever a part of the reply arrives, or a part of a long batch has left.
+func (l *link) awaitReply() {
 	if len(l.replies) == 0 { // the clock can cost a system call
 		for until := l.host.World.Clock() + l.Way.Reply; len(l.replies) == 0 && l.err == nil; {
 			had := len(l.in)
@@ -328,11 +368,6 @@ func (l *link) receive() (r reply) {
 			}
 		}
 	}
-	if l.err != nil {
-		return nil
-	}
-	r, l.replies = l.replies[0], l.replies[1:]
-	return r
 }
 
 // expect returns the next reply, for a command that must not fail.

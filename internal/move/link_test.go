@@ -86,3 +86,28 @@ func TestOnlyAServerThatMakesNoProgressTimesOut(t *testing.T) {
 		})
 	}
 }
+
+// scriptedConn answers each write with the next of its texts.
+type scriptedConn struct {
+	ioloop.Conn
+	to      *socket
+	answers []string
+}
+
+func (c *scriptedConn) WritePieces([][]byte) {
+	c.to.Data([]byte(c.answers[0]))
+	c.answers = c.answers[1:]
+}
+
+func TestServerThatStallsAfterWaitIsWoken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const echo = "+" + endOfBatch + "\r\n"
+		l := &link{host: Host{World: bubble{began: time.Now()}, Loop: directLoop{}}, ctx: t.Context()}
+		l.Way.Reply, l.socket.arrived = time.Second, make(chan struct{}, 1)
+		l.socket.conn = &scriptedConn{to: &l.socket, answers: []string{":1\r\n", echo + "+PONG\r\n" + echo, ":7\r\n" + echo}}
+		l.send("WAIT", "1", "100")
+		if got := string(l.nextOfWait()) + string(l.do("DBSIZE")); got != ":1\r\n:7\r\n" || l.err != nil {
+			t.Errorf("the replies are %q, and the error is %v", got, l.err)
+		}
+	})
+}
