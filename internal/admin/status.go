@@ -89,6 +89,9 @@ func (a *Admin) statusFor(r *http.Request) status {
 		a.opt.CheckFiles(r.Context())
 		a.lastStatus.expire()
 	}
+	if r.URL.Query().Get("cached") == "false" {
+		a.lastStatus.expire()
+	}
 	if a.opt.LookForIgnorers != nil {
 		a.opt.LookForIgnorers(r.Context())
 	}

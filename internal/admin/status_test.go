@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"ringmain/internal/admin/findings"
 	"ringmain/internal/state/advice"
@@ -26,4 +27,22 @@ func TestAdviceNamesTheServersClientWhereItIsInstalled(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+func TestStatusIsSharedUnlessARequestAsksForANewOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		computed := 0
+		a := New(Options{Operator: &fakeOperator{}, Servers: serversNamed(), StaleCredentials: func() []findings.StaleCredential {
+			computed++
+			return nil
+		}})
+		for i, step := range []struct {
+			query string
+			want  int
+		}{{"", 1}, {"", 1}, {"?cached=false", 2}, {"", 2}} {
+			if get(a, "/api/status"+step.query); computed != step.want {
+				t.Errorf("after request %d, the status was computed %d times, want %d", i, computed, step.want)
+			}
+		}
+	})
 }

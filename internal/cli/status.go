@@ -106,7 +106,7 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if *patience > 0 {
 		v, err = o.awaitComplete(ctx, *patience, *extends)
 	} else {
-		v, err = o.verdict(ctx)
+		v, err = o.currentVerdict(ctx)
 	}
 	if err == nil {
 		if denied := o.addPrefixes(ctx, &v); *prefixes {
@@ -133,9 +133,14 @@ func runStatus(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	return ExitCritical
 }
 
-// verdict asks the running Ringmain for its status.
+// verdict asks the running Ringmain for its status, which can be half a second old. It is for polling.
 func (o *operator) verdict(ctx context.Context) (verdict, error) {
 	return o.verdictAt(ctx, "/api/status")
+}
+
+// currentVerdict is verdict for a single look, which must show what has just happened. Earlier releases ignore the parameter.
+func (o *operator) currentVerdict(ctx context.Context) (verdict, error) {
+	return o.verdictAt(ctx, "/api/status?cached=false")
 }
 
 // freshVerdict is verdict before a server may stop. The proxy first looks at the servers' files.

@@ -72,6 +72,21 @@ Quorum safe (1 must agree)
 	}
 }
 
+func TestStatusDoesNotTakeTheProxysCachedAnswer(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		level := "ok"
+		if r.URL.Query().Get("cached") == "false" {
+			level = "warning"
+		}
+		_, _ = w.Write([]byte(`{"level": "` + level + `", "findings": [{"kind": "k"}], "quorums": []}`))
+	}))
+	t.Cleanup(server.Close)
+	configure(t, server.Listener.Addr().String(), "")
+	if code, _, stderr := callHere(t, "status"); code != ExitWarning {
+		t.Errorf("exit code %d, %q", code, stderr)
+	}
+}
+
 func TestStatusExitsWithItsLevel(t *testing.T) {
 	for level, want := range map[string]int{"ok": 0, "notice": 0, "warning": 3, "critical": 4} {
 		answerWith(t, map[string]string{"/api/status": `{"level": "` + level + `", "findings": [{"kind": "k"}], "quorums": []}`})
