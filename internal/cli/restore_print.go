@@ -50,6 +50,8 @@ func describeRestore(pool api.PoolState, inputs backup.Inputs, r *move.Strays, p
 		fmt.Fprintf(&b, "Restored %s into pool %s: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
 	case describeFull(pool, previewed) != "":
 		fmt.Fprintf(&b, "%s would go into pool %s: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
+	case total.Copied == 1:
+		fmt.Fprintf(&b, "1 key would go into pool %s, which has room for it: %s.\n", printable(pool.Name), strings.Join(homes, ", "))
 	default:
 		fmt.Fprintf(&b, "%s would go into pool %s, which has room for them: %s.\n", countKeys(total.Copied), printable(pool.Name), strings.Join(homes, ", "))
 	}

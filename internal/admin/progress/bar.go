@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"ringmain/internal/move"
+	"ringmain/internal/wording"
 )
 
 // barWidth is the number of characters in a bar.
@@ -13,7 +14,8 @@ const barWidth = 20
 // Bar returns a text for Set that shows how far the keys of a pool have moved.
 func Bar(pool string, s *move.Status) string {
 	done := int(s.Progress() * barWidth)
-	text := fmt.Sprintf("[%s%s] %3.0f%% pool %s: %s, %d keys copied", strings.Repeat("#", done), strings.Repeat(".", barWidth-done), 100*s.Progress(), pool, s.Phase, s.Copied)
+	text := fmt.Sprintf("[%s%s] %3.0f%% pool %s: %s, %s copied", strings.Repeat("#", done), strings.Repeat(".", barWidth-done), 100*s.Progress(), pool, s.Phase,
+		wording.Count(int(s.Copied), "key"))
 	if s.Note != "" {
 		text += ": " + s.Note
 	}
