@@ -73,6 +73,10 @@ func (c *Controller) finishJob(n *node, key string, result replset.Result) {
 	j := n.lanes[key][0]
 	j.cancel()
 	if j.answer == nil && c.ctx.Err() == nil {
+		// An election can follow without a timer. With an outdated count, it would take a refused command for a skipped write.
+		if n.stopped == nil && c.moduleRefusals(n) != n.view.ModuleRefusals {
+			c.tickNode(n)
+		}
 		c.deliver(n, replset.Reply{ID: j.ID, Result: result})
 	}
 	if n.lanes[key] = n.lanes[key][1:]; len(n.lanes[key]) == 0 {

@@ -147,9 +147,7 @@ func (c *Controller) tickNode(n *node) {
 	v.Down = c.primaryDown(n)
 	v.MinCopies, v.Readable = c.set.Copies.Policy()
 	v.Counts = c.allowed >= state.CountingFormat
-	if c.set.ModuleRefusals != nil {
-		v.ModuleRefusals = c.set.ModuleRefusals(n.slot)
-	}
+	v.ModuleRefusals = c.moduleRefusals(n)
 	v.Reached, v.Missed, v.LongSilent = nil, nil, nil
 	for _, address := range n.machine.State().Replicas.List() {
 		if fleet := c.set.Fleet; fleet != nil && fleet.LongSilent != nil && fleet.LongSilent(address) {
@@ -163,6 +161,14 @@ func (c *Controller) tickNode(n *node) {
 	}
 	v.NeedRewrite = slices.DeleteFunc(c.servers[n.slot].Servers(), func(address string) bool { return !c.needsRewrite(address) })
 	c.deliver(n, replset.Tick{View: *v})
+}
+
+// moduleRefusals is Settings.ModuleRefusals.
+func (c *Controller) moduleRefusals(n *node) int64 {
+	if c.set.ModuleRefusals == nil {
+		return 0
+	}
+	return c.set.ModuleRefusals(n.slot)
 }
 
 // needsRewrite is Settings.NeedsRewrite.
