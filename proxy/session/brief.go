@@ -71,7 +71,7 @@ func (s *Session) keep(seq uint64) {
 	if k == nil {
 		k = s.copyOf(s.replies.noteOf(seq).Text())
 	}
-	*k = keptRequest{text: k.text, state: s.clientState(), servers: b.servers, limit: b.options.Wait, options: b.options, cache: true}
+	*k = keptRequest{text: k.text, state: s.clientState(), destination: destination{servers: b.servers, limit: b.options.Wait, options: b.options, cache: true}}
 	k.state.noReply, k.state.caching = sl.noReply, false
 	k.mayWrite = b.mayWrite
 	k.sentBy = locate.Finder{Snapshot: b.snapshot, Scope: s.scope, Database: s.client.Database}
@@ -95,34 +95,3 @@ func (s *Session) Prepare(cmd *command.Command) {
 		s.keepAll()
 	}
 }
-
-// copyOf returns a keptRequest of which only text is set. It counts as the session's memory until releaseKept or releaseCopy.
-func (s *Session) copyOf(request []byte) *keptRequest {
-	list := &s.Loop.keptRequests
-	if len(request) > KeptRequest {
-		list = &s.Loop.largeRequests
-	}
-	k := list.Get()
-	k.text = append(k.text[:0], request...)
-	s.CountCopy(len(request))
-	return k
-}
-
-// releaseCopy frees a result of copyOf.
-func (s *Session) releaseCopy(k *keptRequest) {
-	s.CountCopy(-len(k.text))
-	switch {
-	case cap(k.text) <= KeptRequest:
-		s.Loop.keptRequests.Put(k, maxFreeKept)
-	case cap(k.text) <= maxLargeRequest:
-		s.Loop.largeRequests.Put(k, maxFreeLarge)
-	}
-}
-
-// A loop keeps up to maxFreeKept copies of KeptRequest bytes for reuse, and maxFreeLarge of maxLargeRequest bytes.
-const (
-	KeptRequest     = 1 << 10
-	maxFreeKept     = 4096
-	maxLargeRequest = 128 << 10
-	maxFreeLarge    = 64
-)

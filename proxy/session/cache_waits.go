@@ -24,8 +24,8 @@ func (s *Session) cacheReady(p router.Place, conn *backend.Conn) bool {
 	switch {
 	case s.abandoned || s.drained:
 		d.reason, d.limit = "CLUSTERDOWN the connection has ended while its commands waited for a server", 0
-	case conn.Ready() && s.outage != nil && s.outage.avoids&serverBit(p.Server) != 0 && !s.outage.hasRestarted(server, conn):
-		d.reason, d.limit = s.outage.failure, 0
+	case conn.Ready() && s.outage.avoids(p.Server, conn):
+		d.reason, d.limit = s.outage.repeated.failure, 0
 	case conn.Ready(), a.hopeless:
 		return true
 	case f != nil && (f.Lasting() || s.eof || server.Stranded() || !s.reroutesDatabase(p.Server)):
@@ -42,6 +42,18 @@ func (s *Session) cacheReady(p router.Place, conn *backend.Conn) bool {
 	}
 	a.delay = d
 	return false
+}
+
+// avoids reports whether the current command is a repeated one that the server process behind conn must not get. o may be nil.
+func (o *outage) avoids(server int32, conn *backend.Conn) bool {
+	if o == nil || o.repeated == nil || o.repeated.avoids&serverBit(server) == 0 {
+		return false
+	}
+	name := o.s.Loop.Servers.Server(server).Name()
+	hasRestarted := func(f *backend.Failure) bool {
+		return f != nil && f.Node == name && f.RunID != "" && f.RunID != conn.RunID()
+	}
+	return !slices.ContainsFunc(o.repeated.failures, hasRestarted)
 }
 
 // reroutesDatabase reports whether a server's keys in the client's database get other places while the server is out.
@@ -112,8 +124,8 @@ func (s *Session) overtakenOnKey(seq uint64) bool {
 			if !slices.Contains(s.Loop.Backends, k.options) { // since a reload, a command for the same server may have no copy
 				return true
 			}
-		case later.stalled && !later.uncertain, !later.mayWrite && !k.mayWrite, !keys.meets(k.text, later.text):
-		case later.stalled && !k.mayWrite && later.servers&k.servers != 0:
+		case later.phase == stalled && !later.uncertain, !later.mayWrite && !k.mayWrite, !keys.meets(k.text, later.text):
+		case later.phase == stalled && !k.mayWrite && later.servers&k.servers != 0:
 			k.avoids |= later.servers & k.servers
 		case later.servers&k.servers != 0 || len(later.text) > 0: // otherwise, its keys are not known, but were elsewhere
 			return true
@@ -175,9 +187,8 @@ func namedKeys(request []byte) (keys [][]byte) {
 	return keys
 }
 
-// errorFor counts the command of a stalled slot as failed, and returns its error as an element of the queue, or nil if the client
-// wants no reply.
-func (s *Session) errorFor(seq uint64, text string) *keptRequest {
+// errorFor counts the command of a stalled slot as failed, and returns its error, or nil if the client wants no reply.
+func (s *Session) errorFor(seq uint64, text string) []byte {
 	sl, reply := s.replies.at(seq), redcon.AppendError(nil, text)
 	sl.ownError = true
 	s.noteFailure(sl, reply)
@@ -185,8 +196,7 @@ func (s *Session) errorFor(seq uint64, text string) *keptRequest {
 	if sl.noReply {
 		return nil
 	}
-	s.CountCopy(len(reply))
-	return &keptRequest{text: reply, isReply: true}
+	return reply
 }
 
 // maxHalfClose is how soon after its commands a client must close its sending side to be taken to await their replies.

@@ -17,12 +17,12 @@ import (
 // A plain write that was under way when a server of a cache failed is not sent again. It succeeds once another process serves its keys,
 // and has no older values of them: the cache has then merely forgotten the write. See "Writes under way" in proxy/DESIGN.md.
 
-// forgetBatch is how many keys a doubt examines at a time.
+// forgetBatch is how many keys a lostWrite examines at a time.
 const forgetBatch = 1024
 
-// doubt is a plain write without the replies of some servers. It keeps its place in the queue of its outage until the client can get
+// lostWrite is a plain write without the replies of some servers. It keeps its place in the queue of its outage until the client can get
 // its reply, so no later command overtakes it. It implements backend.Receiver.
-type doubt struct {
+type lostWrite struct {
 	s       *Session
 	command uint16 // see commandIndex
 	write   command.PlainWrite
@@ -35,8 +35,8 @@ type doubt struct {
 	// wasRead is set if an earlier command of the client is repeated, and may read one of the keys.
 	wasRead bool
 
-	keys  KeyList       // those that were not examined yet
-	batch []doubtfulKey // those that were, and need a confirmation
+	keys  KeyList   // those that were not examined yet
+	batch []lostKey // those that were, and need a confirmation
 
 	asked   int  // the first keys of batch that a server has been asked about; 0 unless its reply is pending
 	trusted bool // any value that this server has is newer than the write
@@ -45,7 +45,7 @@ type doubt struct {
 	lost    bool // the write stays UNCERTAIN
 }
 
-type doubtfulKey struct {
+type lostKey struct {
 	name  []byte
 	runID string // see backend.Failure
 }
@@ -57,9 +57,9 @@ func (s *Session) keepKeys(k *keptRequest, cmd *command.Command) {
 	switch {
 	case !ok:
 	case args == nil:
-		k.doubt = s.newDoubt(k, cmd, w, s.manyKeys.Keys())
+		k.lost = s.newLostWrite(k, cmd, w, s.manyKeys.Keys())
 	default:
-		k.doubt = s.newDoubt(k, cmd, w, keysOf(cmd, args, nil))
+		k.lost = s.newLostWrite(k, cmd, w, keysOf(cmd, args, nil))
 	}
 }
 
@@ -75,12 +75,12 @@ func keysOf(cmd *command.Command, args [][]byte, prefix []byte) (keys KeyList) {
 	return keys
 }
 
-// newDoubt returns nil if the keys were too many to be kept.
-func (s *Session) newDoubt(k *keptRequest, cmd *command.Command, w command.PlainWrite, keys KeyList) *doubt {
+// newLostWrite returns nil if the keys were too many to be kept.
+func (s *Session) newLostWrite(k *keptRequest, cmd *command.Command, w command.PlainWrite, keys KeyList) *lostWrite {
 	if keys.empty() {
 		return nil
 	}
-	d := &doubt{s: s, command: commandIndex(cmd), write: w, sentBy: k.sentBy, keys: keys, copied: len(keys.packed)}
+	d := &lostWrite{s: s, command: commandIndex(cmd), write: w, sentBy: k.sentBy, keys: keys, copied: len(keys.packed)}
 	s.CountCopy(d.copied)
 	return d
 }
@@ -94,16 +94,16 @@ func (s *Session) PartsFailed(seq uint64, failures []*backend.Failure, existed i
 		return
 	}
 	k.failures = failures
-	if k.mayWrite && k.doubt == nil {
-		k.doubt = s.doubtAbout(k)
+	if k.mayWrite && k.lost == nil {
+		k.lost = s.lostWriteOf(k)
 	}
-	if k.doubt != nil {
-		k.doubt.failures, k.doubt.existed = failures, existed
+	if k.lost != nil {
+		k.lost.failures, k.lost.existed = failures, existed
 	}
 }
 
-// doubtAbout returns nil unless the kept request is a plain write.
-func (s *Session) doubtAbout(k *keptRequest) *doubt {
+// lostWriteOf returns nil unless the kept request is a plain write.
+func (s *Session) lostWriteOf(k *keptRequest) *lostWrite {
 	var p resp.Parser
 	var r resp.Request
 	n := len(k.text)
@@ -122,20 +122,19 @@ func (s *Session) doubtAbout(k *keptRequest) *doubt {
 	if s.tenant != nil { // it only changes while no reply is pending
 		prefix = s.tenant.Prefix()
 	}
-	return s.newDoubt(k, cmd, w, keysOf(cmd, r.Args, prefix))
+	return s.newLostWrite(k, cmd, w, keysOf(cmd, r.Args, prefix))
 }
 
 // mayForget reports whether the command of a stalled slot is a plain write that cannot be sent again, but may still succeed. earlier has
 // what precedes it in the queue.
-func (s *Session) mayForget(seq uint64, earlier []*keptRequest) bool {
+func (s *Session) mayForget(seq uint64, earlier []queued) bool {
 	k := s.replies.at(seq).kept
-	d := k.doubt
+	d := k.lost
 	if d == nil || d.failures == nil || s.showsOlderValue(seq) {
 		return false
 	}
 	var keys keySet
-	d.wasRead = slices.ContainsFunc(earlier, func(e *keptRequest) bool { return !e.isReply && !e.forgets && keys.meets(k.text, e.text) })
-	k.forgets = true
+	d.wasRead = slices.ContainsFunc(earlier, func(e queued) bool { return e.kind == toRepeat && keys.meets(k.text, e.request.text) })
 	return true
 }
 
@@ -150,10 +149,10 @@ func (s *Session) showsOlderValue(seq uint64) bool {
 		if later == nil && !slices.Contains(s.Loop.Backends, k.options) { // see overtakenOnKey
 			return true
 		}
-		if later == nil || later.stalled || !keys.meets(k.text, later.text) {
+		if later == nil || later.phase == stalled || !keys.meets(k.text, later.text) {
 			continue
 		}
-		if later.servers&failed != 0 || later.sentBy != k.sentBy && k.doubt.anyAtNewHome(later.sentBy) {
+		if later.servers&failed != 0 || later.sentBy != k.sentBy && k.lost.anyAtNewHome(later.sentBy) {
 			return true
 		}
 	}
@@ -161,7 +160,7 @@ func (s *Session) showsOlderValue(seq uint64) bool {
 }
 
 // anyAtNewHome reports whether a key has left its place for one that is no refuge.
-func (d *doubt) anyAtNewHome(by locate.Finder) bool {
+func (d *lostWrite) anyAtNewHome(by locate.Finder) bool {
 	for keys := d.keys; !keys.empty(); {
 		key := keys.take()
 		if p := by.Place(key); !p.Rerouted && p != d.sentBy.Place(key) {
@@ -185,16 +184,9 @@ func (k *keptRequest) hasFailedAt(server *backend.Server) bool {
 	return slices.ContainsFunc(k.failures, func(f *backend.Failure) bool { return f != nil && f.Node == server.Name() })
 }
 
-// hasRestarted reports whether conn leads to another process of a server than the one at which the repeated command has failed.
-func (o *outage) hasRestarted(server *backend.Server, conn *backend.Conn) bool {
-	return slices.ContainsFunc(o.failures, func(f *backend.Failure) bool {
-		return f != nil && f.Node == server.Name() && f.RunID != "" && f.RunID != conn.RunID()
-	})
-}
-
-// forget takes the next step for a write in doubt, at the front of the queue. done is set when k has become the client's reply.
-func (o *outage) forget(k *keptRequest) (done bool) {
-	s, d := o.s, k.doubt
+// forget takes the next step for a lost write, at the front of the queue. done is set when e has become the client's reply.
+func (o *outage) forget(e *queued) (done bool) {
+	s, k, d := o.s, e.request, e.request.lost
 	o.since, o.culprit = k.since, k.culprit
 	late := s.Loop.Elapsed()-k.since >= k.limit
 	if d.asked > 0 && (!late || d.deletes) {
@@ -211,19 +203,19 @@ func (o *outage) forget(k *keptRequest) (done bool) {
 		if d.write.Counts {
 			reply = redcon.AppendInt(nil, d.existed)
 		}
-		o.answer(k, reply, metric.WaitForgotten)
+		o.answer(e, reply, metric.WaitForgotten)
 		return true
 	case late:
 		k.failure = waitedInVain(k.failure, k.limit)
 	case o.ask(k):
 		return false
 	}
-	o.answer(k, redcon.AppendError(nil, k.failure), metric.WaitFailed)
+	o.answer(e, redcon.AppendError(nil, k.failure), metric.WaitFailed)
 	return true
 }
 
 // examine fills the batch with keys of the parts that have failed. It returns false if it has found none, but keys are left.
-func (d *doubt) examine() bool {
+func (d *lostWrite) examine() bool {
 	by := d.sentBy
 	if d.split.Groups() == 0 {
 		by.Snapshot.BeginSplit(&d.split)
@@ -232,7 +224,7 @@ func (d *doubt) examine() bool {
 		key := d.keys.take()
 		part := int(by.Snapshot.SplitKeyIn(&d.split, by.Scope, by.Database, key))
 		if f := d.failures[part]; f != nil {
-			d.batch = append(d.batch, doubtfulKey{key, f.RunID})
+			d.batch = append(d.batch, lostKey{key, f.RunID})
 		}
 	}
 	return len(d.batch) > 0 || d.keys.empty()
@@ -241,7 +233,7 @@ func (d *doubt) examine() bool {
 // ask asks the present place of the batch's first key whether it has this key and the others that it serves, or waits until that is
 // possible. It returns false if the write must stay UNCERTAIN.
 func (o *outage) ask(k *keptRequest) (hopes bool) {
-	s, d := o.s, k.doubt
+	s, d := o.s, k.lost
 	by := s.Finder()
 	by.Database = d.sentBy.Database // a later SELECT may have been executed
 	p := by.Place(d.batch[0].name)
@@ -276,13 +268,13 @@ func (o *outage) ask(k *keptRequest) (hopes bool) {
 }
 
 // isOutOfReach reports whether the write cannot have changed a key on the server process that conn leads to, and cannot change it later.
-func (d *doubt) isOutOfReach(key doubtfulKey, conn *backend.Conn) bool {
+func (d *lostWrite) isOutOfReach(key lostKey, conn *backend.Conn) bool {
 	hasMoved := d.s.Owner(key.name) != d.sentBy.Snapshot.Home(d.sentBy.Scope, key.name).Server // a move copies keys
 	return key.runID != "" && conn.RunID() != key.runID && !hasMoved
 }
 
 // send sends the request about the asked keys. Like any command for a refuge, it only succeeds if they are recorded.
-func (d *doubt) send(p router.Place, conn *backend.Conn) {
+func (d *lostWrite) send(p router.Place, conn *backend.Conn) {
 	s, name := d.s, "EXISTS"
 	if d.deletes {
 		name = "UNLINK"
@@ -299,7 +291,7 @@ func (d *doubt) send(p router.Place, conn *backend.Conn) {
 }
 
 // Reply implements backend.Receiver.
-func (d *doubt) Reply(_ uint64, b []byte, last bool) {
+func (d *lostWrite) Reply(_ uint64, b []byte, last bool) {
 	if d.reply = append(d.reply, b[:min(len(b), MaxReason-len(d.reply))]...); !last {
 		return
 	}
@@ -319,25 +311,26 @@ func (d *doubt) Reply(_ uint64, b []byte, last bool) {
 }
 
 // Failed implements backend.Receiver.
-func (d *doubt) Failed(_ uint64, f *backend.Failure) {
+func (d *lostWrite) Failed(_ uint64, f *backend.Failure) {
 	d.lost = !f.Outage
 	d.answered(false)
 }
 
 // answered lets the session go on: at once, or after a pause if the request must be repeated.
-func (d *doubt) answered(atOnce bool) {
+func (d *lostWrite) answered(atOnce bool) {
 	d.asked, d.reply = 0, d.reply[:0]
-	if o := d.s.outage; atOnce && o.awaitsDoubt() {
+	if o := d.s.outage; atOnce && o.awaitsLostWrite() {
 		o.reviewAfter(0)
 	}
 }
 
-// awaitsDoubt reports whether a write in doubt is at the front of the queue. o may be nil.
-func (o *outage) awaitsDoubt() bool { return o.hasQueue() && o.queue[0].forgets }
+// awaitsLostWrite reports whether a lost write is at the front of the queue. o may be nil.
+func (o *outage) awaitsLostWrite() bool { return o.hasQueue() && o.queue[0].kind == toForget }
 
-// answer counts a write in doubt, and turns it into its reply.
-func (o *outage) answer(k *keptRequest, reply []byte, end metric.WaitEnd) {
-	l, index, result := o.s.Loop, k.doubt.command, resultOf(reply)
+// answer counts a lost write, and turns it into its reply.
+func (o *outage) answer(e *queued, reply []byte, end metric.WaitEnd) {
+	k := e.request
+	l, index, result := o.s.Loop, k.lost.command, resultOf(reply)
 	took := l.Elapsed() - k.since
 	l.families[index].Results[result]++
 	l.families[index].Duration.Observe(took)
@@ -350,6 +343,6 @@ func (o *outage) answer(k *keptRequest, reply []byte, end metric.WaitEnd) {
 	if k.state.noReply {
 		reply = nil
 	}
-	o.s.CountCopy(len(reply) - len(k.text))
-	k.text, k.isReply, k.forgets = append(k.text[:0], reply...), true, false
+	o.s.releaseQueued(*e)
+	*e = o.s.queuedReply(reply)
 }

@@ -15,6 +15,12 @@ import (
 // MaxValues is the size in bytes up to which the replies to the other parts are kept.
 const MaxValues = 1 << 20
 
+// narrowing has the replies to the parts of a split read that have succeeded.
+type narrowing struct {
+	known, arrived values // from earlier attempts, and from this one
+	valueBytes     int    // counts as the session's copies
+}
+
 // values has a value for each key of an MGET or EXISTS.
 type values []value
 
@@ -54,7 +60,7 @@ func (s *Session) countValues(k *keptRequest, bytes int) {
 
 // narrow reduces a stalled read to the keys without a value, unless a write before it is going to be repeated on one of the others.
 // earlier has what precedes it in the queue.
-func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
+func (o *outage) narrow(k *keptRequest, earlier []queued) {
 	s := o.s
 	if k.arrived == nil {
 		return
@@ -69,7 +75,9 @@ func (o *outage) narrow(k *keptRequest, earlier []*keptRequest) {
 			k.arrived[i].server = k.sentBy.Place(args[1+i]).Server
 		}
 	}
-	if slices.ContainsFunc(earlier, func(e *keptRequest) bool { return e.mayWrite && !e.forgets && known.meets(nil, e.text) }) {
+	if slices.ContainsFunc(earlier, func(e queued) bool {
+		return e.kind == toRepeat && e.request.mayWrite && known.meets(nil, e.request.text)
+	}) {
 		return
 	}
 	text := resp.AppendCommand(nil, missing...)

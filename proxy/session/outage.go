@@ -65,17 +65,12 @@ type outage struct {
 	down  bool
 	needs uint64 // the servers of that command, see attempt
 
-	stalled int            // the number of reply slots whose commands have failed
-	queue   []*keptRequest // what rewind has taken out of the reply slots
+	stalled int      // the number of reply slots whose commands have failed
+	queue   []queued // what rewind has taken out of the reply slots
 	// overtaken is set if pushes can have overtaken replies in the queue.
 	overtaken bool
-	suspect   bool // see RepeatsSuspect
-	// The next fields are those of the keptRequest that is being executed again.
-	avoids   uint64
-	failure  string
-	failures []*backend.Failure
-	known    values
-	culprit  *backend.Server // see keptRequest; only valid if since is set
+	repeated  *keptRequest    // the command that is being executed again, or nil
+	culprit   *backend.Server // see earlierAttempts; only valid if since is set
 	// closes is set if a command has waited in a pool that ends a wait by closing the connection.
 	closes bool
 	// end is the reason to close the connection once the queue is empty, or "".

@@ -12,6 +12,12 @@ import (
 // the server has simply died. So such a *suspect* is sent again, as a command that can take long: the health checks then excuse the
 // silence that it causes. If even that is not enough, it fails.
 
+// suspicion is what a keptRequest knows about its part in a silence.
+type suspicion struct {
+	mayKeepBusy, suspect bool
+	sent                 time.Duration // the loop's runningTime when the command was executed, if mayKeepBusy is set
+}
+
 // MayKeepBusy reports whether a command only reads, and takes a time that depends on the data.
 func MayKeepBusy(cmd *command.Command) bool {
 	return cmd.Flags&(command.Fast|command.ReadOnly) == command.ReadOnly
@@ -21,7 +27,9 @@ func MayKeepBusy(cmd *command.Command) bool {
 func (s *Session) IsSlow(cmd *command.Command) bool { return cmd.Slow || s.RepeatsSuspect() }
 
 // RepeatsSuspect reports whether the current command is a suspect that is being executed again.
-func (s *Session) RepeatsSuspect() bool { return s.outage != nil && s.outage.suspect }
+func (s *Session) RepeatsSuspect() bool {
+	return s.outage != nil && s.outage.repeated != nil && s.outage.repeated.suspect
+}
 
 // RepeatSuspect is called when the primary gets the suspect in a reply slot, after a replica has spent its time on it in vain.
 func (s *Session) RepeatSuspect(seq uint64) {

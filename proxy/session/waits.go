@@ -59,7 +59,7 @@ func (l *Loop) addWaits(stats []ServerStats) {
 		switch o, w := s.outage, s.serverWait; {
 		case o != nil && o.stalled > 0:
 			for seq := range s.replies.unfinished {
-				if k := s.replies.at(seq).kept; k != nil && k.stalled {
+				if k := s.replies.at(seq).kept; k != nil && k.phase == stalled {
 					add(likeliest(servers, k.servers), metric.WaitDown, 1, k.since)
 				}
 			}
@@ -81,8 +81,8 @@ func (l *Loop) addWaits(stats []ServerStats) {
 
 // queuedCommands counts the commands that wait to be executed again.
 func (o *outage) queuedCommands() (n int) {
-	for _, k := range o.queue {
-		if !k.isReply {
+	for _, e := range o.queue {
+		if e.kind != toReply {
 			n++
 		}
 	}

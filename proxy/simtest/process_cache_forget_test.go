@@ -190,7 +190,7 @@ func forgetUnitMutants() []unitMutant {
 			"../proxy/TestSplitWriteStaysUncertainIfAServerRefusesItsPart", "no single UNCERTAIN"},
 		{"a tenant's write is recorded without its prefix", forgetFile, "if «len(prefix) > 0» {", "false",
 			"../proxy/TestTenantsWriteIsRecordedWithItsPrefix", "no connection"},
-		{"a read avoids a server that has restarted", forgetFile, "&& «f.RunID != conn.RunID()»", "false",
+		{"a read avoids a server that has restarted", "../proxy/session/cache_waits.go", "&& «f.RunID != conn.RunID()»", "false",
 			"../proxy/TestRestartCostsNoCommandIfNoPlanReroutes", "no connection"},
 	}
 }

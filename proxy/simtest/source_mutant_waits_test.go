@@ -18,7 +18,7 @@ func waitUnitMutants() []unitMutant {
 			in + "TestCacheGivesAnErrorInOrderWhereOtherPoolsDisconnect", "pending are"},
 		{"a brief takes the context of a later command", "../proxy/session/brief.go", "if «!hasBriefs(cmd)» {", "false",
 			in + "TestCommandIsNotRepeatedForTheAccountOfALaterLogin", "is pending"},
-		{"an MGET keeps values from before a repeated write", narrow, "return «e.mayWrite» && !e.forgets", "false",
+		{"an MGET keeps values from before a repeated write", narrow, "toRepeat && «e.request.mayWrite» &&", "false",
 			in + "TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated", "pending are"},
 		{"an MGET is always repeated whole", narrow, "if «k.arrived == nil» {", "true", in + "TestOnlyTheFailedPartOfAnMGETIsRepeated", "pending are"},
 		{"each command of a pipeline waits in vain", waits, "&& «!d.conn.Exhausted()»:", "true", in + "TestSilentServerCostsAPipelineOneLimit", "the client gets"},
