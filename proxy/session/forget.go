@@ -38,12 +38,22 @@ type lostWrite struct {
 	keys  KeyList   // those that were not examined yet
 	batch []lostKey // those that were, and need a confirmation
 
-	asked   int  // the first keys of batch that a server has been asked about; 0 unless its reply is pending
-	trusted bool // any value that this server has is newer than the write
-	deletes bool // the next or pending request deletes the keys
+	step    forgetStep
+	asked   int  // the first keys of batch, which the pending request names
+	trusted bool // any value that its server has is newer than the write
 	reply   []byte
-	lost    bool // the write stays UNCERTAIN
 }
+
+// forgetStep is what a lostWrite does next. It is forgotten when no key is left.
+type forgetStep uint8
+
+const (
+	mustCheck      forgetStep = iota // it sends EXISTS once another process serves its keys
+	checks                           // the reply to that is pending
+	mustDelete                       // it sends UNLINK, because that process may have older values
+	deletes                          // the reply to that is pending
+	staysUncertain                   // a server has refused one of them
+)
 
 type lostKey struct {
 	name  []byte
@@ -189,15 +199,15 @@ func (o *outage) forget(e *queued) (done bool) {
 	s, k, d := o.s, e.request, e.request.lost
 	o.since, o.culprit = k.since, k.culprit
 	late := s.Loop.Elapsed()-k.since >= k.limit
-	if d.asked > 0 && (!late || d.deletes) {
+	if d.step == deletes || d.step == checks && !late {
 		return false
 	}
-	if !d.lost && len(d.batch) == 0 && !d.examine() {
+	if d.step != staysUncertain && len(d.batch) == 0 && !d.examine() {
 		o.reviewAfter(0)
 		return false
 	}
 	switch {
-	case d.lost:
+	case d.step == staysUncertain:
 	case len(d.batch) == 0:
 		reply := ReplyOK
 		if d.write.Counts {
@@ -276,8 +286,10 @@ func (d *lostWrite) isOutOfReach(key lostKey, conn *backend.Conn) bool {
 // send sends the request about the asked keys. Like any command for a refuge, it only succeeds if they are recorded.
 func (d *lostWrite) send(p router.Place, conn *backend.Conn) {
 	s, name := d.s, "EXISTS"
-	if d.deletes {
-		name = "UNLINK"
+	if d.step == mustDelete {
+		name, d.step = "UNLINK", deletes
+	} else {
+		d.step = checks
 	}
 	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+d.asked), name)
 	for _, key := range d.batch[:d.asked] {
@@ -287,7 +299,7 @@ func (d *lostWrite) send(p router.Place, conn *backend.Conn) {
 		}
 	}
 	s.Loop.Servers.SendRecords(conn, false)
-	conn.Send(d, 0, request, d.deletes, false)
+	conn.Send(d, 0, request, d.step == deletes, false)
 }
 
 // Reply implements backend.Receiver.
@@ -298,28 +310,38 @@ func (d *lostWrite) Reply(_ uint64, b []byte, last bool) {
 	found, ok := resp.Integer(d.reply)
 	switch {
 	case !ok:
-		d.lost = !backend.Unavailable(d.reply)
-	case found > 0 && !d.trusted && !d.deletes:
-		d.deletes = true
+		d.failed(backend.Unavailable(d.reply))
+	case found > 0 && !d.trusted && d.step == checks:
+		d.answered(mustDelete)
 	default:
-		if near := d.s.Loop.Near; d.deletes && near != nil {
+		if near := d.s.Loop.Near; d.step == deletes && near != nil {
 			near.Invalidate()
 		}
-		d.batch, d.deletes = d.batch[d.asked:], false
+		d.batch = d.batch[d.asked:]
+		d.answered(mustCheck)
 	}
-	d.answered(ok)
 }
 
 // Failed implements backend.Receiver.
-func (d *lostWrite) Failed(_ uint64, f *backend.Failure) {
-	d.lost = !f.Outage
-	d.answered(false)
+func (d *lostWrite) Failed(_ uint64, f *backend.Failure) { d.failed(f.Outage) }
+
+// failed ends a request without a result. After an outage, the next review repeats it.
+func (d *lostWrite) failed(byOutage bool) {
+	switch {
+	case !byOutage:
+		d.step = staysUncertain
+	case d.step == deletes:
+		d.step = mustDelete
+	default:
+		d.step = mustCheck
+	}
+	d.asked, d.reply = 0, d.reply[:0]
 }
 
-// answered lets the session go on: at once, or after a pause if the request must be repeated.
-func (d *lostWrite) answered(atOnce bool) {
-	d.asked, d.reply = 0, d.reply[:0]
-	if o := d.s.outage; atOnce && o.awaitsLostWrite() {
+// answered lets the session go on with the next step at once.
+func (d *lostWrite) answered(next forgetStep) {
+	d.step, d.asked, d.reply = next, 0, d.reply[:0]
+	if o := d.s.outage; o.awaitsLostWrite() {
 		o.reviewAfter(0)
 	}
 }
