@@ -54,6 +54,21 @@ type Handler interface {
 	Closed(err error)
 }
 
+// Client is a Handler of an accepted connection that needs all its input, even if the peer does not wait for the output. When the
+// peer resets the connection, or output fails, the driver does not close it. It discards the output from then on, and passes on the
+// input that has arrived, followed by HalfClosed. CloseAfterFlush then ends in Closed with the error.
+type Client interface {
+	// PeerLeft is called as soon as the driver knows that the peer has closed the connection, even while this is paused or has unread
+	// input. The driver cannot know that while the peer's close waits behind input for which the kernel has no room. reads is set if the
+	// peer may still get output, and then a second call can follow. HalfClosed need not be preceded by a call.
+	PeerLeft(reads bool)
+	// ReadsLittle reports whether the next read should take at most LittleInput bytes.
+	ReadsLittle() bool
+}
+
+// LittleInput is the size of a read in bytes for a Client that is short of memory.
+const LittleInput = 2 << 10
+
 // BulkReader is a Handler of a dialled connection that sometimes gets large values.
 type BulkReader interface {
 	// ExpectsBulk reports whether the next call of Data may get much more input than usual. The driver sends no output during

@@ -47,7 +47,8 @@ type conn struct {
 	secure        func() *tls.Config // returns the settings for dialling with TLS; nil without TLS
 	cancel        func()             // cancels a running handshake
 	err           error              // the argument for Closed
-	server        string             // the result of RemoteAddr for a dialled connection, which is asked before each of Ringmain's own commands
+	peer          driver.Departure
+	server        string // the result of RemoteAddr for a dialled connection, which is asked before each of Ringmain's own commands
 	fd            int
 	interest      uint32 // the events that epoll reports for this connection
 	state         state
@@ -57,12 +58,13 @@ type conn struct {
 	halfClosed    bool // HalfClosed was called
 	sendQueued    bool // SendLater was called
 	deliverQueued bool // DeliverLater was called
+	unwatched     bool // epoll does not know the socket, see watch
 	drainDue      bool // output was above LowWater, and Drained has not been called since
 }
 
 // Write implements ioloop.Conn.
 func (c *conn) Write(b []byte) {
-	if c.state != open || len(b) == 0 {
+	if c.state != open || len(b) == 0 || c.peer.DiscardsOutput() {
 		return
 	}
 	if c.tls != nil {
@@ -75,7 +77,7 @@ func (c *conn) Write(b []byte) {
 
 // WritePieces implements ioloop.Conn.
 func (c *conn) WritePieces(pieces [][]byte) {
-	if c.state != open || len(pieces) == 0 {
+	if c.state != open || len(pieces) == 0 || c.peer.DiscardsOutput() {
 		return
 	}
 	if c.tls != nil {
@@ -122,7 +124,14 @@ func (c *conn) Resume() {
 		c.watch(c.interest | unix.EPOLLIN)
 	}
 	endIsDue := c.eof && !c.halfClosed
-	if !c.deliverQueued && (c.Kept() > 0 || c.inData() || endIsDue) {
+	if c.Kept() > 0 || c.inData() || endIsDue {
+		c.deliverLater()
+	}
+}
+
+// deliverLater makes the next iteration call DeliverKept.
+func (c *conn) deliverLater() {
+	if !c.deliverQueued {
 		c.deliverQueued = true
 		c.l.iter.DeliverLater(c)
 	}
@@ -135,6 +144,10 @@ func (c *conn) inData() bool { return c.l.delivering == c }
 // CloseAfterFlush implements ioloop.Conn.
 func (c *conn) CloseAfterFlush() {
 	if c.state != open {
+		return
+	}
+	if c.peer.DiscardsOutput() {
+		c.closeWith(c.err)
 		return
 	}
 	c.state = flushing
@@ -187,27 +200,55 @@ func (c *conn) CloseNow() {
 	c.finalBuffered = c.Buffered()
 	c.state = closed
 	c.dropInput()
-	c.out.Drop(&c.l.buffers, c.out.Size())
-	if c.tls != nil {
-		c.tls.plain.Drop(&c.l.buffers, c.tls.plain.Size())
-		c.tls = nil // releases memory, because the handler may keep c for a long time
-	}
+	c.dropOutput()
+	c.tls = nil // releases memory, because the handler may keep c for a long time
 	if c.h != nil {
 		c.h.Closed(c.err)
 	}
-	c.h = nil
+	c.h, c.peer.Client = nil, nil
 }
 
 // watch sets the events that epoll reports.
 func (c *conn) watch(events uint32) {
-	if events == c.interest || c.state >= closing {
+	if events &^= unix.EPOLLRDHUP; c.peer.Awaited() && !c.eof && c.state == open {
+		events |= unix.EPOLLRDHUP
+	}
+	// Whatever the events are, epoll always reports a socket that is closed in both directions.
+	unwatched := events == 0 && c.peer.DiscardsOutput()
+	if events == c.interest && unwatched == c.unwatched || c.state >= closing {
 		return
 	}
-	if err := c.l.control(unix.EPOLL_CTL_MOD, c.fd, events); err != nil {
+	op := unix.EPOLL_CTL_MOD
+	if unwatched {
+		op = unix.EPOLL_CTL_DEL
+	} else if c.unwatched {
+		op = unix.EPOLL_CTL_ADD
+	}
+	if err := c.l.control(op, c.fd, events); err != nil {
 		c.closeWith(err)
 		return
 	}
-	c.interest = events
+	c.interest, c.unwatched = events, unwatched
+}
+
+// broken is called when no more output can reach the peer. It closes the connection, unless an ioloop.Client needs its input.
+func (c *conn) broken(err error) {
+	switch {
+	case c.peer.Client == nil || c.state != open:
+		c.closeWith(err)
+	case !c.peer.DiscardsOutput():
+		c.err = err
+		c.peer.Note(false)
+		c.drainDue = c.drainDue || c.Buffered() > ioloop.LowWater
+		c.dropOutput()
+		c.checkDrained()
+		c.watch(c.interest &^ unix.EPOLLOUT)
+		c.l.After(0, func() { // not while the loop sends output
+			if c.state == open {
+				c.peer.Tell()
+			}
+		})
+	}
 }
 
 // ready handles the events that epoll has reported for this connection. It returns false if there was nothing to do.
@@ -220,7 +261,7 @@ func (c *conn) ready(events uint32) (useful bool) {
 		c.flush()
 		useful = true
 	}
-	if events&(unix.EPOLLIN|unix.EPOLLHUP|unix.EPOLLERR) != 0 && c.state < closing {
+	if events&(unix.EPOLLIN|unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 && c.state < closing {
 		useful = c.readable(events) || useful
 	}
 	return useful

@@ -235,9 +235,8 @@ func (c *conn) opened() {
 		return
 	}
 	c.h.Opened(c, nil)
-	if c.state == open && !c.deliverQueued && (c.Kept() > 0 || c.eof) {
-		c.deliverQueued = true
-		c.l.iter.DeliverLater(c)
+	if c.state == open && (c.Kept() > 0 || c.eof) {
+		c.deliverLater()
 	}
 }
 

@@ -239,7 +239,11 @@ func (l *Loop) adopt(a *Accepted, h ioloop.Handler) {
 		_ = unix.SetsockoptInt(a.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, unixSendBuffer)
 	}
 	c := &conn{l: l, h: h, fd: a.fd, tls: a.tls, accepted: true}
-	if err := l.add(c, unix.EPOLLIN); err != nil {
+	events := uint32(unix.EPOLLIN)
+	if c.peer.Client, _ = h.(ioloop.Client); c.peer.Awaited() {
+		events |= unix.EPOLLRDHUP
+	}
+	if err := l.add(c, events); err != nil {
 		_ = unix.Close(a.fd)
 		l.clients.Add(-1)
 		h.Opened(nil, err)

@@ -14,6 +14,9 @@ const bulkRead = 1 << 20
 
 // readSize returns how many bytes to read at most.
 func (c *conn) readSize() int {
+	if c.peer.ReadsLittle() {
+		return ioloop.LittleInput
+	}
 	if c.accepted {
 		return driver.HugeChunk // what the handler leaves must fit into a buffer of the pool
 	}
@@ -29,12 +32,14 @@ func (c *conn) readable(events uint32) (useful bool) {
 		c.discard()
 		return true
 	}
-	if c.paused || c.eof {
-		if events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 {
-			// Both directions are closed. Because nobody reads from the socket, epoll would report
-			// this event forever.
-			c.closeWith(c.socketError())
+	if events&unix.EPOLLRDHUP != 0 && c.peer.Note(true) {
+		if c.peer.Tell(); c.state != open {
 			return true
+		}
+	}
+	if c.paused || c.eof {
+		if events&(unix.EPOLLHUP|unix.EPOLLERR) != 0 && !c.peer.DiscardsOutput() { // both directions are closed
+			c.broken(c.socketError())
 		}
 		c.watch(c.interest &^ unix.EPOLLIN) // epoll reports no more input until Resume
 		return true
@@ -51,7 +56,7 @@ func (c *conn) readable(events uint32) (useful bool) {
 		return true
 	}
 	buffers := &c.l.buffers
-	b := buffers.Input(c.readSize())
+	b := c.inputArea(c.readSize())
 	n, errno := read(c.fd, b)
 	if !c.readOK(n, errno) {
 		return true
@@ -64,16 +69,30 @@ func (c *conn) readable(events uint32) (useful bool) {
 	return true
 }
 
+// inputArea returns the loop's room for a read of up to n bytes.
+func (c *conn) inputArea(n int) []byte {
+	b := c.l.buffers.Input(n)
+	return b[:min(len(b), n)]
+}
+
 // maxRead is the maximum number of bytes that readMore reads.
 const maxRead = 512 << 10
 
 // readMore reads more of a request. The beginning of this request is already in the kept input. The buffer grows only
 // as input arrives. So a client cannot make Ringmain use much memory just by announcing a long request.
 func (c *conn) readMore() {
-	if cap(c.in)-len(c.in) < driver.SmallChunk {
+	limit := maxRead
+	if c.peer.ReadsLittle() {
+		limit = ioloop.LittleInput
+	}
+	switch {
+	case cap(c.in)-len(c.in) >= driver.SmallChunk:
+	case limit < maxRead && c.Kept() < ioloop.LittleInput:
+		c.replaceInput(append(c.l.buffers.Get(ioloop.LittleInput), c.in[c.start:]...))
+	default:
 		c.growInput(driver.SmallChunk)
 	}
-	n, errno := read(c.fd, c.in[len(c.in):min(cap(c.in), len(c.in)+maxRead)])
+	n, errno := read(c.fd, c.in[len(c.in):min(cap(c.in), len(c.in)+limit)])
 	if !c.readOK(n, errno) {
 		return
 	}
@@ -82,8 +101,10 @@ func (c *conn) readMore() {
 }
 
 // growInput makes room for at least n bytes of new input after the kept input.
-func (c *conn) growInput(n int) {
-	in := c.l.buffers.Grow(c.in[c.start:], n, c.h)
+func (c *conn) growInput(n int) { c.replaceInput(c.l.buffers.Grow(c.in[c.start:], n, c.h)) }
+
+// replaceInput takes a buffer with a copy of the kept input.
+func (c *conn) replaceInput(in []byte) {
 	c.l.buffers.Put(c.in)
 	c.in, c.start = in, 0
 }
@@ -136,18 +157,21 @@ func (c *conn) readOK(n int, errno unix.Errno) bool {
 	switch {
 	case errno == unix.EAGAIN:
 		return false
-	case errno != 0:
-		c.closeWith(errno)
-		return false
-	case n > 0:
+	case n > 0 && errno == 0:
 		c.l.received += n
-	default:
-		c.eof = true
-		c.watch(c.interest &^ unix.EPOLLIN)
-		c.afterData()
-		return false
+		return true
+	case errno != 0:
+		c.broken(errno)
 	}
-	return true
+	c.endInput()
+	return false
+}
+
+// endInput is called when no more input will arrive.
+func (c *conn) endInput() {
+	c.eof = true
+	c.watch(c.interest &^ unix.EPOLLIN)
+	c.afterData()
 }
 
 // discard reads and discards input after CloseAfterFlush.

@@ -225,13 +225,14 @@ func (c *conn) decrypt(b []byte) (plain []byte, err error) {
 
 // readTLS reads once, and delivers the decrypted input.
 func (c *conn) readTLS() {
-	b := c.l.buffers.Input(driver.MinInput)
+	b := c.inputArea(min(c.readSize(), driver.MinInput))
 	n, errno := read(c.fd, b)
 	switch {
 	case errno == unix.EAGAIN:
 		return
 	case errno != 0:
-		c.closeWith(errno)
+		c.broken(errno)
+		c.endInput()
 		return
 	case n == 0:
 		c.tls.wire.eof = true
@@ -243,9 +244,10 @@ func (c *conn) readTLS() {
 	switch {
 	case c.state >= closing || err == nil:
 	case err == io.EOF:
-		c.eof = true
-		c.watch(c.interest &^ unix.EPOLLIN)
-		c.afterData()
+		c.endInput()
+	case c.state == open && c.tls.wire.eof: // the input ends within a record
+		c.broken(err)
+		c.endInput()
 	case c.state == open:
 		c.closeWith(err)
 	}

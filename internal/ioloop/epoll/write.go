@@ -22,6 +22,10 @@ func (c *conn) flush() {
 	if c.state <= handshaking || c.state >= lingering {
 		return
 	}
+	if c.peer.DiscardsOutput() {
+		c.dropOutput() // TLS can have written a message of its own
+		return
+	}
 	c.drainDue = c.drainDue || c.Buffered() > ioloop.LowWater
 	defer c.checkDrained()
 	for sent := 0; c.toSend(); {
@@ -35,7 +39,7 @@ func (c *conn) flush() {
 			return
 		}
 		if errno != 0 {
-			c.closeWith(errno)
+			c.broken(errno)
 			return
 		}
 		sent += n
@@ -50,6 +54,15 @@ func (c *conn) flush() {
 	c.watch(c.interest &^ unix.EPOLLOUT)
 	if c.state == flushing {
 		c.linger()
+	}
+}
+
+// dropOutput discards the output that was not sent.
+func (c *conn) dropOutput() {
+	c.out.Drop(&c.l.buffers, c.out.Size())
+	if c.tls != nil {
+		c.tls.plain.Drop(&c.l.buffers, c.tls.plain.Size())
+		c.tls.countSent(0, &c.out)
 	}
 }
 

@@ -44,6 +44,8 @@ type conn struct {
 
 	timer         ioloop.Timer // the timeout of lingering
 	err           error        // the argument for Closed
+	peer          driver.Departure
+	readPaused    int // bytes that were read since the pause began
 	state         state
 	accepted      bool
 	paused        bool
@@ -61,6 +63,7 @@ func (l *Loop) start(n net.Conn, h ioloop.Handler, accepted bool) {
 		release: make(chan struct{}, 1), done: make(chan struct{}), jobs: make(chan job, 1)}
 	l.conns[c] = struct{}{}
 	if accepted {
+		c.peer.Client, _ = h.(ioloop.Client)
 		c.setKeepAlive()
 	}
 	l.workers.Go(c.read)
@@ -70,7 +73,7 @@ func (l *Loop) start(n net.Conn, h ioloop.Handler, accepted bool) {
 
 // Write implements ioloop.Conn.
 func (c *conn) Write(b []byte) {
-	if c.state != open || len(b) == 0 {
+	if c.state != open || len(b) == 0 || c.peer.DiscardsOutput() {
 		return
 	}
 	c.out.Append(&c.l.buffers, b)
@@ -79,7 +82,7 @@ func (c *conn) Write(b []byte) {
 
 // WritePieces implements ioloop.Conn.
 func (c *conn) WritePieces(pieces [][]byte) {
-	if c.state != open || len(pieces) == 0 {
+	if c.state != open || len(pieces) == 0 || c.peer.DiscardsOutput() {
 		return
 	}
 	c.out.Adopt(&c.l.buffers, pieces)
@@ -125,7 +128,7 @@ func (c *conn) Resume() {
 	if c.state != open {
 		return
 	}
-	c.paused = false
+	c.paused, c.readPaused = false, 0
 	endIsDue := c.eof && !c.halfClosed
 	if !c.deliverQueued && (c.Kept() > 0 || c.l.delivering == c || endIsDue) {
 		c.deliverQueued = true
@@ -136,6 +139,10 @@ func (c *conn) Resume() {
 // CloseAfterFlush implements ioloop.Conn.
 func (c *conn) CloseAfterFlush() {
 	if c.state != open {
+		return
+	}
+	if c.peer.DiscardsOutput() {
+		c.closeWith(c.err)
 		return
 	}
 	c.state = flushing
@@ -154,6 +161,21 @@ func (c *conn) closeWith(err error) {
 	c.state = closing
 	c.err = err
 	c.l.iter.CloseLater(c)
+}
+
+// broken is called when no more output can reach the peer. It closes the connection, unless an ioloop.Client needs its input.
+func (c *conn) broken(err error) {
+	switch {
+	case c.peer.Client == nil || c.state != open:
+		c.closeWith(err)
+	case !c.peer.DiscardsOutput():
+		c.err = err
+		c.out.Abandon(&c.l.buffers, c.sending)
+		c.sending = 0
+		c.l.iter.DrainedLater(c)
+		c.peer.Note(false)
+		c.peer.Tell()
+	}
 }
 
 // CloseNow implements driver.Conn. It also ends the connection's goroutines.
@@ -178,7 +200,7 @@ func (c *conn) CloseNow() {
 	c.dropInput()
 	c.out.Abandon(&c.l.buffers, c.sending)
 	c.h.Closed(c.err)
-	c.h = nil
+	c.h, c.peer.Client = nil, nil
 }
 
 // socketOf returns the connection without TLS.
@@ -192,6 +214,9 @@ func socketOf(c net.Conn) net.Conn {
 	return c
 }
 
+// maxReadPaused is how many bytes are read from a paused ioloop.Client, because only a read shows that its peer has left.
+const maxReadPaused = 64 << 10
+
 // received is called each time the reader has read from the socket. b is the input, if there is any, and err is the error
 // of the read.
 func (c *conn) received(b []byte, err error) {
@@ -201,6 +226,10 @@ func (c *conn) received(b []byte, err error) {
 	}
 	switch {
 	case len(b) == 0:
+		c.releaseReader()
+	case c.paused && c.peer.Awaited() && c.readPaused < maxReadPaused && !c.peer.ReadsLittle():
+		c.readPaused += len(b)
+		c.keep(b)
 		c.releaseReader()
 	case c.paused || c.deliverQueued: // keep b: the handler is paused, or must get earlier input first
 		c.readBuf = b
@@ -215,9 +244,13 @@ func (c *conn) received(b []byte, err error) {
 		c.discard(err)
 	case errors.Is(err, io.EOF):
 		c.eof = true
+		c.peer.Note(true)
+		c.peer.Tell()
 		c.afterData()
 	default:
-		c.closeWith(err)
+		c.eof = true
+		c.broken(err)
+		c.afterData()
 	}
 }
 

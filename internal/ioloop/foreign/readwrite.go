@@ -127,7 +127,7 @@ func (c *conn) SendOutput() {
 // wrote is called when the writer has done a job.
 func (c *conn) wrote(closeWrite bool, err error) {
 	switch {
-	case c.state >= closing:
+	case c.state >= closing || c.peer.DiscardsOutput():
 		return
 	case closeWrite:
 		c.writeClosed = true
@@ -137,7 +137,7 @@ func (c *conn) wrote(closeWrite bool, err error) {
 		c.endLinger()
 		return
 	case err != nil:
-		c.closeWith(err)
+		c.broken(err)
 		return
 	}
 	c.out.Drop(&c.l.buffers, c.sending)

@@ -67,7 +67,7 @@ type test struct {
 }
 
 var tests = func() (all []test) {
-	for _, part := range [][]test{orderTests, dataTests, outputTests, endTests, dialTests, iterationTests, bulkTests} {
+	for _, part := range [][]test{orderTests, dataTests, outputTests, endTests, clientTests, dialTests, iterationTests, bulkTests} {
 		all = append(all, part...)
 	}
 	return all

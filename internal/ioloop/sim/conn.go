@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ringmain/internal/ioloop"
+	"ringmain/internal/ioloop/driver"
 )
 
 // After CloseAfterFlush, the loop waits for the peer to close the connection as well, but no longer than lingerTime.
@@ -39,6 +40,7 @@ type Conn struct {
 	state   connState
 	index   int // in l.conns
 	err     error
+	peer    driver.Departure
 
 	out, kept     []byte
 	finalBuffered int // the result of Buffered once the connection is closed
@@ -60,7 +62,7 @@ var _ ioloop.Conn = (*Conn)(nil)
 
 // Write implements ioloop.Conn.
 func (c *Conn) Write(b []byte) {
-	if c.state != open || len(b) == 0 {
+	if c.state != open || len(b) == 0 || c.peer.DiscardsOutput() {
 		return
 	}
 	c.out = append(c.out, b...)
@@ -172,6 +174,7 @@ func (c *Conn) serve() {
 		c.opened()
 	case waiting:
 		c.h = c.backlog.accept()
+		c.peer.Client, _ = c.h.(ioloop.Client)
 		c.opened()
 	default:
 		c.events()
@@ -193,6 +196,12 @@ func (c *Conn) events() {
 	if c.outputBlocked {
 		c.push()
 	}
+	if c.state == open && c.peer.Client != nil && (c.s.eof || c.s.reset) {
+		if c.peer.Note(!c.s.reset); c.s.reset {
+			c.out, c.outputBlocked = nil, false
+		}
+		c.peer.Tell()
+	}
 	if c.state == open && c.drainDue && len(c.out) <= ioloop.LowWater {
 		c.drainDue = false
 		c.h.Drained()
@@ -208,9 +217,9 @@ func (c *Conn) events() {
 		return // the handler must get all input before the end of the connection
 	}
 	switch {
-	case c.s.reset:
+	case c.s.reset && (c.peer.Client == nil || c.state != open):
 		c.finish(syscall.ECONNRESET)
-	case !c.s.eof:
+	case !c.s.eof && !c.s.reset:
 	case c.state == lingering:
 		c.finish(nil)
 	case c.state == open && !c.paused && !c.halfClosed:
@@ -223,6 +232,9 @@ func (c *Conn) events() {
 // read delivers input to the handler if there is new input, or after Resume.
 func (c *Conn) read() {
 	n := min(len(c.s.in), c.l.w.readSize())
+	if c.peer.ReadsLittle() {
+		n = min(n, ioloop.LittleInput)
+	}
 	if n == 0 && c.resumed && c.resumedAt == c.l.iteration {
 		c.serveLater() // wait for the next iteration
 		return
