@@ -233,25 +233,49 @@ func TestLaterCommandsFollowTheRecordOfAWrite(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("CLIENT REPLY SKIP", "SET @a 1", "DEL @b", "GET @a")
 	f.reroutes()
-	f.confirms(0, f.a)
-	f.confirms(0, f.b)
+	server := f.expects(f.refuge, adds(f.a), "EXISTS "+f.a, adds(f.b), "EXISTS "+f.b)
+	server.replies(":1\r\n:0\r\n")
+	f.expectsNothing()
+	server.replies(":1\r\n:0\r\n")
 	f.expects(f.refuge, "GET "+f.a).replies("$-1\r\n")
 	f.gets(":0\r\n$-1\r\n")
+}
+
+func TestWritesOfAPipelineAreForgottenInOneRoundTrip(t *testing.T) {
+	f := forgetSceneOf(t, 3)
+	var keys, pipeline []string
+	for i := range 40 {
+		keys = append(keys, f.keyOf(0, fmt.Sprint("k", i, "-")))
+		pipeline = append(pipeline, "SET "+keys[i]+" 1", "GET @b")
+	}
+	f.send(append(pipeline[:40], "DEL "+strings.Join(keys[20:], " "))...)
+	f.failsOver()
+	asked, refuges := 0, 0
+	for _, w := range f.conns {
+		before := asked
+		for _, request := range w.requests {
+			if names, found := strings.CutPrefix(request, "EXISTS "); found {
+				asked += len(strings.Fields(names))
+			}
+		}
+		refuges += min(1, asked-before)
+	}
+	if asked != len(keys) || refuges != 2 {
+		t.Errorf("before the first reply, %d refuges are asked about %d of %d keys", refuges, asked, len(keys))
+	}
 }
 
 func TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("GET @a", "SET @a 1", "SET @b 1")
 	f.reroutes()
-	f.expects(f.refuge, adds(f.a), "GET "+f.a).replies(":1\r\n$5\r\nother\r\n")
+	f.expects(f.refuge, adds(f.b), "EXISTS "+f.b, adds(f.a), "GET "+f.a).replies(":1\r\n:1\r\n:1\r\n$5\r\nother\r\n")
 	f.gets("$5\r\nother\r\n")
 	f.expects(f.refuge, "EXISTS "+f.a).replies(":1\r\n")
 	f.gets("")
 	f.expects(f.refuge, "UNLINK "+f.a).replies(":1\r\n")
 	f.settle()
-	f.gets("+OK\r\n")
-	f.confirms(1, f.b)
-	f.gets("+OK\r\n")
+	f.gets("+OK\r\n+OK\r\n")
 	f.expectsNothing()
 }
 
@@ -424,11 +448,10 @@ func TestUnsentWriteIsForgottenIfASplitWriteHasOvertakenIt(t *testing.T) {
 	f.announces()
 	f.expects(f.home(1), "DEL "+f.up).replies(":1\r\n")
 	f.reroutes()
-	f.confirms(0, f.a)
-	f.gets("+OK\r\n")
-	f.expects(f.refuge, "EXISTS "+f.a).replies(":0\r\n")
+	f.gets("")
+	f.expects(f.refuge, adds(f.a), "EXISTS "+f.a, adds(f.a), "EXISTS "+f.a).replies(":1\r\n:0\r\n:1\r\n:0\r\n")
 	f.settle()
-	f.getsReplies(":1")
+	f.getsReplies("+OK", ":1")
 }
 
 func TestRestartCostsNoCommandIfNoPlanReroutes(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 const forgetBatch = 1024
 
 // lostWrite is a plain write without the replies of some servers. It keeps its place in the queue of its outage until the client can get
-// its reply, so no later command overtakes it. It implements backend.Receiver.
+// its reply, so no later command overtakes it.
 type lostWrite struct {
 	s       *Session
 	command uint16 // see commandIndex
@@ -36,23 +36,23 @@ type lostWrite struct {
 	wasRead bool
 
 	keys  KeyList   // those that were not examined yet
-	batch []lostKey // those that were, and need a confirmation
+	batch []lostKey // those that were, and need a further question
 
 	step    forgetStep
-	asked   int  // the first keys of batch, which the pending request names
-	trusted bool // any value that its server has is newer than the write
-	reply   []byte
+	pending int        // the questions without an answer
+	next    forgetStep // follows when all have one
 }
 
-// forgetStep is what a lostWrite does next. It is forgotten when no key is left.
+// forgetStep is what a lostWrite does next.
 type forgetStep uint8
 
 const (
-	mustCheck      forgetStep = iota // it sends EXISTS once another process serves its keys
-	checks                           // the reply to that is pending
-	mustDelete                       // it sends UNLINK, because that process may have older values
-	deletes                          // the reply to that is pending
-	staysUncertain                   // a server has refused one of them
+	mustCheck      forgetStep = iota // it sends EXISTS once other processes serve its keys
+	checks                           // the replies to that are pending
+	mustDelete                       // it sends UNLINK, because these processes may have older values
+	deletes                          // the replies to that are pending
+	forgotten                        // the client can get its reply
+	staysUncertain                   // a server has refused a question, or the write may be within its reach
 )
 
 type lostKey struct {
@@ -194,34 +194,55 @@ func (k *keptRequest) hasFailedAt(server *backend.Server) bool {
 	return slices.ContainsFunc(k.failures, func(f *backend.Failure) bool { return f != nil && f.Node == server.Name() })
 }
 
-// forget takes the next step for a lost write, at the front of the queue. done is set when e has become the client's reply.
+// forget takes the next step for a lost write at the front of the queue. done is set when e has become the client's reply.
 func (o *outage) forget(e *queued) (done bool) {
 	s, k, d := o.s, e.request, e.request.lost
 	o.since, o.culprit = k.since, k.culprit
 	late := s.Loop.Elapsed()-k.since >= k.limit
-	if d.step == deletes || d.step == checks && !late {
-		return false
-	}
-	if d.step != staysUncertain && len(d.batch) == 0 && !d.examine() {
-		o.reviewAfter(0)
-		return false
+	if !late && (!d.wasRead || s.replies.empty()) { // the earlier reads come first, see complete
+		if server := d.advance(); server != nil {
+			s.awaitServer(delay{server: server, limit: k.limit, down: true, cache: true})
+		}
 	}
 	switch {
-	case d.step == staysUncertain:
-	case len(d.batch) == 0:
+	case d.step == forgotten:
 		reply := ReplyOK
 		if d.write.Counts {
 			reply = redcon.AppendInt(nil, d.existed)
 		}
 		o.answer(e, reply, metric.WaitForgotten)
 		return true
-	case late:
-		k.failure = waitedInVain(k.failure, k.limit)
-	case o.ask(k):
+	case d.step == staysUncertain:
+	case d.step == deletes || !late:
 		return false
+	default:
+		k.failure = waitedInVain(k.failure, k.limit)
 	}
 	o.answer(e, redcon.AppendError(nil, k.failure), metric.WaitFailed)
 	return true
+}
+
+// forgetAhead advances the lost writes that need not wait for their turn, so that a pipeline's are forgotten in one round trip.
+func (o *outage) forgetAhead() {
+	for _, e := range o.queue {
+		if e.kind == toForget && !e.request.lost.wasRead {
+			e.request.lost.advance()
+		}
+	}
+}
+
+// advance sends the next questions if they are due. If one must wait for a server, it sends none, and returns that server.
+func (d *lostWrite) advance() (awaited *backend.Server) {
+	switch {
+	case d.step != mustCheck && d.step != mustDelete:
+	case len(d.batch) == 0 && !d.examine():
+		d.s.outage.reviewAfter(0)
+	case len(d.batch) == 0:
+		d.step = forgotten
+	default:
+		return d.ask()
+	}
+	return nil
 }
 
 // examine fills the batch with keys of the parts that have failed. It returns false if it has found none, but keys are left.
@@ -240,41 +261,66 @@ func (d *lostWrite) examine() bool {
 	return len(d.batch) > 0 || d.keys.empty()
 }
 
-// ask asks the present place of the batch's first key whether it has this key and the others that it serves, or waits until that is
-// possible. It returns false if the write must stay UNCERTAIN.
-func (o *outage) ask(k *keptRequest) (hopes bool) {
-	s, d := o.s, k.lost
+// question asks one place about the keys of a lostWrite that it serves now. It implements backend.Receiver.
+type question struct {
+	d     *lostWrite
+	place router.Place
+	conn  *backend.Conn
+	keys  []lostKey
+	reply []byte
+}
+
+// ask sends a question to each place of the batch's keys. The result is as for advance.
+func (d *lostWrite) ask() (awaited *backend.Server) {
+	s := d.s
 	by := s.Finder()
 	by.Database = d.sentBy.Database // a later SELECT may have been executed
-	p := by.Place(d.batch[0].name)
-	server := s.Loop.Servers.Server(p.Server)
-	if !s.Options(p.Server).Reroutes || !by.Snapshot.RefugesOf(p.Server).Databases.Has(by.Database) || s.abandoned || s.drained {
-		return false
-	}
-	conn := server.Conn(s.client.Protocol, by.Snapshot.DatabaseAt(p, by.Database))
-	if admits := server.Admits(0); !admits || !conn.Ready() {
-		if f := conn.Refusal(); admits && (conn.Exhausted() || f != nil && (f.Lasting() || s.eof || server.Stranded())) {
-			return false
+	var questions []*question
+	for _, key := range d.batch {
+		p := by.Place(key.name)
+		i := slices.IndexFunc(questions, func(q *question) bool { return q.place == p })
+		if i < 0 {
+			q := &question{d: d, place: p}
+			if q.conn, awaited = d.connTo(p); awaited != nil {
+				return awaited
+			}
+			i, questions = len(questions), append(questions, q)
 		}
-		s.awaitServer(delay{server: server, limit: k.limit, down: true, cache: true})
-		return true
-	}
-	if !s.replies.empty() { // the earlier reads come first, see complete
-		return true
-	}
-	for i, key := range d.batch {
-		if by.Place(key.name) != p {
-			continue
+		q := questions[i]
+		if q.conn == nil || !d.isOutOfReach(key, q.conn) {
+			d.step = staysUncertain
+			return nil
 		}
-		if !d.isOutOfReach(key, conn) {
-			return false
-		}
-		d.batch[d.asked], d.batch[i] = key, d.batch[d.asked]
-		d.asked++
+		q.keys = append(q.keys, key)
 	}
-	d.trusted = p.Rerouted && !d.wasRead
-	d.send(p, conn)
-	return true
+	if d.step == mustDelete {
+		d.step = deletes
+	} else {
+		d.step = checks
+	}
+	d.batch, d.pending, d.next = nil, len(questions), forgotten
+	for _, q := range questions {
+		q.send()
+	}
+	return nil
+}
+
+// connTo returns the connection for a question, or the server that it must wait for, or neither if waiting is in vain.
+func (d *lostWrite) connTo(p router.Place) (conn *backend.Conn, awaited *backend.Server) {
+	s, database := d.s, d.sentBy.Database
+	snapshot, server := s.Loop.Servers.Snapshot(), s.Loop.Servers.Server(p.Server)
+	if !s.Options(p.Server).Reroutes || !snapshot.RefugesOf(p.Server).Databases.Has(database) || s.abandoned || s.drained {
+		return nil, nil
+	}
+	conn = server.Conn(s.client.Protocol, snapshot.DatabaseAt(p, database))
+	admits := server.Admits(0)
+	if admits && conn.Ready() {
+		return conn, nil
+	}
+	if f := conn.Refusal(); admits && (conn.Exhausted() || f != nil && (f.Lasting() || s.eof || server.Stranded())) {
+		return nil, nil
+	}
+	return nil, server
 }
 
 // isOutOfReach reports whether the write cannot have changed a key on the server process that conn leads to, and cannot change it later.
@@ -283,71 +329,79 @@ func (d *lostWrite) isOutOfReach(key lostKey, conn *backend.Conn) bool {
 	return key.runID != "" && conn.RunID() != key.runID && !hasMoved
 }
 
-// send sends the request about the asked keys. Like any command for a refuge, it only succeeds if they are recorded.
-func (d *lostWrite) send(p router.Place, conn *backend.Conn) {
-	s, name := d.s, "EXISTS"
-	if d.step == mustDelete {
-		name, d.step = "UNLINK", deletes
-	} else {
-		d.step = checks
+// send sends the request. Like any command for a refuge, it only succeeds if its keys are recorded.
+func (q *question) send() {
+	d, s, name := q.d, q.d.s, "EXISTS"
+	if d.step == deletes {
+		name = "UNLINK"
 	}
-	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+d.asked), name)
-	for _, key := range d.batch[:d.asked] {
+	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+len(q.keys)), name)
+	for _, key := range q.keys {
 		request = redcon.AppendBulk(request, key.name)
-		if p.Rerouted {
+		if q.place.Rerouted {
 			s.Loop.Servers.RecordKey(s.Owner(key.name), d.sentBy.Database, key.name)
 		}
 	}
-	s.Loop.Servers.SendRecords(conn, false)
-	conn.Send(d, 0, request, d.step == deletes, false)
+	s.Loop.Servers.SendRecords(q.conn, false)
+	q.conn.Send(q, 0, request, d.step == deletes, false)
 }
 
 // Reply implements backend.Receiver.
-func (d *lostWrite) Reply(_ uint64, b []byte, last bool) {
-	if d.reply = append(d.reply, b[:min(len(b), MaxReason-len(d.reply))]...); !last {
+func (q *question) Reply(_ uint64, b []byte, last bool) {
+	if q.reply = append(q.reply, b[:min(len(b), MaxReason-len(q.reply))]...); !last {
 		return
 	}
-	found, ok := resp.Integer(d.reply)
+	d := q.d
+	found, ok := resp.Integer(q.reply)
+	isNewer := q.place.Rerouted && !d.wasRead // than the write, whichever value the server has
 	switch {
 	case !ok:
-		d.failed(backend.Unavailable(d.reply))
-	case found > 0 && !d.trusted && d.step == checks:
-		d.answered(mustDelete)
+		q.failed(backend.Unavailable(q.reply))
+		return
+	case found > 0 && !isNewer && d.step == checks:
+		q.end(mustDelete)
 	default:
 		if near := d.s.Loop.Near; d.step == deletes && near != nil {
 			near.Invalidate()
 		}
-		d.batch = d.batch[d.asked:]
-		d.answered(mustCheck)
+		q.end(forgotten)
 	}
-}
-
-// Failed implements backend.Receiver.
-func (d *lostWrite) Failed(_ uint64, f *backend.Failure) { d.failed(f.Outage) }
-
-// failed ends a request without a result. After an outage, the next review repeats it.
-func (d *lostWrite) failed(byOutage bool) {
-	switch {
-	case !byOutage:
-		d.step = staysUncertain
-	case d.step == deletes:
-		d.step = mustDelete
-	default:
-		d.step = mustCheck
-	}
-	d.asked, d.reply = 0, d.reply[:0]
-}
-
-// answered lets the session go on with the next step at once.
-func (d *lostWrite) answered(next forgetStep) {
-	d.step, d.asked, d.reply = next, 0, d.reply[:0]
-	if o := d.s.outage; o.awaitsLostWrite() {
+	if o := d.s.outage; d.pending == 0 && o.hasQueue() {
 		o.reviewAfter(0)
 	}
 }
 
-// awaitsLostWrite reports whether a lost write is at the front of the queue. o may be nil.
-func (o *outage) awaitsLostWrite() bool { return o.hasQueue() && o.queue[0].kind == toForget }
+// Failed implements backend.Receiver.
+func (q *question) Failed(_ uint64, f *backend.Failure) { q.failed(f.Outage) }
+
+// failed ends a question without an answer. After an outage, the next review repeats it.
+func (q *question) failed(byOutage bool) {
+	switch {
+	case !byOutage:
+		q.end(staysUncertain)
+	case q.d.step == deletes:
+		q.end(mustDelete)
+	default:
+		q.end(mustCheck)
+	}
+}
+
+// end notes the step that the question's keys need next. After the last question, the write takes the earliest of these steps.
+func (q *question) end(next forgetStep) {
+	d := q.d
+	if next != forgotten {
+		d.batch = append(d.batch, q.keys...)
+	}
+	if next == staysUncertain || next < d.next && d.next != staysUncertain {
+		d.next = next
+	}
+	if d.pending--; d.pending > 0 {
+		return
+	}
+	if d.step = d.next; d.step == forgotten && !d.keys.empty() {
+		d.step = mustCheck
+	}
+}
 
 // answer counts a lost write, and turns it into its reply.
 func (o *outage) answer(e *queued, reply []byte, end metric.WaitEnd) {

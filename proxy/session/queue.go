@@ -79,6 +79,7 @@ func (o *outage) rewind() {
 // replay goes through the queue, and reports whether it is empty now.
 func (o *outage) replay() bool {
 	s := o.s
+	o.forgetAhead()
 	for len(o.queue) > 0 && o.stalled == 0 && !s.gone {
 		e := &o.queue[0]
 		if e.kind == toForget && !o.forget(e) {

@@ -242,7 +242,7 @@ func (s *Session) complete(seq uint64, sl *slot) {
 	if s.waits.has(inputPaused) {
 		s.ResumeInput()
 	}
-	if s.outage != nil && s.replies.empty() && s.outage.awaitsLostWrite() {
+	if s.outage.hasQueue() && s.replies.empty() {
 		s.outage.reviewAfter(0)
 	}
 	if s.tracker != nil {

@@ -162,7 +162,7 @@ func forgetMutants() []sourceMutant {
 		return forgetScenes[slices.IndexFunc(forgetScenes, func(f forgetScene) bool { return f.name == name })].run(fleet)
 	}
 	return []sourceMutant{
-		{"a forgotten write is not recorded", forgetFile, "if «p.Rerouted» {", "false", scene("SET", true), errOlderValue},
+		{"a forgotten write is not recorded", forgetFile, "if «q.place.Rerouted» {", "false", scene("SET", true), errOlderValue},
 		{"a forgotten write is recorded in database 0", forgetFile, "«d.sentBy.Database», key.name)", "0",
 			scene("SET in another database", false), errOlderValue},
 		{"a split write only forgets its first part", forgetFile, "f := d.failures[part]; «f != nil» {", "f != nil && part > 0",
@@ -178,11 +178,11 @@ func forgetUnitMutants() []unitMutant {
 			"../proxy/TestWriteStaysUncertainIfItsServerStaysInUse", "EXISTS"},
 		{"a write is forgotten after a move of its key", forgetFile, "&& «!hasMoved»", "true",
 			"../proxy/TestWriteStaysUncertainIfItsKeyHasMoved", "EXISTS"},
-		{"a home's value counts as newer than a write", forgetFile, "d.trusted = «p.Rerouted» &&", "true",
+		{"a home's value counts as newer than a write", forgetFile, "isNewer := «q.place.Rerouted» &&", "true",
 			"../proxy/TestWriteInARefugeIsCompletedOnTheServerThatHasReturned", "UNLINK"},
-		{"a value that the client has read counts as newer than its write", forgetFile, "&& «!d.wasRead»", "true",
+		{"a value that the client has read counts as newer than its write", forgetFile, "Rerouted && «!d.wasRead»", "true",
 			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "UNLINK"},
-		{"a write overtakes an earlier read", forgetFile, "if «!s.replies.empty()» {", "false",
+		{"a write overtakes an earlier read", forgetFile, "|| «s.replies.empty()») {", "true",
 			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "no connection"},
 		{"an older value follows the OK of a write", forgetFile, "|| «s.showsOlderValue(seq)» {", "false",
 			"../proxy/TestWriteIsNotAcknowledgedBeforeAReplyWithAnOlderValue", "the client got"},
