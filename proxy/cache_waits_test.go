@@ -53,7 +53,7 @@ func TestCacheGivesAnErrorInOrderWhereOtherPoolsDisconnect(t *testing.T) {
 	f.send("INCR @a", "GET @up", "GET @b", "SET @b "+strings.Repeat("x", 200)+" NX")
 	f.expects(f.home(1), "GET "+f.up).replies("$-1\r\n")
 	f.failsOver()
-	f.expects(f.refuge, "GET "+f.b).replies("$1\r\nx\r\n")
+	f.expects(f.refuge, "GET "+f.b, "EXISTS "+f.a).replies("$1\r\nx\r\n:0\r\n")
 	f.passes(session.MaxPause)
 	f.getsReplies("-UNCERTAIN ", "$-1", "$1", "x", "-UNCERTAIN ")
 	f.expectsNothing()
@@ -77,8 +77,8 @@ func TestReadIsNotRepeatedWhereALaterWriteMayHaveChangedItsKey(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("GET @a", "GET @b", "INCR @a")
 	f.expects(f.home(0), "GET "+f.a, "GET "+f.b, "INCR "+f.a).h.Closed(io.EOF)
-	f.passes(3 * time.Second)
-	f.expects(f.home(0), "GET "+f.b).replies("$-1\r\n")
+	f.passes(3 * session.MaxPause)
+	f.expects(f.home(0), "GET "+f.b, "EXISTS "+f.a).replies("$-1\r\n:1\r\n")
 	f.getsReplies("-CLUSTERDOWN ", "$-1", "-UNCERTAIN ")
 }
 
@@ -134,7 +134,7 @@ func TestRepeatedWriteOfAnotherKeyCostsAnMGETNothing(t *testing.T) {
 
 func TestServerThatDoesNotWaitCostsACacheNoRead(t *testing.T) {
 	f := forgetSceneOf(t, 65)
-	f.core.Backends[64].Wait = 0 // as in another pool; it shares a bit with server 0
+	f.core.Backends[64].Wait, f.core.Backends[64].Reroutes = 0, false // as in another pool; it shares a bit with server 0
 	f.send("GET @a", "PING")
 	f.loses(f.home(0), "GET "+f.a)
 	f.passes(3 * session.MaxPause)
@@ -146,7 +146,7 @@ func TestCacheRepeatsNoWriteAfterOneThatFollowsAReload(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("SET @a 1")
 	reloaded := *f.core.Backends[0]
-	reloaded.Wait = 0
+	reloaded.Wait, reloaded.Reroutes = 0, false
 	f.core.Backends[0] = &reloaded
 	f.send("SET @a 2")
 	f.expects(f.home(0), f.fill("SET @a 1"), f.fill("SET @a 2")).replies(replyLoading + "+OK\r\n")
@@ -207,33 +207,13 @@ func TestTransactionThatHasWaitedInVainIsNotExecuted(t *testing.T) {
 		f.passes(forgetLimit)
 		f.sends(input)
 		f.failsOver()
+		if c.before != "" { // its EXEC has failed
+			f.expects(f.refuge, "UNLINK "+f.a).replies(":0\r\n")
+		}
 		f.sends(f.fill(c.after))
 		f.expectsNothing()
 		f.getsReplies(strings.Split(c.want, ",")...)
 	}
-}
-
-func TestWaitingWriteOfAClientThatHasLeftIsNotSent(t *testing.T) {
-	f := newForgetScene(t)
-	f.announces()
-	input := f.offer("SET @a 1\r\n")
-	f.passes(session.MaxPause)
-	f.s.HalfClosed()
-	f.failsOver()
-	f.sends(input)
-	f.expectsNothing()
-	f.getsReplies("-CLUSTERDOWN ")
-}
-
-func TestClientThatClosesItsSendingSideAtOnceGetsAllReplies(t *testing.T) {
-	f := newForgetScene(t)
-	f.announces()
-	input := f.offer("GET @a\r\nGET @up\r\n")
-	f.s.HalfClosed()
-	f.passes(session.MaxPause)
-	f.sends(input)
-	f.expects(f.home(1), "GET "+f.up).replies("$-1\r\n")
-	f.getsReplies("-CLUSTERDOWN ", "$-1")
 }
 
 func TestCommandsStopWaitingWhenAChangeIsOverdue(t *testing.T) {

@@ -52,7 +52,7 @@ func (s *Session) Dispatch(r *resp.Request, size int) (done bool) {
 		return s.forward(cmd, r, size)
 	}
 	s.FastPath = cmd.Policy == command.Forward && s.Tenant() == nil && s.Tx() == nil && s.Tracker() == nil &&
-		!s.Monitoring() && !s.Client().Subscribed
+		!s.Monitoring() && !s.Client().Subscribed && !s.Abandoned()
 	return s.dispatchSpecial(cmd, r, size)
 }
 
@@ -85,6 +85,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 			return true
 		}
 		size += grown
+	}
+	if s.Abandoned() && !s.tx().Queues(cmd) && s.Drop(cmd, r.Args) {
+		return true
 	}
 	if !s.core.settings.Ready(&s.Session, cmd, r.Args) ||
 		scripts.ByDigest(cmd) && !s.scriptReady(cmd, r.Args) ||

@@ -301,8 +301,8 @@ func TestWriteStaysUncertainIfItsServerStaysInUse(t *testing.T) {
 	f := newForgetScene(t)
 	f.send("SET @a 1")
 	f.loses(f.home(0), "SET "+f.a+" 1")
-	f.passes(time.Second)
-	f.expectsNothing()
+	f.passes(2 * session.MaxPause)
+	f.expects(f.home(0), "UNLINK "+f.a)
 	f.getsUncertain()
 }
 
@@ -311,8 +311,8 @@ func TestWriteStaysUncertainIfItsRefugeStaysInUse(t *testing.T) {
 	f.reroutes()
 	f.send("DEL @a")
 	f.loses(f.refuge, adds(f.a), "DEL "+f.a)
-	f.passes(time.Second)
-	f.expectsNothing()
+	f.passes(2 * session.MaxPause)
+	f.expects(f.refuge, adds(f.a), "UNLINK "+f.a)
 	f.getsUncertain()
 }
 
@@ -486,6 +486,6 @@ func TestWriteStaysUncertainIfItsKeyHasMoved(t *testing.T) {
 	}
 	f.core.Servers.Follow(0, &servers.Plan{List: list, Uses: []servers.Use{{}, {Address: "b"}, {Address: "c"}}, Held: -1})
 	f.passes(3 * session.MaxPause)
-	f.expectsNothing()
+	f.expects(f.s.Place([]byte(f.a)), "UNLINK "+f.a)
 	f.getsUncertain()
 }

@@ -178,24 +178,6 @@ func TestBlockedClientIsDisconnectedIfItsKeysAreTornApart(t *testing.T) {
 	r.expectsClosed(true)
 }
 
-func TestDisconnectIsNoticedWhileARefusedWriteHoldsUpAPipeline(t *testing.T) {
-	f := newWaitingScene(t, 1)
-	left := f.sends("SET k old\r\nBLPOP list 0\r\n")
-	if !f.client.paused {
-		t.Fatal("the session reads on although BLPOP must wait for the reply to SET")
-	}
-	f.answers(0, replyLoading)
-	if f.sends(left) != left || f.client.paused {
-		t.Fatal("the session goes on, or would not notice a disconnect")
-	}
-	f.s.HalfClosed()
-	f.retries()
-	f.expectsClosed(true)
-	if n := f.core.Servers.Server(0).InFlight(); n != 0 {
-		t.Errorf("%d commands were sent after the client had left", n)
-	}
-}
-
 func TestPausedInputStaysPausedWhenARefusedCommandIsSentAgain(t *testing.T) {
 	f := newWaitingScene(t, 1)
 	f.sends("SET k v\r\nBLPOP list 0\r\n")

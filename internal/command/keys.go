@@ -64,6 +64,9 @@ func (it *KeyIterator) Next() (position int, ok bool) {
 	return position, true
 }
 
+// Writes reports whether the command can change the key that Next has returned.
+func (it *KeyIterator) Writes() bool { return it.flags&(KeyRO|KeyNot) == 0 }
+
 // Invalid reports whether the request is invalid, so that its keys cannot be found. Call it when Next has
 // returned false. A request is invalid if a required keyword is missing. It is also invalid if an argument
 // must say how many keys there are, but this number is negative or too high. Servers refuse such requests. If

@@ -27,6 +27,14 @@ func (q *Queue) Len() int {
 // Front returns the beginning of the input. It is valid until the next call of Used or More.
 func (q *Queue) Front() []byte { return q.front }
 
+// Each calls f with the pieces of the input, in order.
+func (q *Queue) Each(f func(piece []byte)) {
+	f(q.front)
+	for _, chunk := range q.rest {
+		f(chunk[headroom:])
+	}
+}
+
 // Append adds a copy of data.
 func (q *Queue) Append(p *Pool, data []byte) {
 	q.size += len(data)

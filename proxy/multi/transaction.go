@@ -124,6 +124,9 @@ func (tx *Transaction) Abort() {
 // MayWrite implements session.Transaction.
 func (tx *Transaction) MayWrite() bool { return tx.Writes }
 
+// Requests implements session.Transaction.
+func (tx *Transaction) Requests() []byte { return tx.Raw }
+
 // Bytes returns roughly how much memory the transaction takes, in bytes.
 func (tx *Transaction) Bytes() int { return tx.Size + tx.watched.size }
 

@@ -84,3 +84,10 @@ func (w *Write) Done() {
 		g.unblock()
 	}
 }
+
+// Changed makes the entry of a key invalid, for a write that has not used a Write.
+func (c *Cache) Changed(key []byte) {
+	var w Write
+	w.addKey(c, key)
+	w.Done()
+}

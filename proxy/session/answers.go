@@ -14,8 +14,11 @@ func (s *Session) Answer(reply []byte) { s.answerWith(resultOf(reply), reply) }
 // answerWith sends Ringmain's own reply to the current command, like answer. result says how the statistics count the
 // reply.
 func (s *Session) answerWith(result metric.Result, reply []byte) {
-	if s.Loop.attempt.s == s && s.withholds(reply) {
-		return
+	if a := &s.Loop.attempt; a.s == s {
+		if s.withholds(reply) {
+			return
+		}
+		a.refused = result == metric.ResultClusterDown
 	}
 	s.outage.countWait(waitEndOf(result))
 	index := commandIndex(s.Last)

@@ -34,8 +34,8 @@ func (a *attempt) usesCalm(server int32) {
 // findsCalm adds a server to attempt.calm if it may be there, and reports whether it has.
 func (s *Session) findsCalm(server int32, opt *backend.Options) bool {
 	a := &s.Loop.attempt
-	isPlain := s.outage == nil && !s.abandoned && s.tenant == nil && s.tracker == nil
-	if !isPlain || !opt.Reroutes || opt.Wait == 0 || a.placed && opt.Wait != a.limit || !s.Loop.Servers.Server(server).Calm() {
+	isPlain := s.outage == nil && s.tenant == nil && s.tracker == nil && !s.Loop.Peers.unsettled.any()
+	if !isPlain || !opt.Reroutes || a.placed && opt.Wait != a.limit || !s.Loop.Servers.Server(server).Calm() {
 		return false
 	}
 	if a.calm != 0 && opt.Wait != a.options.Wait {

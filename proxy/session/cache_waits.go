@@ -8,7 +8,6 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
-	"ringmain/resp"
 	"ringmain/router"
 )
 
@@ -22,19 +21,17 @@ func (s *Session) cacheReady(p router.Place, conn *backend.Conn) bool {
 	f := conn.Refusal()
 	d := delay{server: server, limit: opt.Wait, down: true, cache: true}
 	switch {
-	case s.abandoned || s.drained:
+	case s.drained:
 		d.reason, d.limit = "CLUSTERDOWN the connection has ended while its commands waited for a server", 0
 	case conn.Ready() && s.outage.avoids(p.Server, conn):
 		d.reason, d.limit = s.outage.repeated.failure, 0
 	case conn.Ready(), a.hopeless:
 		return true
-	case f != nil && (f.Lasting() || s.eof || server.Stranded() || !s.reroutesDatabase(p.Server)):
+	case f != nil && (f.Lasting() || server.Stranded() || !s.reroutesDatabase(p.Server)):
 		a.hopeless = true
 		return true
 	case f != nil:
 		d.reason, d.conn = f.Text, conn
-	case conn.Silent() && s.eof:
-		d.reason, d.limit = server.Silence().Text, 0
 	case conn.Silent():
 		d.reason, d.conn = server.Silence().Text, conn
 	default:
@@ -64,7 +61,7 @@ func (s *Session) reroutesDatabase(server int32) bool {
 // awaitsPlan is Postpones in a cache. The command waits if the next plan may give the keys of a server that is out a place.
 func (s *Session) awaitsPlan(text string) (waits bool) {
 	a, set := &s.Loop.attempt, &s.Loop.Servers
-	if a.hopeless || s.eof {
+	if a.hopeless {
 		return false
 	}
 	set.Snapshot().EachOut(s.scope, func(number int32) {
@@ -86,7 +83,10 @@ func (s *Session) failsInstead(d *delay) bool {
 	case d.limit == 0:
 		s.handler.GiveUp(d.reason)
 		return true
-	case waited < d.limit && !d.conn.Exhausted():
+	case d.conn == nil && waited >= d.limit:
+		s.handler.GiveUp(d.reason)
+		return true
+	case d.conn == nil, waited < d.limit && !d.conn.Exhausted():
 		return false
 	}
 	d.conn.Exhaust()
@@ -105,7 +105,7 @@ func (s *Session) cacheObstacle(seq uint64) (text string) {
 	switch {
 	case s.Loop.Elapsed()-k.since >= k.limit && !k.uncertain:
 		return waitedInVain(k.failure, k.limit)
-	case k.uncertain, len(k.text) == 0, k.state.context != s.clientState().context, s.drained, s.abandoned, s.overtakenOnKey(seq):
+	case k.uncertain, len(k.text) == 0, k.state.context != s.clientState().context, s.drained, s.overtakenOnKey(seq):
 		return k.failure
 	}
 	return ""
@@ -162,13 +162,7 @@ func (set *keySet) meets(request, other []byte) bool {
 
 // namedKeys returns the keys of a request as parts of it, or nil if it can use others, too.
 func namedKeys(request []byte) (keys [][]byte) {
-	var p resp.Parser
-	var r resp.Request
-	n := len(request)
-	if _, err := p.Next(request, &resp.Limits{Request: n, Arguments: n, Bulk: n, Inline: n}, &r); err != nil || len(r.Args) == 0 {
-		return nil
-	}
-	cmd := command.Lookup(r.Args)
+	cmd, args := parseKept(request)
 	if cmd == nil {
 		return nil
 	}
@@ -178,11 +172,11 @@ func namedKeys(request []byte) (keys [][]byte) {
 		return nil
 	}
 	if cmd.Policy == command.Publish {
-		return [][]byte{r.Args[1]}
+		return [][]byte{args[1]}
 	}
-	positions := cmd.KeyPositions(r.Args)
+	positions := cmd.KeyPositions(args)
 	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
-		keys = append(keys, r.Args[i])
+		keys = append(keys, args[i])
 	}
 	return keys
 }
@@ -197,15 +191,4 @@ func (s *Session) errorFor(seq uint64, text string) []byte {
 		return nil
 	}
 	return reply
-}
-
-// maxHalfClose is how soon after its commands a client must close its sending side to be taken to await their replies.
-const maxHalfClose = 20 * time.Millisecond
-
-// noteHalfClose is called when the client has closed its sending side. If its commands have waited, a cache gets none of them any
-// more: the client may already be repeating them on another connection. o may be nil.
-func (o *outage) noteHalfClose() {
-	if o != nil && o.s.Loop.Elapsed()-o.began > maxHalfClose {
-		o.s.abandoned = true
-	}
 }

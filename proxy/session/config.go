@@ -44,7 +44,7 @@ type Config struct {
 	// StrictKeys has the names of the pools with `strict_keys`. SplitTransactions has the value of `split_transactions` for the pools
 	// that set it.
 	StrictKeys, SplitTransactions map[string]bool
-	// Waits is set if the commands of any pool wait for a server that is down, see backend.Options.Wait.
+	// Waits is set if any pool is a cache, or lets commands wait for a server that is down, see backend.Options.Wait.
 	Waits bool
 	// AllowConfigSet is the setting `allow_config_set`, by pool name. It can change.
 	AllowConfigSet map[string]bool

@@ -85,7 +85,7 @@ func (s *Session) Kill() {
 		s.conn.CloseAfterFlush() // like Redis, without the TCP reset of an abort
 		return
 	}
-	s.abandon()
+	s.abort()
 }
 
 // disconnectBlocked disconnects a client without waiting for its blocking command. It is usually called because the

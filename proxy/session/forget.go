@@ -35,6 +35,7 @@ type lostWrite struct {
 	// wasRead is set if an earlier command of the client is repeated, and may read one of the keys.
 	wasRead bool
 
+	all   KeyList   // of the write
 	keys  KeyList   // those that were not examined yet
 	batch []lostKey // those that were, and need a further question
 
@@ -60,17 +61,20 @@ type lostKey struct {
 	runID string // see backend.Failure
 }
 
-// keepKeys is called for a write to a cache whose request is too large to be kept. It copies the keys of a plain write.
+// keepKeys is called for a write to a cache whose request is not kept. It keeps what names its keys.
 func (s *Session) keepKeys(k *keptRequest, cmd *command.Command) {
 	args := s.Loop.Request.Args // nil for a LongRequest
-	w, ok := cmd.PlainWrite(args)
-	switch {
-	case !ok:
-	case args == nil:
+	switch w, isPlain := cmd.PlainWrite(args); {
+	case cmd.ID() == execID:
+		k.summary = s.tx.Requests()
+	case isPlain && args == nil:
 		k.lost = s.newLostWrite(k, cmd, w, s.manyKeys.Keys())
-	default:
+	case isPlain:
 		k.lost = s.newLostWrite(k, cmd, w, keysOf(cmd, args, nil))
+	case args != nil:
+		k.summary = summaryOf(args)
 	}
+	s.CountCopy(len(k.summary))
 }
 
 func keysOf(cmd *command.Command, args [][]byte, prefix []byte) (keys KeyList) {
@@ -85,12 +89,17 @@ func keysOf(cmd *command.Command, args [][]byte, prefix []byte) (keys KeyList) {
 	return keys
 }
 
-// newLostWrite returns nil if the keys were too many to be kept.
+// newLostWrite returns nil if the keys were too many to be kept, or if one is a lock, which may be another client's by now.
 func (s *Session) newLostWrite(k *keptRequest, cmd *command.Command, w command.PlainWrite, keys KeyList) *lostWrite {
 	if keys.empty() {
 		return nil
 	}
-	d := &lostWrite{s: s, command: commandIndex(cmd), write: w, sentBy: k.sentBy, keys: keys, copied: len(keys.packed)}
+	for rest := keys; !rest.empty(); {
+		if s.isLock(rest.take()) {
+			return nil
+		}
+	}
+	d := &lostWrite{s: s, command: commandIndex(cmd), write: w, sentBy: k.sentBy, all: keys, keys: keys, copied: len(keys.packed)}
 	s.CountCopy(d.copied)
 	return d
 }
@@ -114,25 +123,15 @@ func (s *Session) PartsFailed(seq uint64, failures []*backend.Failure, existed i
 
 // lostWriteOf returns nil unless the kept request is a plain write.
 func (s *Session) lostWriteOf(k *keptRequest) *lostWrite {
-	var p resp.Parser
-	var r resp.Request
-	n := len(k.text)
-	if _, err := p.Next(k.text, &resp.Limits{Request: n, Arguments: n, Bulk: n, Inline: n}, &r); err != nil || len(r.Args) == 0 {
-		return nil
-	}
-	cmd := command.Lookup(r.Args)
+	cmd, args := parseKept(k.text)
 	if cmd == nil {
 		return nil
 	}
-	w, ok := cmd.PlainWrite(r.Args)
+	w, ok := cmd.PlainWrite(args)
 	if !ok {
 		return nil
 	}
-	var prefix []byte
-	if s.tenant != nil { // it only changes while no reply is pending
-		prefix = s.tenant.Prefix()
-	}
-	return s.newLostWrite(k, cmd, w, keysOf(cmd, r.Args, prefix))
+	return s.newLostWrite(k, cmd, w, keysOf(cmd, args, s.keyPrefix()))
 }
 
 // mayForget reports whether the command of a stalled slot is a plain write that cannot be sent again, but may still succeed. earlier has
@@ -317,7 +316,7 @@ func (d *lostWrite) connTo(p router.Place) (conn *backend.Conn, awaited *backend
 	if admits && conn.Ready() {
 		return conn, nil
 	}
-	if f := conn.Refusal(); admits && (conn.Exhausted() || f != nil && (f.Lasting() || s.eof || server.Stranded())) {
+	if f := conn.Refusal(); admits && (conn.Exhausted() || f != nil && (f.Lasting() || server.Stranded())) {
 		return nil, nil
 	}
 	return nil, server
@@ -413,6 +412,7 @@ func (o *outage) answer(e *queued, reply []byte, end metric.WaitEnd) {
 	l.countReply(index, result, took)
 	if result != metric.ResultOK {
 		l.countError(reply)
+		o.s.oweWrite(k)
 	}
 	o.countWait(end)
 	o.since, o.down = 0, false

@@ -20,7 +20,7 @@ func (s *Session) Data(b []byte) int {
 		s.Loop.Logins.WrongProtocol(s)
 		return len(b)
 	}
-	if s.backlog != nil {
+	if s.backlog != nil || s.rest != nil {
 		s.Loop.stats.Received += uint64(len(b))
 		s.readAhead(b)
 		return len(b)
@@ -37,6 +37,10 @@ func (s *Session) Data(b []byte) int {
 	}
 	if used == len(b) {
 		s.waits.remove(forTurn)
+		s.heldUp = s.heldUp && s.outage != nil // nothing is left of what was held up
+	}
+	if s.left || used < len(b) {
+		s.watchHoldUp()
 	}
 	if s.eof {
 		s.closeIfDone()
@@ -103,11 +107,14 @@ func (s *Session) execute(r *resp.Request, size int) (done bool) {
 	s.client.ReplySkip = false
 	if s.Loop.Waits || s.outage != nil {
 		a := &s.Loop.attempt
-		a.s, a.request, a.inMulti = s, r.Raw, s.tx != nil && s.InMulti()
+		a.s, a.request = s, r.Raw
+		if s.tx != nil && s.InMulti() {
+			a.tx = s.tx
+		}
 		if r.Raw == nil {
 			a.request = resp.AppendCommand(nil, r.Args...)
 		}
-		if done = s.handler.Dispatch(r, size); a.delay.reason != "" || s.outage != nil {
+		if done = s.handler.Dispatch(r, size); a.delay.reason != "" || a.refused || s.outage != nil || s.abandoned {
 			done = s.endAttempt(done)
 		} else {
 			a.s, a.servers, a.limit, a.attemptFlags = nil, 0, 0, attemptFlags{}
@@ -171,7 +178,9 @@ func (s *Session) putOff(size, behind int) {
 // PauseInput stops reading from the client, until ResumeInput is called.
 func (s *Session) PauseInput() {
 	s.waits.add(inputPaused)
-	s.conn.Pause()
+	if s.rest == nil { // otherwise, its keys are needed now
+		s.conn.Pause()
+	}
 	s.watchSlowReader()
 }
 

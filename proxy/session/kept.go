@@ -10,9 +10,13 @@ import (
 
 // keptRequest is the copy of a command in a pool that waits. It belongs to the command's reply slot, or to the queue of an outage.
 type keptRequest struct {
-	text  []byte // the request; empty if it cannot be executed again
-	state clientState
-	phase phase
+	text []byte // the request; empty if it cannot be executed again
+	// If text is empty, summary has the requests of a transaction that writes to a cache, or a large write without its long values.
+	// Its keys include the key_prefix.
+	summary []byte
+	holds   []keyID // see holdWrite
+	state   clientState
+	phase   phase
 	// blocks is set if the server delays the reply on purpose.
 	mayWrite, blocks bool
 
@@ -143,6 +147,9 @@ func (s *Session) releaseKept(k *keptRequest) {
 	if k == nil {
 		return
 	}
+	s.releaseHolds(k)
+	s.CountCopy(-len(k.summary))
+	k.summary = nil
 	if k.valueBytes > 0 {
 		s.CountCopy(-k.valueBytes)
 		k.known, k.arrived = nil, nil
@@ -155,6 +162,16 @@ func (s *Session) releaseKept(k *keptRequest) {
 		s.Loop.running.users--
 	}
 	s.releaseCopy(k)
+}
+
+// parseKept returns the command and the arguments of a request that was accepted earlier. cmd is nil if the request is empty, or its
+// command is not in the table.
+func parseKept(request []byte) (cmd *command.Command, args [][]byte) {
+	if len(request) == 0 {
+		return nil, nil
+	}
+	args = command.ArgumentsOf(nil, request)
+	return command.Lookup(args), args
 }
 
 // copyOf returns a keptRequest of which only text is set. It counts as the session's memory until releaseKept or releaseCopy.

@@ -76,6 +76,8 @@ type Loop struct {
 	slowCommands int // see MaxSlow
 	replicaTurns replica.Turns
 	tenures      tenures
+	holdUps      holdUps
+	debts        debts
 }
 
 // current has buffers for the command that is being executed. The next command overwrites them.
@@ -130,7 +132,7 @@ func (l *Loop) Close() {
 	l.Paused.Stop()
 	l.Logins.Stop()
 	l.ClientMemory.Stop()
-	for _, timer := range []ioloop.Timer{l.idleTimer, l.nextTimer, l.tenures.timer} {
+	for _, timer := range []ioloop.Timer{l.idleTimer, l.nextTimer, l.tenures.timer, l.holdUps.timer, l.debts.timer} {
 		if timer != nil {
 			timer.Stop()
 		}

@@ -92,7 +92,7 @@ func (s *Session) releaseManyKeys() {
 // executeManyKeys executes a long request that is complete. done has the same meaning as in Session.execute.
 func (s *Session) executeManyKeys() (done bool) {
 	k := s.manyKeys
-	if k.NeedsWhole() || s.Loop.Peers.Intercepting() {
+	if k.NeedsWhole() || s.Loop.Peers.Intercepting() || s.abandoned || s.Loop.Peers.unsettled.any() {
 		var p resp.Parser
 		n, err := p.Next(k.Whole(), &s.Loop.Limits.Request, &s.Loop.Request)
 		if n == 0 || err != nil {

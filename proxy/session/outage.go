@@ -34,7 +34,13 @@ type attempt struct {
 }
 
 type attemptFlags struct {
-	inMulti    bool // the command belongs to a transaction, so it cannot be executed again once it was refused
+	// tx is the transaction that the command belongs to, or nil. Such a command cannot be executed again once it was refused.
+	tx Transaction
+	// unsettled has the servers at which the command has such keys, once examined is set. See serverBit.
+	unsettled  uint64
+	examined   bool
+	dropped    bool // see Session.Drop
+	refused    bool // the client has got CLUSTERDOWN instead of a reply slot
 	placed     bool // servers, limit and options are set
 	brief      bool // the command is ordinary, and all its servers so far are calm ones of a cache
 	replicated bool // one of the servers is a node with replicas
@@ -48,9 +54,10 @@ type delay struct {
 	server *backend.Server // may be nil
 	limit  time.Duration
 	down   bool // otherwise, a connection is just being opened
-	// If cache is set, reason is the client's error after limit, and conn is what the command waits for, unless limit is 0.
+	// If cache is set, reason is the client's error after limit, and conn is the connection that the command waits for, or nil.
 	cache bool
 	conn  *backend.Conn
+	pause time.Duration // between two attempts, if the server does not report the end of the wait; otherwise 0
 }
 
 // outage is the state of a session that waits for a server. It implements backend.Waiter.
@@ -80,10 +87,13 @@ type outage struct {
 // endAttempt makes the current command wait if its server is down. done is the result of the attempt, and as for Session.execute.
 func (s *Session) endAttempt(done bool) bool {
 	a := &s.Loop.attempt
-	d, needs := a.delay, a.servers
+	d, needs, request, tx, refused := a.delay, a.servers, a.request, a.tx, a.refused
 	*a = attempt{}
 	if d.cache && s.failsInstead(&d) {
-		d, done = delay{}, true
+		d, done, refused = delay{}, true, true
+	}
+	if done && d.reason == "" && !s.passesScanned() && refused {
+		s.oweRefused(request, tx)
 	}
 	switch {
 	case d.reason != "":
@@ -101,7 +111,7 @@ func (s *Session) endAttempt(done bool) bool {
 // uses notes that the command needs a server with these options.
 func (a *attempt) uses(server int32, opt *backend.Options) {
 	a.calm = 0
-	if opt.Wait > 0 {
+	if opt.Wait > 0 || opt.Reroutes {
 		a.servers |= serverBit(server)
 		a.options = opt
 		a.cache = a.cache || opt.Reroutes
@@ -142,12 +152,15 @@ func (s *Session) serverReady(p router.Place) bool {
 	}
 	a.brief = false
 	a.uses(p.Server, opt)
+	if opt.Reroutes && s.Loop.Peers.unsettled.any() && s.awaitsUnsettled(p) {
+		return false
+	}
 	if opt.Wait == 0 || s.Last != nil && toleratesOutage(s.Last) {
 		return true
 	}
 	conn, server := s.SharedConn(p), s.Loop.Servers.Server(p.Server)
 	if opt.Reroutes {
-		return conn.Ready() && s.outage == nil && !s.abandoned || s.cacheReady(p, conn)
+		return conn.Ready() && s.outage == nil || s.cacheReady(p, conn)
 	}
 	a.replicated = a.replicated || server.Replicated()
 	f := conn.Refusal()
@@ -173,7 +186,7 @@ func toleratesOutage(cmd *command.Command) bool {
 // Postpones is called instead of refusing the current command with the error text. It reports whether the command waits instead.
 func (s *Session) Postpones(text string) bool {
 	a := &s.Loop.attempt
-	if a.s != s {
+	if a.s != s || a.dropped {
 		return false
 	}
 	a.place()
@@ -191,7 +204,7 @@ func (s *Session) withholds(reply []byte) bool {
 	if servererr.OfReply(reply) != servererr.ClusterDown || !s.Postpones(errorText(reply)) {
 		return false
 	}
-	if a := &s.Loop.attempt; a.inMulti { // the refusal has ended the transaction
+	if a := &s.Loop.attempt; a.tx != nil { // the refusal has ended the transaction
 		a.delay.limit = 0
 	}
 	return true
@@ -206,6 +219,7 @@ func (s *Session) inOutage() *outage {
 		s.outage = &outage{s: s, began: s.Loop.Elapsed()}
 	}
 	s.waits.add(forServer)
+	s.watchHoldUp()
 	return s.outage
 }
 
@@ -232,7 +246,7 @@ func (s *Session) awaitServer(d delay) {
 		o.server = d.server
 		o.ticket = d.server.Wait(o)
 	}
-	o.reviewAfter(min(MaxPause, o.since+d.limit-now)) // the keys can also get another server
+	o.reviewAfter(min(cmp.Or(d.pause, MaxPause), o.since+d.limit-now)) // the keys can also get another server
 }
 
 // waitedFor returns the reason for the log when a command's time is over.
@@ -283,8 +297,7 @@ func (o *outage) review() {
 		}
 		o.rewind()
 	}
-	// A client that has left may already be repeating its commands on another connection. These must not follow them.
-	if o.closes && (s.drained || s.eof && (o.down || len(o.queue) > 0)) {
+	if o.closes && s.drained {
 		o.dropQueue()
 		s.closing = true
 	}
@@ -298,9 +311,6 @@ func (o *outage) review() {
 		s.hangUp(o.end)
 		o.end = ""
 	case s.waits.has(inputPaused):
-		if s.pausedWithoutBacklog() {
-			s.conn.Pause() // see stall
-		}
 		s.ResumeInput()
 	case !s.waits.has(forReply) && !s.closing:
 		s.Resume()
@@ -308,9 +318,6 @@ func (o *outage) review() {
 	o.endIfIdle()
 	s.closeIfDone()
 }
-
-// pausedWithoutBacklog reports whether PauseInput decides about reading. With a backlog, its size does.
-func (s *Session) pausedWithoutBacklog() bool { return s.waits.has(inputPaused) && s.backlog == nil }
 
 // hasQueue reports whether the client lacks replies that are in no slot. o may be nil.
 func (o *outage) hasQueue() bool { return o != nil && len(o.queue) > 0 }

@@ -35,6 +35,7 @@ type Peers struct {
 	monitors     monitor.Shared
 	recorded     servers.Recorded // the size of all loops' lists of keys that were used while their owner was out
 	floods       fairness.Floods
+	unsettled    unsettledKeys
 }
 
 // Shared returns the process's only value of the type T, in which a feature keeps what all loops share. It begins as the zero

@@ -58,12 +58,14 @@ func (o *outage) rewind() {
 			case s.mayForget(seq, front):
 				kind = toForget
 			default:
-				if reply := s.errorFor(seq, text); reply != nil {
-					front = append(front, s.queuedReply(reply))
-				}
+				front = append(front, s.queuedReply(s.errorFor(seq, text)))
 				continue
 			}
 		} else if reason := s.obstacle(seq); reason != "" {
+			if s.left && !s.partlySent(seq) { // a disconnect would make nobody repeat the rest
+				front = append(front, s.queuedReply(s.errorFor(seq, sl.kept.failure)))
+				continue
+			}
 			s.count(seq, sl)
 			o.giveUp(reason)
 			break

@@ -22,15 +22,19 @@ func (q *backlog) bytes() int {
 // readAhead adds input to the backlog. If the session can execute commands now, it executes the oldest commands of the
 // backlog. Otherwise, Ringmain stops reading from the client when the backlog is full.
 func (s *Session) readAhead(b []byte) {
+	if s.backlog == nil {
+		s.backlog = &backlog{}
+	}
 	q := s.backlog
 	q.Append(&s.Loop.Chunks, b)
+	s.scanRest(b)
 	s.Loop.watch(s)
 	s.Loop.ClientMemory.Grew(len(b))
 	if !s.waits.has(inputPaused|forReply|forServer) && !q.listed {
 		s.serveBacklog()
 		return
 	}
-	if s.memory.BacklogFull(s.Usage(), s.Loop.Limits.memory()) {
+	if s.rest == nil && s.memory.BacklogFull(s.Usage(), s.Loop.Limits.memory()) {
 		s.conn.Pause()
 	}
 }
@@ -63,7 +67,7 @@ func (s *Session) serveBacklog() {
 	if !s.waits.has(inputPaused) && s.backlog.bytes() <= s.Loop.Limits.memory().FreeBacklog() {
 		s.conn.Resume()
 	}
-	if s.eof {
+	if s.watchHoldUp(); s.eof {
 		s.closeIfDone()
 	}
 }

@@ -197,6 +197,7 @@ func (s *Session) Failed(seq uint64, f *backend.Failure) {
 			s.stallInReply(sl, f)
 			return
 		}
+		s.heldUp = true // the writes behind it get no replies either
 		s.Cut(metric.CutLostReply, "a server was lost in the middle of a reply")
 		return
 	}
@@ -270,8 +271,14 @@ func (s *Session) count(seq uint64, sl *slot) {
 	if took >= metric.NoticedWait {
 		s.keep(seq)
 	}
-	if k := sl.kept; k != nil && (k.culprit != nil || took >= metric.NoticedWait) {
-		s.countWaited(sl, took)
+	if k := sl.kept; k != nil {
+		if k.culprit != nil || took >= metric.NoticedWait {
+			s.countWaited(sl, took)
+		}
+		if waitEndOf(sl.result) == metric.WaitFailed {
+			s.oweWrite(k)
+		}
+		s.releaseHolds(k)
 	}
 	stats := l.families[sl.command]
 	stats.Results[sl.result]++

@@ -67,9 +67,6 @@ func (s *Session) stall(k *keptRequest) {
 	o.began = min(o.began, k.since)
 	o.stalled++
 	o.reviewSoon()
-	if s.pausedWithoutBacklog() {
-		s.conn.Resume() // to notice a disconnect; review pauses again
-	}
 }
 
 // stallInReply is called when a server has failed after the client has got a part of the reply.

@@ -47,7 +47,7 @@ func (l *Loop) followSeating(h *heldTenure) {
 		}
 		for _, s := range h.leaving {
 			s.gone = true
-			s.abandon()
+			s.abort()
 		}
 		l.discardRequests(h.Tenure, "was given up, because a client of it has been sent to another proxy")
 	}

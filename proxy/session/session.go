@@ -25,7 +25,7 @@ import (
 	"ringmain/router"
 )
 
-// Session is one client's connection and its state. It implements ioloop.Handler, and
+// Session is one client's connection and its state. It implements ioloop.Handler, ioloop.Client, and
 // backend.Receiver for the replies to the commands that it forwards.
 //
 // Idle clients have a Session, too, so this struct must be small: small fields are next to each other, and state that
@@ -59,6 +59,7 @@ type Session struct {
 	tracker    Tracker
 	backlog    *backlog       // requests that were read ahead, see readahead.go
 	outage     *outage        // while the session waits for a server
+	rest       *rest          // once the client has abandoned its commands, if there is a cache
 	serverWait *serverWait    // once a server has not admitted a command
 	manyKeys   LongRequest    // a request with very many keys that is still arriving
 	tenure     *tenure.Tenure // if a Sentinel listener names the client's listener
@@ -117,7 +118,7 @@ func (s *Session) LocalAddr() string { return s.conn.LocalAddr() }
 func (s *Session) Gone() bool { return s.gone }
 
 // HasLeft implements backend.Leaver.
-func (s *Session) HasLeft() bool { return s.gone || s.eof }
+func (s *Session) HasLeft() bool { return s.gone || s.left }
 
 // Ending reports whether the session executes no more commands.
 func (s *Session) Ending() bool { return s.gone || s.closing }
@@ -146,12 +147,12 @@ type mode struct {
 
 // ending says whether the session is about to end, or has ended.
 type ending struct {
-	abandoned bool // no further command is sent to a cache, see noteHalfClose
-	eof       bool // the client has closed its sending side
-	closing   bool // the session executes no more commands, and ends when it has sent all replies
-	gone      bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
-	drained   bool // closing, and not even commands that have failed in an outage are executed again
-	aborting  bool // the connection was aborted, but is not closed yet
+	departure
+	eof      bool // all of the client's input has arrived
+	closing  bool // the session executes no more commands, and ends when it has sent all replies
+	gone     bool // the client gets no more replies: its connection is closed, or will be closed without the pending replies
+	drained  bool // closing, and not even commands that have failed in an outage are executed again
+	aborting bool // the connection was aborted, but is not closed yet
 }
 
 // Opened implements ioloop.Handler.
@@ -182,12 +183,7 @@ func (s *Session) Drained() {
 // HalfClosed implements ioloop.Handler.
 func (s *Session) HalfClosed() {
 	s.eof = true
-	s.outage.noteHalfClose()
-	if s.waits.has(inBlockingCommand) && !s.gone {
-		s.disconnectBlocked()
-		return
-	}
-	s.closeIfDone()
+	s.PeerLeft(true)
 }
 
 // End makes the session execute no more commands. The connection is closed when all pending replies are sent.
@@ -199,7 +195,10 @@ func (s *Session) End() {
 // closeIfDone closes the connection if no reply is pending and the session will execute no more commands.
 func (s *Session) closeIfDone() {
 	allExecuted := !s.waits.has(inputPaused|forTurn|forServer) && (s.backlog == nil || s.backlog.starved)
-	if !s.gone && (s.closing || s.eof && allExecuted) && s.replies.empty() && !s.outage.hasQueue() {
+	if s.gone || !s.closing && !(s.eof && allExecuted) || s.outage.hasQueue() {
+		return
+	}
+	if s.replies.empty() || s.deaf && !s.awaitsWrite() {
 		s.conn.CloseAfterFlush()
 	}
 }
@@ -213,6 +212,10 @@ func (s *Session) Closed(error) {
 		s.Loop.Paused.Forget(s)
 	}
 	s.EndMonitor()
+	if s.heldUp || s.outage != nil {
+		s.eachUnfinishedWrite(s.oweWrite)
+	}
+	s.releaseRest()
 	s.releaseReplies()
 	s.outage.release()
 	s.releaseBacklog()
@@ -234,12 +237,12 @@ func (s *Session) Cut(kind metric.Cut, reason string) {
 	s.Loop.stats.Cut[kind]++
 	s.Loop.Log.Warn("client cut off", "reason", reason, "client", s.conn.RemoteAddr(),
 		"id", s.client.ID, "name", s.client.Name, "unread_replies", s.pendingOutput(), "incomplete_request", s.conn.Kept(), "held_requests", s.backlog.bytes(), "pending_replies", s.replies.len())
-	s.abandon()
+	s.abort()
 }
 
-// abandon closes the connection to the client at once. Replies that the client has not read are lost. The caller must
+// abort closes the connection to the client at once. Replies that the client has not read are lost. The caller must
 // set s.gone first.
-func (s *Session) abandon() {
+func (s *Session) abort() {
 	s.aborting = true
 	s.Loop.ClientMemory.Aborting()
 	s.conn.Abort()

@@ -67,7 +67,7 @@ func (s *Session) Resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
-	if unprocessed > fairness.MaxReadAhead {
+	if unprocessed > fairness.MaxReadAhead && s.rest == nil {
 		s.conn.Pause()
 	}
 }
@@ -91,7 +91,7 @@ func (s *Session) MayBlock() (ok, done bool) {
 	switch {
 	case !s.CaughtUp():
 		return false, false
-	case s.eof:
+	case s.left:
 		s.disconnectBlocked()
 		return false, true
 	}

@@ -139,5 +139,5 @@ func (s *Session) dismiss() {
 	}
 	s.gone = true
 	s.Loop.stats.Cut[metric.CutSwitched]++
-	s.abandon()
+	s.abort()
 }

@@ -13,6 +13,8 @@ type Transaction interface {
 	Commands() int
 	// EachServerCommand calls do for each queued command that can have keys. args is only valid during the call.
 	EachServerCommand(do func(cmd *command.Command, args [][]byte))
+	// Requests returns the queued requests for servers, one after the other. They never change.
+	Requests() []byte
 	// MayWrite reports whether a queued command can write.
 	MayWrite() bool
 	// Bytes returns roughly how much memory the queued commands and the watched keys take.
@@ -69,4 +71,9 @@ func (s *Session) CountQueued(n int) {
 	s.Loop.ClientMemory.Grew(n)
 }
 
-var execID = command.ByName([]byte("exec")).ID()
+var (
+	multiID   = command.ByName([]byte("multi")).ID()
+	execID    = command.ByName([]byte("exec")).ID()
+	discardID = command.ByName([]byte("discard")).ID()
+	watchID   = command.ByName([]byte("watch")).ID()
+)

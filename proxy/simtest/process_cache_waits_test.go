@@ -237,7 +237,7 @@ func waitMutants() []sourceMutant {
 	return []sourceMutant{
 		{"no command waits for a dirty refuge", plan, "return «!p.clearsRefuge()»", "true", scene("a refuge is dirty", false), errNotWaited},
 		{"no command waits for a marker", "topology/fall.go", "return «c.mayReroute(i)» ||", "false", scene("a marker is confirmed late", true), errNotWaited},
-		{"a search does not wait for the next plan", waits, "if «a.hopeless || s.eof» {", "true", scene("a marker is confirmed late", false), errNotWaited},
+		{"a search does not wait for the next plan", waits, "if «a.hopeless» {", "true", scene("a marker is confirmed late", false), errNotWaited},
 		{"commands wait for a second dead server", plan, "return «v.Out.Has(slot)» &&", "false", scene("a second server dies", false), errInVain},
 		{"commands wait without a majority", patience, "|| «!s.permitted()» &&", "false", scene("a second server dies", true), errInVain},
 		{"commands wait in any database", waits, "|| «!s.reroutesDatabase(p.Server)»):", "false", scene("the database is not rerouted", true), errInVain},

@@ -6,9 +6,12 @@ func waitUnitMutants() []unitMutant {
 		waits  = "../proxy/session/cache_waits.go"
 		narrow = "../proxy/session/narrow.go"
 		in     = "../proxy/"
+
+		departure = "../proxy/session/departure.go"
+		written   = "../proxy/session/written.go"
 	)
 	return []unitMutant{
-		{"a cache repeats a write after a later one", waits, "s.abandoned, «s.overtakenOnKey(seq)»:", "false",
+		{"a cache repeats a write after a later one", waits, "s.drained, «s.overtakenOnKey(seq)»:", "false",
 			in + "TestRefusedWriteOfACacheIsNotExecutedAfterALaterOne", "is pending"},
 		{"a cache repeats a write after one that follows a reload", waits, "if «!slices.Contains(s.Loop.Backends, k.options)» {", "!slices.Contains(s.Loop.Backends, k.options) && false",
 			in + "TestCacheRepeatsNoWriteAfterOneThatFollowsAReload", "is pending"},
@@ -22,8 +25,18 @@ func waitUnitMutants() []unitMutant {
 			in + "TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated", "pending are"},
 		{"an MGET is always repeated whole", narrow, "if «k.arrived == nil» {", "true", in + "TestOnlyTheFailedPartOfAnMGETIsRepeated", "pending are"},
 		{"each command of a pipeline waits in vain", waits, "&& «!d.conn.Exhausted()»:", "true", in + "TestSilentServerCostsAPipelineOneLimit", "the client gets"},
-		{"the write of a client that has left is sent", waits, "o.s.abandoned = «true»", "false",
-			in + "TestWaitingWriteOfAClientThatHasLeftIsNotSent", "is pending"},
+		{"the write of a client that has left is sent", departure, "s.abandoned, s.FastPath = «true», false", "false",
+			in + "TestRestOfAPipelineThatASilentServerHasHeldIsDroppedInAnyPool", "the servers get"},
+		{"any wait drops a pipeline", departure, "if «silent.among(servers)» {", "silent.among(servers) || true", in + "TestOtherWaitsDropNothing", "a distant server"},
+		{"a release is dropped", written, "&& «entry.Class == locks.Release»", "false", in + "TestReleaseOfALockInAPoolOutlastsItsClient", "the servers get"},
+		{"another client's lock is forgotten", written, "&& «!s.isLock(key)» {", "true",
+			in + "TestOnlyKeysThatDroppedWritesWouldChangeAreForgotten", "owned-lock"},
+		{"a read-only account deletes keys", "../proxy/session/rest.go", "|| «!s.Permits(cmd)» &&", "false",
+			in + "TestDroppedWriteIsOnlyForgottenWithItsAccountsRights", "UNLINK"},
+		{"a deletion overtakes an abandoned write", "../proxy/session/debts.go", "; «l.Peers.unsettled.of(d.keyID).writes == 0» {", "true",
+			in + "TestNoLoopOvertakesAnAbandonedWriteOrItsDeletion", "UNLINK"},
+		{"a read overtakes the deletion of its key", "../proxy/session/unsettled.go", "|| «a.hopeless» {", "true",
+			in + "TestNoLoopOvertakesAnAbandonedWriteOrItsDeletion", "GET"},
 		{"a WATCH that has waited in vain counts", "../proxy/multi/commands.go", "tx.WatchLost = «true»", "false",
 			in + "TestTransactionThatHasWaitedInVainIsNotExecuted", "is pending"},
 		{"a cache reports a lost watch", "../proxy/multi/watched.go", "&& «!s.Options(s.Place(tx.watched.keys[0]).Server).Reroutes»", "true",

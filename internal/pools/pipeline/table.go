@@ -59,7 +59,7 @@ func (t *Table) Configure(cfg *proxy.Config) {
 			cfg.SplitTransactions[name] = p.SplitTransactions == config.True
 		}
 	}
-	cfg.Waits = len(poolsWith(t.Config, func(p *config.Pool) bool { return p.MaxWait() > 0 })) > 0
+	cfg.Waits = len(poolsWith(t.Config, func(p *config.Pool) bool { return p.MaxWait() > 0 || p.Reroutes() })) > 0
 	cfg.AllowConfigSet = poolsWith(t.Config, func(p *config.Pool) bool { return p.AllowConfigSet })
 	for _, p := range t.Pools {
 		if readers := p.Layout().Readers; readers != nil {

@@ -1,0 +1,231 @@
+package session
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tidwall/redcon"
+
+	"ringmain/internal/backend"
+	"ringmain/internal/ioloop"
+	"ringmain/proxy/locate"
+	"ringmain/resp"
+	"ringmain/router"
+)
+
+// If a write to a cache is dropped, or ends without a server's reply, its keys may keep the values that it was to replace. The loop then
+// *owes* the cache a request about them, which it repeats until their place answers. See "Failed writes" in proxy/DESIGN.md.
+
+const (
+	// maxDebts limits a loop's debts, in bytes. They also get no more than a part of limits.memory.
+	maxDebts, debtsPart = 16 << 20, 16
+	// debtOverhead is roughly how many bytes a debt takes besides its key.
+	debtOverhead = 256
+	// maxPayments is how many requests for forgetBatch keys are pending at a time.
+	maxPayments = 16
+	// paymentInterval is the time between two looks for places that have become usable.
+	paymentInterval = 10 * time.Millisecond
+)
+
+// debt is a key that a cache must forget.
+type debt struct {
+	keyID
+	scope router.Scope
+	// deletes is set after a plain write, whose key gets UNLINK. Other keys get EXISTS, which only has an effect in a refuge: it records
+	// them, so that their home deletes them when it returns.
+	deletes bool
+}
+
+// debtGroup has the debts that one request can name.
+type debtGroup struct {
+	place    router.Place
+	database int
+	deletes  bool
+	list     []debt
+}
+
+// debts are those of one loop.
+type debts struct {
+	groups   []*debtGroup     // of the debts that are in no payment
+	snapshot *router.Snapshot // has found their places
+	grouped  map[debt]struct{}
+	payments int // pending
+	bytes    int
+	timer    ioloop.Timer // calls pay
+	isFull   bool         // the log has said so
+}
+
+// owe makes the caches among the client's pools forget keys.
+func (s *Session) owe(database int, keys []writtenKey) {
+	l, all := s.Loop, &s.Loop.debts
+	for _, key := range keys {
+		id, ok := l.cacheKey(s.scope, database, key.name)
+		d := debt{id, s.scope, key.isPlain}
+		if _, has := all.grouped[d]; has || !ok {
+			continue
+		}
+		if all.bytes+len(d.name)+debtOverhead > min(maxDebts, l.Memory.Limit()/debtsPart) {
+			l.logFullDebts(d.pool)
+			continue
+		}
+		l.countDebt(d, 1)
+		if l.Near != nil {
+			l.Near.Changed([]byte(d.name))
+		}
+		l.group(d)
+		l.payAfter(0)
+	}
+}
+
+func (l *Loop) logFullDebts(pool string) {
+	if !l.debts.isFull {
+		l.debts.isFull = true
+		l.Log.Warn("too many writes have failed to forget all their keys, so some may keep the values from before them", "pool", pool)
+	}
+}
+
+// countDebt is called with 1 for a new debt, and with -1 when it has ended.
+func (l *Loop) countDebt(d debt, n int32) {
+	l.debts.bytes += int(n) * (len(d.name) + debtOverhead)
+	if d.deletes {
+		l.Peers.unsettled.add(d.keyID, reasons{debts: n})
+	}
+}
+
+// group adds a counted debt to the group of its present place. It ends the debt if it is there already, or its key has left the cache.
+func (l *Loop) group(d debt) {
+	all := &l.debts
+	_, has := all.grouped[d]
+	if id, ok := l.cacheKey(d.scope, d.database, d.name); has || !ok || id != d.keyID {
+		l.countDebt(d, -1)
+		return
+	}
+	if all.grouped == nil {
+		all.grouped, all.snapshot = map[debt]struct{}{}, l.Servers.Snapshot()
+	}
+	all.grouped[d] = struct{}{}
+	p := locate.Finder{Snapshot: l.Servers.Snapshot(), Scope: d.scope, Database: d.database}.Place([]byte(d.name))
+	i := slices.IndexFunc(all.groups, func(g *debtGroup) bool { return g.place == p && g.database == d.database && g.deletes == d.deletes })
+	if i < 0 {
+		i, all.groups = len(all.groups), append(all.groups, &debtGroup{place: p, database: d.database, deletes: d.deletes})
+	}
+	all.groups[i].list = append(all.groups[i].list, d)
+}
+
+// payAfter schedules pay. A pause does not put off an earlier call.
+func (l *Loop) payAfter(pause time.Duration) {
+	if timer := l.debts.timer; timer != nil {
+		if pause > 0 {
+			return
+		}
+		timer.Stop()
+	}
+	if !l.closed {
+		l.debts.timer = l.After(pause, l.pay)
+	}
+}
+
+// pay sends requests to the places that are usable.
+func (l *Loop) pay() {
+	all := &l.debts
+	all.timer = nil
+	if groups := all.groups; all.snapshot != l.Servers.Snapshot() {
+		all.groups, all.grouped = nil, nil
+		for _, g := range groups {
+			for _, d := range g.list {
+				l.group(d)
+			}
+		}
+	}
+	for _, g := range all.groups {
+		for all.payments < maxPayments && l.payBatch(g) {
+		}
+	}
+	if all.groups = slices.DeleteFunc(all.groups, func(g *debtGroup) bool { return len(g.list) == 0 }); len(all.groups) > 0 {
+		l.payAfter(paymentInterval)
+	} else {
+		all.grouped, all.isFull = nil, false
+	}
+}
+
+// payBatch sends one request for a group, and reports whether more can follow. It leaves the keys that an abandoned write may still change.
+func (l *Loop) payBatch(g *debtGroup) (more bool) {
+	snapshot, server := l.Servers.Snapshot(), l.Servers.Server(g.place.Server)
+	if len(g.list) == 0 || !server.Admits(0) {
+		return false
+	}
+	conn := server.Conn(2, snapshot.DatabaseAt(g.place, g.database))
+	if !conn.Ready() {
+		return false
+	}
+	p, i := &payment{loop: l}, len(g.list)
+	for i > 0 && len(p.list) < forgetBatch {
+		i--
+		if d, last := g.list[i], len(g.list)-1; l.Peers.unsettled.of(d.keyID).writes == 0 {
+			p.list = append(p.list, d)
+			g.list[i], g.list = g.list[last], g.list[:last]
+			delete(l.debts.grouped, d)
+		}
+	}
+	if len(p.list) > 0 {
+		p.send(g, conn)
+	}
+	return i > 0 && !p.failed
+}
+
+// payment is a pending request about debts. It implements backend.Receiver.
+type payment struct {
+	loop   *Loop
+	list   []debt
+	reply  []byte
+	failed bool
+}
+
+// send sends the request. Like any command for a refuge, it only succeeds if its keys are recorded.
+func (p *payment) send(g *debtGroup, conn *backend.Conn) {
+	set, name := &p.loop.Servers, "EXISTS"
+	if g.deletes {
+		name = "UNLINK"
+	}
+	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+len(p.list)), name)
+	for _, d := range p.list {
+		request = redcon.AppendBulkString(request, d.name)
+		if key := []byte(d.name); g.place.Rerouted {
+			set.RecordKey(set.Snapshot().Home(d.scope, key).Server, d.database, key)
+		}
+	}
+	p.loop.debts.payments++
+	set.SendRecords(conn, false)
+	conn.Send(p, 0, request, g.deletes, false)
+}
+
+// Reply implements backend.Receiver.
+func (p *payment) Reply(_ uint64, b []byte, last bool) {
+	if p.reply = append(p.reply, b[:min(len(b), MaxReason-len(p.reply))]...); !last {
+		return
+	}
+	l := p.loop
+	if resp.IsError(p.reply) {
+		if backend.Unavailable(p.reply) {
+			p.Failed(0, nil)
+			return
+		}
+		l.Log.Warn("a server refuses to forget the keys of failed writes", "pool", p.list[0].pool, "error", errorText(p.reply))
+	}
+	l.debts.payments--
+	for _, d := range p.list {
+		l.countDebt(d, -1)
+	}
+	l.payAfter(0)
+}
+
+// Failed implements backend.Receiver.
+func (p *payment) Failed(uint64, *backend.Failure) {
+	l := p.loop
+	l.debts.payments--
+	p.failed = true
+	for _, d := range p.list {
+		l.group(d)
+	}
+	l.payAfter(paymentInterval)
+}
