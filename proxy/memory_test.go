@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ringmain/proxy/session"
-	"ringmain/router"
 )
 
 func TestReadingPausesAtHalfOfClientOutput(t *testing.T) {
@@ -141,20 +140,101 @@ func TestClientThatReadsSlowlyStaysConnected(t *testing.T) {
 
 func TestShortMemoryDisconnectsLargestClientFirst(t *testing.T) {
 	sc := newScene(t)
-	big := &fakeConn{keep: true}
-	s2 := sc.core.NewSession(2, router.ByRoutes)
-	s2.Opened(big, nil)
-	sc.sends("ECHO small\r\n")
-	s2.Data([]byte("ECHO " + strings.Repeat("x", 1000) + "\r\n"))
+	big, tiny := sc.newClient(2), sc.newClient(3)
+	sc.sends("ECHO " + strings.Repeat("x", 10_000) + "\r\n")
+	big.sends("ECHO " + strings.Repeat("x", 20_000) + "\r\n")
+	tiny.sends("ECHO " + strings.Repeat("x", 1000) + "\r\n")
 	sc.core.Memory.SetLimit(1000)
 	sc.loop.memory = 1001
 	sc.core.ClientMemory.Publish()
 	sc.core.ClientMemory.Publish() // before the buffers of the big client are free
-	if sc.client.aborted || !big.aborted {
-		t.Errorf("disconnected: the small client %v, the big one %v", sc.client.aborted, big.aborted)
+	if sc.client.aborted || !big.client.aborted {
+		t.Errorf("disconnected: the small client %v, the big one %v", sc.client.aborted, big.client.aborted)
 	}
-	s2.Closed(io.EOF)
+	big.s.Closed(io.EOF)
 	if !sc.client.aborted {
 		t.Error("the small client is still connected, although memory is still short")
+	}
+	if sc.s.Closed(io.EOF); tiny.client.aborted {
+		t.Error("a client that holds next to nothing is disconnected")
+	}
+}
+
+// fillsMemory lets new clients send input for a server that hangs, until the loop reads little.
+func (f *leavingScene) fillsMemory(input string) (clients []*scene) {
+	f.Helper()
+	f.core.Memory.SetLimit(16 << 20)
+	for !f.s.ReadsLittle() {
+		c := f.newClient(int64(10 + len(clients)))
+		if c.sends(input); len(clients) > 1000 {
+			f.Fatalf("the loop reads on, and counts %d bytes", f.core.Memory.Held())
+		}
+		clients = append(clients, c)
+	}
+	return clients
+}
+
+func TestWaitingCommandsStopReadingBeforeAnybodyIsDisconnected(t *testing.T) {
+	for _, waiting := range []string{strings.Repeat("GET @a\r\n", 32), "SET @a " + strings.Repeat("x", 50_000) + "\r\n"} {
+		f := newLeavingScene(t)
+		clients := f.fillsMemory(f.fill(waiting))
+		if held := f.core.Memory.Held(); held > 10<<20 {
+			t.Errorf("the loop has read until it counts %d bytes", held)
+		}
+		f.takeRequests()
+		f.pipelines("GET @up", "GET @up")
+		f.serversGet("GET @up")
+		f.server(1).replies("$-1\r\n")
+		f.runs(time.Millisecond)
+		f.serversGet("GET @up")
+		for _, c := range append(clients, f.scene) {
+			c.expectsClosed(false)
+		}
+	}
+}
+
+func TestLongRequestStaysUnreadUntilWaitingCommandsHaveLeft(t *testing.T) {
+	f := newLeavingScene(t)
+	write := request("SET", f.a, strings.Repeat("x", 50_000))
+	clients := f.fillsMemory(write)
+	exception, starved := f.newClient(2), f.newClient(3)
+	exception.sends(write[:2000])
+	if starved.sends(write[:2000]); exception.s.ReadsLittle() || exception.client.paused || !starved.client.paused {
+		t.Fatalf("reading is paused for the first long request: %v, and for the second: %v", exception.client.paused, starved.client.paused)
+	}
+	f.settle()
+	f.server(0).replies(strings.Repeat("+OK\r\n", len(clients)))
+	if f.runs(20 * time.Millisecond); starved.client.paused || f.s.ReadsLittle() {
+		t.Errorf("the loop does not read on, and counts %d bytes", f.core.Memory.Held())
+	}
+}
+
+func TestAnnouncedRequestsThatNeverArriveOnlyDelayOthers(t *testing.T) {
+	f := newLeavingScene(t)
+	f.core.Memory.SetLimit(16 << 20)
+	beginning := request("SET", f.a, strings.Repeat("x", 1<<20))[:100]
+	var last *scene
+	for id := int64(2); last == nil || !last.client.paused; id++ {
+		if last = f.newClient(id); id > 20 {
+			t.Fatal("the promises exceed the limit")
+		}
+		last.sends(beginning)
+	}
+	if f.runs(1100 * time.Millisecond); last.client.paused {
+		t.Error("the request still waits")
+	}
+}
+
+func TestMemoryOfWaitingCommandsIsGivenBack(t *testing.T) {
+	f := newLeavingScene(t)
+	f.pipelines("GET @a", "SET @a 1", "GET @up", "MULTI", "INCR @a", "EXEC", "SET @a BIG", "SET @b 1")
+	f.server(1).replies("$-1\r\n")
+	f.announces()
+	f.givesUp()
+	f.s.Closed(io.EOF)
+	for _, counter := range []string{"copiedBytes", "heldBytes", "parkedBytes", "rings.lent"} {
+		if n := count(f.core, counter); n != 0 {
+			t.Errorf("%s is %d", counter, n)
+		}
 	}
 }

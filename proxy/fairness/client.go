@@ -25,6 +25,8 @@ type Session interface {
 	Cut(kind metric.Cut, reason string)
 	// ResumeInput makes the session execute commands again, unless it has other reasons to wait.
 	ResumeInput()
+	// Writable ends a wait that MemoryLoop.Admits has begun.
+	Writable()
 	// ReadAhead makes the session read requests into its backlog, although it cannot execute them yet.
 	ReadAhead()
 }
@@ -52,10 +54,14 @@ func (u Usage) Held() int { return u.Replies + u.Requests }
 type MemoryClient struct {
 	// prioritySince is when the client first got priority after it last sent something, by loop.Elapsed().
 	prioritySince time.Duration
-	watched       bool // the session is in MemoryLoop.holders
-	slowReader    bool // the session is in MemoryLoop.slowReaders
-	stuck         bool // paused because of unread replies, and the client has read nothing for a while
-	hasPriority   bool // at the moment, only this client can use all of limits.client_output, see stuck.go
+	// promise is the memory in bytes that the request which is arriving may take, or 0. period is when it was given, see intake.
+	promise     int32
+	period      uint16
+	starved     bool // the session is in intake.starved
+	watched     bool // the session is in MemoryLoop.holders
+	slowReader  bool // the session is in MemoryLoop.slowReaders
+	stuck       bool // paused because of unread replies, and the client has read nothing for a while
+	hasPriority bool // at the moment, only this client can use all of limits.client_output, see stuck.go
 }
 
 // Watched reports whether MemoryLoop.Watch is unnecessary, because the loop already checks this client.

@@ -7,9 +7,9 @@ import (
 	"ringmain/internal/metric"
 )
 
-// If Ringmain has to store a request of at least LongRequest bytes, the request counts towards the client's memory.
-// Smaller requests are not counted.
-const LongRequest = 64 << 10
+// LongRequest is the size in bytes from which a client's stored requests make it a holder. A client that holds less in all is never
+// disconnected for lack of memory.
+const LongRequest = 8 << 10
 
 const (
 	// holderCheckInterval is the time between two calls of checkHolders.
@@ -23,6 +23,10 @@ const (
 func (l *MemoryLoop) Watch(s Session, c *MemoryClient, delivered uint64) {
 	c.watched = true
 	l.holders = append(l.holders, progress{s, delivered, l.loop.Elapsed()})
+	l.checkHoldersLater()
+}
+
+func (l *MemoryLoop) checkHoldersLater() {
 	if l.holderTimer == nil {
 		l.holderTimer = l.loop.After(holderCheckInterval, l.checkHolders)
 	}
@@ -51,7 +55,7 @@ func (l *MemoryLoop) checkHolders() {
 	l.holders = kept
 	l.holderTimer = nil
 	if len(kept) > 0 {
-		l.holderTimer = l.loop.After(holderCheckInterval, l.checkHolders)
+		l.checkHoldersLater()
 	}
 	l.Publish()
 }

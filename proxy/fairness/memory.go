@@ -16,11 +16,12 @@ type Memory struct {
 // publishedMemory says how much memory a loop uses, in bytes. It fills a cache line, so that loops do not slow each
 // other down.
 type publishedMemory struct {
-	held atomic.Int64
+	held    atomic.Int64
+	waiting atomic.Int64 // the part of held that is freed when servers answer
 	// Of all clients of the loop, one uses the most memory. largest is how many bytes this client uses. It is 0 while
 	// memory is not short.
 	largest atomic.Int64
-	_       [48]byte
+	_       [40]byte
 }
 
 // NewMemory returns the Memory of a process with this number of loops. limit is in bytes.
@@ -46,6 +47,14 @@ func (m *Memory) Held() int {
 		total += m.loops[i].held.Load()
 	}
 	return int(total)
+}
+
+// waiting returns how many bytes of Held are freed when servers answer.
+func (m *Memory) waiting() (total int64) {
+	for i := range m.loops {
+		total += m.loops[i].waiting.Load()
+	}
+	return total
 }
 
 // largestOfOthers looks at the clients of all other loops. It returns how many bytes the client with the most memory

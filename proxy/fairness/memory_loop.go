@@ -19,6 +19,8 @@ type Owner interface {
 	Limits() Limits
 	// OtherBytes returns the memory in use that neither the event loop nor the pool of chunks counts.
 	OtherBytes() int
+	// WaitingBytes returns roughly how much of all memory in use is freed when servers answer.
+	WaitingBytes() int
 }
 
 // MemoryLoop is what an event loop knows about the memory of its clients. Only this event loop may use it.
@@ -32,6 +34,7 @@ type MemoryLoop struct {
 	room        int // see Room
 	unpublished int // the bytes that Grew has counted since the last call of Publish
 	aborting    int // the number of aborted connections whose buffers were not freed yet
+	intake      intake
 
 	holders         []progress // the sessions for which the loop stores requests or replies
 	slowReaders     []slowReader
@@ -46,7 +49,7 @@ func (m *Memory) Join(loop ioloop.Loop, pool *chunks.Pool, owner Owner) MemoryLo
 
 // Stop ends the regular checks.
 func (l *MemoryLoop) Stop() {
-	for _, timer := range []ioloop.Timer{l.holderTimer, l.slowReaderTimer} {
+	for _, timer := range []ioloop.Timer{l.holderTimer, l.slowReaderTimer, l.intake.timer} {
 		if timer != nil {
 			timer.Stop()
 		}
@@ -76,26 +79,34 @@ func (l *MemoryLoop) Grew(n int) {
 	}
 }
 
+// Grows is Grew for a caller that cannot bear a disconnect now. The next Grew publishes.
+func (l *MemoryLoop) Grows(n int) { l.unpublished += n }
+
 // HasRoom reports whether the loop may use n more bytes without exceeding the limit for all loops.
 func (l *MemoryLoop) HasRoom(n int) bool {
 	others := int64(l.shared.Held()) - l.published.held.Load()
 	return others+int64(l.loop.Memory()+l.chunks.Lent()+n) <= l.shared.limit.Load()
 }
 
-// Publish publishes how much memory this loop uses. If all loops together exceed the limit, the client that uses
-// the most memory is disconnected by its loop.
+// Publish publishes how much memory this loop uses. If all loops together exceed the limit, although they have stopped reading, the client
+// that uses the most memory is disconnected by its loop.
 func (l *MemoryLoop) Publish() {
 	l.unpublished = 0
-	own := int64(l.loop.Memory() + l.chunks.Lent() + l.owner.OtherBytes())
+	own, waiting := int64(l.loop.Memory()+l.chunks.Lent()+l.owner.OtherBytes()), l.owner.WaitingBytes()
 	l.published.held.Store(own)
+	l.published.waiting.Store(int64(waiting))
 	total := int64(l.shared.Held())
 	l.room = l.shared.roomPerClient(int(total))
+	l.limitIntake(total)
+	if waiting >= publishBytes { // nothing else may tell the other loops that it is free again
+		l.checkHoldersLater()
+	}
 	if total <= l.shared.limit.Load()/2 {
 		l.published.largest.Store(0)
 		return
 	}
 	largest, most := l.largest()
-	if largest == nil {
+	if largest == nil || most < l.leastToCut(total) {
 		l.published.largest.Store(0)
 		return
 	}
@@ -112,6 +123,16 @@ func (l *MemoryLoop) Publish() {
 	l.published.held.Store(own - size)
 	l.published.largest.Store(0)
 	largest.Cut(metric.CutMemory, "memory is short (limits.memory) and it uses the most")
+}
+
+// leastToCut returns how many bytes a client must hold to be disconnected while all loops use total. A small excess is tolerated while
+// commands wait, because each client then has a little input, and the servers' answers will free it.
+func (l *MemoryLoop) leastToCut(total int64) int {
+	const ordinaryRequest = 64 << 10
+	if limit := l.shared.limit.Load(); l.intake.throttled && total <= limit+limit/4 {
+		return ordinaryRequest
+	}
+	return LongRequest
 }
 
 // largest returns the client of this loop that uses the most memory and its bytes, or nil if no client uses any.

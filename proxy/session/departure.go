@@ -124,7 +124,7 @@ type holdUps struct {
 // awaitsServer reports whether a server can be what the session waits for.
 func (s *Session) awaitsServer() bool {
 	isRefused := s.serverWait != nil && s.serverWait.server != nil
-	return (!s.replies.empty() || s.outage != nil || isRefused) && !s.waits.has(inBlockingCommand) && !s.gone
+	return (!s.replies.empty() || s.outage != nil || isRefused || s.memory.Starved()) && !s.waits.has(inBlockingCommand) && !s.gone
 }
 
 // watchHoldUp makes the loop examine the session for as long as it awaitsServer.
@@ -175,9 +175,10 @@ func (l *Loop) checkHoldUps() {
 
 // silentServers finds out once, and only if asked, which servers of a loop keep requests waiting for HoldUp.
 type silentServers struct {
-	loop  *Loop
-	known bool
-	set   uint64 // see serverBit
+	loop       *Loop
+	known      bool
+	set        uint64 // see serverBit
+	anyAwaited bool   // commands wait for a server that is down
 }
 
 // among reports whether one of the servers is silent.
@@ -188,9 +189,15 @@ func (q *silentServers) among(servers uint64) bool {
 			if server.KeepsWaiting(HoldUp) {
 				q.set |= serverBit(int32(number))
 			}
+			q.anyAwaited = q.anyAwaited || server.Name() != "" && server.Down() && !server.Stranded()
 		}
 	}
 	return q.set&servers != 0
+}
+
+// fillsMemory reports whether a silent or failed server can be why memory is short.
+func (q *silentServers) fillsMemory() bool {
+	return q.among(anyServer) || q.anyAwaited
 }
 
 // anyServer stands for the servers of a command if these are not known.
@@ -208,6 +215,9 @@ func (s *Session) isHeldUp(silent *silentServers) bool {
 		if w.server.Obstacle(w.cause) == metric.WaitPermit || number >= 0 && silent.among(serverBit(number)) {
 			return true
 		}
+	}
+	if s.memory.Starved() && s.Loop.ClientMemory.Throttled() && s.lastInput <= before && silent.fillsMemory() {
+		return true
 	}
 	for seq := range s.replies.unfinished {
 		sl, servers := s.replies.at(seq), anyServer

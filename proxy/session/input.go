@@ -39,6 +39,11 @@ func (s *Session) Data(b []byte) int {
 		s.waits.remove(forTurn)
 		s.heldUp = s.heldUp && s.outage != nil // nothing is left of what was held up
 	}
+	if used < len(b) || s.parked != 0 || s.memory.Promised() {
+		s.countInput(used, len(b)-used)
+	} else {
+		s.Loop.ClientMemory.Grew(0) // see Grows
+	}
 	if s.left || used < len(b) {
 		s.watchHoldUp()
 	}
@@ -178,7 +183,7 @@ func (s *Session) putOff(size, behind int) {
 // PauseInput stops reading from the client, until ResumeInput is called.
 func (s *Session) PauseInput() {
 	s.waits.add(inputPaused)
-	if s.rest == nil { // otherwise, its keys are needed now
+	if s.stopsReading(true) {
 		s.conn.Pause()
 	}
 	s.watchSlowReader()

@@ -62,9 +62,11 @@ type Loop struct {
 
 	queuedBytes int // the approximate size of all commands that are queued in transactions
 	// redirectedBytes is the size of the invalidations on their way to other clients.
-	redirectedBytes int
-	copiedBytes     int        // the size of all copies of pending requests
-	featureBytes    func() int // see Open
+	redirectedBytes        int
+	copiedBytes            int // the size of all copies of pending requests
+	heldBytes, parkedBytes int // the sums of the sessions' heldReplies and parked
+	rings                  ringPool
+	featureBytes           func() int // see Open
 
 	schedule
 	loopQueries
@@ -82,16 +84,16 @@ type Loop struct {
 
 // current has buffers for the command that is being executed. The next command overwrites them.
 type current struct {
-	Request    resp.Request
-	scratch    []byte // see Session.Scratch
-	noteBuffer []byte // see Loop.requestText
-	attempt    attempt
-	lookupsAt  int32 // for the next slot, see LookUpAt
+	Request     resp.Request
+	scratch     []byte // see Session.Scratch
+	noteBuffer  []byte // see Loop.requestText
+	attempt     attempt
+	lastFailure string // see sharedText
+	lookupsAt   int32  // for the next slot, see LookUpAt
 }
 
 // unused has objects that are kept for reuse.
 type unused struct {
-	rings                       ringPool
 	keptRequests, largeRequests FreeList[keptRequest]
 }
 
@@ -143,7 +145,7 @@ func (l *Loop) Close() {
 // FreeUnused frees the memory that is kept for reuse.
 func (l *Loop) FreeUnused() {
 	l.current = current{}
-	l.unused = unused{}
+	l.unused, l.rings = unused{}, ringPool{lent: l.rings.lent}
 	l.Chunks.FreeUnused()
 	l.hotKeys.FreeUnused()
 	for _, s := range l.Servers.Servers() {

@@ -12,7 +12,7 @@ func (s *Session) pendingOutput() int { return s.conn.Buffered() + s.heldReplies
 // Usage returns what Ringmain stores for the client.
 func (s *Session) Usage() fairness.Usage {
 	unread, backlog := s.conn.Buffered(), s.backlog.bytes()
-	requests := s.conn.Kept() + backlog + s.transactionBytes() + s.copied
+	requests := s.conn.Kept() + backlog + s.transactionBytes() + s.copied + max(0, s.replies.len()-minRing)*slotBytes
 	if s.manyKeys != nil {
 		requests += s.manyKeys.Bytes()
 	}
@@ -62,7 +62,60 @@ func (o *memoryOwner) Limits() fairness.Limits { return o.Config.Limits.memory()
 
 // OtherBytes implements fairness.Owner.
 func (o *memoryOwner) OtherBytes() int {
-	return o.queuedBytes + o.redirectedBytes + o.copiedBytes + o.featureBytes()
+	return o.queuedBytes + o.redirectedBytes + o.copiedBytes + o.rings.lent*slotBytes + o.featureBytes()
+}
+
+// WaitingBytes implements fairness.Owner.
+func (o *memoryOwner) WaitingBytes() int {
+	total := o.copiedBytes + o.rings.lent*slotBytes + o.heldBytes + o.parkedBytes
+	for _, server := range o.Servers.Servers() {
+		total += server.Queued()
+	}
+	return total
+}
+
+// ReadsLittle implements ioloop.Client.
+func (s *Session) ReadsLittle() bool { return s.Loop.ClientMemory.Throttled() && !s.memory.Promised() }
+
+// countInput is called after serve. used is how many bytes that has processed, and left how many it has not.
+func (s *Session) countInput(used, left int) {
+	l, waits := s.Loop, s.waits.has(inputPaused|forReply|forServer)
+	if used > 0 || waits {
+		l.ClientMemory.EndPromise(&s.memory)
+	}
+	if !waits || s.waits.has(inBlockingCommand) || s.memory.Starved() || s.blockedByOutput() {
+		s.park(0)
+	} else {
+		s.park(left)
+	}
+	if left == 0 || s.gone {
+		return
+	}
+	if left >= fairness.LongRequest {
+		l.watch(s)
+	}
+	if l.ClientMemory.Grew(min(left, maxTurnBytes)); !waits && !s.waits.has(forTurn) && !s.gone {
+		s.awaitRest(max(left, s.parser.Needs()))
+	}
+}
+
+// awaitRest is called when the input ends within a request of at least size bytes. It stops reading if there is no memory for the rest.
+func (s *Session) awaitRest(size int) {
+	if !s.Loop.ClientMemory.Admits(s, size) {
+		s.waits.add(forWritable)
+		s.PauseInput()
+	}
+}
+
+// park says how many bytes of input wait for servers.
+func (s *Session) park(n int) {
+	s.Loop.parkedBytes += n - s.parked
+	s.parked = n
+}
+
+// stopsReading reports whether a session that waits must not read ahead. An abandoned one reads on, because its keys are needed now.
+func (s *Session) stopsReading(isFull bool) bool {
+	return isFull && s.rest == nil || s.Loop.ClientMemory.Throttled() || s.memory.Starved()
 }
 
 // memory returns the limits that package fairness checks.
@@ -72,9 +125,14 @@ func (l *Limits) memory() fairness.Limits {
 
 // CountHeld adds n to the bytes of replies that Ringmain stores for the client. n is negative when they are freed.
 func (s *Session) CountHeld(n int) {
-	if s.heldReplies += n; n > 0 {
+	if s.countHeld(n); n > 0 {
 		s.Loop.watch(s)
 	}
+}
+
+func (s *Session) countHeld(n int) {
+	s.heldReplies += n
+	s.Loop.heldBytes += n
 }
 
 // CountCopy adds n to the size of the session's copies of pending requests. Ringmain makes such a copy if it may have

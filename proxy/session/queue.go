@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"slices"
+	"unsafe"
 
 	"ringmain/resp"
 )
@@ -23,15 +24,18 @@ const (
 	toReply                    // it has its reply, which waits for its turn
 )
 
+// queuedBytes is roughly the memory for an element besides its bytes.
+const queuedBytes = keptBytes + int(unsafe.Sizeof(queued{}))
+
 // queuedReply returns the element for a reply, and keeps the bytes.
 func (s *Session) queuedReply(reply []byte) queued {
-	s.CountCopy(len(reply))
+	s.CountCopy(queuedBytes + len(reply))
 	return queued{kind: toReply, reply: reply}
 }
 
 // releaseQueued frees an element that has left the queue.
 func (s *Session) releaseQueued(e queued) {
-	s.CountCopy(-len(e.reply))
+	s.CountCopy(-queuedBytes - len(e.reply))
 	s.releaseKept(e.request)
 }
 
@@ -70,6 +74,7 @@ func (o *outage) rewind() {
 			o.giveUp(reason)
 			break
 		}
+		s.CountCopy(queuedBytes)
 		front = append(front, queued{kind: kind, request: sl.kept})
 		sl.kept = nil
 	}

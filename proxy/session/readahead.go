@@ -34,7 +34,10 @@ func (s *Session) readAhead(b []byte) {
 		s.serveBacklog()
 		return
 	}
-	if s.rest == nil && s.memory.BacklogFull(s.Usage(), s.Loop.Limits.memory()) {
+	if s.rest != nil && !s.memory.Starved() {
+		s.park(q.Len())
+	}
+	if s.stopsReading(s.memory.BacklogFull(s.Usage(), s.Loop.Limits.memory())) {
 		s.conn.Pause()
 	}
 }
@@ -82,7 +85,10 @@ func (s *Session) serveFront() (commands int, more bool) {
 		q.Release(p)
 		return commands, false
 	}
-	q.Used(p, used)
+	if q.Used(p, used); used > 0 {
+		s.Loop.ClientMemory.EndPromise(&s.memory)
+	}
+	s.park(min(s.parked, q.Len()))
 	if s.waits.has(inputPaused | forReply | forTurn | forServer) {
 		return commands, false
 	}
@@ -93,6 +99,8 @@ func (s *Session) serveFront() (commands int, more bool) {
 	if q.Len() == 0 {
 		s.backlog = nil
 	}
+	s.park(0)
+	s.awaitRest(max(q.Len(), s.parser.Needs()))
 	return commands, false
 }
 

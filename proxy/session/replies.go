@@ -64,7 +64,7 @@ func (q *replyQueue) noteOf(seq uint64) *observe.Note { return &(*q.notes)[seq&u
 func (s *Session) OpenSlot(size int) uint64 {
 	q := &s.replies
 	if q.len() == len(q.ring) {
-		s.Loop.rings.grow(q)
+		s.growRing()
 	}
 	seq := q.tail
 	q.tail++
@@ -163,7 +163,7 @@ func (s *Session) noteFailure(sl *slot, b []byte) {
 // hold stores a piece of a reply until it can be sent.
 func (s *Session) hold(sl *slot, b []byte) {
 	s.Loop.Chunks.Append(&sl.held, b)
-	s.heldReplies += len(b)
+	s.countHeld(len(b))
 	s.Loop.watch(s)
 }
 
@@ -175,7 +175,7 @@ func (s *Session) applyEdit(sl *slot) {
 	}
 	held, change := sl.held, sl.edit
 	sl.held, sl.edit = chunks.Buffer{}, nil
-	s.heldReplies -= held.Len()
+	s.countHeld(-held.Len())
 	reply := change(s, held.Joined())
 	if sl.guarded && sl.result == metric.ResultOK && isFailure(reply) { // the error was behind a report
 		s.noteFailure(sl, reply)
@@ -332,7 +332,7 @@ func (s *Session) flushReplies() {
 
 // release frees the stored part of a slot's reply.
 func (s *Session) release(sl *slot) {
-	s.heldReplies -= sl.held.Len()
+	s.countHeld(-sl.held.Len())
 	s.Loop.Chunks.Release(&sl.held)
 }
 

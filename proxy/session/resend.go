@@ -1,6 +1,8 @@
 package session
 
 import (
+	"bytes"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/metric"
 	"ringmain/proxy/scripts"
@@ -38,7 +40,7 @@ func (s *Session) stalls(sl *slot) bool {
 		s.noteFailure(sl, reply)
 		return false
 	}
-	k.failure = errorText(reply)
+	k.failure = s.Loop.sharedText(reply)
 	k.uncertain = sl.result == metric.ResultUncertain
 	s.release(sl)
 	if sl.result == metric.ResultClusterDown && k.examine(s.Loop.Elapsed()-sl.startedAt, s.Loop.runningTime()-k.sent) {
@@ -52,6 +54,14 @@ func (s *Session) stalls(sl *slot) bool {
 		k.since = min(k.since, sl.startedAt)
 	}
 	return true
+}
+
+// sharedText is errorText without a copy for each of the many commands that fail alike.
+func (l *Loop) sharedText(reply []byte) string {
+	if l.lastFailure != string(bytes.TrimSpace(reply[1:])) {
+		l.lastFailure = errorText(reply)
+	}
+	return l.lastFailure
 }
 
 // stall is called instead of completing a slot whose command has failed.

@@ -215,6 +215,8 @@ func (s *Session) Closed(error) {
 	if s.heldUp || s.outage != nil {
 		s.eachUnfinishedWrite(s.oweWrite)
 	}
+	s.park(0)
+	s.Loop.ClientMemory.EndPromise(&s.memory)
 	s.releaseRest()
 	s.releaseReplies()
 	s.outage.release()

@@ -67,7 +67,7 @@ func (s *Session) Resume() {
 // limitReadAhead is called while the session is suspended. unprocessed is the number of bytes that have arrived from
 // the client, but were not processed. If there are too many, Ringmain stops reading from the client.
 func (s *Session) limitReadAhead(unprocessed int) {
-	if unprocessed > fairness.MaxReadAhead && s.rest == nil {
+	if unprocessed > 0 && s.stopsReading(unprocessed > fairness.MaxReadAhead) {
 		s.conn.Pause()
 	}
 }

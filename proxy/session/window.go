@@ -28,6 +28,7 @@ type traffic struct {
 	heldReplies     int           // replies that cannot be sent yet, because earlier replies are missing
 	pendingRequests int           // requests whose reply is pending
 	copied          int           // copies of pending requests, see CountCopy
+	parked          int           // input that waits for servers, see park
 	replyEstimate   int           // expected size of a reply, see learnReplySize
 	pushed          int           // upper bound of the bytes of pushes that the client has not read yet
 	pushedOverSince time.Duration // when the field pushed began to exceed SoftPushed, by loop.Elapsed(); 0 if it does not exceed SoftPushed
@@ -50,7 +51,7 @@ func (s *Session) windowOpen() bool {
 		return buffered <= max(ioloop.LowWater, room)
 	}
 	expected := pending * s.replyEstimate
-	return pending < MaxPendingReplies && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
+	return pending < MaxPendingReplies && !s.Loop.ClientMemory.Throttled() && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
 		buffered+s.heldReplies+expected < room
 }
 
