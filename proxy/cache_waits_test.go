@@ -78,7 +78,8 @@ func TestReadIsNotRepeatedWhereALaterWriteMayHaveChangedItsKey(t *testing.T) {
 	f.send("GET @a", "GET @b", "INCR @a")
 	f.expects(f.home(0), "GET "+f.a, "GET "+f.b, "INCR "+f.a).h.Closed(io.EOF)
 	f.passes(3 * session.MaxPause)
-	f.expects(f.home(0), "GET "+f.b, "EXISTS "+f.a).replies("$-1\r\n:1\r\n")
+	f.expects(f.home(0), "EXISTS "+f.a).replies(":1\r\n")
+	f.expects(f.home(0), "GET "+f.b).replies("$-1\r\n")
 	f.getsReplies("-CLUSTERDOWN ", "$-1", "-UNCERTAIN ")
 }
 
@@ -117,7 +118,9 @@ func TestMGETIsRepeatedWholeAfterAWriteThatIsRepeated(t *testing.T) {
 	f.expects(f.home(1), f.fill("SET @up new"), "MGET "+f.up).replies(replyLoading + "*1\r\n$3\r\nold\r\n")
 	f.expects(f.home(0), "MGET "+f.a).h.Closed(io.EOF)
 	f.passes(session.MaxPause)
-	f.expects(f.home(1), f.fill("SET @up new"), "MGET "+f.up).replies("+OK\r\n*1\r\n$3\r\nnew\r\n")
+	f.expects(f.home(1), f.fill("SET @up new")).replies("+OK\r\n")
+	f.expects(f.home(1), "MGET "+f.up).replies("*1\r\n$3\r\nnew\r\n")
+	f.settle()
 	f.expects(f.home(0), "MGET "+f.a).replies("*1\r\n$-1\r\n")
 	f.getsReplies("+OK", "*2", "$-1", "$3", "new")
 }

@@ -181,6 +181,7 @@ func TestWaitingCommandsStopReadingBeforeAnybodyIsDisconnected(t *testing.T) {
 		if held := f.core.Memory.Held(); held > 10<<20 {
 			t.Errorf("the loop has read until it counts %d bytes", held)
 		}
+		f.settle()
 		f.takeRequests()
 		f.pipelines("GET @up", "GET @up")
 		f.serversGet("GET @up")

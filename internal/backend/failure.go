@@ -18,6 +18,8 @@ type Failure struct {
 	TookNothing bool
 	// Outage is set if the server is down or out of reach, and the command has changed nothing.
 	Outage bool
+	// Closed is set, together with Outage, if the server has closed the connection.
+	Closed bool
 	// Node is the name of the server in the configuration.
 	Node string
 	// RunID identifies the server process that a pending request was for when its connection failed. It is "" for other failures, or if
@@ -95,7 +97,7 @@ func (s *Server) label(address string) string {
 func (s *Server) failure(reason string) *Failure { return s.failureAt(s.address, reason) }
 
 func (s *Server) failureAt(address, reason string) *Failure {
-	return &Failure{Outage: true, Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + reason}
+	return &Failure{Outage: true, Closed: reason == reasonClosed, Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + reason}
 }
 
 // failures returns the errors for requests that the server may have received.

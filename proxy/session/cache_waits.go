@@ -25,7 +25,9 @@ func (s *Session) cacheReady(p router.Place, conn *backend.Conn) bool {
 		d.reason, d.limit = "CLUSTERDOWN the connection has ended while its commands waited for a server", 0
 	case conn.Ready() && s.outage.avoids(p.Server, conn):
 		d.reason, d.limit = s.outage.repeated.failure, 0
-	case conn.Ready(), a.hopeless:
+	case conn.Ready():
+		return s.readyApart(p, conn)
+	case a.hopeless:
 		return true
 	case f != nil && (f.Lasting() || server.Stranded() || !s.reroutesDatabase(p.Server)):
 		a.hopeless = true

@@ -11,8 +11,9 @@ import (
 // Conns has the connections to servers that a session has for itself, and makes commands wait for a free one. It implements
 // backend.Holder. See "Dedicated connections" in proxy/DESIGN.md.
 type Conns struct {
-	s    *Session
-	list []*backend.Dedicated
+	s     *Session
+	list  []*backend.Dedicated
+	apart []apartConn // are in list, too
 	// paused is a connection on which a large reply arrives. Ringmain has sent a part of this reply to the client, and
 	// reads no more from the server until the client has read most of this part. paused is nil if there is no such
 	// connection.

@@ -109,10 +109,12 @@ func (s *Session) newLostWrite(k *keptRequest, cmd *command.Command, w command.P
 func (s *Session) PartsFailed(seq uint64, failures []*backend.Failure, existed int64) {
 	s.keep(seq)
 	k := s.replies.at(seq).kept
-	if k == nil || !k.cache {
+	if k == nil {
 		return
 	}
-	k.failures = failures
+	if k.failures = failures; !k.cache {
+		return
+	}
 	if k.mayWrite && k.lost == nil {
 		k.lost = s.lostWriteOf(k)
 	}

@@ -47,9 +47,10 @@ type destination struct {
 
 // earlierAttempts is what a command takes along when it is executed again.
 type earlierAttempts struct {
-	since   time.Duration   // when the command first had to wait, by the loop's Elapsed; 0 if it has not
-	culprit *backend.Server // the server for which it first had to wait, or nil
-	avoids  uint64          // the servers that must not get it again, see overtakenOnKey
+	since    time.Duration   // when the command first had to wait, by the loop's Elapsed; 0 if it has not
+	culprit  *backend.Server // the server for which it first had to wait, or nil
+	wasApart bool            // the latest attempt had dedicated connections, see apart.go
+	avoids   uint64          // the servers that must not get it again, see overtakenOnKey
 }
 
 // outcome says how a command has failed.
@@ -131,6 +132,7 @@ func (s *Session) keepRequest() *keptRequest {
 		}
 		if before := o.repeated; before != nil {
 			k.suspect, k.avoids, k.known = before.suspect, before.avoids, before.known
+			k.wasApart = s.conns.isApart()
 			s.countValues(k, k.known.size())
 		}
 	}

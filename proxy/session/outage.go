@@ -165,7 +165,9 @@ func (s *Session) serverReady(p router.Place) bool {
 	a.replicated = a.replicated || server.Replicated()
 	f := conn.Refusal()
 	switch {
-	case f != nil && f.Lasting(), conn.Ready():
+	case conn.Ready():
+		return s.readyApart(p, conn)
+	case f != nil && f.Lasting():
 		return true
 	case f != nil:
 		a.delay = delay{reason: f.Text, server: server, limit: opt.Wait, down: true}

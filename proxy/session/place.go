@@ -95,6 +95,9 @@ func (s *Session) ConnTo(p router.Place) *backend.Conn {
 	if d := s.TrackedConn(p); d != nil {
 		return d.Conn()
 	}
+	if d := s.conns.apartTo(p); d != nil {
+		return d.Conn()
+	}
 	return s.SharedConn(p)
 }
 

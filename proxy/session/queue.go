@@ -129,7 +129,11 @@ func (o *outage) executeAgain(k *keptRequest) (done bool) {
 	}
 	o.since, o.culprit, o.repeated = k.since, k.culprit, k
 	done = s.execute(&s.Loop.Request, n)
-	o.repeated = nil
+	if o.repeated = nil; done && s.conns.isApart() && !s.replies.empty() {
+		s.Suspend() // later commands use other connections
+	} else {
+		s.conns.endApart()
+	}
 	c.ReplyOff = off
 	c.ReplySkip = skip
 	s.setCaching(caching)

@@ -221,8 +221,10 @@ func (s *Session) partlySent(seq uint64) bool {
 // complete is called when a reply is complete. It sends this reply and the stored replies after it, unless earlier
 // replies are missing. If the session has waited for this reply, it continues.
 func (s *Session) complete(seq uint64, sl *slot) {
-	if sl.kept != nil && s.stalls(sl) {
-		return
+	if sl.kept != nil {
+		if s.conns.endApart(); s.stalls(sl) {
+			return
+		}
 	}
 	if s.writes.Any() {
 		s.writes.End(seq)
