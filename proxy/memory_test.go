@@ -178,7 +178,7 @@ func TestWaitingCommandsStopReadingBeforeAnybodyIsDisconnected(t *testing.T) {
 	for _, waiting := range []string{strings.Repeat("GET @a\r\n", 32), "SET @a " + strings.Repeat("x", 50_000) + "\r\n"} {
 		f := newLeavingScene(t)
 		clients := f.fillsMemory(f.fill(waiting))
-		if held := f.core.Memory.Held(); held > 10<<20 {
+		if held := f.core.Memory.Held(); held > 7<<20 {
 			t.Errorf("the loop has read until it counts %d bytes", held)
 		}
 		f.settle()
@@ -191,6 +191,26 @@ func TestWaitingCommandsStopReadingBeforeAnybodyIsDisconnected(t *testing.T) {
 		for _, c := range append(clients, f.scene) {
 			c.expectsClosed(false)
 		}
+	}
+}
+
+func TestPipelinesStopBeforeTheirExpectedRepliesFillTheMemory(t *testing.T) {
+	sc := newScene(t)
+	sc.core.Memory.SetLimit(48 << 20)
+	for range 300 {
+		sc.sends("GET a\r\n")
+		sc.getsValue(100_000)
+	}
+	pending := 0
+	for id := range int64(100) {
+		c := sc.newClient(2 + id)
+		c.sends(strings.Repeat("GET a\r\n", 16))
+		if pending += c.s.Pending(); c.s.Pending() == 0 {
+			t.Fatal("a client's first command waits")
+		}
+	}
+	if pending > 100+(16<<20)/95_000 {
+		t.Errorf("%d replies of 100 kB are pending", pending)
 	}
 }
 
@@ -233,7 +253,7 @@ func TestMemoryOfWaitingCommandsIsGivenBack(t *testing.T) {
 	f.announces()
 	f.givesUp()
 	f.s.Closed(io.EOF)
-	for _, counter := range []string{"copiedBytes", "heldBytes", "parkedBytes", "rings.lent"} {
+	for _, counter := range []string{"copiedBytes", "heldBytes", "parkedBytes", "rings.lent", "openSlots"} {
 		if n := count(f.core, counter); n != 0 {
 			t.Errorf("%s is %d", counter, n)
 		}

@@ -9,10 +9,12 @@ import (
 // While a server hangs, the commands of thousands of clients wait for it. So a loop limits what it reads before it disconnects anybody:
 //
 //   - A request that takes several reads needs a *promise* of the memory for its rest. Without one, it stays in the kernel.
-//   - Once half of limits.memory is in use and waiting has a share in that, the loop is *throttled*: it reads little at a time, each client
+//   - Once a third of limits.memory is in use and waiting has a share in that, the loop is *throttled*: it reads little at a time, each client
 //     has one command pending, and promises are rare. Short requests for healthy servers go on.
 
 const (
+	// A loop can be throttled once this part of limits.memory is in use. Each client can add a little, and garbage doubles the sum.
+	throttledPart = 3
 	// Waiting commands throttle the loops once they have this part of limits.memory. Their buffers can be eight times as large.
 	waitingPart = 16
 	// intakeInterval is the time between two looks at the memory while a loop is throttled, or requests wait for promises.
@@ -26,6 +28,7 @@ const (
 // intake is what a MemoryLoop knows about the input that it may read.
 type intake struct {
 	throttled bool
+	share     int    // the loop's part of the memory from which it can be throttled
 	total     int64  // the memory of all loops at the last Publish
 	promised  [2]int // the open promises of even and odd periods, in bytes
 	period    uint16
@@ -41,8 +44,19 @@ type starvedRequest struct {
 	cost int
 }
 
+// Pipelines reports whether a client with a pending command may send another, while the replies that the loop awaits will have about this
+// many bytes. Behind a command for a server that hangs, all of them must be stored.
+func (l *MemoryLoop) Pipelines(expected int) bool {
+	return !l.intake.throttled && expected <= l.intake.share
+}
+
 // Throttled reports whether clients must take as little memory as they can.
 func (l *MemoryLoop) Throttled() bool { return l.intake.throttled }
+
+// ReadsLittle reports whether a read must leave a long request in the kernel, so that it takes no memory before its promise.
+func (l *MemoryLoop) ReadsLittle(c *MemoryClient) bool {
+	return (l.intake.throttled || len(l.intake.starved) > 0) && c.promise == 0
+}
 
 // Starved reports whether the client waits for a promise.
 func (c *MemoryClient) Starved() bool { return c.starved }
@@ -53,9 +67,12 @@ func (c *MemoryClient) Promised() bool { return c.promise != 0 }
 // limitIntake is called with the memory that all loops use.
 func (l *MemoryLoop) limitIntake(total int64) {
 	in, limit := &l.intake, l.shared.limit.Load()
-	in.total, in.throttled = total, total > limit/2 && l.shared.waiting() > limit/waitingPart
+	in.total, in.throttled = total, total > limit/throttledPart && l.shared.waiting() > limit/waitingPart
+	in.share = l.shared.share()
 	l.checkIntakeLater()
 }
+
+func (m *Memory) share() int { return m.Limit() / throttledPart / len(m.loops) }
 
 func (l *MemoryLoop) checkIntakeLater() {
 	if in := &l.intake; in.timer == nil && (in.throttled || len(in.starved) > 0) {
@@ -99,7 +116,7 @@ func (l *MemoryLoop) promise(c *MemoryClient, cost int) bool {
 		in.period, in.periodEnd = in.period+1, now+promisePeriod
 		in.promised[in.period%2] = 0
 	}
-	open, room := in.promised[0]+in.promised[1], max(limit/2-in.total, (limit-in.total)/4)
+	open, room := in.promised[0]+in.promised[1], (limit-in.total)/4
 	switch {
 	case !in.throttled && (open == 0 || int64((open+cost)*len(l.shared.loops)) <= room):
 	case in.throttled && open == 0 && now >= in.nextException && in.total < limit-limit/8:

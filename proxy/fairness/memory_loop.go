@@ -44,7 +44,7 @@ type MemoryLoop struct {
 
 // Join returns the MemoryLoop for one more event loop, whose sessions store bytes in pool.
 func (m *Memory) Join(loop ioloop.Loop, pool *chunks.Pool, owner Owner) MemoryLoop {
-	return MemoryLoop{shared: m, published: m.join(), loop: loop, chunks: pool, owner: owner, room: m.roomPerClient(0)}
+	return MemoryLoop{shared: m, published: m.join(), loop: loop, chunks: pool, owner: owner, room: m.roomPerClient(0), intake: intake{share: m.share()}}
 }
 
 // Stop ends the regular checks.

@@ -65,6 +65,8 @@ type Loop struct {
 	redirectedBytes        int
 	copiedBytes            int // the size of all copies of pending requests
 	heldBytes, parkedBytes int // the sums of the sessions' heldReplies and parked
+	openSlots              int // of all sessions
+	meanReply              int // the recent mean size of the servers' replies, in bytes
 	rings                  ringPool
 	featureBytes           func() int // see Open
 

@@ -75,7 +75,7 @@ func (o *memoryOwner) WaitingBytes() int {
 }
 
 // ReadsLittle implements ioloop.Client.
-func (s *Session) ReadsLittle() bool { return s.Loop.ClientMemory.Throttled() && !s.memory.Promised() }
+func (s *Session) ReadsLittle() bool { return s.Loop.ClientMemory.ReadsLittle(&s.memory) }
 
 // countInput is called after serve. used is how many bytes that has processed, and left how many it has not.
 func (s *Session) countInput(used, left int) {

@@ -70,6 +70,7 @@ func (s *Session) OpenSlot(size int) uint64 {
 	q.tail++
 	sl := q.at(seq)
 	l := s.Loop
+	l.openSlots++
 	sl.requestSize, sl.noReply, sl.startedAt = size, s.NoReply, l.Elapsed()
 	sl.command = commandIndex(s.Last)
 	sl.lookupsAt, l.lookupsAt = l.lookupsAt, 0
@@ -328,6 +329,7 @@ func (s *Session) flushReplies() {
 		}
 		*sl = slot{}
 		q.head++
+		s.Loop.openSlots--
 	}
 	s.Loop.rings.put(q)
 }
@@ -350,6 +352,7 @@ func (s *Session) releaseReplies() {
 		}
 	}
 	clear(q.ring)
+	s.Loop.openSlots -= q.len()
 	q.head = q.tail
 	s.Loop.rings.put(q)
 }

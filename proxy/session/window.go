@@ -51,7 +51,7 @@ func (s *Session) windowOpen() bool {
 		return buffered <= max(ioloop.LowWater, room)
 	}
 	expected := pending * s.replyEstimate
-	return pending < MaxPendingReplies && !s.Loop.ClientMemory.Throttled() && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
+	return pending < MaxPendingReplies && s.Loop.ClientMemory.Pipelines(s.Loop.openSlots*s.Loop.meanReply) && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
 		buffered+s.heldReplies+expected < room
 }
 
@@ -59,6 +59,7 @@ func (s *Session) windowOpen() bool {
 // than replyEstimate, replyEstimate gets this size at once, because the pending replies can be just as large. Smaller
 // replies reduce replyEstimate slowly, so that occasional large replies are not forgotten.
 func (s *Session) learnReplySize(size int) {
+	s.Loop.meanReply += (size - s.Loop.meanReply) >> 6
 	if size > s.replyEstimate {
 		s.replyEstimate = size
 	} else {
