@@ -23,6 +23,11 @@ type client struct {
 	done func(args []string, reply []byte)
 	// think is the pause before each command.
 	think func() time.Duration
+	// patience, if set, says how long the client waits for the replies to a pipeline. It then closes the connection, and dials again.
+	patience func() time.Duration
+	gaveUp   bool // is set while done gets the commands without a reply
+	link     *clientLink
+	rounds   int // of send
 	// greeting is sent first on each connection. Its reply is ignored.
 	greeting []string
 	// pushed is called with each RESP3 push. It may be nil if the client gets none.
@@ -36,7 +41,32 @@ func (c *client) start() { c.dial() }
 
 func (c *client) dial() {
 	c.conn, c.greeted = nil, false
-	c.s.clients.Dial(c.address, time.Minute, c)
+	c.link = &clientLink{c}
+	c.s.clients.Dial(c.address, time.Minute, c.link)
+}
+
+// clientLink is the handler of one connection, which its client can leave behind.
+type clientLink struct{ ioloop.Handler }
+
+// ignoring is the handler of a connection that a client has left.
+type ignoring struct{}
+
+func (ignoring) Opened(ioloop.Conn, error) {}
+func (ignoring) Data(b []byte) int         { return len(b) }
+func (ignoring) Drained()                  {}
+func (ignoring) HalfClosed()               {}
+func (ignoring) Closed(error)              {}
+
+// giveUp closes the connection, with a reset or after its output.
+func (c *client) giveUp() {
+	if c.link.Handler = (ignoring{}); c.s.w.Rand().IntN(2) == 0 {
+		c.conn.Abort()
+	} else {
+		c.conn.CloseAfterFlush()
+	}
+	c.gaveUp = true
+	c.Closed(nil)
+	c.gaveUp = false
 }
 
 // Opened implements ioloop.Handler.
@@ -80,6 +110,14 @@ func (c *client) send() {
 		pipeline = resp.AppendCommand(pipeline, args...)
 	}
 	c.conn.Write(pipeline)
+	if c.rounds++; c.patience != nil {
+		round := c.rounds
+		c.s.clients.After(c.patience(), func() {
+			if c.rounds == round && c.sent != nil {
+				c.giveUp()
+			}
+		})
+	}
 }
 
 // Data implements ioloop.Handler.

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -234,8 +235,27 @@ func (r *sidecarRun) meddleUntil(enough *bool) {
 			r.w.ResetOne(pickOne(r, list).host, host.Loop.Host())
 		case kind < 9:
 			r.harm(pickOne(r, list), host)
+		default:
+			r.runSlowScript(pickOne(r, list), host)
 		}
 	}
+}
+
+// runSlowScript keeps a server busy for up to half of timeouts.slow. The script has sometimes been quick so far.
+func (r *sidecarRun) runSlowScript(p *sidecar, host *server) {
+	const isSlow = "slow"
+	lasts, quickCalls := r.between(100*time.Millisecond, 2*time.Second), pickOne(r, []int{0, 0, 4})
+	r.note("%s gets a script of %v after %d quick calls", host.Address(), lasts, quickCalls)
+	host.Cost = func(args [][]byte) time.Duration {
+		if string(args[len(args)-1]) != isSlow {
+			return 0
+		}
+		r.reached[slowScript]++
+		return lasts
+	}
+	call := []string{"EVAL", fmt.Sprint("return ", r.w.Rand().IntN(3)), "1", "script:" + r.tagOf(host)}
+	calls := append(slices.Repeat([][]string{call}, quickCalls), append(slices.Clone(call), isSlow))
+	r.converse(p, calls, func([]string, []byte) {}).start()
 }
 
 // evictKeys removes some of the applications' keys, also from the refuges.

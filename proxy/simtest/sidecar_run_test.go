@@ -70,12 +70,15 @@ type sidecarRun struct {
 	// quorumStruck is when the storm has begun its latest fault of the quorum.
 	quorumStruck time.Duration
 
-	pause   time.Duration     // the longest between two commands of an application to the cache
-	plan    *state.Plan       // the latest one that a server has got; see noticed
-	changed time.Duration     // when its change was announced
-	planned func(*state.Plan) // is called with each new plan, before any proxy can read it; can be nil
-	reached sidecarPaths
-	service cacheService
+	impatient bool                      // the applications in database 1 time out
+	failed    map[*server]time.Duration // since when each of these servers has hung or been down
+	episodes  int                       // see leaver
+	pause     time.Duration             // the longest between two commands of an application to the cache
+	plan      *state.Plan               // the latest one that a server has got; see noticed
+	changed   time.Duration             // when its change was announced
+	planned   func(*state.Plan)         // is called with each new plan, before any proxy can read it; can be nil
+	reached   sidecarPaths
+	service   cacheService
 }
 
 // runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
@@ -88,7 +91,7 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile(),
-		pause: 400 * time.Millisecond}
+		pause: 400 * time.Millisecond, failed: map[*server]time.Duration{}}
 	r.model = r.config(seed, trace, options{servers: servers, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	r.cache, r.quorum = r.servers[:3], r.servers[3:6]
 	lua := simredis.NewLua()
@@ -216,7 +219,10 @@ func (r *sidecarRun) startApplications(p *sidecar) {
 	}
 	for database := range sidecarDatabases {
 		caching := r.audit.NewApplication(database, sidecarcheck.Caching)
-		r.useCache(p, database, caching, r.upTo(r.pause)).behind = func() [][]string { return caching.Behind(r.w.Now()) }
+		c := r.useCache(p, database, caching, r.upTo(r.pause))
+		if c.behind = func() [][]string { return caching.Behind(r.w.Now()) }; r.impatient && database == 1 {
+			c.patience = func() time.Duration { return r.between(20*time.Millisecond, time.Second) }
+		}
 		r.connect(p, r.audit.NewApplication(database, sidecarcheck.LockingAndCounting), r.upTo(time.Second)).greeting = selecting(database)
 	}
 }

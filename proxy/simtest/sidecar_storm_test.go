@@ -16,7 +16,9 @@ type serverFault func(r *sidecarRun, host *server) (end func())
 func (r *sidecarRun) hang(host *server) (end func()) {
 	r.note("%s hangs", host.Address())
 	host.Loop.Pause()
+	r.failed[host] = r.w.Now()
 	return func() {
+		delete(r.failed, host)
 		r.note("%s continues", host.Address())
 		host.Loop.Resume()
 	}
@@ -26,11 +28,13 @@ func (r *sidecarRun) hang(host *server) (end func()) {
 func (r *sidecarRun) crash(host *server) (end func()) {
 	r.note("%s crashes", host.Address())
 	host.Crash()
+	r.failed[host] = r.w.Now()
 	if host.SyncsAlways {
 		host.saved = host.OnDisk()
 	}
 	return func() {
 		r.note("%s restarts", host.Address())
+		delete(r.failed, host)
 		host.Restart(host.saved)
 	}
 }
@@ -88,11 +92,12 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 
 // storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways, or rarely not at all. Meanwhile, one server of each
 // kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns. Most runs add the
-// faults of sidecar_faults_test.go, and some have another limit for waiting, or changes of the format.
+// faults of sidecar_faults_test.go, and some have impatient applications, another limit for waiting, or changes of the format.
 func (r *sidecarRun) storm() {
 	rng := r.w.Rand()
 	r.audit.SetSearching(rng.IntN(2) == 0)
 	r.chooseWait()
+	r.impatient = rng.IntN(2) == 0
 	for range []int{1, 1, 2, 2, 2, 3, 3, 4, 4, 4, 4, 4, 4, 5, 5, 10}[rng.IntN(16)] {
 		r.addSidecar()
 	}
@@ -143,9 +148,13 @@ func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery
 	}
 	for rng := r.w.Rand(); !*enough; awaitRecovery() {
 		host := servers[rng.IntN(len(servers))]
+		leavers := r.prepareLeavers(host)
 		r.dump(host)
 		r.director.sleep(r.between(0, 2*time.Second))
 		if slices.Contains(r.cache, host) {
+			for _, l := range leavers {
+				r.chaos.After(r.between(20*time.Millisecond, pickOne(r, []time.Duration{50 * time.Millisecond, 2 * time.Second})), l.leave)
+			}
 			r.leaveWritesUnderWay(host)
 		} else {
 			r.quorumStruck = r.w.Now()

@@ -40,13 +40,16 @@ const (
 	rosterEvicted
 	serverFull
 	sidecarAmbushed
+	clientGaveUp
+	restHeldUp
+	slowScript
 	sidecarPathCount
 )
 
 var sidecarPathNames = [sidecarPathCount]string{"changes with all permits given back", "changes that waited for permits to expire",
 	"new coordinators", "formats raised", "formats lowered", "commands that succeeded after a wait", "commands that failed after a wait",
 	"forgotten writes", "other writes that stayed UNCERTAIN", "repeated reads", "evicted rosters", "commands refused by a full server",
-	"sidecars struck during a change"}
+	"sidecars struck during a change", "commands that their clients gave up", "abandoned pipelines that a failing server had held up", "slow scripts"}
 
 // sidecarPaths counts how often each was reached.
 type sidecarPaths [sidecarPathCount]int
@@ -209,7 +212,9 @@ func (r *sidecarRun) useCache(p *sidecar, database int, logic sidecarcheck.Clien
 	}
 	c.done = func(args []string, reply []byte) {
 		done(args, reply)
-		if !p.gone {
+		if c.gaveUp {
+			r.reached[clientGaveUp]++
+		} else if !p.gone {
 			r.served(p, args, reply, sent, turn)
 		}
 		turn = r.w.Now()

@@ -23,6 +23,7 @@ var (
 	ErrSecondHolder   = errors.New("a second holder")
 	ErrRepeatedNumber = errors.New("a repeated number")
 	ErrSentTwice      = errors.New("a write is sent twice")
+	ErrNeedlessLoss   = errors.New("a key is forgotten although all its plain writes have succeeded")
 	ErrWrongReply     = errors.New("a wrong reply")
 )
 
@@ -43,8 +44,6 @@ type Options struct {
 	Databases int
 	// Tags has hash tags with their braces, at least one for each server of the cache.
 	Tags []string
-	// NoCacheScripts is for the default timeouts.slow, for which a pending script keeps a hanging server of the cache in use.
-	NoCacheScripts bool
 	// SeesServers promises calls of Audit.Sent and Audit.Executed.
 	SeesServers bool
 	// MaxTTL is max_ttl of the locks.
@@ -57,14 +56,16 @@ type Audit struct {
 	options   Options
 	databases []*database
 
-	mu       sync.Mutex // also guards the databases
-	traffic  map[effect]*delivery
-	isPlain  bool // see SetPlain
-	allowed  [eventCount]bool
-	clients  int
-	counts   Counts
-	searches bool  // see SetSearching
-	wrong    error // see report
+	mu      sync.Mutex // also guards the databases
+	traffic map[effect]*delivery
+	// unacknowledged counts the plain writes of each key that are pending, or have failed.
+	unacknowledged map[string]int
+	isPlain        bool // see SetPlain
+	allowed        [eventCount]bool
+	clients        int
+	counts         Counts
+	searches       bool  // see SetSearching
+	wrong          error // see report
 }
 
 type database struct {
@@ -90,7 +91,7 @@ type Counts struct {
 
 // New returns an audit without clients.
 func New(o Options) *Audit {
-	a := &Audit{options: o, traffic: map[effect]*delivery{}}
+	a := &Audit{options: o, traffic: map[effect]*delivery{}, unacknowledged: map[string]int{}}
 	fromRequest := func(time.Duration) time.Duration { return 0 } // holders count the TTL from before their request
 	for range o.Databases {
 		d := &database{cache: history.New(), absences: absences{}, locks: lockcheck.New(fromRequest)}

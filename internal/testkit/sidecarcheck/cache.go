@@ -38,7 +38,6 @@ func (c *Application) useCache(now time.Duration) ([]string, handler) {
 		return c.usePlainly(now, tag)
 	case kind < 2:
 		return c.deleteIfExists(now, changed)
-	case kind < 4 && c.options.NoCacheScripts: // a GET instead
 	case kind < 3:
 		return c.deleteByScript(now, changed)
 	case kind < 4:
@@ -121,7 +120,7 @@ func (c *Application) getAll(now time.Duration, keys ...string) ([]string, handl
 
 func (c *Application) delete(keys ...string) request {
 	return func(now time.Duration) ([]string, handler) {
-		name := []string{"DEL", "UNLINK"}[c.rng.IntN(2)]
+		name := []string{"DEL", unlink}[c.rng.IntN(2)]
 		return c.send(now, append([]string{name}, keys...), func(_ sighting, reply any) bool {
 			n, valid := reply.(int64)
 			return valid && n >= 0 && n <= int64(len(keys))

@@ -12,12 +12,13 @@ type effect struct{ kind, key, value string }
 
 const reading = "GET"
 
+// Applications spell the command like this, which tells it from the forgetting of a proxy.
+const unlink, forgetting = "Unlink", "UNLINK"
+
 // delivery counts the commands with an effect.
 type delivery struct {
 	asked, pending, refused, acknowledged int // at the applications
 	sent, executed                        int
-	// spare is how many a proxy may add: to forget a write, it may follow an EXISTS with an UNLINK.
-	spare int
 }
 
 // effectsOf returns nothing for a command that this file does not follow.
@@ -30,7 +31,7 @@ func effectsOf(command []string) (effects []effect) {
 	switch command[0] {
 	case "GET", "MGET":
 		each(reading, command[1:])
-	case "DEL", "UNLINK":
+	case "DEL", unlink:
 		each(command[0], command[1:])
 	case "EXPIRE", "PEXPIRE", "INCR":
 		each(command[0], command[1:2])
@@ -61,10 +62,16 @@ func (a *Audit) ask(command []string, mayBeForgotten bool) (answered func(reply 
 		d := a.deliveryOf(e)
 		d.asked++
 		d.pending++
+		if e.kind != reading && isPlainWrite(command) {
+			a.unacknowledged[e.key]++
+		}
 	}
 	return func(reply any) {
 		for _, e := range effects {
 			d, code := a.traffic[e], errorCode(reply)
+			if code == "" && e.kind != reading && isPlainWrite(command) {
+				a.unacknowledged[e.key]--
+			}
 			switch d.pending--; {
 			case e.kind == reading:
 				if d.pending == 0 {
@@ -98,23 +105,25 @@ func (a *Audit) deliveryOf(e effect) *delivery {
 }
 
 func (a *Audit) checkRefusals(e effect) {
-	if d := a.traffic[e]; e.kind != reading && d.executed > d.asked+d.spare-d.refused {
+	if d := a.traffic[e]; e.kind != reading && d.executed > d.asked-d.refused {
 		a.report(fmt.Errorf("%w: %v is executed twice, or although it was refused", ErrWrongReply, e))
 	}
 }
 
 // Sent is called with each command that a proxy sends to the cache for its clients.
 func (a *Audit) Sent(command []string) {
-	if command[0] == "EXISTS" {
+	if command[0] == forgetting {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		for _, key := range command[1:] {
-			a.deliveryOf(effect{kind: "UNLINK", key: key}).spare++
+			if n, isKnown := a.unacknowledged[key]; isKnown && n == 0 {
+				a.report(fmt.Errorf("%w: %s", ErrNeedlessLoss, key))
+			}
 		}
 		return
 	}
 	a.follow(command, func(e effect, d *delivery) {
-		if d.sent++; e.kind != reading && d.sent > d.asked+d.spare {
+		if d.sent++; e.kind != reading && d.sent > d.asked {
 			a.report(fmt.Errorf("%w: %q", ErrSentTwice, command))
 		}
 	})

@@ -36,3 +36,13 @@ func TestTrafficMustMatchTheReplies(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheKeyOfAFailedWriteMayBeForgotten(t *testing.T) {
+	for reply, want := range map[any]error{"OK": ErrNeedlessLoss, ErrLost: nil} {
+		a := New(Options{SeesServers: true})
+		a.ask([]string{"SET", "k", "v"}, true)(reply)
+		if a.Sent([]string{"UNLINK", "k"}); !errors.Is(a.Check(), want) {
+			t.Errorf("after %v: %v", reply, a.Check())
+		}
+	}
+}
