@@ -62,7 +62,7 @@ var recordScripts = []struct {
 		s.require("another key is written", s.connect(s.follower.address(1)).send("SET", s.key+"other", "other").succeeds())
 		s.main.control.Resume()
 	}},
-	{name: "a server refuses a name", catches: []cacheMutant{ignoresRefusedName}, events: func(s *cacheScene) {
+	{name: "a server refuses a name", emptied: "has refused to record", catches: []cacheMutant{ignoresRefusedName}, events: func(s *cacheScene) {
 		s.refuse(query.addsToRecord)
 		s.connect(s.follower.address(1)).send(s.setKey()...).succeeds()
 	}},

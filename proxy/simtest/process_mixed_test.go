@@ -72,6 +72,7 @@ const (
 func newMixedRun(seed uint64, trace io.Writer, c mixedCase) *mixedRun {
 	f := &mixedRun{poolRun: newPoolServers(seed, trace, false, poolMutant{}), mixedCase: c}
 	f.history = history.New()
+	f.history.ForgetsFailedWrites()
 	f.history.LooseClocks()
 	if nearCacheLags.when(f.cached) {
 		f.history.LateLosses(near.MaxDelay)

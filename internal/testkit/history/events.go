@@ -1,6 +1,12 @@
 package history
 
-import "time"
+import (
+	"strings"
+	"time"
+
+	"ringmain/internal/command"
+	"ringmain/resp"
+)
 
 // stateKind says what is known about a key: after a write, or from the result of a read.
 type stateKind int
@@ -72,7 +78,9 @@ type events struct {
 func (h *History) events() *events {
 	e := &events{looseClocks: h.looseClocks, keys: map[string]*key{}}
 	for _, c := range h.calls {
-		e.addCall(c)
+		if e.addCall(c); h.forgetsFailed {
+			e.addForgetting(c)
+		}
 	}
 	for _, g := range h.gaps {
 		k := e.key(g.key)
@@ -88,6 +96,30 @@ func (h *History) events() *events {
 		}
 	}
 	return e
+}
+
+// addForgetting adds a gap for each key of a call's plain writes, if no server has answered it.
+func (e *events) addForgetting(c *Call) {
+	err, failed := c.reply.(error)
+	if !failed || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") && !strings.HasPrefix(err.Error(), "UNCERTAIN ") {
+		return
+	}
+	end := c.end
+	if err == errLost { // the proxy may only give up later
+		end = maxTime
+	}
+	for _, words := range c.commands {
+		args := command.ArgumentsOf(nil, resp.AppendCommand(nil, words...))
+		cmd := command.Lookup(args)
+		if _, isPlain := cmd.PlainWrite(args); !isPlain {
+			continue
+		}
+		positions := cmd.KeyPositions(args)
+		for i, ok := positions.Next(); ok; i, ok = positions.Next() {
+			k := e.key(words[i])
+			k.gaps = append(k.gaps, gap{start: c.start, notAfter: end, key: words[i]})
+		}
+	}
 }
 
 // key returns the entry of a key. If there is none yet, key creates it.

@@ -42,11 +42,12 @@ const (
 
 // History records the commands of all clients. It may be used concurrently.
 type History struct {
-	mu          sync.Mutex
-	calls       []*Call // in the order in which they were sent
-	gaps        []gap
-	looseClocks bool
-	lossLag     time.Duration // see LateLosses
+	mu            sync.Mutex
+	calls         []*Call // in the order in which they were sent
+	gaps          []gap
+	looseClocks   bool
+	forgetsFailed bool          // see ForgetsFailedWrites
+	lossLag       time.Duration // see LateLosses
 }
 
 // New returns an empty history.
@@ -55,6 +56,10 @@ func New() *History { return &History{} }
 // LooseClocks makes the checker accept that keys with a TTL disappear at any time. Call it if the test changes the clocks of
 // servers.
 func (h *History) LooseClocks() { h.looseClocks = true }
+
+// ForgetsFailedWrites makes the checker accept that a plain write without a server's reply loses its keys, as it does in a cache. A
+// write that is sent after the error must stay.
+func (h *History) ForgetsFailedWrites() { h.forgetsFailed = true }
 
 // LateLosses makes the checker accept that clients notice a loss up to d after the times that are passed to Forget from now on.
 func (h *History) LateLosses(d time.Duration) { h.lossLag = d }
