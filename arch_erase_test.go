@@ -56,6 +56,9 @@ var notClientsKeys = map[string]string{
 	"internal/state/roster.go BeginRoster":       "replaces a roster",
 	"internal/state/roster.go PruneRoster":       "deletes a roster",
 	"internal/topology/deletions.go FlushRefuge": "names the script for models of servers",
+
+	"internal/topology/eviction.go fateOfMarker": "reads the statistics of a command",
+	"internal/topology/eviction.go flushDigest":  "asks whether a server knows the script",
 }
 
 // deletionsIn returns the declarations of a file that name a deleting command, once for each time.

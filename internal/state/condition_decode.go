@@ -18,6 +18,7 @@ var codes = []Code{
 	OtherNodesData, PossiblyStale, Stale, MarkerMissing, NeverMarked, Replaced, UnprovenCopy, ReplacesOutServer, MayHaveMissedMove,
 	TooFewMarkers, OutAtLastRun, OutAtStart, OutWithoutRecord, OutWithFlush, KeysOfOtherNode, Relisted, UnusedBeforeReload,
 	OtherServerAtReload, UnsweptLeftovers, NewInPool, Unsearched, UnsweptAtNewRefuge, FailedAtNewRefuge, ExposesHiddenKeys, LeftWithData,
+	MarkerMayBeEvicted,
 
 	PrimaryLost, PrimaryDemoted, Superseded, SwitchingOver, AwaitsServer, UnprovenReplica, NoPrimary, PrimaryEmptied, PrimaryBehind,
 	KeysElsewhere, MixedNodes, NotAttached, PromotedByOther, FollowsFormer, LinkLost, Lagging, CannotLoadCopy, CannotConnect,

@@ -72,6 +72,7 @@ const (
 // The doubts: why the data on a server may be old.
 const (
 	MarkerMissing       Code = "marker_missing"
+	MarkerMayBeEvicted  Code = "marker_may_be_evicted"
 	NeverMarked         Code = "never_marked"
 	Replaced            Code = "replaced" // or restarted
 	UnprovenCopy        Code = "unproven_copy"

@@ -50,9 +50,9 @@ type situation struct {
 	recordLost  string
 
 	// For an arrival in a cache: doubt is from trust.go, and known is as in Controller. neverRerouted is set if the start has found
-	// no sign of earlier rerouting, and is not over yet.
-	doubt                state.Condition
-	known, neverRerouted bool
+	// no sign of earlier rerouting, and is not over yet. mayHaveEvicted is set if that can be why the server has no marker.
+	doubt                                state.Condition
+	known, neverRerouted, mayHaveEvicted bool
 
 	// For a comeback: foreignMarker is set if the marker is not this pool's, and otherMarker if it is not the expected one.
 	// flush is as in Settings, and complete as in server.

@@ -117,6 +117,12 @@ var cacheTable = table{
 		waits: func(s situation) state.Condition { return s.possiblyStale(s.doubt) },
 	},
 	{
+		on: arrival, name: "may have evicted its marker",
+		when:  func(s situation) bool { return s.mayHaveEvicted && !s.refugeKeys },
+		do:    awaitOperator,
+		waits: doubting(state.MarkerMayBeEvicted),
+	},
+	{
 		on: arrival, name: "from before any rerouting",
 		when: func(s situation) bool { return s.neverRerouted },
 		do:   useIfOwnKeys,

@@ -80,6 +80,8 @@ func TestEachRowForCaches(t *testing.T) {
 			{"the pool's to empty", situation{doubt: doubt, marked: true, hasData: true, keyless: true}, emptyOutdated, lost},
 			{"marked, but not known", situation{doubt: doubt, marked: true, hasData: true, neverRerouted: true},
 				awaitOperator, lost + ". Its values may be old"},
+			{"may have evicted its marker", situation{doubt: doubt, hasData: true, mayHaveEvicted: true, neverRerouted: true},
+				awaitOperator, "Its values may be old"},
 			{"from before any rerouting", situation{doubt: doubt, hasData: true, neverRerouted: true}, useIfOwnKeys, ""},
 			{"any other", situation{doubt: doubt, hasData: true}, awaitOperator, "not known to be this pool's"},
 			{"any other", situation{doubt: doubt, hasData: true, refugeKeys: true}, awaitOperator, "foreign keys in database 15"},

@@ -26,6 +26,8 @@ type findings struct {
 	unclaimed int
 	// counting is how many of state.CountingKeys it has.
 	counting int64
+	// fate is only set by examineMember.
+	fate markerFate
 
 	// record is the marker or note of any pool, or nil. It is in the database recordIn.
 	record   *state.Marker
@@ -146,6 +148,9 @@ func (c *Controller) examine(server int) (*findings, error) {
 // examineMember is examine for a server in the list.
 func (c *Controller) examineMember(i int) (*findings, error) {
 	g, err := c.examine(i)
+	if err == nil {
+		err = c.findFate(i, g)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -137,11 +137,11 @@ func (u *startup) findAnchor(seen []*findings) {
 	}
 }
 
-// neverRerouted reports whether all servers have answered, and none has a marker or a key in its refuge.
+// neverRerouted reports whether all servers have answered, and none has a marker or a key in its refuge, or may have evicted them.
 func (u *startup) neverRerouted(seen []*findings) bool {
 	c := u.c
 	for i, g := range seen {
-		if c.servers[i].Name != "" && (g == nil || g.marked || g.refuge) {
+		if c.servers[i].Name != "" && (g == nil || g.marked || g.refuge || g.fate != notEvicted) {
 			return false
 		}
 	}

@@ -59,6 +59,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 		at.known = c.known[c.member(i)]
 		at.stranger = (at.known || at.keyless) && c.isStranger(i, g)
 		at.neverRerouted = c.startup.unmarked && !c.started
+		at.mayHaveEvicted = g.fate != notEvicted
 		return at
 	}
 	self := g.marker.Node()
@@ -133,6 +134,7 @@ func (c *Controller) takeOver(i int, g *findings, doubt state.Condition) (emptie
 		emptied, err = c.takeOverDurable(i, g, c.arrivalOf(i, g, doubt))
 	} else {
 		c.servers[i].examined(g.runID)
+		c.recognise(i, g)
 		emptied, err = c.takeOverCache(i, g, c.arrivalOf(i, g, doubt))
 	}
 	c.servers[i].foreign = g.foreign && err != nil

@@ -175,6 +175,8 @@ func ofDoubt(_ Subject, c state.Condition) string {
 	switch c.Code {
 	case state.MarkerMissing:
 		return "has lost its marker"
+	case state.MarkerMayBeEvicted:
+		return "may have evicted its marker, so it may have been out of use when Ringmain last ran"
 	case state.NeverMarked:
 		return "has no marker yet"
 	case state.Replaced:

@@ -175,6 +175,10 @@ func runInfo(c *client, args [][]byte) {
 			version, c.s.mode(), c.s.runID, uptime, uptime/86400)
 		text.WriteString("config_file:\r\n")
 	}
+	if c.s.Policy != "" && wanted("memory") {
+		begin("Memory")
+		fmt.Fprintf(&text, "maxmemory:%d\r\nmaxmemory_policy:%s\r\n", 1<<30, c.s.Policy)
+	}
 	if c.s.tellsOfDisk() && wanted("persistence") {
 		begin("Persistence")
 		c.s.writePersistence(&text)

@@ -59,6 +59,8 @@ type Server struct {
 	DiskFull bool
 	// OutOfMemory makes the server refuse the commands that need memory, as above maxmemory with nothing to evict.
 	OutOfMemory bool
+	// Policy, if set, is the maxmemory-policy that INFO tells, together with a limit. The server evicts nothing by itself.
+	Policy string
 	// RewriteTime, if set, gives the server an append-only file, and is how long a rewrite takes. See OnDisk.
 	RewriteTime time.Duration
 	// SyncsAlways makes CONFIG GET tell of an append-only file with appendfsync always, as a quorum demands.
