@@ -145,7 +145,8 @@ func (p *pool) knownScripts(ctx context.Context, to state.Layout) (known []strin
 	if p.all.clients != nil {
 		known = slices.Clone(p.all.clients.Scripts())
 	}
-	for _, text := range append(topology.Scripts(), backend.RaiseCounter, fanout.FlushHome, direct.TrialScript, recordScript) {
+	for _, text := range slices.Concat(topology.Scripts(), topology.ScriptsForLFU(),
+		[]string{backend.RaiseCounter, fanout.FlushHome, direct.TrialScript, recordScript}) {
 		digest := scripts.DigestOf([]byte(text))
 		known = append(known, string(digest[:]))
 	}

@@ -72,6 +72,9 @@ type Settings struct {
 	ModuleRefusals func(slot int) int64
 	// Routing returns a new value with the routes in force. It must not wait, and may be nil.
 	Routing func() *state.Routing
+	// EvictionPolicy returns the maxmemory-policy of the server in a slot, or "". It must not wait, and may be nil. Under allkeys-lfu,
+	// the World must apply ForLFU.
+	EvictionPolicy func(slot int) string
 	// NeedsRewrite reports whether the append-only file of the server at an address may not load. It must not wait, and may be nil.
 	NeedsRewrite func(address string) bool
 	// CheckNumbers returns a state.Refusal if an adoption would lose numbers of counters. It must cover the newcomers in its argument, and

@@ -49,6 +49,7 @@ func (c *Controller) inspect(i int) {
 	if !c.inspectOwner(i) || !c.agreement.inspect(i) {
 		return
 	}
+	c.renewCounts(i)
 	c.recorder.inspect(i)
 	if err := c.inspectMarker(i); err == nil && !s.refugeUsed && c.ended == "" {
 		c.inspectRefuge(i)

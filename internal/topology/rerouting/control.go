@@ -13,15 +13,20 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
 	"ringmain/internal/remote"
+	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
+	"ringmain/internal/topology"
 	"ringmain/resp"
 )
 
 // Control has the connections on which Ringmain sends its own commands to the servers of a managed pool. These
 // connections run on an event loop. The methods identify a server by its index in the pool.
 type Control struct {
-	World   pace.World
-	Loop    ioloop.Loop
+	World pace.World
+	Loop  ioloop.Loop
+	// EvictionPolicy is as in topology.Settings.
+	EvictionPolicy func(server int) string
+
 	servers []*line // used on the loop only; empty before open and after close
 
 	// For CallAt, and used on the loop only: template has the options for each address.
@@ -119,8 +124,27 @@ func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
 
 func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
 	a := &receiver{done: make(chan struct{}), database: database}
-	c.OnServer(ctx, server, func(*backend.Server) { a.send(c.servers[server], args) })
+	commands := c.adapt(server, database, args)
+	c.OnServer(ctx, server, func(*backend.Server) {
+		last := len(commands) - 1
+		for _, command := range commands[:last] {
+			unread := &receiver{done: make(chan struct{}), database: database}
+			unread.send(c.servers[server], command)
+		}
+		a.send(c.servers[server], commands[last])
+	})
 	return a
+}
+
+// adapt returns the commands that a server gets for a call. The last one has the call's reply.
+func (c *Control) adapt(server, database int, args []string) [][]string {
+	isRefuge := database != 0
+	if isRefuge && c.EvictionPolicy != nil && c.EvictionPolicy(server) == serverinfo.AllKeysLFU {
+		if commands := topology.ForLFU(args); commands != nil {
+			return commands
+		}
+	}
+	return [][]string{args}
 }
 
 // addressedTimeout limits each call of CallAt on a calm machine, because an election waits for the servers that hang.

@@ -122,6 +122,8 @@ type Pool interface {
 	// Status and SetStatus return and set the state that operators see.
 	Status(server int) state.Status
 	SetStatus(server int, s state.Status)
+	// EvictionPolicy is as in topology.Settings.
+	EvictionPolicy(server int) string
 	// Trust makes the health checks forget the failures of a server that the plan brings back.
 	Trust(server int)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.

@@ -71,8 +71,8 @@ func NewSole(s Settings, from Handover) *Sole {
 	name, pool, previous := s.Name, s.Pool.Config(), from.Previous
 	scope, _ := s.Snapshot.ScopeOf(name)
 	r := &Sole{host: s.Pool, log: s.Log, options: s.Options[:len(s.Options)-1], pool: name, refuge: pool.Refuge(), isFirst: previous != nil && !previous.HasRerouted(),
-		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop}, board: NewBoard(s.Pool),
-		served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
+		scope: scope, first: int(s.Snapshot.AllPlaces(scope).First), control: Control{World: s.World, Loop: s.Loop, EvictionPolicy: s.Pool.EvictionPolicy},
+		board: NewBoard(s.Pool), served: make(chan struct{}), goal: pursuit{again: make(chan struct{}, 1)}}
 	file := LayoutOf(pool)
 	r.used.Store(&file)
 	r.goal.file = file
@@ -104,6 +104,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Ended:          func(reason string) { r.ended.Store(&reason) },
 		Ask:            s.Pool.Ask,
 		Routing:        s.Routing,
+		EvictionPolicy: s.Pool.EvictionPolicy,
 		NeedsRewrite:   s.NeedsRewrite,
 		CheckNumbers:   s.CheckNumbers,
 	}, r)
