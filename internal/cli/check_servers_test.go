@@ -163,3 +163,17 @@ func TestCheckWarnsOfKeysInAFurtherRefuge(t *testing.T) {
 		t.Errorf("exit code %d\n%s", code, stdout)
 	}
 }
+
+func TestCheckFailsForACacheThatEvictsAtRandom(t *testing.T) {
+	random, lfu := redistest.Start(t, "maxmemory-policy", "allkeys-random"), redistest.Start(t, "maxmemory-policy", "allkeys-lfu")
+	const cache = "topology: {sole_proxy: true}\npools: {main: {on_node_down: reroute, "
+	nodes := fmt.Sprintf("nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}", lfu.Addr(), random.Addr())
+	code, stdout, _ := call(t, cache+nodes, "check", "--servers")
+	want := "warning: pools.main.nodes[1]: the server at " + random.Addr() + " has maxmemory-policy allkeys-random"
+	if code != ExitError || !strings.Contains(stdout, want) || strings.Contains(stdout, "nodes[0]") {
+		t.Errorf("in a cache: exit code %d\n%s", code, stdout)
+	}
+	if code, stdout, _ := call(t, plainPool+nodes, "check", "--servers"); code != ExitOK {
+		t.Errorf("in another pool: exit code %d\n%s", code, stdout)
+	}
+}

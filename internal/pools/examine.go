@@ -159,7 +159,7 @@ func (p *pool) examine(ctx context.Context, cfg *config.Config, loop ioloop.Loop
 		return "has a host name whose addresses lead to different servers: name one of them, or set discovery: dns"
 	}
 	if !e.IsReplica && a.Config.Reroutes() {
-		return a.CheckRefuge(ctx, p.name, e.Address)
+		return cmp.Or(examinePolicy(ctx, a, e.Address), a.CheckRefuge(ctx, p.name, e.Address))
 	}
 	if failsOver {
 		return examineFailover(ctx, a, e)

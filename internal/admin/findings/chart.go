@@ -201,6 +201,10 @@ func (c chartServers) mendSaving(s api.ServerState) action {
 	return say(wording.Sentence(advice.MendVolume(c.site, c.pod(s.Address), "BGREWRITEAOF"))).with(advice.MendVolumeSteps)
 }
 
+func (chartServers) evictByAge() action {
+	return say("To get `allkeys-lru`, take `--maxmemory-policy` out of `servers.args`, with `helm upgrade`. That restarts the servers, which empties the cache.")
+}
+
 func (chartServers) keepData() string { return "" }
 
 func (chartServers) useAppendOnlyFile() string {

@@ -59,6 +59,10 @@ func withPolicy(policy string, notCounted int64, s ServerReading) func(*Reading)
 	return reporting("a", s)
 }
 
+func asCache(r *Reading) { r.Pools[0].Setup, r.Pools[0].Managed = api.SetupCache, true }
+
+func withoutPermit(r *Reading) { r.Pools[0].View = &api.View{} }
+
 func withQuorum(states ...string) func(*Reading) {
 	return func(r *Reading) {
 		q := Quorum{Name: "safe", Majority: len(states)/2 + 1}
@@ -113,6 +117,9 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"unusable here":     {edits{withPermit, unusable(1, "refuses connections")}, LevelCritical, "down", "Node b of pool main is down: commands on its keys fail. Node b (b:6379) refuses connections. The fleet still"},
 		"all unusable":      {edits{unusable(0, advice.Clause(advice.Subject{}, state.Condition{Code: state.NoPermit})), unusable(1, "is dead"), unusable(2, "is dead")}, LevelCritical, "down", "All 3 nodes of pool main are down: commands on their keys fail. Node b"},
 		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, LevelOK, "ok", AllIsWell},
+		"random eviction":   {edits{asCache, withPolicy("allkeys-random", 0, filled(50, 0))}, LevelWarning, "random_eviction", "allkeys-lru"},
+		"evicted plan":      {edits{asCache, withoutPermit, withPolicy("allkeys-random", 0, filled(100, 7))}, LevelCritical, "random_eviction", "commands fail"},
+		"random, no cache":  {edits{withPolicy("allkeys-random", 0, filled(100, 7))}, LevelOK, "ok", AllIsWell},
 		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, LevelOK, "ok", AllIsWell},
 		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, LevelWarning, "nearly_full", "allkeys-lru"},
 		"evicts no more":    {edits{withPolicy("noeviction", 10, filled(110, 5))}, LevelCritical, "full", "OOM"},

@@ -47,6 +47,8 @@ type serverSteps interface {
 	// raiseMemory gives room without a change to the pool's spread, and memoryPages refers to the manual.
 	raiseMemory(s shortage) action
 	memoryPages() action
+	// evictByAge gives the servers of a cache the policy allkeys-lru.
+	evictByAge() action
 	mendSaving(s api.ServerState) action
 	// keepData returns the beginning of a clause, which goes on with what else to do, or "".
 	keepData() string
@@ -156,6 +158,10 @@ func (m machineServers) memoryPages() action {
 func (machineServers) mendSaving(s api.ServerState) action {
 	return say("Look for the cause in the log of " + serverName(s) + ", such as a full disk. " +
 		"Then run `BGREWRITEAOF` there for an append-only file, and `BGSAVE` for snapshots. Do not restart it before that.")
+}
+
+func (machineServers) evictByAge() action {
+	return say("Run `CONFIG SET maxmemory-policy allkeys-lru` on each server, and put that into its configuration file.").with(advice.UseServerCLI)
 }
 
 func (machineServers) keepData() string { return "let it save its data (`appendonly yes`), and " }

@@ -32,6 +32,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	if chartRunsServers(r.Site, p) {
 		d.servers = chartServers{r.Site, d}
 	}
+	d.checkEviction()
 	d.checkStates()
 	if d.awaitsReset() { // all else follows from that, and its advice would lead elsewhere
 		d.checkService()
@@ -146,7 +147,7 @@ func (d *poolFindings) checkStates() {
 		down = "down: commands on {its|their} keys wait for {it|them}, up to `timeouts.wait`."
 	}
 	// If dead servers have cost the permit, checkService speaks for those that run.
-	isExplained := d.View != nil && d.View.PermitSeconds <= 0 && slices.ContainsFunc(d.Servers, isDead)
+	isExplained := d.View != nil && d.View.PermitSeconds <= 0 && slices.ContainsFunc(d.Servers, isDead) || d.evictsPlan()
 	d.addFor(LevelCritical, KindDown, down, d.repair, func(s api.ServerState) bool {
 		return s.State == "down" && !s.Replica && (!isExplained || s.Condition.Code != state.NoPermit)
 	})
@@ -178,6 +179,7 @@ func (d *poolFindings) awaitsReset() bool {
 // checkService reports what keeps the whole pool from serving, or from changing.
 func (d *poolFindings) checkService() {
 	switch {
+	case d.evictsPlan(): // see checkEviction
 	case d.View != nil && d.View.PermitSeconds <= 0:
 		d.add(LevelCritical, KindNotServed, "This proxy does not serve pool "+d.Name+".",
 			cmp.Or(d.obstacle(advice.Site{}), say("check that it reaches the servers, and that a member of its fleet reaches the `topology.store`")).sentence(""))

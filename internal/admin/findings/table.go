@@ -67,6 +67,7 @@ var table = []struct {
 			runbook: "A server is full"},
 		{kind: KindNearlyFull, meaning: "A server that does not evict is close to its `maxmemory`.",
 			runbook: "A server is full"},
+		{kind: KindRandomEviction, meaning: "A server of a cache has `maxmemory-policy allkeys-random`, which evicts Ringmain's own keys first."},
 		{kind: KindUnsaved, meaning: "A server's latest attempt to save has failed.",
 			runbook: "A disk is full", ifDurable: true, steps: advice.ReadLog | advice.SendCommand},
 		{kind: KindNeedsRewrite, meaning: "A server has failed to write its append-only file, which may not load until it is rewritten.",

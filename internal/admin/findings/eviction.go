@@ -1,0 +1,35 @@
+package findings
+
+import (
+	"slices"
+
+	"ringmain/internal/api"
+	"ringmain/internal/serverinfo"
+)
+
+// checkEviction reports the servers of a cache that evict at random. Each eviction picks a database first, so a refuge loses its few keys.
+func (d *poolFindings) checkEviction() {
+	level, harm := LevelWarning, "once full, the cache loses Ringmain's own keys first."
+	if d.evictsPlan() {
+		level, harm = LevelCritical, "the cache keeps losing its plan, and commands fail."
+	}
+	d.addFor(level, KindRandomEviction, "set to `maxmemory-policy allkeys-random`: "+harm,
+		func(api.ServerState) action { return d.servers.evictByAge() }, d.evictsAtRandom)
+}
+
+func (d *poolFindings) usageOf(s api.ServerState) api.Usage {
+	return d.reading.Servers[api.Server{Pool: d.Name, Node: s.Node}].Usage
+}
+
+func (d *poolFindings) evictsAtRandom(s api.ServerState) bool {
+	return d.Setup == api.SetupCache && d.usageOf(s).Policy == serverinfo.AllKeysRandom
+}
+
+// evictsPlan reports whether this proxy has no permit, and only random evictions explain that.
+func (d *poolFindings) evictsPlan() bool {
+	hasEvicted := func(s api.ServerState) bool {
+		evictions := d.usageOf(s).Evictions
+		return d.evictsAtRandom(s) && evictions != nil && *evictions > 0
+	}
+	return d.View != nil && d.View.PermitSeconds <= 0 && slices.ContainsFunc(d.Servers, hasEvicted) && !slices.ContainsFunc(d.Servers, isDead)
+}
