@@ -3,6 +3,7 @@ package proxy
 import (
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/proxy/fanout"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
@@ -21,7 +22,8 @@ func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
 	if !ok || s.Checker().ReachesStrictPool() { // there, a script only exists if a client has sent its text
 		return true
 	}
-	if s.IsQuorumKey(cmd.FirstKey(args)) && scripts.IsListedLock(digest) {
+	onQuorum := s.IsQuorumKey(cmd.FirstKey(args))
+	if onQuorum && scripts.IsListedLock(digest) {
 		return true // the quorum needs no text, and its locks must not wait for a pool
 	}
 	recall := s.function.Recall
@@ -33,12 +35,15 @@ func (s *Session) scriptReady(cmd *command.Command, args [][]byte) bool {
 		recall = c.Scripts.Recall(d, sources)
 		recall.Then = s.Writable
 		s.function.Recall = recall
+		if onQuorum && !recall.Ended {
+			c.After(fanout.LockPatience, recall.End)
+		}
 	}
 	if !recall.Ended {
 		s.AwaitWritable()
 		return false
 	}
-	return c.guards.NotesReady(&s.Session, &s.function, d, cmd.FirstKey(args), args)
+	return onQuorum || c.guards.NotesReady(&s.Session, &s.function, d, cmd.FirstKey(args), args)
 }
 
 // supplyScripts gives the servers that have come into use the scripts that clients have loaded.

@@ -14,6 +14,9 @@ func Script(s *session.Session, cmd *command.Command, r *resp.Request, size int)
 	if cmd.Policy == command.ScriptKill {
 		return killScripts(s, cmd, r, size)
 	}
+	if forLocks(s, cmd, r.Args, size) {
+		return true
+	}
 	places := s.Servers().Snapshot().UsedPlaces(s.Scope(), true)
 	// If Ringmain stores the script, servers that are down need not get it now: Ringmain sends them the script before
 	// its first call.

@@ -63,16 +63,22 @@ func reachesBeyondKeys(name string) bool {
 	return len(cmd.Keys) == 0 && cmd.Name != "time"
 }
 
-// SuggestsLock reports whether the script of a planned call shows that its key is a lock that a quorum could keep. A text is only examined once.
+// SuggestsLock reports whether the script of a planned call shows that its key is a lock that a quorum could keep.
 func (plan *Plan) SuggestsLock(cmd *command.Command, args [][]byte) bool {
 	s := plan.script
 	if s == nil {
 		return ByDigest(cmd) && suggestsLock(locks.BySHA(string(args[1])))
 	}
+	return s.IsOfLockLibrary() && s.suggestsLock
+}
+
+// IsOfLockLibrary reports whether a quorum recognises the script. A text is only examined once.
+func (s *Script) IsOfLockLibrary() bool {
 	if !s.recognised {
-		s.recognised, s.suggestsLock = true, suggestsLock(locks.Recognise(s.Body))
+		entry, isKnown := locks.Recognise(s.Body)
+		s.recognised, s.ofLockLibrary, s.suggestsLock = true, isKnown, suggestsLock(entry, isKnown)
 	}
-	return s.suggestsLock
+	return s.ofLockLibrary
 }
 
 func suggestsLock(entry *locks.Entry, isKnown bool) bool {

@@ -71,15 +71,18 @@ func (k *Known) LoadNotes(s *Script, conn *backend.Conn) { k.loadNotes(k.notesOn
 func (k *Known) loadNotes(set notes, d Digest, conn *backend.Conn) {
 	for _, text := range set.scripts(d) {
 		k.Shared.noteDerived(DigestOf([]byte(text)))
-		conn.Send(ignored{}, 0, resp.AppendCommand(nil, "SCRIPT", "LOAD", text), false, true)
+		conn.Send(Ignored{}, 0, resp.AppendCommand(nil, "SCRIPT", "LOAD", text), false, true)
 	}
 }
 
-// ignored receives the reply to a note. A server that refuses it also refuses the script.
-type ignored struct{}
+// Ignored receives the reply to a SCRIPT LOAD on which nothing depends. A server that refuses a note also refuses its script.
+type Ignored struct{}
 
-func (ignored) Reply(uint64, []byte, bool)      {}
-func (ignored) Failed(uint64, *backend.Failure) {}
+// Reply implements backend.Receiver.
+func (Ignored) Reply(uint64, []byte, bool) {}
+
+// Failed implements backend.Receiver.
+func (Ignored) Failed(uint64, *backend.Failure) {}
 
 // notesFor is how long a loop relies on the notes that it has read or written for a script.
 const notesFor = time.Second

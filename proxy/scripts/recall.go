@@ -71,10 +71,10 @@ func (r *Recall) Reply(i uint64, b []byte, last bool) {
 		k.refusesShow = remember(k.refusesShow, r.sources[i].Facts.Process())
 	case len(reply) > MaxBody+framing || len(body) > MaxBody:
 		k.tooLarge = remember(k.tooLarge, r.Digest)
-		r.end()
+		r.End()
 	case ok && DigestOf(body) == r.Digest && k.Shared.flushes.Load() == r.flushes:
 		k.Pin(k.Keep(body))
-		r.end()
+		r.End()
 	}
 	r.answered()
 }
@@ -85,11 +85,12 @@ func (r *Recall) Failed(uint64, *backend.Failure) { r.answered() }
 func (r *Recall) answered() {
 	r.pending--
 	if r.pending == 0 {
-		r.end()
+		r.End()
 	}
 }
 
-func (r *Recall) end() {
+// End gives up on the servers that have not answered. Their replies can still supply the script to later calls.
+func (r *Recall) End() {
 	if r.Ended {
 		return
 	}

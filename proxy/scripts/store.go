@@ -70,6 +70,7 @@ type Script struct {
 	nextRefusalNote          time.Duration // see noteRefusal
 	provenLock               bool          // isLock has returned true
 	recognised, suggestsLock bool          // see Plan.SuggestsLock
+	ofLockLibrary            bool          // see IsOfLockLibrary
 	searched, movesJobs      bool          // see MovesJobs
 	loads                    uint32        // for a guarded form: Shared.loadsOf its original when it was last used
 }
