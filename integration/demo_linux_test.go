@@ -213,6 +213,7 @@ func TestSidecarDemoOutlivesAServerOfEachKind(t *testing.T) {
 	}
 	for row, isZero := range map[string]bool{
 		"Reads of the cache": false, "Forgotten values": false, "Locks granted": false, "Numbers drawn": false,
+		"Rate limiter's scripts": false, "Counted twice": true,
 		"Old or wrong values": true, "Second holders": true, "Repeated numbers": true,
 		`Old or wrong values.*\n +Failed commands`: true,
 	} {

@@ -16,8 +16,8 @@ var demoCommand = Command{
 	Details: `The demo starts redis-server or valkey-server six times, and runs clients that check every reply,
 while the dashboard shows what happens. A broken promise makes it fail.
 
-  sidecars   Two sidecars share a cache, a lock and a counter. One server of the cache and one of the
-             quorum die, and return empty. It counts failed commands, and shows the longest waits.
+  sidecars   Two sidecars share a cache, a rate limiter, a lock and a counter. One server of the cache
+             and one of the quorum die, and return empty. It counts failures, and shows the longest waits.
   durable    A pool with 100,000 keys gets another server, and loses a primary. This is the default.
 
 It uses free ports on 127.0.0.1, reads no configuration, and leaves nothing behind. To look around

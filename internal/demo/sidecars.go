@@ -110,6 +110,7 @@ func (d *sidecarDemo) startSidecars(ctx context.Context) error {
 		return err
 	}
 	d.screen.say("Clients write through one sidecar, and read through the other.")
+	d.screen.say("A rate limiter runs its script on the same cache.")
 	d.screen.say("Through both, they compete for %s, and draw numbers from %s.\n", lockKey, counterKey)
 	d.screen.say("  Watch the dashboard:  http://%s/", d.sidecars[0].admin)
 	for i, p := range d.sidecars {
@@ -189,6 +190,9 @@ func (d *sidecarDemo) report() error {
 	row("  Forgotten values", c.forgotten)
 	row("  Old or wrong values", c.wrong)
 	noticed(cacheUse)
+	row("Rate limiter's scripts", c.scripts)
+	row("  Counted twice", c.countedTwice)
+	noticed(limiterUse)
 	row("Locks granted", c.grants)
 	row("  Second holders", c.secondHolders)
 	noticed(lockUse)
@@ -202,7 +206,8 @@ func (d *sidecarDemo) report() error {
 
 func (d *sidecarDemo) sayPauses() {
 	pauses := d.load.checker.takePauses()
-	d.screen.say("Failed commands so far: %s.", number(d.load.checker.counts().failures()))
+	c := d.load.checker.counts()
+	d.screen.say("Failed commands so far: %s. Failed scripts, which nobody may repeat: %s.", number(c.failures()), number(c.failed[limiterUse]))
 	d.screen.say("The longest waits: cache %s, lock %s, counter %s.", duration(pauses[cacheUse]), duration(pauses[lockUse]), duration(pauses[counterUse]))
 }
 

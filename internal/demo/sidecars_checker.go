@@ -15,6 +15,7 @@ const (
 	cacheUse use = iota
 	lockUse
 	counterUse
+	limiterUse
 	useCount
 )
 
@@ -23,13 +24,17 @@ type sidecarCounts struct {
 	reads, forgotten, wrong int64
 	grants, secondHolders   int64
 	numbers, repeated       int64
+	scripts, countedTwice   int64
 	// failed counts the commands with an error or without a reply, and longestWait is that of the whole run. Both are by use.
 	failed      [useCount]int64
 	longestWait [useCount]time.Duration
 }
 
-func (c sidecarCounts) violations() int64 { return c.wrong + c.secondHolders + c.repeated }
+func (c sidecarCounts) violations() int64 {
+	return c.wrong + c.secondHolders + c.repeated + c.countedTwice
+}
 
+// failures leaves out scripts, because Ringmain cannot repeat one that is under way when its server fails.
 func (c sidecarCounts) failures() int64 {
 	return c.failed[cacheUse] + c.failed[lockUse] + c.failed[counterUse]
 }
@@ -108,6 +113,16 @@ func (c *sidecarChecker) drawn(client int, n int64) {
 	}
 	c.highest = max(c.highest, n)
 	c.overlapping[1-client] = append(c.overlapping[1-client], n)
+}
+
+// limited judges the count that the rate limiter has returned for a key, after so many calls.
+func (c *sidecarChecker) limited(count, calls int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen.scripts++
+	if count > calls {
+		c.seen.countedTwice++
+	}
 }
 
 // failed notes an attempt without a reply, or with an error.

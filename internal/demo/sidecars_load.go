@@ -22,6 +22,9 @@ const (
 	holdTime = 20 * time.Millisecond
 	// cacheKeys is the number of keys of each client of the cache.
 	cacheKeys = 100
+	// limiterKeys is the number of keys of each rate limiter, and limiterScript counts a request on one.
+	limiterKeys   = 20
+	limiterScript = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 60) end return n"
 	// retryPause is the time between two attempts of a command.
 	retryPause = 50 * time.Millisecond
 )
@@ -48,6 +51,7 @@ func startSidecarLoad(ctx context.Context, first, second string) *sidecarLoad {
 		l.work.Go(func() { l.useCache(i) })
 		l.work.Go(func() { l.useLock(i) })
 		l.work.Go(func() { l.useCounter(i) })
+		l.work.Go(func() { l.useLimiter(i) })
 		l.work.Go(func() {
 			<-l.ctx.Done()
 			_ = sidecar.Close() // the library's reads do not heed a context
@@ -128,6 +132,30 @@ func (l *sidecarLoad) useCounter(own int) {
 	}
 }
 
+// useLimiter counts requests in the cache with a script. It repeats no call, because a failed one may have counted.
+func (l *sidecarLoad) useLimiter(own int) {
+	for calls := int64(1); ; calls++ {
+		works := true
+		for i := range limiterKeys {
+			began := time.Now()
+			count, err := l.sidecars[own].Do(l.ctx, "EVAL", limiterScript, 1, fmt.Sprintf("limit:%d", own*limiterKeys+i)).Int64()
+			took := time.Since(began)
+			if !sleep(l.ctx, holdTime) { // so the end of the load counts as no failure
+				return
+			}
+			if l.checker.answered(limiterUse, took); err != nil {
+				l.checker.failed(limiterUse)
+				works = false
+			} else {
+				l.checker.limited(count, calls)
+			}
+		}
+		if works {
+			l.rounds[limiterUse][own].Add(1)
+		}
+	}
+}
+
 // awaitProgress waits until each client has completed a round that began after this call.
 func (l *sidecarLoad) awaitProgress(ctx context.Context) error {
 	var before [useCount][2]int64
@@ -137,7 +165,7 @@ func (l *sidecarLoad) awaitProgress(ctx context.Context) error {
 		}
 	}
 	return await(ctx, "a pause", func() error {
-		for u, name := range [useCount]string{"cache", "lock", "counter"} {
+		for u, name := range [useCount]string{"cache", "lock", "counter", "rate limiter"} {
 			for i := range before[u] {
 				if l.rounds[u][i].Load() < before[u][i]+2 {
 					return fmt.Errorf("a client of sidecar %d cannot use the %s", i+1, name)

@@ -90,3 +90,41 @@ func TestExpiredLockHasNoHolder(t *testing.T) {
 		t.Errorf("%+v", c.seen)
 	}
 }
+
+func TestFailedScriptsAreCountedApartAndNotRepeated(t *testing.T) {
+	m := miniredis.RunT(t)
+	var calls atomic.Int64 // on the first key
+	m.Server().SetPreHook(func(c *server.Peer, command string, args ...string) bool {
+		switch {
+		case command == "EVAL" && args[2] == "limit:0" && calls.Add(1) == 1:
+			c.WriteError("UNCERTAIN the command may have been executed")
+		case command == "RINGMAIN.UNLOCK":
+			c.WriteInt(1)
+		default:
+			return false
+		}
+		return true
+	})
+	l := startSidecarLoad(t.Context(), m.Addr(), m.Addr())
+	defer l.close()
+	succeed(t, await(t.Context(), "a round without a failure", func() error {
+		if l.rounds[limiterUse][0].Load() == 0 {
+			return errors.New("it has not ended")
+		}
+		return nil
+	}))
+	l.close()
+	if c := l.checker.counts(); c.failed[limiterUse] != 1 || c.failures() != 0 || c.scripts < 2*limiterKeys-1 || c.verdict() != nil {
+		t.Errorf("%+v", c)
+	}
+}
+
+func TestLimiterMayForgetButNotCountTwice(t *testing.T) {
+	var c sidecarChecker
+	if c.limited(1, 3); c.seen.verdict() != nil {
+		t.Errorf("after a lost count: %+v", c.seen)
+	}
+	if c.limited(5, 4); c.seen.verdict() == nil {
+		t.Errorf("after a count too many: %+v", c.seen)
+	}
+}
