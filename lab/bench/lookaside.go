@@ -19,6 +19,9 @@ const (
 	requestPause = 10 * time.Millisecond
 	// One request in updateEvery changes its value, and deletes the key.
 	updateEvery = 20
+	// One request in limitEvery first runs limiterScript, on one of limiterKeys that all workers share.
+	limitEvery, limiterKeys = 5, 100
+	limiterScript           = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 60) end return n"
 	// lookAsidePatience is the time after which a worker gives a command up.
 	lookAsidePatience = 30 * time.Second
 )
@@ -26,6 +29,8 @@ const (
 // harm is what the users of a cache have suffered.
 type harm struct {
 	commands, failed int
+	// Scripts are counted apart, because no proxy can repeat one that is under way when its server fails.
+	scripts, failedScripts int
 	// old counts hits with an outdated value although the key's last write has succeeded, and oldAfterFailure the other ones.
 	old, oldAfterFailure int
 	longestWait          time.Duration
@@ -34,6 +39,8 @@ type harm struct {
 func (h *harm) add(other harm) {
 	h.commands += other.commands
 	h.failed += other.failed
+	h.scripts += other.scripts
+	h.failedScripts += other.failedScripts
 	h.old += other.old
 	h.oldAfterFailure += other.oldAfterFailure
 	h.longestWait = max(h.longestWait, other.longestWait)
@@ -135,6 +142,9 @@ func (w *lookAsideWorker) request() (h harm) {
 		}
 		return reply, err != nil
 	}
+	if w.random.IntN(limitEvery) == 0 {
+		h.add(w.limit(proxy))
+	}
 	if w.random.IntN(updateEvery) == 0 {
 		w.versions[k]++
 		_, w.writeFailed[k] = do("DEL", w.key(k))
@@ -148,6 +158,17 @@ func (w *lookAsideWorker) request() (h harm) {
 		h.oldAfterFailure++
 	default:
 		h.old++
+	}
+	return h
+}
+
+// limit counts a request as a rate limiter does.
+func (w *lookAsideWorker) limit(proxy int) harm {
+	began := time.Now()
+	_, err := w.send(proxy, "EVAL", limiterScript, 1, fmt.Sprint("limit:", w.random.IntN(limiterKeys)))
+	h := harm{scripts: 1, longestWait: time.Since(began)}
+	if err != nil {
+		h.failedScripts = 1
 	}
 	return h
 }

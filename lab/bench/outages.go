@@ -69,11 +69,11 @@ const outagesHeading = `# A server of a cache fails
 
 %s, %s. Proxies, servers and clients share this machine.
 
-` + "`make bench-outages`" + ` runs a look-aside cache through %d proxies and %d servers, of which one fails. Each row adds up %d runs, and has
+` + "`make bench-outages`" + ` runs a look-aside cache and a rate limiter through %d proxies and %d servers, of which one fails. Each row adds up %d runs, and has
 the longest wait for a reply in any of them.
 
-| one server | system | commands | failed | old values | old values after a failed write | longest wait |
-|---|---|---|---|---|---|---|
+| one server | system | commands | failed | old values | old values after a failed write | scripts | failed scripts | longest wait |
+|---|---|---|---|---|---|---|---|---|
 `
 
 const outagesMethod = `
@@ -83,6 +83,8 @@ const outagesMethod = `
   has ketama, and ejects servers: %s.
 - %d workers each own %d keys, and rest for %v between requests. A request goes through a random proxy. It reads a key, and sets it after a
   miss. One in %d instead changes the value in the worker's memory, and deletes the key. No command is repeated.
+- One request in %d first runs a rate limiter's script, on one of %d shared keys. A script that is under way when its server fails may have
+  been executed, so no proxy can repeat it. Scripts therefore have their own columns, but count for the longest wait.
 - An old value is a hit that differs from the worker's memory. If the key's last write has failed, the application was warned, so such hits
   have their own column. An old value stays until the key's next deletion, so it can count several times, and would go on after the run.
 - Each run has new processes, and the servers take turns to fail. A crash is SIGKILL, a restart is SIGTERM and an empty start at once, and a
@@ -118,7 +120,8 @@ func runOutages(ctx context.Context, o options) error {
 	for pair := range slices.Chunk(ejection, 2) {
 		settings = append(settings, "`"+strings.Join(pair, ": ")+"`")
 	}
-	fmt.Fprintf(&report, outagesMethod, strings.Join(settings, ", "), lookAsideWorkers, lookAsideKeys, requestPause, updateEvery, outagePhase, calm)
+	fmt.Fprintf(&report, outagesMethod, strings.Join(settings, ", "), lookAsideWorkers, lookAsideKeys, requestPause, updateEvery,
+		limitEvery, limiterKeys, outagePhase, calm)
 	return publish(o, "outages.md", report.String())
 }
 
@@ -137,8 +140,8 @@ func reportOutage(ctx context.Context, o options, report *strings.Builder, event
 	for n, step := range event.steps {
 		for i, system := range systems {
 			h := sums[i][n]
-			fmt.Fprintf(report, "| %s | %s | %d | %d | %d | %d | %.2f s |\n", step.title, system.title, h.commands, h.failed, h.old, h.oldAfterFailure,
-				h.longestWait.Seconds())
+			fmt.Fprintf(report, "| %s | %s | %d | %d | %d | %d | %d | %d | %.2f s |\n", step.title, system.title, h.commands, h.failed, h.old,
+				h.oldAfterFailure, h.scripts, h.failedScripts, h.longestWait.Seconds())
 		}
 	}
 	return nil

@@ -25,18 +25,24 @@ func sufferings(t *testing.T, fault func(), proxies ...*redistest.Server) (sum h
 
 func TestLookAsideCountsFailuresAndTellsOldValuesApart(t *testing.T) {
 	first, second := redistest.Start(t), redistest.Start(t)
-	if h := sufferings(t, func() {}, first); h.commands <= 1000 || h.longestWait == 0 || h.failed+h.old+h.oldAfterFailure > 0 {
+	if h := sufferings(t, func() {}, first); h.commands <= 1000 || h.longestWait == 0 || h.scripts == 0 ||
+		h.failed+h.failedScripts+h.old+h.oldAfterFailure > 0 {
 		t.Errorf("with one server: %+v", h)
 	}
 	if h := sufferings(t, func() {}, first, second); h.old == 0 || h.failed+h.oldAfterFailure > 0 {
 		t.Errorf("with two servers that share nothing: %+v", h)
 	}
-	forbidDeletions := func() {
-		if _, err := first.Do("ACL", "SETUSER", "default", "-del"); err != nil {
-			t.Fatal(err)
+	forbid := func(rule string) func() {
+		return func() {
+			if _, err := first.Do("ACL", "SETUSER", "default", rule); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
-	if h := sufferings(t, forbidDeletions, first); h.failed == 0 || h.oldAfterFailure == 0 || h.old > 0 {
+	if h := sufferings(t, forbid("-eval"), first); h.failedScripts == 0 || h.failedScripts != h.scripts || h.failed > 0 {
+		t.Errorf("without scripts: %+v", h)
+	}
+	if h := sufferings(t, forbid("-del"), first); h.failed == 0 || h.oldAfterFailure == 0 || h.old > 0 {
 		t.Errorf("without deletions: %+v", h)
 	}
 	if h := sufferings(t, first.Kill, first); h.failed != 1000 || h.commands != 1000 {
@@ -59,7 +65,7 @@ func TestHangIsReportedWithItsReturnForBothSystems(t *testing.T) {
 	if err := reportOutage(t.Context(), o, &report, outages[len(outages)-1], cacheSystems); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`hangs \| twemproxy \| \d+ \| [1-9]`, `hangs \| Ringmain \| [1-9]\d* \| 0 \| 0 \| 0 \|`,
+	for _, want := range []string{`hangs \| twemproxy \| \d+ \| [1-9]`, `hangs \| Ringmain \| [1-9]\d* \| 0 \| 0 \| 0 \| [1-9]`,
 		`its data \| Ringmain \| [1-9]\d* \| 0 \| 0 \| 0 \|`, `its data \| twemproxy \| [1-9]`} {
 		if !regexp.MustCompile(want).MatchString(report.String()) {
 			t.Errorf("no row matches %s:\n%s", want, &report)
