@@ -97,7 +97,11 @@ func (s *Server) label(address string) string {
 func (s *Server) failure(reason string) *Failure { return s.failureAt(s.address, reason) }
 
 func (s *Server) failureAt(address, reason string) *Failure {
-	return &Failure{Outage: true, Closed: reason == reasonClosed, Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + reason}
+	words := reason
+	if s.opt.Explain != nil {
+		words = s.opt.Explain(reason)
+	}
+	return &Failure{Outage: true, Closed: reason == reasonClosed, Node: s.name, Reason: reason, Text: "CLUSTERDOWN " + s.label(address) + " " + words}
 }
 
 // failures returns the errors for requests that the server may have received.

@@ -72,6 +72,8 @@ type Options struct {
 	// Waiting, if not nil, is called again and again while clients' commands wait for the server: every 100 ms if they have not been
 	// sent, and every quarter of Request if the server is silent. It must not block.
 	Waiting func()
+	// Explain, if not nil, returns the words that clients get for the reason of a CLUSTERDOWN. It must not block.
+	Explain func(reason string) string
 	// Username and Password are for the login on the server. Password is called on every loop, for each connection, and
 	// must return at once. If Password is nil or returns "", Ringmain connects without a login.
 	Username string

@@ -89,6 +89,7 @@ func (f *Fleet) lead(ctx context.Context, beat uint64) (hasResigned bool) {
 	latest := f.latest.Load()
 	ctx, stop := context.WithCancel(ctx)
 	w := &coordinatorWorld{Fleet: f, ctx: ctx, control: rerouting.Control{World: f.world, Loop: f.loop}, permit: backend.Permit{Clock: f.world.Clock}}
+	w.control.EvictionPolicy = f.host.EvictionPolicy
 	work := pace.Group{World: f.world}
 	work.Go(func() { f.beat(ctx, beat) })
 	defer func() {
@@ -195,6 +196,7 @@ func (f *Fleet) settings(ctx context.Context, c *coordination.Coordinator, contr
 		HeedsStops:     func() bool { return f.host.Config().HandOver },
 		Misses:         func(_ int, address string) bool { return f.isSilent(address) },
 		ModuleRefusals: func(slot int) int64 { return f.options[slot].Facts.ModuleRefusals() },
+		EvictionPolicy: f.host.EvictionPolicy,
 		Seed:           f.incarnation,
 		Pin:            func(server int, runID string) { control.Pin(ctx, server, runID) },
 		PinAt:          func(address, runID string) { control.PinAt(ctx, address, runID) },

@@ -35,6 +35,11 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	}
 	set := rerouting.Settings{Name: p.name, Pool: host{p}, World: all.world, Snapshot: l.Snapshot(), Options: p.Options, Loop: all.loops.list[0].Loop, Incarnation: all.incarnation, Log: all.log}
 	set.Sentinels, set.Routing, set.NeedsRewrite = p.sentinels(), p.routing(), p.files.NeedsRewrite
+	if p.Config().Reroutes() {
+		for _, opt := range p.Options {
+			opt.Explain = host{p}.blameEviction
+		}
+	}
 	if all.patternWatch != nil {
 		set.CheckNumbers = p.checkNumbers
 	}

@@ -155,3 +155,10 @@ func evictionMutants() []sourceMutant {
 			evictionScene("a server has the keys of another node"), errEvictionScene},
 	}
 }
+
+func evictionUnitMutants() []unitMutant {
+	return []unitMutant{
+		{"a new key keeps its low count", "topology/lfu.go", "+ «raising(2000)» +", `""`,
+			"TestOwnKeysAreCreatedWithTheHighestCountUnderLFU", "is not raised"},
+	}
+}
