@@ -10,5 +10,5 @@ import (
 // Scripts returns the scripts that the servers of a managed pool get because it is managed.
 func Scripts() []string {
 	return []string{replaceMarker, state.PutNotice, state.HasNotice, replio.BeginCounter, erase.FlushRefuge, record.Begin, record.Add, record.Void,
-		state.BeginRoster, state.ReadRoster, state.PruneRoster, state.EnterRoster}
+		record.Remove, state.BeginRoster, state.ReadRoster, state.PruneRoster, state.EnterRoster}
 }

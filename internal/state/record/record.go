@@ -1,5 +1,5 @@
 // Package record defines how the proxies of a fleet record the keys that clients read or write while their owner is out. Event
-// loops add to a record, and the coordinator begins and reads it. See "The record" in ../../topology/DESIGN.md.
+// loops add to a record, and the coordinator begins, reads and shortens it. See "The record" in ../../topology/DESIGN.md.
 //
 // Each refuge has its own part of a record, in one key. The key is a hash whose fields are the names, or a string with
 // the reason why names are missing. Only Begin creates the key, so its eviction is noticed.
@@ -49,6 +49,16 @@ if why then
 redis.call('UNLINK', KEYS[1])
 redis.call('SET', KEYS[1], why)
 end
+return 1`
+
+// Remove is the script that takes the names in ARGV off the record KEYS[1], and gives their room back. Their keys must have been
+// deleted on the returning server.
+const Remove = `local room = redis.call('HGET', KEYS[1], '` + Room + `')
+if not room then return 0 end
+for _, name in ipairs(ARGV) do
+room = room + redis.call('HDEL', KEYS[1], name) * (#name + 48)
+end
+redis.call('HSET', KEYS[1], '` + Room + `', room)
 return 1`
 
 // Void is the script that marks the records in KEYS as incomplete, for the reason ARGV[1].

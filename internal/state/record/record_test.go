@@ -62,10 +62,20 @@ func TestRecordCountsEachNameOnceAndEndsWhenItIsTooLarge(t *testing.T) {
 	r.expect(record.TooLarge, "GET", key)
 }
 
+func TestRemovedNamesGiveTheirRoomBack(t *testing.T) {
+	r := newRefuge(t)
+	r.add("a", "b", "c")
+	r.do("CONFIG", "SET", "maxmemory", 1)
+	r.do("EVAL", record.Remove, 1, key, "a", "b", "a", "absent")
+	r.expect("2", "HLEN", key)
+	r.expect("98", "HGET", key, record.Room)
+}
+
 func TestEvictedRecordStaysMissing(t *testing.T) {
 	r := newRefuge(t)
 	r.do("DEL", key)
 	r.add("a")
+	r.do("EVAL", record.Remove, 1, key, "a")
 	r.do("EVAL", record.Void, 1, key, record.Flushed)
 	r.expect("0", "DBSIZE")
 }
