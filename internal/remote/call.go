@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strconv"
 
 	"ringmain/internal/scan"
 	"ringmain/resp"
@@ -105,14 +106,17 @@ func (ask Asker) Integer(args ...string) (int64, error) {
 
 // HScan returns the pages of a hash, with about 1,000 fields each.
 func (ask Asker) HScan(key string) iter.Seq2[scan.Page, error] {
-	return scan.Pages("0", func(cursor string) ([]string, string, error) {
-		reply, err := ask.Call([]string{"HSCAN", key, cursor, "COUNT", "1000"}).Result()
-		pairs, next, ok := scan.Parse(reply)
-		if err == nil && !ok {
-			err = fmt.Errorf("HSCAN: %w", ErrReply)
-		}
-		return pairs, next, err
-	})
+	return scan.Pages("0", func(cursor string) ([]string, string, error) { return ask.HScanPage(key, cursor, 1000) })
+}
+
+// HScanPage returns about count fields of a hash, each followed by its value, and the next cursor.
+func (ask Asker) HScanPage(key, cursor string, count int) (pairs []string, next string, err error) {
+	reply, err := ask.Call([]string{"HSCAN", key, cursor, "COUNT", strconv.Itoa(count)}).Result()
+	pairs, next, ok := scan.Parse(reply)
+	if err == nil && !ok {
+		err = fmt.Errorf("HSCAN: %w", ErrReply)
+	}
+	return pairs, next, err
 }
 
 func (ask Asker) Call(args []string) *Call {

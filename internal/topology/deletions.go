@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ringmain/internal/dbkey"
+	"ringmain/internal/remote"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
 )
@@ -81,26 +82,64 @@ func (c *Controller) flushFurtherRefuge(server, refuge int) error {
 // deleteBatch is how many keys are deleted with one command.
 const deleteBatch = 1000
 
-// deleteRecorded deletes the keys in a server's record. Each key leaves the record when the server has confirmed its deletion.
+// deleteRecorded deletes the keys in a server's record.
 func (c *Controller) deleteRecorded(server int) error {
-	keys := c.servers[server].record
-	if len(keys) > 0 {
-		c.log(server).Info("old values are deleted", "keys", len(keys),
+	names := c.servers[server].record
+	c.logDeletion(server, len(names))
+	return c.deleteNamed(server, names)
+}
+
+func (c *Controller) logDeletion(server, keys int) {
+	if keys > 0 {
+		c.log(server).Info("old values are deleted", "keys", keys,
 			"reason", "clients have read or written these keys elsewhere while the server was out")
 	}
+}
+
+// deleteNamed deletes keys on a server of a cache, with one round trip for each maxLate of names. A name leaves the set when the server
+// has confirmed its deletion.
+func (c *Controller) deleteNamed(server int, names map[string]struct{}) error {
 	byDatabase := map[int][]string{}
-	for name := range keys {
+	for name := range names {
 		database, key := dbkey.Split(name)
 		byDatabase[database] = append(byDatabase[database], key)
 	}
+	var calls []remote.Call
+	size := 0
 	for _, database := range slices.Sorted(maps.Keys(byDatabase)) {
+		queue := erase.Server{Durable: c.isDurable(), Send: func(args ...string) error {
+			calls = append(calls, remote.Call{Server: server, Database: database, Args: args})
+			return nil
+		}}
 		for batch := range slices.Chunk(byDatabase[database], deleteBatch) {
-			if err := c.eraser(server, database).Keys(erase.Outdated, batch...); err != nil {
+			if size >= maxLate {
+				if err := c.sendDeletions(server, calls, names); err != nil {
+					return err
+				}
+				calls, size = nil, 0
+			}
+			if err := queue.Keys(erase.Outdated, batch...); err != nil {
 				return err
 			}
-			for _, key := range batch {
-				delete(keys, dbkey.Name(database, key))
-			}
+			size += sizeOfNames(slices.Values(batch))
+		}
+	}
+	return c.sendDeletions(server, calls, names)
+}
+
+// sendDeletions makes the calls of one round trip of deleteNamed.
+func (c *Controller) sendDeletions(server int, calls []remote.Call, names map[string]struct{}) error {
+	if len(calls) == 0 {
+		return nil
+	}
+	defer c.pin(server)()
+	c.callAll(calls)
+	for _, k := range calls {
+		if _, err := k.Result(); err != nil {
+			return err
+		}
+		for _, key := range k.Args[1:] {
+			delete(names, dbkey.Name(k.Database, key))
 		}
 	}
 	return nil

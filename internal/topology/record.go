@@ -3,21 +3,18 @@ package topology
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 
-	"ringmain/internal/dbkey"
 	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
-	"ringmain/internal/state/advice"
 	"ringmain/internal/state/record"
 )
 
-// A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's part. Whatever casts
-// doubt on a record sets server.recordLost, which makes the return empty the server.
+// A fleet keeps the record of a server in the refuges, see package record. This file has the coordinator's work during the outage,
+// and record_read.go that of the return. Whatever casts doubt on a record sets server.recordLost, which makes the return empty the server.
 
 // refugeRecords is the recorder of a fleet.
 type refugeRecords struct {
@@ -30,6 +27,10 @@ type sharedRecord struct {
 	list []state.Listed // when the server went out
 	// parts has the run id of each server whose refuge has got a part of the record, by slot.
 	parts map[int]string
+	// cursors has the parts in which measure has found names, and where shorten goes on in each.
+	cursors map[part]string
+	// shortenedFor is the run id of the process that lacks the keys whose names shorten has removed, or "".
+	shortenedFor string
 }
 
 // More values of server.recordLost, for fleets.
@@ -122,7 +123,7 @@ func (r *refugeRecords) beginParts(i int) (lost string) {
 func (r *refugeRecords) dropParts(i int) {
 	c := r.c
 	parts := c.servers[i].shared.parts
-	for _, k := range slices.Sorted(maps.Keys(parts)) {
+	for _, k := range c.servers[i].shared.holders() {
 		if c.servers[k].state == up && c.latest[k].down.IsZero() {
 			for _, refuge := range c.refuges().List() {
 				_ = c.eraser(k, refuge).Own(record.Key(i))
@@ -170,12 +171,13 @@ func (r *refugeRecords) watch() {
 	}
 }
 
-// examinePart reads the state of the part of server i's record in a refuge of server k. lost is a value for recordLost.
-func (r *refugeRecords) examinePart(i, k, refuge int) (hasNames bool, lost string, err error) {
+// examinePart reads the state of the part of server i's record in a refuge of server k. size is that of its names, and lost is a
+// value for recordLost.
+func (r *refugeRecords) examinePart(i, k, refuge int) (size int, lost string, err error) {
 	c := r.c
 	room, err := c.callString(k, refuge, "HGET", record.Key(i), record.Room)
-	if room != "" {
-		return room != strconv.Itoa(maxRecord), "", nil
+	if left, err := strconv.Atoi(room); err == nil && left >= 0 && left <= maxRecord {
+		return maxRecord - left, "", nil
 	}
 	if isWrongType(err) {
 		const maxReason = 400
@@ -184,11 +186,11 @@ func (r *refugeRecords) examinePart(i, k, refuge int) (hasNames bool, lost strin
 	}
 	switch {
 	case err != nil && (remote.IsRefusal(err) || isWrongType(err)):
-		return false, r.unusablePart(k, err), nil
+		return 0, r.unusablePart(k, err), nil
 	case err != nil || lost != "":
-		return false, lost, err
+		return 0, lost, err
 	}
-	return false, fmt.Sprintf("node %q has evicted or lost the record of the keys that were written in the meantime", c.servers[k].Name), nil
+	return 0, fmt.Sprintf("node %q has evicted or lost the record of the keys that were written in the meantime", c.servers[k].Name), nil
 }
 
 func isWrongType(err error) bool {
@@ -204,108 +206,6 @@ func (r *refugeRecords) unusablePart(k int, err error) string {
 // restartedPart returns the value for recordLost if server k is no longer the process that has got a part.
 func (r *refugeRecords) restartedPart(k int) string {
 	return fmt.Sprintf("node %q, which recorded the keys that were written in the meantime, has been restarted", r.c.servers[k].Name)
-}
-
-// collect only concerns servers without a record in the refuges, which is read once, by complete.
-func (r *refugeRecords) collect(i int) {
-	s := &r.c.servers[i]
-	if s.shared != nil {
-		return
-	}
-	s.note(r.c.world.TakeMissed(i))
-	if s.recordLost == tooManyKeys {
-		s.recordLost = notRecorded
-	}
-}
-
-// complete adds the names in the refuges to server.record, or sets recordLost. No proxy may have a permit to reroute the keys
-// any more. An error means that a server in use has not answered, so that a later attempt may succeed.
-func (r *refugeRecords) complete(i int) error {
-	c := r.c
-	s := &c.servers[i]
-	if !s.isRecorded() {
-		return nil
-	}
-	names := &nameSet{names: map[string]struct{}{}}
-	for _, k := range slices.Sorted(maps.Keys(s.shared.parts)) {
-		lost, err := r.readPart(i, k, names)
-		if err != nil && c.servers[k].state == up && !remote.IsRefusal(err) {
-			return fmt.Errorf("node %q: %w", c.servers[k].Name, err)
-		}
-		if err != nil {
-			lost = r.unusablePart(k, err)
-		}
-		if lost != "" {
-			s.recordLost = lost
-			return nil
-		}
-	}
-	s.record = names.names
-	return nil
-}
-
-// nameSet has the names of a record, and their size as maxRecord counts it.
-type nameSet struct {
-	names map[string]struct{}
-	size  int
-}
-
-// readPart reads the parts of server i's record on server k. lost is a value for recordLost.
-func (r *refugeRecords) readPart(i, k int, into *nameSet) (lost string, err error) {
-	c := r.c
-	if down := c.latest[k].down; !down.IsZero() && c.servers[k].state != up {
-		return "", errors.New("it " + advice.Clause(c.subject(k), down))
-	}
-	// A command that is still on its way must not be answered after the part was read.
-	if err := c.killConns(k, c.set.Refuge); err != nil {
-		return "", err
-	}
-	for _, refuge := range c.refuges().List() {
-		if lost, err = r.readRefuge(i, k, refuge, into); err != nil {
-			return "", err
-		}
-		if lost != "" {
-			break
-		}
-	}
-	runID, err := c.runID(k)
-	if err == nil && runID != c.servers[i].shared.parts[k] { // it may have loaded an older part
-		lost = r.restartedPart(k)
-	}
-	return lost, err
-}
-
-// readRefuge is readPart for one refuge, whose connections are closed.
-func (r *refugeRecords) readRefuge(i, k, refuge int, into *nameSet) (lost string, err error) {
-	hasNames, lost, err := r.examinePart(i, k, refuge)
-	if hasNames {
-		if lost, err = r.scanPart(i, k, refuge, into); lost == "" && err == nil {
-			_, lost, err = r.examinePart(i, k, refuge) // an eviction ends a scan like its last page
-		}
-	}
-	return lost, err
-}
-
-// scanPart reads the names of a part. lost is a value for recordLost.
-func (r *refugeRecords) scanPart(i, k, refuge int, into *nameSet) (lost string, err error) {
-	c := r.c
-	database := c.refuges().SeenAs(refuge)
-	ask := remote.Asker(func(args ...string) ([]byte, error) { return c.world.Call(k, refuge, args...) })
-	for page, err := range ask.HScan(record.Key(i)) {
-		if err != nil {
-			return "", err
-		}
-		for pair := range slices.Chunk(page.Keys, 2) {
-			name := dbkey.Name(database, pair[0])
-			if _, known := into.names[name]; !known && pair[0] != record.Room {
-				into.names[name], into.size = struct{}{}, into.size+len(name)+keyCost
-			}
-		}
-		if into.size > maxRecord {
-			return tooManyKeys, nil
-		}
-	}
-	return "", nil
 }
 
 // servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or

@@ -2,6 +2,8 @@ package topology
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
@@ -20,7 +22,12 @@ type recorder interface {
 	watch()
 	// collect adds the keys that are known so far to server.record, or sets recordLost.
 	collect(server int)
-	// complete adds the rest, when no proxy reroutes the keys any more. After an error, a later attempt may succeed.
+	// measure returns the size of the names whose keys are yet to be deleted, or sets recordLost.
+	measure(server int) (size int, err error)
+	// shorten deletes some of the keys that measure has just found, and takes their names off the record.
+	shorten(server int) (deleted int, err error)
+	// complete adds the rest to server.record, when no proxy reroutes the keys any more. It sets recordLost if that exceeds maxLate.
+	// After an error, a later attempt may succeed.
 	complete(server int) error
 }
 
@@ -33,6 +40,8 @@ func (noRecords) prepare()                                        {}
 func (noRecords) inspect(int)                                     {}
 func (noRecords) watch()                                          {}
 func (noRecords) collect(int)                                     {}
+func (noRecords) measure(int) (int, error)                        { return 0, nil }
+func (noRecords) shorten(int) (int, error)                        { return 0, nil }
 func (noRecords) complete(int) error                              { return nil }
 
 // loopRecords takes the records from the event loops, which keep them in memory.
@@ -43,6 +52,24 @@ type loopRecords struct {
 
 func (r *loopRecords) collect(server int) {
 	r.c.servers[server].note(r.c.world.TakeMissed(server))
+}
+
+func (r *loopRecords) measure(server int) (int, error) {
+	r.collect(server)
+	return r.c.servers[server].recordSize(), nil
+}
+
+func (r *loopRecords) shorten(server int) (int, error) {
+	names := r.c.servers[server].record
+	before := len(names)
+	err := r.c.deleteNamed(server, names)
+	return before - len(names), err
+}
+
+func (r *loopRecords) complete(server int) error {
+	s := &r.c.servers[server]
+	s.limitLate(s.recordSize())
+	return nil
 }
 
 // Values of server.recordLost.
@@ -85,15 +112,18 @@ func (s *server) remember(keys []string) bool {
 	if s.record == nil {
 		s.record = map[string]struct{}{}
 	}
-	size := 0
-	for key := range s.record {
-		size += len(key) + keyCost
-	}
 	for _, key := range keys {
-		if _, known := s.record[key]; !known {
-			s.record[key] = struct{}{}
-			size += len(key) + keyCost
-		}
+		s.record[key] = struct{}{}
 	}
-	return size <= maxRecord
+	return s.recordSize() <= maxRecord
+}
+
+func (s *server) recordSize() int { return sizeOfNames(maps.Keys(s.record)) }
+
+// sizeOfNames returns the bytes that names take in a record.
+func sizeOfNames(names iter.Seq[string]) (size int) {
+	for name := range names {
+		size += len(name) + keyCost
+	}
+	return size
 }

@@ -55,9 +55,12 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if s.stranger = false; before.holdings().Foreign && !c.isDurable() {
 		c.serve() // so that it gets notices: the announcement may need it for a majority
 	}
+	if err := c.deleteOrEmpty(i, &emptied, c.catchUp); err != nil {
+		return "", err
+	}
 	if prepared := c.prepareReturn(i, runID); !c.isDurable() { // otherwise, no key changes its place
 		c.world.Hold(i, prepared, c.refugesOfOthers(i))
-		if err := c.deleteLateKeys(i, &emptied); err != nil {
+		if err := c.deleteOrEmpty(i, &emptied, c.deleteLateKeys); err != nil {
 			c.cancelReturn(i, before, dirty)
 			return "", err
 		}
@@ -165,26 +168,29 @@ func (s *server) putInUse(runID string, now time.Time) {
 	s.dirty, s.refugeUsed = false, false
 }
 
-// deleteLateKeys deletes the keys that event loops have recorded since tryReturn cleaned up the
-// server. If the record has become incomplete, it deletes all data, and sets emptied to the reason.
-func (c *Controller) deleteLateKeys(i int, emptied *string) error {
+// deleteOrEmpty takes a step that deletes recorded keys, unless the server has been emptied. If the step gives the record up, it
+// empties the server, and sets emptied to the reason.
+func (c *Controller) deleteOrEmpty(i int, emptied *string, step func(server int) error) error {
+	if *emptied != "" {
+		return nil
+	}
 	s := &c.servers[i]
 	known := s.recordLost
-	c.recorder.collect(i)
-	if *emptied == "" {
-		if err := c.recorder.complete(i); err != nil {
-			return err
-		}
+	if err := step(i); err != nil || s.recordLost == known {
+		return err
 	}
-	if s.recordLost != known {
-		if *emptied == "" && (!c.known[c.member(i)] || s.adopted == adoptData) {
-			return errors.New(s.recordLost) // takeOver decides at the next attempt
-		}
-		*emptied = s.recordLost
-		if err := c.flushAll(i, erase.Outdated, *emptied); err != nil {
-			return err
-		}
-		return c.flushRefuge(i, "")
+	if !c.known[c.member(i)] || s.adopted == adoptData {
+		return errors.New(s.recordLost) // takeOver decides at the next attempt
+	}
+	*emptied = s.recordLost
+	return c.flushAll(i, erase.Outdated, *emptied)
+}
+
+// deleteLateKeys deletes the keys that catchUp has left, and those that clients have used since.
+func (c *Controller) deleteLateKeys(i int) error {
+	c.recorder.collect(i)
+	if err := c.recorder.complete(i); err != nil {
+		return err
 	}
 	return c.deleteRecorded(i)
 }

@@ -353,7 +353,7 @@ func databaseMutants() []sourceMutant {
 			databaseScene("two outages"), errReadInDatabase},
 		{"a loop's record knows no databases", "../proxy/servers/missed.go", "dbkey.Name(«database», key)", "0",
 			databaseScene("two outages"), errReadInDatabase},
-		{"a fleet's record knows no databases", topology + "record.go", "database := «c.refuges().SeenAs(refuge)»", "0",
+		{"a fleet's record knows no databases", topology + "record_read.go", "database := «r.c.refuges().SeenAs(p.refuge)»", "0",
 			databaseScene("two outages in a fleet"), errReadInDatabase},
 		{"further refuges are not flushed", topology + "deletions.go", "range «c.furtherRefuges()»", "nil",
 			databaseScene("two outages"), errDatabaseScene},

@@ -418,6 +418,9 @@ var (
 	}}
 )
 
+// ampleRoom is the value of record.Room in a part with a few names.
+const ampleRoom = "16777000"
+
 // Mutants of the record of a fleet.
 var (
 	addsNoNames = wireMutant("writes are not recorded", answerWith(":1\r\n", query.addsToRecord))
@@ -426,14 +429,14 @@ var (
 
 	overlooksEviction = wireMutant("evictions are not noticed", func(q query) []byte {
 		if q.is("HGET", record.Key(nodeA)) && resp.IsNull(q.execute()) {
-			return bulkReply("1000")
+			return bulkReply(ampleRoom)
 		}
 		return nil
 	})
 
 	writesCreateRecord = wireMutant("writes create records", func(q query) []byte {
 		if q.addsToRecord() {
-			q.raw("HSET", q.args[3], record.Room, "1000")
+			q.raw("HSET", q.args[3], record.Room, ampleRoom)
 		}
 		return nil
 	})

@@ -26,9 +26,20 @@ func (r *poolRun) defineRecordScripts(host *server) {
 		if text, found := resp.Bulk(call("hget", key, record.Room)); found && !r.skipsRecord {
 			room, _ := strconv.Atoi(string(text))
 			for _, name := range names {
-				call("hset", key, string(name), "")
+				room -= roomFor(name, call("hsetnx", key, string(name), ""))
 			}
-			call("hset", key, record.Room, strconv.Itoa(room-1))
+			call("hset", key, record.Room, strconv.Itoa(room))
+		}
+		return []byte(":1\r\n")
+	})
+	host.DefineScript(record.Remove, func(call func(...string) []byte, keys, names [][]byte) []byte {
+		key := string(keys[0])
+		if text, found := resp.Bulk(call("hget", key, record.Room)); found {
+			room, _ := strconv.Atoi(string(text))
+			for _, name := range names {
+				room += roomFor(name, call("hdel", key, string(name)))
+			}
+			call("hset", key, record.Room, strconv.Itoa(room))
 		}
 		return []byte(":1\r\n")
 	})
@@ -56,6 +67,12 @@ func (r *poolRun) defineRecordScripts(host *server) {
 		}
 		return reply
 	})
+}
+
+// roomFor returns the room that a name takes or frees, by the reply to the command that has added or removed it.
+func roomFor(name, reply []byte) int {
+	n, _ := resp.Integer(reply)
+	return int(n) * (len(name) + 48)
 }
 
 // flushRefuge is the script topology.FlushRefuge for the model servers: it flushes the refuge, but
