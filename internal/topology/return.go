@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"ringmain/internal/remote/erase"
@@ -138,9 +139,18 @@ const (
 )
 
 // markBack writes the marker of the new view to all servers. In this view, server i is in use again.
-// Server i gets the marker last, because a starting process trusts every server that has it.
+// Server i gets the marker last, because a starting process trusts every server that has it. The others get it at the same time,
+// because commands wait.
 func (c *Controller) markBack(i int) (acknowledgement, error) {
-	if err := c.markOthers(i, c.epoch); err != nil {
+	markers := c.markersOf(c.epoch)
+	others := slices.DeleteFunc(c.inUse(), func(k int) bool { return k == i })
+	err := c.together(others, func(k int) error {
+		if err := c.checkAfterFailedMarker(k); err != nil {
+			return c.aboutNode(k, err)
+		}
+		return c.aboutNode(k, c.writeMarkers(markers, []int{k})[0])
+	})
+	if err != nil {
 		return refused, err
 	}
 	if err := c.writeMarker(i, c.epoch); err != nil {

@@ -196,7 +196,11 @@ func TestRefugesOfASoleProxyHaveNoOldValues(t *testing.T) {
 		{name: "the owner returns while it is not rerouted", catches: []cacheMutant{keepsIdleRefuges}, play: func(s *cacheScene) {
 			s.writeInOutage()
 			s.returnUntilCleaned()
-			s.awaitQuery("the others have their markers", func(q query) bool { return q.to == nodeC && q.writesMarker() })
+			var marked [3]bool
+			s.awaitQuery("the others have their markers", func(q query) bool {
+				marked[q.to] = marked[q.to] || q.writesMarker()
+				return marked[nodeB] && marked[nodeC]
+			})
 			allowMarkers := s.refuse(query.writesMarker)
 			s.awaitStatus(nodeA, "not served", func(status state.Status) bool { return !status.Rerouted && !status.InUse })
 			s.returnUntilCleaned()
