@@ -143,6 +143,22 @@ func TestFleetSendsANameOnlyUntilARefugeHasConfirmedIt(t *testing.T) {
 	r.expects(r.refuge, adds(r.a, r.b), "EXISTS "+r.a+" "+r.b)
 }
 
+func TestFleetRemembersManyConfirmedNamesButNotAll(t *testing.T) {
+	r := newRecordScene(t)
+	get, missing := "GET "+r.a, "$-1\r\n"
+	confirm := func(name string) {
+		r.core.Servers.RecordKey(0, 0, []byte(name))
+		r.core.Servers.SendRecords(r.core.Servers.Server(r.refuge.Server).Conn(2, testRefuge), false)
+		r.expects(r.refuge, adds(name)).replies(":1\r\n")
+	}
+	confirm(r.a)
+	confirm(strings.Repeat("x", 30_000*100)) // stands for the names of many keys
+	r.forwards(r.refuge, get, missing)
+	confirm(strings.Repeat("y", 30_000*100))
+	r.sends(get + "\r\n")
+	r.expects(r.refuge, adds(r.a), get)
+}
+
 func TestFleetSendsNoNamesToARecordThatItHasVoided(t *testing.T) {
 	r := newRecordScene(t)
 	sort := "SORT_RO " + r.a + " BY " + r.b + "*"

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/backend"
 	"ringmain/internal/command"
 	"ringmain/internal/state/record"
 	"ringmain/proxy/fanout"
@@ -173,4 +174,28 @@ func TestWriteThatAwaitsAConnectionFailsWhenItsRecordMayBeRead(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNamesOfOneIterationShareAScript(t *testing.T) {
+	r := newRecordScene(t)
+	permit := &backend.Permit{Clock: r.loop.Elapsed}
+	permit.Set(r.loop.Elapsed() + time.Hour)
+	r.core.Backends[r.refuge.Server].Permit = permit
+	r.core.Servers.Server(r.refuge.Server).Conn(2, testRefuge)
+	r.settle()
+	const missing = "$-1\r\n"
+	r.sends("GET " + r.a + "\r\nGET " + r.b + "\r\n")
+	r.loop.endIteration()
+	r.expects(r.refuge, adds(r.a, r.b), "GET "+r.a, "GET "+r.b).replies(":1\r\n" + missing + missing)
+	r.gets(missing + missing)
+	r.sends("GET " + r.b + "\r\n")
+	r.loop.endIteration()
+	r.expects(r.refuge, "GET "+r.b).replies(missing)
+
+	r.follows(true) // the loop forgets the names
+	for _, key := range []string{r.a, r.b} {
+		r.sends("GET " + key + "\r\n")
+		r.loop.endIteration()
+	}
+	r.expects(r.refuge, adds(r.a), "GET "+r.a, adds(r.b), "GET "+r.b)
 }

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/tidwall/redcon"
 
@@ -17,6 +18,8 @@ import (
 type sharedRecord struct {
 	key  string
 	next *addition // what SendRecords has yet to send, or nil
+	// latest has the last pending addition of names on each connection, which may take further ones.
+	latest map[*backend.Conn]*addition
 	// known is replaced with each plan: if the loop has skipped plans, the record may have begun anew.
 	known *confirmed
 	// refusal is the error with which a server has refused a script of the record, or "".
@@ -27,37 +30,41 @@ type sharedRecord struct {
 type confirmed struct {
 	names map[string]struct{} // results of dbkey.Name
 	size  int                 // of names, in bytes
+	limit int                 // for size
 	void  bool                // the record is incomplete, and needs no more names
 }
 
-// maxConfirmed limits confirmed.size. Names that are forgotten are just sent again.
-const maxConfirmed = 1 << 20
+// maxConfirmed limits the confirmed names of a pool in one loop, in bytes. Names that are forgotten are just sent again.
+const maxConfirmed = 4 << 20
 
 func (c *confirmed) add(name string) {
 	if _, has := c.names[name]; has {
 		return
 	}
 	cost := len(name) + keyOverhead
-	if c.size+cost > maxConfirmed {
+	if c.size+cost > c.limit {
 		clear(c.names)
 		c.size = 0
 	}
-	if cost <= maxConfirmed {
+	if cost <= c.limit {
 		c.names[name], c.size = struct{}{}, c.size+cost
 	}
 }
 
-// addition is what a record needs for one request of a client. It implements backend.Receiver.
+// addition is what a record needs for one or more requests of clients. It implements backend.Receiver.
 type addition struct {
 	to     *sharedRecord
-	known  *confirmed // as of the request
-	names  []string   // results of dbkey.Name, all in one database
-	reason string     // why the record becomes incomplete, or ""
+	known  *confirmed    // as of the request
+	names  []string      // results of dbkey.Name, all in one database
+	reason string        // why the record becomes incomplete, or ""
+	conn   *backend.Conn // its key in sharedRecord.latest, or nil
+	sent   backend.Requirement
 }
 
 // followRecords keeps a sharedRecord for each server that the plan reroutes with a record. It reports whether the
 // coordinator may now read a record, or has done so.
 func (s *Set) followRecords(p *Plan) (ends bool) {
+	recorded := len(slices.DeleteFunc(slices.Clone(p.Uses), func(use Use) bool { return !use.Recorded }))
 	for slot, use := range p.Uses {
 		server := int32(p.First + slot)
 		ends = ends || s.records[server] != nil && (slot == p.Held || !use.Recorded)
@@ -65,10 +72,10 @@ func (s *Set) followRecords(p *Plan) (ends bool) {
 		case !use.Recorded:
 			delete(s.records, server)
 		case s.records[server] == nil:
-			s.records[server] = &sharedRecord{key: record.Key(slot)}
+			s.records[server] = &sharedRecord{key: record.Key(slot), latest: map[*backend.Conn]*addition{}}
 		}
 		if use.Recorded {
-			s.records[server].known = &confirmed{names: map[string]struct{}{}}
+			s.records[server].known = &confirmed{names: map[string]struct{}{}, limit: maxConfirmed / recorded}
 		}
 	}
 	return ends
@@ -108,35 +115,56 @@ func (s *Set) SendRecords(conn *backend.Conn, slow bool) {
 		if r.refusal != "" {
 			a.reason = record.Refused + r.refusal
 		}
-		conn.Require(a, a.request(), slow)
+		if a.reason != "" {
+			conn.Require(a, a.voidRequest(), slow)
+		} else {
+			a.send(conn, slow)
+		}
 	}
 	s.unsent = s.unsent[:0]
 }
 
-// request returns the command that adds the names, or marks the record as incomplete.
-func (a *addition) request() []byte {
-	key := a.to.key
-	switch {
-	case a.to.refusal != "": // without a script, for accounts that may not run any
-		return resp.AppendCommand(nil, "SET", key, a.reason, "XX")
-	case a.reason != "":
-		return resp.AppendCommand(nil, "EVAL", record.Void, "1", key, a.reason)
+// voidRequest returns the command that marks the record as incomplete.
+func (a *addition) voidRequest() []byte {
+	if a.to.refusal != "" { // without a script, for accounts that may not run any
+		return resp.AppendCommand(nil, "SET", a.to.key, a.reason, "XX")
 	}
-	head := [...]string{"EVAL", record.Add, "1", key}
-	b := redcon.AppendArray(make([]byte, 0, len(record.Add)+256), len(head)+len(a.names))
-	for _, word := range head {
-		b = redcon.AppendBulkString(b, word)
-	}
+	return resp.AppendCommand(nil, "EVAL", record.Void, "1", a.to.key, a.reason)
+}
+
+// send adds the names. A script costs the server ten times as much as a name, so they join one that has not left the loop yet. It is
+// always sent as text: if a server had lost it, EVALSHA would cost all pending commands their connection.
+func (a *addition) send(conn *backend.Conn, slow bool) {
+	var buffer [256]byte
+	keys := buffer[:0]
 	for _, name := range a.names {
-		_, key := dbkey.Split(name) // each refuge has its own part
-		b = redcon.AppendBulkString(b, key)
+		keys = redcon.AppendBulkString(keys, dbkey.Key(name)) // each refuge has its own part
 	}
-	return b
+	if b := a.to.latest[conn]; b != nil && b.known == a.known && b.sent.Extend(len(a.names), keys) {
+		b.names = append(b.names, a.names...)
+		return
+	}
+	head := [...]string{"EVAL", record.Add, "1", a.to.key}
+	request := redcon.AppendArray(make([]byte, 0, len(record.Add)+len(keys)+128), len(head)+len(a.names))
+	for _, word := range head {
+		request = redcon.AppendBulkString(request, word)
+	}
+	if a.sent = conn.RequireExtensible(a, append(request, keys...), slow); a.sent != (backend.Requirement{}) {
+		a.conn, a.to.latest[conn] = conn, a
+	}
+}
+
+// end is called when the addition is no longer pending.
+func (a *addition) end() {
+	if a.to.latest[a.conn] == a {
+		delete(a.to.latest, a.conn)
+	}
 }
 
 // Reply implements backend.Receiver.
 func (a *addition) Reply(_ uint64, b []byte, last bool) {
 	const maxRefusal = 200
+	a.end()
 	switch {
 	case resp.IsError(b):
 		a.to.refusal = string(bytes.TrimSpace(b[1:min(len(b), maxRefusal)]))
@@ -151,7 +179,7 @@ func (a *addition) Reply(_ uint64, b []byte, last bool) {
 }
 
 // Failed implements backend.Receiver. The request that follows fails with the connection, or still depends on the late reply.
-func (*addition) Failed(uint64, *backend.Failure) {}
+func (a *addition) Failed(uint64, *backend.Failure) { a.end() }
 
 // RecordKeys returns the keys of the records that the refuges of a pool have now. Only fleets have any.
 func (s *Set) RecordKeys(pool router.Scope) (keys []string) {
