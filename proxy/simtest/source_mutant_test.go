@@ -72,7 +72,7 @@ func sourceMutants() []sourceMutant {
 		standIns  = "topology/coordination/standins.go"
 		heartbeat = "fleet/heartbeat.go"
 	)
-	return slices.Concat(evictionMutants(), leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), leaverMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
+	return slices.Concat(returnMutants(), evictionMutants(), leaseMutants(), paceMutants(), strangerMutants(), linkMutants(), slownessMutants(), keepMutants(), standbyMutants(), addressMutants(), databaseMutants(), formatMutants(), absenceMutants(), waitMutants(), leaverMutants(), searchMutants(), outageMutants(), forgetMutants(), distanceMutants(), []sourceMutant{
 		{"a late reply takes its step", "replication/replset/requests.go", "if «p.outlastsPhase» {", "true", runForceWithinElection, errNoProgress},
 		{"a switch is marked before the replicas have the copies", "topology/switch.go", "\treturn «c.awaitAllReplicas»()",
 			"func() error { return nil }", crashInASwitch.run, errOldValue},

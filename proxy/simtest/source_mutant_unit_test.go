@@ -44,7 +44,7 @@ func unitMutants() []unitMutant {
 		lastProbe   = "pools/last_probe.go"
 		waits       = "replication/replset/waits.go"
 	)
-	return slices.Concat(evictionUnitMutants(), transferMutants(), paceUnitMutants(), strangerUnitMutants(), patternMutants(), adoptionMutants(), newKeyMutants(), databaseUnitMutants(), absenceUnitMutants(), waitUnitMutants(), cacheErrorMutants(), forgetUnitMutants(), initMutants(), installerMutants(), keeperMutants(), lockScriptMutants(), lackingMutants(), misfitMutants(), plainTransactionMutants(), standbyUnitMutants(), statusMutants(), linkUnitMutants(), routeMutants(), quorumMutants(), rivalMutants(), lockBatchMutants(), lockPadMutants(), counterBackupMutants(), diskAndClockMutants(), wayBackMutants(), memberMutants(), moveInMutants(), machineMutants(), []unitMutant{
+	return slices.Concat(returnUnitMutants(), evictionUnitMutants(), transferMutants(), paceUnitMutants(), strangerUnitMutants(), patternMutants(), adoptionMutants(), newKeyMutants(), databaseUnitMutants(), absenceUnitMutants(), waitUnitMutants(), cacheErrorMutants(), forgetUnitMutants(), initMutants(), installerMutants(), keeperMutants(), lockScriptMutants(), lackingMutants(), misfitMutants(), plainTransactionMutants(), standbyUnitMutants(), statusMutants(), linkUnitMutants(), routeMutants(), quorumMutants(), rivalMutants(), lockBatchMutants(), lockPadMutants(), counterBackupMutants(), diskAndClockMutants(), wayBackMutants(), memberMutants(), moveInMutants(), machineMutants(), []unitMutant{
 		// A server is only overwritten with proof.
 		{"only the history keeps a server", attach, "&& «a.found.proofIn(n.record) == unproven» {", "false",
 			"TestServerWithoutProofIsMarkedAsDiverged", "0.5.0 would overwrite the server"},
