@@ -2,7 +2,7 @@
 # apidiff.sh: fails if a package that is offered as a library has changed incompatibly since the last release.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=c979c85b # 0.7.0
+release=f58220e2 # 0.8.0
 libraries=(resp router health)
 apidiff=$PWD/tmp/bin/apidiff # from scripts/deps.sh lint
 
