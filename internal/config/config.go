@@ -292,7 +292,7 @@ type Limits struct {
 	// NodeQueue is the maximum amount of memory for the pending requests to one server, in all event loops together:
 	// 1MiB to 16GiB, and at most a quarter of Memory.
 	NodeQueue Size `yaml:"node_queue" reload:"live"`
-	// Memory is the maximum amount of memory for all buffers together: 16MiB to 1024GiB. 0 means 1GiB, or half of the
+	// Memory is the maximum amount of memory for all buffers and waiting commands: 16MiB to 1024GiB. 0 means 1GiB, or half of the
 	// memory limit of the cgroup if that is less.
 	Memory Size `yaml:"memory" reload:"live"`
 }
