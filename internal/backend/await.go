@@ -9,10 +9,12 @@ import "time"
 // fault of that connection. A server serves all its connections in each turn, so two would do if no packet were ever delayed.
 const proofRounds = 3
 
-// silence is what a connection that awaits replies knows since it has last received anything. The zero value stands for no silence.
+// silence is what a connection with pending requests knows since it has last received anything. The zero value stands for no silence.
 type silence struct {
 	// noticed is set if a request is late, and nothing has arrived for Options.Request.
 	noticed bool
+	// isShared is set if Facts has been told of the silence, see shareSilence.
+	isShared bool
 	// witness has been asked about the silence, or is nil. rounds is witness.rounds at that time.
 	witness *witness
 	rounds  int
@@ -71,17 +73,7 @@ func (c *Conn) reviewAwaited(now time.Duration) {
 		s.suspect(false)
 		s.logSlow(c.queue.len())
 	}
-	if !c.deadlines.silent(now) {
-		return
-	}
-	// Without the wait, the connection would be closed, and its slow commands would excuse the server no longer. They get a part of the
-	// wait, because one of them may be why the earlier reply is late, and hurried probes decide sooner.
-	if s.opt.Reroutes && now-c.silentSince() >= s.opt.Wait/3 {
-		for p := c.queue.head; p < c.queue.tail; p++ {
-			c.uncountSlow(c.queue.at(p))
-		}
-	}
-	if c.provesDead() {
+	if c.deadlines.silent(now) && c.provesDead() {
 		c.abort(reasonSilent, nil)
 	}
 }
@@ -116,6 +108,9 @@ func (c *Conn) provesDead() bool {
 
 // endSilence is called when input has arrived after a silence.
 func (c *Conn) endSilence() {
+	if c.silence.isShared {
+		c.server.opt.Facts.NoteAnswer(c.server.loop.Now())
+	}
 	c.silence = silence{}
 	c.server.wake()
 }

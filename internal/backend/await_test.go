@@ -82,23 +82,6 @@ func TestAwaitedSlowCommandExcusesItsServerOnlyForItsOwnTimeout(t *testing.T) {
 	}
 }
 
-func TestSlowCommandBehindALateOneExcusesItsServerForAPartOfTheWait(t *testing.T) {
-	for _, slowFirst := range []bool{false, true} {
-		l, c, _ := newWaitingLoop(t)
-		opt := l.server.opt
-		opt.Reroutes, opt.Slow = true, 30*time.Second
-		c.Send(l, 1, []byte(get), false, slowFirst)
-		c.Send(l, 2, []byte(get), false, !slowFirst)
-		if l.advance(opt.Wait/3 - opt.Request/2); !opt.Facts.Slow() {
-			t.Errorf("the slow command is first: %v; it excuses the server too briefly", slowFirst)
-		}
-		l.advance(opt.Request)
-		if l.expect(2, ""); opt.Facts.Slow() != slowFirst {
-			t.Errorf("the slow command is first: %v; it excuses the server: %v", slowFirst, opt.Facts.Slow())
-		}
-	}
-}
-
 func TestSlowServerGetsOneSpareConnectionAndOneQuestionAtATime(t *testing.T) {
 	l, c, _ := newWaitingLoop(t)
 	l.server.opt.Spares, l.server.opt.LargeReply = 3, LargeReply

@@ -38,6 +38,7 @@ type Conn struct {
 	inspection  inspection
 	held        []byte // input that waits for the echo of a token, or at the gate
 	transaction transaction
+	queuedJob   job // of the open transaction, in a cache
 	passage     passage
 	silence     silence
 	staging     staging
@@ -175,7 +176,7 @@ func (c *Conn) enqueue(e *entry, request []byte) (pending bool) {
 	e.sent = s.loop.Elapsed()
 	e.deadline = c.deadlines.clock(e.sent) + c.timeout(e)
 	e.end = c.write(request)
-	c.countSlow(e)
+	c.countSlow(e, request)
 	c.queue.push(e)
 	if e.mayWrite && !e.keyless {
 		c.passage.afterWrites = c.queue.tail
@@ -425,6 +426,9 @@ func (c *Conn) replyPiece(b []byte, last bool) {
 		}
 	}
 	to, seq, script, whole := e.to, e.seq, e.script, last && !e.started
+	if e.work != noWork { // the server has done its part
+		c.endJob(e, !beginsError)
+	}
 	if last {
 		c.endRequest(e)
 		c.arrived = 0

@@ -128,6 +128,7 @@ func (d *deadlines) check() {
 			c.abort(reasonSilent, nil)
 			return
 		}
+		c.shareSilence(now)
 		if c.awaits() {
 			c.reviewAwaited(now)
 		}

@@ -236,6 +236,7 @@ func (c *Conn) becomeReady() {
 		if c.gated() {
 			s.gate.want(c)
 		}
+		c.countBacklog()
 		c.sendBacklog()
 	}
 	c.deadlines.start()

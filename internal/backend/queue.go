@@ -18,12 +18,15 @@ type entry struct {
 	blocking    bool // the server can delay the reply by up to Dedicated.wait
 	internal    bool // sent by Ringmain itself, not for a client
 	required    bool // see Conn.Require
-	countedSlow bool // counted in Facts.slow
+	countedSlow bool // counted in Facts.slow or Facts.causes
 	overdue     bool // this is an overdue write, see overdue.go
 	barrier     bool // see echo.go
 	tookNothing bool // see Failure.TookNothing
 	keyless     bool // it needs no copies, although mayWrite is set
 	module      bool // see refusals.go
+	// In a cache, these are the request's job until it ends, see causes.go.
+	work   work
+	timing timingKey
 }
 
 // queue has the pending requests in the order in which they were sent. The position of a request is the number of requests

@@ -104,6 +104,8 @@ type Options struct {
 	Spares, LargeReply int
 	// Facts collects what the handshakes find out about the server.
 	Facts *Facts
+	// Timings is shared by all servers of a cache. It can be nil.
+	Timings *Timings
 	// Each loop has its own Server for this Redis server. All these Servers use the same Fence.
 	Fence *Fence
 	// Set Unordered only if it does no harm when the server executes requests from different connections in any order, and
@@ -148,6 +150,7 @@ type Facts struct {
 	// handshake is nearly complete.
 	connected atomic.Int32
 	slow      slowRequests
+	causes    causes
 	mute      muteReplicas
 	problems  problems
 	// faultyCommands has the commands that did not get exactly one reply, so that each is logged once.

@@ -129,10 +129,10 @@ type notice struct {
 	answered             bool
 	rebuffed             bool   // see backend.Failure.Rebuffed
 	marker               string // is only read with planConns.readsMarkers
-	// asked is the time of the request. isPrompt is set if the answer has counted for the vigil.
-	asked    time.Duration
-	isPrompt bool
-	isPoll   bool // the request belongs to no round
+	// asked and received are the times of the request and its outcome. isPrompt is set if the answer has counted for the vigil.
+	asked, received time.Duration
+	isPrompt        bool
+	isPoll          bool // the request belongs to no round
 	// These two are only set for a plan with rosters.
 	coordination.Standing
 	lacksRoster bool
@@ -203,7 +203,7 @@ func (a *planConns) poll(ctx context.Context, database int, addresses []string, 
 // request completes n with its server's answer, and adds it to the inbox. due is as in tellVigil. It must be called on the loop.
 func (a *planConns) request(conn *backend.Conn, n *notice, due time.Duration) {
 	a.readAsHolder(n, conn, func(text string, reply []byte, failure *backend.Failure) {
-		n.rebuffed = failure != nil && failure.Rebuffed
+		n.rebuffed, n.received = failure != nil && failure.Rebuffed, a.world.Clock()
 		n.isPrompt = a.tellVigil(n.address, reply, failure, due)
 		if _, ok := resp.Bulk(reply); failure == nil {
 			n.runID, n.text = conn.RunID(), text

@@ -84,6 +84,7 @@ func connectedClients(info string) int {
 // keepVigil updates the vigil after a round of requests. p is the plan in use.
 func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
+	f.shareSilences(p, now)
 	f.vigil.Update(p, f.lapse.since+f.stalls.Slack(now), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
 	_, commandsWait := f.polls.commands.Length(f.file(), now)
 	f.vigil.SetWaiting(commandsWait, now)
@@ -94,6 +95,22 @@ func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	defer f.mu.Unlock()
 	if !maps.Equal(f.told, f.verdicts()) {
 		f.tellController()
+	}
+}
+
+// shareSilences tells the event loops what the rounds have heard from a cache's servers. An idle loop would not notice that a silence has
+// begun before its next slow command.
+func (f *Fleet) shareSilences(p *state.Plan, now time.Duration) {
+	if f.isDurable() {
+		return
+	}
+	zero := f.world.Now().Add(-now) // of the clock
+	for slot, s := range p.Servers {
+		h, facts := f.heard[s.Address], f.options[slot].Facts
+		facts.NoteAnswer(zero.Add(h.received))
+		if silence := f.heard.silenceOf(s.Address, now) - f.stalls.Slack(now); silence > askInterval/2 {
+			facts.NoteSilence(zero.Add(now - silence))
+		}
 	}
 }
 

@@ -68,6 +68,8 @@ type hearing struct {
 	// answered is the time of the latest request that the server has answered, or 0. isPrompt is as in that notice.
 	answered time.Duration
 	isPrompt bool
+	// received is when that answer has arrived.
+	received time.Duration
 	// runID is that of the process that has given this answer. hasNotice is set if it had a notice that was written to it.
 	runID     string
 	hasNotice bool
@@ -95,7 +97,7 @@ func (all hearings) ask(addresses map[string]bool, asked time.Duration) {
 // answer notes the answer of a server that is being asked.
 func (all hearings) answer(n notice) {
 	h := all[n.address]
-	h.answered, h.isPrompt = n.asked, n.isPrompt
+	h.answered, h.isPrompt, h.received = n.asked, n.isPrompt, n.received
 	head, isNotice := state.HeadOf(n.text)
 	h.runID, h.hasNotice = n.runID, isNotice && head.RunID == n.runID
 	h.open = slices.DeleteFunc(h.open, func(asked time.Duration) bool { return asked <= n.asked })

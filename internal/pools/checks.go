@@ -79,13 +79,19 @@ func newChecks(p *pool) *checks {
 		Slots:    n,
 		Address:  func(slot int) string { return p.access.Load().Aliases.Of(p.Layout().Slots[slot].Address) },
 		Probe:    h.probe,
-		Slow: func(slot int) bool { // on the goroutine that owns the detector
-			return detector.Silence(p.all.world.Now(), slot) < p.Options[slot].Facts.Excuse(time.Duration(p.Config().Timeouts.Slow))
-		},
-		Changed: func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
-		Awaited: func(slot int) bool { return p.rerouter != nil && p.rerouter.Awaits(slot) },
+		Slow:     func(slot int) bool { return h.excuses(detector, slot) },
+		Changed:  func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
+		Awaited:  func(slot int) bool { return p.rerouter != nil && p.rerouter.Awaits(slot) },
 	})
 	return h
+}
+
+// excuses reports whether a pending command explains the silence of a server. Only the goroutine that owns the detector may call it.
+func (h *checks) excuses(detector *health.Detector, slot int) bool {
+	now, facts := h.pool.all.world.Now(), h.pool.Options[slot].Facts
+	silence := detector.Silence(now, slot)
+	facts.NoteAnswer(now.Add(-silence)) // a connection that was closed in silence tells of no end
+	return silence < facts.Excuse(time.Duration(h.pool.Config().Timeouts.Slow))
 }
 
 // first returns the state of a new server whose health checks begin with v.

@@ -46,6 +46,7 @@ type pool struct {
 	source   source
 	embedded *embedded.Servers // nil if the pool has none
 	checks   *checks
+	timings  backend.Timings
 	watching *task // the health checks and the source
 	// turn has one element. The source takes it while it changes the servers, and so does a reload that replaces the pool.
 	turn chan struct{}
@@ -131,7 +132,7 @@ func (p *pool) NewOptions(l *layout.Layout, slot int) *backend.Options {
 	opt := &backend.Options{
 		Password: a.Login.Password, NextPassword: a.Login.Next, PasswordInFile: a.Config.Auth.Password.File() != "", ClientName: p.connName,
 		LeavesRoom: true, Files: p.all.files, Spares: maxSpares, LargeReply: backend.LargeReply,
-		Facts: &backend.Facts{}, Fence: &backend.Fence{}, Rand: rand.New(p.all.world).Float64, Log: p.all.log,
+		Facts: &backend.Facts{}, Timings: &p.timings, Fence: &backend.Fence{}, Rand: rand.New(p.all.world).Float64, Log: p.all.log,
 		Suspect: func(refused bool) {
 			p.checks.monitor.Suspect(slot, refused)
 			p.source.soon()

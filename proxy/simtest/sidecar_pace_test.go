@@ -400,7 +400,7 @@ func paceMutants() []sourceMutant {
 		polls    = "fleet/polls.go"
 		waits    = "topology/rerouting/waits.go"
 	)
-	return []sourceMutant{
+	return append(excuseMutants(), []sourceMutant{
 		{"a fleet hurries no probe", failures, "isAwaited := «hurries» &&", "false", pacedHang.run, errLongWait},
 		{"a hurried verdict counts although no command waits", failures, "return «hurries» && f.vigil", "false", unusedStall.run, errNeedlessFall},
 		{"the coordinator misses that commands wait", "topology/coordination/vigil.go", "«words.Waits»", "false", pacedHang.run, errLongWait},
@@ -413,7 +413,7 @@ func paceMutants() []sourceMutant {
 		{"an older probe overrules a return", failures, "if «before == nil» {", "true", pacedLag.run, errLongWait},
 		{"a verdict waits for a call to the silent server", failures, "if «control == nil» ||", "true", laterHang.run, errLongWait},
 		{"a restart counts twice", "topology/return.go", "«c.takeChanged»(i)", "func(int) bool { return false }", pacedRestart.run, errNeedlessFall},
-	}
+	}...)
 }
 
 func paceUnitMutants() []unitMutant {
