@@ -57,6 +57,9 @@ type Target struct {
 	// If Writable is set, the server must accept writes. If it refuses them because it cannot save its data (MISCONF),
 	// it counts as down.
 	Writable bool
+	// UnusedKey, unless it is "", is a key that nobody sets. Each probe then ends with a write to it that changes nothing, so that it fails
+	// while the server pauses writes.
+	UnusedKey string
 	// UsageInterval is the least time between two probes that also read the server's Usage. If it is 0, none does.
 	UsageInterval time.Duration
 

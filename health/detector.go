@@ -28,6 +28,8 @@ type server struct {
 	busy time.Time
 	// heard is when a probe has last found the server well or busy, or when its checks have begun.
 	heard time.Time
+	// paused is when the first probe has begun that has found writes paused, or zero if one has succeeded since.
+	paused time.Time
 	// refused is set if Ringmain could not open a connection to the server, and no probe has succeeded since. In this
 	// case, a single failed probe is enough to mark the server as down.
 	refused bool
@@ -52,6 +54,9 @@ const suspectDelay = 50 * time.Millisecond
 // When a server has been up for stableFactor times hold, it counts as stable. After the next failure of a stable
 // server, hold is Settings.Hold again.
 const stableFactor = 10
+
+// maxPause is how long a server may pause writes. That is enough for a FAILOVER whose replica keeps up.
+const maxPause = 6 * time.Second
 
 // NewDetector returns a Detector for n servers, which have the indexes 0 to n-1. random returns numbers in [0,1).
 func NewDetector(n int, settings Settings, now time.Time, random func() float64) *Detector {
@@ -87,7 +92,8 @@ func (d *Detector) StartDown(server int, reason string) {
 // Verdict returns the current state of a server.
 func (d *Detector) Verdict(server int) Verdict { return d.servers[server].verdict }
 
-// Silence returns for how long all probes of a server have failed. One that finds it busy with a script has not failed.
+// Silence returns for how long all probes of a server have failed. One that finds it busy with a script or pausing writes
+// has not failed.
 func (d *Detector) Silence(now time.Time, server int) time.Duration {
 	return now.Sub(d.servers[server].heard)
 }
@@ -145,7 +151,7 @@ func (d *Detector) Trust(now time.Time, server int) (Change, bool) {
 	if s.retired || s.unproven || !isDown && s.failures == 0 && !s.refused {
 		return Change{}, false
 	}
-	s.next, s.regular = now, time.Time{}
+	s.next, s.regular, s.paused = now, time.Time{}, time.Time{}
 	s.failures, s.refused, s.isSilent, s.heard = 0, false, false, now
 	if !isDown {
 		return Change{}, false
@@ -167,7 +173,7 @@ func (d *Detector) Replaced(now time.Time, server int, reason string) Verdict {
 	s.verdict = Verdict{Since: now, Reason: reason}
 	s.next, s.probing, s.refused, s.unproven, s.retired = now, false, false, false, false
 	s.failures, s.successes, s.busy, s.heard = 0, 0, time.Time{}, now
-	s.regular, s.isSilent = time.Time{}, false
+	s.regular, s.paused, s.isSilent = time.Time{}, time.Time{}, false
 	return s.verdict
 }
 
@@ -200,9 +206,12 @@ func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Chan
 	if soon := now.Add(suspectDelay); s.next.Before(soon) {
 		s.next = soon
 	}
+	if o.Reason == pausesWrites && !s.unproven {
+		return d.notePause(now, server)
+	}
 	switch d.effectiveKind(now, s, o, slow) {
 	case OK:
-		s.failures, s.refused = 0, false
+		s.failures, s.refused, s.paused = 0, false, time.Time{}
 		s.successes++
 	case Failed:
 		// If the server is down for another reason, a successful login is not enough to mark it as up.
@@ -219,6 +228,25 @@ func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Chan
 		d.askOnceMore(now, s)
 	}
 	return Change{}, false
+}
+
+// notePause takes a probe that has found writes paused. The server goes down once that has lasted for maxPause, and no slow command excuses
+// it, because it answers. One that is down gets the pause as its reason, because its answers would refute a silence.
+func (d *Detector) notePause(now time.Time, server int) (Change, bool) {
+	s := &d.servers[server]
+	s.successes, s.failures, s.refused, s.loginRejected, s.heard = 0, 0, false, false, now
+	if s.paused.IsZero() {
+		s.paused = s.started
+	}
+	switch {
+	case now.Sub(s.paused) < maxPause || s.verdict.Reason == pausesWrites:
+		return Change{}, false
+	case s.verdict.State == Up:
+		d.markDown(now, s, pausesWrites)
+	default:
+		s.verdict.Reason = pausesWrites
+	}
+	return Change{server, s.verdict}, true
 }
 
 func isSilence(o Outcome) bool { return o.Kind == Failed && Silent(o.Reason) }

@@ -21,6 +21,7 @@ const (
 	isLoading       = "is loading its data"
 	isOrphan        = "is a replica that has lost its primary"
 	isBusy          = "is busy with a script"
+	pausesWrites    = "pauses writes (CLIENT PAUSE, or a FAILOVER or SHUTDOWN that waits for a replica)"
 	isFullReason    = "accepts no more connections (maxclients)"
 	isSentinel      = "is a sentinel, which stores no keys: to ask it for the primary, use discovery: sentinel"
 	asksForPassword = "refuses the proxy's login (it asks for a password)"

@@ -202,6 +202,9 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 				return former
 			}
 		}
+		if former.Reason == pausesWrites { // no time is left, so a new connection would only seem silent
+			return former
+		}
 	}
 	// The connection is old, or the server at its other end cannot be used. The address may lead to
 	// another server now, so try a new connection.
@@ -277,7 +280,7 @@ func (p *Prober) learn(f Found, previousFailed bool) {
 func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outcome, Found) {
 	defer closeOnCancel(ctx, client)()
 	var ping *redis.StatusCmd
-	var roleReply, timeout *redis.Cmd
+	var roleReply, timeout, write *redis.Cmd
 	var info, replication *redis.StringCmd
 	var usage *usageReplies
 	asked := time.Now()
@@ -290,9 +293,15 @@ func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outco
 			timeout = pipe.Do(ctx, "CONFIG", "GET", "timeout")
 		}
 		usage = p.askUsage(ctx, pipe)
+		if p.target.UnusedKey != "" { // last, because a pause also holds up all that follows; any error is an answer
+			write = pipe.Do(ctx, "HDEL", p.target.UnusedKey, "0")
+		}
 		return nil
 	})
 	p.learnUsage(usage)
+	if write != nil && info.Val() != "" && isTimeout(write.Err()) {
+		return Outcome{Failed, pausesWrites}, Found{}
+	}
 	found := readInfo(info.Val())
 	found.New = isNew
 	found.ClockError = serverinfo.Info(info.Val()).ClockError(asked, time.Now())

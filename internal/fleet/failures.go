@@ -148,15 +148,15 @@ func (f *Fleet) isPremature(slot int, now time.Duration) bool {
 	return hurries && f.vigil.HarmsNobody(slot, unhurried, now)
 }
 
-// abandonCalls ends the controller's calls to the servers that have been found silent since the verdicts before. It could not take such a
-// server out until they had timed out, which takes seconds after earlier stalls. mu must be locked.
+// abandonCalls ends the controller's calls to the servers that have been found down since the verdicts before. It could not take one out that
+// is silent or pauses writes until they had timed out, which takes seconds after earlier stalls. mu must be locked.
 func (f *Fleet) abandonCalls(before map[int]state.Condition) {
 	control := f.leading.Load()
 	if control == nil || f.isDurable() {
 		return
 	}
 	for slot := range state.MaxSlots {
-		if f.told[slot].Code == state.NoAnswer && before[slot].IsZero() {
+		if !f.told[slot].IsZero() && before[slot].IsZero() {
 			control.Abandon(slot, "does not answer")
 		}
 	}

@@ -25,6 +25,9 @@ import (
 // usageInterval keeps the servers' own figures cheap for an idle proxy with many servers.
 const usageInterval = 5 * time.Second
 
+// unusedKey is health.Target.UnusedKey. Clients cannot use its prefix.
+const unusedKey = "__ringmain:absent"
+
 // prober checks the server at one address.
 type prober struct {
 	*health.Prober
@@ -65,8 +68,11 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	t, cfg := a.Target(server.Address), a.Config
 	t.Replica, t.AnyRole, t.Writable = l.IsReplica(slot), cfg.ByCluster(), cfg.Reroutes()
 	t.UsageInterval = usageInterval
+	if cfg.Reroutes() {
+		t.UnusedKey = unusedKey
+	}
 	t.ReadOnly = !cfg.IsManaged() && (!cfg.BySentinel() || t.Replica)
-	if l.Source != layout.Fleet { // health checks write nothing, so a coordinator need not close their connections
+	if l.Source != layout.Fleet { // health checks change nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
 	}
 	if cfg.UsesListedServers() { // a badge takes the place of the label

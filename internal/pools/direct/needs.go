@@ -70,6 +70,8 @@ var features = []Feature{
 		}},
 	{queued: []string{"FLUSHDB " + invalid, "FLUSHALL " + invalid},
 		applies: func(_ *config.Config, p *config.Pool) bool { return p.Reroutes() }},
+	{Without: "a server that pauses writes stays in use", queued: withKey("HDEL", "0"),
+		applies: func(_ *config.Config, p *config.Pool) bool { return p.Reroutes() }},
 	{Without: "a server that returns is emptied",
 		queued:  slices.Concat(withKey("HSET HSETNX", "a b"), withKey("HGET HSCAN MOVE", "0")),
 		applies: func(c *config.Config, p *config.Pool) bool { return p.Reroutes() && c.Topology.Shared() }},
