@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"time"
 
 	"ringmain/internal/pace"
@@ -120,8 +121,9 @@ func New(set Settings, world World) *Controller {
 	return c
 }
 
-// takeOutFailed takes out the servers that are down or were restarted.
+// takeOutFailed takes out the servers that are down or were restarted. Those of a cache go out together, and so do those that fail meanwhile.
 func (c *Controller) takeOutFailed() {
+	var falls []fall
 	c.takeReports(c.latest)
 	for i := range c.servers {
 		s, found := &c.servers[i], &c.latest[i]
@@ -133,14 +135,26 @@ func (c *Controller) takeOutFailed() {
 			if found.down = c.primaryDown(s.node); found.changed {
 				c.processChanged(s.node)
 			}
-		case s.state != up:
-		case !found.down.IsZero():
-			c.takeOut(i, found.down)
-		case found.changed:
-			c.takeOut(i, state.Condition{Code: state.Restarted})
+		case s.state != up || found.down.IsZero() && !found.changed:
+		case c.isDurable():
+			c.takeOut(i, found.failure())
+		default:
+			falls = append(falls, fall{i, found.failure()})
 		}
 		found.changed = false
 	}
+	if len(falls) == 0 {
+		return
+	}
+	c.takeOutAll(falls)
+	if !c.isStopping() && slices.ContainsFunc(c.inUse(), func(i int) bool { return !c.down(i).IsZero() }) {
+		c.takeOutFailed()
+	}
+}
+
+// failure returns why a server that is down or was restarted goes out.
+func (r *report) failure() state.Condition {
+	return cmp.Or(r.down, state.Condition{Code: state.Restarted})
 }
 
 // settle tries to improve the state of a server. If the server is in use, settle flushes a dirty

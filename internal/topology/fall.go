@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,38 +69,88 @@ func (c *Controller) getsPlaceSoon(i int) bool {
 	return c.mayReroute(i) || c.mayReturn(i) || makesRoom
 }
 
-// takeOut takes a failed server out of use. Its keys are rerouted only if all other servers have
-// acknowledged the marker of the new epoch. Without these markers, a Ringmain process that starts
-// later would trust the outdated data of the failed server.
-func (c *Controller) takeOut(i int, why state.Condition) {
-	s, reason := &c.servers[i], advice.Clause(c.subject(i), why)
+// fall is a server that must go out, with the reason.
+type fall struct {
+	slot int
+	why  state.Condition
+}
+
+// takeOut is takeOutAll for one server.
+func (c *Controller) takeOut(i int, why state.Condition) { c.takeOutAll([]fall{{i, why}}) }
+
+// takeOutAll takes failed servers out of use. Their keys are rerouted only if all other servers have acknowledged the marker of the new
+// epoch. Without these markers, a Ringmain process that starts later would trust the outdated data of the failed servers.
+//
+// Only a cache may pass several. They share the markers, the wait for the proxies and the next view.
+// One at a time, each would wait for the markers of the others, which cannot come.
+func (c *Controller) takeOutAll(falls []fall) {
 	c.epoch++
-	v := c.table().decide(c.failureOf(i))
-	next := unserved
-	if v.do == rerouteKeys {
-		if err := c.markOthers(i, c.epoch); err != nil {
-			v.why = err.Error()
-		} else {
-			next = rerouted
+	verdicts := make([]verdict, len(falls))
+	for n, f := range falls {
+		verdicts[n] = c.table().decide(c.failureOf(f.slot))
+		s := &c.servers[f.slot]
+		s.state, s.condition, s.since = unserved, f.why, c.world.Now()
+		s.retry = s.since
+	}
+	var obstacle error
+	var earlier []int // servers whose keys have waited for the marker of one that goes out now
+	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.do == rerouteKeys }) {
+		if obstacle = c.markForReroute(); obstacle == nil {
+			earlier = c.awaitingReroute(func(i int) bool { return slices.ContainsFunc(falls, func(f fall) bool { return f.slot == i }) })
 		}
 	}
-	s.state, s.condition, s.since = next, why, c.world.Now()
-	s.retry = s.since
-	if c.commits.ended == c.commits.begun { // otherwise, another node's plan would undo it; serve then has the same effect
-		c.world.TakeOut(i, reason)
+	for n, f := range falls {
+		s := &c.servers[f.slot]
+		if v := &verdicts[n]; v.do == rerouteKeys && obstacle != nil {
+			v.why = obstacle.Error()
+		} else if v.do == rerouteKeys {
+			s.state = rerouted
+		}
+		switch {
+		case n < len(falls)-1:
+			c.agreement.beginTakeOut(f.slot, c.clause(f.slot))
+		case c.commits.ended == c.commits.begun: // otherwise, another node's plan would undo it; serve then has the same effect
+			c.world.TakeOut(f.slot, c.clause(f.slot))
+		}
+		c.tellOut(f.slot)
+		c.beginRecord(s)
 	}
-	c.tellOut(i)
-	c.beginRecord(s)
-	c.serve()
+	c.serveRerouted(earlier)
+	for n, f := range falls {
+		c.reportFall(f, verdicts[n].why)
+	}
+}
+
+// markForReroute writes the markers of the present epoch to the servers in use, unless these are too few for a later start to find one.
+func (c *Controller) markForReroute() error {
+	if c.countOut() > c.maxOut() {
+		return errors.New(c.tooMany())
+	}
+	return c.markOthers(-1, c.epoch)
+}
+
+// awaitingReroute returns the servers that are down, and whose keys may be rerouted now. It leaves out those for which skip is true.
+func (c *Controller) awaitingReroute(skip func(slot int) bool) (slots []int) {
+	for i := range c.servers {
+		if !skip(i) && c.mayReroute(i) && !c.latest[i].down.IsZero() {
+			slots = append(slots, i)
+		}
+	}
+	return slots
+}
+
+// reportFall tells operators that a server has gone out. obstacle says why its keys are not rerouted, if that is so.
+func (c *Controller) reportFall(f fall, obstacle string) {
+	s, log := &c.servers[f.slot], c.log(f.slot).With("reason", "it "+advice.Clause(c.subject(f.slot), f.why))
 	switch {
-	case next == rerouted:
-		c.log(i).Warn("server is out, its keys are rerouted", "reason", "it "+reason, "epoch", c.epoch)
+	case s.state == rerouted:
+		log.Warn("server is out, its keys are rerouted", "epoch", c.epoch)
 	case s.node != nil:
-		c.log(i).Warn("primary is out", "reason", "it "+reason, "replicas_in_sync", len(s.replication.InSync()))
+		log.Warn("primary is out", "replicas_in_sync", len(s.replication.InSync()))
 	default:
-		c.log(i).Warn("server is out, its keys are not rerouted", "reason", "it "+reason, "because", v.why)
+		log.Warn("server is out, its keys are not rerouted", "because", obstacle)
 	}
-	c.publishStatus(i)
+	c.publishStatus(f.slot)
 }
 
 // beginRecord begins a new record for a server that is taken out of use. From now on, clients write the keys of this
@@ -118,18 +169,26 @@ func (c *Controller) tooMany() string {
 	return fmt.Sprintf("too many nodes are out already (%d of %d): the keys of at most %d can be rerouted (health.max_down_percent)", c.countOut(), c.count(), c.maxOut())
 }
 
-// reroute reroutes the keys of a server that is out. Until now, commands on these keys have failed.
+// reroute reroutes the keys of a server that is out, and of all others that wait for that. Until now, commands on these keys have failed.
 func (c *Controller) reroute(i int) error {
-	s := &c.servers[i]
 	c.epoch++
 	if err := c.markOthers(i, c.epoch); err != nil {
 		return err
 	}
-	s.state = rerouted
-	c.serve()
-	c.log(i).Warn("the keys of a server that is out are rerouted", "reason", "it "+c.clause(i), "epoch", c.epoch)
-	c.publishStatus(i)
+	c.serveRerouted(append(c.awaitingReroute(func(k int) bool { return k == i }), i))
 	return nil
+}
+
+// serveRerouted serves a view in which the keys of some more servers are rerouted. These have been out, and the others have their markers.
+func (c *Controller) serveRerouted(slots []int) {
+	for _, i := range slots {
+		c.servers[i].state = rerouted
+	}
+	c.serve()
+	for _, i := range slots {
+		c.log(i).Warn("the keys of a server that is out are rerouted", "reason", "it "+c.clause(i), "epoch", c.epoch)
+		c.publishStatus(i)
+	}
 }
 
 const frozenReason = "a reload is changing this pool"

@@ -135,6 +135,10 @@ func (a *fleet) awaitPlan() {
 	a.c.mon.Unlocked(func() { a.set.Coordinator.AwaitNotices(ctx) })
 }
 
+func (a *fleet) beginTakeOut(slot int, reason string) {
+	a.c.mon.Unlocked(func() { a.set.Coordinator.BeginTakeOut(slot, reason) })
+}
+
 // arrange puts the servers into slots in their order, because a plan has no other.
 func (*fleet) arrange(l state.Layout) state.Layout {
 	if !slices.IsSorted(l.Order) {

@@ -48,6 +48,8 @@ func (*sole) othersReach(string) bool                     { return false }
 func (*sole) earlierProxies([]int, int) ([]string, error) { return nil, nil }
 func (*sole) hasLeftCountingFormat() bool                 { return true }
 
+func (a *sole) beginTakeOut(slot int, reason string) { a.c.world.TakeOut(slot, reason) }
+
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }
 

@@ -418,9 +418,9 @@ func paceMutants() []sourceMutant {
 
 func paceUnitMutants() []unitMutant {
 	const votes = "TestVotesFromBeforeAReturnDoNotTakeTheServerOutAgain"
-	return []unitMutant{
+	return append(jointFailureMutants(), []unitMutant{
 		{"old votes undo a return", "fleet/failures.go", "return «returned > 0» &&", "false", votes, "old votes count"},
 		{"a return outweighs all later votes", "fleet/failures.go", "«now-returned < fleetPermit»", "true", votes, "for good"},
 		{"polls pile up on a silent server", "fleet/polls.go", "«!s.pending[address]»", "true", "TestPollsSkipServersThatOweAnAnswer", "the second poll"},
-	}
+	}...)
 }

@@ -20,7 +20,30 @@ func (c *Coordinator) TakeOut(server int, reason string) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	if !c.isDurable() {
-		c.insist(func(p *state.Plan) { p.Change = &state.Change{Server: server, Down: reason} })
+		c.insist(c.failureOf(server, reason))
+	}
+}
+
+// BeginTakeOut is TakeOut in a cache, but leaves the wait for the permits to the call of TakeOut that must follow, for another server.
+func (c *Coordinator) BeginTakeOut(server int, reason string) {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	if p := c.storePlan(c.failureOf(server, reason)); p != nil && c.spreadUntil(c.ctx, pace.Never, func() bool { return c.hasQuorum(p.Epoch) }) {
+		c.begun = p.Change
+	}
+}
+
+// failureOf returns the edit that announces a failure. A plan can only announce one, so that of BeginTakeOut moves into its list of servers.
+// A successor would reroute such a server's keys unannounced. That is safe because a majority has had its announcement by now, and the
+// successor first waits for a permit's time. So no server may be listed as out any earlier.
+func (c *Coordinator) failureOf(server int, reason string) func(*state.Plan) {
+	return func(p *state.Plan) {
+		if last := p.Change; last != nil && last == c.begun {
+			p.Servers = slices.Clone(p.Servers)
+			s := &p.Servers[last.Server]
+			s.Down, s.Condition, s.Pending = last.Down, state.Condition{}.Decoded(last.Down), true
+		}
+		p.Change = &state.Change{Server: server, Down: reason}
 	}
 }
 

@@ -29,6 +29,7 @@ type Coordinator struct {
 	resign context.CancelFunc
 
 	declared state.Declaration
+	begun    *state.Change // the latest announcement of BeginTakeOut that a majority has had, or nil
 	role
 	notices
 	rosters
