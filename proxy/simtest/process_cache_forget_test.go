@@ -180,7 +180,7 @@ func forgetUnitMutants() []unitMutant {
 			"../proxy/TestWriteStaysUncertainIfItsKeyHasMoved", "EXISTS"},
 		{"a home's value counts as newer than a write", forgetFile, "isNewer := «q.place.Rerouted» &&", "true",
 			"../proxy/TestWriteInARefugeIsCompletedOnTheServerThatHasReturned", "UNLINK"},
-		{"a value that the client has read counts as newer than its write", forgetFile, "Rerouted && «!d.wasRead»", "true",
+		{"a value that the client has read counts as newer than its write", forgetFile, "&& «!d.wasRead» // than", "true",
 			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "UNLINK"},
 		{"a write overtakes an earlier read", forgetFile, "|| «s.replies.empty()») {", "true",
 			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "no connection"},

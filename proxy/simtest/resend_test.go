@@ -117,7 +117,7 @@ func (r *resender) Abort() {
 }
 
 func TestAProxyThatResendsAnUnansweredWriteOnceIsCaught(t *testing.T) {
-	const within = 50
+	const within = 300 // about one seed in 35 shows it
 	seed, err := firstFailure(within, func(seed uint64, trace io.Writer) error {
 		_, err := incrementUnderFaults(seed, trace, resend)
 		return err
