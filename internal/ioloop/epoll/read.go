@@ -33,7 +33,11 @@ func (c *conn) readable(events uint32) (useful bool) {
 		return true
 	}
 	if events&unix.EPOLLRDHUP != 0 && c.peer.Note(true) {
-		if c.peer.Tell(); c.state != open {
+		wasPaused := c.paused
+		if c.peer.Tell(); wasPaused && c.deliverQueued {
+			c.DeliverKept() // before what the peer has sent on another connection since then
+		}
+		if c.state != open {
 			return true
 		}
 	}
