@@ -1,0 +1,102 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/testkit/redistest"
+)
+
+// keyCount returns the number of keys with a prefix on all servers.
+func keyCount(t *testing.T, list []*redistest.Server, prefix string) (n int) {
+	t.Helper()
+	for _, s := range list {
+		keys, err := s.Client().Keys(t.Context(), prefix+"*").Result()
+		succeed(t, err)
+		n += len(keys)
+	}
+	return n
+}
+
+func TestPipelineOfAClientThatClosesIsExecutedAsOnRedis(t *testing.T) {
+	const keys = 1000
+	var sets, dels strings.Builder
+	for i := range keys {
+		sets.WriteString(array("SET", fmt.Sprint("entry:", i), "v"))
+		dels.WriteString(array("DEL", fmt.Sprint("entry:", i)))
+	}
+	list := startRedis(t, 3)
+	proxy := start(t, servers(list[:2]...), rerouting(soon))
+	(&fleet{proxies: []*ringmain{proxy}}).serves(t, "all keys are served")
+	for name, addr := range map[string]string{"Redis": list[2].Addr(), "Ringmain": proxy.Addr()} {
+		writer := dial(t, addr)
+		writer.send(sets.String())
+		writer.replies(keys)
+		if n := keyCount(t, list, "entry:"); n != keys {
+			t.Fatalf("%s has stored %d keys, want %d", name, n, keys)
+		}
+		leaver := dial(t, addr)
+		leaver.send(dels.String())
+		succeed(t, leaver.Close())
+		eventually(t, name+" has deleted every key", func() bool { return keyCount(t, list, "entry:") == 0 })
+	}
+}
+
+func TestWriteOfAClientThatGaveUpNeverFollowsItsNextOne(t *testing.T) {
+	list := startRedis(t, 3)
+	proxy := start(t, servers(list...), rerouting(soon), noticingHangs)
+	(&fleet{proxies: []*ringmain{proxy}}).serves(t, "all keys are served")
+	stalled, healthy := keyOn(t, proxy, list[0], "stalled"), keyOn(t, proxy, list[1], "healthy")
+	succeed(t, list[0].Stop())
+
+	first := dial(t, proxy.Addr())
+	expect(t, "CLIENT SETNAME", first.do("CLIENT", "SETNAME", "impatient"), "+OK\r\n")
+	first.send(repeat(500, array("GET", stalled)) + array("SET", healthy, "abandoned"))
+	succeed(t, first.SetReadDeadline(time.Now().Add(500*time.Millisecond)))
+	if n, err := first.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the client reads %d bytes and %v, want a timeout", n, err)
+	}
+	succeed(t, first.Close())
+	second := dial(t, proxy.Addr())
+	expect(t, "the next write", second.do("SET", healthy, "newer"), "+OK\r\n")
+
+	eventually(t, "the server is rerouted", func() bool { return second.do("GET", stalled) == "$-1\r\n" })
+	eventually(t, "the first client is gone", func() bool { return !strings.Contains(second.do("CLIENT", "LIST"), "name=impatient") })
+	if got := second.do("GET", healthy); got != "$5\r\nnewer\r\n" && got != "$-1\r\n" { // the key of a dropped write is forgotten
+		t.Errorf("the value is %q", got)
+	}
+}
+
+func TestReadsSucceedWhoseRepliesOnlyTogetherExceedAServersOutputLimit(t *testing.T) {
+	list := startRedis(t, 1)
+	proxy := start(t, servers(list...), rerouting(soon), func(c *config.Config) { c.Loops = 1 })
+	(&fleet{proxies: []*ringmain{proxy}}).serves(t, "all keys are served")
+	value := repeat(300<<10, "v")
+	expect(t, "SET", dial(t, proxy.Addr()).do("SET", "page", value), "+OK\r\n")
+	_, err := list[0].Do("CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0")
+	succeed(t, err)
+
+	readers := make([]*wire, 20)
+	for i := range readers {
+		readers[i] = dial(t, proxy.Addr())
+	}
+	for range 5 {
+		succeed(t, list[0].Stop()) // so that it gets all reads at once
+		for _, w := range readers {
+			w.command("GET", "page")
+		}
+		expect(t, "PING", dial(t, proxy.Addr()).do("PING"), "+PONG\r\n")
+		succeed(t, list[0].Continue())
+		for _, w := range readers {
+			expect(t, "GET", w.next(), fmt.Sprintf("$%d\r\n%s\r\n", len(value), value))
+		}
+	}
+	if stats := list[0].Client().Info(t.Context(), "stats").Val(); strings.Contains(stats, "client_output_buffer_limit_disconnections:0\r") {
+		t.Error("the server has closed no connection")
+	}
+}
