@@ -26,7 +26,7 @@ import (
 )
 
 // sidecarFile is the set-up of docs/sidecar.md, with two shorter times: max_ttl, and with it each quarantine, and timeouts.slow, for which a
-// pending KEYS or script keeps a hanging server in use.
+// pending KEYS keeps a hanging server in use.
 var sidecarFile = sync.OnceValue(func() *config.Config {
 	cfg, err := config.Parse("simulation", []byte(`loops: 2
 topology: {store: quorum, quorum: safe, max_members: 3}
