@@ -139,7 +139,7 @@ func TestPoolThatReroutesKeepsItsDataAfterAMistake(t *testing.T) {
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
 	r.refusesWith("would be lost", text(", tls: true"))
 	r.force(text(", tls: true"))
-	if refusals(t, r.addr) == 0 {
+	if keptKeys(t, r.addr) > 0 { // a failed write would cost its key
 		t.Error("Ringmain reaches the servers in spite of the mistake")
 	}
 	r.reload(text(""))

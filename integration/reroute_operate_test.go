@@ -168,7 +168,8 @@ func TestServersWithDataAreNotTouchedUntilTheyAreAdopted(t *testing.T) {
 				o.must("adopt", "main")
 			}
 			for i := range keys {
-				expect(t, "GET", w.do("GET", keys[i][0]), want)
+				expect(t, "a key whose write has failed", w.do("GET", keys[i][0]), "$-1\r\n")
+				expect(t, "another key", w.do("GET", keys[i][2]), want)
 			}
 			expect(t, "SET", w.do("SET", keys[0][0], "new"), "+OK\r\n")
 		})
