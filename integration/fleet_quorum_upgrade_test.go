@@ -55,7 +55,7 @@ func coordinatorLast(t *testing.T, members []*auditedProxy) []*auditedProxy {
 func TestReleasedFleetWithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	upgradeFleetWithAQuorum(t, release060)
+	upgradeFleetWithAQuorum(t, release080)
 }
 
 func TestFleetOf070WithAQuorumIsUpgradedAndRolledBackUnderLoad(t *testing.T) {
@@ -78,9 +78,6 @@ func upgradeFleetWithAQuorum(t *testing.T, release string) {
 	members = coordinatorLast(t, members)
 	f.restartWith(current, members...)
 	f.outlasts("with a follower of the release", f.crash(f.cache[0]), f.wipe(f.quorum[0]))
-	if release == release060 && members[0].isSettled() {
-		t.Error("the patterns are settled, although a proxy of 0.6.0 may ignore them")
-	}
 	f.restartWith(current, follower)
 	eventually(t, "the upgraded fleet settles its patterns", follower.isSettled)
 

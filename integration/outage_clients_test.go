@@ -10,6 +10,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
+	"ringmain/internal/testkit/tier"
 )
 
 // keyCount returns the number of keys with a prefix on all servers.
@@ -48,6 +49,7 @@ func TestPipelineOfAClientThatClosesIsExecutedAsOnRedis(t *testing.T) {
 }
 
 func TestWriteOfAClientThatGaveUpNeverFollowsItsNextOne(t *testing.T) {
+	tier.Long(t)
 	list := startRedis(t, 3)
 	proxy := start(t, servers(list...), rerouting(soon), noticingHangs)
 	(&fleet{proxies: []*ringmain{proxy}}).serves(t, "all keys are served")

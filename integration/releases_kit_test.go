@@ -14,6 +14,7 @@ const (
 	release050 = "0c6de66c"
 	release060 = "4d384a23"
 	release070 = "c979c85b"
+	release080 = "f58220e2"
 )
 
 // buildRelease returns the path of a release's program, which all tests share. Unless scripts/build-tests.sh has done so, the first

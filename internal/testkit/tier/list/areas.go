@@ -21,7 +21,7 @@ var areas = map[string]area{
 		paths:  "internal/backup/ internal/disk/",
 	},
 	"caches": {
-		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign strangers leftovers near mixed process_run",
+		topics: "reroute cache stale rejoin flapping health hang outage waiting foreign strangers leftovers near mixed process_run eviction",
 		paths:  "health/ internal/dbkey/ internal/topology/rerouting/ internal/state/record/ internal/topology/ proxy/near/",
 	},
 	"clients": {
