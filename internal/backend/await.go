@@ -73,8 +73,14 @@ func (c *Conn) reviewAwaited(now time.Duration) {
 		s.suspect(false)
 		s.logSlow(c.queue.len())
 	}
-	if c.deadlines.silent(now) && c.provesDead() {
-		c.abort(reasonSilent, nil)
+	switch {
+	case c.deadlines.silent(now):
+		if c.provesDead() {
+			c.abort(reasonSilent, nil)
+		}
+	case s.opt.Reroutes && c.queue.len() > 0 && !c.queue.at(c.queue.head).blocking && now-c.silentSince() >= s.opt.Request:
+		// A slow command is first, and not late. Without questions, its server's time to confirm a kill would only begin with the reroute.
+		c.provesDead()
 	}
 }
 

@@ -186,3 +186,15 @@ func TestAnySlowCommandExcusesADurablePoolsServer(t *testing.T) {
 	l.call("EVAL text 1 k")
 	l.expectExcuse("a late and quick script", anyExcuse)
 }
+
+func TestScriptDoesNotKeepTheWitnessFromASilentCache(t *testing.T) {
+	l := newCacheLoop(t)
+	l.call("EVAL text 1 k")
+	l.write(l.c, 1)
+	l.advance(2250 * time.Millisecond)
+	l.server.SetDown("does not answer")
+	l.peer.deliverAbort()
+	if l.advance(250 * time.Millisecond); !strings.HasSuffix(l.outcome(1), orLater) {
+		t.Error("the write still waits for the witness")
+	}
+}
