@@ -169,6 +169,19 @@ func TestEarlierSilenceDropsNothing(t *testing.T) {
 	f.serversGet("SET @a BIG", "SET @a BIG", "GET @up", "INCR @up")
 }
 
+func TestOutageThatAnIdleClientHasSurvivedDropsNothing(t *testing.T) {
+	f := newLeavingScene(t)
+	f.announces()
+	f.pipelines("GET @a")
+	f.runs(2 * session.HoldUp)
+	f.reroutes()
+	f.expects(f.refuge, adds(f.a), "GET "+f.a).replies(":1\r\n$-1\r\n")
+	f.getsReplies("$-1")
+	f.s.PeerLeft(true)
+	f.pipelines("INCR @up")
+	f.serversGet("INCR @up")
+}
+
 func TestOtherWaitsDropNothing(t *testing.T) {
 	for name, begin := range map[string]func(f *leavingScene) (end func()){
 		"a quorum's round": func(f *leavingScene) func() {

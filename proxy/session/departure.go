@@ -35,6 +35,7 @@ type departure struct {
 // PeerLeft implements ioloop.Client.
 func (s *Session) PeerLeft(reads bool) {
 	s.left, s.deaf = true, s.deaf || !reads
+	s.forgetPastHoldUp()
 	switch {
 	case s.gone:
 	case s.waits.has(inBlockingCommand):
@@ -46,6 +47,11 @@ func (s *Session) PeerLeft(reads bool) {
 		s.Loop.checkHoldUpsAfter(0) // not at once: the reply may be among the events that the loop has yet to read
 	}
 	s.closeIfDone()
+}
+
+// forgetPastHoldUp is called before new input or a close is judged. It clears heldUp if all commands from that time have ended.
+func (s *Session) forgetPastHoldUp() {
+	s.heldUp = s.heldUp && (s.outage != nil || !s.replies.empty() || s.conn.Kept() > 0 || s.backlog != nil || s.waits.has(inputPaused))
 }
 
 // Abandoned reports whether each command must be passed to Drop.

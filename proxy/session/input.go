@@ -20,7 +20,7 @@ func (s *Session) Data(b []byte) int {
 		s.Loop.Logins.WrongProtocol(s)
 		return len(b)
 	}
-	if s.backlog != nil || s.rest != nil {
+	if s.forgetPastHoldUp(); s.backlog != nil || s.rest != nil {
 		s.Loop.stats.Received += uint64(len(b))
 		s.readAhead(b)
 		return len(b)
