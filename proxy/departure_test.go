@@ -289,6 +289,18 @@ func TestReleaseOfALockInAPoolOutlastsItsClient(t *testing.T) {
 	f.serversGet("EVAL " + releaseScript + " 1 @up token")
 }
 
+func TestReleaseOutlastsOneThatWaitsInVain(t *testing.T) {
+	f := newLeavingScene(t)
+	for _, opt := range f.core.Backends {
+		opt.Reroutes = false
+	}
+	f.core.Servers.SetDown(0, "does not answer")
+	f.pipelines("EVAL RELEASE 1 @a token", "EVAL RELEASE 1 @b token", "EVAL RELEASE 1 @up token")
+	f.givesUp()
+	f.runs(forgetLimit)
+	f.serversGet("EVAL " + releaseScript + " 1 @up token")
+}
+
 // otherLoop returns a client on another loop of the same process.
 func (f *leavingScene) otherLoop() *leavingScene {
 	other := newLeavingScene(f.T)

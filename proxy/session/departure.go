@@ -29,6 +29,7 @@ type departure struct {
 	deaf      bool // it has left, and reads no more
 	heldUp    bool // a server has held a command for HoldUp, and commands from that time may still be waiting
 	abandoned bool // left and heldUp were true together
+	inVain    bool // since it has left, a command has waited until timeouts.wait
 	watched   bool // the session is in Loop.holdUps
 }
 
@@ -92,6 +93,18 @@ func (s *Session) Drop(cmd *command.Command, args [][]byte) (dropped bool) {
 		a.dropped = true
 	}
 	s.handler.GiveUp(ErrDropped)
+	return true
+}
+
+// failsForLeaver answers the current command with an error if its client has left, and a wait of that client has reached its limit. It
+// reports whether it has. Ending the session would drop the releases of locks behind it.
+func (s *Session) failsForLeaver(d *delay) bool {
+	o := s.outage
+	if !s.left || d.reason == "" || !s.inVain && (o == nil || o.since == 0 || s.Loop.Elapsed()-o.since < d.limit) {
+		return false
+	}
+	s.inVain = true
+	s.handler.GiveUp(d.reason)
 	return true
 }
 

@@ -89,7 +89,7 @@ func (s *Session) endAttempt(done bool) bool {
 	a := &s.Loop.attempt
 	d, needs, request, tx, refused := a.delay, a.servers, a.request, a.tx, a.refused
 	*a = attempt{}
-	if d.cache && s.failsInstead(&d) {
+	if d.cache && s.failsInstead(&d) || !d.cache && s.failsForLeaver(&d) {
 		d, done, refused = delay{}, true, true
 	}
 	if done && d.reason == "" && !s.passesScanned() && refused {
