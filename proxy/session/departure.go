@@ -31,6 +31,8 @@ type departure struct {
 	abandoned bool // left and heldUp were true together
 	inVain    bool // since it has left, a command has waited until timeouts.wait
 	watched   bool // the session is in Loop.holdUps
+
+	triedLocks triedLocks
 }
 
 // PeerLeft implements ioloop.Client.

@@ -1,8 +1,10 @@
 package session
 
 import (
+	"hash/crc32"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"ringmain/internal/command"
 	locks "ringmain/internal/consensus/lock/scripts"
@@ -19,12 +21,34 @@ type writtenKey struct {
 	isPlain bool // the command is a plain write
 }
 
+// triedLocks has checksums of the keys that a client's unanswered commands have used as locks. The EXPIRE behind a SETNX may meet another's
+// lock, too.
+type triedLocks map[uint32]struct{}
+
+// maxTriedLocks limits triedLocks. A full set counts as having every key.
+const maxTriedLocks = 256
+
+func (t *triedLocks) add(key []byte) {
+	if *t == nil {
+		*t = triedLocks{}
+	}
+	if len(*t) < maxTriedLocks {
+		(*t)[crc32.ChecksumIEEE(key)] = struct{}{}
+	}
+}
+
+func (t triedLocks) has(key []byte) bool {
+	_, ok := t[crc32.ChecksumIEEE(key)]
+	return ok || len(t) == maxTriedLocks
+}
+
 // appendWritten appends the keys that a request changes, with prefix before each. It leaves out whatever may be a lock, which can be
 // another client's.
 func (s *Session) appendWritten(keys []writtenKey, cmd *command.Command, args [][]byte, prefix []byte) []writtenKey {
-	if cmd == nil || !cmd.MayWrite() || !cmd.ArityOK(len(args)) || s.usesLock(cmd, args) {
+	if cmd == nil || !cmd.MayWrite() || !cmd.ArityOK(len(args)) {
 		return keys
 	}
+	usesLock := s.usesLock(cmd, args)
 	before := len(keys)
 	_, isPlain := cmd.PlainWrite(args)
 	positions := cmd.KeyPositions(args)
@@ -33,7 +57,10 @@ func (s *Session) appendWritten(keys []writtenKey, cmd *command.Command, args []
 		if locate.IsReserved(key) || s.IsQuorumKey(key) { // the whole command is refused, or is for a quorum
 			return keys[:before]
 		}
-		if positions.Writes() && !s.isLock(key) {
+		switch {
+		case usesLock:
+			s.triedLocks.add(key)
+		case positions.Writes() && !s.isLock(key) && !(strings.Contains(cmd.Name, "expire") && s.triedLocks.has(key)):
 			keys = append(keys, writtenKey{string(key), isPlain})
 		}
 	}
