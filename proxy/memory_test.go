@@ -246,6 +246,27 @@ func TestAnnouncedRequestsThatNeverArriveOnlyDelayOthers(t *testing.T) {
 	}
 }
 
+func TestPromisesGrowWithWhatHasArrived(t *testing.T) {
+	f := newLeavingScene(t)
+	f.core.Memory.SetLimit(128 << 20)
+	upload := request("SET", f.a, strings.Repeat("x", 20<<20))
+	for _, step := range []struct {
+		arrived, clients int
+		pauses           bool
+	}{{3000, 60, false}, {1 << 20, 4, true}} {
+		paused := false
+		for id := range step.clients {
+			c := f.newClient(int64(step.arrived + id))
+			c.sends(upload[:3000])
+			c.sends(upload[:step.arrived])
+			paused = paused || c.client.paused
+		}
+		if paused != step.pauses {
+			t.Errorf("after %d bytes of %d uploads, one is paused: %v", step.arrived, step.clients, paused)
+		}
+	}
+}
+
 func TestMemoryOfWaitingCommandsIsGivenBack(t *testing.T) {
 	f := newLeavingScene(t)
 	f.pipelines("GET @a", "SET @a 1", "GET @up", "MULTI", "INCR @a", "EXEC", "SET @a BIG", "SET @b 1")

@@ -21,6 +21,8 @@ const (
 	intakeInterval = 10 * time.Millisecond
 	// promisePeriod limits how long a promise counts, to two periods. So a client that only announces a request blocks nobody for long.
 	promisePeriod = 500 * time.Millisecond
+	// A promise covers firstPromise bytes of a request, or promiseGrowth times what has arrived. So an upload that stalls takes little room.
+	firstPromise, promiseGrowth = 64 << 10, 8
 	// exceptionInterval is the time between two promises of a throttled loop. They keep long requests from starving under overload.
 	exceptionInterval = 100 * time.Millisecond
 )
@@ -84,15 +86,16 @@ func (l *MemoryLoop) checkIntakeLater() {
 	}
 }
 
-// Admits reports whether the session may read the rest of a request that has at least size bytes. If not, it must stop reading until
-// its Writable is called. EndPromise must follow when the request is complete.
-func (l *MemoryLoop) Admits(s Session, size int) bool {
+// Admits reports whether the session may read more of a request that has at least size bytes, of which some have arrived. If not, it must
+// stop reading until its Writable is called. EndPromise must follow when the request is complete.
+func (l *MemoryLoop) Admits(s Session, arrived, size int) bool {
 	in, c := &l.intake, s.Memory()
-	if c.promise != 0 || size < ioloop.LittleInput {
+	if size < ioloop.LittleInput || c.promise != 0 && int(c.promise) >= l.costOf(min(size, 2*arrived)) {
 		return true
 	}
-	cost := l.costOf(size)
-	if len(in.starved) == 0 && l.promise(c, cost) {
+	cost, renews := l.costOf(min(size, max(firstPromise, promiseGrowth*arrived))), c.promise != 0
+	l.returnPromise(c)
+	if (renews || len(in.starved) == 0) && l.promise(c, cost) {
 		return true
 	}
 	if !c.starved {
@@ -131,14 +134,17 @@ func (l *MemoryLoop) promise(c *MemoryClient, cost int) bool {
 
 // EndPromise is called when a client's request has arrived completely, or never will. It does nothing if there is no promise.
 func (l *MemoryLoop) EndPromise(c *MemoryClient) {
-	if c.promise == 0 {
-		return
+	if c.promise != 0 {
+		l.returnPromise(c)
+		l.feed()
 	}
+}
+
+func (l *MemoryLoop) returnPromise(c *MemoryClient) {
 	if in := &l.intake; in.period-c.period < 2 {
 		in.promised[c.period%2] -= int(c.promise)
 	}
 	c.promise = 0
-	l.feed()
 }
 
 // feed lets the requests that wait for promises go on, as far as there is room.

@@ -95,13 +95,13 @@ func (s *Session) countInput(used, left int) {
 		l.watch(s)
 	}
 	if l.ClientMemory.Grew(min(left, maxTurnBytes)); !waits && !s.waits.has(forTurn) && !s.gone {
-		s.awaitRest(max(left, s.parser.Needs()))
+		s.awaitRest(left)
 	}
 }
 
-// awaitRest is called when the input ends within a request of at least size bytes. It stops reading if there is no memory for the rest.
-func (s *Session) awaitRest(size int) {
-	if !s.Loop.ClientMemory.Admits(s, size) {
+// awaitRest is called when the input ends within a request, after some of its bytes. It stops reading if there is no memory for more.
+func (s *Session) awaitRest(arrived int) {
+	if !s.Loop.ClientMemory.Admits(s, arrived, max(arrived, s.parser.Needs())) {
 		s.waits.add(forWritable)
 		s.PauseInput()
 	}

@@ -100,7 +100,7 @@ func (s *Session) serveFront() (commands int, more bool) {
 		s.backlog = nil
 	}
 	s.park(0)
-	s.awaitRest(max(q.Len(), s.parser.Needs()))
+	s.awaitRest(q.Len())
 	return commands, false
 }
 
