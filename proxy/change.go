@@ -113,6 +113,7 @@ func (c *serverChanges) Listed(pool router.PoolPlaces) { c.channels.Listed(pool)
 // possible.
 func (c *serverChanges) Moved() {
 	c.channels.Moved()
+	c.RegroupDebts()
 	(*Core)(c).supplyScripts()
 	if c.NearLoop != nil {
 		c.NearLoop.Invalidate()

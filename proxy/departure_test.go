@@ -174,8 +174,10 @@ func TestOutageThatAnIdleClientHasSurvivedDropsNothing(t *testing.T) {
 	f.announces()
 	f.pipelines("GET @a")
 	f.runs(2 * session.HoldUp)
-	f.reroutes()
-	f.expects(f.refuge, adds(f.a), "GET "+f.a).replies(":1\r\n$-1\r\n")
+	f.core.Servers.SetDown(0, "")
+	f.serves(router.View{})
+	f.runs(session.HoldUp)
+	f.expects(f.home(0), "GET "+f.a).replies("$-1\r\n")
 	f.getsReplies("$-1")
 	f.s.PeerLeft(true)
 	f.pipelines("INCR @up")
@@ -247,8 +249,6 @@ func TestOnlyKeysThatDroppedWritesWouldChangeAreForgotten(t *testing.T) {
 		{"DEL @up; EXPIRE @up 5", "UNLINK @up"},
 		{"MULTI; SET @up 1; EXEC", "UNLINK @up"},
 		{"MULTI; SET @up 1; DISCARD; MULTI; SET @up 1", ""},
-		{"HSET @up field 1", "EXISTS @up"},
-		{"SUNIONSTORE @up @b", "EXISTS @up"},
 		{"GET @up; DEL __ringmain:plan; DEL count:a", ""},
 		{"SET @up 1 PX 5 NX; SETNX @up 1; MSETNX @up 1; SET owned-lock:a 1; PEXPIRE owned-lock:a 5", ""},
 		{"SETNX @up 1; EXPIRE @up 5; MULTI; SETNX @up 1; PEXPIRE @up 5; EXEC", ""},
@@ -355,6 +355,28 @@ func TestKeysOfOtherLostWritesAreRecordedAfterAReroute(t *testing.T) {
 		f.takeRequests()
 		f.reroutes()
 		f.expects(f.refuge, adds(f.a), "EXISTS "+f.a)
+	}
+}
+
+func TestKeysOfOtherDroppedWritesAreOnlyDeletedAfterAReroute(t *testing.T) {
+	for _, input := range []string{"HSET @up field 1", "SUNIONSTORE @up @b"} {
+		for reroutes, want := range map[bool]string{true: "UNLINK @up", false: "EXISTS @up"} {
+			f := newLeavingScene(t)
+			f.pipelines("SET @a BIG", input)
+			f.takeRequests()
+			f.givesUp()
+			f.serversGet()
+			if reroutes {
+				f.announces()
+				f.reroutes()
+			} else {
+				f.server(0).replies("+OK\r\n")
+				f.runs(session.HoldUp)
+			}
+			if got := f.server(1).requests; len(got) != 1 || got[0] != f.fill(want) {
+				t.Errorf("for %s, the key's server gets %q, want %q", input, got, want)
+			}
+		}
 	}
 }
 

@@ -31,8 +31,8 @@ const (
 type debt struct {
 	keyID
 	scope router.Scope
-	// deletes is set after a plain write, whose key gets UNLINK. Other keys get EXISTS, which only has an effect in a refuge: it records
-	// them, so that their home deletes them when it returns.
+	// deletes is set after a plain write, whose key gets UNLINK. Other keys are only forgotten after a reroute. In a refuge, they get EXISTS,
+	// which records them, so that their home deletes them when it returns. Elsewhere, deletes is set then.
 	deletes bool
 }
 
@@ -94,17 +94,22 @@ func (l *Loop) countDebt(d debt, n int32) {
 
 // group adds a counted debt to the group of its present place. It ends the debt if it is there already, or its key has left the cache.
 func (l *Loop) group(d debt) {
-	all := &l.debts
+	all, snapshot := &l.debts, l.Servers.Snapshot()
+	p := locate.Finder{Snapshot: snapshot, Scope: d.scope, Database: d.database}.Place([]byte(d.name))
+	if !d.deletes && !p.Rerouted {
+		l.countDebt(d, -1)
+		snapshot.EachRefugeOf(d.scope, func(router.Place) { d.deletes = true })
+		l.countDebt(d, 1)
+	}
 	_, has := all.grouped[d]
 	if id, ok := l.cacheKey(d.scope, d.database, d.name); has || !ok || id != d.keyID {
 		l.countDebt(d, -1)
 		return
 	}
 	if all.grouped == nil {
-		all.grouped, all.snapshot = map[debt]struct{}{}, l.Servers.Snapshot()
+		all.grouped, all.snapshot = map[debt]struct{}{}, snapshot
 	}
 	all.grouped[d] = struct{}{}
-	p := locate.Finder{Snapshot: l.Servers.Snapshot(), Scope: d.scope, Database: d.database}.Place([]byte(d.name))
 	i := slices.IndexFunc(all.groups, func(g *debtGroup) bool { return g.place == p && g.database == d.database && g.deletes == d.deletes })
 	if i < 0 {
 		i, all.groups = len(all.groups), append(all.groups, &debtGroup{place: p, database: d.database, deletes: d.deletes})
@@ -125,10 +130,9 @@ func (l *Loop) payAfter(pause time.Duration) {
 	}
 }
 
-// pay sends requests to the places that are usable.
-func (l *Loop) pay() {
+// RegroupDebts is called when the places of keys may have changed.
+func (l *Loop) RegroupDebts() {
 	all := &l.debts
-	all.timer = nil
 	if groups := all.groups; all.snapshot != l.Servers.Snapshot() {
 		all.groups, all.grouped = nil, nil
 		for _, g := range groups {
@@ -137,7 +141,17 @@ func (l *Loop) pay() {
 			}
 		}
 	}
+}
+
+// pay sends requests to the places that are usable.
+func (l *Loop) pay() {
+	all, silent := &l.debts, silentServers{loop: l}
+	all.timer = nil
+	l.RegroupDebts()
 	for _, g := range all.groups {
+		if !g.deletes && !g.place.Rerouted && silent.any() {
+			continue // the stall may end in a reroute
+		}
 		for all.payments < maxPayments && l.payBatch(g) {
 		}
 	}

@@ -216,8 +216,8 @@ func (q *silentServers) among(servers uint64) bool {
 	return q.set&servers != 0
 }
 
-// fillsMemory reports whether a silent or failed server can be why memory is short.
-func (q *silentServers) fillsMemory() bool {
+// any reports whether commands wait for a silent or failed server.
+func (q *silentServers) any() bool {
 	return q.among(anyServer) || q.anyAwaited
 }
 
@@ -237,7 +237,7 @@ func (s *Session) isHeldUp(silent *silentServers) bool {
 			return true
 		}
 	}
-	if s.memory.Starved() && s.Loop.ClientMemory.Throttled() && s.lastInput <= before && silent.fillsMemory() {
+	if s.memory.Starved() && s.Loop.ClientMemory.Throttled() && s.lastInput <= before && silent.any() {
 		return true
 	}
 	for seq := range s.replies.unfinished {

@@ -33,6 +33,8 @@ func waitUnitMutants() []unitMutant {
 			in + "TestOnlyKeysThatDroppedWritesWouldChangeAreForgotten", "owned-lock"},
 		{"a read-only account deletes keys", "../proxy/session/rest.go", "|| «!s.Permits(cmd)» &&", "false",
 			in + "TestDroppedWriteIsOnlyForgottenWithItsAccountsRights", "UNLINK"},
+		{"a hold-up outlasts its commands", departure, "s.heldUp && («s.outage != nil» || !s.replies", "true",
+			"../proxy/TestOutageThatAnIdleClientHasSurvivedDropsNothing", "the servers get"},
 		{"a deletion overtakes an abandoned write", "../proxy/session/debts.go", "; «l.Peers.unsettled.of(d.keyID).writes == 0» {", "true",
 			in + "TestNoLoopOvertakesAnAbandonedWriteOrItsDeletion", "UNLINK"},
 		{"a read overtakes the deletion of its key", "../proxy/session/unsettled.go", "|| «a.hopeless» {", "true",
