@@ -166,6 +166,7 @@ func (l *leaver) check(args []string, reply []byte) {
 	case reply == nil:
 	case history.Parse(reply) == "OK":
 		l.hasLater[args[1]] = true
+	case args[1] == l.first && l.r.wasFull[l.host]: // the server may have answered that write with OOM
 	case history.Parse(reply) == "old" && l.isChecked:
 		l.r.abort(fmt.Errorf("%w: %s through %s", errNotForgotten, args[1], l.p.host))
 	}

@@ -72,11 +72,12 @@ type sidecarRun struct {
 
 	impatient bool                      // the applications in database 1 time out
 	failed    map[*server]time.Duration // since when each of these servers has hung or been down
-	episodes  int                       // see leaver
-	pause     time.Duration             // the longest between two commands of an application to the cache
-	plan      *state.Plan               // the latest one that a server has got; see noticed
-	changed   time.Duration             // when its change was announced
-	planned   func(*state.Plan)         // is called with each new plan, before any proxy can read it; can be nil
+	wasFull   map[*server]bool
+	episodes  int               // see leaver
+	pause     time.Duration     // the longest between two commands of an application to the cache
+	plan      *state.Plan       // the latest one that a server has got; see noticed
+	changed   time.Duration     // when its change was announced
+	planned   func(*state.Plan) // is called with each new plan, before any proxy can read it; can be nil
 	reached   sidecarPaths
 	service   cacheService
 }
@@ -91,7 +92,7 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile(),
-		pause: 400 * time.Millisecond, failed: map[*server]time.Duration{}}
+		pause: 400 * time.Millisecond, failed: map[*server]time.Duration{}, wasFull: map[*server]bool{}}
 	r.model = r.config(seed, trace, options{servers: servers, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	r.cache, r.quorum = r.servers[:3], r.servers[3:6]
 	lua := simredis.NewLua()

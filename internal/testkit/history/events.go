@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -98,7 +99,7 @@ func (h *History) events() *events {
 	return e
 }
 
-// addForgetting adds a gap for each key of a call's plain writes, if no server has answered it.
+// addForgetting adds a gap for each key that a call writes, if no server has answered it.
 func (e *events) addForgetting(c *Call) {
 	err, failed := c.reply.(error)
 	if !failed || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") && !strings.HasPrefix(err.Error(), "UNCERTAIN ") {
@@ -111,13 +112,18 @@ func (e *events) addForgetting(c *Call) {
 	for _, words := range c.commands {
 		args := command.ArgumentsOf(nil, resp.AppendCommand(nil, words...))
 		cmd := command.Lookup(args)
-		if _, isPlain := cmd.PlainWrite(args); !isPlain {
+		if cmd == nil || !cmd.MayWrite() || cmd.Name == "setnx" || cmd.Name == "msetnx" || slices.Contains(words, "NX") {
 			continue
+		}
+		notAfter := end
+		if _, isPlain := cmd.PlainWrite(args); !isPlain { // it loses its keys at a reroute, which can come later
+			notAfter = maxTime
 		}
 		positions := cmd.KeyPositions(args)
 		for i, ok := positions.Next(); ok; i, ok = positions.Next() {
-			k := e.key(words[i])
-			k.gaps = append(k.gaps, gap{start: c.start, notAfter: end, key: words[i]})
+			if k := e.key(words[i]); positions.Writes() {
+				k.gaps = append(k.gaps, gap{start: c.start, notAfter: notAfter, key: words[i]})
+			}
 		}
 	}
 }

@@ -57,8 +57,8 @@ func New() *History { return &History{} }
 // servers.
 func (h *History) LooseClocks() { h.looseClocks = true }
 
-// ForgetsFailedWrites makes the checker accept that a plain write without a server's reply loses its keys, as it does in a cache. A
-// write that is sent after the error must stay.
+// ForgetsFailedWrites makes the checker accept that a write without a server's reply loses its keys, as it does in a cache,
+// unless it has NX. A write that is sent after the error of a plain one must stay.
 func (h *History) ForgetsFailedWrites() { h.forgetsFailed = true }
 
 // LateLosses makes the checker accept that clients notice a loss up to d after the times that are passed to Forget from now on.

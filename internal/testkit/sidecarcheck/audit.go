@@ -23,7 +23,7 @@ var (
 	ErrSecondHolder   = errors.New("a second holder")
 	ErrRepeatedNumber = errors.New("a repeated number")
 	ErrSentTwice      = errors.New("a write is sent twice")
-	ErrNeedlessLoss   = errors.New("a key is forgotten although all its plain writes have succeeded")
+	ErrNeedlessLoss   = errors.New("a key is forgotten although no write has failed that permits it")
 	ErrWrongReply     = errors.New("a wrong reply")
 )
 
@@ -58,7 +58,7 @@ type Audit struct {
 
 	mu      sync.Mutex // also guards the databases
 	traffic map[effect]*delivery
-	// unacknowledged counts the plain writes of each key that are pending, or have failed.
+	// unacknowledged counts the writes of each key that are pending, or have failed, except those with NX.
 	unacknowledged map[string]int
 	isPlain        bool // see SetPlain
 	allowed        [eventCount]bool

@@ -52,6 +52,19 @@ func isPlainWrite(command []string) bool {
 	return command[0] != "INCR" && command[len(command)-1] != "NX"
 }
 
+// keysAtRisk returns the keys that the cache may forget if a command fails. A write with NX has none.
+func keysAtRisk(command []string) (keys []string) {
+	if command[0] == "EVAL" {
+		return command[3:4]
+	}
+	for _, e := range effectsOf(command) {
+		if e.kind != reading && command[len(command)-1] != "NX" {
+			keys = append(keys, e.key)
+		}
+	}
+	return keys
+}
+
 // ask is called before an application sends a command, and returns the function that takes its reply. Both need the lock.
 func (a *Audit) ask(command []string, mayBeForgotten bool) (answered func(reply any)) {
 	if !a.options.SeesServers {
@@ -62,16 +75,19 @@ func (a *Audit) ask(command []string, mayBeForgotten bool) (answered func(reply 
 		d := a.deliveryOf(e)
 		d.asked++
 		d.pending++
-		if e.kind != reading && isPlainWrite(command) {
-			a.unacknowledged[e.key]++
-		}
+	}
+	atRisk := keysAtRisk(command)
+	for _, key := range atRisk {
+		a.unacknowledged[key]++
 	}
 	return func(reply any) {
+		for _, key := range atRisk {
+			if errorCode(reply) == "" {
+				a.unacknowledged[key]--
+			}
+		}
 		for _, e := range effects {
 			d, code := a.traffic[e], errorCode(reply)
-			if code == "" && e.kind != reading && isPlainWrite(command) {
-				a.unacknowledged[e.key]--
-			}
 			switch d.pending--; {
 			case e.kind == reading:
 				if d.pending == 0 {
