@@ -11,6 +11,7 @@ import (
 type clientProbe struct {
 	*probe
 	left, deaf bool // PeerLeft was called; the peer reads no more
+	onLeft     func()
 }
 
 // PeerLeft implements ioloop.Client.
@@ -20,7 +21,9 @@ func (p *clientProbe) PeerLeft(reads bool) {
 	if p.deaf || p.left && reads {
 		p.e.Errorf("PeerLeft(%v) tells nothing new", reads)
 	}
-	p.left, p.deaf = true, !reads
+	if p.left, p.deaf = true, !reads; p.onLeft != nil {
+		p.onLeft()
+	}
 }
 
 // ReadsLittle implements ioloop.Client.
@@ -66,6 +69,29 @@ var clientTests = []test{
 		}
 		mustSucceed(e, peer.Close())
 		e.wait("the connection is closed", func() bool { return server.closed && server.closeErr == nil })
+	}},
+	{"a Client that resumes in PeerLeft gets its kept input before the end", func(e *env) {
+		server, peer := e.pausedClient()
+		e.do(func() {
+			server.data = func(b []byte) int {
+				if server.left {
+					return len(b)
+				}
+				server.pause()
+				return 0
+			}
+			server.onLeft = server.resume
+			server.onHalf = func() {
+				if string(server.got) != "x" {
+					e.Errorf("HalfClosed is called after the input %q", server.got)
+				}
+			}
+			server.resume()
+		})
+		send(e, peer, "x")
+		e.wait("Data is called", func() bool { return server.calls > 0 })
+		mustSucceed(e, peer.CloseWrite())
+		e.wait("HalfClosed is called", func() bool { return server.half })
 	}},
 	{"a Client gets all input although its output fails", func(e *env) {
 		text := pattern(500)

@@ -212,7 +212,7 @@ func (c *Conn) events() {
 	if c.state == closing || c.state == lingering {
 		c.s.take(len(c.s.in)) // discard the input
 	}
-	moreInput := !c.paused && len(c.s.in) > 0
+	moreInput := !c.paused && (len(c.s.in) > 0 || c.resumed && len(c.kept) > 0)
 	if c.state == closed || moreInput {
 		return // the handler must get all input before the end of the connection
 	}
