@@ -30,10 +30,13 @@ func TestClientsOfAFleetHearOfRandomEviction(t *testing.T) {
 	t.Parallel()
 	cache := startRedis(t, 3)
 	sidecars := startCacheSidecars(t, urlsOf(cache...))
-	for _, s := range cache { // each plan is evicted at once
-		execute(t, s, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
+	for _, s := range cache {
+		execute(t, s, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
 	}
 	sidecars[0].awaitText("status", "allkeys-random")
+	for _, s := range cache { // each plan is evicted at once
+		execute(t, s, "CONFIG", "SET", "maxmemory", "1")
+	}
 	w, reply := dial(t, sidecars[0].Addr()), ""
 	eventually(t, "commands fail", func() bool {
 		reply = w.do("GET", "key")

@@ -512,10 +512,18 @@ func TestWaitingCommandsStayWithinTheMemoryLimit(t *testing.T) {
 	modest := dial(t, proxy.addr)
 	modest.command("SET", "k", "v")
 	request := []byte(array("SET", "large", repeat(512<<10, "x")))
-	for range 256 {
-		_ = dial(t, proxy.addr).write(request) // fails if the client is cut off
+	writers := make([]*wire, 256) // together, they send twice the limit
+	for i := range writers {
+		writers[i] = dial(t, proxy.addr)
+		succeed(t, writers[i].write(request))
 	}
-	eventually(t, "clients are cut off", func() bool { return proxy.log.contains("client cut off", "limits.memory") })
+	expect(t, "PING", dial(t, proxy.addr).do("PING"), "+PONG\r\n")
 	succeed(t, server.Restart())
 	expect(t, "the small command", modest.next(), "+OK\r\n")
+	for _, w := range writers {
+		expect(t, "a large command", w.next(), "+OK\r\n")
+	}
+	if proxy.log.contains("client cut off") {
+		t.Error("a client is cut off, although its request could stay unread")
+	}
 }
