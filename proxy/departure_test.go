@@ -171,8 +171,9 @@ func TestEarlierSilenceDropsNothing(t *testing.T) {
 
 func TestOutageThatAnIdleClientHasSurvivedDropsNothing(t *testing.T) {
 	f := newLeavingScene(t)
-	f.announces()
 	f.pipelines("GET @a")
+	f.announces()
+	f.takeRequests()
 	f.runs(2 * session.HoldUp)
 	f.core.Servers.SetDown(0, "")
 	f.serves(router.View{})
