@@ -92,6 +92,8 @@ func (r *refusals) update(p *state.Plan, general state.Condition, unreachable ma
 			reason = state.Condition{Code: state.ChangeUnfinished} // the server is refused until the next plan, because other servers possibly serve its keys by now
 		case held, s.Down != "":
 			continue
+		case reason.IsZero() && p.Change != nil && p.Change.Down != "" && p.Change.Server == i:
+			continue // the loops have left the server, so its commands would only wait for their deadlines
 		}
 		if reason != r.reasons[i] {
 			r.reasons[i] = reason

@@ -12,6 +12,7 @@ func TestServersAreRefusedOnlyWhileThereIsAReason(t *testing.T) {
 	inUse := &state.Plan{Servers: make([]state.Planned, 3)}
 	draining := &state.Plan{Servers: inUse.Servers, Change: &state.Change{Server: 1, Next: inUse.Servers}}
 	out := &state.Plan{Servers: []state.Planned{{}, {Down: "is drained"}, {}}}
+	failing := &state.Plan{Servers: inUse.Servers, Change: &state.Change{Server: 2, Down: "refuses connections"}}
 	r, plan := refusals{}, inUse
 	for _, step := range []struct {
 		what    string
@@ -23,6 +24,8 @@ func TestServersAreRefusedOnlyWhileThereIsAReason(t *testing.T) {
 	}{
 		{"all is well", inUse, "", nil, false, []state.Code{"", "", ""}},
 		{"one server is unreachable", inUse, "", map[int]state.Condition{2: refusing}, false, []state.Code{"", "", refusing.Code}},
+		{"it answers after its failure was announced", failing, "", nil, false, []state.Code{"", "", refusing.Code}},
+		{"the announcement was cancelled", inUse, "", nil, false, []state.Code{"", "", ""}},
 		{"no permit", inUse, state.NoPermit, nil, false, []state.Code{state.NoPermit, state.NoPermit, state.NoPermit}},
 		{"a permit, for a plan that drains", draining, "", nil, false, []state.Code{"", state.NoPermit, ""}},
 		{"the drain was cancelled", inUse, "", nil, false, []state.Code{"", "", ""}},
