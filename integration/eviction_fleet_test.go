@@ -30,19 +30,14 @@ func TestClientsOfAFleetHearOfRandomEviction(t *testing.T) {
 	t.Parallel()
 	cache := startRedis(t, 3)
 	sidecars := startCacheSidecars(t, urlsOf(cache...))
-	for _, s := range cache {
-		execute(t, s, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
+	for _, s := range cache { // each plan is evicted at once, before the proxies have seen the policy
+		execute(t, s, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
 	}
+	w := dial(t, sidecars[0].Addr())
+	eventually(t, "commands fail", func() bool { return strings.HasPrefix(w.do("GET", "key"), "-") })
 	sidecars[0].awaitText("status", "allkeys-random")
-	for _, s := range cache { // each plan is evicted at once
-		execute(t, s, "CONFIG", "SET", "maxmemory", "1")
-	}
-	w, reply := dial(t, sidecars[0].Addr()), ""
-	eventually(t, "commands fail", func() bool {
-		reply = w.do("GET", "key")
-		return strings.HasPrefix(reply, "-")
+	eventually(t, "the error names the policy instead of the network", func() bool {
+		reply := w.do("GET", "key")
+		return strings.Contains(reply, "allkeys-random") && strings.Contains(reply, "set allkeys-lru") && !strings.Contains(reply, "does not reach")
 	})
-	if !strings.Contains(reply, "allkeys-random") || !strings.Contains(reply, "set allkeys-lru") || strings.Contains(reply, "does not reach") {
-		t.Errorf("the client gets %q", reply)
-	}
 }

@@ -218,7 +218,7 @@ func (c *Conn) Refusal() *Failure {
 	}
 	s := c.server
 	if s.markedDown != nil {
-		return s.markedDown
+		return s.explainedDown()
 	}
 	if s.opt.Fence.overdue.any() {
 		return s.failure(reasonSilent)

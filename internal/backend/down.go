@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // SetDown is called when the health checks mark the server as down or up. If the server is down, reason says why, such
@@ -17,6 +18,15 @@ func (s *Server) SetDownInPlace(reason string) { s.setDown(reason, true) }
 
 // MarkedDown reports whether SetDown is in effect. Unlike Down, it ignores what only this loop's connections have noticed.
 func (s *Server) MarkedDown() bool { return s.markedDown != nil }
+
+// explainedDown returns markedDown, and asks Options.Explain again from time to time: the cause can be found after the failure.
+func (s *Server) explainedDown() *Failure {
+	const interval = 100 * time.Millisecond
+	if now := s.loop.Elapsed(); s.opt.Explain != nil && now >= s.explained+interval {
+		s.explained, s.markedDown = now, s.failureAt(cmp.Or(s.address, s.lastAddress), s.markedDown.Reason)
+	}
+	return s.markedDown
+}
 
 func (s *Server) setDown(reason string, inPlace bool) {
 	if reason == "" && s.awaitsHeir {

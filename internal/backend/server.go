@@ -233,11 +233,12 @@ type Server struct {
 	// If markedDown is not nil, new requests get this error. It is set while the server is marked as down. If
 	// Options.Address was "", it is also set until Move is called.
 	markedDown   *Failure
-	awaitsHeir   bool // see AwaitHeir
-	stranded     bool // see SetStranded
-	anyExhausted bool // a shared connection may be Exhausted
-	held         bool // see Hold
-	pauses       int8 // see Pause
+	explained    time.Duration // see explainedDown
+	awaitsHeir   bool          // see AwaitHeir
+	stranded     bool          // see SetStranded
+	anyExhausted bool          // a shared connection may be Exhausted
+	held         bool          // see Hold
+	pauses       int8          // see Pause
 	// If clientName is not "", it replaces Options.ClientName. renaming counts the calls of Rename that still wait for
 	// pending requests.
 	clientName string
