@@ -8,6 +8,7 @@ import (
 	"time"
 
 	realfleet "ringmain/internal/fleet"
+	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/state"
 )
 
@@ -23,9 +24,20 @@ func (p *sidecar) isSettled() bool {
 	return plan != nil && len(plan.Patterns.All()) > 0 && !slices.ContainsFunc(plan.Patterns.All(), isOpen)
 }
 
-// awaitSettled waits until locks and new counters no longer depend on the cache. That must hold for all later sidecars, too.
+// awaitSettled waits until locks and new counters no longer depend on the cache. That must hold for all later sidecars, too, which may
+// only have the quorum's record of it.
 func (r *sidecarRun) awaitSettled() {
 	r.awaitAll((*sidecar).isSettled, "has unsettled patterns")
+	r.await(func() string {
+		lacksRecord := func(host *server) bool {
+			text, _ := host.Get(0, "__ringmain:r:text:"+patterns.RecordName)
+			return !strings.Contains(text, "lock:*")
+		}
+		if 2*len(slices.DeleteFunc(slices.Clone(r.quorum), lacksRecord)) < len(r.quorum) {
+			return "the quorum has no record of the settled patterns"
+		}
+		return ""
+	})
 	r.settled = true
 }
 
