@@ -296,7 +296,7 @@ func (r *sidecarRun) fill(host *server) {
 	lasts := r.between(0, 3*time.Second)
 	r.note("%s is full for %v", host.Address(), lasts)
 	r.audit.Expect(sidecarcheck.ServerIsFull)
-	host.OutOfMemory, r.wasFull[host] = true, true
+	host.OutOfMemory, r.fullUntil[host] = true, max(r.fullUntil[host], r.w.Now()+lasts)
 	r.chaos.After(lasts, func() { host.OutOfMemory = false })
 }
 

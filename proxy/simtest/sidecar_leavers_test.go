@@ -43,6 +43,7 @@ type leaver struct {
 	first, rewritten, replaced, deleted string
 
 	isPrepared bool
+	sent       time.Duration   // when the pipeline was
 	unread     int             // how many bytes of further commands end the pipeline
 	hasLater   map[string]bool // the later write of a key is acknowledged
 	isChecked  bool            // a failing server has held the pipeline up, and the close could be seen
@@ -106,21 +107,20 @@ func (l *leaver) leave() {
 		return
 	}
 	var c *client
-	var sent time.Duration
 	replies := 0
 	c = r.converse(l.p, [][]string{{"SET", l.first, "abandoned"}}, func([]string, []byte) {
 		if replies++; replies > 1 || !c.gaveUp {
 			return
 		}
-		if l.isChecked = l.isChecked && l.failsInPlace(sent); l.isChecked {
+		if l.isChecked = l.isChecked && l.failsInPlace(l.sent); l.isChecked {
 			r.reached[restHeldUp]++
 		}
 		const closeArrives = 30 * time.Millisecond
-		r.chaos.After(closeArrives, func() { l.comeBack(sent) })
+		r.chaos.After(closeArrives, l.comeBack)
 	})
 	c.behind = func() [][]string {
-		sent = r.w.Now()
-		l.isChecked = l.unread == 0 && l.failsInPlace(sent)
+		l.sent = r.w.Now()
+		l.isChecked = l.unread == 0 && l.failsInPlace(l.sent)
 		return l.rest()
 	}
 	c.patience = func() time.Duration {
@@ -130,12 +130,12 @@ func (l *leaver) leave() {
 }
 
 // comeBack reads and writes the keys at once, each on a connection of its own. It reads them again while the fault goes on, and after it.
-func (l *leaver) comeBack(sent time.Duration) {
+func (l *leaver) comeBack() {
 	r := l.r
 	if l.p.gone {
 		return
 	}
-	l.isChecked = l.isChecked && !l.p.wasTroubledAt(sent)
+	l.isChecked = l.isChecked && !l.p.wasTroubledAt(l.sent)
 	for _, args := range [][]string{{"SET", l.first, "later"}, {"SET", l.rewritten, "later"}, {"GET", l.replaced}, {"GET", l.deleted}} {
 		r.converse(l.p, [][]string{args}, l.check).start()
 	}
@@ -166,7 +166,7 @@ func (l *leaver) check(args []string, reply []byte) {
 	case reply == nil:
 	case history.Parse(reply) == "OK":
 		l.hasLater[args[1]] = true
-	case args[1] == l.first && l.r.wasFull[l.host]: // the server may have answered that write with OOM
+	case args[1] == l.first && l.r.fullUntil[l.host] > l.sent: // the server may have answered that write with OOM
 	case history.Parse(reply) == "old" && l.isChecked:
 		l.r.abort(fmt.Errorf("%w: %s through %s", errNotForgotten, args[1], l.p.host))
 	}

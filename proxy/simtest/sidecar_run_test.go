@@ -72,7 +72,7 @@ type sidecarRun struct {
 
 	impatient bool                      // the applications in database 1 time out
 	failed    map[*server]time.Duration // since when each of these servers has hung or been down
-	wasFull   map[*server]bool
+	fullUntil map[*server]time.Duration
 	episodes  int               // see leaver
 	pause     time.Duration     // the longest between two commands of an application to the cache
 	plan      *state.Plan       // the latest one that a server has got; see noticed
@@ -92,7 +92,7 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 	w := sim.New(seed)
 	w.Trace(trace)
 	r := &sidecarRun{scene: scene{w: w, clients: w.NewLoop(clientHost), chaos: w.NewLoop("chaos")}, file: sidecarFile(),
-		pause: 400 * time.Millisecond, failed: map[*server]time.Duration{}, wasFull: map[*server]bool{}}
+		pause: 400 * time.Millisecond, failed: map[*server]time.Duration{}, fullUntil: map[*server]time.Duration{}}
 	r.model = r.config(seed, trace, options{servers: servers, loops: 1, configure: func(*scene, *proxy.Config, router.Pool) {}})
 	r.cache, r.quorum = r.servers[:3], r.servers[3:6]
 	lua := simredis.NewLua()
