@@ -49,7 +49,7 @@ func startAuditedFleet(t *testing.T, program string, databases int) *auditedFlee
 	tier.Needs(t, tier.Turn)
 	f := &auditedFleet{t: t, cache: startRedis(t, 3), quorum: startRedis(t, 3, "appendonly", "yes", "appendfsync", "always"),
 		databases: databases, began: time.Now()}
-	options := sidecarcheck.Options{Databases: databases, MaxTTL: auditedMaxTTL}
+	options := sidecarcheck.Options{Databases: databases, MaxTTL: auditedMaxTTL, NoCacheScripts: program != currentProgram(t)}
 	for i := range 10 {
 		options.Tags = append(options.Tags, fmt.Sprint("{", i, "-user}"))
 	}

@@ -44,6 +44,8 @@ type Options struct {
 	Databases int
 	// Tags has hash tags with their braces, at least one for each server of the cache.
 	Tags []string
+	// NoCacheScripts is for fleets with a proxy of an earlier release, for which a pending script keeps a hanging server in use for 30 s.
+	NoCacheScripts bool
 	// SeesServers promises calls of Audit.Sent and Audit.Executed.
 	SeesServers bool
 	// MaxTTL is max_ttl of the locks.

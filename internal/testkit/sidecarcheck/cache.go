@@ -38,6 +38,7 @@ func (c *Application) useCache(now time.Duration) ([]string, handler) {
 		return c.usePlainly(now, tag)
 	case kind < 2:
 		return c.deleteIfExists(now, changed)
+	case kind < 4 && c.options.NoCacheScripts: // a GET instead
 	case kind < 3:
 		return c.deleteByScript(now, changed)
 	case kind < 4:
