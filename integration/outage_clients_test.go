@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
@@ -100,5 +102,56 @@ func TestReadsSucceedWhoseRepliesOnlyTogetherExceedAServersOutputLimit(t *testin
 	}
 	if stats := list[0].Client().Info(t.Context(), "stats").Val(); strings.Contains(stats, "client_output_buffer_limit_disconnections:0\r") {
 		t.Error("the server has closed no connection")
+	}
+}
+
+func TestNoValueSurvivesItsFailedDeletionHoweverManyFail(t *testing.T) {
+	tier.Long(t)
+	const keys, batch = 40_000, 1000 // twice as many as a loop remembers
+	for topology, start := range map[string]starter{"sole": startSole, "fleet": startManagedFleet} {
+		t.Run(topology, func(t *testing.T) {
+			list := startRedis(t, 3)
+			p := start(t, cachePool, nodesAt(list...), "timeouts: {reroute: 100ms}", "health: {timeout: 1s, max_down_percent: 34}")
+			proxy := p.proxies[len(p.proxies)-1]
+			w := dial(t, proxy.Addr())
+			inBatches := func(name string, value ...string) (replies []string) {
+				for first := 0; first < keys; first += batch {
+					args := []string{name}
+					for i := range batch {
+						args = append(append(args, fmt.Sprintf("%01000d", first+i)), value...)
+					}
+					replies = append(replies, w.do(args...))
+				}
+				return replies
+			}
+			rewrite := func() {
+				expectEqual(t, "the writes", strings.Join(inBatches("MSET", "old"), ""), repeat(keys/batch, "+OK\r\n"))
+			}
+			rewrite()
+			succeed(t, list[0].Stop())
+			proxy.awaitNode("a", "it is rerouted", func(s api.ServerState) bool { return s.State == "rerouted" })
+			rewrite() // so the refuges have values, too
+			succeed(t, list[1].Stop())
+			eventually(t, "commands fail at once", func() bool {
+				return strings.HasPrefix(w.do("DBSIZE"), "-CLUSTERDOWN")
+			})
+			for _, reply := range inBatches("DEL") {
+				if !strings.HasPrefix(reply, "-") {
+					t.Fatalf("DEL returns %q", reply)
+				}
+			}
+
+			for i := range 2 {
+				succeed(t, list[1-i].Continue())
+				eventually(t, "all keys are served", func() bool {
+					replies := inBatches("EXISTS")
+					if slices.ContainsFunc(replies, func(reply string) bool { return reply[0] == ':' && reply != ":0\r\n" }) {
+						t.Fatalf("old values are left: %.30q", replies)
+					}
+					return !strings.Contains(strings.Join(replies, ""), "-") && stateOf(proxy.Addr(), nodeName(1-i)) == "up"
+				})
+			}
+			expectEqual(t, "the keys in the end", strings.Join(inBatches("EXISTS"), ""), repeat(keys/batch, ":0\r\n"))
+		})
 	}
 }

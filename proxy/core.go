@@ -71,6 +71,7 @@ type unused struct {
 // the loop.
 func NewCore(loop ioloop.Loop, cfg *Config) *Core {
 	c := &Core{}
+	c.FlushRequest = fanout.FlushDatabase
 	c.channels = pubsub.NewLoop(&c.Loop, cfg.Peers)
 	c.guards = scripts.NewPlanner(&c.Scripts, loop, &c.Servers)
 	c.Open(loop, cfg, (*serverChanges)(c), c.channels.Bytes)

@@ -3,11 +3,13 @@ package proxy
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ringmain/internal/command"
+	"ringmain/internal/state/record"
 	"ringmain/proxy/session"
 	"ringmain/proxy/users"
 	"ringmain/router"
@@ -411,16 +413,54 @@ func TestRefusedWriteIsForgottenWhenItsServerIsBack(t *testing.T) {
 	}
 }
 
-func TestOwedKeysAreLimited(t *testing.T) {
+func TestDeletionIsRepeatedUntilABusyServerTakesIt(t *testing.T) {
 	f := newLeavingScene(t)
+	f.pipelines("SET @a BIG", "DEL @up")
+	f.takeRequests()
+	f.givesUp()
+	f.expects(f.home(1), "UNLINK "+f.up).replies("-BUSY Redis is busy running a script\r\n")
+	f.runs(session.HoldUp)
+	f.expects(f.home(1), "UNLINK "+f.up)
+}
+
+// failsManyWrites lets more writes for server 0 fail than the loop can remember.
+func (f *leavingScene) failsManyWrites() {
+	f.Helper()
 	f.core.Memory.SetLimit(1 << 20)
 	f.core.Servers.SetDown(0, "does not answer")
 	f.core.Servers.Server(0).SetStranded(true)
-	for i := range 1000 {
+	for i := range 300 {
 		f.sends(request("DEL", fmt.Sprint(f.a, i)))
 	}
 	if n := count(f.core, "debts.bytes"); n == 0 || n > 64<<10 {
-		t.Errorf("%d bytes are owed", n)
+		f.Errorf("%d bytes are owed", n)
+	}
+}
+
+func TestServerIsFlushedBeforeItIsReadIfTooManyWritesHaveFailed(t *testing.T) {
+	f := newLeavingScene(t)
+	other := f.otherLoop()
+	f.failsManyWrites()
+	other.pipelines("GET @up", "GET @b")
+	other.runs(session.HoldUp)
+	other.serversGet("GET @up")
+
+	f.core.Servers.SetDown(0, "")
+	f.runs(session.HoldUp)
+	if got := f.takeRequests(); len(got) != 2 || !strings.HasSuffix(got[1], " FLUSHDB ASYNC") {
+		t.Fatalf("the servers get %.100q", got)
+	}
+	f.server(0).replies(":0\r\n+OK\r\n")
+	other.runs(session.HoldUp)
+	other.serversGet("GET @b")
+}
+
+func TestRecordBecomesIncompleteIfTooManyWritesHaveFailed(t *testing.T) {
+	f := newLeavingScene(t)
+	f.failsManyWrites()
+	f.reroutes()
+	if got := f.takeRequests(); !slices.Contains(got, voids(record.TooLarge)) {
+		t.Errorf("the servers get %.100q", got)
 	}
 }
 

@@ -106,7 +106,7 @@ func sharesDatabase(s *session.Session) bool {
 
 // appendCountOwnKeys appends the request that counts Ringmain's own keys at a place.
 func appendCountOwnKeys(dst []byte, s *session.Session) []byte {
-	words := append([]string{"EXISTS"}, ownKeys(s)...)
+	words := append([]string{"EXISTS"}, ownKeys(s.Servers(), s.Scope())...)
 	if keeping := keepingOf(s); keeping.Shared && keeping.OwnKeys == 0 { // it can outlast the plan that has it
 		words = append(words, Roster)
 	}

@@ -8,8 +8,10 @@ import (
 	"ringmain/internal/command"
 	"ringmain/internal/state/record"
 	"ringmain/proxy/locate"
+	"ringmain/proxy/servers"
 	"ringmain/proxy/session"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Marker is a key in each refuge. It shows which pool and view the data in the refuge belongs to, so that Ringmain
@@ -82,12 +84,26 @@ func flushRequest(s *session.Session, cmd *command.Command, args [][]byte) []byt
 	case !validFlush(args):
 		return nil
 	}
-	own := ownKeys(s)
-	words := slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(refuges.Of(database)), strconv.Itoa(database), name})
+	words := append(callOfFlushHome(s.Servers(), s.Scope(), refuges.Of(database), database), name)
 	for _, arg := range args[1:] {
 		words = append(words, string(bytes.ToUpper(arg)))
 	}
 	return resp.AppendCommand(nil, words...)
+}
+
+// callOfFlushHome returns the words of the request up to the command.
+func callOfFlushHome(set *servers.Set, pool router.Scope, refuge, database int) []string {
+	own := ownKeys(set, pool)
+	return slices.Concat([]string{"EVAL", FlushHome, strconv.Itoa(len(own))}, own, []string{strconv.Itoa(refuge), strconv.Itoa(database)})
+}
+
+// FlushDatabase is session.Loop.FlushRequest, for a cache.
+func FlushDatabase(set *servers.Set, pool router.Scope, database int) []byte {
+	var words []string
+	if refuges := set.Snapshot().RefugesOf(set.Snapshot().AllPlaces(pool).First); refuges.Databases.Has(database) {
+		words = callOfFlushHome(set, pool, refuges.Of(database), database)
+	}
+	return resp.AppendCommand(nil, append(words, "FLUSHDB", "ASYNC")...)
 }
 
 // validFlush reports whether the options of FLUSHALL, FLUSHDB or SCRIPT FLUSH are valid. If they are not, servers
@@ -97,8 +113,8 @@ func validFlush(args [][]byte) bool {
 }
 
 // ownKeys returns the keys that Ringmain itself can have in a refuge, except for the Roster.
-func ownKeys(s *session.Session) []string {
-	return append([]string{Marker, Notice, Counter, Format}, s.Servers().RecordKeys(s.Scope())...)
+func ownKeys(set *servers.Set, pool router.Scope) []string {
+	return append([]string{Marker, Notice, Counter, Format}, set.RecordKeys(pool)...)
 }
 
 // flushAt sends a request to all servers that must be emptied. The request is a FLUSHALL, a FLUSHDB, or an EVAL of

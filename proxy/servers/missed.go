@@ -58,6 +58,14 @@ func (s *Set) RecordKey(owner int32, database int, key []byte) {
 	m.keys[string(key)] = struct{}{}
 }
 
+// RecordAll is RecordKey for more keys than the caller could keep.
+func (s *Set) RecordAll(owner int32) {
+	s.voidShared(owner, record.TooLarge)
+	if m := s.missed[owner]; m != nil {
+		m.incomplete = true
+	}
+}
+
 // RecordFlush must be called before a pool is flushed, for each of its servers that is out.
 func (s *Set) RecordFlush(server int32) {
 	if m := s.missed[server]; m != nil {

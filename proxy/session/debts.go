@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/servererr"
 	"ringmain/proxy/locate"
 	"ringmain/resp"
 	"ringmain/router"
@@ -17,7 +18,7 @@ import (
 // *owes* the cache a request about them, which it repeats until their place answers. See "Failed writes" in proxy/DESIGN.md.
 
 const (
-	// maxDebts limits a loop's debts, in bytes. They also get no more than a part of limits.memory.
+	// maxDebts limits a loop's debts, in bytes. They also get no more than a part of limits.memory. See purges.go for the rest.
 	maxDebts, debtsPart = 16 << 20, 16
 	// debtOverhead is roughly how many bytes a debt takes besides its key.
 	debtOverhead = 256
@@ -52,7 +53,7 @@ type debts struct {
 	payments int // pending
 	bytes    int
 	timer    ioloop.Timer // calls pay
-	isFull   bool         // the log has said so
+	purges   []*purge     // that are in no request
 }
 
 // owe makes the caches among the client's pools forget keys.
@@ -64,23 +65,14 @@ func (s *Session) owe(database int, keys []writtenKey) {
 		if _, has := all.grouped[d]; has || !ok {
 			continue
 		}
-		if all.bytes+len(d.name)+debtOverhead > min(maxDebts, l.Memory.Limit()/debtsPart) {
-			l.logFullDebts(d.pool)
-			continue
-		}
 		l.countDebt(d, 1)
 		if l.Near != nil {
 			l.Near.Changed([]byte(d.name))
 		}
-		l.group(d)
+		if l.group(d); all.bytes > min(maxDebts, l.Memory.Limit()/debtsPart) {
+			l.purgeLargestGroup()
+		}
 		l.payAfter(0)
-	}
-}
-
-func (l *Loop) logFullDebts(pool string) {
-	if !l.debts.isFull {
-		l.debts.isFull = true
-		l.Log.Warn("too many writes have failed to forget all their keys, so some may keep the values from before them", "pool", pool)
 	}
 }
 
@@ -97,8 +89,9 @@ func (l *Loop) group(d debt) {
 	all, snapshot := &l.debts, l.Servers.Snapshot()
 	p := locate.Finder{Snapshot: snapshot, Scope: d.scope, Database: d.database}.Place([]byte(d.name))
 	if !d.deletes && !p.Rerouted {
+		pool, _ := snapshot.ScopeOf(d.pool) // if it is gone, the debt ends below
 		l.countDebt(d, -1)
-		snapshot.EachRefugeOf(d.scope, func(router.Place) { d.deletes = true })
+		snapshot.EachRefugeOf(pool, func(router.Place) { d.deletes = true })
 		l.countDebt(d, 1)
 	}
 	_, has := all.grouped[d]
@@ -155,21 +148,22 @@ func (l *Loop) pay() {
 		for all.payments < maxPayments && l.payBatch(g) {
 		}
 	}
-	if all.groups = slices.DeleteFunc(all.groups, func(g *debtGroup) bool { return len(g.list) == 0 }); len(all.groups) > 0 {
+	l.sendPurges()
+	if all.groups = slices.DeleteFunc(all.groups, func(g *debtGroup) bool { return len(g.list) == 0 }); len(all.groups) == 0 {
+		all.grouped = nil
+	}
+	if len(all.groups)+len(all.purges) > 0 {
 		l.payAfter(paymentInterval)
-	} else {
-		all.grouped, all.isFull = nil, false
 	}
 }
 
 // payBatch sends one request for a group, and reports whether more can follow. It leaves the keys that an abandoned write may still change.
 func (l *Loop) payBatch(g *debtGroup) (more bool) {
-	snapshot, server := l.Servers.Snapshot(), l.Servers.Server(g.place.Server)
-	if len(g.list) == 0 || !server.Admits(0) {
+	if len(g.list) == 0 {
 		return false
 	}
-	conn := server.Conn(2, snapshot.DatabaseAt(g.place, g.database))
-	if !conn.Ready() {
+	conn := l.readyConn(g.place, g.database)
+	if conn == nil {
 		return false
 	}
 	p, i := &payment{loop: l}, len(g.list)
@@ -185,6 +179,27 @@ func (l *Loop) payBatch(g *debtGroup) (more bool) {
 		p.send(g, conn)
 	}
 	return i > 0 && !p.failed
+}
+
+// readyConn returns the connection to a place for the clients of a database, or nil unless a request would be sent at once.
+func (l *Loop) readyConn(p router.Place, database int) *backend.Conn {
+	if server := l.Servers.Server(p.Server); server.Admits(0) {
+		if conn := server.Conn(2, l.Servers.Snapshot().DatabaseAt(p, database)); conn.Ready() {
+			return conn
+		}
+	}
+	return nil
+}
+
+// endsDebt reports whether a server's reply is final. It logs a refusal.
+func (l *Loop) endsDebt(reply []byte, pool string) bool {
+	if backend.Unavailable(reply) || servererr.OfReply(reply) == servererr.Busy {
+		return false
+	}
+	if resp.IsError(reply) {
+		l.Log.Warn("a server refuses to forget the keys of failed writes", "pool", pool, "error", errorText(reply))
+	}
+	return true
 }
 
 // payment is a pending request about debts. It implements backend.Receiver.
@@ -219,12 +234,9 @@ func (p *payment) Reply(_ uint64, b []byte, last bool) {
 		return
 	}
 	l := p.loop
-	if resp.IsError(p.reply) {
-		if backend.Unavailable(p.reply) {
-			p.Failed(0, nil)
-			return
-		}
-		l.Log.Warn("a server refuses to forget the keys of failed writes", "pool", p.list[0].pool, "error", errorText(p.reply))
+	if !l.endsDebt(p.reply, p.list[0].pool) {
+		p.Failed(0, nil)
+		return
 	}
 	l.debts.payments--
 	for _, d := range p.list {

@@ -18,6 +18,7 @@ import (
 	"ringmain/proxy/scripts"
 	"ringmain/proxy/servers"
 	"ringmain/resp"
+	"ringmain/router"
 )
 
 // Loop is the state that the sessions of one event loop share. Only this loop may use it, except
@@ -37,6 +38,8 @@ type Loop struct {
 	Heavy  fairness.HeavyCommands
 	Logins login.Loop
 	Paused *pause.Loop
+	// FlushRequest returns the request that empties a server of a pool for the clients of a database, including its refuge.
+	FlushRequest func(set *servers.Set, pool router.Scope, database int) []byte
 
 	records   *local.Records // the same as Config.Local.Records
 	sessions  []*Session     // all open sessions

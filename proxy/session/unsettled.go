@@ -13,11 +13,12 @@ import (
 // be overtaken by the write. So the keys are *unsettled* until the write has a server's reply, or the cache has forgotten them. No loop
 // sends a command on them meanwhile.
 
-// keyID identifies a key of a cache.
+// keyID identifies a key of a cache, or all keys on the server of a node.
 type keyID struct {
 	pool     string
 	database int // the client's
 	name     string
+	node     string // see purge
 }
 
 // unsettledKeys are those of a process. Any goroutine may use them, and the lock is only taken while there are any.
@@ -61,7 +62,7 @@ func (u *unsettledKeys) of(id keyID) reasons {
 func (l *Loop) cacheKey(scope router.Scope, database int, key string) (id keyID, ok bool) {
 	snapshot := l.Servers.Snapshot()
 	pool := snapshot.PoolOf(scope, []byte(key))
-	return keyID{pool.Name, database, key}, pool.Reroutes && l.Backends[snapshot.Home(scope, []byte(key)).Server].Reroutes
+	return keyID{pool: pool.Name, database: database, name: key}, pool.Reroutes && l.Backends[snapshot.Home(scope, []byte(key)).Server].Reroutes
 }
 
 // holdWrite keeps the keys of an abandoned write unsettled until releaseHolds.
@@ -114,9 +115,11 @@ func (s *Session) awaitsUnsettled(p router.Place) bool {
 func (s *Session) unsettledAt(cmd *command.Command, args [][]byte) (servers uint64) {
 	snapshot, positions := s.Loop.Servers.Snapshot(), cmd.KeyPositions(args)
 	for i, ok := positions.Next(); ok; i, ok = positions.Next() {
-		id := keyID{snapshot.PoolOf(s.scope, args[i]).Name, s.client.Database, string(args[i])}
-		if s.Loop.Peers.unsettled.of(id) != (reasons{}) {
-			servers |= serverBit(s.Place(args[i]).Server)
+		pool, server := snapshot.PoolOf(s.scope, args[i]).Name, s.Place(args[i]).Server
+		key := keyID{pool: pool, database: s.client.Database, name: string(args[i])}
+		all := keyID{pool: pool, database: s.client.Database, node: s.Loop.Servers.Server(server).Name()}
+		if u := &s.Loop.Peers.unsettled; u.of(key) != (reasons{}) || u.of(all) != (reasons{}) {
+			servers |= serverBit(server)
 		}
 	}
 	return servers

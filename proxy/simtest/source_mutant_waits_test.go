@@ -35,6 +35,8 @@ func waitUnitMutants() []unitMutant {
 			in + "TestDroppedWriteIsOnlyForgottenWithItsAccountsRights", "UNLINK"},
 		{"a hold-up outlasts its commands", departure, "s.heldUp && («s.outage != nil» || !s.replies", "true",
 			"../proxy/TestOutageThatAnIdleClientHasSurvivedDropsNothing", "the servers get"},
+		{"a read overtakes the purge of its server", "../proxy/session/unsettled.go", "|| «u.of(all) != (reasons{})» {", "u.of(all).debts < 0",
+			in + "TestServerIsFlushedBeforeItIsReadIfTooManyWritesHaveFailed", "the servers get"},
 		{"a deletion overtakes an abandoned write", "../proxy/session/debts.go", "; «l.Peers.unsettled.of(d.keyID).writes == 0» {", "true",
 			in + "TestNoLoopOvertakesAnAbandonedWriteOrItsDeletion", "UNLINK"},
 		{"a read overtakes the deletion of its key", "../proxy/session/unsettled.go", "|| «a.hopeless» {", "true",
