@@ -14,7 +14,7 @@ import (
 func TestCacheStaysWithinItsContainerWhileThousandsOfClientsWait(t *testing.T) {
 	tier.Overload(t)
 	const clients, containerKiB = 5000, 256 << 10
-	for _, load := range []string{"pipelines", "large writes"} {
+	for _, load := range []string{"pipelines", "large reads", "large writes"} {
 		t.Run(load, func(t *testing.T) {
 			list := startRedis(t, 3)
 			t.Setenv("GOMEMLIMIT", "230MiB") // what Ringmain derives from the container, like limits.memory
@@ -24,7 +24,11 @@ func TestCacheStaysWithinItsContainerWhileThousandsOfClientsWait(t *testing.T) {
 			eventually(t, "all keys are served", func() bool { return dial(t, proxy.Addr()).do("DBSIZE") == ":0\r\n" })
 			stalled, healthy := keyOn(t, proxy, list[0], "stalled"), keyOn(t, proxy, list[1], "healthy")
 			request, replies := repeat(32, array("GET", stalled)), 32
-			if load == "large writes" {
+			switch load {
+			case "large reads":
+				expect(t, "SET", dial(t, proxy.Addr()).do("SET", "{"+healthy+"}page", repeat(20_000, "v")), "+OK\r\n")
+				request, replies = array("GET", stalled)+repeat(7, array("GET", "{"+healthy+"}page")), 8
+			case "large writes":
 				request, replies = array("SET", stalled, repeat(50_000, "v")), 1
 			}
 			waiters := make([]*wire, clients)

@@ -195,22 +195,35 @@ func TestWaitingCommandsStopReadingBeforeAnybodyIsDisconnected(t *testing.T) {
 }
 
 func TestPipelinesStopBeforeTheirExpectedRepliesFillTheMemory(t *testing.T) {
-	sc := newScene(t)
-	sc.core.Memory.SetLimit(48 << 20)
-	for range 300 {
-		sc.sends("GET a\r\n")
-		sc.getsValue(100_000)
-	}
-	pending := 0
-	for id := range int64(100) {
-		c := sc.newClient(2 + id)
-		c.sends(strings.Repeat("GET a\r\n", 16))
-		if pending += c.s.Pending(); c.s.Pending() == 0 {
-			t.Fatal("a client's first command waits")
+	const clients, depth, room = 100, 16, 16 << 20
+	for _, c := range []struct{ values, size, misses, least, most int }{
+		{0, 0, 0, clients, clients + room/(64<<10)},
+		{300, 100_000, 0, clients, clients + room/95_000},
+		{300, 100_000, 5000, clients, clients + room/80_000},
+		{500, 100, 0, clients * depth, clients * depth},
+	} {
+		sc := newScene(t)
+		sc.core.Memory.SetLimit(3 * room)
+		sc.core.ClientMemory.Publish()
+		for range c.values {
+			sc.sends("GET a\r\n")
+			sc.getsValue(c.size)
 		}
-	}
-	if pending > 100+(16<<20)/95_000 {
-		t.Errorf("%d replies of 100 kB are pending", pending)
+		for range c.misses {
+			sc.sends("GET a\r\n")
+			sc.server("$-1\r\n")
+		}
+		pending := 0
+		for id := range int64(clients) {
+			client := sc.newClient(2 + id)
+			client.sends(strings.Repeat("GET a\r\n", depth))
+			if pending += client.s.Pending(); client.s.Pending() == 0 {
+				t.Fatal("a client's first command waits")
+			}
+		}
+		if pending < c.least || pending > c.most {
+			t.Errorf("%d replies are pending for %+v", pending, c)
+		}
 	}
 }
 

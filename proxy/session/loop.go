@@ -66,10 +66,10 @@ type Loop struct {
 	queuedBytes int // the approximate size of all commands that are queued in transactions
 	// redirectedBytes is the size of the invalidations on their way to other clients.
 	redirectedBytes        int
-	copiedBytes            int // the size of all copies of pending requests
-	heldBytes, parkedBytes int // the sums of the sessions' heldReplies and parked
-	openSlots              int // of all sessions
-	meanReply              int // the recent mean size of the servers' replies, in bytes
+	copiedBytes            int     // the size of all copies of pending requests
+	heldBytes, parkedBytes int     // the sums of the sessions' heldReplies and parked
+	openSlots              int     // of all sessions
+	meanReply              float64 // the recent mean size of the servers' replies, in bytes
 	rings                  ringPool
 	featureBytes           func() int // see Open
 
@@ -105,6 +105,7 @@ type unused struct {
 // Open prepares a zero Loop, and starts connecting to the servers. It is called on the event loop. observer learns of changes of the
 // servers. featureBytes returns the memory in use that belongs to no session and that this package does not know.
 func (l *Loop) Open(events ioloop.Loop, cfg *Config, observer servers.Observer, featureBytes func() int) {
+	l.meanReply = firstMean
 	l.Config = cfg
 	l.Events = events
 	l.records = cfg.Local.Records

@@ -10,6 +10,8 @@ const (
 	// firstEstimate is the expected size of a new client's first replies, in bytes. It limits how many of the client's
 	// first commands are executed at the same time.
 	firstEstimate = 256 << 10
+	// firstMean is the same for all clients of a new loop together. Thousands can send pipelines before the first reply is read.
+	firstMean = 64 << 10
 	// MaxPendingReplies is the maximum number of pending replies of a client. This is enough to keep servers busy during a
 	// round trip. If more replies could be pending, a burst of requests for large values could fill a server's memory
 	// before the first reply arrives.
@@ -51,7 +53,7 @@ func (s *Session) windowOpen() bool {
 		return buffered <= max(ioloop.LowWater, room)
 	}
 	expected := pending * s.replyEstimate
-	return pending < MaxPendingReplies && s.Loop.ClientMemory.Pipelines(s.Loop.openSlots*s.Loop.meanReply) && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
+	return pending < MaxPendingReplies && s.Loop.ClientMemory.Pipelines(s.Loop.openSlots*int(s.Loop.meanReply)) && expected < maxPendingBytes && s.pendingRequests < maxPendingRequests &&
 		buffered+s.heldReplies+expected < room
 }
 
@@ -59,7 +61,12 @@ func (s *Session) windowOpen() bool {
 // than replyEstimate, replyEstimate gets this size at once, because the pending replies can be just as large. Smaller
 // replies reduce replyEstimate slowly, so that occasional large replies are not forgotten.
 func (s *Session) learnReplySize(size int) {
-	s.Loop.meanReply += (size - s.Loop.meanReply) >> 6
+	const shortReply = 16 // such as a miss
+	if l := s.Loop; size > shortReply {
+		l.meanReply += (float64(size) - l.meanReply) / (1 << 6)
+	} else { // a reroute begins with thousands of misses, which say little about the values behind them
+		l.meanReply += (float64(size) - l.meanReply) / (1 << 15)
+	}
 	if size > s.replyEstimate {
 		s.replyEstimate = size
 	} else {
