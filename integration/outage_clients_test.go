@@ -50,6 +50,30 @@ func TestPipelineOfAClientThatClosesIsExecutedAsOnRedis(t *testing.T) {
 	}
 }
 
+// Ringmain suspends a client during these commands, and meanwhile reads up to the end of its input.
+func TestPipelineIsExecutedBehindCommandsThatSuspendItsClient(t *testing.T) {
+	const keys = 200
+	list := startRedis(t, 2)
+	proxy := start(t, servers(list...))
+	writer := dial(t, proxy.Addr())
+	var sets, dels strings.Builder
+	for i := range keys {
+		sets.WriteString(array("SET", fmt.Sprint("entry:", i), "v"))
+		dels.WriteString(array("DEL", fmt.Sprint("entry:", i)))
+	}
+	ends := map[string]func(*wire) error{"close": (*wire).Close, "half-close": (*wire).CloseWrite}
+	for _, first := range []string{"WATCH k\r\nUNWATCH", "HELLO 3\r\nCLIENT TRACKING ON", "SUBSCRIBE news\r\nUNSUBSCRIBE news"} {
+		for name, end := range ends {
+			writer.send(sets.String())
+			writer.replies(keys)
+			leaver := dial(t, proxy.Addr())
+			leaver.send(repeat(3, first+"\r\n") + dels.String())
+			succeed(t, end(leaver))
+			eventually(t, fmt.Sprintf("all keys are deleted after %q and a %s", first, name), func() bool { return keyCount(t, list, "entry:") == 0 })
+		}
+	}
+}
+
 func TestWriteOfAClientThatGaveUpNeverFollowsItsNextOne(t *testing.T) {
 	tier.Long(t)
 	list := startRedis(t, 3)

@@ -102,6 +102,35 @@ func TestClientThatReadsNoMoreHasItsPipelineExecuted(t *testing.T) {
 	f.expectsClosed(true)
 }
 
+func TestInputBehindAQuorumsRoundIsExecutedAfterItsEnd(t *testing.T) {
+	const deletions = 100 // several windows
+	for _, reads := range []bool{true, false} {
+		f := newLeavingScene(t)
+		release := []string{"EVAL RELEASE 1 lock:a token"}
+		f.pipelines(slices.Concat(release, release, slices.Repeat([]string{"DEL @up"}, deletions), release)...)
+		f.s.PeerLeft(reads)
+		f.s.HalfClosed()
+		releases, deleted := 0, 0
+		for range 20 {
+			if len(f.locks.calls) > releases {
+				releases++
+				f.locks.calls[releases-1].done([]byte(":1\r\n"))
+			}
+			if n := len(f.takeRequests()); n > 0 {
+				deleted += n
+				f.server(1).replies(strings.Repeat(":1\r\n", n))
+			}
+			if releases < 3 {
+				f.expectsClosed(false)
+			}
+			f.runs(time.Millisecond)
+		}
+		if f.expectsClosed(true); releases != 3 || deleted != deletions {
+			t.Errorf("%d locks are released, and %d keys deleted", releases, deleted)
+		}
+	}
+}
+
 func TestClientThatReadsNoMoreKeepsItsSessionOnlyForWrites(t *testing.T) {
 	for input, closes := range map[string]bool{"GET @a": true, "SET lock:a token NX PX 5": true, "INCR @a": false} {
 		f := newLeavingScene(t)

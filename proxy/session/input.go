@@ -203,5 +203,6 @@ func (s *Session) ResumeInput() {
 		s.nextTurn()
 		return
 	}
+	s.waits.set(forTurn, s.conn.Kept() > 0) // the end of the input may already be known
 	s.conn.Resume()
 }

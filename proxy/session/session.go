@@ -194,7 +194,8 @@ func (s *Session) End() {
 
 // closeIfDone closes the connection if no reply is pending and the session will execute no more commands.
 func (s *Session) closeIfDone() {
-	allExecuted := !s.waits.has(inputPaused|forTurn|forServer) && (s.backlog == nil || s.backlog.starved)
+	hasMore := s.waits.has(inputPaused|forTurn|forServer) || s.waits.has(forReply) && s.conn.Kept() > 0
+	allExecuted := !hasMore && (s.backlog == nil || s.backlog.starved)
 	if s.gone || !s.closing && !(s.eof && allExecuted) || s.outage.hasQueue() {
 		return
 	}
