@@ -284,6 +284,7 @@ func TestOnlyKeysThatDroppedWritesWouldChangeAreForgotten(t *testing.T) {
 		{"GET @up; DEL __ringmain:plan; DEL count:a", ""},
 		{"SET @up 1 PX 5 NX; SETNX @up 1; MSETNX @up 1; SET owned-lock:a 1; PEXPIRE owned-lock:a 5", ""},
 		{"SETNX @up 1; EXPIRE @up 5; MULTI; SETNX @up 1; PEXPIRE @up 5; EXEC", ""},
+		{"HELLO 3; DEL @up", "UNLINK @up"},
 		{"SETNX @up 1; SET @up 2", "UNLINK @up"},
 		{"SELECT 99; DEL @up", ""}, // until SELECT has been refused
 	} {

@@ -71,6 +71,7 @@ func (s *Session) scanRequest(args [][]byte) (goesOn bool) {
 		return true
 	}
 	switch id := cmd.ID(); {
+	case cmd.Name == "hello" && len(args) <= 2: // without a login
 	case local.ChangesUser(cmd), cmd.Name == "quit":
 		return false
 	case cmd.Policy == command.Select:
