@@ -413,6 +413,19 @@ func TestKeysOfOtherDroppedWritesAreOnlyDeletedAfterAReroute(t *testing.T) {
 	}
 }
 
+func TestSilentServerDelaysNoDeletionOnAnother(t *testing.T) {
+	f := newLeavingScene(t)
+	f.pipelines("SET @a BIG")
+	f.runs(2 * session.HoldUp)
+	f.s.PeerLeft(true)
+	for i := range 40 {
+		f.pipelines(fmt.Sprint("DEL @b", i))
+	}
+	f.pipelines("DEL @up")
+	f.runs(time.Millisecond)
+	f.expects(f.home(1), "UNLINK "+f.up)
+}
+
 func TestLostWriteToALockIsNotForgotten(t *testing.T) {
 	for _, input := range []string{"SET @a 1 NX", "EVAL RELEASE 1 @a token", "DEL @aowned-lock:"} {
 		f := newLeavingScene(t)

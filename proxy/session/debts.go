@@ -22,7 +22,7 @@ const (
 	maxDebts, debtsPart = 16 << 20, 16
 	// debtOverhead is roughly how many bytes a debt takes besides its key.
 	debtOverhead = 256
-	// maxPayments is how many requests for forgetBatch keys are pending at a time.
+	// maxPayments is how many requests for forgetBatch keys are pending on a server at a time.
 	maxPayments = 16
 	// paymentInterval is the time between two looks for places that have become usable.
 	paymentInterval = 10 * time.Millisecond
@@ -39,18 +39,22 @@ type debt struct {
 
 // debtGroup has the debts that one request can name.
 type debtGroup struct {
+	pool     string
 	place    router.Place
 	database int
 	deletes  bool
 	list     []debt
 }
 
+// awaitsReroute reports whether the keys must only be forgotten if a stall ends in a reroute.
+func (g *debtGroup) awaitsReroute() bool { return !g.deletes && !g.place.Rerouted }
+
 // debts are those of one loop.
 type debts struct {
 	groups   []*debtGroup     // of the debts that are in no payment
 	snapshot *router.Snapshot // has found their places
 	grouped  map[debt]struct{}
-	payments int // pending
+	payments map[int32]int // pending, by server
 	bytes    int
 	timer    ioloop.Timer // calls pay
 	purges   []*purge     // that are in no request
@@ -105,7 +109,7 @@ func (l *Loop) group(d debt) {
 	all.grouped[d] = struct{}{}
 	i := slices.IndexFunc(all.groups, func(g *debtGroup) bool { return g.place == p && g.database == d.database && g.deletes == d.deletes })
 	if i < 0 {
-		i, all.groups = len(all.groups), append(all.groups, &debtGroup{place: p, database: d.database, deletes: d.deletes})
+		i, all.groups = len(all.groups), append(all.groups, &debtGroup{pool: d.pool, place: p, database: d.database, deletes: d.deletes})
 	}
 	all.groups[i].list = append(all.groups[i].list, d)
 }
@@ -142,10 +146,10 @@ func (l *Loop) pay() {
 	all.timer = nil
 	l.RegroupDebts()
 	for _, g := range all.groups {
-		if !g.deletes && !g.place.Rerouted && silent.any() {
-			continue // the stall may end in a reroute
+		if g.awaitsReroute() && silent.stallPool(g.pool) {
+			continue
 		}
-		for all.payments < maxPayments && l.payBatch(g) {
+		for all.payments[g.place.Server] < maxPayments && l.payBatch(g) {
 		}
 	}
 	l.sendPurges()
@@ -166,7 +170,7 @@ func (l *Loop) payBatch(g *debtGroup) (more bool) {
 	if conn == nil {
 		return false
 	}
-	p, i := &payment{loop: l}, len(g.list)
+	p, i := &payment{loop: l, server: g.place.Server}, len(g.list)
 	for i > 0 && len(p.list) < forgetBatch {
 		i--
 		if d, last := g.list[i], len(g.list)-1; l.Peers.unsettled.of(d.keyID).writes == 0 {
@@ -205,6 +209,7 @@ func (l *Loop) endsDebt(reply []byte, pool string) bool {
 // payment is a pending request about debts. It implements backend.Receiver.
 type payment struct {
 	loop   *Loop
+	server int32
 	list   []debt
 	reply  []byte
 	failed bool
@@ -223,7 +228,7 @@ func (p *payment) send(g *debtGroup, conn *backend.Conn) {
 			set.RecordKey(set.Snapshot().Home(d.scope, key).Server, d.database, key)
 		}
 	}
-	p.loop.debts.payments++
+	p.loop.debts.payments[p.server]++
 	set.SendRecords(conn, false)
 	conn.Send(p, 0, request, g.deletes, false)
 }
@@ -238,7 +243,7 @@ func (p *payment) Reply(_ uint64, b []byte, last bool) {
 		p.Failed(0, nil)
 		return
 	}
-	l.debts.payments--
+	l.debts.payments[p.server]--
 	for _, d := range p.list {
 		l.countDebt(d, -1)
 	}
@@ -248,7 +253,7 @@ func (p *payment) Reply(_ uint64, b []byte, last bool) {
 // Failed implements backend.Receiver.
 func (p *payment) Failed(uint64, *backend.Failure) {
 	l := p.loop
-	l.debts.payments--
+	l.debts.payments[p.server]--
 	p.failed = true
 	for _, d := range p.list {
 		l.group(d)

@@ -196,10 +196,10 @@ func (l *Loop) checkHoldUps() {
 
 // silentServers finds out once, and only if asked, which servers of a loop keep requests waiting for HoldUp.
 type silentServers struct {
-	loop       *Loop
-	known      bool
-	set        uint64 // see serverBit
-	anyAwaited bool   // commands wait for a server that is down
+	loop    *Loop
+	known   bool
+	set     uint64 // see serverBit
+	awaited uint64 // those that are down, and for which commands wait
 }
 
 // among reports whether one of the servers is silent.
@@ -210,15 +210,26 @@ func (q *silentServers) among(servers uint64) bool {
 			if server.KeepsWaiting(HoldUp) {
 				q.set |= serverBit(int32(number))
 			}
-			q.anyAwaited = q.anyAwaited || server.Name() != "" && server.Down() && !server.Stranded()
+			if server.Name() != "" && server.Down() && !server.Stranded() {
+				q.awaited |= serverBit(int32(number))
+			}
 		}
 	}
 	return q.set&servers != 0
 }
 
-// any reports whether commands wait for a silent or failed server.
-func (q *silentServers) any() bool {
-	return q.among(anyServer) || q.anyAwaited
+// stall reports whether commands wait for one of the servers, because it is silent or has failed.
+func (q *silentServers) stall(servers uint64) bool { return q.among(servers) || q.awaited&servers != 0 }
+
+// stallPool is stall for the servers of a pool.
+func (q *silentServers) stallPool(name string) bool {
+	snapshot, servers := q.loop.Servers.Snapshot(), uint64(0)
+	if pool, isThere := snapshot.ScopeOf(name); isThere {
+		for all, i := snapshot.AllPlaces(pool), 0; i < all.Count; i++ {
+			servers |= serverBit(all.Place(i).Server)
+		}
+	}
+	return q.stall(servers)
 }
 
 // anyServer stands for the servers of a command if these are not known.
@@ -237,7 +248,7 @@ func (s *Session) isHeldUp(silent *silentServers) bool {
 			return true
 		}
 	}
-	if s.memory.Starved() && s.Loop.ClientMemory.Throttled() && s.lastInput <= before && silent.any() {
+	if s.memory.Starved() && s.Loop.ClientMemory.Throttled() && s.lastInput <= before && silent.stall(anyServer) {
 		return true
 	}
 	for seq := range s.replies.unfinished {

@@ -105,7 +105,7 @@ type unused struct {
 // Open prepares a zero Loop, and starts connecting to the servers. It is called on the event loop. observer learns of changes of the
 // servers. featureBytes returns the memory in use that belongs to no session and that this package does not know.
 func (l *Loop) Open(events ioloop.Loop, cfg *Config, observer servers.Observer, featureBytes func() int) {
-	l.meanReply = firstMean
+	l.meanReply, l.debts.payments = firstMean, map[int32]int{}
 	l.Config = cfg
 	l.Events = events
 	l.records = cfg.Local.Records
