@@ -467,13 +467,13 @@ func TestDeletionIsRepeatedUntilABusyServerTakesIt(t *testing.T) {
 }
 
 // failsManyWrites lets more writes for server 0 fail than the loop can remember.
-func (f *leavingScene) failsManyWrites() {
+func (f *leavingScene) failsManyWrites(name string) {
 	f.Helper()
 	f.core.Memory.SetLimit(1 << 20)
 	f.core.Servers.SetDown(0, "does not answer")
 	f.core.Servers.Server(0).SetStranded(true)
 	for i := range 300 {
-		f.sends(request("DEL", fmt.Sprint(f.a, i)))
+		f.sends(request(name, fmt.Sprint(f.a, i)))
 	}
 	if n := count(f.core, "debts.bytes"); n == 0 || n > 64<<10 {
 		f.Errorf("%d bytes are owed", n)
@@ -483,7 +483,7 @@ func (f *leavingScene) failsManyWrites() {
 func TestServerIsFlushedBeforeItIsReadIfTooManyWritesHaveFailed(t *testing.T) {
 	f := newLeavingScene(t)
 	other := f.otherLoop()
-	f.failsManyWrites()
+	f.failsManyWrites("DEL")
 	other.pipelines("GET @up", "GET @b")
 	other.runs(session.HoldUp)
 	other.serversGet("GET @up")
@@ -498,9 +498,69 @@ func TestServerIsFlushedBeforeItIsReadIfTooManyWritesHaveFailed(t *testing.T) {
 	other.serversGet("GET @b")
 }
 
+func TestLongAbandonedPipelineWaitsInsteadOfEmptyingServers(t *testing.T) {
+	const keys = 1000 // four times as many as the loop remembers
+	for _, format := range []string{"DEL {@up}%d", "DEL @b%d", "INCR {@up}%d", "INCR @b%d"} {
+		f := newLeavingScene(t)
+		f.core.Memory.SetLimit(1 << 20)
+		commands := []string{"SET @a 1", "SELECT 0", "RINGMAIN.UNLOCK lock:a token"}
+		for i := range keys {
+			commands = append(commands, fmt.Sprintf(format, i))
+		}
+		f.pipelines(commands...)
+		f.givesUp()
+		deleted := 0
+		for round := range 500 {
+			if n := count(f.core, "debts.bytes"); n > 64<<10 {
+				t.Fatalf("%s: %d bytes are owed", format, n)
+			}
+			for _, call := range f.locks.calls {
+				call.done([]byte(":1\r\n"))
+			}
+			f.locks.calls = nil
+			for number, w := range f.conns[:2] {
+				if number == 0 && round < 50 { // the stall
+					continue
+				}
+				for _, r := range slices.Clone(w.requests) {
+					if strings.Contains(r, "FLUSHDB") {
+						t.Fatalf("%s: server %d is flushed", format, number)
+					}
+					if strings.HasPrefix(r, "UNLINK") {
+						deleted += strings.Count(r, " ")
+					}
+					w.requests = w.requests[1:]
+					w.replies(":1\r\n")
+				}
+			}
+			f.runs(time.Millisecond)
+		}
+		if f.expectsClosed(true); strings.HasPrefix(format, "DEL") != (deleted == keys) {
+			t.Errorf("%s: %d keys are deleted", format, deleted)
+		}
+	}
+}
+
+func TestOtherFailedWritesOnlyEmptyAServerThatIsRerouted(t *testing.T) {
+	for _, reroutes := range []bool{true, false} {
+		f := newLeavingScene(t)
+		f.failsManyWrites("INCR")
+		if reroutes {
+			f.reroutes()
+		} else {
+			f.core.Servers.SetDown(0, "")
+			f.runs(session.HoldUp)
+		}
+		got := f.takeRequests()
+		if slices.Contains(got, voids(record.TooLarge)) != reroutes || strings.Contains(strings.Join(got, ""), "FLUSHDB") {
+			t.Errorf("the servers get %.100q", got)
+		}
+	}
+}
+
 func TestRecordBecomesIncompleteIfTooManyWritesHaveFailed(t *testing.T) {
 	f := newLeavingScene(t)
-	f.failsManyWrites()
+	f.failsManyWrites("DEL")
 	f.reroutes()
 	if got := f.takeRequests(); !slices.Contains(got, voids(record.TooLarge)) {
 		t.Errorf("the servers get %.100q", got)

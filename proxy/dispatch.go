@@ -86,8 +86,10 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 		}
 		size += grown
 	}
-	if s.Abandoned() && !s.tx().Queues(cmd) && s.Drop(cmd, r.Args) {
-		return true
+	if s.Abandoned() && !s.tx().Queues(cmd) {
+		if takes, done := s.Drop(cmd, r.Args); takes {
+			return done
+		}
 	}
 	if !s.core.settings.Ready(&s.Session, cmd, r.Args) ||
 		scripts.ByDigest(cmd) && !s.scriptReady(cmd, r.Args) ||

@@ -18,8 +18,6 @@ import (
 // *owes* the cache a request about them, which it repeats until their place answers. See "Failed writes" in proxy/DESIGN.md.
 
 const (
-	// maxDebts limits a loop's debts, in bytes. They also get no more than a part of limits.memory. See purges.go for the rest.
-	maxDebts, debtsPart = 16 << 20, 16
 	// debtOverhead is roughly how many bytes a debt takes besides its key.
 	debtOverhead = 256
 	// maxPayments is how many requests for forgetBatch keys are pending on a server at a time.
@@ -57,7 +55,8 @@ type debts struct {
 	payments map[int32]int // pending, by server
 	bytes    int
 	timer    ioloop.Timer // calls pay
-	purges   []*purge     // that are in no request
+
+	excess
 }
 
 // owe makes the caches among the client's pools forget keys.
@@ -73,11 +72,10 @@ func (s *Session) owe(database int, keys []writtenKey) {
 		if l.Near != nil {
 			l.Near.Changed([]byte(d.name))
 		}
-		if l.group(d); all.bytes > min(maxDebts, l.Memory.Limit()/debtsPart) {
-			l.purgeLargestGroup()
-		}
+		l.group(d)
 		l.payAfter(0)
 	}
+	l.limitDebts()
 }
 
 // countDebt is called with 1 for a new debt, and with -1 when it has ended.
@@ -152,11 +150,13 @@ func (l *Loop) pay() {
 		for all.payments[g.place.Server] < maxPayments && l.payBatch(g) {
 		}
 	}
+	l.limitDebts()
 	l.sendPurges()
+	l.wakeWaiting()
 	if all.groups = slices.DeleteFunc(all.groups, func(g *debtGroup) bool { return len(g.list) == 0 }); len(all.groups) == 0 {
 		all.grouped = nil
 	}
-	if len(all.groups)+len(all.purges) > 0 {
+	if len(all.groups)+len(all.purges)+len(all.waiting) > 0 {
 		l.payAfter(paymentInterval)
 	}
 }

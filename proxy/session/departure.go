@@ -78,24 +78,27 @@ func (s *Session) abandon() {
 	}
 }
 
-// Drop answers an abandoned command with an error, unless it releases a lock or only concerns the connection. It reports whether it has.
-// args include the key_prefix.
-func (s *Session) Drop(cmd *command.Command, args [][]byte) (dropped bool) {
+// Drop answers an abandoned command with an error, unless it releases a lock or only concerns the connection. If it takes the command, done
+// is as for Handler.Dispatch. args include the key_prefix.
+func (s *Session) Drop(cmd *command.Command, args [][]byte) (takes, done bool) {
 	switch id := cmd.ID(); {
 	case id == execID && s.InMulti():
 		releases := s.tx.Commands() > 0
 		s.tx.EachServerCommand(func(cmd *command.Command, args [][]byte) { releases = releases && s.isRelease(cmd, args) })
 		if releases && s.tx.MayWrite() {
-			return false
+			return false, false
 		}
 	case cmd.Policy == command.Local, cmd.Policy == command.Select, cmd.Policy == command.Transaction && id != watchID, s.isRelease(cmd, args):
-		return false
+		return false, false
+	}
+	if mayWrite[cmd.ID()] && s.awaitsRoomForDebts() {
+		return true, false
 	}
 	if a := &s.Loop.attempt; a.s == s {
 		a.dropped = true
 	}
 	s.handler.GiveUp(ErrDropped)
-	return true
+	return true, true
 }
 
 // failsForLeaver answers the current command with an error if its client has left, and a wait of that client has reached its limit. It

@@ -115,7 +115,7 @@ func (s *Session) park(n int) {
 
 // stopsReading reports whether a session that waits must not read ahead. An abandoned one reads on, because its keys are needed now.
 func (s *Session) stopsReading(isFull bool) bool {
-	return isFull && s.rest == nil || s.Loop.ClientMemory.Throttled() || s.memory.Starved()
+	return isFull && (s.rest == nil || s.rest.ended) || s.Loop.ClientMemory.Throttled() || s.memory.Starved()
 }
 
 // memory returns the limits that package fairness checks.

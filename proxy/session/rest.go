@@ -12,8 +12,8 @@ type rest struct {
 	parser   resp.Parser
 	unparsed []byte // the beginning of a request; it counts as the session's copies
 	ahead    int    // how many requests were scanned, but not executed yet
-	// ended is set once the meaning of later requests depends on a command that was not executed yet. Their keys are owed when they
-	// are dropped.
+	// ended is set once the meaning of later requests depends on a command that was not executed yet, or the loop owes too much. Their
+	// keys are owed when they are dropped.
 	ended bool
 
 	// The client's state after the scanned requests.
@@ -48,7 +48,7 @@ func (s *Session) scanRest(b []byte) {
 	var request resp.Request
 	for !r.ended {
 		n, err := r.parser.Next(r.unparsed, s.requestLimits, &request)
-		if r.ended = err != nil; n == 0 {
+		if r.ended = err != nil || n > 0 && s.Loop.debtsAreCrowded(); n == 0 || r.ended {
 			break
 		}
 		if len(request.Args) > 0 {
