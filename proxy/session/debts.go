@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidwall/redcon"
-
 	"ringmain/internal/backend"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/servererr"
@@ -215,27 +213,18 @@ type payment struct {
 	failed bool
 }
 
-// send sends the request. Like any command for a refuge, it only succeeds if its keys are recorded.
 func (p *payment) send(g *debtGroup, conn *backend.Conn) {
-	set, name := &p.loop.Servers, "EXISTS"
-	if g.deletes {
-		name = "UNLINK"
-	}
-	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+len(p.list)), name)
+	request := p.loop.newForgetting(g.place, g.database, g.deletes, len(p.list))
 	for _, d := range p.list {
-		request = redcon.AppendBulkString(request, d.name)
-		if key := []byte(d.name); g.place.Rerouted {
-			set.RecordKey(set.Snapshot().Home(d.scope, key).Server, d.database, key)
-		}
+		request.add(d.scope, []byte(d.name))
 	}
 	p.loop.debts.payments[p.server]++
-	set.SendRecords(conn, false)
-	conn.Send(p, 0, request, g.deletes, false)
+	request.send(conn, p)
 }
 
 // Reply implements backend.Receiver.
 func (p *payment) Reply(_ uint64, b []byte, last bool) {
-	if p.reply = append(p.reply, b[:min(len(b), MaxReason-len(p.reply))]...); !last {
+	if p.reply = appendShortReply(p.reply, b); !last {
 		return
 	}
 	l := p.loop

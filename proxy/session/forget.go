@@ -330,26 +330,18 @@ func (d *lostWrite) isOutOfReach(key lostKey, conn *backend.Conn) bool {
 	return key.runID != "" && conn.RunID() != key.runID && !hasMoved
 }
 
-// send sends the request. Like any command for a refuge, it only succeeds if its keys are recorded.
 func (q *question) send() {
-	d, s, name := q.d, q.d.s, "EXISTS"
-	if d.step == deletes {
-		name = "UNLINK"
-	}
-	request := redcon.AppendBulkString(redcon.AppendArray(nil, 1+len(q.keys)), name)
+	d := q.d
+	request := d.s.Loop.newForgetting(q.place, d.sentBy.Database, d.step == deletes, len(q.keys))
 	for _, key := range q.keys {
-		request = redcon.AppendBulk(request, key.name)
-		if q.place.Rerouted {
-			s.Loop.Servers.RecordKey(s.Owner(key.name), d.sentBy.Database, key.name)
-		}
+		request.add(d.s.scope, key.name)
 	}
-	s.Loop.Servers.SendRecords(q.conn, false)
-	q.conn.Send(q, 0, request, d.step == deletes, false)
+	request.send(q.conn, q)
 }
 
 // Reply implements backend.Receiver.
 func (q *question) Reply(_ uint64, b []byte, last bool) {
-	if q.reply = append(q.reply, b[:min(len(b), MaxReason-len(q.reply))]...); !last {
+	if q.reply = appendShortReply(q.reply, b); !last {
 		return
 	}
 	d := q.d

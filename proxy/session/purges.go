@@ -180,7 +180,7 @@ func (p *purge) end() {
 
 // Reply implements backend.Receiver.
 func (p *purge) Reply(_ uint64, b []byte, last bool) {
-	if p.reply = append(p.reply, b[:min(len(b), MaxReason-len(p.reply))]...); !last {
+	if p.reply = appendShortReply(p.reply, b); !last {
 		return
 	}
 	if !p.loop.endsDebt(p.reply, p.pool) {

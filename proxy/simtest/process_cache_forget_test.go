@@ -162,8 +162,8 @@ func forgetMutants() []sourceMutant {
 		return forgetScenes[slices.IndexFunc(forgetScenes, func(f forgetScene) bool { return f.name == name })].run(fleet)
 	}
 	return []sourceMutant{
-		{"a forgotten write is not recorded", forgetFile, "if «q.place.Rerouted» {", "false", scene("SET", true), errOlderValue},
-		{"a forgotten write is recorded in database 0", forgetFile, "«d.sentBy.Database», key.name)", "0",
+		{"a forgotten write is not recorded", "../proxy/session/forgetting.go", "; «f.place.Rerouted» {", "false", scene("SET", true), errOlderValue},
+		{"a forgotten write is recorded in database 0", forgetFile, "q.place, «d.sentBy.Database», d.step", "0",
 			scene("SET in another database", false), errOlderValue},
 		{"a split write only forgets its first part", forgetFile, "f := d.failures[part]; «f != nil» {", "f != nil && part > 0",
 			scene("a split DEL", false), errOlderValue},
