@@ -40,8 +40,8 @@ var notClientsKeys = map[string]string{
 	"proxy/tenant/rules.go refusedCommands":                "describes clients' commands",
 	"proxy/quorumkeys/lock_watch.go Call":                  "passes on a client's release of a lock",
 	"proxy/fanout/pool_flush.go flushRequest":              "passes on a client's FLUSHALL or FLUSHDB",
-	"proxy/session/forget.go send":                         "completes a client's write, which replaces the values",
-	"proxy/session/debts.go send":                          "forgets the keys of a client's failed write, which was to replace the values",
+	"proxy/fanout/pool_flush.go FlushDatabase":             "empties a cache's server, whose values failed writes of clients were to replace",
+	"proxy/session/forgetting.go newForgetting":            "completes or forgets a client's write, which replaces the values",
 	"proxy/wait/part.go markByKey":                         "deletes the key that it has just made up",
 
 	"internal/pools/direct/needs.go features":    "tries permissions, on a key of Ringmain or with invalid arguments",
