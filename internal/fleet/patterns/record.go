@@ -73,8 +73,9 @@ type Recorder struct {
 	// Open returns the register RecordName of a quorum in the file, or nil if it cannot store texts.
 	Open func(quorum string) store.Register
 
-	wanted string        // the text of the latest record
-	due    time.Duration // of the next check
+	wanted  string        // the text of the latest record
+	due     time.Duration // of the next check
+	decided bool          // at the latest call of Write
 }
 
 // registers returns those of the quorums with patterns.
@@ -110,13 +111,13 @@ func (r *Recorder) Read(ctx context.Context, file File, nodes []state.Listed) (s
 // other proxies make up for it.
 func (r *Recorder) Write(ctx context.Context, file File, plan *state.Plan, decides bool) {
 	now, next := r.World.Clock(), record{addressesOf(plan.List()), filter(plan.Patterns.All(), isSettled)}
-	if text := encode(next) + file.Digest(); text != r.wanted || decides && r.due == pace.Never {
+	if text := encode(next) + file.Digest(); text != r.wanted || decides && !r.decided {
 		r.wanted, r.due = text, now
 		if !decides {
 			r.due += time.Duration(rand.New(r.World).Int64N(int64(recordInterval)))
 		}
 	}
-	if now < r.due {
+	if r.decided = decides; now < r.due {
 		return
 	}
 	r.due = pace.Never

@@ -211,6 +211,12 @@ func TestRecordOnTheQuorumFollowsThePlanOfItsOwnPool(t *testing.T) {
 		plan.Patterns = plannedAt(state.StageBinding, file)
 		write(plan, true)
 		expect("unsettled", plan, 0)
+
+		plan.Patterns = plannedAt(state.StageSettled, file)
+		successor := Recorder{World: bubble{}, Open: text.open}
+		successor.Write(t.Context(), file, plan, false)
+		successor.Write(t.Context(), file, plan, true)
+		expect("a new coordinator", plan, 1)
 	})
 }
 
