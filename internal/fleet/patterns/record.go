@@ -20,6 +20,8 @@ const (
 	maxRecords = 64
 	// recordInterval is how often a coordinator checks the record. Other proxies do so once, within that time after a change.
 	recordInterval = 30 * time.Second
+	// recordDoubt is the time after a check in which a proxy writes a change at once, because its plan may have been the older one.
+	recordDoubt = 3 * time.Second
 )
 
 // record has the patterns that are settled in the pool with some servers. Fleets that share a quorum often have the same names for their pools.
@@ -73,9 +75,10 @@ type Recorder struct {
 	// Open returns the register RecordName of a quorum in the file, or nil if it cannot store texts.
 	Open func(quorum string) store.Register
 
-	wanted  string        // the text of the latest record
-	due     time.Duration // of the next check
-	decided bool          // at the latest call of Write
+	wanted     string        // the text of the latest record
+	due        time.Duration // of the next check
+	doubtUntil time.Duration // see recordDoubt
+	decided    bool          // at the latest call of Write
 }
 
 // registers returns those of the quorums with patterns.
@@ -113,14 +116,14 @@ func (r *Recorder) Write(ctx context.Context, file File, plan *state.Plan, decid
 	now, next := r.World.Clock(), record{addressesOf(plan.List()), filter(plan.Patterns.All(), isSettled)}
 	if text := encode(next) + file.Digest(); text != r.wanted || decides && !r.decided {
 		r.wanted, r.due = text, now
-		if !decides {
+		if !decides && now >= r.doubtUntil {
 			r.due += time.Duration(rand.New(r.World).Int64N(int64(recordInterval)))
 		}
 	}
 	if r.decided = decides; now < r.due {
 		return
 	}
-	r.due = pace.Never
+	r.due, r.doubtUntil = pace.Never, now+recordDoubt
 	if decides {
 		r.due = now + recordInterval
 	}

@@ -217,6 +217,14 @@ func TestRecordOnTheQuorumFollowsThePlanOfItsOwnPool(t *testing.T) {
 		successor.Write(t.Context(), file, plan, false)
 		successor.Write(t.Context(), file, plan, true)
 		expect("a new coordinator", plan, 1)
+
+		late, before := Recorder{World: bubble{}, Open: text.open}, *plan
+		before.Patterns = plannedAt(state.StageBinding, file)
+		for calls := text.calls; text.calls == calls; time.Sleep(time.Second) {
+			late.Write(t.Context(), file, &before, false)
+		}
+		late.Write(t.Context(), file, plan, false)
+		expect("a follower that had an older plan", plan, 1)
 	})
 }
 
