@@ -98,7 +98,7 @@ func areasOf(t test) (names []string) {
 
 func (a area) has(t test) bool {
 	switch t.folder {
-	case "": // the rules for all code
+	case "", "internal/arch": // the program, and the rules for all code
 		return true
 	case "integration", "proxy/simtest":
 		return slices.ContainsFunc(strings.Fields(a.topics), func(topic string) bool { return strings.Contains("_"+t.file, "_"+topic+"_") })

@@ -1,11 +1,10 @@
-package main
+package arch
 
 import (
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -166,20 +165,13 @@ func TestDeletionIsFoundInEachForm(t *testing.T) {
 }
 
 func TestArchitectureNamesEveryReasonToDelete(t *testing.T) {
-	code, err := os.ReadFile("internal/remote/erase/erase.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile("ARCHITECTURE.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	reasons := regexp.MustCompile(`(\w+) Reason = `).FindAllStringSubmatch(string(code), -1)
+	code, page := read(t, "internal/remote/erase/erase.go"), read(t, "ARCHITECTURE.md")
+	reasons := regexp.MustCompile(`(\w+) Reason = `).FindAllStringSubmatch(code, -1)
 	if len(reasons) == 0 {
 		t.Fatal("package erase has no reasons: this test looks in the wrong place")
 	}
 	for _, reason := range reasons {
-		if !strings.Contains(string(page), "| `"+reason[1]+"` |") {
+		if !strings.Contains(page, "| `"+reason[1]+"` |") {
 			t.Errorf("ARCHITECTURE.md lacks the reason %s", reason[1])
 		}
 	}

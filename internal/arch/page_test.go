@@ -1,10 +1,10 @@
-package main
+package arch
 
 import (
 	"go/ast"
 	"go/types"
+	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -16,19 +16,10 @@ import (
 
 var quoted = regexp.MustCompile("`([^`]+)`")
 
-func readPage(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
 // sectionOf returns the text below a heading of ARCHITECTURE.md.
 func sectionOf(t *testing.T, heading string) string {
 	t.Helper()
-	_, rest, found := strings.Cut(readPage(t, "ARCHITECTURE.md"), "\n## "+heading+"\n")
+	_, rest, found := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## "+heading+"\n")
 	if !found {
 		t.Fatalf("ARCHITECTURE.md lacks the section %q", heading)
 	}
@@ -60,7 +51,7 @@ func rowsOfLayers(t *testing.T) map[string]int {
 	rows := map[string]int{}
 	for i, folders := range namesInTable(sectionOf(t, "Layers")) {
 		for _, folder := range folders {
-			if _, err := os.Stat(folder); err != nil || rows[partOf(folder)] != 0 {
+			if _, err := fs.Stat(root, folder); err != nil || rows[partOf(folder)] != 0 {
 				t.Fatalf("ARCHITECTURE.md: %s does not exist, or is in the layers twice", folder)
 			}
 			rows[partOf(folder)] = i + 1
@@ -85,7 +76,7 @@ func TestEachPackageIsInTheLayersOrInItsFoldersDesignPage(t *testing.T) {
 			t.Errorf("ARCHITECTURE.md: add %s to the layers", top)
 		}
 		design := top + "/DESIGN.md"
-		text, err := os.ReadFile(design)
+		text, err := fs.ReadFile(root, design)
 		if err == nil && !strings.Contains(layers, "("+design+")") {
 			t.Errorf("ARCHITECTURE.md: link to %s in the layers", design)
 		}

@@ -1,10 +1,10 @@
-package main
+package arch
 
 import (
 	"bytes"
 	"compress/gzip"
 	"io"
-	"os"
+	"strings"
 	"testing"
 
 	"golang.org/x/mod/modfile"
@@ -13,11 +13,7 @@ import (
 // requirements returns the versions that a go.mod file requires, by module path.
 func requirements(t *testing.T, name string) map[string]string {
 	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file, err := modfile.Parse(name, text, nil)
+	file, err := modfile.Parse(name, []byte(read(t, name)), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,20 +35,12 @@ func TestLabUsesTheSameVersionsAsTheProduct(t *testing.T) {
 
 // The compiler finds the profile's functions by name, and silently ignores the others.
 func TestProfileHasThePathOfTheModule(t *testing.T) {
-	goMod, err := os.ReadFile("go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	compressed, err := os.ReadFile("default.pgo")
-	if err != nil {
-		t.Fatal(err)
-	}
-	reader, err := gzip.NewReader(bytes.NewReader(compressed))
+	reader, err := gzip.NewReader(strings.NewReader(read(t, "default.pgo")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	profile, err := io.ReadAll(reader)
-	if want := modfile.ModulePath(goMod) + "/proxy."; err != nil || !bytes.Contains(profile, []byte(want)) {
+	if want := modfile.ModulePath([]byte(read(t, "go.mod"))) + "/proxy."; err != nil || !bytes.Contains(profile, []byte(want)) {
 		t.Errorf("default.pgo has no function that begins with %s (%v): run make profile", want, err)
 	}
 }

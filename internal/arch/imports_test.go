@@ -1,25 +1,12 @@
-package main
+package arch
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
 	"maps"
-	"os"
 	"path"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 )
-
-const module = "ringmain"
-
-// notInProgram has the parts that only tests and measurements use. They may import anything, and the program none of them.
-var notInProgram = []string{"integration", "lab", "testkit", "chartfiles"}
 
 // exclusions has the imports that the layers of ARCHITECTURE.md would allow, but the design does not. Paths lack "internal/". One that ends
 // in "/..." includes its subpackages.
@@ -92,25 +79,6 @@ const dataPlane = "admin/findings api backend command metric/... proxy/... conse
 // notInDataPlane are packages for I/O.
 var notInDataPlane = []string{"github.com/redis/go-redis/v9", "net/http", "os/exec"}
 
-// source is a parsed Go file.
-type source struct {
-	path string // slash-separated, from the module's root
-	file *ast.File
-}
-
-func (s source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
-
-func (s source) part() string { return partOf(path.Dir(s.path)) }
-
-// partOf returns the part of the program that a folder belongs to: a folder at the top or directly in internal, or main.go.
-func partOf(folder string) string {
-	if folder == "." {
-		return "main.go"
-	}
-	part, _, _ := strings.Cut(strings.TrimPrefix(folder, "internal/"), "/")
-	return part
-}
-
 // isAmong reports whether a list of packages, as in exclusions, has a folder.
 func isAmong(folder, list string) bool {
 	folder = strings.TrimPrefix(folder, "internal/")
@@ -119,67 +87,6 @@ func isAmong(folder, list string) bool {
 		return folder == top || withAll && strings.HasPrefix(folder, top+"/")
 	})
 }
-
-// ownImports returns the folders of this module that a file imports.
-func (s source) ownImports() (folders []string) {
-	for _, p := range s.imports() {
-		if folder, ours := strings.CutPrefix(p, module+"/"); ours {
-			folders = append(folders, folder)
-		}
-	}
-	return folders
-}
-
-func (s source) imports() []string {
-	var all []string
-	for _, i := range s.file.Imports {
-		if p, err := strconv.Unquote(i.Path.Value); err == nil {
-			all = append(all, p)
-		}
-	}
-	return all
-}
-
-// sources returns all Go files of the module.
-func sources(t *testing.T) []source {
-	t.Helper()
-	all, err := parseSources()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(all) < 10 {
-		t.Fatalf("only %d Go files found: this test looks in the wrong place", len(all))
-	}
-	return all
-}
-
-// parseSources parses the files once for all tests, which must not change the result.
-var parseSources = sync.OnceValues(func() ([]source, error) {
-	var all []source
-	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		base := entry.Name()
-		if entry.IsDir() && name != "." && (base == "testdata" || base == "vendor" || base[0] == '.' || base[0] == '_') {
-			return filepath.SkipDir
-		}
-		if entry.IsDir() || filepath.Ext(base) != ".go" {
-			return nil
-		}
-		text, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		all = append(all, source{filepath.ToSlash(name), file})
-		return nil
-	})
-	return all, err
-})
 
 func TestImportsGoDownwardsOnly(t *testing.T) {
 	rows := rowsOfLayers(t)
