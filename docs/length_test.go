@@ -1,9 +1,6 @@
 package docs
 
 import (
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -11,32 +8,20 @@ import (
 // words counts as wc -w does.
 func words(text string) int { return len(strings.Fields(text)) }
 
-func TestManualStaysShortEnoughToFinish(t *testing.T) {
-	const maxWords = 58_000
+func TestWrittenPagesStayShortEnoughToFinish(t *testing.T) {
+	const maxWords = 38_000
 	total := 0
-	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".md" {
-			return err
-		}
-		text, err := os.ReadFile(path)
-		total += words(string(text))
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	for _, page := range writtenPages(t) {
+		total += words(read(t, page))
 	}
 	if total > maxWords {
-		t.Errorf("the manual has %d words, want at most %d: cut what no task needs, or what a message already says", total, maxWords)
+		t.Errorf("the written pages have %d words, want at most %d: cut what no task needs, or what a message already says", total, maxWords)
 	}
 }
 
 func TestChangelogIsShortForEachRelease(t *testing.T) {
 	const maxWords = 1200
-	text, err := os.ReadFile("../CHANGELOG.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	releases := strings.Split(string(text), "\n## ")[1:]
+	releases := strings.Split(read(t, "../CHANGELOG.md"), "\n## ")[1:]
 	if len(releases) == 0 {
 		t.Fatal("the changelog has no release")
 	}

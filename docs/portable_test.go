@@ -1,8 +1,6 @@
 package docs
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -56,16 +54,8 @@ func newGNUCheck() func(line string) string {
 func TestRecipesForTheOperatorsComputerNeedNoGNUTools(t *testing.T) {
 	check := newGNUCheck()
 	for _, pattern := range []string{"*.md", "reference/*.md", "../README.md", "../deploy/README.md", "../deploy/helm/ringmain/templates/NOTES.txt"} {
-		paths, err := filepath.Glob(pattern)
-		if len(paths) == 0 {
-			t.Fatalf("no file matches %s (%v)", pattern, err)
-		}
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for i, line := range strings.Split(string(text), "\n") {
+		for _, path := range matching(t, pattern) {
+			for i, line := range strings.Split(read(t, path), "\n") {
 				if instead := check(line); instead != "" {
 					t.Errorf("%s:%d needs a GNU tool, so use %s: %s", path, i+1, instead, line)
 				}

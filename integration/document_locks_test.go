@@ -4,12 +4,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
-	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -38,84 +36,6 @@ func blocksOf(t *testing.T, page, language string) (blocks []string) {
 		}
 	}
 	return blocks
-}
-
-func TestExamplesOfLocksAndCountersInDocumentsAreValid(t *testing.T) {
-	found := 0
-	for _, page := range []string{"../docs/quorums.md", "../docs/locks.md", "../README.md"} {
-		for _, block := range blocksOf(t, page, "yaml") {
-			if !strings.Contains(block, "locks:") && !strings.Contains(block, "counters:") {
-				continue
-			}
-			found++
-			if !strings.Contains(block, "quorums:") {
-				block += "quorums: {safe: {embedded: 3}}\n"
-			}
-			if c, err := config.Parse(page, []byte("pools: {main: {nodes: [{name: a, address: 'h:1'}]}}\n"+block)); err != nil {
-				t.Errorf("%s:\n%s%v", page, block, err)
-			} else if c.Quorums["safe"].Embedded == 0 && len(c.Warnings) > 0 {
-				t.Errorf("%s:\n%s%v", page, block, c.Warnings)
-			}
-		}
-	}
-	if found < 4 {
-		t.Errorf("only %d examples found", found)
-	}
-}
-
-// Each row of the table begins with an error, in which … stands for details.
-func TestErrorsOfLocksAndCountersInDocumentsExist(t *testing.T) {
-	code := sourceOf(t, "../internal/consensus/lock/*.go") + sourceOf(t, "../internal/consensus/counter/*.go") + sourceOf(t, "../internal/consensus/voting/*.go") +
-		sourceOf(t, "../proxy/*.go") + sourceOf(t, "../proxy/session/*.go") +
-		sourceOf(t, "../proxy/quorumkeys/*.go") + sourceOf(t, "../proxy/multi/*.go") +
-		sourceOf(t, "../internal/quorums/*.go") + sourceOf(t, "../internal/consensus/lock/scripts/*.go") + sourceOf(t, "../internal/fleet/patterns/*.go")
-	code = regexp.MustCompile(`misfit\.\w+\.Errorf\(\s*"`).ReplaceAllString(code, `"ERR `) // as that method does
-	row := regexp.MustCompile("(?m)^\\| (`[A-Z]+ .*?) \\|")
-	details := strings.NewReplacer(`1/3 servers of quorum "safe"`, "…", "the counter may", "the … may")
-	found := 0
-	page := "../docs/errors.md"
-	data, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, errors, ok := strings.Cut(string(data), "\n## Locks and counters\n")
-	if !ok {
-		t.Fatalf("%s has no errors of locks and counters", page)
-	}
-	errors, _, _ = strings.Cut(errors, "\n## ")
-	for _, match := range row.FindAllStringSubmatch(errors, -1) {
-		for _, text := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(match[1], -1) {
-			found++
-			for part := range strings.SplitSeq(details.Replace(text[1]), "…") {
-				part = strings.TrimPrefix(part, "UNCERTAIN ")
-				if part = strings.Trim(part, " :"); len(part) > 3 && !strings.Contains(code, strings.TrimSuffix(part, " safe")) {
-					t.Errorf("%s: %q is in no error: %q", page, text[1], part)
-				}
-			}
-		}
-	}
-	if found < 10 {
-		t.Errorf("only %d errors found", found)
-	}
-}
-
-func TestLogLinesOfQuorumsInDocumentsExist(t *testing.T) {
-	code, found := sourceOf(t, "../internal/consensus/voting/*.go"), 0
-	for _, page := range []string{"../docs/quorums.md", "../docs/errors.md"} {
-		data, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text := strings.Join(strings.Fields(string(data)), " ")
-		for _, line := range regexp.MustCompile("`((?:server of a quorum|the clock of a server) [^`]*)`").FindAllStringSubmatch(text, -1) {
-			if found++; !strings.Contains(code, strconv.Quote(line[1])) {
-				t.Errorf("%s: there is no log line %q", page, line[1])
-			}
-		}
-	}
-	if found < 4 {
-		t.Errorf("only %d lines of the log are named", found)
-	}
 }
 
 // The three commands of the page are run as written, except for the port and the path of the program.

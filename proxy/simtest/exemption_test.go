@@ -1,12 +1,5 @@
 package simtest
 
-import (
-	"os"
-	"path/filepath"
-	"strings"
-	"testing"
-)
-
 // exemption is a case in which a checker does not hold Ringmain to a promise, because the manual makes an exception.
 type exemption struct {
 	event    string // what must have happened in the run, and to which node, server or key
@@ -14,14 +7,10 @@ type exemption struct {
 	sentence string // as it stands on the page, apart from line breaks
 }
 
-// exemptions has all results of exempt.
-var exemptions []*exemption
-
-// exempt declares an exemption. Call it in the declaration of a package variable, so that TestExemptionsQuoteTheManual sees it.
+// exempt declares an exemption. Its arguments must be literals or constants, because TestExemptionsQuoteTheManual in package docs
+// reads them from the source.
 func exempt(event, page, sentence string) *exemption {
-	e := &exemption{event: event, page: page, sentence: sentence}
-	exemptions = append(exemptions, e)
-	return e
+	return &exemption{event: event, page: page, sentence: sentence}
 }
 
 // String returns the event, for traces and counts.
@@ -29,18 +18,3 @@ func (e *exemption) String() string { return e.event }
 
 // when returns happened. It ties a checker's condition to the exemption that justifies it.
 func (e *exemption) when(happened bool) bool { return happened }
-
-func TestExemptionsQuoteTheManual(t *testing.T) {
-	oneLine := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	for _, e := range exemptions {
-		page, err := os.ReadFile(filepath.Join("..", "..", e.page))
-		switch {
-		case err != nil:
-			t.Errorf("%s: %v", e, err)
-		case e.event == "" || len(strings.Fields(e.sentence)) < 5:
-			t.Errorf("the exemption %q needs an event and a whole sentence, and has %q", e, e.sentence)
-		case !strings.Contains(oneLine(string(page)), oneLine(e.sentence)):
-			t.Errorf("%s: %s does not say %q", e, e.page, e.sentence)
-		}
-	}
-}

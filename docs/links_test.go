@@ -1,4 +1,4 @@
-package integration
+package docs
 
 import (
 	"io/fs"
@@ -13,12 +13,9 @@ import (
 // headingAnchors returns the anchors that GitHub gives to the headings of a page.
 func headingAnchors(t *testing.T, page string) map[string]bool {
 	t.Helper()
-	data, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := read(t, page)
 	anchors, code := map[string]bool{}, false
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(data) {
 		if strings.HasPrefix(strings.TrimSpace(line), "```") {
 			code = !code
 		}
@@ -50,11 +47,8 @@ func TestLinksBetweenDocumentsLeadToFilesAndHeadings(t *testing.T) {
 		case entry.IsDir() || filepath.Ext(page) != ".md":
 			return nil
 		}
-		data, err := os.ReadFile(page)
-		if err != nil {
-			return err
-		}
-		for _, match := range link.FindAllStringSubmatch(string(data), -1) {
+		data := read(t, page)
+		for _, match := range link.FindAllStringSubmatch(data, -1) {
 			if strings.Contains(match[1], "://") {
 				continue
 			}

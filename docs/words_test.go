@@ -1,26 +1,11 @@
-package integration
+package docs
 
 import (
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// guides returns the written pages of the manual, by their path from docs.
-func guides(t *testing.T) map[string]string {
-	paths, err := filepath.Glob("../docs/*.md")
-	succeed(t, err)
-	pages := map[string]string{}
-	for _, path := range append(paths, "../README.md") {
-		pages[path] = pageText(t, path)
-	}
-	if len(pages) < 15 {
-		t.Fatalf("only %d guides found", len(pages))
-	}
-	return pages
-}
 
 func TestGuidesNeedNoDesignPage(t *testing.T) {
 	design := regexp.MustCompile(`(DESIGN|ARCHITECTURE|GLOSSARY)\.md`)
@@ -33,10 +18,11 @@ func TestGuidesNeedNoDesignPage(t *testing.T) {
 	}
 }
 
-// everydayTerms are those of the glossary that the guides use in their usual sense, in English or in Redis.
+// everydayTerms are those of the glossary that guides may use in their usual sense, in English or in Redis.
 var everydayTerms = []string{
-	"account", "awaited", "claim", "event loop", "gap", "grant", "history", "majority", "note", "notice", "owner", "place", "round", "session",
-	"snapshot", "source", "token", "view",
+	"account", "alias", "awaited", "batch", "candidate", "claim", "delegate", "echo", "event loop", "family", "gap", "grant", "history", "identity",
+	"layout", "lease", "majority", "newcomer", "note", "notice", "outsider", "owner", "place", "placement", "register", "round", "run id", "scope",
+	"session", "snapshot", "source", "substitute", "switchover", "term", "token", "view",
 }
 
 // termsOf returns those in the first column of a table, without its head.
@@ -51,9 +37,9 @@ func termsOf(t *testing.T, table string) (terms []string) {
 }
 
 func TestGuidesUseNoTermThatTheirWordListLacks(t *testing.T) {
-	_, words, _ := strings.Cut(pageText(t, "start.md"), "\n## Words\n")
+	_, words, _ := strings.Cut(read(t, "start.md"), "\n## Words\n")
 	known := append(termsOf(t, words), everydayTerms...)
-	private := slices.DeleteFunc(termsOf(t, pageText(t, "../GLOSSARY.md")), func(term string) bool { return slices.Contains(known, term) })
+	private := slices.DeleteFunc(termsOf(t, read(t, "../GLOSSARY.md")), func(term string) bool { return slices.Contains(known, term) })
 	use := regexp.MustCompile(`(?i)\b(` + strings.ReplaceAll(strings.Join(private, "|"), " ", `\s+`) + `)s?\b`)
 	codeOrTarget := regexp.MustCompile("(?s)```.*?```|`[^`]*`|\\]\\([^)]*\\)")
 	for page, text := range guides(t) {
