@@ -105,14 +105,3 @@ func TestServerKeepsItsDataWhateverCrashesDuringItsMove(t *testing.T) {
 		})
 	}
 }
-
-func keepMutants() []sourceMutant {
-	return []sourceMutant{
-		{"a server that keeps its data gets the proof for a sweep", "topology/switch.go", "if «s.keepsData» && next.Weight == 0", "false",
-			keepScene{}.run, errNotKept},
-		{"only the file says which server keeps its data", "topology/marking.go", "m.KeepsData = «s.keepsData»", "false",
-			keepScene{step: "RESTORE", fault: restartWithoutKeepData}.run, errNotKept},
-		{"kept data passes for any data", "topology/keep_data.go", "return «g.data» && g.record != nil", "false",
-			keepScene{}.run, errNewPool},
-	}
-}

@@ -203,14 +203,6 @@ var (
 	lateDatabase  = distantMove{roundTrip: 2 * time.Millisecond, nodes: 3, databases: 1, keys: 200, pool: "managed: true, moves: {rate: 100}", lateDatabase: true}
 )
 
-// distanceMutants mix up the databases of a step.
-func distanceMutants() []sourceMutant {
-	return []sourceMutant{
-		{"a new database is only known to later changes", "move/dirty.go", "range «c.readDatabases(changed.from)» {", "nil", lateDatabase.run, errLostWrite},
-		{"a key is written to the previous database", "move/keys.go", "it.to.enter(«it.database»)", "it.to.database", manyDatabases.run, errLostWrite},
-	}
-}
-
 func TestKeysMoveInAllDatabasesIncludingOneThatIsFilledMeanwhile(t *testing.T) {
 	explore(t, tier.Seeds(3, 200), func(seed uint64, trace io.Writer) error {
 		return cmp.Or(manyDatabases.run(seed, trace), lateDatabase.run(seed, trace))

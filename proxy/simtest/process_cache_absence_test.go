@@ -113,35 +113,7 @@ func TestKeyThatWasSeenMissingStaysMissingWhenItsServerReturns(t *testing.T) {
 	}
 }
 
-func absenceMutants() []sourceMutant {
-	scene := func(name string, fleet bool) func(uint64, io.Writer) error {
-		return absenceScenes[slices.IndexFunc(absenceScenes, func(c absenceScene) bool { return c.name == name })].run(fleet)
-	}
-	const search = "../proxy/fanout/pool_record.go"
-	return []sourceMutant{
-		{"reads are not recorded", "../proxy/session/record.go", "keys.Next(); «ok»;", "ok && cmd.MayWrite()", scene("GET", true), errKeyCameBack},
-		{"split reads are not recorded", "../proxy/split.go", "if «place(g).Rerouted» {", "place(g).Rerouted && cmd.MayWrite()",
-			scene("a split MGET", false), errKeyCameBack},
-		{"the near cache records no read", "../proxy/near/get.go", "if «p.Rerouted» {", "false", scene("GET through a near cache", false), errKeyCameBack},
-		{"a transaction's search is not recorded", "../proxy/multi/exec.go", "«fanout.Searches(cmd)»", "false",
-			scene("KEYS in a transaction", true), errKeyCameBack},
-		{"a sole proxy overlooks searches", search, "case «places.Refuge != 0»:", "false", scene("a SCAN that began before the outage", false), errKeyCameBack},
-		{"a fleet overlooks searches", search, "records = «s.Servers().RecordKeys(s.Scope())»;", "nil", scene("KEYS", true), errKeyCameBack},
-	}
-}
-
-func absenceUnitMutants() []unitMutant {
-	const search, shared = "../proxy/fanout/pool_record.go", "../proxy/servers/record.go"
-	return []unitMutant{
-		{"a search skips a server that keeps its keys", search, "if «failIfUnserved(s)» {", "false",
-			"../proxy/TestSearchFailsWhileAServerIsOutButNotRerouted", "CLUSTERDOWN"},
-		{"a search trusts a return that is not complete", search, "if «awaitsView(s)» {", "false",
-			"../proxy/TestSearchWaitsForAReturnThatMayBeCancelled", "is pending"},
-		{"a search skips a refuge that other proxies use", search, "case «keepingOf(s).LacksRefuge»,", "false",
-			"../proxy/TestSearchOfAFleetSkipsNoDirtyRefuge", "CLUSTERDOWN"},
-		{"confirmed names outlast their plan", shared, "if «use.Recorded» {", "use.Recorded && s.records[server].known == nil",
-			"../proxy/TestFleetSendsANameOnlyUntilARefugeHasConfirmedIt", "EXISTS"},
-		{"only scripts that write void a record", "../proxy/scripts/plan.go", "plan.Unproven = «keys.Found» &&", "keys.Found && cmd.MayWrite()",
-			"../proxy/TestFleetRecordsEveryKindOfUseFirstOnTheSameConnection", "EVAL_RO"},
-	}
+// absenceRun returns the run of one of absenceScenes.
+func absenceRun(name string, fleet bool) func(uint64, io.Writer) error {
+	return absenceScenes[slices.IndexFunc(absenceScenes, func(c absenceScene) bool { return c.name == name })].run(fleet)
 }

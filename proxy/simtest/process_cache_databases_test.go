@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
-	"ringmain/internal/testkit/history"
 	"ringmain/router"
 )
 
@@ -322,81 +320,3 @@ func databaseScripts() (all []cacheScript) {
 }
 
 func TestFurtherDatabasesHaveTheirOwnRefuges(t *testing.T) { playCacheScripts(t, databaseScripts()) }
-
-var (
-	errReadInDatabase = errors.New("a client has read a value that its database does not have")
-	errDatabaseScene  = errors.New("a scene about databases has taken another course")
-)
-
-// databaseScene returns the run of one of databaseScripts.
-func databaseScene(name string) func(seed uint64, trace io.Writer) error {
-	scripts := databaseScripts()
-	script := scripts[slices.IndexFunc(scripts, func(c cacheScript) bool { return c.name == name })]
-	return func(seed uint64, trace io.Writer) error {
-		switch err := script.run(seed, trace, nil); {
-		case errors.As(err, new(*history.Fault)):
-			return fmt.Errorf("%w: %w", errReadInDatabase, err)
-		case err != nil:
-			return fmt.Errorf("%w: %w", errDatabaseScene, err)
-		}
-		return nil
-	}
-}
-
-func databaseMutants() []sourceMutant {
-	const (
-		topology  = "topology/"
-		databases = topology + "databases.go"
-	)
-	return []sourceMutant{
-		{"databases share a refuge", "../proxy/session/place.go", "DatabaseAt(p, «s.client.Database»)", "0",
-			databaseScene("two outages"), errReadInDatabase},
-		{"a loop's record knows no databases", "../proxy/servers/missed.go", "dbkey.Name(«database», key)", "0",
-			databaseScene("two outages"), errReadInDatabase},
-		{"a fleet's record knows no databases", topology + "record_read.go", "database := «r.c.refuges().SeenAs(p.refuge)»", "0",
-			databaseScene("two outages in a fleet"), errReadInDatabase},
-		{"further refuges are not flushed", topology + "deletions.go", "range «c.furtherRefuges()»", "nil",
-			databaseScene("two outages"), errDatabaseScene},
-		{"connections to further refuges stay open", topology + "conns.go", "«c.refuges().Has(used)»", "false",
-			databaseScene("a late write in a fleet"), errReadInDatabase},
-		{"a return does not wait for further refuges", "../proxy/servers/reroute.go", "n.Drain(«refuge», done)", "int(p.Database)",
-			databaseScene("a delayed write"), errDatabaseScene},
-		{"an announced refuge can be selected", "../proxy/settings/databases.go", "«s.Servers().Snapshot().DatabaseLimit(int32(i))»",
-			"s.Servers().Snapshot().RefugesOf(int32(i)).Lowest()", databaseScene("a client during the claim in a fleet"), errDatabaseScene},
-		{"databases change during an outage", databases, "«(s.state != up || s.dirty)»", "false",
-			databaseScene("a change during an outage"), errReadInDatabase},
-		{"an occupied refuge is announced", databases, "err = c.checkEmpty(«added»)", "nil",
-			databaseScene("an occupied refuge in a fleet"), errDatabaseScene},
-		{"a refuge is claimed without a second look", databases, "err := c.checkEmpty(«added»)", "nil",
-			databaseScene("a write during the claim in a fleet"), errDatabaseScene},
-		{"a start flushes an unclaimed refuge", topology + "verdicts.go", "at.unclaimed = «g.unclaimed»", "0",
-			databaseScene("a start on an occupied refuge in a fleet"), errDatabaseScene},
-		{"a former refuge keeps its keys", databases, "DeleteFunc(«c.claimedOn(g).List()»,", "nil",
-			databaseScene("a start without the databases in a fleet"), errDatabaseScene},
-		{"further refuges are not inspected", topology + "watch.go", "range «c.furtherRefuges()»", "nil",
-			databaseScene("a foreign key"), errDatabaseScene},
-		{"databases are added beside 0.6.0", databases, "if «c.hashing.Databases != 0» {", "true",
-			databaseScene("an earlier proxy in a fleet"), errDatabaseScene},
-		{"a fleet begins with databases beside 0.6.0", databases, "if «c.hashing.Databases == 0» ||", "true",
-			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
-		{"deferred databases never come", "topology/coordination/files.go", "«file.Databases != 0»", "false",
-			databaseScene("a start beside an earlier proxy in a fleet"), errDatabaseScene},
-	}
-}
-
-func databaseUnitMutants() []unitMutant {
-	return []unitMutant{
-		{"databases share their locks", "../proxy/quorumkeys/databases.go", "if «database == 0» {", "true",
-			"../proxy/TestExecutorGetsTheNamesOfKeysInTheirDatabase", "db1:count:a"},
-		{"a watch covers the lock of each database", "../proxy/quorumkeys/lock_watch.go", "«database == w.database»", "true",
-			"../proxy/TestWatchOfALockDoesNotCoverAnotherDatabase", "QUEUED"},
-		{"a new database is not searched for holders", "quorums/moves.go", "«s.cfg.DatabaseSet()&^former.cfg.DatabaseSet() != 0»", "false",
-			"TestAddedDatabaseIsSearchedForOrdinaryHolders", "searched again"},
-		{"a script leaves its refuge", "../proxy/scripts/databases.go", "return «!at.Rerouted» ||", "true",
-			"TestScriptThatNamesADatabaseDoesNotRunInARefuge", "may run"},
-		{"0.6.0 follows a plan with databases", "state/plan_format.go", "{ return «d != 0» }", "false",
-			"TestOnlyPlansWithFurtherDatabasesHaveFormat5", "want format 5"},
-		{"0.6.0 reads a marker with databases", "state/marker.go", "case «m.Databases != 0»:", "false",
-			"TestMarkerWithFurtherDatabasesIsCovered", "would misread"},
-	}
-}

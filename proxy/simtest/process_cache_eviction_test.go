@@ -2,15 +2,11 @@ package simtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"testing"
 
 	"ringmain/internal/state"
 	"ringmain/internal/state/record"
-	"ringmain/internal/testkit/history"
 	"ringmain/internal/topology/rerouting"
 )
 
@@ -119,46 +115,4 @@ func (s *cacheScene) startAndAdopt() {
 	s.require("the servers are emptied", s.order(func(ctx context.Context, to rerouting.Rerouter) error { return to.Adopt(ctx, true) }) == nil)
 	s.until("the pool is in use", s.healthy)
 	s.read(s.main)
-}
-
-var (
-	errReadAfterEviction = errors.New("a wrong read after an eviction")
-	errEvictionScene     = errors.New("a start after an eviction goes wrong")
-)
-
-// evictionScene returns the run of one of evictionScripts.
-func evictionScene(name string) func(seed uint64, trace io.Writer) error {
-	scripts := evictionScripts()
-	script := scripts[slices.IndexFunc(scripts, func(c cacheScript) bool { return c.name == name })]
-	return func(seed uint64, trace io.Writer) error {
-		switch err := script.run(seed, trace, nil); {
-		case errors.As(err, new(*history.Fault)):
-			return fmt.Errorf("%w: %w", errReadAfterEviction, err)
-		case err != nil:
-			return fmt.Errorf("%w: %w", errEvictionScene, err)
-		}
-		return nil
-	}
-}
-
-// evictionMutants break the rules for a start without markers.
-func evictionMutants() []sourceMutant {
-	const rules = "topology/eviction.go"
-	return []sourceMutant{
-		{"a missing marker was never evicted", rules, "|| «fateOfMarker(info, true) == notEvicted» {", "true",
-			evictionScene("all markers are evicted"), errReadAfterEviction},
-		{"statistics outlast a restart", rules, "case «!info.CountsAllHistory()» ||", "false",
-			evictionScene("the servers restart from their dumps"), errReadAfterEviction},
-		{"an evicted marker needs an operator", rules, "if «g.fate != evicted» ||", "true",
-			evictionScene("all markers are evicted in a fleet"), errEvictionScene},
-		{"any former server of a cache is emptied", rules, "|| «!c.holdsOwnKeys(i)» {", "false",
-			evictionScene("a server has the keys of another node"), errEvictionScene},
-	}
-}
-
-func evictionUnitMutants() []unitMutant {
-	return []unitMutant{
-		{"a new key keeps its low count", "topology/lfu.go", "+ «raising(2000)» +", `""`,
-			"TestOwnKeysAreCreatedWithTheHighestCountUnderLFU", "is not raised"},
-	}
 }

@@ -155,42 +155,7 @@ func TestPlainWriteUnderWayIsForgottenButNeverUndone(t *testing.T) {
 	}
 }
 
-const forgetFile = "../proxy/session/forget.go"
-
-func forgetMutants() []sourceMutant {
-	scene := func(name string, fleet bool) func(uint64, io.Writer) error {
-		return forgetScenes[slices.IndexFunc(forgetScenes, func(f forgetScene) bool { return f.name == name })].run(fleet)
-	}
-	return []sourceMutant{
-		{"a forgotten write is not recorded", "../proxy/session/forgetting.go", "; «f.place.Rerouted» {", "false", scene("SET", true), errOlderValue},
-		{"a forgotten write is recorded in database 0", forgetFile, "q.place, «d.sentBy.Database», d.step", "0",
-			scene("SET in another database", false), errOlderValue},
-		{"a split write only forgets its first part", forgetFile, "f := d.failures[part]; «f != nil» {", "f != nil && part > 0",
-			scene("a split DEL", false), errOlderValue},
-	}
-}
-
-func forgetUnitMutants() []unitMutant {
-	const plain = "command/plain_write.go"
-	return []unitMutant{
-		{"a write that a server would refuse is plain", plain, "«least <= n» &&", "true", "TestPlainWritesAreExactlyTheListedForms", "SET k v EX 0"},
-		{"a write is completed on the process that may still execute it", forgetFile, "&& «conn.RunID() != key.runID» &&", "true",
-			"../proxy/TestWriteStaysUncertainIfItsServerStaysInUse", "EXISTS"},
-		{"a write is forgotten after a move of its key", forgetFile, "&& «!hasMoved»", "true",
-			"../proxy/TestWriteStaysUncertainIfItsKeyHasMoved", "EXISTS"},
-		{"a home's value counts as newer than a write", forgetFile, "isNewer := «q.place.Rerouted» &&", "true",
-			"../proxy/TestWriteInARefugeIsCompletedOnTheServerThatHasReturned", "UNLINK"},
-		{"a value that the client has read counts as newer than its write", forgetFile, "&& «!d.wasRead» // than", "true",
-			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "UNLINK"},
-		{"a write overtakes an earlier read", forgetFile, "|| «s.replies.empty()») {", "true",
-			"../proxy/TestWriteReplacesWhatAnEarlierReadHasSeenInTheRefuge", "no connection"},
-		{"an older value follows the OK of a write", forgetFile, "|| «s.showsOlderValue(seq)» {", "false",
-			"../proxy/TestWriteIsNotAcknowledgedBeforeAReplyWithAnOlderValue", "the client got"},
-		{"a part that was refused counts as executed", "../proxy/fanout/merge.go", "if «!p.usable(m.How.Kind)» {", "false",
-			"../proxy/TestSplitWriteStaysUncertainIfAServerRefusesItsPart", "no single UNCERTAIN"},
-		{"a tenant's write is recorded without its prefix", forgetFile, "if «len(prefix) > 0» {", "false",
-			"../proxy/TestTenantsWriteIsRecordedWithItsPrefix", "no connection"},
-		{"a read avoids a server that has restarted", "../proxy/session/cache_waits.go", "&& «f.RunID != conn.RunID()»", "false",
-			"../proxy/TestRestartCostsNoCommandIfNoPlanReroutes", "no connection"},
-	}
+// forgetRun returns the run of one of forgetScenes.
+func forgetRun(name string, fleet bool) func(uint64, io.Writer) error {
+	return forgetScenes[slices.IndexFunc(forgetScenes, func(f forgetScene) bool { return f.name == name })].run(fleet)
 }

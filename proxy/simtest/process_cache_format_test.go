@@ -2,9 +2,7 @@ package simtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -226,48 +224,4 @@ func (s *cacheScene) expectNoRostersInEarlierFormats() {
 	s.atEachPlan(func(p *state.Plan) string {
 		return when(!p.HasRosters() && slices.ContainsFunc(all, s.hasRoster), "a server still has a roster")
 	})
-}
-
-var errFormatScene = errors.New("a change of the format goes wrong")
-
-// formatScene returns the run of one of formatScripts.
-func formatScene(name string) func(uint64, io.Writer) error {
-	scripts := formatScripts()
-	script := scripts[slices.IndexFunc(scripts, func(c cacheScript) bool { return c.name == name })]
-	return func(seed uint64, trace io.Writer) error {
-		if err := script.run(seed, trace, nil); err != nil {
-			return fmt.Errorf("%w: %w", errFormatScene, err)
-		}
-		return nil
-	}
-}
-
-func formatMutants() []sourceMutant {
-	const (
-		topology = "topology/"
-		rosters  = topology + "format_rosters.go"
-	)
-	row := func(name, file, code, wrong, scene string) sourceMutant {
-		return sourceMutant{"format 6: " + name, file, code, wrong, formatScene(scene), errFormatScene}
-	}
-	return []sourceMutant{
-		row("a new fleet ignores earlier proxies", rosters, "if «!found» {", "true", "an earlier proxy before the start"),
-		row("0.7.0 counts as a later release", "topology/coordination/outsiders.go", "case «format >= state.RosterFormat»:", "false", "an earlier proxy before the start"),
-		row("the raise ignores earlier proxies", rosters, "if «forced» {", "true", "an earlier proxy before the start"),
-		row("a new fleet looks only once", rosters, "(c.inUse()); «found» {", "false", "an earlier proxy during the start"),
-		row("a durable pool has rosters", rosters, "nil && «!c.isDurable()» }", "true", "a new durable fleet"),
-		row("the raise outlasts no permit", rosters, "err := «c.announce»()", "func() error { return nil }", "a proxy misses the raise"),
-		row("a raise stays incomplete", rosters, "case «c.rosters == state.RostersBegin» &&", "false", "the coordinator dies in the raise"),
-		row("a successor relies on rosters at once", "state/format_rosters.go", "if «r == RostersUsed» {", "false", "the store is lost in format 6"),
-		row("a successor forgets the format", "topology/coordination/role.go", "next.Rosters = «latest.Rosters.Inherited()»", "state.NoRosters", "the store is lost in format 6"),
-		row("a fleet without its plan is new", rosters, "«!slices.ContainsFunc(seen, isOfFleet)»", "true", "the store and the notices are lost in format 1"),
-		row("a server that is out keeps its roster", rosters, "&& «c.down(i).IsZero()»:", "false", "going back with a drained server"),
-		row("the way back ignores a failure", rosters, "if «failed != nil» {", "false", "the coordinator dies on the way back"),
-		row("the way back stays incomplete", rosters, "case «c.rosters == state.RostersEnd»:", "false", "the coordinator dies on the way back"),
-		row("a server leaves with its roster", topology+"attempt.go", "if «gone.state == up» && c.rosters", "false", "a server leaves"),
-		row("a roster is data", topology+"examine.go", "&& «c.mayHaveRosters()» {", "false", "a server has only a roster"),
-		row("a roster that has just come is data", rosters, "if «counts[0] != counts[2]» {", "false", "a roster goes and comes while the keys are counted"),
-		row("a roster ends rerouting", topology+"watch.go", "if «c.rosters != state.NoRosters» {", "false", "a roster in an unused refuge"),
-		row("a late roster ends rerouting", topology+"watch.go", "&& «c.rosters == state.NoRosters» {", "false", "a roster in an unused refuge"),
-	}
 }

@@ -264,28 +264,3 @@ func TestReturnHoldsCommandsBrieflyWhateverTheRecordHas(t *testing.T) {
 		}
 	}
 }
-
-func returnMutants() []sourceMutant {
-	const early, read = "topology/catch_up.go", "topology/record_read.go"
-	return []sourceMutant{
-		{"a fleet deletes nothing before the hold", early, "case «left <= fewLate»,", "true",
-			longOutageScene("the record is long", true), errCostlyReturn},
-		{"commands wait for any number of names", early, "if «size > maxLate» &&", "false",
-			longOutageScene("clients use many keys at the last moment", false), errCostlyReturn},
-		{"a reroute waits for a long return", early, "case «c.hasNewFailure()»:", "false",
-			longOutageScene("another server fails meanwhile", false), errCostlyReturn},
-		{"names leave the record before their keys are gone", read, "err = «c.deleteNamed(i, names)»", "nil",
-			longOutageScene("a deletion fails", true), errOldAfterOutage},
-		{"recorded keys are deleted on any process", "topology/deletions.go", "defer c.pin(«server»)()\n\tc.callAll", "server + 1",
-			longOutageScene("a stranger comes before the deletion", true), errCostlyReturn},
-		{"a shortened record counts for any process", read, "&& «process != s.judged» {", "false",
-			longOutageScene("a copy is adopted after the record was shortened", true), errOldAfterOutage},
-	}
-}
-
-func returnUnitMutants() []unitMutant {
-	return []unitMutant{
-		{"names count on a script that has left", "../proxy/servers/record.go", "«b.sent.Extend(len(a.names), keys)»", "true",
-			"../proxy/TestNamesOfOneIterationShareAScript", "no connection"},
-	}
-}

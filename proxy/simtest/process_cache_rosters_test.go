@@ -2,17 +2,13 @@ package simtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ringmain/internal/fleet"
 	"ringmain/internal/state"
-	"ringmain/internal/testkit/history"
 	"ringmain/internal/testkit/simredis"
 	"ringmain/internal/topology/rerouting"
 )
@@ -370,65 +366,4 @@ func (s *cacheScene) longestWait(steps func()) (longest time.Duration) {
 func (s *cacheScene) expectShortWaits(steps func()) {
 	longest := s.longestWait(steps)
 	s.require(fmt.Sprintf("no change waits for %v", longest), longest < 450*time.Millisecond)
-}
-
-var errNeedlessWait = errors.New("a change waits, or does not, although it should")
-
-// rosterScene returns the run of a script, and the harm that a mistake does in it.
-func rosterScene(name string) (run func(uint64, io.Writer) error, harm error) {
-	safe := safeRosterScripts()
-	scripts := slices.Concat(safe, quickRosterScripts())
-	i := slices.IndexFunc(scripts, func(c cacheScript) bool { return c.name == name })
-	if harm = errNeedlessWait; i < len(safe) {
-		harm = errOldValue
-	}
-	return func(seed uint64, trace io.Writer) error {
-		switch err := scripts[i].run(seed, trace, nil); {
-		case err == nil:
-			return nil
-		case errors.As(err, new(*history.Fault)):
-			return fmt.Errorf("%w: %w", errOldValue, err)
-		default:
-			return fmt.Errorf("%w: %w", errNeedlessWait, err)
-		}
-	}, harm
-}
-
-func rosterMutants() []sourceMutant {
-	const (
-		rosters  = "topology/coordination/rosters.go"
-		prune    = "topology/coordination/rosters_prune.go"
-		follower = "topology/coordination/follower.go"
-		holder   = "fleet/holder.go"
-	)
-	row := func(name, file, code, wrong, scene string) sourceMutant {
-		run, harm := rosterScene(scene)
-		return sourceMutant{"rosters: " + name, file, code, wrong, run, harm}
-	}
-	return []sourceMutant{
-		row("a young one counts", rosters, "(«c.clock()-k.since >= c.set.Permit+c.set.Margin» ||", "true", "the rosters are evicted"),
-		row("a permit needs no entry", follower, "if «s.IsEntered» ||", "true", "a holder can neither enter nor delete"),
-		row("a removal keeps the id", prune, `«runID + " " + c.newRosterID()»`, "id", "a live holder is removed"),
-		row("one server is enough", rosters, "all.cleared >= «Majority(voters(p.Servers))»", "1", "a holder is unknown to one server"),
-		row("old answers of a returned server count", follower, "&& «primary.knew < a.Epoch» {", "false", "a holder relies on a server that was emptied since"),
-		row("a holder keeps what it gives back", "fleet/fleet.go", "«f.renewPermits»() // the earlier permit", "func() {}", "such a holder freezes as it gives its permit back"),
-		row("a holder leaves with its permit", holder, "«f.revokePermits»()", "func() {}", "a holder stops while it has clients"),
-
-		row("no permit is given back", holder, "if «p.Change == nil» ||", "true", "a failure, a return and a drain"),
-		row("the flush of a refuge loses it", "topology/deletions.go", "«c.set.Fleet.Coordinator.Plan().TrustsRosters()»", "false", "a rolling restart"),
-		row("a returned server's must age", rosters, "«k.id == c.whole»", "false", "a rolling restart"),
-		row("a dead holder stays until the end of the wait", rosters, "if «!hasLooked» &&", "false", "a killed holder is removed during the wait"),
-		row("a suspect alerts no other server", prune, "if «len(before) == 0» &&", "false", "a holder is killed in calm times"),
-		row("a frozen holder stays", rosters, "&& «c.clock() >= all.expired» &&", "false", "a holder is frozen during a failure"),
-		row("a dead holder stays until a change", rosters, "&& «c.clock() >= k.due»", "false", "a holder is killed in calm times"),
-		row("a holder that stops stays", holder, "|| «f.process.Err() == nil» {", "true", "a rolling deployment"),
-		row("a holder that cannot enter deletes nothing", "fleet/holder_entries.go", "if «!resp.IsError(reply)» {", "true", "a holder may not enter"),
-		row("they are created again and again", rosters, "k.retry = c.clock() + «k.pause»", "0", "a holder may not enter"),
-		row("each round writes", "fleet/holder_entries.go", "|| «shown == entry»:", "false", "an idle fleet"),
-		row("pending commands are not awaited", "backend/settle.go", "return «len(marks) == 0» &&", "true", "a command is pending in a refuge"),
-		row("one event loop is enough", holder, "if «left.Add(-1) == 0» {", "true", "a command is pending in a refuge"),
-		row("subscriptions are not awaited", "../proxy/servers/settle.go", "«s.observer.IsListening(numbers)»", "true", "a subscription on a new server is late"),
-		row("the copier gets no time", "topology/switch.go", "if «a.needsTime» &&", "false", "the last copy of a move is slow"),
-		row("messages get no margin", rosters, "if «movesChannels(p)» &&", "false", "a drained server may have sent a last message"),
-	}
 }

@@ -3,7 +3,6 @@ package simtest
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -225,25 +224,4 @@ func (s *cacheScene) isBack(server int) func() bool {
 func (s *cacheScene) bringBackRestarted(server int) {
 	s.restartServer(server, simredis.Snapshot{})
 	s.bringBack(server)
-}
-
-func waitMutants() []sourceMutant {
-	scene := func(name string, fleet bool) func(uint64, io.Writer) error {
-		c := waitScripts[slices.IndexFunc(waitScripts, func(c cacheScript) bool { return c.name == name })]
-		c.fleet = fleet
-		return func(seed uint64, trace io.Writer) error { return c.run(seed, trace, nil) }
-	}
-	const patience, waits, plan = "backend/patience.go", "../proxy/session/cache_waits.go", "../proxy/servers/reroute.go"
-	return []sourceMutant{
-		{"no command waits for a dirty refuge", plan, "return «!p.clearsRefuge()»", "true", scene("a refuge is dirty", false), errNotWaited},
-		{"no command waits for a marker", "topology/fall.go", "return «c.mayReroute(i)» ||", "false", scene("a marker is confirmed late", true), errNotWaited},
-		{"a search does not wait for the next plan", waits, "if «a.hopeless» {", "true", scene("a marker is confirmed late", false), errNotWaited},
-		{"commands wait for a second dead server", plan, "return «v.Out.Has(slot)» &&", "false", scene("a second server dies", false), errInVain},
-		{"commands wait without a majority", patience, "|| «!s.permitted()» &&", "false", scene("a second server dies", true), errInVain},
-		{"commands wait in any database", waits, "|| «!s.reroutesDatabase(p.Server)»):", "false", scene("the database is not rerouted", true), errInVain},
-		{"commands wait without a store", patience, "«s.opt.Facts.undecided.Load()»", "false", scene("the store is lost", true), errInVain},
-		{"a store stays lost", "fleet/outage.go", "isLost || «err == nil» {", "false", scene("the store is lost", true), errNotWaited},
-		{"each loop waits in vain", patience, "&& «c.server.opt.Facts.exhausted.Load()»", "false", scene("no member runs", true), errInVain},
-		{"a wait in vain is never forgotten", "backend/waiters.go", "if «s.anyExhausted» {", "false", scene("no member runs", true), errNotWaited},
-	}
 }

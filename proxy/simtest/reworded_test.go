@@ -3,7 +3,6 @@ package simtest
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"go/ast"
@@ -13,7 +12,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	osexec "os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,6 +19,7 @@ import (
 	"strings"
 	"testing"
 
+	source "ringmain/internal/testkit/mutant"
 	"ringmain/internal/testkit/tier"
 	"ringmain/internal/topology/rerouting"
 )
@@ -174,63 +173,6 @@ func rewordedFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// buildWith builds the tests of this package with other texts for some files, by absolute path.
-func buildWith(t *testing.T, files map[string]string) (program string) {
-	return testProgram(buildTestsWith(t, files, "../simtest"), "../simtest")
-}
-
-// testProgram returns the path of the tests of the package in a folder. dir is the result of buildTestsWith.
-func testProgram(dir, folder string) string {
-	return filepath.Join(dir, strings.NewReplacer("../", "", "/", "_").Replace(folder)+".program")
-}
-
-// buildTestsWith is buildWith for the packages in some folders.
-func buildTestsWith(t *testing.T, files map[string]string, folders ...string) (dir string) {
-	dir = t.TempDir()
-	write := func(name string, text []byte) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	replace := map[string]string{}
-	for path, text := range files {
-		replace[path] = write(fmt.Sprint(len(replace), ".go"), []byte(text))
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, batch := range withDistinctNames(folders) {
-		build := osexec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", dir+"/", "-overlay", write("overlay.json", overlay))
-		build.Args = append(build.Args, batch...)
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		for _, folder := range batch {
-			if err := os.Rename(filepath.Join(dir, filepath.Base(folder)+".test"), testProgram(dir, folder)); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return dir
-}
-
-// withDistinctNames splits folders into batches whose last elements differ, because Go names the programs after these.
-func withDistinctNames(folders []string) (batches [][]string) {
-	seen := map[string]int{}
-	for _, folder := range folders {
-		n := seen[filepath.Base(folder)]
-		seen[filepath.Base(folder)]++
-		if n == len(batches) {
-			batches = append(batches, nil)
-		}
-		batches[n] = append(batches[n], folder)
-	}
-	return batches
-}
-
 // rewordedRuns has the simulations to compare.
 var rewordedRuns = []struct {
 	name string
@@ -303,11 +245,15 @@ func TestSimulationsDecideTheSameWithOtherWords(t *testing.T) {
 	if err := adoptServerWithData(1, nil); err != nil {
 		t.Fatal(err)
 	}
-	program, want := buildWith(t, rewordedFiles(t)), digestsOfRuns("")
+	program, err := source.Build(t.TempDir(), rewordedFiles(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := digestsOfRuns("")
 	// differing returns the runs with another outcome. Unless mistakeIn is "", the mutant only does the runs with that in their name.
 	differing := func(mistakeIn string) []string {
-		run := osexec.Command(program, "-test.run", "^"+t.Name()+"$")
-		run.Env = append(os.Environ(), "RINGMAIN_MISTAKE="+mistakeIn)
+		run := program.Command("-test.run", "^"+t.Name()+"$")
+		run.Env = append(run.Env, "RINGMAIN_MISTAKE="+mistakeIn)
 		out, err := run.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%v\n%s", err, out)

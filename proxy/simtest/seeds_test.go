@@ -3,9 +3,11 @@ package simtest
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -53,6 +55,20 @@ func explore(t *testing.T, n int, run func(seed uint64, trace io.Writer) error) 
 			seed, first, first+uint64(n)-1, err, seed, t.Name())
 	}
 	t.Logf("%d seeds from %d on in %v", n, first, time.Since(began).Round(time.Millisecond))
+}
+
+// mutantSeeds is how many seeds a scene may need to show a mistake.
+const mutantSeeds = 10
+
+// playScenes explores each scene in a subtest of its name, with one seed in make test.
+func playScenes(t *testing.T, scenes map[string]func(seed uint64, trace io.Writer) error) {
+	seeds := 1
+	if tier.IsAll() {
+		seeds = tier.Seeds(mutantSeeds, 200)
+	}
+	for _, name := range slices.Sorted(maps.Keys(scenes)) {
+		t.Run(name, func(t *testing.T) { explore(t, seeds, scenes[name]) })
+	}
 }
 
 // firstFailure runs the seeds from 1 to n until one fails, and returns that seed and its error. If none

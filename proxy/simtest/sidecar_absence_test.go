@@ -79,11 +79,6 @@ func (r *sidecarRun) searchLagsBehindASwitch() {
 	undrain()
 }
 
-func searchMutants() []sourceMutant {
-	return []sourceMutant{{"a search does not wait for a switch", "../proxy/fanout/pool_record.go", "s.Servers().Switching(s.Scope()); «server != nil»", "false",
-		withScripts((*sidecarRun).searchLagsBehindASwitch), errSearchMisses}}
-}
-
 func TestServerOfSidecarsKeepsUnusedKeysAfterAShortHangWithoutASearch(t *testing.T) {
 	explore(t, costlySeeds(mutantSeeds, 500), withScripts((*sidecarRun).cacheHangsUnsearched))
 }

@@ -133,22 +133,3 @@ func TestOnlyAPlausibleCauseExcusesACachesSilentServer(t *testing.T) {
 		explore(t, costlySeeds(3, 100), excuseScene(0, (*pacedRun).hangsUnusedBeforeASearch).run)
 	})
 }
-
-// excuseMutants excuse a silence that has no plausible cause, or fail to excuse one that has.
-func excuseMutants() []sourceMutant {
-	const causes = "backend/causes.go"
-	var (
-		limiter = excuseScene(5, (*pacedRun).hangsUnderALimiter).run
-		search  = excuseScene(5, (*pacedRun).hangsBeforeASearch).run
-		unknown = excuseScene(5, (*pacedRun).hangsInAnUnknownScript).run
-		sole    = excuseScene(0, (*pacedRun).hangsBeforeASearch).run
-		night   = excuseScene(0, (*pacedRun).worksAtNight).run
-	)
-	return []sourceMutant{
-		{"a quick script excuses a silence", causes, "!«opt.Timings.isQuick(e.timing)»", "false", limiter, errLongWait},
-		{"a slow script passes for quick", "backend/timings.go", "return «needed == 0»", "true", night, errNeedlessFall},
-		{"a connection keeps its silence to itself", causes, "if «!head.blocking» &&", "false", sole, errLongWait},
-		{"an idle sidecar misses the silence", "fleet/claims.go", "; «silence > askInterval/2» {", "false", search, errLongWait},
-		{"a cache's script excuses as much as KEYS", "backend/slow.go", "«min(maxScriptSilence, longest)»", "longest", unknown, errLongWait},
-	}
-}

@@ -218,14 +218,3 @@ func TestCloseBehindMuchUnreadInputIsNotSeen(t *testing.T) {
 		}
 	}))
 }
-
-func leaverMutants() []sourceMutant {
-	const in = "../proxy/session/"
-	return []sourceMutant{
-		{"the rest of an abandoned pipeline is executed", "../proxy/dispatch.go", "if «s.Abandoned()» && !s.tx()", "false",
-			leaverScene(briefStall), errLaterReplaced},
-		{"an abandoned write is overtaken", in + "departure.go", "s.eachUnfinishedWrite(«s.holdWrite»)", "func(*keptRequest) {}",
-			leaverScene(briefStall), errLaterReplaced},
-		{"dropped writes are forgotten in their turn", in + "rest.go", "ended: «s.manyKeys != nil»}", "true", leaverScene(briefStall), errNotForgotten},
-	}
-}

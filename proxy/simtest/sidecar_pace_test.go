@@ -392,35 +392,3 @@ func TestShortStallsTakeAServerOutNoMoreOftenIfCommandsWait(t *testing.T) {
 		}
 	}
 }
-
-// paceMutants make commands wait longer, or take servers out that would have stayed.
-func paceMutants() []sourceMutant {
-	const (
-		failures = "fleet/failures.go"
-		polls    = "fleet/polls.go"
-		waits    = "topology/rerouting/waits.go"
-	)
-	return append(excuseMutants(), []sourceMutant{
-		{"a fleet hurries no probe", failures, "isAwaited := «hurries» &&", "false", pacedHang.run, errLongWait},
-		{"a hurried verdict counts although no command waits", failures, "return «hurries» && f.vigil", "false", unusedStall.run, errNeedlessFall},
-		{"the coordinator misses that commands wait", "topology/coordination/vigil.go", "«words.Waits»", "false", pacedHang.run, errLongWait},
-		{"a sole proxy hurries no probe", waits, "return «hurries» &&", "false", soleHang.run, errLongWait},
-		{"a short stall hurries the probes", failures, ">= «least-askInterval/8»", "askInterval / 2", impatientStutter.run, errNeedlessFall},
-		{"short stalls add up to a long one", waits, "«w.late.Load() >= w.since.Load()»", "true", soleStutter.run, errNeedlessFall},
-		{"an idle proxy foresees no change", polls, "isFailing := «f.seesFailure(p, now)»", "false", pacedCrash.run, errLongWait},
-		{"an announcement begins no polls", polls, "&& «p.Change == nil» {", "true", pacedDrain.run, errLongWait},
-		{"polls go on while a server is out", failures, `isFailing && «processIn(p, slot) != ""»`, "true", pacedRest.run, errNoise},
-		{"an older probe overrules a return", failures, "if «before == nil» {", "true", pacedLag.run, errLongWait},
-		{"a verdict waits for a call to the silent server", failures, "if «control == nil» ||", "true", laterHang.run, errLongWait},
-		{"a restart counts twice", "topology/return.go", "«c.takeChanged»(i)", "func(int) bool { return false }", pacedRestart.run, errNeedlessFall},
-	}...)
-}
-
-func paceUnitMutants() []unitMutant {
-	const votes = "TestVotesFromBeforeAReturnDoNotTakeTheServerOutAgain"
-	return append(jointFailureMutants(), []unitMutant{
-		{"old votes undo a return", "fleet/failures.go", "return «returned > 0» &&", "false", votes, "old votes count"},
-		{"a return outweighs all later votes", "fleet/failures.go", "«now-returned < fleetPermit»", "true", votes, "for good"},
-		{"polls pile up on a silent server", "fleet/polls.go", "«!s.pending[address]»", "true", "TestPollsSkipServersThatOweAnAnswer", "the second poll"},
-	}...)
-}

@@ -197,21 +197,10 @@ func (s outageScene) run(seed uint64, trace io.Writer) (longest time.Duration, e
 	return longest, err
 }
 
-func outageMutants() []sourceMutant {
-	scene := func(name string) func(uint64, io.Writer) error {
-		s := outageScenes[slices.IndexFunc(outageScenes, func(s outageScene) bool { return s.name == name })]
-		return func(seed uint64, trace io.Writer) error { return errorOf(s.run(seed, trace)) }
-	}
-	return []sourceMutant{
-		{"a proxy's own verdict ends pending writes", "fleet/refusals.go", "return «now-since[slot] < silenceGrace»", "false",
-			scene("a cut from one sidecar"), errNoticed},
-		{"a proxy that thaws refuses commands", "fleet/permits.go", "«now-f.reviewed >= fleetPermit»", "false",
-			scene("a crash beside a frozen sidecar"), errNoticed},
-		{"each new coordinator prolongs a hold", "fleet/fleet.go", "«f.holdsTooLong(p, now)» ||", "false",
-			scene("a return that kills coordinators"), errEndlessWait},
-		{"a lock waits for the switch of a move", "../proxy/sealing.go", "«s.isForQuorum(cmd, args)»:", "false",
-			withScripts((*sidecarRun).usesTheQuorumDuringASwitch), errLongWait},
-	}
+// outageRun returns the run of one of outageScenes.
+func outageRun(name string) func(uint64, io.Writer) error {
+	s := outageScenes[slices.IndexFunc(outageScenes, func(s outageScene) bool { return s.name == name })]
+	return func(seed uint64, trace io.Writer) error { return errorOf(s.run(seed, trace)) }
 }
 
 func TestApplicationsOfSidecarsOnlyWaitBrieflyForAFailingServer(t *testing.T) {

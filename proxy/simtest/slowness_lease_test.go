@@ -30,23 +30,6 @@ var (
 	membersPool  = progressCase{members: 3, nodes: 1}
 )
 
-// leaseMutants returns the mistakes with which a lease is used after its end.
-func leaseMutants() []sourceMutant {
-	const role = "topology/coordination/role.go"
-	return append(rosterMutants(), []sourceMutant{
-		{"a stall before the sending goes unnoticed", "backend/permit.go", "case «left > 0»:", "true", stallBeforeSendingScene.run, errEndedLease},
-		{"a late reply passes the gate without a permit", "backend/passage.go", "c.passage.permitted = «c.server.HasPermit()»", "true",
-			stallBeforeTheReplyScene.runInAFleet, errLostWrite},
-		{"a permit counts from the answer", "fleet/rounds.go", "f.follower.ObserveAsHolder(s.Address, «s.Asked»,", "f.world.Clock()",
-			stallAfterAskingScene(false).run, errOldValue},
-		{"a coordinator's role never ends", role, "MayActUntil(«sent + c.set.Permit»)", "sent + time.Hour",
-			stalledCoordinatorScene(false).run, errEndedLease},
-		{"a coordinator's role never ends", role, "c.Lost() || «c.clock()-c.confirmed < c.set.Permit*5/6»", "true", nil, nil},
-		{"a role counts from the answer", role, "value == c.proposed:\n\t\tc.confirm(«asked»)", "c.clock()",
-			stalledCoordinatorScene(false).run, errEndedLease},
-	}...)
-}
-
 // silenceClients ends the clients, and waits for their last commands.
 func (r *progressRun) silenceClients() {
 	r.closing = true

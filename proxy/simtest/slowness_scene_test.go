@@ -1,7 +1,9 @@
 package simtest
 
 import (
+	"io"
 	"net"
+	"testing"
 	"time"
 
 	"ringmain/internal/state"
@@ -9,22 +11,15 @@ import (
 
 // The scenes in this file are about rules that keep a slow fleet going. They have no controls.
 
-// slownessMutants returns the mistakes that make a delay worse.
-func slownessMutants() []sourceMutant {
-	const heartbeat = "fleet/heartbeat.go"
-	return []sourceMutant{
-		{"a silent machine hurries no takeover", heartbeat, "&& «f.isDeserted(p)» {", "false", desertedMachineScene.run, errStalled},
-		{"a claim that is late counts as another member's", heartbeat, "case «w.showsClaim()»:", "false", lateClaimScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen primary", "fleet/coordinate.go", "if «isCalm» &&", "false",
-			frozenMachineScene.run, errStalled},
-		{"a new coordinator waits once more for a frozen replica", "replication/replset/faults.go", "= «found.IsSilent» &&", "false", frozenMachineScene.run, errStalled},
-		{"a new coordinator gives up a primary that only stalls", "fleet/coordinate.go", "&& «w.hasMissed(s.Address, overdueRounds)» {", "true",
-			stallInTakeoverScene.run, errStalled},
-		{"a switchover waits for stalls that have ended", "fleet/coordinate.go", "return «f.stalls.PresentSlack»(", "f.stalls.Slack", pastStallsScene.run, errStalled},
-		{"a switchover overlooks the stall from which it wakes up", "fleet/coordinate.go", "«f.noteStall»(now) // Run", "func(time.Duration) {}",
-			stallInSwitchoverScene.run, errFailedCommand},
-		{"a first plan that is late ends the role", "topology/coordination/role.go", "|| «writes == maxFirstWrites» {", "true", lateFirstPlanScene.run, errStalled},
-	}
+func TestSlowFleetKeepsGoing(t *testing.T) {
+	playScenes(t, map[string]func(uint64, io.Writer) error{
+		"a deserted machine":         desertedMachineScene.run,
+		"a late claim":               lateClaimScene.run,
+		"a frozen machine":           frozenMachineScene.run,
+		"stalls before a switchover": pastStallsScene.run,
+		"a stall in a switchover":    stallInSwitchoverScene.run,
+		"a late first plan":          lateFirstPlanScene.run,
+	})
 }
 
 // shareAddresses gives each proxy the IP address of a server on its machine, if there is one. A coordinator tells the address that it had

@@ -349,19 +349,3 @@ func TestResetBeginsACacheEmptyUnlessItsServersMayBeInUse(t *testing.T) {
 		"after a while": lateResetScene(false), "during a move": lateResetScene(true),
 	})
 }
-
-func addressMutants() []sourceMutant {
-	const reset, follower = "fleet/reset.go", "topology/coordination/follower.go"
-	return []sourceMutant{
-		{"a node is named by its new address", "fleet/heading.go", "named.To = «f.namingIn(f.List()).list(goal.To)»", "goal.To",
-			secondPortAtOnceScene.run, errEditIgnored},
-		{"a durable pool is reset", reset, "case «f.isDurable()»:", "false", resetOfADurablePoolScene.run, errNotRefused},
-		{"servers that answer are given up", reset, "case «!f.loss.lacksMajority.Load()»:", "false", resetOfLivingServersScene.run, errNotRefused},
-		{"servers that answer are given up", reset, "case «f.reachesMost(ctx, latest.List())»:", "false", nil, nil},
-		{"servers that a member reaches are given up", reset, "|| «r.LacksMajority» ||", "true", resetBesideAMemberScene.run, errNotRefused},
-		{"a reset needs no new servers", reset, "case «!f.reachesMost(ctx, file)»:", "false", resetWithoutServersScene.run, errNotRefused},
-		{"a sidecar does not look for a reset", reset, "&& «stored.Ends(own)» {", "false", lostServersScene.run, errFormerPlan},
-		{"a follower ignores a reset", follower, "case «p.Ends(f.plan)»:", "false", survivorScene.run, errFormerPlan},
-		{"a plan that was given up comes back", follower, "case «f.plan.Ends(p)»:", "false", lostServersScene.run, errFormerPlan},
-	}
-}

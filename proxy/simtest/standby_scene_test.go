@@ -262,57 +262,34 @@ var standbyKeepsDataScene = standbyScene{3, func(r *standbyRun) {
 	}
 }}
 
-func standbyMutants() []sourceMutant {
-	const (
-		seats   = "fleet/seats.go"
-		standby = "fleet/standby.go"
-		members = "fleet/members.go"
-		census  = "topology/coordination/census.go"
-		files   = "topology/coordination/files.go"
-	)
-	return []sourceMutant{
-		{"a stopped member keeps its seat", seats, "if ctx.Err() != nil && «f.seat.isLimited()» {", "false", stoppedMembersScene.run, errSeats},
-		{"a dead member keeps its seat", standby, "holders(«asked - p.patience()»)", "0", timeWithNoneScene.run, errSeats},
-		{"a standby trusts its first poll", standby, "case «p.confirms»:", "false", heirOfACrowdScene.run, errSeats},
-		{"a standby ignores an overdue decision", standby, "if «s.isOverdue.Swap(false)» {", "false", survivorOfACrowdScene.run, errSeats},
-		{"a surplus member stays", members, "&& «f.seat.isSurplus(m, now)» {", "false", membersWithoutStoreScene.run, errSeats},
-		{"an outage of the store frees the seats", standby, "clear(«p.seats»)", "nil", storeOutageScene.run, errSeats},
-		{"a member that misses a server keeps its seat", seats, "«r.Missed > missed»", "false", blindMembersScene(1).run, errSeats},
-		{"a member without servers counts as an equal", seats, "case «missed == own»:", "true", blindMembersScene(3).run, errSeats},
-		{"a late report costs a seat", seats, "«s.equal >= since»", "!s.isBehind", failedServerScene.run, errSeats},
-		{"the coordinator leaves its seat to an equal", seats, "«!s.leads.Load()»", "true", settingOffAndOnScene.run, errSeats},
-		{"former members stay in the record", census, "former++; «f.Members[i].Gone» ||", "false", churnScene.run, errFormerMember},
-		{"silent reports stay", members, "if «m.freesSeats» {", "false", churnScene.run, errFormerMember},
-		{"a standby answers from its last poll", standby, "s.requests.Add(«1»)", "int64(0)", operatorOnAStandbyScene.run, errStaleView},
-
-		{"an edit ignores the standbys", census, "case «t.List != list»,", "false", lastStandbyScene(3).run, errNeedlessChange},
-		{"only members with the setting look for standbys", "fleet/census.go", "TagsIn(«lists»...)", "lists[:min(len(lists), f.seat.limit)]",
-			lastStandbyScene(0).run, errNeedlessChange},
-		{"one sidecar cannot roll back", census, "if «c.Size == 0» {", "true", rollbackScene(1).run, errEditIgnored},
-		{"standbys do not count for a rollback", files, "changed += «changedStandbys»", "0", rollbackScene(7).run, errEditIgnored},
-		{"taking a seat is an edit", census, "]; «origin» {", "StartedWith", earlyStragglersScene.run, errNeedlessChange},
-		{"stragglers that stand by are an edit", census, "case «t.Origin != WasStanding»:", "true", earlyStragglersScene.run, errNeedlessChange},
-		{"two old files are a rollback", census, "«2*changed > c.Size»", "changed >= 2", lateStragglersScene.run, errNeedlessChange},
-		{"stragglers become the whole fleet", census, "case «standing > 0» &&", "true", lateStragglersScene.run, errNeedlessChange},
-		{"a rollback does not wait for missing proxies", files, "«len(live)+len(standbys) >= f.Census.Size»", "true",
-			smallerRollbackScene.run, errNeedlessChange},
-		{"a restart's overlap enlarges the fleet", census, "if «len(f.Earlier) > 1» {", "false", rollbackAfterAnOverlapScene.run, errEditIgnored},
-		{"a fleet never shrinks", census, "«all < c.Size»", "false", rollbackAfterScalingDownScene.run, errEditIgnored},
-		{"a standby's keep_data does not count", census, `return «standby.KeepData != ""» &&`, "false", standbyKeepsDataScene.run, errNotKept},
-	}
+func TestStandbysFillTheSeats(t *testing.T) {
+	playScenes(t, map[string]func(uint64, io.Writer) error{
+		"members stop":                 stoppedMembersScene.run,
+		"a time without members":       timeWithNoneScene.run,
+		"the heir of a crowd":          heirOfACrowdScene.run,
+		"the survivor of a crowd":      survivorOfACrowdScene.run,
+		"members without the store":    membersWithoutStoreScene.run,
+		"an outage of the store":       storeOutageScene.run,
+		"members miss one server":      blindMembersScene(1).run,
+		"members miss three servers":   blindMembersScene(3).run,
+		"a server fails":               failedServerScene.run,
+		"the setting goes and returns": settingOffAndOnScene.run,
+		"churn":                        churnScene.run,
+		"an operator asks a standby":   operatorOnAStandbyScene.run,
+	})
 }
 
-func standbyUnitMutants() []unitMutant {
-	const standby, census = "fleet/standby.go", "topology/coordination/census.go"
-	return []unitMutant{
-		{"all standbys claim a free seat at once", standby, "Clock()+«p.claimDelay()»", "0", "TestThousandStandbysSpareTheStore", "claims have filled"},
-		{"a crowd polls as often as a few", standby, "«standbys*pollPausePerStandby»", "0", "TestThousandStandbysSpareTheStore", "times a second"},
-		{"a coordinator without servers keeps its seat", "fleet/seats.go", "(«better > 0» ||", "false",
-			"TestCoordinatorLeavesItsSeatOnlyToABetterMember", "misses 3"},
-		{"a frozen standby blocks an edit", census, "«conn.Idle <= maxTagIdle»", "true", "TestCensusFindsEachRunningProcessOnce", "frozen"},
-		{"any census will do", "topology/coordination/files.go", "max(agreeFor, «f.Census.Age»)", "0", "TestEditNeedsACensusFromAfterTheAgreement", "an old census"},
-		{"former members pile up", census, "«former > maxFormer»", "false", "TestRecordStaysSmallWhileCoordinatorsKeepChanging", "the record has"},
-	}
+func TestFilesOfStandbysCountForEditsAndRollbacks(t *testing.T) {
+	playScenes(t, map[string]func(uint64, io.Writer) error{
+		"the last standby":              lastStandbyScene(3).run,
+		"the same without the setting":  lastStandbyScene(0).run,
+		"early stragglers":              earlyStragglersScene.run,
+		"late stragglers":               lateStragglersScene.run,
+		"a rollback of seven":           rollbackScene(7).run,
+		"a smaller rollback":            smallerRollbackScene.run,
+		"a rollback after an overlap":   rollbackAfterAnOverlapScene.run,
+		"a rollback after scaling down": rollbackAfterScalingDownScene.run,
+	})
 }
 
 func TestRollingDeploymentOfSidecarsAddsAServerAndItsRollbackRemovesIt(t *testing.T) {

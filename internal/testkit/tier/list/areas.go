@@ -12,6 +12,8 @@ type area struct {
 	topics string
 	// paths are the beginnings of the paths of other files, from the root of the repository.
 	paths string
+	// file is the name of a file that belongs to the area in any folder.
+	file string
 }
 
 // areas has the areas by name. Spaces separate their topics and paths.
@@ -56,6 +58,7 @@ var areas = map[string]area{
 	},
 	"mutants": {
 		topics: "mutant exemption reworded",
+		file:   "mutants_test.go",
 	},
 	"operators": {
 		topics: "admin advice dashboard document operate runbooks status tracing usage",
@@ -97,6 +100,9 @@ func areasOf(t test) (names []string) {
 }
 
 func (a area) has(t test) bool {
+	if t.file == a.file {
+		return true
+	}
 	switch t.folder {
 	case "", "internal/arch": // the program, and the rules for all code
 		return true
