@@ -65,7 +65,7 @@ func TestLastBackupOutlastsAFlushAFailoverAMoveAndRestarts(t *testing.T) {
 	})
 }
 
-func TestFullServerStoresTheLastBackupAndAReleasedProxyServesIt(t *testing.T) {
+func TestFullServerStoresTheLastBackup(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	list := startRedis(t, 1, noSyncDelay...)
@@ -76,11 +76,6 @@ func TestFullServerStoresTheLastBackupAndAReleasedProxyServesIt(t *testing.T) {
 	if m, _ := state.ParseMarker(execute(t, list[0], "GET", state.MarkerKey).(string)); m.Backups == nil || m.Backups.Keys != plainKeys {
 		t.Errorf("the marker has %+v", m.Backups)
 	}
-	execute(t, list[0], "CONFIG", "SET", "maxmemory", 0)
-	p.replaceBy(buildRelease(t, release050))
-	p.awaitServing()
-	expectPlain(t, p.Addr(), list...)
-	p.begin("backup", t.TempDir(), "--keep", "1").ends(0, "is saved in", "ringmain status may not show")
 }
 
 func TestRegularBackupsCleanUpAndSpareTheOneBeforeAFlush(t *testing.T) {
@@ -174,21 +169,4 @@ func TestRestoreStaysAFindingAfterTheDeathOfTheProxy(t *testing.T) {
 	if b := p.http.poolState(t).Backups; b.Due.Sub(b.LastSuccess) != 7*24*time.Hour {
 		t.Errorf("got %+v, want the next backup within a week", b)
 	}
-}
-
-func TestReleasedMemberAndFollowerUseAPlanWithABackup(t *testing.T) {
-	tier.Variant(t, "a backup in a fleet of two releases")
-	released, list := buildRelease(t, release050), startRedis(t, 2, noSyncDelay...)
-	p := startManagedFleet(t, durablePool, nodeWith(list[0], list[1]))
-	p.awaitCopies(1)
-	storePlain(t, p.Addr())
-	k := slices.IndexFunc(p.proxies, func(d *deployed) bool { return d.http.poolState(t).View.Decides })
-	p.proxies[k].backUp()
-	for _, i := range []int{3, (k + 1) % 3, (k + 2) % 3, k} { // the follower first, and the coordinator last
-		p.proxies[i].replaceBy(released)
-		p.proxies[i].await("the released proxy has all keys, and no others", func() bool {
-			return dial(t, p.proxies[i].Addr()).do("DBSIZE") == fmt.Sprintf(":%d\r\n", plainKeys)
-		})
-	}
-	p.awaitWrite("after")
 }

@@ -129,7 +129,7 @@ func killEach(list ...*redistest.Server) {
 func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	released, current := buildRelease(t, release060), currentProgram(t)
+	current := currentProgram(t)
 	s := newCountersSite(t, "topology: {sole_proxy: true}\npools: {main: {managed: true, nodes: [{name: a, address: '"+startRedis(t, 1)[0].Addr()+"'}]}}")
 	old := s.newQuorum("config.yaml", 3)
 	s.run(current, "ringmain quorum init --at-once --record record", 0, "is initialised")
@@ -167,10 +167,9 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 		t.Errorf("without a majority, the list gives %v", err)
 	}
 	server, _ := redistest.ServerPath()
-	succeed(t, os.WriteFile(filepath.Join(s.dir, "pool.yaml"), []byte(strings.Replace(s.head, "databases: [0, 1]\n", "", 1)), 0o600))
 	for _, input := range []string{"backups/monday", "monday.tar", "backups/tuesday"} {
 		firstReply(t, proxy, "DEL", "plain")
-		s.run(released, "ringmain restore "+input+" --yes --config pool.yaml --server "+server, 0, "Restored 1 key")
+		s.run(current, "ringmain restore "+input+" --yes --server "+server, 0, "Restored 1 key")
 	}
 	s.run(current, "ringmain restore monday.tar --yes --server "+server, 0, "Quorum safe is not touched. If it is new")
 	proxy.Kill()
@@ -183,7 +182,7 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 
 	// The first attempt is killed when it has written all.
 	onlyQuorum := []string{"\ndatabases:", "\n#", "\nadmin:", "\nadmin: {address: ''}\n#", "\npools:", "\npools: {main: {embedded: 1}}\n#"}
-	watchers := []*redistest.Server{s.serve(released, "config.yaml", onlyQuorum...), s.serve(current, "config.yaml", onlyQuorum...)}
+	watchers := []*redistest.Server{s.serve(current, "config.yaml", onlyQuorum...), s.serve(current, "config.yaml", onlyQuorum...)}
 	attempt, output := s.command(current, strings.Replace(restore, "1000000", "1", 1)), &logBuffer{}
 	attempt.Stderr = output
 	succeed(t, attempt.Start())
@@ -198,7 +197,6 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 		}
 	}
 	s.run(current, "ringmain quorum init", 1, "unfinished restore")
-	s.run(released, "ringmain quorum init safe --config "+s.without("config.yaml", "databases: [0, 1]\n"), 1, "nothing was changed")
 
 	began := time.Now()
 	s.run(current, restore, 0, "created later are missing")
@@ -219,14 +217,6 @@ func TestLostQuorumIsRestoredAsDocumented(t *testing.T) {
 	expectFirstReply(t, proxy, "kept", "GET", "plain")
 	firstReply(t, proxy, "GET", "counter:debt")
 	expectReplies(t, dial(t, proxy.Addr()), [2]string{"SELECT 1", "+OK"}, [2]string{"INCR counter:debt", ":1000006"})
-}
-
-// without returns the name of a copy of a file that lacks a text.
-func (s *countersSite) without(file, text string) string {
-	all, err := os.ReadFile(filepath.Join(s.dir, file))
-	succeed(s.t, err)
-	succeed(s.t, os.WriteFile(filepath.Join(s.dir, "copy-"+file), []byte(strings.Replace(string(all), text, "", 1)), 0o600))
-	return "copy-" + file
 }
 
 // The quorum is also the fleet's store, and the plan on the cache's servers names the old addresses.

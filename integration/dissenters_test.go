@@ -154,21 +154,16 @@ func TestIdleProxyIsSeenByAnEarlierOneUntilItEnds(t *testing.T) {
 	first.awaitEndOf("dissenters")
 }
 
-func TestSidecarsWithOtherHostNamesWarnButNotOfAnEarlierRelease(t *testing.T) {
-	tier.Variant(t, "further upgrades")
+func TestSidecarsWithOtherHostNamesWarn(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 2)
-	released := startURLProxy(t, buildRelease(t, release050), s[0].Addr())
-	badgedName(t, s[0])
 	startURLProxy(t, currentProgram(t), s[0].Addr(), s[1].Addr())
 	eventually(t, "the sidecar shows its label", func() bool { return len(labelledConns(t, s[0])) > 0 })
 	byName := func(s *redistest.Server) string { return strings.Replace(s.Addr(), "127.0.0.1", "localhost", 1) }
 	last := startURLProxy(t, currentProgram(t), byName(s[0]), byName(s[1]))
 	last.awaitStatus("a lock can have two holders")
 	if list := last.http.poolState(t).Dissenters; len(list) != 1 {
-		t.Errorf("the dissenters are %+v, want only the current release", list)
-	}
-	if _, status := released.http.get(t, "/api/status"); !strings.Contains(status, "All is well") {
-		t.Errorf("the status of 0.5.0 is %.300s", status)
+		t.Errorf("the dissenters are %+v, want one", list)
 	}
 }

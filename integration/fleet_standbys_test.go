@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
@@ -115,37 +114,4 @@ func operateStandbys(t *testing.T, store option) {
 	list[0].Kill()
 	all = deploySidecars(t, 4, store, three)
 	awaitStandbys(t, all, 1)[0].serves()
-}
-
-func TestMembersOf060HoldSeatsBesideStandbys(t *testing.T) {
-	tier.Long(t)
-	tier.Needs(t, tier.Quiet)
-	t.Parallel()
-	list, q, earlier := startRedis(t, 3), startFleetQuorum(t), buildRelease(t, release060)
-	q.initialise(t)
-	nodes, store := nodesAt(list...), inFleetOn(q)
-	old := []*deployed{deploy(t, earlier, store, nodes), deploy(t, earlier, store, nodes)}
-	old[1].statusIs(0, "live, this proxy")
-	all := deploySidecars(t, 3, store, nodes)
-	standby := awaitStandbys(t, all, 2)[0]
-	standby.must("drain", "main/a")
-	for _, d := range old {
-		succeed(t, d.Terminate(testTimeout))
-	}
-	awaitStandbys(t, all, 0)
-	standby.must("undrain", "main/a")
-
-	back := deploy(t, earlier, store, nodes)
-	awaitStandbys(t, all, 1)
-	eventually(t, "the two releases stop rewriting the record of their files", func() bool {
-		const register = "__ringmain:r:text:files/main"
-		before, _ := q.servers[0].Do("GET", register)
-		time.Sleep(2 * time.Second) // each member compares it four times
-		after, _ := q.servers[0].Do("GET", register)
-		return before != nil && fmt.Sprint(before) == fmt.Sprint(after)
-	})
-	list[0].Kill()
-	for _, d := range append(all, back) {
-		d.serves()
-	}
 }

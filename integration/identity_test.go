@@ -297,18 +297,3 @@ func TestCopyForStagingGetsItsOwnID(t *testing.T) {
 	staging.restartWith(nodesAt(copies[0], s[1])...)
 	staging.waitsBecause("from different pools")
 }
-
-func TestRecordOf030GetsAnIDThatStays(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	s := startRedis(t, 2)
-	d := deployWith(t, buildRelease(t, release030), soleProxy, nodesAt(s...), durablePool)
-	d.serves()
-	d.restart()
-	id := poolID(t, s[0])
-	d.restartWith(nodeAt("x", s[0], 1), nodeAt("y", s[1], 1))
-	d.uses([]string{nodeAt("x", s[0], 1), nodeAt("y", s[1], 1)})
-	if id == "" || poolID(t, s[1]) != id {
-		t.Errorf("the ids are %q and %q", id, poolID(t, s[1]))
-	}
-}

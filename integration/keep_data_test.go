@@ -196,28 +196,28 @@ func TestServerThatHidesItsClientsStopsTheMove(t *testing.T) {
 	expectNoKeys(t, list[1])
 }
 
-func TestFleetKeepsDataBesideAMemberOfTheEarlierRelease(t *testing.T) {
-	tier.Variant(t, "further upgrades")
+func TestFleetOnlyMovesWhenAllMembersKeepTheData(t *testing.T) {
+	tier.Long(t)
 	list, raft := startRedis(t, 3), newRaftMembers(t, 3)
 	old, after := list[0], []string{nodeAt("x", list[1], 1), nodeAt("y", list[2], 1)}
 	storePlain(t, old.Addr())
-	p := startManagedWith(t, buildRelease(t, release050), durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(old), nil)
-	upgrade := func(d *deployed) {
+	p := startManaged(t, durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(old), nil)
+	keep := func(d *deployed) {
 		d.settings = p.lines([]string{keeping(old.Addr())})
 		d.edit(after)
 		d.restart()
 	}
 	connectDirectly(t, old, "SUBSCRIBE news")
-	upgrade(p.proxies[0])
+	keep(p.proxies[0])
 	for _, d := range p.proxies[1:] {
 		d.edit(after)
-		d.prints("when these members have the same nodes", "reload")
+		d.prints("in moves.keep_data, too", "reload")
 	}
 	p.expects("in moves.keep_data, too")
 	p.refuses("in moves.keep_data, too", "servers", "main", "move", "a", list[1].Addr(), "--yes")
 
-	upgrade(p.proxies[1])
-	upgrade(p.proxies[2])
+	keep(p.proxies[1])
+	keep(p.proxies[2])
 	p.expects("other clients use the server")
 	p.prints("reloaded", "reload", "--force")
 	p.uses(after)

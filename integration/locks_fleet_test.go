@@ -158,25 +158,6 @@ func TestPatternEndsWhenTheLastProxyHasRemovedIt(t *testing.T) {
 	f.awaitFinding(startFrom(t, f.pool+planFollower+f.patterns), "patterns_unshared")
 }
 
-func TestSidecarOf060UnsettlesTheLocksWhileItIsConnected(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	released, f := buildRelease(t, release060), newLockFleet(t, "10m")
-	cfg := parse(t, strings.Replace(f.pool, "databases: [0, 1]\n", "", 1)+quorumMember+f.patterns)
-	withAdminToken(cfg)
-	member := serve(t, cfg)
-	f.awaitSettled(member, true)
-	newOperator(t, member).must("format", "main", "5")
-	old := startURLProxy(t, released, f.cache[0].Addr(), f.cache[1].Addr(), f.cache[2].Addr())
-	f.awaitReply(dial(t, old.Addr()), "SET lock:held first PX 600000", "+OK")
-	f.awaitFinding(member, "patterns_ignored")
-	expectReplies(t, dial(t, member.addr), [2]string{"SET lock:held second NX PX 1000", heldInPool})
-	f.awaitSettled(member, false)
-	f.awaitReply(dial(t, old.Addr()), "DEL lock:held", ":")
-	old.Kill()
-	f.awaitSettled(member, true)
-}
-
 func TestOtherPatternsWithoutAFleetAreAFindingUntilAReload(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

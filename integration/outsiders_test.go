@@ -32,44 +32,6 @@ func (p *managedPool) awaitOutsider(name string) {
 	p.await("the log names the proxy", func() bool { return strings.Contains(p.Log(), named) })
 }
 
-func TestReleasedSidecarFromURLsStopsAMoveUntilItIsUpgraded(t *testing.T) {
-	tier.Variant(t, "further upgrades")
-	t.Parallel()
-	released := buildRelease(t, release030)
-	inBothModes(t, func(t *testing.T, mode string) {
-		list := startRedis(t, 4)
-		member := startMemberOf(t, mode, nodesAt(list[:3]...))
-		if mode == cachePool {
-			member.must("format", "5")
-		}
-		follower := deployWith(t, released, inFleet(nil), nodesAt(list[:3]...), mode) // which stops nothing
-		follower.await("the follower serves", func() bool { _, err := follower.Do("DBSIZE"); return err == nil })
-		storePlain(t, member.Addr())
-		countPlain(t, follower.Addr())
-		sidecar := startURLProxy(t, released, list[2].Addr())
-		name := badgedName(t, list[2])
-
-		member.await("the status names the sidecar", func() bool {
-			_, status := member.http.get(t, "/api/status")
-			return strings.Contains(status, "In pool main, proxy "+name+" at 127.0.0.1:")
-		})
-		member.prints("Proxy "+name+" at 127.0.0.1:", "servers", "main")
-
-		member.write(nodesAt(list...))
-		member.hangUp()
-		member.awaitOutsider(name)
-		member.lists(nodesAt(list[:3]...))
-		expectNoKeys(t, list[3])
-
-		upgraded := startURLProxy(t, currentProgram(t), list[2].Addr())
-		sidecar.Kill()
-		member.uses(nodesAt(list...))
-		upgraded.findsAllKeys()
-		(&urlProxy{Server: follower.Server, t: t}).findsAllKeys()
-		member.await("the finding is gone", func() bool { return len(member.http.poolState(t).Outsiders) == 0 })
-	})
-}
-
 func TestProxyThatConnectsDuringAMoveStopsItsSwitch(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -83,6 +45,11 @@ func TestProxyThatConnectsDuringAMoveStopsItsSwitch(t *testing.T) {
 	_, err := member.run("move", "main", "--rate", "0")
 	succeed(t, err)
 	member.awaitOutsider(name)
+	member.await("the status names the proxy", func() bool {
+		_, status := member.http.get(t, "/api/status")
+		return strings.Contains(status, "In pool main, proxy "+name+" at 127.0.0.1:")
+	})
+	member.prints("Proxy "+name+" at 127.0.0.1:", "servers", "main")
 	if n := countPlain(t, plain.Addr()); n != plainKeys {
 		t.Errorf("the proxy without a plan finds %d of %d keys", n, plainKeys)
 	}
@@ -90,6 +57,7 @@ func TestProxyThatConnectsDuringAMoveStopsItsSwitch(t *testing.T) {
 	plain.Kill()
 	member.uses(nodesAt(list...))
 	expectPlain(t, member.Addr(), list...)
+	member.await("the finding is gone", func() bool { return len(member.http.poolState(t).Outsiders) == 0 })
 }
 
 func TestCacheThatForgetsChangesItsListOnlyWhenAllProxiesFollow(t *testing.T) {

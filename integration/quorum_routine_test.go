@@ -16,9 +16,6 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// firstRelease is 0.1.0. Only these tests need it, so it is not built in advance.
-const firstRelease = "fa27d81"
-
 // startProgramFrom runs a program with a text from quorumConfig.
 func startProgramFrom(t *testing.T, program, text string) *redistest.Server {
 	t.Helper()
@@ -52,55 +49,9 @@ func changeQuorum(t *testing.T, from, to string) {
 	}
 }
 
-// fencedLock takes lock:a, and returns its fencing number.
-func fencedLock(t *testing.T, w *wire, token string) (number int) {
-	t.Helper()
-	eventually(t, token+" gets the lock", func() bool {
-		_, err := fmt.Sscanf(w.do("RINGMAIN.LOCK", "lock:a", token, "PX", "4000"), "*3\r\n:1\r\n:%d", &number)
-		return err == nil
-	})
-	return number
-}
-
 func awaitPrefix(t *testing.T, w *wire, want string, command ...string) {
 	t.Helper()
 	eventually(t, fmt.Sprint(command, " gets ", want), func() bool { return strings.HasPrefix(w.do(command...), want) })
-}
-
-func TestQuorumOfAReleaseOpensWholeAndCanBeHandedBack(t *testing.T) {
-	tier.Variant(t, "builds the first release")
-	t.Parallel()
-	for _, release := range []string{firstRelease, release060} {
-		t.Run(release, func(t *testing.T) {
-			released, servers := buildRelease(t, release), startRedis(t, 4, durable...)
-			text := routineConfig(servers[:3]...)
-			initialiseWith(t, released, text)
-			earlier := dial(t, startProgramFrom(t, released, text).Addr())
-			awaitPrefix(t, earlier, "+OK", "SET", "counter:a", "4711")
-			current := dial(t, startFrom(t, text).Addr())
-			expectEqual(t, "the counter", increment(t, current, "counter:a"), 4712)
-			first := fencedLock(t, earlier, "t")
-			expectReplies(t, current, [2]string{"RINGMAIN.FENCE lock:a t", fmt.Sprint(":", first)}, [2]string{"SET lock:a u NX PX 100", "$-1"},
-				[2]string{"RINGMAIN.EXTEND lock:a t PX 4000", ":1"}, [2]string{"RINGMAIN.UNLOCK lock:a t", ":1"})
-
-			next := strings.Replace(routineConfig(servers[0], servers[1], servers[3]), "counters: [", "counters: [{keys: 'serial:*', quorum: safe}, ", 1)
-			changeQuorum(t, text, next)
-			awaitPrefix(t, earlier, "-LOCKSET", "GET", "counter:a")
-			expectEqual(t, "the counter with the old file", increment(t, current, "counter:a"), 4713)
-
-			// The release repairs the new server, without the keys that it does not know.
-			handedBack := dial(t, startProgramFrom(t, released, next).Addr())
-			eventually(t, "the new server is repaired", func() bool { return onServer(t, servers[3], "EXISTS", identityKey) == int64(1) })
-			latest := dial(t, startFrom(t, next).Addr())
-			eventually(t, "it has its seat", func() bool { return onServer(t, servers[3], "EXISTS", "__ringmain:seats") == int64(1) })
-			servers[0].Kill()
-			expectEqual(t, "the counter after a rollback", increment(t, handedBack, "counter:a"), 4714)
-			expectEqual(t, "the counter after another upgrade", increment(t, latest, "counter:a"), 4715)
-			if second := fencedLock(t, handedBack, "u"); second <= first {
-				t.Errorf("the fencing number has gone from %d to %d", first, second)
-			}
-		})
-	}
 }
 
 // contest has clients that take one lock through the proxies that it is given, and draw a number while they hold it.
@@ -164,27 +115,26 @@ func (c *contest) takeTurn(client *reconnectingClient, token string) bool {
 	return true
 }
 
-func TestProxiesOf060AndNewOnesShareALockThroughRoutineWork(t *testing.T) {
-	tier.Variant(t, "reboots and replaces servers beside a release")
+func TestProxiesWithOldAndNewFilesShareALockThroughRoutineWork(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
-	released, servers := buildRelease(t, release060), startRedis(t, 4, durable...)
+	servers := startRedis(t, 4, durable...)
 	text := routineConfig(servers[:3]...)
-	initialiseWith(t, released, text)
+	initialiseWith(t, currentProgram(t), text)
 	withPattern := strings.Replace(text, "counters: [", "counters: [{keys: 'serial:*', quorum: safe}, ", 1)
 	replaced := strings.Replace(withPattern, servers[2].Addr(), servers[3].Addr(), 1)
-	addresses := map[string][2]string{}
+	addresses := map[string]string{}
 	for _, file := range []string{text, withPattern, replaced} {
-		addresses[file] = [2]string{startProgramFrom(t, released, file).Addr(), startFrom(t, file).Addr()}
+		addresses[file] = startFrom(t, file).Addr()
 	}
-	c, awaitTurns := newContest(t), map[string][2]func(){}
+	c, awaitTurns := newContest(t), map[string]func(){}
 	for i, file := range []string{text, withPattern, replaced} {
-		awaitTurns[file] = [2]func(){c.join(fmt.Sprint("released-", i), addresses[file][0]), c.join(fmt.Sprint("current-", i), addresses[file][1])}
+		awaitTurns[file] = c.join(fmt.Sprint("client-", i), addresses[file])
 	}
 	expectTurns := func(latest string) {
 		t.Helper()
-		awaitTurns[latest][0]()
-		awaitTurns[latest][1]()
-		awaitTurns[text][1]()
+		awaitTurns[latest]()
+		awaitTurns[text]()
 	}
 
 	for _, s := range servers[:3] {
@@ -201,7 +151,6 @@ func TestProxiesOf060AndNewOnesShareALockThroughRoutineWork(t *testing.T) {
 			onServer(t, servers[3], "EXISTS", "__ringmain:seats") == int64(1)
 	})
 	servers[0].Kill()
-	awaitTurns[replaced][0]()
-	awaitTurns[replaced][1]()
-	awaitPrefix(t, dial(t, addresses[text][1]), "-", "GET", "counter:a") // it has one server left, and the replaced one
+	awaitTurns[replaced]()
+	awaitPrefix(t, dial(t, addresses[text]), "-", "GET", "counter:a") // it has one server left, and the replaced one
 }

@@ -9,31 +9,16 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
+// A server boots empty, and later with its volume, when only a new proxy is left.
 func TestServerWithItsEarlierVolumeOnlyVotesAfterItIsEmptied(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	current := currentProgram(t)
-	returnWithEarlierVolume(t, current, current)
-}
-
-// The release goes on with a quorum that the current program repairs, and the current program heeds a repair by the release.
-func TestRepairsAreSharedWithProxiesOf070(t *testing.T) {
-	tier.Variant(t, "repeats a repair beside a release")
-	t.Parallel()
-	released, current := buildRelease(t, release070), currentProgram(t)
-	t.Run("0.7.0 watches", func(t *testing.T) { returnWithEarlierVolume(t, current, released) })
-	t.Run("0.7.0 repairs", func(t *testing.T) { returnWithEarlierVolume(t, released, current) })
-}
-
-// returnWithEarlierVolume lets a server boot empty, and later with its volume, when only a new proxy is left. repairer and watcher are the
-// programs of the proxies before that.
-func returnWithEarlierVolume(t *testing.T, repairer, watcher string) {
-	servers := startRedis(t, 3, durable...)
+	program, servers := currentProgram(t), startRedis(t, 3, durable...)
 	text := routineConfig(servers...)
-	initialiseWith(t, repairer, text)
+	initialiseWith(t, program, text)
 	proxies := []*redistest.Server{
-		startProgramFrom(t, repairer, text),
-		startProgramFrom(t, watcher, strings.Replace(text, "quorum: safe}]", "quorum: safe, repair: 'off'}]", 1)),
+		startProgramFrom(t, program, text),
+		startProgramFrom(t, program, strings.Replace(text, "quorum: safe}]", "quorum: safe, repair: 'off'}]", 1)),
 	}
 	w := dial(t, proxies[1].Addr())
 	awaitPrefix(t, w, "+OK", "SET", "counter:a", "1")

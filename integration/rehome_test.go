@@ -478,26 +478,3 @@ func TestRehomeTakesKeysFromANewerVersion(t *testing.T) {
 		t.Errorf("afterwards, the preview is %+v", again)
 	}
 }
-
-func TestReleasedFleetRefusesRehomeWhileItsCoordinatorIsOlder(t *testing.T) {
-	tier.Long(t)
-	tier.Needs(t, tier.Turn)
-	t.Parallel()
-	released := buildRelease(t, release030)
-	s := startRedis(t, 3)
-	raft := newRaftMembers(t, 3)
-	p := &managedPool{t: t, mode: durablePool}
-	for range 3 {
-		p.proxies = append(p.proxies, deployWith(t, released, raft.inFleet, nodesAt(s...), durablePool))
-	}
-	p.awaitServing()
-	newer := p.proxies[slices.IndexFunc(p.proxies, func(d *deployed) bool { return !d.http.poolState(t).View.Decides })]
-	newer.restart()
-	newer.await("the older coordinator answers", func() bool {
-		out, err := newer.run("rehome", "main", "--yes")
-		if err == nil {
-			t.Fatal("the upgraded member has become the coordinator: " + out)
-		}
-		return strings.Contains(out, "Upgrade all members first")
-	})
-}

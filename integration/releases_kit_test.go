@@ -1,18 +1,20 @@
 package integration
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"ringmain/internal/config"
+	"ringmain/internal/state"
+	"ringmain/internal/testkit/redistest"
+	"strings"
 	"testing"
 )
 
 // The commits of the releases that have fleets. scripts/build-tests.sh reads these lines.
 const (
-	release020 = "cd8b19c4"
-	release030 = "865fac41"
 	release040 = "a2e056a9"
-	release050 = "0c6de66c"
-	release060 = "4d384a23"
 	release070 = "c979c85b"
 	release080 = "f58220e2"
 )
@@ -27,4 +29,29 @@ func buildRelease(t *testing.T, release string) string {
 		t.Fatalf("cannot build %s: %v\n%s", release, err, out)
 	}
 	return program
+}
+
+// replaceBy stops a proxy, and starts another program with its file.
+func (d *deployed) replaceBy(program string) {
+	d.t.Helper()
+	succeed(d.t, d.Terminate(testTimeout))
+	succeed(d.t, os.Remove(d.program))
+	succeed(d.t, os.Symlink(program, d.program))
+	succeed(d.t, d.Restart())
+}
+
+// fleetNameOn returns the name of the fleet whose notice a server has. A fleet gets a new name when its store has lost the plan.
+func fleetNameOn(t *testing.T, server *redistest.Server) (name string) {
+	t.Helper()
+	c := dial(t, server.Addr())
+	defer c.Close()
+	c.do("SELECT", fmt.Sprint(config.DefaultPool().RefugeDatabase))
+	eventually(t, "the server has a notice", func() bool {
+		words := strings.Fields(c.do("GET", state.NoticeKey)) // the length, the run id, the name, and more
+		if len(words) > 2 {
+			name = words[2]
+		}
+		return name != ""
+	})
+	return name
 }

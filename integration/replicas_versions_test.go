@@ -232,36 +232,3 @@ func TestOlderReplicaThatWasOnlyResetRejoinsForMinCopies(t *testing.T) {
 		p.refuses("cannot prove", "failover", "a")
 	})
 }
-
-func TestUnequalPoolOf040ServesAsBeforeAndCanGoBack(t *testing.T) {
-	tier.Variant(t, "further upgrades")
-	t.Parallel()
-	released := buildRelease(t, release040)
-	inBothTopologies(t, func(t *testing.T, start starter) {
-		primary := startCopy(t, "appendonly", "yes")
-		replica := startCopy(t, "databases", "2", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lru")
-		p := start(t, durablePool, nodeWith(primary, replica), "min_copies: 2")
-		writes := func(d *deployed) {
-			d.await("the proxy takes writes", func() bool { return replies(d.Server, "OK", "SET", "other", "v") })
-		}
-		writes(p.deployed)
-		execute(t, p.Server, "SET", "k", "v")
-		p.prints("format 2", "format", "main", "2")
-		for _, program := range []string{released, currentProgram(t)} {
-			for _, d := range p.proxies {
-				d.replaceBy(program)
-				writes(d)
-				expectFrom(t, d.Server, "v", "GET", "k")
-			}
-		}
-		p.advises("weaker_server", "fewer databases")
-		expectFrom(t, primary, 1, "EVAL", "return redis.call('info', 'stats'):match('sync_full:(%d+)')", 0)
-
-		execute(t, replica, "CONFIG", "RESETSTAT")
-		p.advises("unproven_replica", "counts for min_copies")
-		writes(p.deployed)
-		_, _ = p.Do("COPY", "k", "k", "DB", 5) // the drop can overtake its reply
-		p.awaitOut(replica, "has skipped a command")
-		p.advises("too_few_copies", "has skipped a command")
-	})
-}

@@ -4,11 +4,12 @@ package integration
 
 import (
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"ringmain/internal/config"
+	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -92,15 +93,6 @@ func (c *databaseCache) setOut(command string) {
 	c.await("the key is served", func() bool {
 		return (stateOf(c.Addr(), "a") == "up") == (command == "undrain") && w.do("EXISTS", c.key)[0] == ':'
 	})
-}
-
-// runProgram restarts the proxy with a program.
-func (c *databaseCache) runProgram(program string) {
-	c.t.Helper()
-	succeed(c.t, c.Terminate(testTimeout))
-	succeed(c.t, os.Remove(c.program))
-	succeed(c.t, os.Symlink(program, c.program))
-	succeed(c.t, c.Restart())
 }
 
 // withEachDatabaseCache runs a test with a sole proxy, and with a member.
@@ -217,54 +209,22 @@ func expectOwnConnectionsInTheRefuge(t *testing.T, c *databaseCache, one *wire) 
 	expect(t, "the push", w.next(), ">2\r\n$10\r\ninvalidate\r\n"+array(key+"b"))
 }
 
-func TestRelease060OnlyServesACacheAgainWithoutItsFurtherDatabases(t *testing.T) {
-	withEachDatabaseCache(t, func(t *testing.T, c *databaseCache) {
-		released := buildRelease(t, release060)
-		c.serves() // this writes keys to all servers; 0.6.0 may use an empty one
-		answersWith(t, dialDatabase(t, c.Addr(), 1), "SET "+c.key+" kept", "+OK")
-		c.leaveFormat6().reloadDatabases(twoDatabases, 5)
-		c.setDatabases("") // 0.6.0 refuses the setting
-		c.runProgram(released)
-		c.await("0.6.0 says that it stops", func() bool {
-			out, _ := c.run("status")
-			return strings.Contains(out, "format 5") || strings.Contains(out, "ringmain adopt")
-		})
-		answersWith(t, dialDatabase(t, c.Addr(), 1), "GET "+c.key, "-CLUSTERDOWN")
-
-		c.setDatabases(twoDatabases)
-		c.restart()
-		c.awaitFormat(5)
-		c.reloadDatabases("", 1)
-		c.runProgram(released)
-		c.serves()
-		answersWith(t, dialDatabase(t, c.Addr(), 1), "GET "+c.key, "kept")
-	})
-}
-
-func TestSidecarsLearnTheDatabasesFromThePlanUnlessTheyAreOf060(t *testing.T) {
+func TestSidecarLearnsTheDatabasesFromThePlan(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Quiet)
 	t.Parallel()
-	released, c := buildRelease(t, release060), startDatabaseCache(t, inFleet(redistest.StartEtcd(t))).leaveFormat6()
-	earlier := []*redistest.Server{
-		deployCache(t, released, func(cfg *config.Config) { cfg.Topology.Store = "follow" }, c.list).Server,
-		startURLSidecarOf(t, released, c.list),
-	}
+	c := startDatabaseCache(t, inFleet(redistest.StartEtcd(t)))
 	sidecar := startEnvSidecar(t, urlsOf(c.list...))
 	c.setDatabases(twoDatabases)
-	c.refuses("earlier release", "reload")
-	for _, p := range earlier {
-		c.await("0.6.0 still serves", func() bool { return refusals(t, p.Addr()) == 0 })
-	}
-	for _, p := range earlier {
-		p.Kill()
-	}
-	c.awaitFormat(5)
-	for _, p := range earlier {
-		succeed(t, p.Restart())
-		c.await("0.6.0 says that it stops", func() bool { return strings.Contains(p.Log(), "it has format 5") })
-		expectEqual(t, "the keys that 0.6.0 refuses", refusals(t, p.Addr()), fleetKeys)
-	}
+	c.must("reload")
+	c.await("the markers have the databases", func() bool {
+		return !slices.ContainsFunc(c.list, func(s *redistest.Server) bool {
+			w := dialDatabase(t, s.Addr(), config.DefaultPool().RefugeDatabase)
+			defer w.Close()
+			marker, _ := state.ParseMarker(strings.Split(w.do("GET", state.MarkerKey), "\r\n")[1])
+			return marker.Databases == 0
+		}) && c.http.poolState(t).Outlook == ""
+	})
 	c.list[0].Kill()
 	w := dialDatabase(t, sidecar.Addr(), 1)
 	c.await("the sidecar reroutes database 1", func() bool { return w.do("SET", c.key, "new") == "+OK\r\n" })
@@ -281,27 +241,6 @@ func startURLSidecarOf(t *testing.T, program string, list []*redistest.Server) *
 				"RINGMAIN_NODES=" + urlsOf(list...), program}, nil
 		},
 	})
-}
-
-// Such a sidecar would go on placing keys by itself if it could not read the first plan.
-func TestNewFleetWithFurtherDatabasesTakesOverFromASidecarOf060(t *testing.T) {
-	tier.Long(t)
-	tier.Needs(t, tier.Quiet)
-	t.Parallel()
-	list, q := startRedis(t, 3), startQuorum(t, 3, persistAll, 1)
-	earlier := startURLSidecarOf(t, buildRelease(t, release060), list)
-	eventually(t, "0.6.0 serves", func() bool { return refusals(t, earlier.Addr()) == 0 })
-	member := startEnvProxy(t, map[string]string{"RINGMAIN_NODES": urlsOf(list...), "RINGMAIN_REROUTE": "true",
-		"RINGMAIN_QUORUM": urlsOf(q.servers[0].Server, q.servers[1].Server, q.servers[2].Server)})
-	if out, err := member.command("quorum", "init", "--at-once"); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	member.awaitText("status", "the rerouted databases cannot change")
-	eventually(t, "0.6.0 follows the plan", func() bool {
-		return strings.Contains(earlier.Log(), "follows its plan") && refusals(t, earlier.Addr()) == 0
-	})
-	earlier.Kill()
-	member.awaitText("format main", "has format 5")
 }
 
 func TestScriptThatARestartedProxyLacksStaysOutOfTheRefuge(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -293,25 +292,6 @@ func TestRestoreSaysHowToReadTheFileOfANewerServer(t *testing.T) {
 	expectNoKeys(t, list...)
 	p.begin("restore", file, "--yes", "--server", program.Path).ends(0)
 	expectPlain(t, p.Addr(), list...)
-}
-
-func TestReleasedFleetIsBackedUpButRefusesARestoreWhileItsCoordinatorIsOlder(t *testing.T) {
-	tier.Long(t)
-	tier.Needs(t, tier.Turn)
-	t.Parallel()
-	released, raft, list := buildRelease(t, release040), newRaftMembers(t, 3), startRedis(t, 2, noSyncDelay...)
-	p := startManagedWith(t, released, durablePool, []option{raft.inFleet, raft.inFleet, raft.inFleet}, nodesAt(list...), nil)
-	storePlain(t, p.Addr())
-	dir := p.backUp()
-	expectRestored(t, dir)
-	newer := p.proxies[slices.IndexFunc(p.proxies, func(d *deployed) bool { return !d.http.poolState(t).View.Decides })]
-	newer.begin("restore", dir).ends(1, "upgrade it to the version of this program")
-	newer.restart()
-	newer.await("the older coordinator answers", func() bool {
-		restore := newer.begin("restore", dir)
-		restore.ends(1, "The pool is unchanged")
-		return strings.Contains(restore.output.String(), "Upgrade all members first")
-	})
 }
 
 func TestRestoreNamesALibraryThatThePoolHasWithOtherCode(t *testing.T) {

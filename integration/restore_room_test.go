@@ -3,7 +3,6 @@ package integration
 import (
 	"crypto/rand"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -224,24 +223,6 @@ func TestRestoreIntoAnEmptyPoolSendsOneCommandForEachKey(t *testing.T) {
 	}
 	saved := contentsOf(t, old)
 	expectContents(t, contentsOf(t, list), saved, saved)
-}
-
-func TestRestoreWorksBetweenThisReleaseAndThePreviousOne(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	released := buildRelease(t, release050)
-	from, list := startFilled(t, 2)
-	dir, others := from.backUp(), startRedis(t, 2)
-	older := startManagedWith(t, released, durablePool, []option{soleProxy}, nodesAt(others...), nil)
-	older.begin("restore", dir, "--yes").ends(0, "The restore is complete")
-	expectPlain(t, older.Addr(), others...)
-
-	execute(t, from.Server, "FLUSHALL")
-	server, _ := redistest.ServerPath()
-	if out, err := exec.Command(released, "restore", dir, "--yes", "--server", server, "--config", from.file).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	expectPlain(t, from.Addr(), list...)
 }
 
 func TestPreviewEvictsNothingAndCountsTheLargestWrite(t *testing.T) {

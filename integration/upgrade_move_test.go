@@ -9,13 +9,12 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// The proxies are upgraded one at a time while 0.3.0 is copying keys. In a durable pool, the upgraded ones use on_node_down: wait,
-// so a fleet mixes it with fail.
+// The proxies are upgraded one at a time while the release is copying keys.
 func TestReleasedFleetOrSoleProxyIsUpgradedUnderLoadInTheMiddleOfAMove(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Turn)
 	t.Parallel()
-	released := buildRelease(t, release030)
+	released := buildRelease(t, release080)
 	for _, kind := range []string{"sole", "fleet"} {
 		t.Run(kind, func(t *testing.T) {
 			inBothModes(t, func(t *testing.T, mode string) {
@@ -45,13 +44,8 @@ func upgradeDuringMove(t *testing.T, released, mode string, roles []option) {
 	for _, d := range p.proxies {
 		d.hangUp()
 	}
-	p.await("0.3.0 copies keys", p.copies)
-	if mode == durablePool {
-		settings = append(settings, "on_node_down: wait")
-	}
+	p.await("the release copies keys", p.copies)
 	for _, d := range p.proxies {
-		d.settings = p.lines(settings)
-		d.edit(after)
 		d.restart()
 	}
 	p.await("the move is complete", func() bool {

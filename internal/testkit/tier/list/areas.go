@@ -84,7 +84,7 @@ var areas = map[string]area{
 		paths: "internal/testkit/ lab/bench/",
 	},
 	"upgrades": {
-		topics: "upgrade downgrade format releases",
+		topics: "upgrade format releases",
 		paths:  "internal/state/ lab/deploy/install_ lab/deploy/helm_linux",
 	},
 }

@@ -3,8 +3,6 @@
 package integration
 
 import (
-	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,77 +11,7 @@ import (
 	"ringmain/internal/app"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
-	"ringmain/internal/testkit/tier"
 )
-
-// replaceBy stops a proxy, and starts another program with its file.
-func (d *deployed) replaceBy(program string) {
-	d.t.Helper()
-	succeed(d.t, d.Terminate(testTimeout))
-	succeed(d.t, os.Remove(d.program))
-	succeed(d.t, os.Symlink(program, d.program))
-	succeed(d.t, d.Restart())
-}
-
-// expectAllKeys waits until each proxy serves, and expects exactly the keys of writeKeys there.
-func (p *managedPool) expectAllKeys() {
-	p.t.Helper()
-	for _, d := range p.proxies {
-		d.await("the proxy has all keys, and no others", func() bool {
-			w := dial(p.t, d.Addr())
-			return readableKeys(w, "k") == leftoverKeys && w.do("DBSIZE") == fmt.Sprintf(":%d\r\n", leftoverKeys)
-		})
-	}
-}
-
-func TestManagedPoolsGoBackTo030WithAllKeys(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	former := buildRelease(t, release030)
-	for kind, start := range map[string]func(*testing.T, string, []string, ...string) *managedPool{"sole": startSole, "fleet": startManagedFleet} {
-		for _, mode := range []string{cachePool, durablePool} {
-			t.Run(kind+" "+mode, func(t *testing.T) {
-				if kind == "fleet" && mode == cachePool {
-					tier.Variant(t, "further upgrades")
-				}
-				list := startRedis(t, 4)
-				p := start(t, mode, nodesAt(list[:3]...))
-				p.uses(nodesAt(list[:3]...))
-				writeKeys(t, dial(t, p.Addr()), "k")
-				p.change(nodesAt(list...))
-				if kind == "fleet" && mode == cachePool { // a new one has format 6
-					p.prints("0.7.0 can serve it", "format", "main", "5")
-				}
-				for _, d := range p.proxies {
-					d.replaceBy(former)
-					p.expectAllKeys()
-				}
-			})
-		}
-	}
-}
-
-// 0.2.0 cannot read the markers of a sole proxy, and takes them for the keys of another program.
-func TestSoleProxyGoesBackTo020AfterItHasStoppedManaging(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	former := buildRelease(t, release020)
-	nodes := nodesAt(startRedis(t, 3)...)
-	p := startSole(t, cachePool, nodes)
-	p.uses(nodes)
-	writeKeys(t, dial(t, p.Addr()), "k")
-	p.settings = []string{"on_node_down: fail"}
-	p.edit(nodes)
-	_, err := p.run("reload")
-	succeed(t, err)
-	p.replaceBy(former)
-	p.expectAllKeys()
-	p.settings = []string{cachePool}
-	p.edit(nodes)
-	_, err = p.run("reload")
-	succeed(t, err)
-	p.expectAllKeys()
-}
 
 func TestServersInALaterFormatAreNeitherUsedNorEmptied(t *testing.T) {
 	t.Parallel()
@@ -138,14 +66,4 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	if _, err := follower.Do("GET", "k"); err == nil {
 		t.Error("the follower serves the pool")
 	}
-}
-
-func TestRelease040ServesAPoolWhoseStraysWaitForADeadNode(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	p, s := strandStrays(t, startSole)
-	p.replaceBy(buildRelease(t, release040))
-	succeed(t, s[2].Restart())
-	p.awaitOutput("Brought", "rehome", "main", "--yes")
-	expectPlain(t, p.Addr(), s...)
 }
