@@ -95,5 +95,33 @@ func TestMutantsAreCaught(t *testing.T) {
 		Promise: mutant.Isolation, Name: "a tenant gets the text of any script",
 		File: "quorumkeys/client.go", Code: "(digest); «!isLock» {", Wrong: "isLock && false",
 		Test: "TestAccountWithKeyPrefixCanRunScriptsOnLocks", Says: "another client sent",
+	}, {
+		Promise: mutant.Isolation, Name: "a flooding client takes no turns",
+		File: "session/window.go", Code: "|| «s.flood.Floods()» &&", Wrong: "false",
+		Test: "TestFloodingClientsTakeTurnsWhileOthersAreActive", Says: "beside another client, it can send",
+	}, {
+		Promise: mutant.Isolation, Name: "the largest client outlasts short memory",
+		File: "fairness/memory_loop.go", Code: "if «total <= l.shared.limit.Load()» || l.aborting", Wrong: "true",
+		Test: "TestShortMemoryDisconnectsLargestClientFirst", Says: "the big one false",
+	}, {
+		Promise: mutant.Limits, Name: "unread replies slow no client down",
+		File: "session/window.go", Code: "return «buffered <= max(ioloop.LowWater, room)»", Wrong: "true",
+		Test: "TestReadingPausesAtHalfOfClientOutput", Says: "reading never pauses",
+	}, {
+		Promise: mutant.Limits, Name: "pending requests may have any size",
+		File: "session/window.go", Code: "&& «s.pendingRequests < maxPendingRequests» &&", Wrong: "true",
+		Test: "TestPendingRequestsAreLimitedInBytes", Says: "requests of 100 kB are pending",
+	}, {
+		Promise: mutant.Limits, Name: "a client that reads nothing stays",
+		File: "fairness/holders.go", Code: "case «inactiveFor >= limits.Stall»:", Wrong: "false",
+		Test: "TestClientThatReadsNothingIsDisconnected", Says: "disconnected: false",
+	}, {
+		Promise: mutant.Limits, Name: "unread messages pile up",
+		File: "session/pushes.go", Code: "case «s.pushed > min(MaxPushed, s.Loop.Limits.ClientOutput)»:", Wrong: "false",
+		Test: "TestOnlySlowSubscriberIsDisconnected", Says: "the client was not disconnected",
+	}, {
+		Promise: mutant.Limits, Name: "a transaction may have any size",
+		File: "multi/queue.go", Code: "if «!tx.fits(s, size)» {\n\t\ttx.noteRefused(s, misfit.TooLarge, s.Last", Wrong: "false",
+		Test: "TestQueuedCommandsAreLimitedAndCountAsMemory", Says: "the transaction is larger",
 	}})
 }

@@ -27,5 +27,13 @@ func TestMutantsAreCaught(t *testing.T) {
 		Promise: mutant.Isolation, Name: "a transfer holds a reply without bound",
 		File: "receipt.go", Code: "p.heldFor(now)), «maxExcuse»)", Wrong: "time.Hour",
 		Test: "TestWaitForAReceivingReplicaIsBounded", Says: "it never ends",
+	}, {
+		Promise: mutant.OwnReplies, Name: "any command goes without a token",
+		File: "form.go", Code: "if «plain» {", Wrong: "true",
+		Test: "TestOnlyOldAndCommonFormsGoWithoutAToken", Says: "has the form",
+	}, {
+		Promise: mutant.Limits, Name: "spare connections have no limit",
+		File: "spare.go", Code: "«spares < s.opt.Spares» &&", Wrong: "true",
+		Test: "TestSpareConnectionsAreLimited", Says: "connections, want 2 and 3",
 	}})
 }

@@ -215,7 +215,7 @@ func sceneMutants() []sceneMutant {
 // testMutants returns those that a whole test of this package catches.
 func testMutants() []source.Mutant {
 	return []source.Mutant{{
-		Promise: source.Locks, Name: "new keys: a proxy serves a pattern that it lacks",
+		Promise: source.Locks, Name: "a proxy serves a pattern that it lacks",
 		File: "../../internal/quorums/newkeys.go", Code: "if «len(c.Theirs) > 0» {", Wrong: "false",
 		Test: "TestNewPatternHasOneHolderWithoutAFleet", Says: "has two holders",
 	}, {
@@ -223,7 +223,7 @@ func testMutants() []source.Mutant {
 		File: "../../internal/quorums/ordinary.go", Code: "&& «news.wereReadAt(began)»;", Wrong: "true",
 		Test: "TestKeysThatWereWrittenBeforeOthersReadTheirPatternAreFound", Says: "a client may hold",
 	}, {
-		Promise: source.Counters, Name: "patterns: event loops refuse nothing",
+		Promise: source.Counters, Name: "event loops serve the keys of missing patterns",
 		File: "../../internal/fleet/patterns.go", Code: "if «p.Patterns != nil» ||", Wrong: "false",
 		Test: "TestFollowerWithoutPatternsNeverServesTheirKeys", Says: "counts by itself",
 	}, {

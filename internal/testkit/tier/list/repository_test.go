@@ -85,7 +85,7 @@ func TestGatesListGuardsEachPromiseAndEachReleaseThatTestsBuild(t *testing.T) {
 		t.Fatalf("the promises are %q, and the releases %q", promises, releases)
 	}
 	for _, subject := range slices.Concat(promises, releases) {
-		if !slices.ContainsFunc(gate, func(r row) bool { return strings.Contains(r.guards, subject) }) {
+		if !slices.ContainsFunc(gate, func(r row) bool { return r.function() != mutantsTest && strings.Contains(r.guards, subject) }) {
 			t.Errorf("%s: no row guards %q: add one", gateFile, subject)
 		}
 	}
