@@ -13,10 +13,15 @@ RELEASE = release-simulations release-units release-integration release-variants
 	release-production release-overload release-starved
 
 # Tests and linters compile with the same settings, so that they share what is compiled. The settings save time: no profile,
-# no data for debuggers, fewer garbage collections in the compiler, and no optimisation of large packages whose speed does not matter.
+# no data for debuggers, fewer garbage collections in the compiler, no optimisation of large packages whose speed does not matter,
+# and no inlining in those that neither clients' commands nor simulations spend their time in.
+UNINLINED = net/http/... crypto/tls crypto/x509/... text/template/... html/template google.golang.org/protobuf/... go.opentelemetry.io/... $\
+	$(addprefix github.com/,$(addsuffix /...,alicebob gdamore hashicorp prometheus santhosh-tekuri)) $\
+	$(addprefix $(MODULE)/internal/,$(addsuffix /...,admin app backup cli demo discovery kube pools quorums store tracing))
 UNOPTIMISED = github.com/redis/go-redis/v9 k8s.io/... sigs.k8s.io/... go.etcd.io/... google.golang.org/grpc/... github.com/redis/rueidis/... $\
 	github.com/compose-spec/... github.com/json-iterator/... github.com/fxamacker/... github.com/hibiken/... $(MODULE)/integration
 TESTFLAGS := $(GOFLAGS) -trimpath -buildvcs=false -pgo=off '-toolexec=env GOGC=400' -ldflags=-w -gcflags=all=-dwarf=false $\
+	$(foreach package,$(UNINLINED),'-gcflags=$(package)=-dwarf=false -l') $\
 	$(foreach package,$(UNOPTIMISED),'-gcflags=$(package)=-dwarf=false -N -l')
 COMPILING = deps test test-area lint $(GATE) $(filter-out release-valkey,$(RELEASE))
 $(COMPILING): export CGO_ENABLED = 0
@@ -30,8 +35,9 @@ INTEGRATION = GO="$(GO)" scripts/integration.sh
 LAB = GO="$(GO)" scripts/lab.sh
 PACKAGES = $(GO) list ./... | grep -v -e /integration
 # The packages whose tests need no race detector: simulations, and other code that runs on one goroutine.
-SEQUENTIAL = ^$(MODULE)/(proxy|resp|router|internal/(admin/findings|cli/production|command|config|ioloop/sim|metric/hotkeys|fleet/rotation|$\
-	consensus/(lock|counter|voting)|servererr|testkit/(simredis|tier/list)))
+SEQUENTIAL = ^$(MODULE)/(docs|proxy|resp|router|internal/(admin/(dashboard|findings|preview)|arch|chartfiles|cli/(installer|production)|$\
+	command|config|consensus/(counter|lock|terms|voting)|dbkey|fleet/rotation|ioloop/sim|kube/even|metric/hotkeys|peers|pools/sample|$\
+	replication/replset|scan|servererr|serverinfo|state(/advice|/record)?$$|testkit/(simredis|tier/list)|topology/layout))
 SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
@@ -91,8 +97,8 @@ test-build: deps ## builds what the gate's tests start
 test-simulations: deps ## runs the simulations and mutants in the gate's list, with all their seeds
 	@$(CHOSEN) simulations+Gate ./proxy/simtest +Gate
 
-test-units: deps ## runs the unit tests, those of concurrent code with the race detector, and costly ones only if listed
-	@$(CHOSEN) sequential+Gate $(SEQUENTIAL_PACKAGES) +Gate -- -p 3
+test-units: deps ## repeats unit tests with the race detector, Redis 7.0 or other programs, and adds the listed ones
+	@$(CHOSEN) sequential+Gate $(SEQUENTIAL_PACKAGES) +Gate +Differs -- -p 3
 	@CGO_ENABLED=1 $(CHOSEN) race+Gate $(CONCURRENT_PACKAGES) +Gate -- -race -p 4
 
 test-integration: deps ## runs the gate's integration tests that bear a busy machine

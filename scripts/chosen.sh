@@ -5,9 +5,8 @@ set -euo pipefail
 scripts=$(dirname "$0")
 name=${1:?usage: chosen.sh NAME PACKAGE... [+LABEL|-LABEL]... [-- FLAG...]}
 shift
-packages=() choice=()
+choice=()
 while [ $# -gt 0 ] && [ "$1" != -- ]; do
-  [[ $1 == [+-]* ]] || packages+=("$1")
   choice+=("$1")
   shift
 done
@@ -25,5 +24,7 @@ pattern=$(awk '
   sub("/", "$/^", $1) { subtests = subtests "|^" $1 "$"; next }
   { tests = tests "|" $1 }
   END { print "^(" substr(tests, 2) ")$" subtests }' <<<"$plan")
+# go test would also compile and link the packages in which nothing is chosen.
+read -ra packages <<<"$(awk '!seen[$NF]++ { printf "%s ", $NF }' <<<"$plan")"
 "$scripts/units.sh" "$name" -count=1 -run "$pattern" "${@:2}" "${packages[@]}"
 if [ -n "${RINGMAIN_ALL:-}" ] && [[ " ${choice[*]} " == *" +Gate "* ]]; then "$scripts/listed.sh" "$name" <<<"$plan"; fi

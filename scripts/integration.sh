@@ -24,7 +24,7 @@ tier=${tier:-${RINGMAIN_ALL:+all}}
 TMPDIR=$(scripts/tmpdir.sh)
 export TMPDIR bin=$PWD/tmp/bin
 
-# Each line of the plan has a test's build, its name and its labels.
+# Each line of the plan has a test's build, its name, its labels and its package.
 plan=$("${GO:-go}" run ./internal/testkit/tier/list ./integration ${filters[@]+"${filters[@]}"} |
   awk -v pattern="$pattern" -v build="${BUILD:-}" -v tier="$tier" '
     $1 ~ pattern { print (build ? build : tier && / Race/ ? "race" : "plain"), $0 }')

@@ -315,7 +315,7 @@ func TestModuleWithAPublicPathKeepsItsProfileAndVersion(t *testing.T) {
 for module in . lab .ci/tools; do go list -C $module -test -deps ./... >/dev/null; done
 [ -z "$(gofmt -l .)" ]
 VERSION=1.2.3 scripts/build.sh tmp/ringmain && tmp/ringmain version
-go test . ./internal/testkit/tier/list`, "bash", dir)
+go test . ./internal/arch ./internal/testkit/tier/list`, "bash", dir)
 	if !strings.Contains(out, "ringmain 1.2.3 ") {
 		t.Errorf("the program lacks its version:\n%s", out)
 	}

@@ -16,6 +16,10 @@ var declarations = []string{"Long", "All", "Seeds", "Variant", "Overload", "Tort
 //   - Cluster: it only runs on a Kubernetes that somebody names.
 var places = []string{"Listed", "Gate", "Release", "Cluster"}
 
+// differs is the label of a test whose run in the gate can differ from that in `make test`: it is listed, asks for its tier, or uses a
+// real server, which has another version there. Like an area, it is not printed.
+const differs = "Differs"
+
 const (
 	isRedis70   symbol = kits + "redistest.IsRedis70"
 	needRedis70 symbol = kits + "redistest.NeedRedis70"
@@ -36,6 +40,16 @@ func declaredBy(reached map[symbol]bool) (declared []string) {
 		}
 	}
 	return declared
+}
+
+// canDiffer reports whether the symbols that a test reaches give it the label differs.
+func canDiffer(reached map[symbol]bool) bool {
+	for s := range reached {
+		if isDeclaration(s) || strings.HasPrefix(string(s), kits+"redistest.") {
+			return true
+		}
+	}
+	return false
 }
 
 // placesOf returns at least one of the places. rows has the names under which the test is in the gate's list.

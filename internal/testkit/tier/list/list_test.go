@@ -13,7 +13,10 @@ func TestTestsAreSelectedByWhatTheyAndTheirHelpersDeclare(t *testing.T) {
 			"TestTable Overload Race Release\nTestVersion Newer Gate\n",
 		"+Race -Overload":              "TestItself Race Newer Gate\n",
 		"+Gate +Quiet +tools -quorums": "TestMethod/fleet Quiet Turn Listed Gate Release\n",
+		"+Gate +Differs -Race":         "TestMethod/fleet Quiet Turn Listed Gate Release\nTestVersion Newer Gate\n",
+		"-Differs":                     "TestNamesakes Gate\n",
 	} {
+		want = strings.ReplaceAll(want, "\n", " "+kits+"tier/list/testdata/sample\n")
 		var out strings.Builder
 		if err := list(&out, gate, strings.Fields("./testdata/sample "+filters)); err != nil || out.String() != want {
 			t.Errorf("with %q, it prints\n%s(%v), want\n%s", filters, &out, err, want)

@@ -1,4 +1,4 @@
-// Command list prints the tests of some packages, one in each line, with their labels:
+// Command list prints the tests of some packages, one in each line, with their labels and their package:
 //
 //	go run ./internal/testkit/tier/list ./integration +Gate -Quiet
 //
@@ -17,6 +17,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"strings"
 )
@@ -44,9 +45,13 @@ func list(out io.Writer, gate gateList, arguments []string) error {
 	}
 	slices.SortFunc(g.tests, func(a, b test) int { return cmp.Or(cmp.Compare(a.folder, b.folder), cmp.Compare(a.name, b.name)) })
 	for _, t := range g.tests {
-		declared, rows := declaredBy(g.reachedFrom(t.symbol)), gate.namesOf(t)
-		labels := slices.Concat(declared, placesOf(t, declared, rows))
-		if !passes(slices.Concat(labels, areasOf(t)), wanted) {
+		reached := g.reachedFrom(t.symbol)
+		declared, rows := declaredBy(reached), gate.namesOf(t)
+		labels, unprinted := slices.Concat(declared, placesOf(t, declared, rows)), areasOf(t)
+		if len(rows) > 0 || canDiffer(reached) {
+			unprinted = append(unprinted, differs)
+		}
+		if !passes(slices.Concat(labels, unprinted), wanted) {
 			continue
 		}
 		names := []string{t.name}
@@ -54,7 +59,7 @@ func list(out io.Writer, gate gateList, arguments []string) error {
 			names = rows
 		}
 		for _, name := range names {
-			fmt.Fprintln(out, strings.Join(append([]string{name}, labels...), " "))
+			fmt.Fprintln(out, name, strings.Join(labels, " "), path.Join(module, t.folder))
 		}
 	}
 	return nil
@@ -62,7 +67,7 @@ func list(out io.Writer, gate gateList, arguments []string) error {
 
 // parseArguments separates the packages from the filters. wanted says of a label or an area whether a test must have it, or must not.
 func parseArguments(arguments []string) (packages []string, wanted map[string]bool, err error) {
-	labels, areaNames := slices.Concat(declarations, places), slices.Sorted(maps.Keys(areas))
+	labels, areaNames := slices.Concat(declarations, places, []string{differs}), slices.Sorted(maps.Keys(areas))
 	wanted = map[string]bool{}
 	for _, argument := range arguments {
 		if strings.HasPrefix(argument, ".") || strings.HasPrefix(argument, module) {
