@@ -42,15 +42,22 @@ SEQUENTIAL_PACKAGES = $$($(PACKAGES) -e /simtest | grep -E '$(SEQUENTIAL)')
 CONCURRENT_PACKAGES = $$($(PACKAGES) | grep -vE '$(SEQUENTIAL)')
 
 .DEFAULT_GOAL := all
-.PHONY: all help build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-outages bench-sidecars bench-replicas bench-delay bench-features bench-ab profile
+.PHONY: all help help-all build install uninstall packages image deps test test-all test-area release-check lint torture fuzz bench bench-quick bench-tls bench-quorum bench-pipelines bench-large bench-moves bench-restore bench-failover bench-outages bench-sidecars bench-replicas bench-delay bench-features bench-ab profile
 .PHONY: test.units test.integration $(GATE) $(RELEASE)
 
 all: build # `make` without a target
 	@echo "built ./ringmain. The targets of make:"
 	@$(MAKE) --no-print-directory help
 
-help: ## lists the targets
+# In the comment of a target, two signs put it into `make help`, and three into `make help-all`.
+help:
 	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 23
+	@echo "\`make help-all\` adds the stages of the gate and the release check, fuzzing and further benchmarks."
+
+help-all:
+	@sed -n 's/^\([a-z-]*\):[^#]*## /  \1\t/p' Makefile | expand -t 23
+	@echo
+	@sed -n 's/^\([a-z-]*\):[^#]*### /  \1\t/p' Makefile | expand -t 23
 
 build: ## builds the static binary ./ringmain
 	@GO="$(GO)" scripts/build.sh ringmain
@@ -87,72 +94,72 @@ test.units:
 test.integration:
 	@$(INTEGRATION) -Quiet
 
-test-all: ## runs the gate, .ci/run: test, lint and the next eight targets; it needs Debian and root
+test-all: ## runs the gate, .ci/run, which each change must pass; it needs Debian and root
 	@.ci/run
 
-test-build: deps ## builds what the gate's tests start
+test-build: deps ### builds what the gate's tests start
 	@GO="$(GO)" scripts/build-tests.sh plain
 	@printf '%s\n' others 'race shipped' | GO="$(GO)" xargs -L 1 -P 2 scripts/build-tests.sh
 
-test-simulations: deps ## runs the simulations and mutants in the gate's list, with all their seeds
+test-simulations: deps ### runs the simulations and mutants in the gate's list, with all their seeds
 	@$(CHOSEN) simulations+Gate ./proxy/simtest +Gate
 
-test-units: deps ## repeats unit tests with the race detector, Redis 7.0 or other programs, and adds the listed ones
+test-units: deps ### repeats unit tests with the race detector, Redis 7.0 or other programs, and adds the listed ones
 	@$(CHOSEN) sequential+Gate $(SEQUENTIAL_PACKAGES) +Gate +Differs -- -p 3
 	@CGO_ENABLED=1 $(CHOSEN) race+Gate $(CONCURRENT_PACKAGES) +Gate -- -race -p 4
 
-test-integration: deps ## runs the gate's integration tests that bear a busy machine
+test-integration: deps ### runs the gate's integration tests that bear a busy machine
 	@$(INTEGRATION) +Gate -Quiet
 
-test-quiet: deps ## runs those that need a quiet one, such as all fleets
+test-quiet: deps ### runs those that need a quiet one, such as all fleets
 	@$(INTEGRATION) +Gate +Quiet
 
-test-shipped: deps ## repeats some of them with the program that `make build` makes
+test-shipped: deps ### repeats some of them with the program that `make build` makes
 	@BUILD=shipped $(INTEGRATION) +Gate +Shipped
 
-test-lab: deps ## runs the gate's tests of the packages, the image, the chart and the benchmarks
+test-lab: deps ### runs the gate's tests of the packages, the image, the chart and the benchmarks
 	@$(LAB) +Gate -Quiet
 
-test-production: deps ## follows the listed pages of the manual on simulated machines, which need a quiet one
+test-production: deps ### follows the listed pages of the manual on simulated machines, which need a quiet one
 	@$(LAB) +Gate +Quiet
 
 test-area: deps ## runs all tests of an area, also the costly ones: make test-area AREA=quorums
 	@GO="$(GO)" scripts/area.sh "$(AREA)"
 
-release-check: ## runs what the gate leaves out: the targets release-…, in turn
+release-check: ## runs what the gate leaves out
 	@.ci/run $(RELEASE)
 
 release-simulations: export TESTTIMEOUT ?= 70m
-release-simulations: deps ## runs the other simulations and mutants, with all their seeds
+release-simulations: deps ### runs the other simulations and mutants, with all their seeds
 	@$(CHOSEN) simulations+Release ./proxy/simtest +Release
 
-release-units: deps ## runs all unit tests, also the costly ones
+release-units: deps ### runs all unit tests, also the costly ones
 	@$(UNITS) sequential -count=1 -p 3 $(SEQUENTIAL_PACKAGES)
 	@CGO_ENABLED=1 $(UNITS) race -count=1 -race -p 4 $(CONCURRENT_PACKAGES)
 
-release-integration: deps ## runs the other integration tests as the gate would: with the race detector, and without their variants
+release-integration: deps ### runs the other integration tests as the gate would: with the race detector, and without their variants
 	@status=0; $(INTEGRATION) +Release || status=1; BUILD=shipped $(INTEGRATION) +Shipped && exit $$status
 
-release-variants: deps ## runs the integration tests with further clients, servers, stores and topologies
+release-variants: deps ### runs the integration tests with further clients, servers, stores and topologies
 	@BUILD=plain $(INTEGRATION) +Variant -Overload
 
-release-servers: deps ## repeats some integration tests on newer servers, and with the event loop for other systems
+release-servers: deps ### repeats some integration tests on newer servers, and with the event loop for other systems
 	@status=0; for server in $(NEWER); do BUILD=plain RINGMAIN_REDIS=$$server $(INTEGRATION) +Newer || status=1; done; \
 	  BUILD=foreign $(INTEGRATION) +Foreign && exit $$status
 
-release-valkey: ## runs `make test` with only Valkey in PATH, and without root
+release-valkey: ### runs `make test` with only Valkey in PATH, and without root
 	@scripts/contributor.sh valkey-9.0 $(MAKE) --no-print-directory test
 
-release-lab: deps ## runs all tests of the packages, the image, the chart and the benchmarks
+release-lab: deps ### runs all tests of the packages, the image, the chart and the benchmarks
 	@$(LAB) -Quiet
 
-release-production: deps ## follows all production pages and runbooks on simulated machines
+release-production: deps ### follows all production pages and runbooks on simulated machines
 	@$(LAB) +Quiet
 
-release-overload: deps ## floods proxies, and runs so many fleets at once that they starve each other
+release-overload: deps ### floods proxies, and runs so many fleets at once that they starve each other
 	@status=0; $(INTEGRATION) +Overload || status=1; BUILD=plain JOBS=6 $(INTEGRATION) +Turn && exit $$status
 
-release-starved: deps ## repeats tests of fleets with default timeouts, beside eight busy loops and with their files on a disk
+release-starved: deps ### repeats tests of fleets with default timeouts, beside eight busy loops and with their files on a disk
 	@RINGMAIN_STARVED=1 BUSY=8 BUILD=plain JOBS=1 TESTTIMEOUT=5m $(INTEGRATION) +Starved
 
 # go vet does not have the check scannererr yet.
@@ -168,7 +175,7 @@ lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, s
 	for system in darwin windows; do (cd lab && GOOS=$$system $(CROSSVET) ./bench) && GOOS=$$system $(CROSSVET) ./... || exit 1; done
 	@scripts/apidiff.sh
 
-torture: deps ## runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
+torture: deps ### runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...
 	RINGMAIN_TORTURE=1 $(GO) test -v -vet=off -count=1 -timeout 3h ./proxy/simtest ./internal/topology ./internal/consensus/lock \
 	  ./internal/consensus/counter
@@ -181,54 +188,54 @@ torture: deps ## runs the tests with large budgets, the integration tests on new
 	  BUILD=plain RINGMAIN_TORTURE=1 RINGMAIN_REDIS=$$server TESTTIMEOUT=30m $(INTEGRATION) BackupUnderLoad || exit 1; done
 	@$(MAKE) fuzz
 
-fuzz: ## fuzzes every target for FUZZTIME
+fuzz: ### fuzzes every target for FUZZTIME
 	@GO="$(GO)" scripts/fuzz.sh $(FUZZTIME)
 
 bench: deps ## compares with twemproxy and redis-server; with predixy, too: make bench PREDIXY=<path of its binary>
 	$(GO) run -C lab ./bench $(BENCHFLAGS)
 	$(GO) run -C lab ./bench -features $(BENCHFLAGS)
 
-bench-quick: deps ## like bench, with fewer and shorter runs, in less than two minutes
+bench-quick: deps ### like bench, with fewer and shorter runs, in less than two minutes
 	$(GO) run -C lab ./bench -quick $(BENCHFLAGS)
 
-bench-tls: deps ## compares clients with TLS with clients without it, and with twemproxy behind stunnel
+bench-tls: deps ### compares clients with TLS with clients without it, and with twemproxy behind stunnel
 	$(GO) run -C lab ./bench -tls $(BENCHFLAGS)
 
-bench-quorum: deps ## compares locks and counters with plain INCR, redsync and etcd, in less than ten minutes
+bench-quorum: deps ### compares locks and counters with plain INCR, redsync and etcd, in less than ten minutes
 	$(GO) run -C lab ./bench -quorum $(BENCHFLAGS)
 
-bench-pipelines: deps ## measures the effect of very long pipelines on other clients
+bench-pipelines: deps ### measures the effect of very long pipelines on other clients
 	$(GO) run -C lab ./bench -pipelines $(BENCHFLAGS)
 
-bench-large: deps ## measures the effect of very large replies on other clients
+bench-large: deps ### measures the effect of very large replies on other clients
 	$(GO) run -C lab ./bench -large $(BENCHFLAGS)
 
-bench-moves: deps ## measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
+bench-moves: deps ### measures how keys move to a new server, beside redis-cli --cluster rebalance; needs 4 GB of memory
 	$(GO) run -C lab ./bench -moves $(BENCHFLAGS)
 
-bench-restore: deps ## measures a restore, beside redis-cli --pipe; needs 16 GB of memory
+bench-restore: deps ### measures a restore, beside redis-cli --pipe; needs 16 GB of memory
 	$(GO) run -C lab ./bench -restore $(BENCHFLAGS)
 
-bench-failover: deps ## measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
+bench-failover: deps ### measures lost writes and the pause when a primary fails, beside Sentinel and Redis Cluster
 	$(GO) run -C lab ./bench -failover $(BENCHFLAGS)
 
-bench-outages: deps ## measures failed commands, old values and waits when a server of a cache fails, beside twemproxy
+bench-outages: deps ### measures failed commands, old values and waits when a server of a cache fails, beside twemproxy
 	$(GO) run -C lab ./bench -outages $(BENCHFLAGS)
 
-bench-sidecars: deps ## measures the idle load and the time to reroute of 5, 30 and 1,000 sidecars
+bench-sidecars: deps ### measures the idle load and the time to reroute of 5, 30 and 1,000 sidecars
 	$(GO) run -C lab ./bench -sidecars $(BENCHFLAGS)
 
-bench-replicas: deps ## compares the throughput with a managed replica to that with an asynchronous one
+bench-replicas: deps ### compares the throughput with a managed replica to that with an asynchronous one
 	$(GO) run -C lab ./bench -replicas $(BENCHFLAGS)
 
-bench-delay: deps ## measures round trips, percentiles and moves with distant servers, beside direct connections and twemproxy
+bench-delay: deps ### measures round trips, percentiles and moves with distant servers, beside direct connections and twemproxy
 	$(GO) run -C lab ./bench -delay $(BENCHFLAGS)
 
-bench-features: deps ## only the second part of bench: what a managed pool, a fleet, replicas, TLS and guarded scripts cost
+bench-features: deps ### only the second part of bench: what a managed pool, a fleet, replicas, TLS and guarded scripts cost
 	$(GO) run -C lab ./bench -features $(BENCHFLAGS)
 
-bench-ab: deps ## compares this tree with an older one: make bench-ab BASE=<revision>
+bench-ab: deps ### compares this tree with an older one: make bench-ab BASE=<revision>
 	@GO="$(GO)" scripts/bench-ab.sh "$(BASE)" $(BENCHFLAGS)
 
-profile: deps ## renews default.pgo, with which the compiler optimises Ringmain
+profile: deps ### renews default.pgo, with which the compiler optimises Ringmain
 	@GO="$(GO)" scripts/profile.sh
