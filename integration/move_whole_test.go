@@ -16,7 +16,7 @@ import (
 // acceptsLoss is the section moves of a pool that accepts incomplete keys.
 const acceptsLoss = "moves: {accept_loss: true, " + patientPause + "}"
 
-// startRelease starts a server of the table in CONTRIBUTING.md.
+// startRelease starts a server of the table in TESTING.md.
 func startRelease(t *testing.T, name string) *redistest.Server {
 	t.Helper()
 	tier.All(t, "needs newer servers")
