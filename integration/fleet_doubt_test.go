@@ -37,39 +37,6 @@ func isCommand(request []byte, args ...string) bool {
 	return bytes.Equal(request, resp.AppendCommand(nil, args...))
 }
 
-// breakClientList breaks the coordinator's connection at the CLIENT LIST with which it counts down to zero.
-func breakClientList(relay *redistest.Relay, countdown *atomic.Int64) (resets *atomic.Int64) {
-	return breakAt(relay, func(request []byte, isCoordinator bool) bool {
-		return isCoordinator && isCommand(request, "CLIENT", "LIST") && countdown.Add(-1) == 0
-	})
-}
-
-func TestNewFleetGetsTheLatestFormatDespiteABrokenConnection(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	p := newReplicated(t, []int{2})
-	var countdown atomic.Int64
-	countdown.Store(4) // two fences and the search for earlier connections come first
-	resets := breakClientList(p.nodes[0].servers[0].relay, &countdown)
-	p.start(currentProgram(t), fourProxies)
-	expectEqual(t, "the broken connections", resets.Load(), 1)
-	p.prints("Pool main has format 3.", "format", "main")
-}
-
-func TestFirstReplicaKeepsTheLatestFormatDespiteABrokenConnection(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
-	p := newReplicated(t, []int{1})
-	var countdown atomic.Int64
-	resets := breakClientList(p.nodes[0].servers[0].relay, &countdown)
-	p.start(currentProgram(t), fourProxies)
-	countdown.Store(1)
-	p.must("servers", "main", "replicas", "a", p.newServer().Addr(), "--yes")
-	p.awaitCopies(1)
-	expectEqual(t, "the broken connections", resets.Load(), 1)
-	p.prints("Pool main has format 3.", "format", "main")
-}
-
 // The newer record is on a server of the plan if that stays, and otherwise also on one that only the file lists.
 func TestFleetFindsTheRecordOfASoleProxyDespiteABrokenConnection(t *testing.T) {
 	tier.Long(t)

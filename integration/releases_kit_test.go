@@ -5,17 +5,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"testing"
+
 	"ringmain/internal/config"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/redistest"
-	"strings"
-	"testing"
 )
 
 // The commits of the releases that have fleets. scripts/build-tests.sh reads these lines.
 const (
-	release040 = "a2e056a9"
-	release070 = "c979c85b"
 	release080 = "f58220e2"
 )
 

@@ -72,12 +72,12 @@ func (p *replicatedPool) awaitCounting() {
 	}
 }
 
-// expectNoCounter checks that no server has a key of format 3.
+// expectNoCounter checks that no server has a key of the write counter.
 func (p *replicatedPool) expectNoCounter() {
 	p.t.Helper()
 	for _, s := range p.allServers() {
 		if n := execute(p.t, s.Server, "EXISTS", state.CounterKey, state.FormatKey); n != int64(0) {
-			p.t.Fatalf("the server at %s has %d keys of format 3", s.Addr(), n)
+			p.t.Fatalf("the server at %s has %d keys of the write counter", s.Addr(), n)
 		}
 	}
 }

@@ -59,29 +59,16 @@ func (c *databaseCache) setDatabases(line string) {
 	c.edit(nodesAt(c.list...))
 }
 
-func (c *databaseCache) awaitFormat(format int) {
+// addDatabase reloads the proxy with twoDatabases, and waits for the effect.
+func (c *databaseCache) addDatabase() {
 	c.t.Helper()
-	c.await(fmt.Sprint("the pool has format ", format), func() bool {
-		state := c.http.poolState(c.t)
-		return state.Format == format && state.Outlook == ""
-	})
-}
-
-// leaveFormat6 makes the format of a fleet depend on its databases, like that of a sole proxy.
-func (c *databaseCache) leaveFormat6() *databaseCache {
-	c.t.Helper()
-	if c.http.poolState(c.t).Fleet != nil {
-		c.must("format", "5")
-	}
-	return c
-}
-
-// reloadDatabases is setDatabases with a reload, and waits for its effect.
-func (c *databaseCache) reloadDatabases(line string, format int) {
-	c.t.Helper()
-	c.setDatabases(line)
+	c.setDatabases(twoDatabases)
 	c.must("reload")
-	c.awaitFormat(format)
+	c.await("database 14 is a refuge", func() bool {
+		w := dial(c.t, c.Addr())
+		defer w.Close()
+		return strings.Contains(w.do("SELECT", "14"), "out of range") && c.http.poolState(c.t).Outlook == ""
+	})
 }
 
 // setOut drains or undrains the key's server, and waits until the key is served again.
@@ -106,9 +93,8 @@ func withEachDatabaseCache(t *testing.T, test func(*testing.T, *databaseCache)) 
 
 func TestDatabasesStayApartWhileTheirKeysAreRerouted(t *testing.T) {
 	withEachDatabaseCache(t, func(t *testing.T, c *databaseCache) {
-		c.leaveFormat6().reloadDatabases(twoDatabases, 5)
+		c.addDatabase()
 		if c.http.poolState(t).Fleet != nil {
-			c.must("format", "6")
 			awaitRosters(t, c.list...)
 		}
 		zero, one, key := dial(t, c.Addr()), dialDatabase(t, c.Addr(), 1), c.key
@@ -232,21 +218,10 @@ func TestSidecarLearnsTheDatabasesFromThePlan(t *testing.T) {
 	c.await("the member finds the key", func() bool { return w.do("GET", c.key) == "$3\r\nnew\r\n" })
 }
 
-// startURLSidecarOf runs a program with nothing but the URLs of some servers.
-func startURLSidecarOf(t *testing.T, program string, list []*redistest.Server) *redistest.Server {
-	return redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: "env", Ready: redistest.AnswersPing, Within: testTimeout,
-		Args: func(port int, _ string) ([]string, error) {
-			return []string{fmt.Sprint("RINGMAIN_LISTEN=127.0.0.1:", port), "RINGMAIN_ADMIN=" + redistest.FreeAddress(t),
-				"RINGMAIN_NODES=" + urlsOf(list...), program}, nil
-		},
-	})
-}
-
 func TestScriptThatARestartedProxyLacksStaysOutOfTheRefuge(t *testing.T) {
 	t.Parallel()
 	c := startDatabaseCache(t, soleProxy)
-	c.reloadDatabases(twoDatabases, 5)
+	c.addDatabase()
 	const script = "redis.call('select',0)"
 	execute(t, c.Server, "SCRIPT", "LOAD", script)
 	c.restart()

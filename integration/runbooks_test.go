@@ -45,7 +45,10 @@ var incidents = map[string]incident{
 	"A server is down":                {cause: func(s *runbookSite) { s.server("b1").Kill() }},
 	"All servers of a node were down": {cause: (*runbookSite).cutPower},
 	"Rebuild a replica": {cause: func(s *runbookSite) {
-		s.run("ringmain format 2", "…")
+		for _, server := range []string{"redis-b1", "redis-b2"} { // without this right, the node has no write counter
+			s.run("redis-cli -h "+server+" ACL SETUSER default -persist", "OK")
+		}
+		s.run("while redis-cli -h redis-b2 GET __ringmain:marker | grep -q orders; do sleep 0.1; done", "")
 		s.cutPower()
 	}},
 	"An append-only file is damaged": {cause: (*runbookSite).damageFile},

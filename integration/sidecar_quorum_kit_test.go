@@ -38,7 +38,6 @@ type auditedProxy struct {
 	http         *ringmain // has only the address of the API
 	leaving      atomic.Bool
 	applications sync.WaitGroup
-	program      string // the path of the latest one
 }
 
 // auditedMaxTTL is short, and so is each quarantine. All timeouts are the defaults.
@@ -105,7 +104,6 @@ func (f *auditedFleet) add(n int, program, settings string) []*auditedProxy {
 
 // running returns how to start the proxy with a program.
 func (p *auditedProxy) running(program string) redistest.Program {
-	p.program = program
 	return redistest.Program{
 		Name: "ringmain", Path: program, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, dir string) ([]string, error) {
@@ -140,12 +138,8 @@ func (p *auditedProxy) stop() {
 
 func (p *auditedProxy) startApplications() {
 	p.leaving.Store(false)
-	caching := sidecarcheck.Caching
-	if p.program != currentProgram(p.fleet.t) {
-		caching = sidecarcheck.CachingUnrecorded
-	}
 	for database := range p.fleet.databases {
-		p.applications.Go(func() { p.runApplication(database, caching, 50*time.Millisecond) })
+		p.applications.Go(func() { p.runApplication(database, sidecarcheck.Caching, 50*time.Millisecond) })
 		p.applications.Go(func() { p.runApplication(database, sidecarcheck.LockingAndCounting, 200*time.Millisecond) })
 	}
 }

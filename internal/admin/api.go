@@ -130,8 +130,6 @@ func (a *Admin) poolAPI(w http.ResponseWriter, r *http.Request, pool, what strin
 		a.changeServers(w, r, pool, api.ServerChange{Action: api.ResetServers})
 	case "move":
 		a.steerMove(w, r, pool)
-	case "format":
-		a.setFormat(w, r, pool)
 	case "rehome":
 		a.rehome(w, r, pool)
 	case "backups":

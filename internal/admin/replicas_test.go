@@ -69,21 +69,13 @@ func (operator *fakeOperator) Rebuild(ctx context.Context, pool, node, address s
 	return api.Rebuilt{Done: !preview}, operator.record(ctx, "rebuild", pool, node, address, fmt.Sprint(preview))
 }
 
-func (operator *fakeOperator) SetFormat(ctx context.Context, pool string, format int, force bool) error {
-	return operator.record(ctx, "format", pool, fmt.Sprint(format, force))
-}
-
-func TestRebuildAndFormatNeedTheTokenAndValidParameters(t *testing.T) {
+func TestRebuildNeedsTheTokenAndValidParameters(t *testing.T) {
 	for path, want := range map[string]string{
 		"nodes/a/rebuild?address=h:2":              "rebuild main a h:2 false",
 		"nodes/a/rebuild?address=h:2&preview=true": "rebuild main a h:2 true",
 		"nodes/a/rebuild?address=h:2&prevew=true":  "",
 		"nodes/a/rebuild?address=h:2&address=h:3":  "",
 		"nodes/a/rebuild":                          "",
-		"format?to=2":                              "format main 2 false",
-		"format?to=3&force=true":                   "format main 3 true",
-		"format?to=4":                              "",
-		"format":                                   "",
 	} {
 		operator := &fakeOperator{}
 		a, _ := newOperatedAdmin(operator, rightToken)

@@ -38,9 +38,6 @@ type Operator interface {
 	// Rebuild replaces the data of the replica at an address by a copy of its primary's, and returns when that copy has begun. If
 	// preview is set, it changes nothing.
 	Rebuild(ctx context.Context, pool, node, address string, preview bool) (Rebuilt, error)
-	// SetFormat makes a durable pool use format 2 or 3, or a cache of a fleet format 6 or at most 5. It returns when all nodes do. With
-	// force, proxies of earlier releases do not prevent the higher one.
-	SetFormat(ctx context.Context, pool string, format int, force bool) error
 	// SteerMove passes an order to the move of a pool's keys, and returns when it has taken effect.
 	SteerMove(ctx context.Context, pool string, order move.Order) error
 }

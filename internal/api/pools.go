@@ -28,13 +28,6 @@ type PoolState struct {
 	Backups state.Backups `json:"backups,omitzero"`
 	// Spread is nil if all keys are hashed.
 	Spread *Spread `json:"spread,omitempty"`
-	// Format is that of what a managed pool stores: 6 with Rosters, else 5 with further databases, else 4 with a Spread, else 1 without
-	// replicas, and otherwise 2 or 3. AllowedFormat is the one that a durable pool uses if it has replicas. Both are 0 until the pool is in
-	// use, and releases up to 0.4.0 do not state them.
-	Format        int `json:"format,omitempty"`
-	AllowedFormat int `json:"allowed_format,omitempty"`
-	// Rosters is empty unless the pool is a cache of a fleet, and in use. It is then RostersOff, or in format 6 a state.RosterPhase.
-	Rosters string `json:"rosters,omitempty"`
 	// Trouble says why the pool does not reroute as configured, and what operators can do. It is empty if there is no
 	// problem.
 	Trouble string `json:"trouble,omitempty"`

@@ -231,6 +231,3 @@ type Rebuilt struct {
 	CopiesMeanwhile int `json:"copies_meanwhile"`
 	MinCopies       int `json:"min_copies"`
 }
-
-// FormatGains says what format 3 adds to format 2, as a clause.
-const FormatGains = "a node heals by itself after all its servers have restarted, and in a fleet, a dead machine stops only its own nodes"

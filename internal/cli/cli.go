@@ -47,7 +47,7 @@ func Commands() []Command {
 		checkCommand.withRun(check), planCommand.withRun(plan), explainCommand.withRun(explain), configCommand.withRun(printConfig),
 		importCommand.withRun(importFile), probeCommand.withRun(probe), demoCommand.withRun(runDemo),
 		drainCommand.withRun(drain), undrainCommand.withRun(undrain), adoptCommand.withRun(adopt), serversCommand.withRun(runServers),
-		failoverCommand.withRun(failOver), rebuildCommand.withRun(rebuild), formatCommand.withRun(runFormat),
+		failoverCommand.withRun(failOver), rebuildCommand.withRun(rebuild),
 		moveCommand.withRun(runMove), reloadCommand.withRun(reload), rehomeCommand.withRun(rehome), cleanCommand.withRun(clean),
 		statusCommand.withRun(runStatus), topCommand.withRun(top), quorumCommand.withRun(runQuorum), scaleCommand.withRun(runScale),
 		attendCommand.withRun(runAttend), backupCommand.withRun(runBackup), restoreCommand.withRun(runRestore), dismissCommand.withRun(runDismiss),

@@ -13,7 +13,7 @@ import (
 var groups = []struct{ title, names string }{
 	{"Every day", "status top servers reload"},
 	{"Start", "serve demo check generate install config import"},
-	{"Change servers", "plan move failover drain undrain format"},
+	{"Change servers", "plan move failover drain undrain"},
 	{"Save and repair data", "backup restore dismiss rebuild adopt rehome clean"},
 	{"Look things up", "explain version"},
 	{"Set up locks and Kubernetes", "quorum probe scale attend keep"},

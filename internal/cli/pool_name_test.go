@@ -68,7 +68,7 @@ func TestCommandsTakeTheOnlyPoolThatFits(t *testing.T) {
 			Servers: []api.ServerState{{Node: "a", State: "up", Replication: replicated}}},
 	}
 	for line, want := range map[string]string{
-		"failover a": "failover main a", "rebuild a h:2": "rebuild main a", "rehome": "rehome main", "format": "Pool main", "adopt": "adopt cache false",
+		"failover a": "failover main a", "rebuild a h:2": "rebuild main a", "rehome": "rehome main", "adopt": "adopt cache false",
 		"move --cancel": "move cache", "move": "\npool main:", "servers": "\nPool main:\n",
 		"adopt --empty": "missing argument POOL", "clean --yes": "missing argument POOL", "servers remove a --yes": "missing argument POOL",
 		"drain a": "write cache/a or main/a",

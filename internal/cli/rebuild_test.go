@@ -14,21 +14,11 @@ func (f *fakeOperator) Rebuild(_ context.Context, pool, node, address string, pr
 	return api.Rebuilt{Done: !preview, Replica: address, Primary: "h:1", Keys: new(int64(7)), Copies: 2, CopiesMeanwhile: 1, MinCopies: 2}, f.err
 }
 
-func (f *fakeOperator) SetFormat(_ context.Context, pool string, format int, force bool) error {
-	f.requests = append(f.requests, fmt.Sprintf("format %s %d %v", pool, format, force))
-	return f.err
-}
-
-func TestRebuildAndFormatReachTheRunningProgram(t *testing.T) {
+func TestRebuildReachesTheRunningProgram(t *testing.T) {
 	for line, want := range map[string][2]string{
 		"rebuild a h:2":            {"rebuild main a h:2 true", "would lose its 7 keys"},
 		"rebuild rest b h:2":       {"rebuild rest b h:2 true", "only one copy instead of 2, and refuses writes"},
 		"rebuild main a h:2 --yes": {"rebuild main a h:2 false", "is getting a copy of h:1"},
-		"format main":              {"", "Pool main"},
-		"format main 2":            {"format main 2 false", "0.4.0 can serve it"},
-		"format main 3 --force":    {"format main 3 true", "uses format 3"},
-		"format main 5":            {"format main 5 false", "0.7.0 can serve it"},
-		"format main 6 --force":    {"format main 6 true", "has format 6"},
 	} {
 		t.Run(line, func(t *testing.T) {
 			f := &fakeOperator{}
@@ -41,10 +31,10 @@ func TestRebuildAndFormatReachTheRunningProgram(t *testing.T) {
 	}
 }
 
-func TestIncompleteRebuildOrFormatSendsNothing(t *testing.T) {
+func TestIncompleteRebuildSendsNothing(t *testing.T) {
 	f := &fakeOperator{}
 	startAPI(t, f, token, token)
-	for _, line := range []string{"rebuild", "rebuild a --yes", "rebuild main a h:2 h:3", "format 3", "format main 1", "format main --force", "format main 5 --force"} {
+	for _, line := range []string{"rebuild", "rebuild a --yes", "rebuild main a h:2 h:3"} {
 		if code, _, stderr := callHere(t, strings.Fields(line)...); code != ExitUsage {
 			t.Errorf("%s: exit code %d, %q", line, code, stderr)
 		}

@@ -75,7 +75,7 @@ func TestInstalledTokenOnlyMattersWhereItIsRequired(t *testing.T) {
 			if err := os.WriteFile(file, []byte(strings.Replace(string(text), ": token", ": "+path, 1)), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			for _, line := range []string{"status", "servers", "move", "format", "probe live"} {
+			for _, line := range []string{"status", "servers", "move", "probe live"} {
 				expectPrinted(t, ExitOK, "", line)
 			}
 			expectPrinted(t, code, map[int]string{ExitError: "admin.token_file"}[code], "drain a")

@@ -60,31 +60,15 @@ const (
 	restoreFiles = "restore files"
 	// recordBackup carries order.Backup. A coordinator of 0.5.0 refuses it.
 	recordBackup = "record backup"
-	// These stand for changeList with state.Rebuild and state.SetFormat, which a coordinator of 0.4.0 would take for a move. The format
-	// is part of the action, because members of 0.4.0 drop ListChange.Format.
+	// rebuildReplica stands for changeList with state.Rebuild.
 	rebuildReplica = "rebuild"
-	raiseFormat    = "raise format to 3"
-	lowerFormat    = "lower format to 2"
-	// A coordinator of 0.7.0 refuses these.
-	beginRosters = "raise format to 6"
-	endRosters   = "lower format to 5"
 )
-
-// formatOf has the format that each of these actions sets.
-var formatOf = map[string]int{
-	raiseFormat: state.CountingFormat, lowerFormat: state.ReplicasFormat, beginRosters: state.RosterFormat, endRosters: state.DatabasesFormat,
-}
 
 // orderFor returns the order that carries a change.
 func orderFor(change state.ListChange) order {
 	o := order{Action: changeList, Change: &change}
 	if change.Action == state.Rebuild {
 		o.Action = rebuildReplica
-	}
-	for action, format := range formatOf {
-		if change.Action == state.SetFormat && change.Format == format {
-			o.Action = action
-		}
 	}
 	return o
 }
@@ -202,8 +186,6 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (
 	switch {
 	case (o.Action == changeList || o.Action == rebuildReplica) && o.Change != nil:
 		err = c.ChangeList(ctx, *o.Change)
-	case formatOf[o.Action] != 0 && o.Change != nil:
-		err = c.ChangeList(ctx, state.ListChange{Action: state.SetFormat, Format: formatOf[o.Action], Stopped: o.Change.Stopped})
 	case (o.Action == drain || o.Action == undrain) && (o.Node == "" || f.nodeAt(o.Server) != o.Node):
 		err = state.Refusal{Reason: "the list of servers has just changed: try again"}
 	case o.Action == drain:

@@ -65,7 +65,7 @@ func (o *order) release(owner string) {
 // only after a new beat, so it always finds the claim. Orders about strays, rebuilds and formats are exempt: an earlier coordinator
 // may really not know them, and translateAnswer would hide that.
 func (o *order) completeClaim() {
-	isExempt := o.isAboutStrays() || o.isRebuild() || formatOf[o.Action] != 0
+	isExempt := o.isAboutStrays() || o.isRebuild()
 	if o.Started && !o.Done && o.owner() == "" && !isExempt {
 		o.Action += claimSeparator + "an earlier release"
 	}
@@ -100,7 +100,7 @@ func (o *order) outcomeIn(p *state.Plan) outcome {
 	if o.Change != nil {
 		name = o.Change.Name
 	}
-	if name == "" || o.isRebuild() { // the plan proves no adoption, search for strays, rebuild, or complete change of the format
+	if name == "" || o.isRebuild() { // the plan proves no adoption, search for strays or rebuild
 		return unknown
 	}
 	list := p.List()

@@ -1,16 +1,12 @@
 package fleet
 
 import (
-	"strings"
 	"testing"
 
 	"ringmain/internal/state"
 )
 
-var (
-	rebuildOfB = state.ListChange{Action: state.Rebuild, Name: "b", Address: "b:2"}
-	formatTwo  = state.ListChange{Action: state.SetFormat, Format: state.ReplicasFormat}
-)
+var rebuildOfB = state.ListChange{Action: state.Rebuild, Name: "b", Address: "b:2"}
 
 func TestRebuildDoesNotWaitForOtherOrders(t *testing.T) {
 	playOrders(t, func(s *orderScene) {
@@ -23,30 +19,13 @@ func TestRebuildDoesNotWaitForOtherOrders(t *testing.T) {
 	})
 }
 
-func TestInterruptedRebuildOrFormatHasAnUnknownOutcome(t *testing.T) {
-	for _, change := range []state.ListChange{rebuildOfB, formatTwo} {
-		playOrders(t, func(s *orderScene) {
-			stop := s.coordinate(change.Name)
-			answer := s.ask(orderFor(change))
-			stop()
-			defer s.coordinate()()
-			s.wantUnknown(answer)
-			s.wantExecuted(change.Name)
-		})
-	}
-}
-
-func TestEarlierCoordinatorRefusesRebuildAndFormat(t *testing.T) {
-	for _, change := range []state.ListChange{rebuildOfB, formatTwo} {
-		playOrders(t, func(s *orderScene) {
-			answer := s.ask(orderFor(change))
-			s.edit040(func(o *order040) { o.Started = true })
-			s.pass(orderLease)
-			s.take040()
-			if err := <-answer; err == nil || !strings.Contains(err.Error(), unknownAction040) {
-				t.Errorf("%s: %v", change.Action, err)
-			}
-			s.wantExecuted()
-		})
-	}
+func TestInterruptedRebuildHasAnUnknownOutcome(t *testing.T) {
+	playOrders(t, func(s *orderScene) {
+		stop := s.coordinate("b")
+		answer := s.ask(orderFor(rebuildOfB))
+		stop()
+		defer s.coordinate()()
+		s.wantUnknown(answer)
+		s.wantExecuted("b")
+	})
 }

@@ -172,7 +172,7 @@ func checkListChange(c *state.ListChange) error {
 	if c.Action == state.FailOver {
 		return state.Refusal{Reason: "a failover is no change of the list: use ringmain failover"}
 	}
-	if c.Action == state.Rebuild || c.Action == state.SetFormat {
+	if c.Action == state.Rebuild {
 		return state.Refusal{Reason: "this is no change of the list: use ringmain " + c.Action}
 	}
 	if c.Action == state.WeighServer && c.Weight < 1 {

@@ -46,8 +46,6 @@ func (p *pool) state() api.PoolState {
 	}
 	pool.Outlook, pool.OutlookAsks, pool.Retries, pool.Unconfirmed = outlook.Text, outlook.Asks, outlook.Retries, outlook.Unconfirmed
 	pool.ListChange = outlook.ListChange
-	pool.Format, pool.AllowedFormat = p.formats()
-	pool.Rosters = p.rosters()
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
 	pool.Patterns, pool.OtherPatterns = p.patternStates(), p.dissentersBy(true)

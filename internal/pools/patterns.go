@@ -177,7 +177,7 @@ func (c *Change) AwaitBinding(ctx context.Context) {
 
 // hasEarlierCoordinator reports whether the coordinator is known to run a release that puts no patterns into the plan.
 func hasEarlierCoordinator(s *api.FleetState) bool {
-	return slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Coordinator && m.Format > 0 && m.Format <= state.SpreadFormat })
+	return slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Coordinator && m.Format > 0 && m.Format <= 4 })
 }
 
 // AwaitsSettling implements quorums.Pools.

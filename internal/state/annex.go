@@ -34,7 +34,7 @@ type Annex struct {
 	Origin uint64
 	// EmptiedAt and restartedAt are as in Holdings.
 	EmptiedAt, RestartedAt int64
-	// Allowed is as in Declaration.
+	// Allowed is CountingAllowed in a durable pool. Stored markers can lack it.
 	Allowed int
 	// Awaited has hashes of the names of the nodes that are out, and whose strays an operator has released.
 	Awaited []string
@@ -108,7 +108,7 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 		case "copied":
 			a.Copied = value
 		case "allowed":
-			a.Allowed, _ = strconv.Atoi(value) // 0 allows no later format
+			a.Allowed, _ = strconv.Atoi(value) // ParseMarker refuses what is no number
 		case "keeps":
 			a.KeepsData = true
 		case "lacks":

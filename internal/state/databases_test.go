@@ -8,20 +8,10 @@ import (
 	"ringmain/router"
 )
 
-func TestOnlyPlansWithFurtherDatabasesHaveFormat5(t *testing.T) {
+func TestPlanNeedsARefugeForEachDatabase(t *testing.T) {
 	further := &Hashing{Databases: router.NewDatabases(1)}
-	for _, c := range []struct {
-		plan   Plan
-		format int
-	}{
-		{Plan{Refuge: 15, Hashing: &Hashing{Databases: router.NewDatabases(0)}}, 1},
-		{Plan{Refuge: 15, Hashing: further}, DatabasesFormat},
-		{Plan{Refuge: 15, Change: &Change{Server: AllServers, Hashing: further}}, DatabasesFormat},
-	} {
-		text := c.plan.Encode()
-		if p, err := DecodePlan(text); err != nil || p.Format != c.format || strings.Contains(text, "databases") != (c.format > 1) {
-			t.Errorf("%s: want format %d: %v", text, c.format, err)
-		}
+	if p, err := DecodePlan((&Plan{Refuge: 15, Hashing: further}).Encode()); err != nil || p.Hashing.Databases != further.Databases {
+		t.Errorf("%+v, %v", p, err)
 	}
 	if _, err := DecodePlan((&Plan{Refuge: 2, Hashing: further}).Encode()); err == nil {
 		t.Error("database 1 may be its own refuge")
@@ -34,7 +24,7 @@ func TestMarkerWithFurtherDatabasesIsCovered(t *testing.T) {
 	text := m.Encode()
 	var cover Marker
 	if err := json.Unmarshal([]byte(text), &cover); err != nil || cover.RunID != "" || !strings.HasPrefix(cover.Incarnation, "control-") {
-		t.Errorf("0.6.0 would misread %s: %v", text, err)
+		t.Errorf("%s is no cover: %v", text, err)
 	}
 	if read, ok := ParseMarker(text); !ok || read.Databases != m.Databases || read.ID != m.ID || read.Incarnation != m.Incarnation {
 		t.Errorf("%s is read as %+v", text, read)

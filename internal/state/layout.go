@@ -202,8 +202,6 @@ type Declaration struct {
 	// ID is that of the pool, and Epoch that of its markers. They can be "" and 0 in a plan that a coordinator has found.
 	ID    string
 	Epoch uint64
-	// Allowed is the highest format that the pool may use, or 0 for ReplicasFormat.
-	Allowed int
 	// Rosters is NoRosters, except in a cache of a fleet.
 	Rosters RosterPhase
 	// Backups is nil until the first backup or restore. It is shared, and must not be changed.

@@ -36,8 +36,6 @@ const (
 	FailOver = "failover"
 	// Rebuild gives the replica at Address a full copy in place of its data.
 	Rebuild = "rebuild"
-	// SetFormat makes the pool use the Format of the change. It needs no Name.
-	SetFormat = "format"
 	// Rehash only changes the hash settings. It is a step towards a Goal.
 	Rehash = "hash"
 )
@@ -53,10 +51,7 @@ type ListChange struct {
 	Replicas Addresses `json:"replicas,omitempty"`
 	// Failover is only used with FailOver.
 	Failover Failover `json:"failover,omitzero"`
-	// Format is only used with SetFormat.
-	Format int `json:"format,omitempty"`
-	// Stopped is the operator's word that the servers of the node, which is out, do not run, see Coordinator.mustHear. With SetFormat,
-	// it lets the proxies of earlier releases stop serving.
+	// Stopped is the operator's word that the servers of the node, which is out, do not run, see Coordinator.mustHear.
 	Stopped bool    `json:"stopped,omitempty"`
 	Hashing Hashing `json:"-"` // for rehash
 }

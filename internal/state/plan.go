@@ -35,8 +35,6 @@ type Plan struct {
 	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A coordinator of 0.3.0 leaves both out.
 	ID       string `json:"id,omitempty"`
 	Recorded uint64 `json:"recorded,omitempty"`
-	// Allowed is as in Declaration. A coordinator of 0.4.0 leaves it out.
-	Allowed int `json:"allowed,omitempty"`
 	// Rosters is as in Declaration.
 	Rosters RosterPhase `json:"rosters,omitempty"`
 	// Backups is as in Declaration. A coordinator of 0.5.0 leaves it out.
@@ -161,7 +159,7 @@ func (p *Plan) Suits(own Hashing, refuge int) bool {
 func (p *Plan) Declare(d Declaration, refuge int) {
 	p.ID = d.ID
 	p.Recorded = d.Epoch
-	p.Allowed, p.Rosters = d.Allowed, d.Rosters
+	p.Rosters = d.Rosters
 	p.Backups = d.Backups
 	p.Routes, p.DeletesOutdated = d.Routes, d.DeletesOutdated
 	p.Anchor = d.Layout.AnchorName()

@@ -9,9 +9,6 @@ import (
 	"ringmain/router"
 )
 
-// A plan with replicas has format 2 or later. Its text is an array with the plan as the only element, which 0.3.0 cannot decode. So 0.3.0
-// neither acknowledges writes that no replica has, nor begins a new fleet in place of this one.
-
 // MaxRecordedReplicas bounds Replication.Replicas in a plan from outside.
 const MaxRecordedReplicas = 64
 
@@ -23,48 +20,23 @@ func (p *Plan) HasReplicas() bool {
 		p.Intent != nil && p.Intent.Replicas != ""
 }
 
-// NeededFormat returns the earliest format that can describe the plan.
-func (p *Plan) NeededFormat() int {
-	if p.HasRosters() {
-		return RosterFormat
-	}
-	if p.anyDatabases(func(d router.Databases) bool { return d != 0 }) {
-		return DatabasesFormat
-	}
-	if p.HasSpread() {
-		return SpreadFormat
-	}
-	return p.FormatOfNodes()
-}
-
 // anyDatabases reports whether a condition holds for the rerouted databases of the plan, or for those that it announces.
 func (p *Plan) anyDatabases(holds func(router.Databases) bool) bool {
 	return p.Hashing != nil && holds(p.Hashing.Databases) || p.Change != nil && p.Change.Hashing != nil && holds(p.Change.Hashing.Databases)
 }
 
-// FormatOfNodes is NeededFormat without regard to the Hashing.
-func (p *Plan) FormatOfNodes() int {
-	counts := func(s Planned) bool { return s.Replication.Counts() }
-	switch {
-	case p.Voters != "" || p.NextVoters != nil || slices.ContainsFunc(p.Servers, counts):
-		return CountingFormat
-	case !p.HasReplicas():
-		return 1
-	case p.Allowed >= CountingFormat:
-		return CountingFormat
-	}
-	return ReplicasFormat
-}
-
-// Encode returns the plan as text for a store, in its NeededFormat.
+// Encode returns the plan as text for a store, in the present Format. The text is an array with the plan as its only element. Stored
+// plans can lack the brackets.
 func (p *Plan) Encode() string {
-	stated := *p
-	stated.Format = p.NeededFormat()
-	var value any = stated
-	if stated.Format >= ReplicasFormat {
-		value = []Plan{stated}
+	stated := struct {
+		Plan
+		Allowed int `json:"allowed,omitempty"`
+	}{Plan: *p}
+	stated.Format = Format
+	if p.Refuge == 0 { // the pool is durable
+		stated.Allowed = CountingAllowed
 	}
-	b, err := json.Marshal(value)
+	b, err := json.Marshal([]any{stated})
 	if err != nil {
 		panic(err) // cannot happen: a plan has only strings and numbers
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
@@ -9,25 +8,22 @@ import (
 )
 
 func planWithReplica(replica Replica) *Plan {
-	p := &Plan{Format: ReplicasFormat, Fleet: "f", Epoch: 3, Servers: threeNodes()}
+	p := &Plan{Format: Format, Fleet: "f", Epoch: 3, Servers: threeNodes()}
 	p.Servers[1].Replication = &Replication{Term: 1, Primary: "p", Replicas: []Replica{replica}}
 	return p
 }
 
-func TestOnlyPlansWithReplicasAreUnreadableForFormat1(t *testing.T) {
-	listed := &Plan{Format: ReplicasFormat, Servers: threeNodes()}
-	listed.Servers[0].Replicas = NewAddresses("r")
+func TestEveryPlanStatesThePresentFormat(t *testing.T) {
 	for name, p := range map[string]*Plan{
-		"none":      {Format: 1, Servers: threeNodes()},
-		"recorded":  planWithReplica(Replica{Address: "r", State: ReplicaInSync, RunID: "id"}),
-		"listed":    listed,
-		"announced": {Format: ReplicasFormat, Servers: threeNodes(), Change: &Change{Server: AllServers, Next: listed.Servers}},
-		"requested": {Format: ReplicasFormat, Servers: threeNodes(), Intent: &ListChange{Action: AddServer, Replicas: "r"}},
+		"cache":    {Format: 1, Refuge: 15, Servers: threeNodes()},
+		"durable":  {Servers: threeNodes()},
+		"replicas": planWithReplica(Replica{Address: "r", State: ReplicaInSync, RunID: "id"}),
 	} {
 		text := p.Encode()
-		if err := json.Unmarshal([]byte(text), &Plan{}); (err == nil) != (p.Format == 1) { // as 0.3.0 decodes it
-			t.Errorf("%s: %v: %s", name, err, text)
+		if !strings.HasPrefix(text, `[{"format":6,`) || strings.Contains(text, `"allowed":3`) != (name != "cache") {
+			t.Errorf("%s: %s", name, text)
 		}
+		p.Format = Format
 		if back, err := DecodePlan(text); err != nil || !reflect.DeepEqual(back, p) {
 			t.Errorf("%s: %v: %s is decoded as %+v", name, err, text, back)
 		}

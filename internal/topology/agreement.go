@@ -73,10 +73,6 @@ type changes interface {
 	findsBusy() bool
 	// othersReach reports whether most proxies reach the replica at an address, even if the Controller does not.
 	othersReach(address string) bool
-	// earlierProxies returns the hosts of the proxies on the servers in some slots that may not know a format from 3 on.
-	earlierProxies(slots []int, format int) ([]string, error)
-	// hasLeftCountingFormat reports whether the latest plan, if there is one, has an earlier format.
-	hasLeftCountingFormat() bool
 	// awaitPlan is called after World.Serve. It waits until the servers in use have the plan, if they get one.
 	awaitPlan()
 	// mayDrainDurable returns a Refusal if a durable pool needs all servers that it has in use.

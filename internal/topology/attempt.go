@@ -144,8 +144,8 @@ func (c *Controller) removeServer(i int) bool {
 		c.log(i).Warn("a server with strays leaves the list. To get them, run: ringmain rehome "+c.set.Pool+" --from "+gone.Address, "keys", gone.strays)
 	}
 	c.serve()
-	if gone.state == up && c.rosters != state.NoRosters {
-		_ = c.deleteRoster(i) // only earlier releases would take it for data
+	if gone.state == up && c.hasRosters() {
+		_ = c.deleteRoster(i) // if it stays, only a pool without rosters takes it for data
 	}
 	c.world.Connect(i, state.Listed{})
 	if c.records() {

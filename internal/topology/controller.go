@@ -42,9 +42,7 @@ type Controller struct {
 	// The start sets these.
 	id      string // see identity; "" until the start has found or made it
 	started bool   // the first view is in use
-	// allowed is as in state.Declaration. Operators can change it, see format.go.
-	allowed int
-	// rosters is as in state.Declaration. Operators can change it, see format_rosters.go.
+	// rosters is as in state.Declaration.
 	rosters state.RosterPhase
 	// backups is as in state.Declaration, but may be of another pool. Requests replace it, see backups.go.
 	backups *state.BackupRecord
@@ -98,7 +96,7 @@ func New(set Settings, world World) *Controller {
 		c.agreement = newFleet(c, set.Fleet)
 		c.recorder = &refugeRecords{c: c}
 		resumed := set.Fleet.Coordinator.Resumed()
-		c.allowed, c.anchor = resumed.Allowed, resumed.Layout.AnchorName()
+		c.anchor = resumed.Layout.AnchorName()
 		c.backups, c.rosters = resumed.Backups, resumed.Rosters
 		c.routes.history = resumed.Routes
 		if c.startup.isReset = set.Fleet.Coordinator.Plan().Reset != 0; c.startup.isReset {
@@ -114,7 +112,6 @@ func New(set Settings, world World) *Controller {
 	if set.Previous != nil {
 		c.epoch = set.Previous.epoch
 		c.id = set.Previous.id
-		c.allowed = set.Previous.allowed
 		c.backups = cmp.Or(c.backups, set.Previous.backups)
 		c.routes.history = set.Previous.routes
 	}

@@ -3,10 +3,9 @@ package topology
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"ringmain/internal/remote"
 	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )
@@ -53,22 +52,6 @@ func (u *startup) databasesOf(recorded state.Layout) router.Databases {
 	return recorded.Databases
 }
 
-// deferDatabases lets a new fleet begin without further databases if proxies of an earlier release are connected: a sidecar that cannot
-// follow the first plan would go on without any. The members' files add them later. If it returns false, the start must try again.
-func (u *startup) deferDatabases(seen []*findings) bool {
-	c := u.c
-	if c.hashing.Databases == 0 || slices.ContainsFunc(seen, func(g *findings) bool { return g != nil && g.marker.Databases != 0 }) {
-		return true
-	}
-	hosts, err := c.agreement.earlierProxies(reachedIn(seen), state.DatabasesFormat)
-	if len(hosts) > 0 {
-		c.hashing.Databases = 0
-		c.set.Log.Warn("the pool only reroutes database 0 while proxies of an earlier release may use it", "pool", c.set.Pool, "proxies", hosts)
-		return false // the findings are about other refuges
-	}
-	return err == nil || remote.IsRefusal(err) // without CLIENT LIST, nothing is rerouted anyway
-}
-
 // setDatabases changes which databases the cache reroutes, in a task's turn. No key moves. After an error, they stay as they are.
 func (c *Controller) setDatabases(next router.Databases) error {
 	was := c.refuges()
@@ -107,10 +90,9 @@ func (c *Controller) maySetDatabases(next router.Databases) error {
 	if c.hashing.Databases != 0 {
 		return nil
 	}
-	hosts, err := c.agreement.earlierProxies(c.inUse(), state.DatabasesFormat)
-	if len(hosts) > 0 {
-		return state.Refused(fmt.Sprintf("proxies of an earlier release, or without the plan, are connected from %.300s: upgrade or stop them",
-			strings.Join(hosts, ", ")))
+	found, err := c.agreement.findOutsiders()
+	if len(found) > 0 { // their clients could select a refuge
+		return state.Refused(advice.DescribeOutsiders(found) + ". " + advice.OutsiderAdvice)
 	}
 	return err
 }

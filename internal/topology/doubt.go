@@ -9,7 +9,7 @@ import (
 )
 
 // Most questions are repeated anyway, by the next attempt or inspection. This file is for those that are asked once, and whose failure
-// would have a lasting effect: a server is emptied or waits for an operator, or the pool keeps an earlier format or an outdated plan.
+// would have a lasting effect: a server is emptied or waits for an operator, or the pool keeps an outdated plan.
 
 // askAgainTime is enough to replace a broken connection. It is short, because a dead server delays a start by as much.
 const askAgainTime = 300 * time.Millisecond

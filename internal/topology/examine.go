@@ -182,7 +182,7 @@ func (c *Controller) findKeys(server int, g *findings) error {
 		if err != nil {
 			return err
 		}
-		if database.Keys > own && database.Number == c.set.Refuge && c.mayHaveRosters() {
+		if database.Keys > own && database.Number == c.set.Refuge && c.hasRosters() {
 			if database.Keys, err = c.keysBesideRoster(server); err != nil {
 				return err
 			}

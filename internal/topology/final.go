@@ -15,7 +15,6 @@ import (
 type Final struct {
 	epoch       uint64
 	id          string
-	allowed     int // see Controller.allowed
 	backups     *state.BackupRecord
 	routes      state.RouteHistory
 	incarnation string
@@ -90,7 +89,7 @@ func (c *Controller) inherit(s *server) {
 // placed is the layout of these servers, or nil if none describes where their keys are.
 func WithoutMarkers(previous *Final, servers []state.Listed, placed *state.Layout, mayBeOld func(state.Listed) bool) *Final {
 	if previous != nil {
-		return &Final{epoch: previous.epoch, id: previous.id, allowed: previous.allowed, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true,
+		return &Final{epoch: previous.epoch, id: previous.id, limits: noLimits, runIDs: previous.runIDs, known: previous.known, leftovers: previous.leftovers, layout: previous.layout, unmarked: true,
 			routes: previous.routes, reached: previous.reached, newcomers: previous.newcomers}
 	}
 	f := &Final{limits: noLimits, known: map[string]bool{}, leftovers: map[string]bool{}, layout: placed, unmarked: true}
@@ -116,7 +115,6 @@ func (c *Controller) Final() *Final {
 	f.layout = &l
 	f.id = c.id
 	f.newcomers = c.newcomers()
-	f.allowed = c.allowed
 	f.backups = c.ownBackups()
 	f.routes = c.routes.history
 	f.released = map[string]bool{}
@@ -283,7 +281,7 @@ func (c *Controller) leave(i int) error {
 			return err
 		}
 	}
-	if c.rosters != state.NoRosters {
+	if c.hasRosters() {
 		if err := c.deleteRoster(i); err != nil {
 			return err
 		}

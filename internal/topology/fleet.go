@@ -189,36 +189,6 @@ func (a *fleet) othersReach(address string) bool {
 	return a.set.Silent != nil && !a.set.Silent(address)
 }
 
-// earlierProxies asks the servers in some slots, because followers leave no trace in the store.
-func (a *fleet) earlierProxies(slots []int, format int) (hosts []string, err error) {
-	err = a.c.askAgain(func() (err error) {
-		hosts, err = a.askForEarlierProxies(slots, format)
-		return err
-	})
-	return hosts, err
-}
-
-func (a *fleet) askForEarlierProxies(slots []int, format int) (hosts []string, _ error) {
-	calls := make([]remote.Call, len(slots))
-	for n, i := range slots {
-		calls[n] = remote.Call{Server: i, Database: homeDatabase, Args: []string{"CLIENT", "LIST"}}
-	}
-	a.c.callAll(calls)
-	for _, k := range calls {
-		list, err := k.Text()
-		if err != nil {
-			return nil, a.c.aboutNode(k.Server, err)
-		}
-		hosts = append(hosts, coordination.EarlierProxiesIn(list, format)...)
-	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts), nil
-}
-
-func (a *fleet) hasLeftCountingFormat() bool {
-	return a.set.Coordinator.Plan().FormatOfNodes() < state.CountingFormat
-}
-
 func (a *fleet) mayDrainDurable() error {
 	if n := a.c.count(); a.c.countInUse() <= coordination.Quorum(n, true) {
 		return state.Refused(fmt.Sprintf("cannot be drained, because the proxies need a majority of the %d nodes: add one first", n))

@@ -146,7 +146,6 @@ func (c *Controller) tickNode(n *node) {
 	v.Epoch = c.epoch
 	v.Down = c.primaryDown(n)
 	v.MinCopies, v.Readable = c.set.Copies.Policy()
-	v.Counts = c.allowed >= state.CountingFormat
 	v.ModuleRefusals = c.moduleRefusals(n)
 	v.Reached, v.Missed, v.LongSilent = nil, nil, nil
 	for _, address := range n.machine.State().Replicas.List() {

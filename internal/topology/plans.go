@@ -62,7 +62,7 @@ func (c *Controller) commit() {
 func (c *Controller) declare() {
 	if lists := c.world.lists; lists != nil {
 		lists.Declare(state.Declaration{
-			Layout: c.layout(), Copies: c.phase() != state.Settled, Intent: c.intent, ID: c.id, Epoch: c.epoch, Allowed: c.allowed,
+			Layout: c.layout(), Copies: c.phase() != state.Settled, Intent: c.intent, ID: c.id, Epoch: c.epoch,
 			Backups: c.ownBackups(), Routes: c.routes.history, DeletesOutdated: c.routes.isDeleting, Rosters: c.rosters,
 		})
 	}

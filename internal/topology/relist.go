@@ -18,8 +18,6 @@ func (c *Controller) ChangeList(ctx context.Context, change state.ListChange) er
 		return c.failOver(ctx, change.Name, change.Failover)
 	case state.Rebuild:
 		return c.rebuild(ctx, change.Name, change.Address)
-	case state.SetFormat:
-		return c.request(ctx, func(c *Controller) error { return c.setFormat(change.Format, change.Stopped) })
 	}
 	return c.moveRequest(ctx, func(c *Controller) error { return c.changeList(change, false) })
 }
@@ -29,9 +27,6 @@ func (c *Controller) ChangeList(ctx context.Context, change state.ListChange) er
 func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 	if step.Action == state.SetReplicas {
 		return c.setReplicas(step)
-	}
-	if err := c.prepareFormat(step.Replicas != "", step.Hashing); err != nil {
-		return err
 	}
 	var intent *state.ListChange
 	var abandoned map[string]bool
@@ -72,10 +67,6 @@ func (c *Controller) changeList(step state.ListChange, byFiles bool) error {
 
 // changeListAtOnce gives a fleet another layout in one move, like Reach. The servers still join and leave one plan at a time.
 func (c *Controller) changeListAtOnce(to state.Layout) error {
-	hasReplicas := slices.ContainsFunc(to.Servers, func(s state.Listed) bool { return s.Replicas != "" })
-	if err := c.prepareFormat(hasReplicas, to.Hashing); err != nil {
-		return err
-	}
 	return c.carryOut(&plannedMove{what: state.Differences(c.layout(), to), plan: func() (*change, error) {
 		ch, err := c.changeTo(to, nil)
 		if err == nil {
@@ -83,19 +74,6 @@ func (c *Controller) changeListAtOnce(to state.Layout) error {
 		}
 		return ch, err
 	}})
-}
-
-// prepareFormat is called before a fleet gets other hash settings or nodes, which may have replicas.
-func (c *Controller) prepareFormat(withReplicas bool, hashing state.Hashing) error {
-	if withReplicas && !c.hasReplicas() { // the format has meant nothing until now
-		if err := c.spareEarlierProxies(c.inUse()); err != nil {
-			return err
-		}
-	}
-	if hashing.Spread != "" && c.hashing.Spread == "" {
-		return c.mayBeginSpread()
-	}
-	return nil
 }
 
 func (c *Controller) checkValid(next state.Layout) error {

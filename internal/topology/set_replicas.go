@@ -124,11 +124,6 @@ func (c *Controller) listServers(slot int, addresses []string) (err error) {
 // listFirstReplicas makes a server in use the primary of a node, which begins when the turn ends.
 func (c *Controller) listFirstReplicas(slot int, replicas state.Addresses) error {
 	s := &c.servers[slot]
-	if !c.hasReplicas() { // the format has meant nothing until now
-		if err := c.spareEarlierProxies([]int{slot}); err != nil {
-			return err
-		}
-	}
 	c.epoch++
 	var policy replset.View
 	policy.MinCopies, policy.Readable = c.set.Copies.Policy()

@@ -44,9 +44,7 @@ func (*sole) abandonCommand(string, state.Layout) string { return "ringmain relo
 func (*sole) commitRequests()                            {}
 func (a *sole) commitSweep()                             { a.c.serve() }
 
-func (*sole) othersReach(string) bool                     { return false }
-func (*sole) earlierProxies([]int, int) ([]string, error) { return nil, nil }
-func (*sole) hasLeftCountingFormat() bool                 { return true }
+func (*sole) othersReach(string) bool { return false }
 
 func (a *sole) beginTakeOut(slot int, reason string) { a.c.world.TakeOut(slot, reason) }
 

@@ -30,8 +30,6 @@ type startup struct {
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[state.Condition]
 	founding founding
-	// choosesRosters is set if the start is that of a new fleet, see findRosters.
-	choosesRosters bool
 	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
 	formerCache map[string]uint64
 	// processes has the results of processHash for the processes that earlier Controllers have used.
@@ -66,8 +64,8 @@ func (u *startup) run() bool {
 	c.learnBackups(seen)
 	c.routes.learn(seen)
 	u.hadDetour = len(u.formerCache) > 0 && c.routes.wouldDeleteAsCache()
-	if !u.findFormat(seen) || !u.deferDatabases(seen) || !u.findRosters(seen) {
-		return false
+	if c.hasRosters() {
+		c.rosters = state.RostersUsed // the first view outlasts all permits
 	}
 	c.ensureID()
 	u.learnProcesses(seen)
@@ -115,7 +113,6 @@ func (u *startup) run() bool {
 	}
 	c.serve()
 	c.agreement.hush(false)
-	u.reviewRosters()
 	c.started = true
 	c.sweeper.secureInherited()
 	for i := range c.servers {

@@ -83,15 +83,10 @@ func (c *Controller) inspectRefuge(i int) {
 	if c.agreement.terms().notices {
 		own++ // and the notice
 	}
-	if c.rosters != state.NoRosters {
+	if c.hasRosters() {
 		own++
 	}
 	keys, err := c.callInteger(i, c.set.Refuge, "DBSIZE")
-	if err == nil && keys > own && c.rosters == state.NoRosters { // a roster from before the format was lowered can have arrived late
-		if err = c.deleteRoster(i); err == nil {
-			keys, err = c.callInteger(i, c.set.Refuge, "DBSIZE")
-		}
-	}
 	if err == nil && keys > own {
 		c.endRerouting("database " + strconv.Itoa(c.set.Refuge) + " of node " + strconv.Quote(c.servers[i].Name) + ", the refuge_database, has keys of another application")
 	}

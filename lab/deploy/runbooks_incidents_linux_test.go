@@ -57,7 +57,8 @@ start db3`)
 		d.expectHealth()
 	},
 	"Rebuild a replica": func(d *drill, text string) {
-		d.do("ssh db1 ringmain format 2")
+		d.do(`for host in db2 db3; do server $host 7002 ACL SETUSER $(server $host 7002 ACL WHOAMI) -persist; done # which ends the write counter
+while server db3 7002 GET __ringmain:marker | grep -q orders; do sleep 0.1; done`)
 		d.killNode()
 		d.do("start db2; start db3")
 		d.follow(text)

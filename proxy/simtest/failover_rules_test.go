@@ -19,14 +19,13 @@ func (s failoverScene) runInAFleet(seed uint64, trace io.Writer) error {
 
 func TestNodesKeepTheirWritesInRareCases(t *testing.T) {
 	playScenes(t, map[string]func(uint64, io.Writer) error{
-		"a force within an election":  runForceWithinElection,
-		"a tie":                       tieScene.run,
-		"reused terms":                reusedTermsScene(true).run,
-		"a rival's later term":        rivalScene(2).run,
-		"a follower misses the raise": unseenFormatScene.run,
-		"stranded stand-ins":          strandedStandInsScene(false).run,
-		"emptied in a takeover":       emptiedInATakeover.runInAFleet,
-		"a half-marked replica":       halfMarkedReplica.runInAFleet,
+		"a force within an election": runForceWithinElection,
+		"a tie":                      tieScene.run,
+		"reused terms":               reusedTermsScene(true).run,
+		"a rival's later term":       rivalScene(2).run,
+		"stranded stand-ins":         strandedStandInsScene(false).run,
+		"emptied in a takeover":      emptiedInATakeover.runInAFleet,
+		"a half-marked replica":      halfMarkedReplica.runInAFleet,
 	})
 }
 

@@ -143,7 +143,7 @@ func addAndRemoveDatabase(s *cacheScene) {
 	twoOutages(s)
 	s.setDatabases("")
 	s.awaitDatabases()
-	s.require("0.6.0 can read what is stored", !strings.Contains(s.markerOn(nodeA)+s.noticeOn(nodeA), "databases"))
+	s.require("no further database is stored", !strings.Contains(s.markerOn(nodeA)+s.noticeOn(nodeA), "databases"))
 	s.in(secondRefuge).write(s.main)
 	s.takeAway(nodeB)
 	s.bringBack(nodeB)
@@ -181,17 +181,11 @@ func changeDuringOutage(s *cacheScene) {
 	s.in(1).read(s.main)
 }
 
-// connectEarlierProxy imitates a follower of 0.6.0, until upgrade is called.
-func (s *cacheScene) connectEarlierProxy() (upgrade func()) {
-	c := s.directly(nodeB, 0, "CLIENT", "SETNAME", peers.CountingPlansName)
-	return func() { c.transmit(nil, "CLIENT", "SETNAME", peers.PlansName) }
-}
-
-func earlierProxyDelaysDatabases(s *cacheScene) {
-	upgrade := s.connectEarlierProxy()
+func outsiderDelaysDatabases(s *cacheScene) {
+	c := s.directly(nodeB, 0, "CLIENT", "SETNAME", peers.Name("ab12"))
 	s.setDatabases(twoDatabases)
-	s.awaitRefusal("earlier release")
-	upgrade()
+	s.awaitRefusal(peers.Name("ab12"))
+	c.transmit(nil, "CLIENT", "SETNAME", peers.PlansName)
 	s.awaitDatabases(1)
 }
 
@@ -210,15 +204,6 @@ func (s *cacheScene) foundAnew(setting string) {
 	for _, p := range s.processes {
 		p.start()
 	}
-}
-
-func foundedBesideEarlierProxy(s *cacheScene) {
-	upgrade := s.connectEarlierProxy()
-	s.foundAnew(twoDatabases)
-	s.until("the pool is in use", s.healthy)
-	s.require("0.6.0 can follow the plan", s.reroutes())
-	upgrade()
-	s.awaitDatabases(1)
 }
 
 func foundedOnOccupiedRefuge(s *cacheScene) {
@@ -302,8 +287,7 @@ func databaseScripts() (all []cacheScript) {
 	inFleets := []cacheScript{
 		{name: "a write during the claim", play: writeDuringClaim},
 		{name: "a client during the claim", play: clientInAnnouncedRefuge},
-		{name: "an earlier proxy", play: earlierProxyDelaysDatabases},
-		{name: "a start beside an earlier proxy", play: foundedBesideEarlierProxy},
+		{name: "an outsider", play: outsiderDelaysDatabases},
 		{name: "a start on an occupied refuge", play: foundedOnOccupiedRefuge},
 		{name: "a start without the databases", databases: twoDatabases, play: foundedWithoutDatabases},
 		{name: "a late write", databases: twoDatabases, play: duringOutage(func(s *cacheScene) { s.overtake(s.setKey()) })},

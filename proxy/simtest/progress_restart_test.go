@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"ringmain/internal/replication/replio"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/simredis"
 )
@@ -176,16 +177,27 @@ func (r *progressRun) mustCarryOut(change state.ListChange) {
 	}
 }
 
-// A follower does not hear that the pool's format is raised, and writes until its permit expires.
-var unseenFormatScene = progressScene{progressCase{members: 1, followers: 1, nodes: 1}, func(r *progressRun, _ bool) {
-	r.mustCarryOut(state.ListChange{Action: state.SetFormat, Format: state.ReplicasFormat})
-	r.pause(time.Second)
-	r.askFor(time.Minute, state.ListChange{Action: state.SetFormat, Format: state.CountingFormat}, nil)
-	r.until(func() bool { return r.victim.marked.Counts() })
-	r.witness.control.Pause()
-	defer r.witness.control.Resume()
-	r.expectCountedWrites(time.Second)
-}}
+// runUnseenCounter lets a node begin its write counter late. A follower does not hear of that, and writes until its permit expires.
+func runUnseenCounter(seed uint64, trace io.Writer) error {
+	isAllowed := false
+	forbids := func(_ *wire, args []string) []string {
+		if !isAllowed && is(args, "EVAL", replio.BeginCounter) {
+			return []string{"FORBIDDEN"}
+		}
+		return args
+	}
+	pool := progressCase{members: 1, followers: 1, nodes: 1, mutant: failoverMutant{sends: forbids}}
+	return progressScene{pool, func(r *progressRun, _ bool) {
+		r.pause(time.Second)
+		isAllowed = true
+		if !r.soon(time.Minute, func() bool { return r.victim.marked.Counts() }) {
+			r.fail(errNoProgress, "the counter does not begin")
+		}
+		r.witness.control.Pause()
+		defer r.witness.control.Resume()
+		r.expectCountedWrites(time.Second)
+	}}.run(seed, trace)
+}
 
 // An operator rebuilds the replica of droppedFollowerScene, which has kept a write. The primary's process stays in its term.
 var rebuildScene = progressScene{droppedFollowerScene.pool, func(r *progressRun, _ bool) {

@@ -205,18 +205,6 @@ func (r *sidecarRun) drain(host *server) (end func()) {
 	}
 }
 
-// changeFormatsUntil goes back and forth between the formats with and without rosters. Requests may be refused.
-func (r *sidecarRun) changeFormatsUntil(enough *bool) {
-	for !*enough {
-		format, what := state.RosterFormat, "raise the format"
-		if r.plan != nil && r.plan.HasRosters() {
-			format, what = state.DatabasesFormat, "lower the format"
-		}
-		r.operate(what, func(ctx context.Context, o api.Operator) error { return o.SetFormat(ctx, "main", format, false) })
-		r.director.sleep(r.between(100*time.Millisecond, 2*time.Second))
-	}
-}
-
 // meddleUntil adds small faults at random times.
 func (r *sidecarRun) meddleUntil(enough *bool) {
 	for rng := r.w.Rand(); !*enough; r.director.sleep(r.between(0, 2*time.Second)) {

@@ -92,7 +92,7 @@ func (r *sidecarRun) replaceAll(meanwhile func()) {
 
 // storm replaces all sidecars one by one, or at once and perhaps with a time with none, or in both ways, or rarely not at all. Meanwhile, one server of each
 // kind has a fault. In half of the runs, all this begins before the fleet has formed, or has settled its patterns. Most runs add the
-// faults of sidecar_faults_test.go, and some have impatient applications, another limit for waiting, or changes of the format.
+// faults of sidecar_faults_test.go, and some have impatient applications, or another limit for waiting.
 func (r *sidecarRun) storm() {
 	rng := r.w.Rand()
 	r.audit.SetSearching(rng.IntN(2) == 0)
@@ -117,9 +117,6 @@ func (r *sidecarRun) storm() {
 	r.planned = r.ambush(&replaced, isRough)
 	if isRough {
 		faults.Go(func() { r.meddleUntil(&replaced) })
-	}
-	if rng.IntN(4) == 0 {
-		faults.Go(func() { r.changeFormatsUntil(&replaced) })
 	}
 	withNone := r.between(0, []time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second}[rng.IntN(4)])
 	deployments := []func(){r.replaceOneByOne, func() { r.replaceAll(func() { r.director.sleep(withNone) }) }}

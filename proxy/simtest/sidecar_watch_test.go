@@ -30,8 +30,6 @@ const (
 	permitsGivenBack sidecarPath = iota
 	permitsExpired
 	newCoordinator
-	formatRaised
-	formatLowered
 	waitSucceeded
 	waitFailed
 	writeForgotten
@@ -47,7 +45,7 @@ const (
 )
 
 var sidecarPathNames = [sidecarPathCount]string{"changes with all permits given back", "changes that waited for permits to expire",
-	"new coordinators", "formats raised", "formats lowered", "commands that succeeded after a wait", "commands that failed after a wait",
+	"new coordinators", "commands that succeeded after a wait", "commands that failed after a wait",
 	"forgotten writes", "other writes that stayed UNCERTAIN", "repeated reads", "evicted rosters", "commands refused by a full server",
 	"sidecars struck during a change", "commands that their clients gave up", "abandoned pipelines that a failing server had held up", "slow scripts"}
 
@@ -121,18 +119,10 @@ func (r *sidecarRun) noticed(notice string) {
 	if plan.Change != nil && before.Change == nil {
 		r.changed = r.w.Now()
 	}
-	if plan.Rosters == state.RostersUsed && before.Rosters == state.RostersBegin && r.wasLowered() {
-		r.reached[formatRaised]++
-	}
-	if plan.Rosters == state.NoRosters && before.HasRosters() {
-		r.reached[formatLowered]++
-	}
 	if r.planned != nil {
 		r.planned(plan)
 	}
 }
-
-func (r *sidecarRun) wasLowered() bool { return r.reached[formatLowered] > 0 }
 
 // movesKeys reports whether a plan completes an announcement, and gives the keys of a server another place.
 func movesKeys(announcement, next *state.Plan) bool {

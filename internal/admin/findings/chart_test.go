@@ -180,7 +180,7 @@ func troublesOfKinds() []scenario {
 		{"pool_in_trouble", inPool(func(p *api.PoolState) {
 			p.Backups.Restores, p.Backups.Fall = []state.OpenRestore{{Began: noon}}, state.KeyFall{At: noon, From: 9, To: 1}
 			p.Outsiders, p.Dissenters, p.MisplacedScripts = []api.Outsider{{}}, []api.Dissenter{{}}, []string{"abc"}
-			p.Unfollowed, p.UnusedURLs, p.Recorded, p.Format = "see ringmain status", []string{"a:1"}, []string{"a"}, state.ReplicasFormat
+			p.Unfollowed, p.UnusedURLs, p.Recorded = "see ringmain status", []string{"a:1"}, []string{"a"}
 			p.Trouble = "rerouting has ended; correct this, then restart Ringmain"
 			p.Outlook = "the list will change when these members have the same nodes, too: x. Edit their files, then reload or restart them"
 			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes|advice.NamesNodes|advice.NamesFile

@@ -53,7 +53,6 @@ const (
 	KindSavedRole       Kind = api.RiskSavedRole
 	KindWeakerServer    Kind = api.RiskWeaker
 	KindOneMachine      Kind = "one_machine"
-	KindEarlierFormat   Kind = "earlier_format"
 	KindUncounted       Kind = "uncounted"
 
 	KindEmptied           Kind = "emptied"

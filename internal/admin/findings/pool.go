@@ -60,7 +60,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	d.checkMove(r)
 	d.checkServerLimits()
 	d.checkWaits()
-	d.checkFormat()
+	d.checkWriteCounters()
 	d.checkMachines()
 	d.checkSharedMachines()
 	if len(p.Recorded) > 0 {

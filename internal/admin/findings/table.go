@@ -104,9 +104,7 @@ var table = []struct {
 			runbook: "A server is a risk", ifDurable: true},
 		{kind: KindOneMachine, meaning: "All copies of a node are on one machine.",
 			runbook: "A server is a risk", ifDurable: true},
-		{kind: KindEarlierFormat, meaning: "A pool with replicas, or the cache of a fleet, could have a later format.",
-			runbook: "A node does not count its writes", ifDurable: true},
-		{kind: KindUncounted, meaning: "A node lacks the write counter of its format.",
+		{kind: KindUncounted, meaning: "A node with replicas lacks its write counter.",
 			runbook: "A node does not count its writes", ifDurable: true, steps: advice.ReadLog},
 	}},
 	{"Data and backups", []row{

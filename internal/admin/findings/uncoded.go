@@ -14,7 +14,7 @@ import (
 
 // uncodedSteps has the words by which such a text asks for each step.
 var uncodedSteps = map[advice.Steps]*regexp.Regexp{
-	advice.RunCommand:       regexp.MustCompile("(^|[ `(])[Rr]ingmain (adopt|check|clean|drain|failover|format|move|plan|rebuild|rehome|reload|servers|status|top|undrain)\\b"),
+	advice.RunCommand:       regexp.MustCompile("(^|[ `(])[Rr]ingmain (adopt|check|clean|drain|failover|move|plan|rebuild|rehome|reload|servers|status|top|undrain)\\b"),
 	advice.RestartProxies:   regexp.MustCompile(`[Rr]estart (Ringmain|this member)|this member[^.]*, and restart it`),
 	advice.EditNodes:        regexp.MustCompile(`their files, then|files of all members|(configured|present) (nodes|servers)|nodes in this file|[Cc]orrect (the|its) address|[Ll]ist all servers`),
 	advice.ReadLog:          regexp.MustCompile(`\b(its|[Tt]he|their|primary's|Ringmain's) logs?\b`),

@@ -47,7 +47,7 @@ func takeCensus(clientLists []string) census {
 		proxies := 0
 		for _, conn := range peers.ConnsIn(list) {
 			switch host := hostOf(conn.Address); {
-			case conn.Format >= state.DatabasesFormat:
+			case conn.Format >= 5:
 				proxies++
 				for _, id := range conn.Words.Keeps {
 					c.objectors[id] = append(c.objectors[id], host)

@@ -1,7 +1,6 @@
 package replio
 
 import (
-	"encoding/json"
 	"strconv"
 
 	"ringmain/internal/remote"
@@ -50,8 +49,7 @@ func checkCounter(ask remote.Asker, op replset.CheckCounter) (r replset.Result) 
 
 func (s *Servers) beginCounter(ask remote.Asker, op replset.BeginCounter) replset.Result {
 	defer s.pin(op.Primary, op.RunID)()
-	stated, _ := json.Marshal(state.Statement{Format: state.CountingFormat, Release: state.CountingRelease}) // cannot fail
-	err := ask.Do("EVAL", BeginCounter, "2", state.CounterKey, state.FormatKey, strconv.FormatInt(state.CounterBase, 10), string(stated))
+	err := ask.Do("EVAL", BeginCounter, "2", state.CounterKey, state.FormatKey, strconv.FormatInt(state.CounterBase, 10), state.CountingStatement)
 	return refusalAsUnfit(replset.Result{Err: err})
 }
 

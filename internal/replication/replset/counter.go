@@ -20,15 +20,13 @@ type counterWatch struct {
 
 // awaitsCounter reports whether the node is about to get a counter that orders its copies.
 func (n *Node) awaitsCounter() bool {
-	return n.view.Counts && n.record.Counting != state.CountOrders && !n.counter.isRefused
+	return n.record.Counting != state.CountOrders && !n.counter.isRefused
 }
 
 // tendCounter takes the next step that the counter needs.
 func (n *Node) tendCounter(primary *Status) {
 	switch {
 	case len(n.edits) > 0 || awaits[CheckCounter](n) || awaits[BeginCounter](n):
-	case !n.view.Counts:
-		n.commitCounting(state.NotCounted)
 	case n.record.Counting == state.CountRaised && n.isEffective():
 		n.commitCounting(state.CountOrders)
 	case !n.now.Before(n.counter.check):

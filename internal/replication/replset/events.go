@@ -46,8 +46,6 @@ type View struct {
 	// MinCopies and Readable are the settings for the fields of state.Replication with these names.
 	MinCopies int
 	Readable  bool
-	// Counts is set if the pool's format allows a write counter.
-	Counts bool
 	// PollInterval is the time from one poll of the primary to the next, and from one election to the next.
 	PollInterval time.Duration
 	// AttachInterval is the pause between two attempts to attach a replica.

@@ -21,8 +21,6 @@ type Work int
 const (
 	Caching Work = iota
 	LockingAndCounting
-	// CachingUnrecorded is Caching through a release before 0.8.0, where a key that is read as missing can come back.
-	CachingUnrecorded
 )
 
 // Application is a Client that never finishes.

@@ -85,13 +85,6 @@ func (c *Application) send(sent time.Duration, command []string, take func(s sig
 	}
 }
 
-// see records whether a read has found a key.
-func (c *Application) see(key string, s sighting, exists bool) {
-	if exists || c.work != CachingUnrecorded {
-		c.absences.see(key, s, exists)
-	}
-}
-
 // seeValue is see for a reply like that to GET. It returns false for any other.
 func (c *Application) seeValue(key string, s sighting, reply any) (valid bool) {
 	value, exists := reply.(string)
@@ -100,7 +93,7 @@ func (c *Application) seeValue(key string, s sighting, reply any) (valid bool) {
 	} else {
 		c.counts.Misses++
 	}
-	c.see(key, s, exists)
+	c.absences.see(key, s, exists)
 	return exists || reply == nil
 }
 
@@ -131,7 +124,7 @@ func (c *Application) delete(keys ...string) request {
 
 func (c *Application) deleteIfExists(now time.Duration, key string) ([]string, handler) {
 	return c.send(now, []string{"EXISTS", key}, func(s sighting, reply any) bool {
-		if c.see(key, s, reply == int64(1)); reply == int64(1) {
+		if c.absences.see(key, s, reply == int64(1)); reply == int64(1) {
 			c.sequel = c.delete(key)
 		}
 		return isZeroOrOne(s.end, reply)
@@ -141,9 +134,9 @@ func (c *Application) deleteIfExists(now time.Duration, key string) ([]string, h
 func (c *Application) deleteByScript(now time.Duration, key string) ([]string, handler) {
 	return c.send(now, []string{"EVAL", deleteIfScript, "1", key}, func(s sighting, reply any) bool {
 		if reply == int64(1) {
-			c.see(key, s, true)
+			c.absences.see(key, s, true)
 		}
-		c.see(key, s, false)
+		c.absences.see(key, s, false)
 		return isZeroOrOne(s.end, reply)
 	})
 }
@@ -191,7 +184,7 @@ func (c *Application) takePage(l *listing, s sighting, reply any, isLast bool) (
 	for _, name := range names {
 		key, _ := name.(string)
 		l.listed[key] = true
-		c.see(key, s, true)
+		c.absences.see(key, s, true)
 	}
 	if !isLast {
 		return valid
@@ -201,7 +194,7 @@ func (c *Application) takePage(l *listing, s sighting, reply any, isLast bool) (
 	keys := c.absences.withPrefix(l.prefix) // those of probes must stay
 	for _, key := range keys {
 		if !l.listed[key] {
-			c.see(key, s, false)
+			c.absences.see(key, s, false)
 		}
 	}
 	if keys = slices.DeleteFunc(keys, func(key string) bool { return !l.listed[key] }); len(keys) > 0 && c.rng.IntN(3) == 0 {

@@ -80,7 +80,7 @@ func (c *Application) setAll(now time.Duration, keys []string) ([]string, handle
 
 func (c *Application) setIfMissing(now time.Duration, key string) ([]string, handler) {
 	return c.store(now, func(s sighting, reply any) bool {
-		c.see(key, s, reply == nil)
+		c.absences.see(key, s, reply == nil)
 		return reply == nil || reply == "OK"
 	}, "SET", key, c.unique(), "NX")
 }
@@ -88,8 +88,8 @@ func (c *Application) setIfMissing(now time.Duration, key string) ([]string, han
 // expire takes the reply 0 for a miss, so a forgotten expiry must not leave the key behind.
 func (c *Application) expire(now time.Duration, name, key, ttl string) ([]string, handler) {
 	return c.send(now, []string{name, key, ttl}, func(s sighting, reply any) bool {
-		if c.see(key, s, reply == int64(1)); ttl == "0" {
-			c.see(key, s, false)
+		if c.absences.see(key, s, reply == int64(1)); ttl == "0" {
+			c.absences.see(key, s, false)
 		}
 		return isZeroOrOne(s.end, reply)
 	})

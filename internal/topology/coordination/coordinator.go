@@ -144,7 +144,7 @@ func hasBeenUsed(p *state.Plan) bool {
 func (c *Coordinator) Resumed() state.Declaration { return c.declarationOf(c.Plan()) }
 
 func (c *Coordinator) declarationOf(p *state.Plan) state.Declaration {
-	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Allowed: p.Allowed, Backups: p.Backups,
+	return state.Declaration{Layout: p.Layout(c.set.Hashing), Intent: p.Intent, ID: p.ID, Epoch: p.Recorded, Backups: p.Backups,
 		Routes: p.Routes, DeletesOutdated: p.DeletesOutdated, Rosters: p.Rosters}
 }
 
@@ -177,7 +177,7 @@ func (c *Coordinator) Restart(l state.Layout) {
 	c.storePlan(func(p *state.Plan) {
 		p.Servers = state.UnusedServers(l)
 		p.Change = nil
-		c.declared = state.Declaration{Layout: l, ID: p.ID, Allowed: p.Allowed, Backups: p.Backups, Routes: p.Routes, Rosters: p.Rosters}
+		c.declared = state.Declaration{Layout: l, ID: p.ID, Backups: p.Backups, Routes: p.Routes, Rosters: p.Rosters}
 		p.Declare(c.declared, c.set.Refuge)
 	})
 }

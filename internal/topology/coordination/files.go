@@ -127,7 +127,7 @@ const (
 func (f *Files) Judge(file, used state.Layout, live []string) (v Verdict, awaited []string) {
 	list := state.Fingerprint(file)
 	inUse := list == state.Fingerprint(used) && f.Goal == nil
-	// A fleet begins without its further databases if proxies of an earlier release are connected.
+	// A stored fleet can have begun without the further databases in its files.
 	lacksDatabases := f.Goal == nil && file.Databases != 0 && state.Fingerprint(file.WithDatabases(0)) == state.Fingerprint(used)
 	if slices.Contains(f.Standing, list) && !lacksDatabases && (!inUse || len(f.Standing) == 1) {
 		return NoEdit, nil

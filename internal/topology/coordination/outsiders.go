@@ -1,8 +1,6 @@
 package coordination
 
 import (
-	"cmp"
-	"net"
 	"slices"
 	"strings"
 
@@ -27,32 +25,6 @@ func OutsidersIn(clientList string) (found []state.Outsider) {
 		}
 	}
 	return found
-}
-
-// EarlierProxiesIn returns the hosts in a reply to CLIENT LIST whose proxies may not know a format from 3 on: those that read notices
-// under the name of an earlier release, and outsiders, which do not tell their release.
-func EarlierProxiesIn(clientList string, format int) (hosts []string) {
-	knowing := state.CountingFormat
-	switch {
-	case format >= state.RosterFormat:
-		knowing = state.RosterFormat
-	case format >= state.DatabasesFormat:
-		knowing = state.DatabasesFormat
-	}
-	var addresses []string
-	for _, conn := range peers.ConnsIn(clientList) {
-		if conn.Kind == peers.Notices || conn.Kind == peers.Plans && conn.Format < knowing {
-			addresses = append(addresses, conn.Address)
-		}
-	}
-	for _, outsider := range OutsidersIn(clientList) {
-		addresses = append(addresses, outsider.Address)
-	}
-	for _, address := range addresses {
-		host, _, _ := net.SplitHostPort(address) // a socket has none
-		hosts = append(hosts, cmp.Or(host, address))
-	}
-	return hosts
 }
 
 // MergeOutsiders returns each proxy in the lists once, in the order of their names.

@@ -53,6 +53,9 @@ func TakeRole(ctx context.Context, set CoordinatorSettings, world FleetWorld, fl
 	if !stored.Suits(set.Hashing, set.Refuge) || voters(stored.Servers) == 0 || stored.Epoch < set.Last.Epoch {
 		next = set.newFleet(stored, fleetName)
 	}
+	if set.Refuge != 0 && !next.TrustsRosters() { // a cache, whose proxies may have permits without an entry
+		next.Rosters = state.RostersBegin
+	}
 	next.By, next.Host = set.Name, set.Host
 	next.Term++
 	next.Epoch++
@@ -121,10 +124,7 @@ func (set *CoordinatorSettings) newFleet(stored *state.Plan, fleet string) state
 	}
 	// Terms and epochs continue to grow, because they show which connections are older.
 	next := state.Plan{Fleet: fleet, Term: max(stored.Term, last.Term), Epoch: max(stored.Epoch, last.Epoch), Servers: state.UnusedServers(l)}
-	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Allowed: latest.Allowed, Backups: latest.Backups, Routes: latest.Routes}, set.Refuge)
-	if set.Refuge != 0 {
-		next.Rosters = latest.Rosters.Inherited()
-	}
+	next.Declare(state.Declaration{Layout: l, ID: latest.ID, Backups: latest.Backups, Routes: latest.Routes}, set.Refuge)
 	next.Patterns = latest.Patterns
 	next.KnowsPatterns = latest.KnowsPatterns
 	if latest.Suits(set.Hashing, set.Refuge) { // a proxy that is cut off may still get permits from these

@@ -11,7 +11,7 @@ import (
 )
 
 // One dead machine can have a server of most nodes, which then confirm no plan until they have replaced or dropped it. So in
-// state.CountingFormat, a node is also used if it confirms the plan itself, and so does a majority of the *voters*: the listed servers of
+// a durable pool, a node is also used if it confirms the plan itself, and so does a majority of the *voters*: the listed servers of
 // all nodes. This file has that rule, and the two that make it safe:
 //
 //   - A change of the list must be read back from so many voters that the rest is no majority, or else from each node.
@@ -19,7 +19,7 @@ import (
 
 // votersFor returns the voters that a plan should have.
 func votersFor(p *state.Plan, durable bool) state.Addresses {
-	if p.Allowed < state.CountingFormat || NodesStandAlone(p, durable) {
+	if !durable || NodesStandAlone(p, durable) {
 		return ""
 	}
 	var addresses []string

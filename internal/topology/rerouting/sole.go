@@ -48,11 +48,8 @@ type Sole struct {
 	uses     []state.Use                  // of the latest call of Serve
 	holds    bool                         // commands wait for the next call of Serve
 	used     atomic.Pointer[state.Layout] // by the event loops
-	// declaredFormat is Declaration.Allowed of the latest call of Declare, and allowed that of the plan in use.
-	declaredFormat int
-	allowed        atomic.Int32
-	board          *move.Board
-	goal           pursuit
+	board    *move.Board
+	goal     pursuit
 	// backups is that of the latest call of Declare.
 	backups atomic.Pointer[state.BackupRecord]
 	// awaitsOperator is set while a server stays out until Adopt.
@@ -185,7 +182,7 @@ func (r *Sole) Slot(node string) int { return state.Find(r.Layout().Servers, nod
 
 // ChangeList implements Rerouter.
 func (r *Sole) ChangeList(ctx context.Context, c state.ListChange) error {
-	if c.Action == state.FailOver || c.Action == state.Rebuild || c.Action == state.SetFormat {
+	if c.Action == state.FailOver || c.Action == state.Rebuild {
 		return r.namePool(r.controller.ChangeList(ctx, c))
 	}
 	return api.ServerChange{Action: c.Action, Name: c.Name, Address: c.Address, Weight: c.Weight}.EditInstead(r.pool)
@@ -368,7 +365,6 @@ func (r *Sole) Serve(hurry context.Context, next router.View, uses []state.Use) 
 		panic("the controller has not checked a layout: " + err.Error())
 	}
 	r.forgetHealth(r.used.Swap(&l).Servers, l.Servers)
-	r.allowed.Store(int32(r.declaredFormat))
 	r.awaitsOperator.Store(slices.ContainsFunc(uses, func(u state.Use) bool { return u.Condition.AwaitsAdoption() }))
 	if !r.IsServed() {
 		close(r.served)
@@ -410,12 +406,9 @@ func (r *Sole) Connect(server int, to state.Listed) { r.control.Connect(r.ctx, s
 
 // Declare implements topology.Lists.
 func (r *Sole) Declare(d state.Declaration) {
-	r.declared, r.declaredFormat = d.Layout, d.Allowed
+	r.declared = d.Layout
 	r.backups.Store(d.Backups)
 }
-
-// AllowedFormat returns Declaration.Allowed of the plan in use.
-func (r *Sole) AllowedFormat() int { return int(r.allowed.Load()) }
 
 // Announce implements topology.Lists. If any key moves, all commands for the pool wait.
 func (r *Sole) Announce(ctx context.Context, _ []state.Use, view router.View) error {

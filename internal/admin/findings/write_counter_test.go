@@ -9,29 +9,13 @@ import (
 	"ringmain/internal/state"
 )
 
-// withReplicas makes the first pool a durable one in a format, and gives its first node a replica in sync and others.
-func withReplicas(format int, others ...api.Replica) func(*Reading) {
+// withReplicas makes the first pool a durable one, and gives its first node a replica in sync and others.
+func withReplicas(others ...api.Replica) func(*Reading) {
 	return func(r *Reading) {
 		p := &r.Pools[0]
-		p.Setup, p.Format, p.AllowedFormat = api.SetupDurable, format, format
+		p.Setup = api.SetupDurable
 		replicas := append([]api.Replica{{Address: "r:1", State: api.ReplicaInSync}}, others...)
 		p.Servers[0].Replication = &api.Replication{Copies: 2, MinCopies: 1, Replicas: replicas}
-	}
-}
-
-func TestFormatTwoIsANotice(t *testing.T) {
-	found := Diagnose(readingAt(0), readingAt(10, withReplicas(2)))
-	if f := found[0]; len(found) != 1 || f.Level != LevelNotice || !strings.Contains(f.Action, "`ringmain format "+f.Pool+" 3`") {
-		t.Errorf("%+v", found)
-	}
-}
-
-func TestCacheOfAFleetWithoutFormat6IsANotice(t *testing.T) {
-	for rosters, isNotice := range map[string]bool{api.RostersOff: true, "": false, string(state.RostersUsed): false, string(state.RostersEnd): false} {
-		f := Diagnose(readingAt(0), readingAt(10, inPool(func(p *api.PoolState) { p.Format, p.Rosters = 1, rosters })))[0]
-		if got := f.Level == LevelNotice && strings.Contains(f.Action, "`ringmain format "+f.Pool+" 6`"); got != isNotice {
-			t.Errorf("%q: %+v", rosters, f)
-		}
 	}
 }
 
@@ -43,7 +27,7 @@ func TestMissingWriteCounterIsAWarningOnceItLasts(t *testing.T) {
 		counts bool
 		kind   string
 	}{{0, false, "ok"}, {4 * time.Second, false, "ok"}, {counterGrace, false, "uncounted"}, {time.Minute, true, "ok"}, {time.Hour, false, "ok"}} {
-		r := readingAt(10, withReplicas(3))
+		r := readingAt(10, withReplicas())
 		r.At, r.Pools[0].Servers[0].Replication.CountsWrites = start.Add(step.after), step.counts
 		watch.Observe(r)
 		if found := Diagnose(r, r); string(found[0].Kind) != step.kind {
@@ -73,7 +57,7 @@ func TestTroubleOfAReplicaHasItsLevelCauseAndRunbook(t *testing.T) {
 		{out(state.TooManyClients), LevelWarning, "`maxclients`", "a-replica-keeps-failing"},
 		{out(state.Rebuilt), LevelWarning, "full copy", "rebuild-a-replica"},
 	} {
-		found := Diagnose(readingAt(0), readingAt(10, withReplicas(3, c.replica)))
+		found := Diagnose(readingAt(0), readingAt(10, withReplicas(c.replica)))
 		if f := found[0]; len(found) != 1 || f.Level != c.level || !strings.Contains(f.Action, c.says) || f.Runbook != "docs/runbooks.md#"+c.anchor {
 			t.Errorf("%+v: %+v", c, found)
 		}

@@ -9,8 +9,8 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-// rebuildAndChangeFormat uses both commands on a site with all its keys. flags selects the proxy.
-func (s *runbookSite) rebuildAndChangeFormat(flags string) {
+// rebuildReplica uses the command on a site with all its keys. flags selects the proxy.
+func (s *runbookSite) rebuildReplica(flags string) {
 	s.t.Helper()
 	const healthy = allIsWell + ": all 2 nodes are up, with 4 servers.\n…"
 	s.run("ringmain status"+flags, healthy)
@@ -19,12 +19,6 @@ func (s *runbookSite) rebuildAndChangeFormat(flags string) {
 	s.run("ringmain rebuild main b redis-b2:6379 --yes"+flags, "Replica redis-b2:6379 is getting a copy of redis-b1:6379…\n…")
 	s.run("redis-cli -h redis-b2 INFO replication", "…\nmaster_link_status:up\n…")
 	s.awaitInSync(flags)
-
-	s.run("ringmain format"+flags, "Pool main has format 3.\n…")
-	s.run("ringmain format 2"+flags, "Pool main uses format 2 …")
-	s.run("ringmain format main"+flags, "Pool main has format 2.\n…")
-	s.run("ringmain status"+flags, "NOTICE: Pool main has format 2…\n… `ringmain format main 3`…\n…")
-	s.run("ringmain format main 3"+flags, "Pool main uses format 3 …")
 	s.run("ringmain status"+flags, healthy)
 	s.run("redis-cli -p 6380 DBSIZE", "(integer) 1000")
 }
@@ -35,24 +29,24 @@ func (s *runbookSite) awaitInSync(flags string) {
 	s.run("until ringmain servers"+flags+" | grep -c 'redis-b2:6379 .* in_sync' >/dev/null; do :; done", "")
 }
 
-func TestSoleProxyRebuildsAReplicaAndChangesItsFormat(t *testing.T) {
+func TestSoleProxyRebuildsAReplica(t *testing.T) {
 	tier.Long(t)
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{})
-	s.rebuildAndChangeFormat("")
+	s.rebuildReplica("")
 	s.run("redis-cli -h redis-b1 INFO stats", "…\nsync_full:2\n…")
 }
 
-func TestEachMemberRebuildsAReplicaAndChangesTheFormat(t *testing.T) {
+func TestEachMemberRebuildsAReplica(t *testing.T) {
 	tier.Variant(t, "the same with a fleet")
 	tier.Needs(t, tier.Quiet, tier.Race)
 	t.Parallel()
 	introduction, _ := runbooks(t)
 	s := startRunbookSite(t, introduction, incident{members: 3})
 	for _, member := range []string{"proxy-1", "proxy-2"} { // at least one does not coordinate
-		s.rebuildAndChangeFormat(" --config " + member + "/config.yaml")
+		s.rebuildReplica(" --config " + member + "/config.yaml")
 	}
 
 	succeed(t, os.Mkdir(filepath.Join(s.dir, "follower"), 0o700))
@@ -60,7 +54,5 @@ func TestEachMemberRebuildsAReplicaAndChangesTheFormat(t *testing.T) {
 	s.start("follower:6380", "ringmain --config follower/config.yaml")
 	const flags = " --config follower/config.yaml"
 	s.run("ringmain status"+flags, allIsWell+": …\n…")
-	s.run("ringmain format"+flags, "Pool main has format 3.\n…")
-	s.run("ringmain format 2"+flags, "ringmain format: this proxy only follows …")
 	s.run("ringmain rebuild b redis-b2:6379 --yes"+flags, "ringmain rebuild: this proxy only follows …")
 }
