@@ -104,6 +104,4 @@ type company interface {
 	checkAlone() error
 	// findOutsiders returns the proxies that do not follow the plan of a fleet. After an error, the result may lack some.
 	findOutsiders() ([]state.Outsider, error)
-	// mayCopy returns errEarlierRelease if a cache must forget its keys rather than copy them.
-	mayCopy() error
 }

@@ -25,7 +25,7 @@ func (a *attempt) keepKeys() error {
 	if err == nil {
 		err = a.survey(job)
 	}
-	if !c.isDurable() && (errors.Is(err, move.ErrDenied) || errors.Is(err, errEarlierRelease)) {
+	if !c.isDurable() && errors.Is(err, move.ErrDenied) {
 		return a.forget(err)
 	}
 	if err == nil {
@@ -153,9 +153,6 @@ func (a *attempt) survey(job move.Job) error {
 		a.move.denied = nil
 		return denied
 	}
-	if err := c.agreement.mayCopy(); err != nil {
-		return err
-	}
 	if err := a.move.await(c.agreement.othersAreBack); err != nil {
 		return err
 	}
@@ -176,8 +173,6 @@ func (a *attempt) survey(job move.Job) error {
 	}
 	return err
 }
-
-var errEarlierRelease = errors.New("a proxy with Ringmain 0.2.0 is connected: upgrade all proxies")
 
 // forget says why a cache cannot keep its keys.
 func (a *attempt) forget(cause error) error {

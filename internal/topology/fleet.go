@@ -260,12 +260,3 @@ func (a *fleet) checkAlone() error {
 	}
 	return nil
 }
-
-func (a *fleet) mayCopy() error {
-	c := a.c
-	first := slices.IndexFunc(c.servers, func(s server) bool { return s.state == up })
-	if !c.isDurable() && first >= 0 && c.servesEarlierRelease(first) {
-		return errEarlierRelease
-	}
-	return nil
-}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"ringmain/internal/peers"
 	"ringmain/internal/remote"
 	"ringmain/internal/servererr"
 	"ringmain/internal/state"
@@ -18,8 +17,7 @@ import (
 
 // refugeRecords is the recorder of a fleet.
 type refugeRecords struct {
-	c     *Controller
-	asked int // the server that watch has asked last
+	c *Controller
 }
 
 // sharedRecord is what the coordinator knows about the record of a server that is out.
@@ -39,7 +37,6 @@ const (
 	otherCoordinator = "another proxy has become the coordinator in the meantime"
 	otherList        = "the list of servers has changed in the meantime"
 	hadLeftovers     = "it still had leftovers of an earlier list"
-	earlierRelease   = "a proxy with Ringmain 0.2.0, which does not record the keys that it writes, was connected in the meantime"
 	notRecorded      = "its keys were rerouted without a record of those that were written"
 )
 
@@ -103,9 +100,6 @@ func (r *refugeRecords) beginParts(i int) (lost string) {
 		if begun || holder.state != up {
 			continue
 		}
-		if len(parts) == 0 && c.servesEarlierRelease(k) {
-			return earlierRelease
-		}
 		parts[k], holder.refugeUsed = holder.runID, true
 		for _, refuge := range c.refuges().List() {
 			unpin := c.pin(k)
@@ -145,29 +139,11 @@ func (r *refugeRecords) inspect(k int) {
 	}
 }
 
-// watch ends the records if a proxy of an earlier release has connected, because it cannot use recorded keys. It also
-// lets the proxies stop adding to incomplete records. Each call asks another server, because every proxy connects to all.
+// watch lets the proxies stop adding to incomplete records.
 func (r *refugeRecords) watch() {
-	c := r.c
-	inUse := func(s server) bool { return s.shared != nil && len(s.shared.parts) > 0 }
-	if !slices.ContainsFunc(c.servers, inUse) {
-		return
-	}
-	for range c.servers {
-		if r.asked = (r.asked + 1) % len(c.servers); c.servers[r.asked].state == up {
-			break
-		}
-	}
-	earlier, lost := c.servesEarlierRelease(r.asked), false
-	for i := range c.servers {
-		s := &c.servers[i]
-		if earlier && inUse(*s) && s.isRecorded() {
-			s.recordLost = earlierRelease
-		}
-		lost = lost || inUse(*s) && !s.isRecorded()
-	}
-	if lost {
-		c.serve()
+	isIncomplete := func(s server) bool { return s.shared != nil && len(s.shared.parts) > 0 && !s.isRecorded() }
+	if slices.ContainsFunc(r.c.servers, isIncomplete) {
+		r.c.serve()
 	}
 }
 
@@ -206,16 +182,6 @@ func (r *refugeRecords) unusablePart(k int, err error) string {
 // restartedPart returns the value for recordLost if server k is no longer the process that has got a part.
 func (r *refugeRecords) restartedPart(k int) string {
 	return fmt.Sprintf("node %q, which recorded the keys that were written in the meantime, has been restarted", r.c.servers[k].Name)
-}
-
-// servesEarlierRelease reports whether a proxy without records reads the notice of a server. A wrong answer costs data or
-// availability, but never leads to an old value, see Planned.Recorded.
-func (c *Controller) servesEarlierRelease(k int) bool {
-	list, _ := c.callString(k, homeDatabase, "CLIENT", "LIST") // asked again at the next inspection
-	return slices.ContainsFunc(peers.ConnsIn(list), func(conn peers.Conn) bool {
-		mayRead := conn.Command == "get" || conn.Command == "" // this release searches the refuge under the same name
-		return conn.Kind == peers.Reader && conn.Database == strconv.Itoa(c.set.Refuge) && mayRead
-	})
 }
 
 // partsOn returns the keys of the records that a flush of a server's refuge must keep.

@@ -93,8 +93,6 @@ func (a *sole) closes(conn peers.Conn) bool {
 }
 
 func (a *sole) othersAreBack() bool { return !a.c.world.Now().Before(a.othersReturn) }
-func (*sole) mayCopy() error        { return nil }
-
 func (a *sole) inspect(server int) bool {
 	c := a.c
 	conns, err := c.foreignConns(server, allDatabases)

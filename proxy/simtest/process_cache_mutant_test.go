@@ -449,12 +449,6 @@ var (
 		return []byte(":1\r\n")
 	})
 
-	earlierReleaseReroutes = wireMutant("earlier releases reroute recorded keys", editReplies(
-		func(q query) bool { return q.readsNotice() && q.isFrom(q.s.follower) },
-		func(q query, _ string) string {
-			return strings.ReplaceAll(q.s.noticeOn(q.to), `"recorded":true`, `"rerouted":true`)
-		}))
-
 	overlooksRestart = cacheMutant{"restarts are not noticed", func(s *cacheScene) {
 		first := s.servers[nodeB].RunID()
 		s.mistake.answers = editReplies(

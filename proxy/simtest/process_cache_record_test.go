@@ -89,21 +89,6 @@ var recordScripts = []struct {
 		s.unreachable[nodeA] = false
 		s.replaceCoordinator()
 	}},
-	{name: "a proxy of an earlier release comes and goes unnoticed", catches: []cacheMutant{earlierReleaseReroutes}, events: func(s *cacheScene) {
-		s.main.control.Pause()
-		s.run(50 * time.Millisecond)
-		s.downgrade(s.follower)
-		s.relaunch(s.follower)
-		s.try(s.follower, s.setKey)
-		s.follower.kill()
-		s.run(50 * time.Millisecond)
-		s.main.control.Resume()
-	}},
-	{name: "a proxy of an earlier release connects", emptied: "a proxy with Ringmain 0.2.0", events: func(s *cacheScene) {
-		s.downgrade(s.follower)
-		s.relaunch(s.follower)
-		s.write(s.follower)
-	}},
 	{name: "a proxy searches the refuges for locks", events: func(s *cacheScene) {
 		for _, server := range []int{nodeB, nodeC} {
 			s.servers[server].TellsActivity = true
@@ -113,14 +98,6 @@ var recordScripts = []struct {
 			}
 		}
 		s.run(3 * time.Second)
-		s.write(s.follower)
-	}},
-	{name: "a proxy of an earlier release becomes the coordinator", emptied: "on_node_return is flush", events: func(s *cacheScene) {
-		s.write(s.follower)
-		s.downgrade(s.main)
-		s.store.texts["plan/main"] = withoutRecords(s.store.texts["plan/main"])
-		s.replaceCoordinator()
-		s.settle()
 		s.write(s.follower)
 	}},
 }
@@ -174,21 +151,3 @@ func (s *cacheScene) overtake(command []string) {
 	c.succeeds()
 	s.main.control.Resume()
 }
-
-// downgrade makes the next process of a proxy act like 0.2.0, which has another name when it reads notices, overlooks their records,
-// and empties each server that returns.
-func (s *cacheScene) downgrade(p *process) {
-	p.file = s.file(s.servers[:3])
-	p.file.Pools["main"].OnNodeReturn = "flush"
-	s.addRule(func(q query) []byte {
-		if notice := s.noticeOn(q.to); q.isFrom(p) && q.readsNotice() && notice != "" {
-			if q.name() == peers.PlansName {
-				q.raw("CLIENT", "SETNAME", peers.ReaderName)
-			}
-			return bulkReply(withoutRecords(notice))
-		}
-		return nil
-	})
-}
-
-func withoutRecords(plan string) string { return strings.ReplaceAll(plan, `,"recorded":true`, "") }
