@@ -26,9 +26,6 @@ func (f *Fleet) Backups() *state.BackupRecord {
 
 // executeBackupOrder is the part of execute for recordBackup.
 func executeBackupOrder(ctx context.Context, c *topology.Controller, o *order) error {
-	if o.Backup == nil {
-		return state.Refused(droppedFields)
-	}
 	if err := o.Backup.Check(); err != nil {
 		return state.Refused(err.Error())
 	}

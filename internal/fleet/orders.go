@@ -32,12 +32,11 @@ type order struct {
 	Strays     *move.Strays         `json:"strays,omitempty"`
 	// Backup is the parameter of recordBackup.
 	Backup *state.BackupEvent `json:"backup,omitempty"`
-	// Beat grows while the sender waits for the answer, see orderWatch. Earlier versions do not set it, and drop it when they
-	// change the list of orders.
+	// Beat grows while the sender waits for the answer, see orderWatch.
 	Beat uint64 `json:"beat,omitempty"`
 	// Started is stored before a coordinator executes the order, see claim. Nobody else executes it afterwards.
 	Started bool `json:"started,omitempty"`
-	// Primary is the address of the node's primary when a failover was claimed. Members of 0.4.0 drop it.
+	// Primary is the address of the node's primary when a failover was claimed.
 	Primary string `json:"primary,omitempty"`
 	// Done is set once the coordinator has executed or refused the order. Refused is set if it has refused the order. Error is
 	// empty if the order was executed without an error.
@@ -46,7 +45,7 @@ type order struct {
 	Error   string `json:"error,omitempty"`
 }
 
-// Actions of orders.
+// Actions of orders. Their spellings are frozen, because the members of two releases share them during an upgrade.
 const (
 	drain      = "drain"
 	undrain    = "undrain"
@@ -54,11 +53,11 @@ const (
 	adoptEmpty = "adopt empty"
 	changeList = "change list"
 	tendStrays = "tend strays"
-	// tendSomeStrays is tendStrays with StrayOrder.Spare. A coordinator of 0.4.0 would ignore that field, but refuses this action.
+	// tendSomeStrays is tendStrays with StrayOrder.Spare.
 	tendSomeStrays = "tend some strays"
-	// restoreFiles is tendStrays with StrayOrder.Files, for the same reason.
+	// restoreFiles is tendStrays with StrayOrder.Files.
 	restoreFiles = "restore files"
-	// recordBackup carries order.Backup. A coordinator of 0.5.0 refuses it.
+	// recordBackup carries order.Backup.
 	recordBackup = "record backup"
 	// rebuildReplica stands for changeList with state.Rebuild.
 	rebuildReplica = "rebuild"
@@ -194,10 +193,10 @@ func (f *Fleet) execute(ctx context.Context, c *topology.Controller, o *order) (
 		err = f.nameNode(o.Server, c.Undrain(ctx, o.Server))
 	case o.Action == adopt, o.Action == adoptEmpty:
 		err = c.Adopt(ctx, o.Action == adoptEmpty)
-	case o.Action == recordBackup:
+	case o.Action == recordBackup && o.Backup != nil:
 		err = executeBackupOrder(ctx, c, o)
-	case o.isAboutStrays():
-		err = f.executeStrayOrder(ctx, c, o)
+	case o.isAboutStrays() && o.StrayOrder != nil:
+		o.Strays, err = c.TendStrays(ctx, *o.StrayOrder)
 	default:
 		err = state.Refusal{Reason: "the coordinator does not know the request: it runs another version. Upgrade all members first"}
 	}
@@ -261,12 +260,10 @@ func (f *Fleet) send(ctx context.Context, o *order) error {
 		}
 		found, err := f.changeOrder(ctx, o.ID, func(stored *order) {
 			stored.Beat = beat
-			stored.completeClaim()
 			*o = *stored
 		})
 		switch {
 		case o.Done:
-			o.translateAnswer()
 			f.withdraw(ctx, o.ID) // if this fails, the coordinator deletes the order later
 			return nil
 		case err == nil && !found:

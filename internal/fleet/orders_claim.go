@@ -12,16 +12,12 @@ import (
 // An order runs at most once: a coordinator claims it in the store before it executes it, and nobody executes an order that
 // somebody else has claimed. DESIGN.md has the reasons.
 
-// A claimed order has the Action "<action> begun by <owner>". A coordinator of 0.4.0 repeats an order that is only Started, and any
-// member of 0.4.0 drops new fields. But they keep an unknown action, and refuse to execute it.
+// A claimed order has the Action "<action> begun by <owner>". All members read this spelling, so it is frozen.
 const claimSeparator = " begun by "
 
 // outcomeUnknown is the answer to an order whose coordinator has left without one.
 const outcomeUnknown = "the coordinator has changed before it answered, so the outcome is unknown: " +
 	"check with ringmain status whether the request was executed, and repeat it if not"
-
-// unknownAction040 is how a coordinator of 0.4.0 refuses an action that it does not know.
-const unknownAction040 = "the coordinator does not know the request: it runs another version. Upgrade all members first"
 
 // action returns Action without the claim.
 func (o *order) action() string {
@@ -61,27 +57,10 @@ func (o *order) release(owner string) {
 	}
 }
 
-// completeClaim lets the sender write the claim for a coordinator of 0.4.0, which only sets Started. The next one begins an order
-// only after a new beat, so it always finds the claim. Orders about strays, rebuilds and formats are exempt: an earlier coordinator
-// may really not know them, and translateAnswer would hide that.
-func (o *order) completeClaim() {
-	isExempt := o.isAboutStrays() || o.isRebuild()
-	if o.Started && !o.Done && o.owner() == "" && !isExempt {
-		o.Action += claimSeparator + "an earlier release"
-	}
-}
-
-// translateAnswer corrects the answer of a coordinator of 0.4.0 to a claimed order: a refusal would say that nothing has happened.
-func (o *order) translateAnswer() {
-	if o.owner() != "" && o.Refused && o.Error == unknownAction040 {
-		o.Refused, o.Error = false, outcomeUnknown
-	}
-}
-
 // setAnswer takes the answer from result, unless the order has one, which the sender may have read.
 func (o *order) setAnswer(result *order) {
 	if !o.Done {
-		o.Action = o.action() // see translateAnswer
+		o.Action = o.action()
 		o.Done, o.Refused, o.Error, o.Strays = true, result.Refused, result.Error, result.Strays
 	}
 }

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -151,89 +150,15 @@ func (s *orderScene) wantUnknown(answer <-chan error) {
 	}
 }
 
-// order040 is an order with the fields that 0.4.0 keeps, apart from those about strays.
-type order040 struct {
-	ID      string            `json:"id"`
-	Action  string            `json:"action"`
-	Server  int               `json:"server"`
-	Node    string            `json:"node,omitempty"`
-	Change  *state.ListChange `json:"change,omitempty"`
-	Beat    uint64            `json:"beat,omitempty"`
-	Started bool              `json:"started,omitempty"`
-	Done    bool              `json:"done,omitempty"`
-	Refused bool              `json:"refused,omitempty"`
-	Error   string            `json:"error,omitempty"`
-}
-
-// edit040 changes the only order in the store as a member of 0.4.0 does.
-func (s *orderScene) edit040(edit func(*order040)) {
-	s.orders.mu.Lock()
-	defer s.orders.mu.Unlock()
-	var list [1]order040
-	if s.orders.text != "" {
-		if err := json.Unmarshal([]byte(s.orders.text), &list); err != nil {
-			s.Fatal(err)
-		}
-	}
-	edit(&list[0])
-	text, _ := json.Marshal(list)
-	s.orders.text = string(text)
-	s.orders.revision++
-}
-
-// take040 does what a coordinator of 0.4.0 does with an order, started or not. If it knows the action, it dies before it answers.
-func (s *orderScene) take040() {
-	s.edit040(func(o *order040) {
-		o.Started = true
-		if slices.Contains([]string{drain, undrain, adopt, adoptEmpty, changeList, tendStrays}, o.Action) {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.executed = append(s.executed, "a")
-			return
-		}
-		o.Done, o.Refused, o.Error = true, true, unknownAction040
-	})
-	s.pass(orderLease)
-}
-
 func TestOrderIsNotRepeatedByTheNextCoordinator(t *testing.T) {
-	current := func(s *orderScene) {
-		defer s.coordinate("a")()
-		s.pass(orderLease)
-	}
-	for name, coordinators := range map[string][]func(*orderScene){
-		"current, current": {current, current},
-		"current, 0.4.0":   {current, (*orderScene).take040},
-		"0.4.0, current":   {(*orderScene).take040, current},
-		"0.4.0, 0.4.0":     {(*orderScene).take040, (*orderScene).take040},
-	} {
-		t.Run(name, func(t *testing.T) {
-			playOrders(t, func(s *orderScene) {
-				answer := s.ask(failoverOf("a", state.Failover{}))
-				for _, coordinate := range coordinators {
-					coordinate(s)
-				}
-				s.wantUnknown(answer)
-				s.wantExecuted("a")
-			})
-		})
-	}
-}
-
-func TestClaimSurvivesTheBeatsOfAnEarlierRelease(t *testing.T) {
 	playOrders(t, func(s *orderScene) {
-		stop := s.coordinate("a")
-		for range 8 {
-			s.edit040(func(o *order040) {
-				if o.Beat++; o.ID == "" {
-					o.ID, o.Action, o.Node = "x", drain, "a"
-				}
-			})
-			s.pass(askInterval)
+		answer := s.ask(failoverOf("a", state.Failover{}))
+		for range 2 {
+			stop := s.coordinate("a")
+			s.pass(orderLease)
+			stop()
 		}
-		stop()
-		s.wantExecuted("a")
-		s.take040()
+		s.wantUnknown(answer)
 		s.wantExecuted("a")
 	})
 }

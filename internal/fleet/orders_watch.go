@@ -31,9 +31,7 @@ func (w *orderWatch) observe(list []order, asked time.Duration) {
 	for _, o := range list {
 		seen, known := w.orders[o.ID]
 		beats := known && o.Beat > seen.beat
-		// Earlier versions do not count. All that shows their senders is that the order has just appeared.
-		appeared := !known && o.Beat == 0 && w.asked != 0
-		if beats || appeared {
+		if beats {
 			seen.until = w.asked + orderLease // the sender has written after the previous request
 		}
 		if !known || beats || o.Done != seen.done {

@@ -19,9 +19,6 @@ func TestOrderIsBegunOnlyWhileItsSenderWaits(t *testing.T) {
 		"its sender is gone":                     {[]look{{soon, -1}, {soon, 1}, {soon, 1}}, false},
 		"its sender has stopped counting":        {[]look{{soon, 1}, {soon, 2}, {late, 2}}, false},
 		"it was counted at some time in a pause": {[]look{{soon, 1}, {late, 5}}, false},
-		"an earlier version drops the count":     {[]look{{soon, 3}, {soon, 0}}, false},
-		"an earlier version has just sent it":    {[]look{{soon, -1}, {soon, 0}}, true},
-		"an earlier version sent it in a pause":  {[]look{{soon, -1}, {late, 0}}, false},
 		"it is older than the coordinator":       {[]look{{soon, 0}, {soon, 0}}, false},
 	} {
 		var w orderWatch

@@ -5,12 +5,8 @@ import (
 	"errors"
 
 	"ringmain/internal/move"
-	"ringmain/internal/state"
 	"ringmain/internal/topology"
 )
-
-// A member of an earlier release drops order.StrayOrder and order.Strays, or their newer fields, when it writes an order of its own.
-const droppedFields = "a member with an earlier release has sent a request at the same time: run the command again"
 
 // TendStrays implements rerouting.Rerouter.
 func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move.Strays, error) {
@@ -25,7 +21,7 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 		return nil, err
 	}
 	if o.Strays == nil {
-		return nil, errors.New("the request was executed, but its result was lost, because " + droppedFields)
+		return nil, errors.New("the coordinator's answer has no result: run the command again")
 	}
 	f.catchUp(ctx)
 	return o.Strays, nil
@@ -33,13 +29,4 @@ func (f *Fleet) TendStrays(ctx context.Context, what topology.StrayOrder) (*move
 
 func (o *order) isAboutStrays() bool {
 	return o.Action == tendStrays || o.Action == tendSomeStrays || o.Action == restoreFiles
-}
-
-// executeStrayOrder is the part of execute for an order about strays.
-func (f *Fleet) executeStrayOrder(ctx context.Context, c *topology.Controller, o *order) (err error) {
-	if o.StrayOrder == nil || o.Action == tendSomeStrays && len(o.StrayOrder.Spare) == 0 || o.Action == restoreFiles && o.StrayOrder.Files == nil {
-		return state.Refusal{Reason: droppedFields}
-	}
-	o.Strays, err = c.TendStrays(ctx, *o.StrayOrder)
-	return err
 }
