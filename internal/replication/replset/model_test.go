@@ -153,6 +153,8 @@ func (w *world) execute(op Op) (r Result) {
 		if found := w.server(op.Primary).moduleData; op.NeedsCopy {
 			r.UsesModules, r.Search = found.UsesModules, found.Search
 		}
+	case CheckCounter: // no counter is ever lost
+		r.Counts = true
 	case RevokeLogin:
 		s.login = ""
 	case Attach:
