@@ -133,7 +133,7 @@ func TestNodesThatGetReplicasTogetherShareThePlanOfTheirGuards(t *testing.T) {
 				t.Errorf("node %d is not guarded: %v", server, guard.Err)
 			}
 		}
-		if p := c.Plan(); p.Epoch != served+1 || p.Moved != p.Epoch {
+		if p := c.Plan(); p.Moved != served+1 || p.Epoch != p.Moved+1 || p.Voters == "" { // the last plan only adds the voters
 			t.Errorf("after plan %d, the epoch is %d and Moved is %d", served, p.Epoch, p.Moved)
 		}
 	})
