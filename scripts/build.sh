@@ -9,7 +9,7 @@ version=$(scripts/version.sh)
 module=$(sed -n 's/^module //p' go.mod)
 # Commands for real servers do not pass through these packages. Without inlining, they take less room.
 small=()
-for packages in net/http google.golang.org/protobuf github.com/{alicebob,gdamore/tcell,goccy/go-yaml,hashicorp,prometheus,redis/go-redis} \
+for packages in net/http google.golang.org/protobuf go.yaml.in github.com/{alicebob,gdamore/tcell,hashicorp,prometheus,redis/go-redis} \
   "$module"/internal/{admin,cli,demo,kube}; do
   small+=("-gcflags=$packages/...=-l")
 done

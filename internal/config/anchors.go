@@ -1,159 +1,100 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
-	"github.com/goccy/go-yaml/ast"
+	"go.yaml.in/yaml/v4"
 )
 
-// maxCopied is the maximum number of values that aliases and merge keys can repeat. Without this limit, a few lines
-// could expand to billions of values.
-const maxCopied = 1 << 15
+// maxRepeated limits what aliases repeat, because a few lines could expand to billions of values. Each key and value counts with the
+// bytes of its text, and with nodeWeight.
+const (
+	maxRepeated = 4 * maxFile
+	nodeWeight  = 16
+)
 
-// maxRepeatedText limits the total length of all values, including those that aliases repeat, in bytes.
-const maxRepeatedText = 4 * maxFile
-
-// references has the YAML anchors (&name) and aliases (*name) of a file.
-type references struct {
-	// targets has the value that each alias refers to.
-	targets map[*ast.AliasNode]ast.Node
-	// used has the anchors that at least one alias refers to.
-	used map[*ast.AnchorNode]bool
-	// remaining is the number of values that the decoder may still read. When it reaches 0, the decoder reports an
-	// error.
-	remaining int
+// aliases has the anchors (&name) of a file that aliases (*name) refer to. The library limits aliases only when it fills Go values.
+type aliases struct {
+	used     map[*yaml.Node]bool
+	weights  map[*yaml.Node]int // of complete anchors, with their aliases expanded
+	repeated int
 }
 
-// findReferences finds the value of each alias below n. size is the length of the file in bytes. An alias refers to the
-// last anchor before it that has the same name. But an alias within the value of an anchor never refers to this anchor,
-// so no value can contain itself.
-func findReferences(n ast.Node, size int) *references {
-	r := &references{map[*ast.AliasNode]ast.Node{}, map[*ast.AnchorNode]bool{}, min(size, maxTokens) + maxCopied}
-	r.walk(n, map[string]*ast.AnchorNode{})
-	return r
+// findAliases returns an error if the aliases below n repeat too much, or make a value contain itself.
+func findAliases(n *yaml.Node) (*aliases, *Problem) {
+	a := &aliases{used: map[*yaml.Node]bool{}, weights: map[*yaml.Node]int{}}
+	_, problem := a.weigh(n)
+	return a, problem
 }
 
-// walk finds the anchors and aliases below n. For each name, anchors has the last anchor that walk has found so far.
-func (r *references) walk(n ast.Node, anchors map[string]*ast.AnchorNode) {
-	switch n := n.(type) {
-	case *ast.MappingNode:
-		for _, v := range n.Values {
-			r.walk(v, anchors)
+func (a *aliases) weigh(n *yaml.Node) (int, *Problem) {
+	if n.Kind == yaml.AliasNode {
+		weight, isComplete := a.weights[n.Alias]
+		if !isComplete {
+			return 0, problemAt(n, "an alias (*) cannot be inside the value of its own anchor (&): remove it")
 		}
-	case *ast.MappingValueNode:
-		r.walk(n.Value, anchors)
-	case *ast.SequenceNode:
-		for _, v := range n.Values {
-			r.walk(v, anchors)
+		if a.repeated += weight; a.repeated > maxRepeated {
+			return 0, problemAt(n, fmt.Sprintf("aliases and merge keys repeat more than %v: use fewer or smaller ones", Size(maxRepeated)))
 		}
-	case *ast.TagNode:
-		r.walk(n.Value, anchors)
-	case *ast.AnchorNode:
-		r.walk(n.Value, anchors)
-		anchors[n.Name.GetToken().Value] = n
-	case *ast.AliasNode:
-		if a := anchors[n.Value.GetToken().Value]; a != nil {
-			r.targets[n], r.used[a] = a.Value, true
-		}
+		a.used[n.Alias] = true
+		return weight, nil
 	}
+	sum := nodeWeight + len(n.Value)
+	for _, child := range n.Content {
+		weight, problem := a.weigh(child)
+		if problem != nil {
+			return 0, problem
+		}
+		sum += weight
+	}
+	if n.Anchor != "" {
+		a.weights[n] = sum
+	}
+	return sum, nil
 }
 
-// standardTags are YAML tags that have no effect, because Ringmain already knows the type of each value.
+// standardTags are the YAML tags that a value may have. Ringmain already knows the type of each value.
 var standardTags = []string{"!!str", "!!int", "!!float", "!!bool", "!!null", "!!map", "!!seq"}
 
-// target returns the value that n stands for if n is an anchor, an alias or a tag, and otherwise n itself. If there is
-// an error, target reports it and returns false. Error messages do not contain the name of an alias: if the operator
-// has forgotten the quotes around a password that begins with *, this name is the password.
-func (d *decoder) target(n ast.Node, path string, secret bool) (ast.Node, bool) {
-	for {
-		switch n.(type) {
-		case *ast.AnchorNode, *ast.AliasNode, *ast.TagNode:
-		default:
-			return n, d.withinLimit(n, path, 1)
-		}
-		next, problem := d.dereference(n, secret)
-		if problem != "" {
-			d.unreadable(n, path, "%s", problem)
-			return n, false
-		}
-		n = next
+// target returns the value that n stands for if it is an alias, and otherwise n. It reports an error and returns false if an anchor or
+// a tag is probably a text without its quotes. The message omits their names, which could be a password.
+func (d *decoder) target(n *yaml.Node, path string, secret bool) (*yaml.Node, bool) {
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
 	}
+	switch hasTag := n.Style&yaml.TaggedStyle != 0 || n.Tag == "!"; {
+	case d.literal && (hasTag || n.Anchor != ""):
+		d.unreadable(n, path, "anchors, aliases and tags are not allowed; a text that begins with &, * or ! must be in quotes")
+	case n.Anchor != "" && htmlEntity.MatchString("&"+n.Anchor):
+		d.unreadable(n, path, "%s", hasEntity)
+	case n.Anchor != "" && secret && !d.source.aliases.used[n]:
+		d.unreadable(n, path, "%s", needsQuotes("&"))
+	case hasTag && !slices.Contains(standardTags, n.Tag):
+		d.unreadable(n, path, "has an unknown tag; %s", needsQuotes("!"))
+	default:
+		return n, true
+	}
+	return n, false
 }
 
-// dereference returns the value of an anchor, an alias or a tag. problem is the text of an error, or "".
-func (d *decoder) dereference(n ast.Node, secret bool) (value ast.Node, problem string) {
-	if d.references == nil {
-		return nil, "anchors, aliases and tags are not allowed; a text that begins with &, * or ! must be in quotes"
-	}
-	switch node := n.(type) {
-	case *ast.AnchorNode:
-		if htmlEntity.MatchString("&" + node.Name.GetToken().Value) {
-			return nil, hasEntity
-		}
-		if secret && !d.references.used[node] {
-			return nil, needsQuotes("&")
-		}
-		return node.Value, ""
-	case *ast.AliasNode:
-		if to, known := d.references.targets[node]; known {
-			return to, ""
-		}
-		if strings.HasPrefix(strings.TrimSpace(d.source.line(n.GetToken().Position.Line)), "* ") {
-			return nil, "begins with *: write a dash and a space before each element of a list"
-		}
-		return nil, "is an alias (*), but there is no anchor (&) with this name above it; " + needsQuotes("*")
-	case *ast.TagNode:
-		if !slices.Contains(standardTags, node.Start.Value) {
-			return nil, "has an unknown tag; " + needsQuotes("!")
-		}
-		return node.Value, ""
-	}
-	return n, ""
-}
-
-// withinLimit is called before count values are decoded. It returns false if aliases and merge keys have repeated too
-// many values.
-func (d *decoder) withinLimit(n ast.Node, path string, count int) bool {
-	r := d.references
-	if r == nil {
-		return true
-	}
-	if r.remaining <= 0 {
-		return false
-	}
-	if r.remaining -= count; r.remaining <= 0 {
-		d.unreadable(n, path, "aliases and merge keys repeat more than %d values", maxCopied)
-		d.broken = append(d.broken, "") // "" is the whole file: report no other errors about it, because its rest is not decoded
-	}
-	return r.remaining > 0
-}
-
-// merge is called for a mapping with a merge key (<<). This key refers to another mapping, whose entries are added.
-// merge appends these entries to list, which has the entries so far, and returns the longer list. It skips keys that
-// are already in list. source is the value of the merge key, lines has the line of each key in list, and t is the type
-// of the mapping.
-func (d *decoder) merge(list []entry, lines map[string]int, source ast.Node, path string, t reflect.Type) []entry {
+// merge appends the entries of source, the value of a merge key (<<), to list, unless their keys are in lines. lines has the line of each
+// key in list, and t is the type of the mapping.
+func (d *decoder) merge(list []entry, lines map[string]int, source *yaml.Node, path string, t reflect.Type) []entry {
 	n, ok := d.target(source, path, false)
-	if !ok {
+	if !ok || isNull(n) {
 		return list
 	}
-	switch n := n.(type) {
-	case *ast.SequenceNode:
-		for _, mapping := range n.Values {
+	if n.Kind == yaml.SequenceNode {
+		for _, mapping := range n.Content {
 			list = d.merge(list, lines, mapping, path, t)
 		}
 		return list
-	case *ast.NullNode:
-		return list
 	}
 	for _, e := range d.entries(n, path, t) {
-		if !d.withinLimit(n, path, 1) {
-			break
-		}
 		if _, known := lines[e.key]; !known {
-			lines[e.key] = e.at.GetToken().Position.Line
+			lines[e.key] = e.at.Line
 			list = append(list, e)
 		}
 	}

@@ -54,7 +54,7 @@ func TestRepeatedValuesAreLimited(t *testing.T) {
 		for i := range 1000 {
 			fmt.Fprintf(&b, repeat, i)
 		}
-		if _, err := Parse("f", []byte(b.String())); err == nil || !strings.Contains(err.Error(), "repeat more than 32768 values") {
+		if _, err := Parse("f", []byte(b.String())); err == nil || !strings.Contains(err.Error(), "repeat more than 4MiB") {
 			t.Errorf("%s: got %.300v", name, err)
 		}
 	}

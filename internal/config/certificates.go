@@ -75,7 +75,7 @@ func (f CertificateFiles) with(p *PEM) []pemFile {
 	return []pemFile{{"cert_file", f.Cert, &p.Cert}, {"key_file", f.Key, &p.Key}, {f.keyOfCA, f.CA, &p.CA}}
 }
 
-// Read reads the files. The error is a CertificateError.
+// Read reads the files, and refuses damaged ones. The error is a CertificateError.
 func (f CertificateFiles) Read() (p PEM, err error) {
 	for _, file := range f.with(&p) {
 		if file.name == "" {
@@ -85,7 +85,10 @@ func (f CertificateFiles) Read() (p PEM, err error) {
 		if err != nil {
 			return PEM{}, &CertificateError{file.key, err}
 		}
-		*file.text = plainPEM(data)
+		*file.text = PlainText(data)
+		if err := CheckPEM(*file.text); err != nil {
+			return PEM{}, &CertificateError{file.key, fmt.Errorf("%q %w", clip(file.name), err)}
+		}
 	}
 	return p, nil
 }

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
+	"go.yaml.in/yaml/v4"
 
 	"ringmain/internal/wording"
 )
@@ -26,8 +26,7 @@ var mostEntries = map[string]any{
 }
 
 // decoder stores the values of a syntax tree in the configuration. General YAML decoders stop at the first error, but
-// this one continues. It also records the line of every value, never shows secrets, and limits the number of values
-// that aliases can repeat.
+// this one continues. It also records the line of every value, and never shows secrets.
 type decoder struct {
 	// onlyPool is the argument of LoadPool, or "".
 	onlyPool string
@@ -47,40 +46,32 @@ type decoder struct {
 	// literal is set for the configuration of another program. In such a file, ${NAME} stands for itself, and every key
 	// needs a value.
 	literal bool
-	// source is the text of the file. It is nil if literal is set.
+	// source is the text of the file.
 	source *fileText
-	// references has the anchors and aliases of the file. It is nil if the file must not contain any.
-	references *references
 	// hints has a hint for each valid value that is probably a mistake.
 	hints []Problem
 	// replaced has each value that contains environment variables, by its path.
 	replaced map[string]replacement
 	// expanded is the total length of the environment variables that were inserted into values, in bytes.
 	expanded int
-	// textRead is the total length of the single values that were read, in bytes.
-	textRead int
 }
 
 // problem adds an error about a value, with the position of n in the file.
-func (d *decoder) problem(n ast.Node, path, format string, args ...any) {
+func (d *decoder) problem(n *yaml.Node, path, format string, args ...any) {
 	if len(d.problems) >= maxProblems {
 		return
 	}
-	f := Problem{Path: path, Message: fmt.Sprintf(format, args...)}
-	if pos := n.GetToken().Position; pos != nil {
-		f.Line, f.Column = pos.Line, pos.Column
-	}
-	d.problems = append(d.problems, f)
+	d.problems = append(d.problems, Problem{Path: path, Line: n.Line, Column: n.Column, Message: fmt.Sprintf(format, args...)})
 }
 
 // unreadable adds an error about a value that cannot be read at all.
-func (d *decoder) unreadable(n ast.Node, path, format string, args ...any) {
+func (d *decoder) unreadable(n *yaml.Node, path, format string, args ...any) {
 	d.broken = append(d.broken, path)
 	d.problem(n, path, format, args...)
 }
 
 // tooMany reports an error and returns true if a list or mapping with this number of entries cannot be valid.
-func (d *decoder) tooMany(n ast.Node, path string, entries int) bool {
+func (d *decoder) tooMany(n *yaml.Node, path string, entries int) bool {
 	if entries <= maxEntries {
 		return false
 	}
@@ -89,28 +80,29 @@ func (d *decoder) tooMany(n ast.Node, path string, entries int) bool {
 	} else {
 		d.unreadable(n, path, "has far too many entries: %d", entries)
 	}
-	d.withinLimit(n, path, entries)
 	return true
 }
 
 // decode reads the value of n and stores it in v. The caller has already set v to its default.
-func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
+func (d *decoder) decode(n *yaml.Node, v reflect.Value, path string) {
 	if len(d.problems) >= maxProblems && !within(path, "admin") { // LoadAdmin must work with any other errors
 		return
 	}
 	_, secret := v.Interface().(Secret)
 	n, ok := d.target(n, path, secret)
-	if pos := n.GetToken().Position; pos != nil {
-		d.lines[path] = pos.Line
-	}
+	d.lines[path] = n.Line
 	if !ok {
 		return
 	}
-	if _, null := n.(*ast.NullNode); null {
+	if isNull(n) {
 		if d.literal {
 			d.unreadable(n, path, "must have a value; put a text such as null in quotes")
 		}
 		d.hintNull(n, v, path)
+		return
+	}
+	if n.Kind == yaml.MappingNode && len(n.Content) == 2 && n.Content[0].Kind == yaml.MappingNode { // {{ name }} is valid YAML
+		d.unreadable(n, path, "%s", unrenderedTemplate)
 		return
 	}
 	d.given[path] = true
@@ -138,15 +130,8 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 
 // finalText replaces the environment variables in the text of a single value, and returns the new text. If there is an
 // error, it reports the error and returns false.
-func (d *decoder) finalText(n ast.Node, text, path string, secret bool) (string, bool) {
-	if d.textRead += len(text); d.textRead > maxRepeatedText {
-		if d.textRead-len(text) <= maxRepeatedText {
-			d.unreadable(n, path, "aliases and merge keys repeat more than %v of text", Size(maxRepeatedText))
-			d.broken = append(d.broken, "")
-		}
-		return "", false
-	}
-	if d.source != nil && d.source.notUTF8 && strings.Contains(text, "\ufffd") {
+func (d *decoder) finalText(n *yaml.Node, text, path string, secret bool) (string, bool) {
+	if d.source.notUTF8 && strings.Contains(text, "\ufffd") {
 		d.unreadable(n, path, "contains a character that is not UTF-8: save the file as UTF-8, not as Latin-1, Windows-1252 or \"ANSI\"")
 		return "", false
 	}
@@ -161,7 +146,7 @@ func (d *decoder) finalText(n ast.Node, text, path string, secret bool) (string,
 
 // unmarshal is called for types that parse their text themselves, with the method UnmarshalText. t is the type of the
 // value.
-func (d *decoder) unmarshal(n ast.Node, text string, to encoding.TextUnmarshaler, t reflect.Type, path string) {
+func (d *decoder) unmarshal(n *yaml.Node, text string, to encoding.TextUnmarshaler, t reflect.Type, path string) {
 	if err := to.UnmarshalText([]byte(text)); err != nil {
 		var suggestion valueError
 		if _, replaced := d.replaced[path]; replaced && errors.As(err, &suggestion) {
@@ -178,7 +163,7 @@ func (d *decoder) unmarshal(n ast.Node, text string, to encoding.TextUnmarshaler
 // decodeSection reads a section: a mapping such as the settings below tls. Some sections can also be turned on or off
 // with a single value, as in tls: true. If there is a mapping, the section is on. text is the single value, or "" if
 // there is a mapping.
-func (d *decoder) decodeSection(n ast.Node, text string, v reflect.Value, path string) {
+func (d *decoder) decodeSection(n *yaml.Node, text string, v reflect.Value, path string) {
 	if _, ok := v.Interface().(encoding.TextMarshaler); ok {
 		d.unreadable(n, path, "must be a single value")
 		return
@@ -199,59 +184,34 @@ func (d *decoder) decodeSection(n ast.Node, text string, v reflect.Value, path s
 	d.decodeStruct(n, v, path)
 }
 
-// entry is a key of a mapping and its value.
-type entry struct {
-	key   string
-	at    ast.Node // the node of the key
-	value ast.Node
-}
-
-// mappingValues returns the entries of a mapping, or nil if n is not a mapping.
-func mappingValues(n ast.Node) []*ast.MappingValueNode {
-	switch n := n.(type) {
-	case *ast.MappingNode:
-		return n.Values
-	case *ast.MappingValueNode:
-		return []*ast.MappingValueNode{n}
-	}
-	return nil
-}
-
 // entries returns the entries of a mapping, including those from a merge key (<<). It reports keys that occur twice. t
 // is the Go type that stores the mapping.
-func (d *decoder) entries(n ast.Node, path string, t reflect.Type) []entry {
-	values := mappingValues(n)
-	if _, isMapping := n.(*ast.MappingNode); values == nil && !isMapping {
+func (d *decoder) entries(n *yaml.Node, path string, t reflect.Type) []entry {
+	if n.Kind != yaml.MappingNode {
 		d.unreadable(n, path, "must be a mapping%s; its keys can also be on lines of their own, indented", suchAs(t))
 		return nil
 	}
 	first := map[string]int{}
-	list := make([]entry, 0, len(values))
-	var merged ast.Node
-	for _, kv := range values {
-		key, ok := scalarText(kv.Key)
-		if _, isMerge := kv.Key.(*ast.MergeKeyNode); isMerge && d.references != nil {
+	var list []entry
+	var merged *yaml.Node
+	for _, e := range writtenEntries(n) {
+		before, twice := first[e.key]
+		switch _, isWord := scalarText(e.at); {
+		case e.at.Tag == "!!merge" && !d.literal:
 			if merged != nil {
-				d.problem(kv.Key, path, "has << twice: write it once, with a list such as <<: [*a, *b]")
+				d.problem(e.at, path, "has << twice: write it once, with a list such as <<: [*a, *b]")
 			}
-			merged = kv.Value
-			continue
+			merged = e.value
+		case !isWord || e.at.Anchor != "" || e.at.Style&yaml.TaggedStyle != 0:
+			d.problem(e.at, path, "has a key that is not a word")
+		case endOfSecret(e.value, t) && !knownKey(e.key, t):
+			d.problem(e.at, path, "has an unknown key without a value: a colon and a space must follow a key, and a password with a comma must be in quotes")
+		case twice:
+			d.problem(e.at, join(path, e.key), "is given twice, first on line %d", before)
+		default:
+			first[e.key] = e.at.Line
+			list = append(list, e)
 		}
-		if !ok {
-			d.problem(kv.Key, path, "has a key that is not a word")
-			continue
-		}
-		line := kv.Key.GetToken().Position.Line
-		if endOfSecret(kv.Value, t) && !knownKey(key, t) {
-			d.problem(kv.Key, path, "has an unknown key without a value: a colon and a space must follow a key, and a password with a comma must be in quotes")
-			continue
-		}
-		if before, twice := first[key]; twice {
-			d.problem(kv.Key, join(path, key), "is given twice, first on line %d", before)
-			continue
-		}
-		first[key] = line
-		list = append(list, entry{key, kv.Key, kv.Value})
 	}
 	if merged != nil {
 		list = d.merge(list, first, merged, path, t)
@@ -261,8 +221,8 @@ func (d *decoder) entries(n ast.Node, path string, t reflect.Type) []entry {
 
 // endOfSecret reports whether an entry could be the second half of a secret. In {password: a,b}, for example, YAML
 // reads b as a key. Messages must not show the key of such an entry.
-func endOfSecret(value ast.Node, t reflect.Type) bool {
-	if _, null := value.(*ast.NullNode); !null || t.Kind() != reflect.Struct {
+func endOfSecret(value *yaml.Node, t reflect.Type) bool {
+	if !isNull(value) || t.Kind() != reflect.Struct {
 		return false
 	}
 	for i := range t.NumField() {
@@ -298,7 +258,7 @@ func (d *decoder) explainMissingBlank(text string, t reflect.Type) string {
 
 // decodeStruct reads a mapping into a structure. The value of each key is stored in the field whose yaml tag is this
 // key.
-func (d *decoder) decodeStruct(n ast.Node, v reflect.Value, path string) {
+func (d *decoder) decodeStruct(n *yaml.Node, v reflect.Value, path string) {
 	fields, names := fieldsOf(v.Type())
 	entries := d.entries(n, path, v.Type())
 	for _, e := range entries {
@@ -308,7 +268,7 @@ func (d *decoder) decodeStruct(n ast.Node, v reflect.Value, path string) {
 		}
 		key, _, _ := strings.Cut(e.key, ":") // if the space after the colon is missing, the key includes the value, which may be a password
 		if !known && d.literal {
-			d.lines[join(path, key)] = e.at.GetToken().Position.Line
+			d.lines[join(path, key)] = e.at.Line
 			d.hint(join(path, key), "is left out: unknown key; known keys: %s", strings.Join(names, ", "))
 			continue
 		}
@@ -335,7 +295,7 @@ func fieldsOf(t reflect.Type) (index map[string]int, names []string) {
 }
 
 // decodeMap reads a mapping whose keys are names, such as the names of pools.
-func (d *decoder) decodeMap(n ast.Node, v reflect.Value, path string) {
+func (d *decoder) decodeMap(n *yaml.Node, v reflect.Value, path string) {
 	m := reflect.MakeMap(v.Type())
 	settings, _ := fieldsOf(v.Type().Elem().Elem())
 	entries := d.entries(n, path, v.Type())

@@ -7,13 +7,13 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
+	"go.yaml.in/yaml/v4"
 )
 
 // singleElement is called if the file has a single value or a mapping where a list is expected. It reports whether this
 // value can be the only element of the list, as in nodes: "h:1". If ok is false, the result why explains how to write
 // the list.
-func (d *decoder) singleElement(n ast.Node, text string, scalar bool, element reflect.Type) (why string, ok bool) {
+func (d *decoder) singleElement(n *yaml.Node, text string, scalar bool, element reflect.Type) (why string, ok bool) {
 	if d.literal {
 		return onLines, false
 	}
@@ -29,12 +29,9 @@ func (d *decoder) singleElement(n ast.Node, text string, scalar bool, element re
 		}
 		return "", true
 	}
-	fields, _ := fieldsOf(element)
-	for _, kv := range mappingValues(n) {
-		if key, _ := scalarText(kv.Key); element.Kind() == reflect.Struct {
-			if _, known := fields[key]; known {
-				return "", true
-			}
+	for _, e := range writtenEntries(n) {
+		if element.Kind() == reflect.Struct && knownKey(e.key, element) {
+			return "", true
 		}
 	}
 	return suchAs(reflect.SliceOf(element)) + onLines, false
@@ -44,10 +41,10 @@ func (d *decoder) singleElement(n ast.Node, text string, scalar bool, element re
 const onLines = "; the elements can also be on lines of their own, each beginning with \"- \" (a dash and a space)"
 
 // decodeList reads a list, or a single value that stands for a list with one element.
-func (d *decoder) decodeList(n ast.Node, text string, scalar bool, v reflect.Value, path string) {
-	items := []ast.Node{n} // a single element can be written without the list
-	if seq, ok := n.(*ast.SequenceNode); ok {
-		items = seq.Values
+func (d *decoder) decodeList(n *yaml.Node, text string, scalar bool, v reflect.Value, path string) {
+	items := []*yaml.Node{n} // a single element can be written without the list
+	if n.Kind == yaml.SequenceNode {
+		items = n.Content
 	} else if why, ok := d.singleElement(n, text, scalar, v.Type().Elem()); !ok {
 		d.unreadable(n, path, "must be a list%s", why)
 		return
@@ -64,7 +61,7 @@ func (d *decoder) decodeList(n ast.Node, text string, scalar bool, v reflect.Val
 
 // element decodes an element of a list or mapping. It stores the result in the value that pointer points to, and first
 // sets the defaults of this value.
-func (d *decoder) element(n ast.Node, pointer reflect.Value, path string) {
+func (d *decoder) element(n *yaml.Node, pointer reflect.Value, path string) {
 	if e, ok := pointer.Interface().(interface{ setDefaults() }); ok {
 		e.setDefaults()
 	}

@@ -6,48 +6,16 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 )
-
-// scalarText returns the text of a single value, without quotes and escapes. It returns a number as it is written in
-// the file. If n is not a single value, scalarText returns false.
-func scalarText(n ast.Node) (string, bool) {
-	switch n := n.(type) {
-	case *ast.StringNode:
-		return n.Value, true
-	case *ast.LiteralNode:
-		return n.Value.Value, true
-	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode, *ast.InfinityNode, *ast.NanNode:
-		return n.GetToken().Value, true
-	case *ast.MappingNode:
-		return addressPair(n)
-	}
-	return "", false
-}
-
-// addressPair repairs a host:port in brackets, as in [127.0.0.1:7001]. The parser reads it as a
-// mapping with one key, although YAML requires a space after the colon.
-func addressPair(n *ast.MappingNode) (string, bool) {
-	if n.IsFlowStyle || len(n.Values) != 1 {
-		return "", false
-	}
-	pair := n.Values[0]
-	key, colon, value := pair.Key.GetToken(), pair.Start, pair.Value.GetToken()
-	if key.Type != token.StringType || value.Type != token.IntegerType ||
-		colon.Position.Line != value.Position.Line || colon.Position.Column+1 != value.Position.Column {
-		return "", false
-	}
-	return key.Value + ":" + value.Value, true
-}
 
 // grouped matches numbers such as 10_000.
 var grouped = regexp.MustCompile(`^-?\d{1,3}(_\d{3})+$`)
 
 // decodeScalar reads a text, a number or a boolean. scalar is true if n is a single value. In this case, the parameter
 // text has the text of this value.
-func (d *decoder) decodeScalar(n ast.Node, text string, scalar bool, v reflect.Value, path string) {
-	if _, isList := n.(*ast.SequenceNode); isList && v.Kind() == reflect.String {
+func (d *decoder) decodeScalar(n *yaml.Node, text string, scalar bool, v reflect.Value, path string) {
+	if n.Kind == yaml.SequenceNode && v.Kind() == reflect.String {
 		d.unreadable(n, path, "must be a single value, not a list: write an entry for each value; put a text that begins with [ in quotes")
 		return
 	}
@@ -55,11 +23,9 @@ func (d *decoder) decodeScalar(n ast.Node, text string, scalar bool, v reflect.V
 		d.unreadable(n, path, "must be a single value: write only the address")
 		return
 	}
-	if below := mappingValues(n); len(below) == 1 && v.Kind() == reflect.String && strings.HasSuffix(path, "]") {
-		if _, hasNoValue := below[0].Value.(*ast.NullNode); hasNoValue {
-			d.unreadable(n, path, "must be a single value; put a text that ends with a colon in quotes")
-			return
-		}
+	if below := writtenEntries(n); len(below) == 1 && isNull(below[0].value) && v.Kind() == reflect.String && strings.HasSuffix(path, "]") {
+		d.unreadable(n, path, "must be a single value; put a text that ends with a colon in quotes")
+		return
 	}
 	if !scalar {
 		d.unreadable(n, path, "must be a single value; put a text that begins with [ or { in quotes")
@@ -92,7 +58,7 @@ func (d *decoder) decodeScalar(n ast.Node, text string, scalar bool, v reflect.V
 }
 
 // decodeInt reads a whole number.
-func (d *decoder) decodeInt(n ast.Node, text string, v reflect.Value, path string) {
+func (d *decoder) decodeInt(n *yaml.Node, text string, v reflect.Value, path string) {
 	digits := text
 	if grouped.MatchString(text) {
 		digits = strings.ReplaceAll(text, "_", "")

@@ -36,17 +36,18 @@ combinations are left to ~ringmain check~.
 
 ## Format
 
-- The file is YAML in UTF-8 or UTF-16, of at most 1 MiB. Unknown and duplicate keys are errors.
+- The file is YAML of at most 1 MiB, in UTF-8, or in UTF-16 with a byte order mark. Unknown and duplicate keys are errors.
 - The file can be a pipe, such as /dev/stdin. Ringmain reads it once, so reloads and upgrades are refused.
-- Invisible characters and unusual spaces around a key or an unquoted value are ignored where YAML allows a space. Elsewhere,
-  they are part of the text, and a warning names them. This also applies to variables and to files with secrets.
+- Invisible characters and unusual spaces around an unquoted key or value are errors. In other places of a value, they are part of
+  the text, and a warning names them, as in variables and files with secrets.
 - If you leave a setting out, or give it no value, the default applies.
 - Write durations as ~250ms~, ~30s~ or ~1h30m~, and sizes as ~64KiB~, ~64MiB~, ~1GiB~ or in bytes.
 - **Environment variables:** ~${NAME}~ in a value stands for the variable ~NAME~. ~${NAME:-text}~ stands for ~text~ if the
   variable is not set. Write ~$${~ if you mean ~${~ itself. A variable contains a single value, not a list or a mapping. Inside
   ~[ ]~ and ~{ }~, put the value in quotes: ~["${HOST}:7001"]~.
-- **Quotes:** put a text in quotes if it begins with one of ~* & ! @ % | > [ ] { } # "~, or contains ~: ~ or ~ #~. Inside single
-  quotes, only the single quote is special: to get one, write two. Inside double quotes, a backslash begins an escape.
+- **Quotes:** put a text in quotes if it begins with one of ~* & ! @ % | > [ ] { } , # "~, contains ~: ~ or ~ #~, or ends with
+  a colon. Inside single quotes, only the single quote is special: to get one, write two.
+  Inside double quotes, a backslash begins an escape.
 - **File paths** are relative to the working directory. If there is no such file, they are relative to the folder of the
   configuration file.
 - **Shared values:** with the anchors, aliases and merge keys of YAML, several pools can share values. Ringmain ignores top-level

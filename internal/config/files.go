@@ -39,19 +39,6 @@ func ParseStaged(name string, data []byte, locate func(file string) string) (*Co
 	return d.finish(c, name, os.DirFS("/"))
 }
 
-// PlainText returns the text of a file as an editor on Linux would have saved it: in UTF-8, without a byte order mark or CRLF.
-// That holds for each of the files from which a PEM file was joined. Binary data stays as it is.
-func PlainText(data []byte) string {
-	if text := plainPEM(data); isPEM(text) {
-		return text
-	}
-	text := decodeText(data)
-	if strings.Contains(text, "\x00") {
-		return string(data)
-	}
-	return strings.ReplaceAll(text, "\r\n", "\n")
-}
-
 // eachFile calls visit for each key that ends in _file, in the part of a configuration that is at path.
 func eachFile(value reflect.Value, path string, visit func(path, key string, field reflect.Value)) {
 	switch value.Kind() {

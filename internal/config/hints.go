@@ -9,8 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxHints is enough for one hint on each server, route and user.
@@ -42,15 +41,15 @@ func (d *decoder) explain(problems Problems) {
 
 // hintNull is called for a key that has no value, or the value null. If this is probably a mistake, hintNull adds a
 // hint. v is the setting with this key.
-func (d *decoder) hintNull(n ast.Node, v reflect.Value, path string) {
-	if d.source == nil {
+func (d *decoder) hintNull(n *yaml.Node, v reflect.Value, path string) {
+	if d.literal {
 		return
 	}
-	if _, secret := v.Interface().(Secret); secret && n.GetToken().Type != token.ImplicitNullType {
+	if _, secret := v.Interface().(Secret); secret && !isOmitted(n) {
 		d.hint(path, "is null, which means no value: put a text like this in quotes")
 		return
 	}
-	if n.GetToken().Type != token.ImplicitNullType {
+	if !isOmitted(n) {
 		if path == "admin" || path == "admin.address" {
 			d.hint(path, "is null, which means the default: write admin: {address: \"\"} to turn it off")
 		}
@@ -70,9 +69,9 @@ func (d *decoder) hintNull(n ast.Node, v reflect.Value, path string) {
 	case []Lock, []Counter:
 		d.hint(path, "has no elements below it, so these keys are ordinary ones: remove the # from the lines below it, or delete this line")
 	case Secret:
-		// The operator may have written a value that YAML reads as a comment or a tag.
+		// The operator may have written a value that YAML reads as a comment.
 		_, rest, _ := strings.Cut(d.source.line(d.lines[path]), path[strings.LastIndexByte(path, '.')+1:]+":")
-		if rest = strings.TrimSpace(rest); len(rest) > 1 && rest[0] == '!' || isGluedComment(rest) {
+		if rest = strings.TrimSpace(rest); isGluedComment(rest) {
 			d.hint(path, "has no value: %s", needsQuotes(rest[:1]))
 		}
 	}
@@ -85,7 +84,7 @@ func isGluedComment(text string) bool {
 }
 
 // hintText adds a hint if a single value is probably a mistake.
-func (d *decoder) hintText(n ast.Node, text, path string, secret bool) {
+func (d *decoder) hintText(n *yaml.Node, text, path string, secret bool) {
 	if d.literal || Size(len(text)) > maxSecret { // no setting is that long, and the search would be slow
 		return
 	}
@@ -95,7 +94,7 @@ func (d *decoder) hintText(n ast.Node, text, path string, secret bool) {
 }
 
 // suspicion returns the reason why a value is probably a mistake, or "" if the value looks correct.
-func (d *decoder) suspicion(n ast.Node, text, path string, secret bool) string {
+func (d *decoder) suspicion(n *yaml.Node, text, path string, secret bool) string {
 	r, replaced := d.replaced[path]
 	if why := oddText(text); why != "" {
 		if replaced {
@@ -117,7 +116,7 @@ func (d *decoder) suspicion(n ast.Node, text, path string, secret bool) string {
 			return why
 		}
 	}
-	if t := n.GetToken(); t.Type == token.StringType && strings.Contains(strings.TrimSpace(t.Origin), "\n") {
+	if line := d.source.line(n.Line); isUnquoted(n) && n.Anchor == "" && Size(len(line)) <= 2*maxSecret && !strings.Contains(line, n.Value) {
 		return "continues on the next line, which is joined to it with a space: write it on one line"
 	}
 	if secret && d.cutShort(n) {
@@ -148,14 +147,13 @@ func otherNotation(text string) string {
 
 // cutShort reports whether the comment after a value could be a part of the value. In `password: abc #def`, for
 // example, the password is only abc.
-func (d *decoder) cutShort(n ast.Node) bool {
-	t := n.GetToken()
-	if t.Position == nil || t.Type == token.DoubleQuoteType || t.Type == token.SingleQuoteType {
+func (d *decoder) cutShort(n *yaml.Node) bool {
+	if !isUnquoted(n) {
 		return false
 	}
-	line := d.source.line(t.Position.Line)
-	for t.Value != "" && Size(len(line)) <= 2*maxSecret { // the key or a comment may contain the same text, so try each place where it occurs
-		_, rest, found := strings.Cut(line, t.Value)
+	line := d.source.line(n.Line)
+	for n.Value != "" && Size(len(line)) <= 2*maxSecret { // the key or a comment may contain the same text, so try each place where it occurs
+		_, rest, found := strings.Cut(line, n.Value)
 		if !found {
 			return false
 		}

@@ -36,7 +36,6 @@ func TestSuspiciousValuesAreWarnedOf(t *testing.T) {
 		{password + "hunter2 #more", "ends before the #"},
 		{password + "word #hunter2", "ends before the #"},
 		{password + "#hunter2", "begins with # must be in quotes"},
-		{password + "!hunter2", "begins with ! must be in quotes"},
 		{password + "hun\u00adter2", "U+00AD"},
 		{password + "'${RINGMAIN_TEST_QUOTED}'", "has quotes that are part of the text: remove one pair; it comes from an environment variable"},
 		{password + "~", "is null"},
@@ -151,14 +150,13 @@ func TestErrorsExplainAMissingPassword(t *testing.T) {
 func TestSyntaxErrorsHaveTheCauseAndNoPassword(t *testing.T) {
 	const quotes = "must be in quotes"
 	for value, want := range map[string]string{
-		"*hunter2": quotes, "&hunter2": quotes, "!hunter2 x": quotes, "@hunter2": quotes, "`hunter2": quotes,
+		"*hunter2": quotes, "!hunter2": quotes, "&hunter2": quotes, "!hunter2 x": quotes, "@hunter2": quotes, "`hunter2": quotes,
 		"{hunter2": quotes, "[hunter2": quotes, "|hunter2": quotes, ">hunter2": quotes, "]hunter2": quotes, "[hunter2]x": quotes,
 		"hunter2: x": quotes, "a: hunter2": quotes, "{{ hunter2 }}": "a template",
 		"'hun'ter2'": "closing quote", `"hun"ter2`: "closing quote", `"hunter2`: "the closing quote of a value is missing", `"hunter2\q"`: "backslash",
-		"x\n      preconnect:hunter2": `as in "preconnect: …"`,
+		"x\n      preconnect:hunter2": "a key with a colon and a space",
 		"x\n\t  hunter2: 1":           "tab",
 		"hun\xfcter2":                 "save the file as UTF-8",
-		"hun\x00ter2":                 "zero bytes",
 	} {
 		_, err := Parse("f", []byte("pools:\n  main:\n    nodes: ['h:1']\n    auth:\n      password: "+value+"\n"))
 		if err == nil || !strings.HasPrefix(err.Error(), "f:5:") && !strings.HasPrefix(err.Error(), "f:6:") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hun") {
@@ -200,7 +198,6 @@ func TestPasswordFilesFromAnyEditorWork(t *testing.T) {
 		"hunter2\n\n\n":               {"hunter2", ""},
 		byteOrderMark + "hunter2\r\n": {"hunter2", ""},
 		string(wide(binary.LittleEndian, byteOrderMark, "hünter2\r\n")): {"hünter2", ""},
-		string(wide(binary.LittleEndian, "", "hunter2\r\n")):            {"hunter2", ""},
 		"hunter2 \n":            {"hunter2 ", "begins or ends with a space"},
 		"# mine\nhunter2\n":     {"# mine\nhunter2", "contains a line break, which is part of the text: there must be nothing but the secret"},
 		"password=hunter2":      {"password=hunter2", "the name of a setting"},

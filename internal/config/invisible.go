@@ -3,12 +3,15 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
 )
 
-// lineSeparators end a line in some editors, but not in YAML.
+// lineSeparators end a line for some programs only.
 const lineSeparators = "\v\f\u0085\u2028\u2029"
 
 // unseenKind returns what r is if a reader cannot see it, or takes it for a space. Otherwise, it returns "". previous and
@@ -25,7 +28,7 @@ func unseenKind(previous, r, next rune) string {
 		return "a control character"
 	case r == '\u00a0' || r == '\u202f':
 		return "a no-break space"
-	case isOddBlank(r) || r == '\u2800': // the blank of Braille
+	case unicode.Is(unicode.Zs, r) || r == '\u2800': // the blank of Braille
 		return "an unusual space"
 	case r == '\u200c' || r == '\u200d':
 		if shapes(previous) && shapes(next) {
@@ -123,24 +126,19 @@ func (s *fileText) explainUnseen(problems Problems) {
 	}
 }
 
-// hiddenLines returns a warning for each comment that seems to end before the end of its line, and so can swallow a setting.
-func (s *fileText) hiddenLines() (warnings Problems) {
-	for i, line := range s.lines {
-		_, comment, _ := strings.Cut(line, "#")
-		if at := strings.IndexAny(strings.TrimSpace(comment), lineSeparators); at >= 0 && len(warnings) < maxProblems {
-			r, _ := utf8.DecodeRuneInString(strings.TrimSpace(comment)[at:])
-			warnings = append(warnings, Problem{Line: i + 1, Message: fmt.Sprintf("has an invisible line separator (%U) after the #, which does not end a comment: begin a new line there", r)})
-		}
-	}
-	return warnings
-}
+// blankAtEdge matches a text with an unusual space or an invisible character where the writer meant the blank around a value.
+var blankAtEdge = regexp.MustCompile(`^[\p{Zs}\p{Cf}]|[\p{Zs}\p{Cf}](#|$)`)
 
-// repairs returns a note for each line that plainBlanks has changed. Another program reads such a line differently.
-func (s *fileText) repairs() (notes Problems) {
-	for i, line := range strings.Split(s.original, "\n") {
-		if line != s.line(i+1) && len(notes) < maxProblems {
-			notes = append(notes, Problem{Line: i + 1, Message: unseenInLine(line) + ", which the import leaves out around a value: if it is part of a server's name, keys move"})
+// strayBlank returns an error for the first unquoted key or value below n that matches blankAtEdge. Web pages and word processors
+// leave such characters, and YAML makes them a part of the text.
+func strayBlank(n *yaml.Node) *Problem {
+	if why := unseen(n.Value); why != "" && isUnquoted(n) && blankAtEdge.MatchString(n.Value) {
+		return problemAt(n, "a key or value "+why+", probably from copying: replace it with an ordinary space or delete it, or put the text in quotes if it belongs there")
+	}
+	for _, child := range n.Content {
+		if problem := strayBlank(child); problem != nil {
+			return problem
 		}
 	}
-	return notes
+	return nil
 }

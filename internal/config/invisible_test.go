@@ -29,11 +29,6 @@ func TestAnInvisibleCharacterIsNamedOrHasNoEffect(t *testing.T) {
 		for i := range len(file) {
 			text := file[:i] + string(r) + file[i:]
 			messages, got := messagesOf(text)
-			if r == '\u00a0' { // it may count as an ordinary space
-				if spaced, same := messagesOf(file[:i] + " " + file[i:]); spaced == messages && reflect.DeepEqual(got, same) {
-					continue
-				}
-			}
 			if !strings.Contains(messages, fmt.Sprintf("%U", r)) && !reflect.DeepEqual(got, want) || strings.Contains(messages, "hunter2") {
 				t.Errorf("%+q: %s", text, messages)
 			}
@@ -73,7 +68,7 @@ func TestJoinersInWordsAndEmojiAreNoMistake(t *testing.T) {
 }
 
 func TestACommentThatSwallowsASettingIsReported(t *testing.T) {
-	if messages, _ := messagesOf("pools: {main: {nodes: ['h:1']}}\n# four\u2028loops: 4\n"); !strings.Contains(messages, "f:2: has an invisible line separator (U+2028)") {
+	if messages, _ := messagesOf("pools: {main: {nodes: ['h:1']}}\n# four\u2028loops: 4\n"); !strings.Contains(messages, "f:2: contains an invisible line separator (U+2028)") {
 		t.Errorf("got %s", messages)
 	}
 }

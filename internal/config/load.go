@@ -114,7 +114,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	for i := range c.Warnings {
 		c.Warnings[i].Line = d.lineOf(c.Warnings[i].Path)
 	}
-	c.Warnings = withoutRepeats(append(c.Warnings, d.source.hiddenLines()...))
+	c.Warnings = withoutRepeats(c.Warnings)
 	for i := range c.Warnings {
 		c.Warnings[i].File = name
 	}
@@ -137,7 +137,6 @@ func decodeFile(data []byte) (*Config, *decoder) {
 		d.broken = append(d.broken, "") // "" is the path of the whole file, which cannot be read
 		return c, d
 	}
-	d.references = findReferences(body, len(source.text))
 	d.decode(body, reflect.ValueOf(c).Elem(), "")
 	return c, d
 }

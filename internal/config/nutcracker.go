@@ -38,6 +38,7 @@ func ImportNutcracker(name string, data []byte, allowOpen bool) (*Imported, erro
 	i := &nutcrackerImport{decoder: newDecoder(), allowOpen: allowOpen}
 	i.literal = true
 	body, source, problem := readTree(data)
+	i.source = source
 	switch {
 	case problem != nil:
 		i.problems = append(i.problems, *problem)
@@ -52,7 +53,6 @@ func ImportNutcracker(name string, data []byte, allowOpen bool) (*Imported, erro
 	i.convert()
 	result := &Imported{}
 	if len(i.problems) == 0 {
-		i.notes = append(i.notes, source.repairs()...)
 		result = i.finish(name, source)
 	}
 	source.explainUnseen(i.problems)

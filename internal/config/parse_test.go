@@ -93,11 +93,11 @@ func TestAFileOverOneMebibyteIsRefused(t *testing.T) {
 
 func TestFilesThatAreExpensiveToParseAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
-		strings.Repeat("[", 20_000):         "nested too deeply",
-		strings.Repeat("- ", 20_000) + "x":  "nested too deeply",
-		strings.Repeat("{a: ", 20_000):      "nested too deeply",
-		strings.Repeat("a: 1\n", maxKeys+1): "more than 16384 keys",
-		strings.Repeat("? ", 20_000):        "marked with ?",
+		strings.Repeat("[", 20_000):        "nested too deeply",
+		strings.Repeat("- ", 20_000) + "x": "nested too deeply",
+		strings.Repeat("{a: ", 20_000):     "nested too deeply",
+		strings.Repeat("a: 1\n", maxParts): "too many values or lines",
+		strings.Repeat("? ", 20_000):       "nested too deeply",
 	} {
 		if _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q…: got %v, want %s", text, err, want)

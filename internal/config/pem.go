@@ -3,36 +3,27 @@ package config
 import (
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"ringmain/internal/wording"
 )
 
-// Package pem skips every block that it cannot read. This file repairs what editors and cat do to PEM files, and names the rest.
-
-const pemBegin, pemEnd = "-----BEGIN ", "-----END "
-
-var (
-	// encodingBytes removes byte order marks, the zeros of UTF-16, and the Ctrl-Z that the copy of Windows appends. PEM is ASCII, so
-	// this even decodes a file whose parts have different encodings.
-	encodingBytes = strings.NewReplacer(byteOrderMark, "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "", "\x1a", "")
-	lineEnding    = regexp.MustCompile(`\r*\n|\r`)
-	// joinedLine matches the end of a file whose last line has no newline or only blanks, and the first character of the next file.
-	joinedLine = regexp.MustCompile(`(?m)^(` + pemEnd + `[A-Z0-9 ]+-----)[ \t]*(?:\n((?:[ \t]*\n)*)[ \t]+)?(\S)`)
-)
-
-// plainPEM returns a PEM file as Go and OpenSSL expect it. A block that is commented out stays so.
-func plainPEM(data []byte) string {
-	text := lineEnding.ReplaceAllString(encodingBytes.Replace(string(data)), "\n")
-	return joinedLine.ReplaceAllString(text, "$1\n$2$3")
-}
-
-// isPEM reports whether a result of plainPEM is from a PEM file, rather than from another text or a program that mentions a block.
-func isPEM(text string) bool {
-	isBinary := strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\n' && r != '\t' })
-	return !isBinary && strings.Contains("\n"+text, "\n"+pemBegin)
+// CheckPEM returns an error if a PEM file has a block that pem.Decode would skip in silence. The error is a clause to follow the file's
+// name, and shows nothing from the file. text is a result of PlainText.
+func CheckPEM(text string) error {
+	// After a byte order mark of UTF-16, the dashes of a part in another encoding become U+2D2D or U+2D00.
+	if strings.ContainsAny(text, "\x00\u2d2d\u2d00") {
+		return errors.New("is binary, mixes encodings, or is UTF-16 without a byte order mark: save it in PEM format as UTF-8")
+	}
+	for _, part := range pemParts(text) {
+		if part.block == nil {
+			return fmt.Errorf("has a damaged block at line %d: copy it again from its source; its BEGIN and END must be on lines of their own, "+
+				"without indentation or a byte order mark", part.line)
+		}
+	}
+	return nil
 }
 
 // pemPart is a block, or the remains of one.
@@ -66,8 +57,7 @@ func pemParts(text string) (parts []pemPart) {
 // fault returns a clause with advice if the part is of no use, and otherwise "".
 func (p pemPart) fault() string {
 	switch b := p.block; {
-	case b == nil:
-		return "is incomplete, indented or damaged: copy it again from its source"
+	case b == nil: // see CheckPEM
 	case b.Type == "CERTIFICATE":
 		if _, err := x509.ParseCertificate(b.Bytes); err != nil || len(b.Headers) > 0 {
 			return "is not a valid certificate: replace or remove it"
@@ -83,7 +73,7 @@ func (p pemPart) isKey() bool {
 }
 
 // UnusedPEM names the first block of a PEM file that has no effect, with advice, or returns "". One file may have certificates, a key
-// and its parameters. text is a result of PlainText or CertificateFiles.Read, and is not quoted.
+// and its parameters. text is a result of PlainText, and is not quoted.
 func UnusedPEM(text string) (clause string) {
 	keys, others := 0, 0
 	for _, part := range pemParts(text) {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"crypto/x509"
+	"encoding/binary"
 	"encoding/pem"
 	"fmt"
 	"os"
@@ -35,10 +36,9 @@ func oneFileFor(t *testing.T, text string) CertificateFiles {
 	return CertificateFiles{path, path, path, "ca_file"}
 }
 
-func TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved(t *testing.T) {
+func TestJoinedPEMFilesAreReadWholeOrRefused(t *testing.T) {
 	leaf, issuer, key := chainTexts(t)
 	crlf := strings.NewReplacer("\n", "\r\n").Replace
-	wide := func(s string) string { return strings.Join(strings.Split(crlf(s), ""), "\x00") }
 	ways := map[string]func(string) string{
 		"plain":            func(s string) string { return s },
 		"byte order mark":  func(s string) string { return byteOrderMark + s },
@@ -48,23 +48,50 @@ func TestJoinedPEMFilesAreReadWholeHoweverEachWasSaved(t *testing.T) {
 		"a final blank":    func(s string) string { return s + " " },
 		"blank lines":      func(s string) string { return s + "\n \n\t" },
 		"with a heading":   func(s string) string { return "Bag Attributes\n    friendlyName: Zürich\n" + s },
-		"UTF-16LE":         func(s string) string { return "\xff\xfe" + wide(s) + "\x00" },
-		"UTF-16BE":         func(s string) string { return "\xfe\xff\x00" + wide(s) },
+		"UTF-16LE":         func(s string) string { return string(wide(binary.LittleEndian, byteOrderMark, crlf(s))) },
+		"UTF-16BE":         func(s string) string { return string(wide(binary.BigEndian, byteOrderMark, s)) },
 	}
 	want := x509.NewCertPool()
 	want.AppendCertsFromPEM([]byte(leaf + issuer))
+	readsWhole := func(text string) bool {
+		files := oneFileFor(t, text)
+		read, err := files.Read()
+		if err != nil {
+			if !strings.Contains(err.Error(), "byte order mark") {
+				t.Errorf("the cause is missing: %v", err)
+			}
+			return false
+		}
+		c, err := files.Credentials(read)
+		if err != nil || len(c.Certificates[0].Certificate) != 2 || !c.CAs.Equal(want) || files.Unused(read) != nil {
+			t.Errorf("a block is lost: %v, %v in %q", err, files.Unused(read), text)
+		}
+		return true
+	}
 	for first, saveFirst := range ways {
-		for second, saveSecond := range ways {
-			text := saveFirst(leaf) + saveSecond(issuer) + saveFirst(key)
-			files := oneFileFor(t, text)
-			read, _ := files.Read() // Credentials fails, too
-			c, err := files.Credentials(read)
-			if err != nil || len(c.Certificates[0].Certificate) != 2 || !c.CAs.Equal(want) || files.Unused(read) != nil {
-				t.Errorf("%s, then %s: a block is lost: %v, %v", first, second, err, files.Unused(read))
-			}
-			if PlainText([]byte(text)) != read.Cert {
-				t.Errorf("%s, then %s: the generator and the installer read another text", first, second)
-			}
+		if !readsWhole(saveFirst(leaf + issuer + key)) {
+			t.Errorf("%s: a file that was saved as a whole is refused", first)
+		}
+		for _, saveSecond := range ways {
+			readsWhole(saveFirst(leaf+key) + saveSecond(issuer))
+		}
+	}
+}
+
+func TestDamagedPEMBlockIsRefusedWithItsLine(t *testing.T) {
+	leaf, issuer, key := chainTexts(t)
+	lines := strings.SplitAfter(issuer, "\n")
+	for name, block := range map[string]string{
+		"cut off":                 issuer[:200],
+		"only its end":            lines[len(lines)-2],
+		"indented":                "  " + strings.Join(lines, "  "),
+		"on one line":             strings.ReplaceAll(issuer, "\n", " "),
+		"after a byte order mark": byteOrderMark + issuer,
+		"joined to the next":      strings.TrimSpace(issuer) + issuer,
+	} {
+		want := fmt.Sprintf("has a damaged block at line %d: copy it again", 1+strings.Count(leaf+key, "\n"))
+		if _, err := oneFileFor(t, leaf+key+block).Read(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %s", name, err, want)
 		}
 	}
 }
@@ -73,10 +100,6 @@ func TestUnusablePEMBlockGetsAWarningWithItsLine(t *testing.T) {
 	leaf, issuer, key := chainTexts(t)
 	lines := strings.SplitAfter(issuer, "\n")
 	for name, c := range map[string]struct{ block, want string }{
-		"cut off":       {issuer[:200], "is incomplete"},
-		"only its end":  {lines[len(lines)-2], "is incomplete"},
-		"indented":      {"  " + strings.Join(lines, "  "), "is incomplete, indented"},
-		"on one line":   {strings.ReplaceAll(issuer, "\n", " "), "is incomplete"},
 		"a line less":   {strings.Replace(issuer, lines[2], "", 1), "is not a valid certificate"},
 		"other type":    {strings.ReplaceAll(issuer, "CERTIFICATE", "PKCS7"), "is neither"},
 		"more keys":     {key + key, "is a further private key: remove it (1 later block"},
@@ -108,14 +131,14 @@ func FuzzCertificateIsReadOrNamedWhateverSurroundsIt(f *testing.F) {
 	leaf, issuer, _ := chainTexts(f)
 	f.Add(strings.TrimSpace(issuer), issuer)
 	f.Add(issuer[:100], "x")
-	f.Add(byteOrderMark, "\r\n"+pemEnd)
+	f.Add(byteOrderMark, "\r\n-----END ")
 	f.Fuzz(func(t *testing.T, before, after string) {
-		text := plainPEM([]byte(before + strings.TrimSpace(leaf) + after))
+		text := PlainText([]byte(before + strings.TrimSpace(leaf) + after))
 		read := x509.NewCertPool()
 		read.AppendCertsFromPEM([]byte(text))
 		whole := read.Clone()
 		whole.AppendCertsFromPEM([]byte(leaf))
-		if UnusedPEM(text) == "" && !read.Equal(whole) {
+		if CheckPEM(text) == nil && UnusedPEM(text) == "" && !read.Equal(whole) {
 			t.Errorf("it is skipped in silence:\n%s", text)
 		}
 	})

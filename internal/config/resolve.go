@@ -231,8 +231,10 @@ func secretFile(name string, mayBeEmpty bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := strings.TrimRight(decodeText(data), "\r\n")
-	switch {
+	text, err := decodeText(data)
+	switch text = strings.TrimRight(text, "\r\n"); {
+	case err != nil:
+		return "", fmt.Errorf("%q %w", clip(name), err)
 	case text == "" && !mayBeEmpty:
 		return "", fmt.Errorf("%q is empty", clip(name))
 	case Size(len(text)) > maxSecret:

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/goccy/go-yaml/ast"
+	"go.yaml.in/yaml/v4"
 )
 
 // unknownKey is called if the key of e is unknown, and returns a suggestion for the error message. entries has all
@@ -22,6 +22,8 @@ func (d *decoder) unknownKey(e entry, entries []entry, path string, t reflect.Ty
 	key, _, _ := strings.Cut(e.key, ":") // if the space after the colon is missing, the key includes the value, which may be a password
 	suggestion, probableKey := suggestKey(key, t)
 	switch {
+	case knownKey(key, t):
+		suggestion = ": " + missingBlank(key)
 	case path == "" && misplaced(e.value) != "":
 		suggestion, probableKey = misplaced(e.value), "pools"
 	case t == reflect.TypeFor[Node]() && probableKey == "":
@@ -31,7 +33,7 @@ func (d *decoder) unknownKey(e entry, entries []entry, path string, t reflect.Ty
 			suggestion, probableKey = `: if it is the name of a server, write {name: a, address: "127.0.0.1:6379"}`, "address"
 		}
 	}
-	given := func(e entry) bool { return e.key == probableKey && e.value.Type() != ast.NullType }
+	given := func(e entry) bool { return e.key == probableKey && !isNull(e.value) }
 	if probableKey != "" && !slices.ContainsFunc(entries, given) {
 		d.broken = append(d.broken, join(path, probableKey))
 	}
@@ -106,7 +108,7 @@ func suggestBelow(key string, t reflect.Type) string {
 
 // misplaced returns an explanation if an unknown key at the top level belongs elsewhere. value is the value of this
 // key. The keys in it show where the unknown key belongs.
-func misplaced(value ast.Node) string {
+func misplaced(value *yaml.Node) string {
 	below := keysBelow(value)
 	switch {
 	case has(below, "listen") && has(below, "servers"):
@@ -120,8 +122,8 @@ func misplaced(value ast.Node) string {
 }
 
 // hasServers reports whether a value may be a pool or a quorum, or refers to one with an alias or a merge key.
-func hasServers(value ast.Node) bool {
-	if _, isAlias := value.(*ast.AliasNode); isAlias {
+func hasServers(value *yaml.Node) bool {
+	if value.Kind == yaml.AliasNode {
 		return true
 	}
 	below := keysBelow(value)
@@ -129,13 +131,10 @@ func hasServers(value ast.Node) bool {
 }
 
 // keysBelow returns the keys of a mapping. It does not resolve aliases.
-func keysBelow(value ast.Node) map[string]int {
-	if anchor, ok := value.(*ast.AnchorNode); ok {
-		value = anchor.Value
-	}
+func keysBelow(value *yaml.Node) map[string]int {
 	keys := map[string]int{}
-	for _, kv := range mappingValues(value) {
-		keys[kv.Key.GetToken().Value]++
+	for _, e := range writtenEntries(value) {
+		keys[e.key]++
 	}
 	return keys
 }

@@ -23,7 +23,7 @@ func TestUnknownKeysAreExplained(t *testing.T) {
 		{pool + "  users:\n  - {name: a, access: read}", "f:4:3: pools.users: is a key of the top level: begin it in the same column as pools"},
 		{pool + "    timeuots: {request: 1s}", "f:4:5: pools.main.timeuots: unknown key: write timeouts;"},
 		{pool + "    preconect: false", "write preconnect;"},
-		{pool + "    health\u200b: {fall: 1}", "write health;"},
+		{pool + "    'health\u200b': {fall: 1}", "write health;"},
 		{pool + "    weight: 2", "it belongs to pools.NAME.nodes[];"},
 		{"pools:\n  main:\n    servers: ['h:1']", "f:3:5: pools.main.servers: unknown key: write nodes;"},
 		{node + "        password: hunter2", "in the pool, next to nodes;"},

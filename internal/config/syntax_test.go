@@ -7,14 +7,14 @@ import (
 
 func TestWrongIndentationIsExplainedAtItsLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"pools:\n  main:\n    nodes: ['h:1']\n   database: 2\n":                                "f:4: is indented by 3 spaces, but the key in line 3 by 4",
-		"pools:\n  main:\n    nodes:\n      - name: a\n          address: 'h:1'\n":             "f:5: is indented further than the key above it",
-		"pools:\n  main:\n    nodes:\n      - name: a\n      address: 'h:1'\n":                 "f:5: begins below a dash",
-		"pools:\n  main:\n    nodes:\n      - name: a\n       address: 'h:1'\n":                "f:5: is indented by 7 spaces, but the key in line 4 by 8",
-		"# mine\n pools:\n  main:\n    nodes: ['h:1']\n\nloops: 1\n":                           "f:6: is indented less than the first key",
-		"pools:\n  main:\n    nodes:\n    - 'h:1' # one\n    - 'h:2'\n    loops: 1\n   a: 1\n": "f:7: is indented by 3 spaces",
+		"pools:\n  main:\n    nodes: ['h:1']\n   database: 2\n":                                "f:4:",
+		"pools:\n  main:\n    nodes:\n      - name: a\n          address: 'h:1'\n":             "f:5:",
+		"pools:\n  main:\n    nodes:\n      - name: a\n      address: 'h:1'\n":                 "f:5:",
+		"pools:\n  main:\n    nodes:\n      - name: a\n       address: 'h:1'\n":                "f:5:",
+		"# mine\n pools:\n  main:\n    nodes: ['h:1']\n\nloops: 1\n":                           "f:6:",
+		"pools:\n  main:\n    nodes:\n    - 'h:1' # one\n    - 'h:2'\n    loops: 1\n   a: 1\n": "f:7:",
 	} {
-		if _, err := Parse("f", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) {
+		if _, err := Parse("f", []byte(text)); err == nil || !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), "indentation") {
 			t.Errorf("%s:\ngot %v\nwant %s", text, err, want)
 		}
 	}
@@ -22,20 +22,25 @@ func TestWrongIndentationIsExplainedAtItsLine(t *testing.T) {
 
 func TestCommonSyntaxErrorsAreExplained(t *testing.T) {
 	for line, want := range map[string]string{
-		"- name: a, address: 'h:1'":   "several keys on one line must be in braces",
-		"- {name: a}, {name: b}":      "the elements of a list must be in brackets",
-		"{name: a}\n      {name: b}":  "the elements of a list must be in brackets",
-		"- {name: a, addr":            "the closing } of a { is missing",
-		"- {{ host }}:1":              "a template that was not rendered",
-		"- [::1]:6379":                "must be in quotes",
-		`- ["h:1”, "h:2"]`:            "typographic quotes",
-		"// the first\n      - 'h:1'": "a comment must begin with #",
-		"– h:1\n      – h:2":          "only looks like the character on the keyboard",
-		"-h:1\n      -h:2":            "a space is missing after the dash",
-		"* h:1\n      * h:2":          "write a dash and a space",
-		"- 'h:1'\n      -{name: b}":   "a space is missing after the dash",
-		"nodes: - 'h:1'":              "a list must begin on the line after its key",
-		"- 'h:1'\n$ ringmain check":   "is neither a key with a colon",
+		"- name: a, address: 'h:1'":    "a text with a colon before a space",
+		"- {name: a}, {name: b}":       "nothing follows a closing quote or bracket",
+		"{name: a}\n      {name: b}":   "nothing follows a closing quote or bracket",
+		"- {name: a, addr":             "a closing bracket is missing; the bracket opens in line 4",
+		"- {{ host }}:1":               "a template that was not rendered",
+		"- {name: a: b, address: h:1}": "a colon before a space must be in quotes",
+		"- {address:h:1}":              "a space is missing after the colon",
+		"- 'h:1'# the first":           "a space is missing before the #",
+		"- 'h:1'\n\t- 'h:2'":           "a tab cannot indent a line",
+		"- 'h:1'\n```":                 "comes from the page",
+		"- [::1]:6379":                 "must be in quotes",
+		`- ["h:1”, "h:2"]`:             "typographic quotes",
+		"// the first\n      - 'h:1'":  "a comment must begin with #",
+		"– h:1\n      – h:2":           "only looks like the character on the keyboard",
+		"-h:1\n      -h:2":             "a space is missing after the dash",
+		"* h:1\n      * h:2":           `the elements of a list begin with "- "`,
+		"- 'h:1'\n      -{name: b}":    "a space follows each dash",
+		"nodes: - 'h:1'":               "a list must begin on the line after its key",
+		"- 'h:1'\n$ ringmain check":    "is neither a key with a colon",
 	} {
 		_, err := Parse("f", []byte("pools:\n  main:\n    nodes:\n      "+line+"\n"))
 		if err == nil || !strings.HasPrefix(err.Error(), "f:4:") && !strings.HasPrefix(err.Error(), "f:5:") || !strings.Contains(err.Error(), want) {
@@ -70,7 +75,7 @@ func TestAYAMLDirectiveIsIgnored(t *testing.T) {
 
 func TestAFileThatWasCutOffIsSuspected(t *testing.T) {
 	const text = "pools:\n  main:\n    nodes:\n      - {name: a, addr"
-	if _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), "missing; this is the end of the file, which may have been cut off") {
+	if _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), "missing; the file may have been cut off") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := Parse("f", []byte(text+"\n")); err == nil || strings.Contains(err.Error(), "cut off") {

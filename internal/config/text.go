@@ -1,38 +1,63 @@
 package config
 
 import (
-	"bytes"
-	"encoding/binary"
+	"errors"
 	"strings"
-	"unicode/utf16"
+	"unicode"
 	"unicode/utf8"
+
+	encodings "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// byteOrderMark is at the beginning of files from some editors, even in UTF-8.
-const byteOrderMark = "\ufeff"
+var errZeroBytes = errors.New("contains zero bytes, so it is UTF-16 without a byte order mark, UTF-32, or no text: save it as UTF-8")
 
-// fileText is the text of a configuration file.
-type fileText struct {
-	// original is the text before plainBlanks.
-	text, original string
-	// notUTF8 is set if some characters of the file are not valid UTF-8, for example because they are in Latin-1. The
-	// YAML library replaces each of these characters with U+FFFD.
-	notUTF8 bool
-	lines   []string
+// decodeText returns the text of a file in UTF-8, or in UTF-16 with a byte order mark. Without a mark, the bytes stay as they are.
+func decodeText(data []byte) (string, error) {
+	text, _, err := transform.String(encodings.BOMOverride(transform.Nop), string(data))
+	if strings.Contains(text, "\x00") {
+		return "", errZeroBytes
+	}
+	return text, err
 }
 
-// newFileText decodes a file. In the result, all lines end with \n. Unusual spaces are replaced with ordinary spaces
-// where YAML expects these.
-func newFileText(data []byte) (*fileText, *Problem) {
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decodeText(data))
-	s := &fileText{text: text, original: text, notUTF8: !utf8.ValidString(text)}
-	if !s.notUTF8 {
-		s.text = plainBlanks(text)
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// PlainText returns the text of a file as an editor on Linux would have saved it: in UTF-8, without a byte order mark or CR.
+// Binary data stays as it is.
+func PlainText(data []byte) string {
+	text, err := decodeText(data)
+	if err != nil {
+		return string(data)
 	}
+	return lineEnds.Replace(text)
+}
+
+// fileText is the text of a YAML file.
+type fileText struct {
+	text  string
+	lines []string
+	// notUTF8 is set if U+FFFD stands for invalid bytes, such as those of Latin-1. They do no harm in comments.
+	notUTF8 bool
+	aliases *aliases
+}
+
+// newFileText decodes a file. It refuses control characters, for which the YAML library names no line, and the line separators of
+// Unicode, where it would end a line that editors show as one.
+func newFileText(data []byte) (*fileText, *Problem) {
+	text, err := decodeText(data)
+	if err != nil {
+		return nil, &Problem{Message: err.Error()}
+	}
+	s := &fileText{text: lineEnds.Replace(strings.ToValidUTF8(text, "\ufffd")), notUTF8: !utf8.ValidString(text)}
 	s.lines = strings.Split(s.text, "\n")
-	if before, _, found := strings.Cut(s.text, "\x00"); found {
-		return s, &Problem{Line: 1 + strings.Count(before, "\n"),
-			Message: "contains zero bytes: a part of the file is in UTF-16 or UTF-32, or is not text; save the file as UTF-8"}
+	for i, line := range s.lines {
+		for _, r := range line {
+			if unicode.IsControl(r) && r != '\t' || strings.ContainsRune(lineSeparators+standIn+"\ufffe\uffff", r) {
+				c, _ := firstUnseen(string(r))
+				return s, &Problem{Line: i + 1, Message: c.clause + ": delete it, or write it as an escape within double quotes"}
+			}
+		}
 	}
 	return s, nil
 }
@@ -43,33 +68,4 @@ func (s *fileText) line(n int) string {
 		return ""
 	}
 	return s.lines[n-1]
-}
-
-// decodeText converts data to UTF-8, and removes the byte-order mark. It recognises UTF-16 by this mark. Without a
-// mark, it recognises UTF-16 by the zero bytes in the first two characters, if these are ASCII. If data is not
-// UTF-16, it stays as it is.
-func decodeText(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order, data = binary.LittleEndian, data[2:]
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order, data = binary.BigEndian, data[2:]
-	case len(data) < 4:
-	case data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
-		order = binary.LittleEndian
-	case data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
-		order = binary.BigEndian
-	}
-	if order == nil {
-		return strings.TrimPrefix(string(data), byteOrderMark)
-	}
-	units := make([]uint16, 0, len(data)/2+1)
-	for ; len(data) >= 2; data = data[2:] {
-		units = append(units, order.Uint16(data))
-	}
-	if len(data) > 0 {
-		units = append(units, utf8.RuneError)
-	}
-	return string(utf16.Decode(units))
 }

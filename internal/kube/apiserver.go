@@ -45,7 +45,12 @@ func InCluster(account string) (*Namespace, error) {
 		return nil, fmt.Errorf("%w: set automountServiceAccountToken in the Pod", err)
 	}
 	authorities, caFile := x509.NewCertPool(), filepath.Join(account, "ca.crt")
-	if pem, err := os.ReadFile(caFile); err != nil || !authorities.AppendCertsFromPEM([]byte(config.PlainText(pem))) {
+	data, err := os.ReadFile(caFile)
+	pem := config.PlainText(data)
+	if damage := config.CheckPEM(pem); damage != nil {
+		return nil, fmt.Errorf("%s %w", caFile, damage)
+	}
+	if err != nil || !authorities.AppendCertsFromPEM([]byte(pem)) {
 		return nil, fmt.Errorf("%s has no certificate: set automountServiceAccountToken in the Pod", caFile)
 	}
 	return &Namespace{

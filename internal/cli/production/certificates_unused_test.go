@@ -14,7 +14,7 @@ func TestOperatorsJoinedCertificatesAreKeptOrNamed(t *testing.T) {
 	other, errOther := newCertificates(hosts, "")
 	first, second := other[authorityCertificate].text, own[authorityCertificate].text
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
-	err := errors.Join(errOwn, errOther, write(authorityCertificate, strings.TrimSpace(first)+"\ufeff"+second+second[:100]),
+	err := errors.Join(errOwn, errOther, write(authorityCertificate, "\ufeff"+first+second+strings.ReplaceAll(second, "CERTIFICATE", "PKCS7")),
 		write("db1.crt", own["db1/"+hostCertificate].text), write("db1.key", own["db1/"+hostKey].text))
 	if err != nil {
 		t.Fatal(err)
@@ -24,5 +24,11 @@ func TestOperatorsJoinedCertificatesAreKeptOrNamed(t *testing.T) {
 	}
 	if warnings := UnusedBlocks(dir); len(warnings) != 1 || !strings.Contains(warnings[0], `ca.crt", the block at line`) {
 		t.Errorf("the warnings are %q", warnings)
+	}
+	if err := write(authorityCertificate, strings.TrimSpace(first)+second); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := newCertificates(hosts, dir); err == nil || !strings.Contains(err.Error(), "ca.crt has a damaged block at line 1") {
+		t.Errorf("got %v", err)
 	}
 }

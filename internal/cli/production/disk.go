@@ -149,7 +149,13 @@ func readFile(path string) (file, error) {
 		mode = executable
 	}
 	data, err := os.ReadFile(path)
-	return file{config.PlainText(data), mode}, err
+	text := config.PlainText(data)
+	if isPEMFile(path) {
+		if err := config.CheckPEM(text); err != nil {
+			return file{}, fmt.Errorf("%s %w", path, err)
+		}
+	}
+	return file{text, mode}, err
 }
 
 // ReadText reads a file of a set-up, whichever line endings an editor has given it.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
+	"go.yaml.in/yaml/v4"
+
+	"ringmain/internal/config"
 )
 
 // document is the text of a ConfigFile. An edit only rewrites the lines of its setting, so the operator's comments and layout stay.
@@ -24,7 +24,7 @@ type document struct {
 // entry is a key with its value, or an element of a list, whose key is its index.
 type entry struct {
 	key   string
-	value ast.Node
+	value *yaml.Node
 	line  int // from 0; only in block style
 }
 
@@ -38,47 +38,35 @@ func (d *document) fail(err error) {
 }
 
 // parse returns the top of the document, or nil after an error.
-func (d *document) parse() (top ast.Node) {
+func (d *document) parse() (top *yaml.Node) {
 	if d.err != nil {
 		return nil
 	}
-	defer func() {
-		if recover() != nil { // the library panics on some input
-			d.err = errors.New("it cannot be read as YAML")
-		}
-	}()
-	file, err := parser.ParseBytes([]byte(d.text), 0)
+	top, err := config.ParseYAML([]byte(d.text))
 	switch {
 	case err != nil:
-		d.err = errors.New(yaml.FormatError(err, false, false)) // without the lines, which may have a password
-	case len(file.Docs) != 1 || file.Docs[0].Body == nil:
+		d.err = fmt.Errorf("it cannot be read: %w", err)
+	case top == nil || strings.Contains(d.text, "\r"): // edits count lines by \n
 		d.err = errors.New("it must have one YAML document: copy it from /etc/ringmain on that machine")
 	default:
-		return file.Docs[0].Body
+		return top
 	}
 	return nil
 }
 
-// entriesOf returns the entries of a mapping or a list, and whether each has lines of its own.
-func entriesOf(node ast.Node) (entries []entry, isBlock bool) {
-	switch n := node.(type) {
-	case *ast.MappingNode:
-		for _, pair := range n.Values {
-			key := pair.Key.GetToken()
-			entries = append(entries, entry{key.Value, pair.Value, key.Position.Line - 1})
-		}
-		return entries, !n.IsFlowStyle
-	case *ast.SequenceNode:
-		for i, value := range n.Values {
-			e := entry{key: strconv.Itoa(i), value: value}
-			if !n.IsFlowStyle {
-				e.line = n.Entries[i].Start.Position.Line - 1
-			}
-			entries = append(entries, e)
-		}
-		return entries, !n.IsFlowStyle
+// entriesOf returns the entries of a mapping or a list, and whether each has lines of its own. node may be nil.
+func entriesOf(node *yaml.Node) (entries []entry, isBlock bool) {
+	if node == nil {
+		return nil, false
 	}
-	return nil, false
+	for i, child := range node.Content {
+		if node.Kind == yaml.SequenceNode {
+			entries = append(entries, entry{strconv.Itoa(i), child, child.Line - 1})
+		} else if i%2 == 0 {
+			entries = append(entries, entry{child.Value, node.Content[i+1], child.Line - 1})
+		}
+	}
+	return entries, len(entries) > 0 && node.Style&yaml.FlowStyle == 0
 }
 
 func indexOf(entries []entry, key string) int {
@@ -86,7 +74,7 @@ func indexOf(entries []entry, key string) int {
 }
 
 // find returns the value at a path, or nil.
-func (d *document) find(path string) ast.Node {
+func (d *document) find(path string) *yaml.Node {
 	node := d.parse()
 	for key := range strings.SplitSeq(path, ".") {
 		entries, _ := entriesOf(node)
@@ -95,9 +83,6 @@ func (d *document) find(path string) ast.Node {
 			return nil
 		}
 		node = entries[i].value
-		if anchor, ok := node.(*ast.AnchorNode); ok {
-			node = anchor.Value
-		}
 	}
 	return node
 }
@@ -106,8 +91,8 @@ func (d *document) has(path string) bool { return d.find(path) != nil }
 
 // get returns the single value at a path, or "".
 func (d *document) get(path string) string {
-	if node, ok := d.find(path).(ast.ScalarNode); ok {
-		return node.GetToken().Value
+	if node := d.find(path); node != nil && node.Kind == yaml.ScalarNode {
+		return node.Value
 	}
 	return ""
 }
@@ -168,12 +153,17 @@ var (
 )
 
 // setInBlock does the work of set below a node in block style.
-func setInBlock(lines []string, node ast.Node, path []string, value string) ([]string, error) {
+func setInBlock(lines []string, node *yaml.Node, path []string, value string) ([]string, error) {
 	entries, isBlock := entriesOf(node)
-	if !isBlock || len(entries) == 0 || entries[len(entries)-1].line >= len(lines) {
+	if !isBlock || node.Anchor != "" {
 		return nil, errUnusual
 	}
-	_, isList := node.(*ast.SequenceNode)
+	isList := node.Kind == yaml.SequenceNode
+	for i := range entries {
+		for e := &entries[i]; isList && e.line > 0 && !elementHead.MatchString(lines[e.line]); {
+			e.line-- // the dash is on a line of its own
+		}
+	}
 	i := indexOf(entries, path[0])
 	if i < 0 {
 		text, err := setInFlow(nil, path[1:], value)
@@ -251,12 +241,12 @@ func endOf(lines []string, first int, isElement bool) int {
 }
 
 // setInFlow returns the text of a node in flow style, with a value at a path below it. A nil node is an empty mapping.
-func setInFlow(node ast.Node, path []string, value string) (string, error) {
+func setInFlow(node *yaml.Node, path []string, value string) (string, error) {
 	if len(path) == 0 {
 		return value, nil
 	}
-	_, isList := node.(*ast.SequenceNode)
-	if _, isMapping := node.(*ast.MappingNode); node != nil && !isList && !isMapping {
+	isList := node != nil && node.Kind == yaml.SequenceNode
+	if node != nil && (!isList && node.Kind != yaml.MappingNode || node.Anchor != "") {
 		return "", errUnusual
 	}
 	entries, _ := entriesOf(node)
@@ -268,11 +258,12 @@ func setInFlow(node ast.Node, path []string, value string) (string, error) {
 		var text string
 		var err error
 		if e.key != path[0] {
-			text = strings.TrimSpace(e.value.String())
-		} else if text, err = setInFlow(e.value, path[1:], value); err != nil || strings.Contains(text, "\n") {
-			return "", errUnusual
-		} else if text == "" {
+			text, err = flowText(e.value)
+		} else if text, err = setInFlow(e.value, path[1:], value); err == nil && text == "" {
 			continue
+		}
+		if err != nil || strings.Contains(text, "\n") {
+			return "", errUnusual
 		}
 		if !isList {
 			text = e.key + ": " + text
@@ -283,4 +274,21 @@ func setInFlow(node ast.Node, path []string, value string) (string, error) {
 		return "[" + strings.Join(parts, ", ") + "]", nil
 	}
 	return "{" + strings.Join(parts, ", ") + "}", nil
+}
+
+// flowText returns the text of a node in flow style, without comments.
+func flowText(node *yaml.Node) (string, error) {
+	prepareFlow(node)
+	text, err := yaml.Dump(node, yaml.WithLineWidth(-1))
+	return strings.TrimSpace(string(text)), err
+}
+
+func prepareFlow(node *yaml.Node) {
+	node.HeadComment, node.LineComment, node.FootComment = "", "", ""
+	if node.Tag == "!!null" {
+		node.Value = "null" // inside brackets, the library would write an omitted value as an empty text
+	}
+	for _, child := range node.Content {
+		prepareFlow(child)
+	}
 }

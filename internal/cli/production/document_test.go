@@ -14,7 +14,11 @@ var documentEdits = []struct{ text, path, value, want string }{
 	{"a:\n  b:\n    - 1\n  c: {d: 1, e: 2}\n", "a.b", "", "a:\n  c: {d: 1, e: 2}\n"},
 	{"a: {d: 1, e: 2}\n", "a.e", "", "a: {d: 1}\n"},
 	{"a:\n  - b: 1\n    c: 2\n", "a.0.b", "", "a:\n  -\n    c: 2\n"},
+	{"a:\n  -\n    b: 1\nc: 2\n", "a.1", "x", "a:\n  -\n    b: 1\n  - x\nc: 2\n"},
+	{"a: [\n  {b: 0123, c: , d: [h:1]}, # z\n  yes\n]\n", "a.2", "3", "a: [{b: 0123, c: null, d: ['h:1']}, yes, 3]\n"},
 	// These are refused.
+	{"a: &x {b: 1}\nc: *x\n", "a.d", "1", ""},
+	{"a: &x\n  b: 1\nc: *x\n", "a.d", "1", ""},
 	{"a: &x {b: 1}\nc: *x\n", "c.d", "1", ""},
 	{"a: {b: 1}\n", "a.c", "\n- 1", ""},
 	{"a: [\n", "a", "1", ""},

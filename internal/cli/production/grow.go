@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/goccy/go-yaml"
 )
 
 // AddHosts adds machines, each with a follower and a new node. The earlier ones keep their secrets, their servers and the edits in their
@@ -115,8 +113,12 @@ func nodesIn(text string) (nodes []Node, _ error) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(text), &c); err != nil {
-		return nil, err
+	d := document{text: text}
+	if top := d.parse(); top != nil {
+		d.fail(top.Decode(&c))
+	}
+	if d.err != nil {
+		return nil, d.err
 	}
 	for _, listed := range c.Pools.Main.Nodes {
 		host, digits, _ := net.SplitHostPort(listed.Address) // after an error, digits is no number

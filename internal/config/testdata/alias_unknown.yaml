@@ -1,0 +1,2 @@
+loops: *hunter2
+limits: {clients: &hunter2 2}
