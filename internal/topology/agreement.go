@@ -68,7 +68,7 @@ type succession interface {
 // changes is when a change may begin, and when it is committed.
 type changes interface {
 	// beginTakeOut is World.TakeOut for a server of a cache, but need only take effect with the call of that which follows.
-	beginTakeOut(slot int, reason string)
+	beginTakeOut(slot int)
 	// findsBusy reports whether planned changes must wait, because a server executes a slow command.
 	findsBusy() bool
 	// othersReach reports whether most proxies reach the replica at an address, even if the Controller does not.

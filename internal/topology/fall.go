@@ -108,7 +108,7 @@ func (c *Controller) takeOutAll(falls []fall) {
 		}
 		switch {
 		case n < len(falls)-1:
-			c.agreement.beginTakeOut(f.slot, c.clause(f.slot))
+			c.agreement.beginTakeOut(f.slot)
 		case c.commits.ended == c.commits.begun: // otherwise, another node's plan would undo it; serve then has the same effect
 			c.world.TakeOut(f.slot, c.clause(f.slot))
 		}

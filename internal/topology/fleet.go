@@ -135,8 +135,9 @@ func (a *fleet) awaitPlan() {
 	a.c.mon.Unlocked(func() { a.set.Coordinator.AwaitNotices(ctx) })
 }
 
-func (a *fleet) beginTakeOut(slot int, reason string) {
-	a.c.mon.Unlocked(func() { a.set.Coordinator.BeginTakeOut(slot, reason) })
+func (a *fleet) beginTakeOut(slot int) {
+	reason, why := a.c.clause(slot), a.c.servers[slot].condition
+	a.c.mon.Unlocked(func() { a.set.Coordinator.BeginTakeOut(slot, reason, why) })
 }
 
 // arrange puts the servers into slots in their order, because a plan has no other.

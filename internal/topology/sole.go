@@ -46,7 +46,7 @@ func (a *sole) commitSweep()                             { a.c.serve() }
 
 func (*sole) othersReach(string) bool { return false }
 
-func (a *sole) beginTakeOut(slot int, reason string) { a.c.world.TakeOut(slot, reason) }
+func (a *sole) beginTakeOut(slot int) { a.c.world.TakeOut(slot, a.c.clause(slot)) }
 
 // admit forgets what the health checks have said about the slot's former server.
 func (a *sole) admit(slot int) { a.c.clearSlot(slot) }

@@ -25,11 +25,12 @@ func (c *Coordinator) TakeOut(server int, reason string) {
 }
 
 // BeginTakeOut is TakeOut in a cache, but leaves the wait for the permits to the call of TakeOut that must follow, for another server.
-func (c *Coordinator) BeginTakeOut(server int, reason string) {
+// reason is the clause for why.
+func (c *Coordinator) BeginTakeOut(server int, reason string, why state.Condition) {
 	c.mon.Lock()
 	defer c.mon.Unlock()
 	if p := c.storePlan(c.failureOf(server, reason)); p != nil && c.spreadUntil(c.ctx, pace.Never, func() bool { return c.hasQuorum(p.Epoch) }) {
-		c.begun = p.Change
+		c.begun, c.begunFor = p.Change, why.Bounded()
 	}
 }
 
@@ -41,7 +42,7 @@ func (c *Coordinator) failureOf(server int, reason string) func(*state.Plan) {
 		if last := p.Change; last != nil && last == c.begun {
 			p.Servers = slices.Clone(p.Servers)
 			s := &p.Servers[last.Server]
-			s.Down, s.Condition, s.Pending = last.Down, state.Condition{}.Decoded(last.Down), true
+			s.Down, s.Condition, s.Pending = last.Down, c.begunFor, true
 		}
 		p.Change = &state.Change{Server: server, Down: reason}
 	}

@@ -29,7 +29,8 @@ type Coordinator struct {
 	resign context.CancelFunc
 
 	declared state.Declaration
-	begun    *state.Change // the latest announcement of BeginTakeOut that a majority has had, or nil
+	begun    *state.Change   // the latest announcement of BeginTakeOut that a majority has had, or nil
+	begunFor state.Condition // the condition of its server
 	role
 	notices
 	rosters
