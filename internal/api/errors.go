@@ -38,3 +38,6 @@ func NoPool[P any](pool string, known map[string]P) error {
 func Refused(format string, args ...any) error {
 	return &Problem{text: fmt.Sprintf(format, args...)}
 }
+
+// UnknownRequest is the error of a request that a proxy does not know. The command line compares with it, so it never changes.
+const UnknownRequest = "not found"

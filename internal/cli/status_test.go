@@ -35,7 +35,7 @@ func TestStatusPrintsTheVerdictThenPoolsMembersAndQuorums(t *testing.T) {
 		"fleet": {"members": [
 			{"name": "one", "state": "live", "self": true, "coordinator": true, "release": "0.4.0"}, {"name": "two", "state": "gone"}]}},
 		{"name": "rest", "setup": "cache", "view": {"coordinator": "one"}, "servers": [
-			{"node": "b", "state": "rerouted", "reason": "is drained",
+			{"node": "b", "state": "rerouted", "reason": "is drained", "condition": {"code": "drained"},
 				"outage": {"ended": "2026-03-01T13:04:05+01:00", "commands": 41, "longest_seconds": 0.62, "forgotten": 2}}]}],
 	"quorums": [{"name": "safe", "majority": 1, "servers": [{"node": "x", "state": "votes"}]}]}`})
 	want := `WARNING: Server b is slow.

@@ -38,8 +38,8 @@ var codes = []Code{
 // Codes returns the codes that this release knows.
 func Codes() []Code { return slices.Clone(codes) }
 
-// Decoded completes a condition from outside with the clause that came with it. An earlier release sends only the clause, and a later
-// one may send a code for which this one has no words.
+// Decoded completes a condition from outside with the clause that came with it. Stored data may have only the clause, and a later
+// release may send a code for which this one has no words.
 func (c Condition) Decoded(clause string) Condition {
 	isKnown := slices.Contains(codes, c.Code) && (c.Cause == "" || slices.Contains(codes, c.Cause)) &&
 		(c.Trouble == "" || slices.Contains(codes, c.Trouble))

@@ -36,33 +36,28 @@ func TestEveryCodeIsKnown(t *testing.T) {
 	}
 }
 
-func TestClausesOfEarlierReleasesGetCodes(t *testing.T) {
+func TestStoredClausesWithoutCodesKeepTheirMeaning(t *testing.T) {
 	const empty = "ringmain adopt main --empty (to delete its 7 keys, and the data of any other server that waits)"
 	const other = `belongs to another pool, which is called "x" and has the servers h:1`
 	for clause, want := range map[string]Condition{
-		"":                  {},
-		"does not answer":   {Code: NoAnswer},
-		"is not in use yet": {Code: NotInUseYet},
-		"is drained":        {Code: Drained},
+		"":                    {},
+		"is not attached yet": {Code: NotAttached},
+		"is not in use yet":   {Code: NotInUseYet},
+		"is drained":          {Code: Drained},
 	} {
 		if got := (Condition{}).Decoded(clause); got != want {
 			t.Errorf("%q: %+v, want %+v", clause, got, want)
 		}
 	}
-	for _, want := range []Condition{
-		{Code: Unreachable, Text: "cannot be reached (EOF)"},
-		{Code: Unclassified, Text: "is of a kind that nobody knows"},
-		{Code: TakenByOtherPool, Text: other},
-		{Code: OtherPool, Unadopted: true, Text: other + ". Correct the address. If that pool is gone, run: ringmain adopt main"},
-		{Code: ReusedByOtherPool, Unadopted: true, Text: other + ". Correct the address. If that pool is gone, run: " + empty},
-		{Code: PossiblyStale, Unadopted: true, Text: "has lost its marker. Its values may be old. Run: ringmain adopt main, or: " + empty},
-		{Code: OtherLayout, Unadopted: true, Text: "has another record of the pool's servers than this proxy, so other servers may have"},
-		{Code: NodesRetired, Text: "is not in use, because the pool waits: its nodes have been retired, and … with: ringmain adopt main"},
-		{Code: OldVersion, OfPrimary: true, Text: "cannot be attached, because its primary runs Redis 6.2, and replicas need 7.0 or later"},
-		{Code: NoPrimary, Choice: "h:2", Text: "has no server that is a primary. To accept lost writes and go on with the 3 keys at h:2, " +
-			"stop the other servers and run: ringmain failover main a --to h:2 --force"},
+	for clause, awaits := range map[string]bool{
+		"does not answer": false,
+		other:             false,
+		other + ". Correct the address. If that pool is gone, run: ringmain adopt main":                       true,
+		"has lost its marker. Its values may be old. Run: ringmain adopt main, or: " + empty:                  true,
+		"has another record of the pool's servers than this proxy, so other servers may have":                 true,
+		"is not in use, because the pool waits: its nodes have been retired, and … with: ringmain adopt main": false,
 	} {
-		if got := (Condition{}).Decoded(want.Text); got != want {
+		if got, want := (Condition{}).Decoded(clause), (Condition{Code: Unclassified, Text: clause, Unadopted: awaits}); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
@@ -70,7 +65,7 @@ func TestClausesOfEarlierReleasesGetCodes(t *testing.T) {
 
 func TestPlansOfOtherReleasesHaveConditions(t *testing.T) {
 	for fields, want := range map[string]Condition{
-		`"down":"is loading its data"`:                                        {Code: Loading},
+		`"down":"is not in use yet"`:                                          {Code: NotInUseYet},
 		`"down":"reworded","condition":{"code":"loading"}`:                    {Code: Loading},
 		`"down":"is new","condition":{"code":"later","awaits_adoption":true}`: {Code: "later", Unadopted: true, Text: "is new"},
 		`"down":"is new","condition":{"code":"node_waits","cause":"later"}`:   {Code: NodeWaits, Cause: "later", Text: "is new"},
@@ -99,9 +94,9 @@ func TestMarkerHasTheConditionsOfReplicasOnlyInItsAnnex(t *testing.T) {
 	why := Condition{Code: Lagging, Detail: "1s"}
 	text, earlier := marker(why).Encode(), marker(Condition{}).Encode()
 	if got := regexp.MustCompile(` node=[\w-]+`).ReplaceAllString(text, ""); got != earlier {
-		t.Errorf("without the word that 0.4.0 ignores, it is\n%s, want\n%s", got, earlier)
+		t.Errorf("without its word in the annex, it is\n%s, want\n%s", got, earlier)
 	}
-	for text, want := range map[string]Condition{text: why, earlier: {Code: Lagging, Text: "lags more than 1s behind"}} {
+	for text, want := range map[string]Condition{text: why, earlier: {Code: Unclassified, Text: "lags more than 1s behind"}} {
 		if m, ok := ParseMarker(text); !ok || m.Replication.Replicas[0].Condition != want {
 			t.Errorf("%s is parsed as %+v, want %+v", text, m.Replication, want)
 		}

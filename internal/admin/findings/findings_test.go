@@ -26,8 +26,16 @@ func readingAt(seconds int, edits ...func(*Reading)) *Reading {
 	return r
 }
 
-// conditionOf lets the tests state a server's condition by its reason.
-func conditionOf(reason string) state.Condition { return state.Condition{}.Decoded(reason) }
+// conditionOf lets the tests state a server's condition by its reason, or by the part before a colon.
+func conditionOf(reason string) state.Condition {
+	for _, code := range state.Codes() {
+		c := state.Condition{Code: code}
+		if clause := advice.Clause(advice.Subject{}, c); reason != "" && (clause == reason || strings.HasPrefix(clause, reason+": ")) {
+			return c
+		}
+	}
+	return state.Condition{}.Decoded(reason)
+}
 
 func inState(server int, state, reason string) func(*Reading) {
 	return func(r *Reading) {

@@ -8,9 +8,8 @@ import (
 	"ringmain/internal/state/advice"
 )
 
-// Releases up to 0.6.0 store or send some advice as text without a code: a goal's Trouble, a move's Note, a condition's Detail, and clauses
-// that no code of this release yields. This release keeps these formats, so its own errors arrive in them, too. Only this file searches
-// text for steps. It has the words of the releases up to 0.6.0, and must not grow: give new advice a state.Code, a Kind or advice.Asks.
+// Some advice is stored or sent as text without a code: a goal's Trouble, a move's Note, a condition's Detail, and clauses that no code
+// yields. Only this file searches text for steps. It must not grow: give new advice a state.Code, a Kind or advice.Asks.
 
 // uncodedSteps has the words by which such a text asks for each step.
 var uncodedSteps = map[advice.Steps]*regexp.Regexp{
