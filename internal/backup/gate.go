@@ -41,11 +41,9 @@ type Gate struct {
 
 	loaded []string // the paths of the files
 
-	mu     sync.Mutex
-	loader Loader
-	files  map[string]*offered // by server name
-	// isGreeted is set once a proxy has sent move.FileGreeting.
-	isGreeted  bool
+	mu         sync.Mutex
+	loader     Loader
+	files      map[string]*offered // by server name
 	overdrafts map[string]int64
 }
 
@@ -157,13 +155,6 @@ func (g *Gate) unload() Loader {
 	g.files = map[string]*offered{}
 	g.loaded = nil
 	return g.loader
-}
-
-// IsGreeted reports whether the proxy has asked for move.FileFacts, which one of 0.5.0 does not.
-func (g *Gate) IsGreeted() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.isGreeted
 }
 
 // GrantOverdrafts takes the homes of the whole preview, see move.StrayHome.Overdraft.

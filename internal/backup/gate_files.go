@@ -126,7 +126,7 @@ func (g *Gate) greet(args []string, file *offered) (reply []byte, _ error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.isGreeted, g.loader.encodings = true, encodings
+	g.loader.encodings = encodings
 	facts := file.facts
 	facts.Overdrafts = g.overdrafts
 	text, err := json.Marshal(facts)

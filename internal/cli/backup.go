@@ -147,7 +147,7 @@ func backupJob(ctx context.Context, flags *Flags, source *Source, name string) (
 	if err != nil {
 		return job, err
 	}
-	if pool.Setup != api.SetupDurable && pool.Setup != "" { // earlier releases do not state it
+	if pool.Setup != api.SetupDurable {
 		return job, fmt.Errorf("pool %q is a %s pool, and %w: "+
 			"to save a server nevertheless, use redis-cli --rdb (on a generated machine: sudo ringmain-server-cli -h HOST -p PORT --rdb FILE)", pool.Name, pool.Setup, errNotDurable)
 	}

@@ -102,7 +102,7 @@ func jobForQuorums(cfg *config.Config) backup.Job {
 }
 
 // warnOfOtherQuorums names the quorums whose numbers the running Ringmain uses and a backup lacks, as when the command lacks some of its
-// flags. It returns one of them, or "". Ringmain 0.6.0 reports none, so it is never sent an event that it would refuse.
+// flags. It returns one of them, or "".
 func (o *operator) warnOfOtherQuorums(ctx context.Context, m *backup.Manifest) (lacking string) {
 	var running struct{ Quorums []findings.Quorum }
 	_ = o.ask(ctx, http.MethodGet, "/api/quorums", &running) // the caller reports a Ringmain that does not answer

@@ -82,7 +82,7 @@ func (r *regularFlags) save(ctx context.Context, job backup.Job) (*backup.Added,
 }
 
 // recordSuccess tells the running Ringmain of a complete backup, and prints the warnings. The backup counts even if that fails, as it
-// does with an earlier release, or for a user who may not operate Ringmain. One that has missed a quorum must not keep backup_overdue
+// does for a user who may not operate Ringmain. One that has missed a quorum must not keep backup_overdue
 // away, so it is only recorded to report a fall. name is that of the pool which remembers it.
 func (r *regularFlags) recordSuccess(ctx context.Context, source *Source, name string, added *backup.Added) {
 	event := state.BackupEvent{Action: state.BackupSaved, Keys: added.Manifest.Keys(), FellFrom: added.FellFrom}

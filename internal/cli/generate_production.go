@@ -211,8 +211,7 @@ func (p productionFlags) change(hosts, spread []string) (*production.Setup, erro
 
 // write stores a set-up in dir, and returns lines that say so.
 func (p productionFlags) write(s *production.Setup, dir string) (done string, _ error) {
-	// Mere growth keeps the script of an earlier release, because the machines may still run that release.
-	if (*p.update != "" || p.Given("keep-backups")) && s.Modernise() {
+	if s.Modernise() {
 		done = "install.sh is replaced, without any edits of yours. The machines need this version of Ringmain for it.\n"
 	}
 	if *p.update == "" {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -87,9 +86,6 @@ func rehome(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	result := api.Rehomed{Strays: &move.Strays{}}
 	if err := o.ask(ctx, http.MethodPost, "/api/pools/"+url.PathEscape(pool)+"/rehome?"+query.Encode(), &result); err != nil {
 		return flags.Fail(err)
-	}
-	if *withdraw && !result.Withdrawn {
-		return flags.Fail(errors.New("nothing is withdrawn, because the coordinator runs an earlier release: upgrade all members"))
 	}
 	if *asJSON {
 		err = json.NewEncoder(stdout).Encode(result)

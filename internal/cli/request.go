@@ -30,7 +30,7 @@ const (
 	maxFileRefusal = 8000
 	// pathOfFileErrors is the only path whose errors are about the configuration file.
 	pathOfFileErrors = "/api/reload"
-	// operatorTimeout is how long the running Ringmain may be silent. Earlier versions report no progress, but respond sooner.
+	// operatorTimeout is how long the running Ringmain may be silent.
 	operatorTimeout = 3 * time.Minute
 )
 
@@ -146,7 +146,7 @@ func (o *operator) refusal(via route, status int, body io.Reader, aboutFile bool
 	}
 	switch {
 	case err != nil || answer.Error == "":
-		return fmt.Errorf("%s: %d %s: the program at this address is not Ringmain, or an older version: check admin.address", o.address, status, http.StatusText(status))
+		return fmt.Errorf("%s: %d %s: the program at this address is not Ringmain: check admin.address", o.address, status, http.StatusText(status))
 	case denies(status) && via.socket == nil:
 		return &refused{status, o.aboutToken(status)}
 	case status == http.StatusNotFound && answer.Error == api.UnknownRequest:

@@ -41,9 +41,6 @@ func (r *restore) preview(ctx context.Context) (*move.Strays, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.gate.IsGreeted() { // the proxy would look for each key in all files of a batch
-		r.memory = 0
-	}
 	r.flags.waitFor(ctx, "the check of the files", func(ctx context.Context) { r.batches = r.inputs.Batches(ctx, int64(r.memory)) })
 	found, err := r.copyAll(ctx, true)
 	if err == nil && !r.force {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -138,7 +137,7 @@ func (o *operator) verdict(ctx context.Context) (verdict, error) {
 	return o.verdictAt(ctx, "/api/status")
 }
 
-// currentVerdict is verdict for a single look, which must show what has just happened. Earlier releases ignore the parameter.
+// currentVerdict is verdict for a single look, which must show what has just happened.
 func (o *operator) currentVerdict(ctx context.Context) (verdict, error) {
 	return o.verdictAt(ctx, "/api/status?cached=false")
 }
@@ -155,36 +154,10 @@ func (o *operator) verdictAt(ctx context.Context, path string) (v verdict, err e
 	if err == nil && len(v.Findings) == 0 {
 		return v, fmt.Errorf("%s: the program at this address is not Ringmain: check admin.address", o.address)
 	}
-	if err == nil && v.Quorums == nil {
-		err = o.addStates(ctx, &v)
-	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%s: no response within %v: see Ringmain's log", o.address, statusTimeout)
 	}
 	return v, err
-}
-
-// addStates adds the pools and quorums to the status of 0.3.0, which lacks them.
-func (o *operator) addStates(ctx context.Context, v *verdict) error {
-	for _, path := range []string{"/api/pools", "/api/quorums"} {
-		if err := o.ask(ctx, http.MethodGet, path, v); err != nil {
-			return err
-		}
-	}
-	for i := range v.Pools {
-		p := &v.Pools[i]
-		setup := api.SetupPassThrough
-		if p.OnNodeDown == "reroute" {
-			setup = api.SetupCache
-		} else if p.Managed {
-			setup = api.SetupDurable
-		}
-		p.Setup = cmp.Or(p.Setup, setup)
-		for k := range p.Servers {
-			p.Servers[k] = p.Servers[k].Here()
-		}
-	}
-	return nil
 }
 
 // addPrefixes asks again as an operator if v hides prefixes of keys. It sends the token only if o has one: status is often run in a loop,

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"ringmain/internal/admin/findings"
-	"ringmain/internal/api"
 )
 
 // answerWith serves fixed replies, by path, at the admin.address of the configuration.
@@ -112,20 +111,5 @@ func TestStatusReadsTheAPIWithoutAToken(t *testing.T) {
 	}
 	if v.Level != "ok" || !strings.HasPrefix(v.Findings[0].Text, findings.AllIsWell) || len(v.Pools) != 2 || v.Pools[1].Servers[1].Node != "c" {
 		t.Error(stdout)
-	}
-}
-
-func TestStatusOfAnEarlierReleaseHasPoolsAndTheirSetups(t *testing.T) {
-	answerWith(t, map[string]string{
-		"/api/status":  `{"level": "ok", "findings": [{"level": "ok", "text": "All is well."}]}`,
-		"/api/quorums": `{"quorums": []}`,
-		"/api/pools": `{"pools": [{"name": "a", "on_node_down": "reroute", "managed": true}, {"name": "b", "managed": true},
-			{"name": "c", "servers": [{"node": "x", "state": "up", "unusable": {"reason": "is dead"}}]}]}`,
-	})
-	_, stdout, _ := callHere(t, "status")
-	for _, want := range []string{"a (" + api.SetupCache, "b (" + api.SetupDurable, "c (" + api.SetupPassThrough, "down"} {
-		if !strings.Contains(stdout, want) {
-			t.Errorf("%q is not in\n%s", want, stdout)
-		}
 	}
 }

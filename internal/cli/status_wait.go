@@ -95,7 +95,7 @@ const heldLocks = "the held locks to be on all servers of quorum "
 // missingLocks is missing for the locks that a server lacks after it has been away.
 func (o *operator) missingLocks(ctx context.Context) (string, error) {
 	var list api.LackingList
-	if err := o.ask(ctx, http.MethodGet, "/api/lacking-locks", &list); err != nil && statusOf(err) != http.StatusNotFound { // as from 0.6.0
+	if err := o.ask(ctx, http.MethodGet, "/api/lacking-locks", &list); err != nil {
 		return "", err
 	}
 	for _, q := range list.Quorums {

@@ -100,22 +100,18 @@ func TestStatusGivesUpWaiting(t *testing.T) {
 	}
 }
 
-func TestStatusWaitsForHeldLocksIfTheProxyKnowsThem(t *testing.T) {
+func TestStatusWaitsForHeldLocks(t *testing.T) {
 	for reply, want := range map[string]string{
 		`{"quorums": [{"quorum": "safe", "locks": 2, "seconds_left": 9}]}`:      "quorum safe, for up to max_ttl (2 locks must be extended or end): wait again",
 		`{"quorums": [{"quorum": "safe", "error": "slow", "seconds_left": 9}]}`: "quorum safe, for up to max_ttl (slow): wait again",
-		"": "", // an earlier release
+		`{"quorums": []}`: "",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.URL.Path == "/api/status":
+			if r.URL.Path == "/api/status" {
 				_, _ = w.Write([]byte(completeStatus))
-			case reply == "":
-				w.WriteHeader(http.StatusNotFound)
-				_ = json.NewEncoder(w).Encode(api.Failure{Error: api.UnknownRequest})
-			default:
-				_, _ = w.Write([]byte(reply))
+				return
 			}
+			_, _ = w.Write([]byte(reply))
 		}))
 		t.Cleanup(server.Close)
 		configure(t, server.Listener.Addr().String(), "")
