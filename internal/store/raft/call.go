@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -74,8 +73,6 @@ func (w *wire) call(ctx context.Context, address string, kind byte, request, rep
 		return json.Unmarshal(t.text, reply)
 	case t.result == resultTryAgain:
 		return errTryAgain
-	case bytes.Equal(t.text, []byte(unknownKind(kind).Error())):
-		return fmt.Errorf("%s: %w", address, unknownKind(kind))
 	}
 	return fmt.Errorf("%s: %.300s", address, t.text)
 }

@@ -25,7 +25,7 @@ func (m *member) execute(ctx context.Context, q *request) (*outcome, error) {
 	if !leads || !m.hasMajority(r) || !m.awaitOffice(ctx, r, term) {
 		return nil, errTryAgain
 	}
-	if q.Swap && (!q.InMemory || slices.ContainsFunc(m.others, m.peers.isOld) || !m.memory.fits(q)) {
+	if q.Swap && (!q.InMemory || !m.memory.fits(q)) {
 		return m.write(ctx, r, term, q)
 	}
 	if !m.confirm(ctx, r, term, q.Witness) {

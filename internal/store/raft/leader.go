@@ -223,16 +223,14 @@ func (m *member) lead(ctx context.Context, r *raft.Raft, own diskReport) {
 	}
 }
 
-// sendHeartbeat sends a heartbeat to a member. A member of 0.5.0 does not know this request, and one with an earlier term must store the
-// new one before it can confirm this leader. These also get the library's heartbeat. It reports whether the member has answered.
+// sendHeartbeat sends a heartbeat to a member, and reports whether that has answered. A member with an earlier term must store the new one
+// before it can confirm this leader, so it also gets the library's heartbeat.
 func (m *member) sendHeartbeat(ctx context.Context, address string, p *heartbeat) bool {
 	var a heartbeatReply
-	err := m.wire.call(ctx, address, askHeartbeat, p, &a)
-	isOld := errors.Is(err, errUnknownKind)
-	if err != nil && !isOld {
+	if m.wire.call(ctx, address, askHeartbeat, p, &a) != nil {
 		return false
 	}
-	m.peers.hear(address, func(known *peer) { known.isOld, known.disk = isOld, a.Disk })
+	m.peers.hear(address, func(known *peer) { known.disk = a.Disk })
 	if a.Asked {
 		m.disks.asked.Store(true)
 	}

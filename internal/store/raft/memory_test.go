@@ -41,7 +41,7 @@ func TestMemoryIsAStore(t *testing.T) {
 	storetest.Conforms(t, inMemory{c.anyOf(c.leader())})
 }
 
-func TestTextsInMemoryNeedNoDiskUnlessAMemberIsOld(t *testing.T) {
+func TestTextsInMemoryNeedNoDisk(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	put(t, c.members[0], "x", "first")
@@ -54,16 +54,6 @@ func TestTextsInMemoryNeedNoDiskUnlessAMemberIsOld(t *testing.T) {
 	if n := c.entriesFor(write); n != 0 {
 		t.Errorf("%d entries", n)
 	}
-	old := (c.leader() + 1) % 3
-	c.use(func(_ context.Context, _, to int, kind byte) error {
-		if to == old && kind == askHeartbeat {
-			return unknownKind(kind)
-		}
-		return nil
-	})
-	eventually(t, "all writes go to the disks", func() bool { return c.entriesFor(write) >= 6 })
-	c.network.Store(nil)
-	eventually(t, "no write goes to the disks after the upgrade", func() bool { return c.entriesFor(write) == 0 })
 }
 
 func TestOrdinarySwapKnowsTheTextInMemoryAndLasts(t *testing.T) {

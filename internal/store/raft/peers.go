@@ -31,7 +31,6 @@ type peers struct {
 type peer struct {
 	heard time.Duration
 	delay delay.Peak // of the answers that need no disk
-	isOld bool       // it runs 0.5.0 or an earlier release
 	disk  diskReport
 }
 
@@ -79,13 +78,6 @@ func (p *peers) limit(address string) time.Duration {
 
 // isSilent reports whether a member has exceeded its limit.
 func (p *peers) isSilent(address string) bool { return p.silentFor(address) >= p.limit(address) }
-
-// isOld reports whether a member ran 0.5.0 or an earlier release when it last answered a heartbeat.
-func (p *peers) isOld(address string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.by[address] != nil && p.by[address].isOld
-}
 
 // diskOf returns the latest report of a member, or the zero report if the member has been silent for long.
 func (p *peers) diskOf(address string) diskReport {

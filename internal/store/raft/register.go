@@ -22,8 +22,6 @@ type request struct {
 	// Within is how much longer the caller waits for the answer.
 	Within time.Duration
 
-	// Members up to 0.5.0 neither send nor read the other fields.
-
 	// InMemory and Lease say which method of store.Memory has returned the register. Lease implies InMemory.
 	InMemory bool `json:",omitempty"`
 	Lease    bool `json:",omitempty"`

@@ -84,7 +84,7 @@ func (m *member) requestTrials() (awaited []*trialRequest) {
 	return awaited
 }
 
-// requestTrial completes q. A member that does not answer, or is too old for trials, is not known to have failed.
+// requestTrial completes q. A member that does not answer is not known to have failed.
 func (m *member) requestTrial(address string, q *trialRequest) {
 	defer close(q.ended)
 	var a trialReply

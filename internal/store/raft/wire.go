@@ -27,9 +27,9 @@ import (
 const (
 	askStatus    = 'i'
 	askJoin      = 'j'
-	askHeartbeat = 'p' // unknown up to 0.5.0
+	askHeartbeat = 'p'
 	askRegister  = 'r'
-	askTrial     = 't' // unknown up to 0.6.0
+	askTrial     = 't'
 )
 
 // Results of requests.
@@ -259,7 +259,6 @@ func decoded[R, A any](body []byte, f func(*R) (A, error)) (any, error) {
 	return f(r)
 }
 
-// errUnknownKind means that the receiver does not know the kind of a request. All releases send this text.
-var errUnknownKind = errors.New("the members run different versions")
-
-func unknownKind(kind byte) error { return fmt.Errorf("unknown request %q: %w", kind, errUnknownKind) }
+func unknownKind(kind byte) error {
+	return fmt.Errorf("unknown request %q: the members run different versions", kind)
+}
