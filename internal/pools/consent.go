@@ -147,7 +147,7 @@ func (p *pool) hasConsent(ctx context.Context, to state.Layout) bool {
 	if own.layout == layout && found.Latest < own.number { // the servers have lost or refused the notes
 		return p.all.world.Now().Sub(own.given) < cost.Recent
 	}
-	return found.IsOpenFor(layout) || found.IsUnnumbered(layout)
+	return found.IsOpenFor(layout)
 }
 
 // headFor is called when the pool is about to change to a layout, or to stay at it.

@@ -21,14 +21,19 @@ func confirmationFor(pool string, n int, layout string) Note {
 	return Note(fmt.Sprintf("pool %q: confirmation %d is for layout %s", pool, n, layout))
 }
 
+// unnumbered is a frozen spelling that servers may still have. It confirms nothing, but must not be taken for a client's script.
+func unnumbered(pool, layout string) Note {
+	return Note(fmt.Sprintf("pool %q: layout %s is confirmed", pool, layout))
+}
+
 // ConfirmationEnded says that the change with the confirmation n is made or given up.
 func ConfirmationEnded(pool string, n int) Note {
 	return Note(fmt.Sprintf("pool %q: confirmation %d has ended", pool, n))
 }
 
-// Confirmation returns the notes of the confirmation n, for the layout with a state.Fingerprint. The last one is for 0.5.0.
+// Confirmation returns the notes of the confirmation n, for the layout with a state.Fingerprint.
 func Confirmation(pool string, n int, layout string) []Note {
-	return []Note{confirmationFor(pool, n, layout), confirmationGiven(pool, n), Confirmed(pool, layout)}
+	return []Note{confirmationFor(pool, n, layout), confirmationGiven(pool, n)}
 }
 
 // ClientsAwaited says that the change to a layout has waited for direct clients, and has named them.
@@ -44,7 +49,7 @@ func ClientsAccepted(pool, layout string) Note {
 // ConfirmationNotes returns all notes that the first n confirmations of a pool can have left about some layouts.
 func ConfirmationNotes(pool string, n int, layouts ...string) (notes []Note) {
 	for _, layout := range layouts {
-		notes = append(notes, Confirmed(pool, layout), ClientsAwaited(pool, layout), ClientsAccepted(pool, layout))
+		notes = append(notes, unnumbered(pool, layout), ClientsAwaited(pool, layout), ClientsAccepted(pool, layout))
 	}
 	for k := 1; k <= n; k++ {
 		notes = append(notes, confirmationGiven(pool, k), ConfirmationEnded(pool, k))
@@ -84,14 +89,4 @@ func confirmationsIn(found map[Note]bool, pool string) Confirmations {
 // IsOpenFor reports whether the latest confirmation is for a layout, and has not ended.
 func (c Confirmations) IsOpenFor(layout string) bool {
 	return c.Open && c.found[confirmationFor(c.pool, c.Latest, layout)]
-}
-
-// IsUnnumbered reports whether only a proxy of 0.5.0 has confirmed a layout. That counts for as long as it is Recent.
-func (c Confirmations) IsUnnumbered(layout string) bool {
-	for n := 1; n <= c.Latest; n++ {
-		if c.found[confirmationFor(c.pool, n, layout)] {
-			return false
-		}
-	}
-	return c.found[Confirmed(c.pool, layout)]
 }

@@ -79,7 +79,7 @@ const (
 	maxStems = 32
 )
 
-// HasFamilies says that FamilyNotes were written for anchored keys, or for others. Earlier releases only write UsedTogether.
+// HasFamilies says that FamilyNotes were written for anchored keys, or for others.
 func HasFamilies(pool string, anchored bool) Note {
 	return Note(fmt.Sprintf("pool %q: families are noted, anchored: %t", pool, anchored))
 }
@@ -152,7 +152,7 @@ func FamiliesIn(pool string, spread []string, has func([]Note) (map[Note]bool, e
 			uses = append(uses, meaning[note]...)
 		}
 	}
-	if found[UsedTogether(pool)] && !found[HasFamilies(pool, false)] {
+	if found[UsedTogether(pool)] && !found[HasFamilies(pool, false)] { // as for a script without keys, whose family can be unknown
 		uses = append(uses, FamilyUse{})
 	}
 	return uses, err

@@ -68,7 +68,7 @@ func TestFamiliesDecideWhetherASpreadPartsKeys(t *testing.T) {
 	}
 }
 
-func TestANoteOfAnEarlierReleaseStandsForAllFamilies(t *testing.T) {
+func TestAUseWithoutFamiliesStandsForAll(t *testing.T) {
 	uses, _ := FamiliesIn("main", []string{"cache:"}, func([]Note) (map[Note]bool, error) { return map[Note]bool{UsedTogether("main"): true}, nil })
 	if !slices.Equal(uses, []FamilyUse{{}}) {
 		t.Errorf("got %+v", uses)

@@ -30,11 +30,6 @@ func ScriptSite(pool, node string) Note {
 	return Note(fmt.Sprintf("pool %q: scripts use undeclared keys on node %q", pool, node))
 }
 
-// Confirmed says that an operator has accepted that the layout with this state.Fingerprint parts such keys.
-func Confirmed(pool, layout string) Note {
-	return Note(fmt.Sprintf("pool %q: layout %s is confirmed", pool, layout))
-}
-
 // Refused says that a reload has refused the configuration with this follow.PlacementOf, because keys would be missing.
 func Refused(placement string) Note { return Note("configuration " + placement + " is refused") }
 

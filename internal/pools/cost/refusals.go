@@ -15,7 +15,7 @@ import (
 // maxRounds limits how often a configuration can be refused anew while the notes of its earlier rounds count.
 const maxRounds = 4
 
-// Rounds returns the arguments of Refused and Accepted for each round. 0.5.0 only knows the first.
+// Rounds returns the arguments of Refused and Accepted for each round.
 func Rounds(placement string) []string {
 	rounds := []string{placement}
 	for n := 2; n <= maxRounds; n++ {
