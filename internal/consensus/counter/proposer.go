@@ -222,7 +222,7 @@ func (p *proposer) prepare() {
 	if p.pattern.MaxKeys > 0 && !p.exists {
 		maxKeys = strconv.Itoa(p.pattern.MaxKeys)
 	}
-	replaces := p.rivals.mayReplace(p.highestMet, p.e.iterationTime().Monotonic, p.pattern.Deadline/32)
+	replaces := p.rivals.mayReplace(p.e.iterationTime().Monotonic)
 	p.ask(preparing, prepareScript, []string{p.ballot.String(), replaces.String(), maxKeys})
 }
 

@@ -2,7 +2,6 @@ package counter
 
 import (
 	"cmp"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -34,9 +33,6 @@ const (
 	rivalMemory = time.Minute
 	// If a busy rival makes the servers raise a ballot differently, the next one is higher by ballotLeap, and needs no raising.
 	ballotLeap = 1024
-	// oldLeap and leapsOfOldProxies are explained in mayReplace.
-	oldLeap           = 4096
-	leapsOfOldProxies = 16
 )
 
 // rivals is what a proposer knows about the other proposers of its register. Times are those of the monotonic clock.
@@ -47,7 +43,6 @@ type rivals struct {
 
 	isWaiting    bool          // servers have refused a round of the current batch
 	firstRefusal time.Duration // when they first did
-	firstBallot  uint64        // the number of the highest ballot that the proposer knew then
 	wonAt        time.Duration // when a majority has last promised the proposer's ballot
 	usualWait    time.Duration // moving average of the time from a batch's first refusal to its last promise
 
@@ -71,15 +66,8 @@ func (v *rivals) allowReplacing(b ballot) {
 	}
 }
 
-// mayReplace returns the highest open promise that a request for promises may replace now. highest is the highest known ballot.
-//
-// Proxies up to 0.6.0 do not take turns, and leap by oldLeap after each refusal. Among several of them, some promise is always open. So a
-// proposer that has waited for longer than tooLong, and seen that many leaps, replaces any. The smaller leaps of a crowd that does take turns
-// must not add up to as much, or all its proposers would outbid each other until their commands fail.
-func (v *rivals) mayReplace(highest ballot, now, tooLong time.Duration) ballot {
-	if v.isWaiting && now-v.firstRefusal > tooLong && highest.n-v.firstBallot >= leapsOfOldProxies*oldLeap {
-		return ballot{n: math.MaxUint64}
-	}
+// mayReplace returns the highest open promise that a request for promises may replace now.
+func (v *rivals) mayReplace(now time.Duration) ballot {
 	if now >= v.respect {
 		v.allowReplacing(v.obstacle)
 	}
@@ -90,7 +78,7 @@ func (v *rivals) mayReplace(highest ballot, now, tooLong time.Duration) ballot {
 // and limit is the most time that a holder gets if rounds are faster.
 func (v *rivals) refused(obstacle, holder ballot, now, round, limit time.Duration) {
 	if !v.isWaiting {
-		v.isWaiting, v.firstRefusal, v.firstBallot = true, now, obstacle.n
+		v.isWaiting, v.firstRefusal = true, now
 	}
 	switch {
 	case holder == ballot{}: // the servers are split among several proposers, so nobody is about to finish

@@ -295,37 +295,6 @@ func TestRefusedRepetitionCountsOnce(t *testing.T) {
 	}
 }
 
-// The rivals keep outbidding each other, twice in each round trip on average, as a dozen busy proxies of 0.6.0 do.
-func TestProxyDoesNotStarveAmongRivalsThatTakeNoTurns(t *testing.T) {
-	const end = 20 * time.Second
-	c := newEqualCrowd(t, 1)
-	p := c.proxies[0]
-	p.rounds("incr a")
-	var outbid func()
-	outbid = func() {
-		c.promiseTo(ballot{c.highestPromise().n + oldLeap, c.rng.Uint64()})
-		if c.clock.now < end {
-			c.clock.After(time.Duration(c.rng.ExpFloat64()*float64(crowdTrip/2)), outbid)
-		}
-	}
-	outbid()
-	p.sendWithoutPause(end)
-	c.clock.pass(end)
-	if len(p.failures) > 0 || len(p.took) < 30 {
-		t.Errorf("%d commands fail, and %d succeed", len(p.failures), len(p.took))
-	}
-}
-
-// highestPromise returns the highest ballot that a server has promised for the register a.
-func (c *crowd) highestPromise() (highest ballot) {
-	for _, a := range c.acceptors {
-		if b, _, _ := splitRecord(a.Keys[registerA]); highest.less(b) {
-			highest = b
-		}
-	}
-	return highest
-}
-
 // A command without effect is answered, and a rival then makes the servers refuse the round that would have closed its promise.
 func TestRefusedRoundWithoutCommandsIsNoLongWait(t *testing.T) {
 	c := newEqualCrowd(t, 2)
