@@ -23,7 +23,7 @@ type Roster struct {
 	// Host is this machine's address, by which other members know the clients that run here. It may be invalid.
 	Host netip.Addr
 	// Local has the addresses that count as one client: those of the members' machines, and those from which a service mesh passes
-	// clients on. It is nil while a member of 0.6.0 takes part.
+	// clients on.
 	Local []netip.Prefix
 	// Members lacks those that listen on the loopback interface of another machine.
 	Members []Member
@@ -66,11 +66,8 @@ func addressOf(client string) netip.Addr {
 
 // identity returns the address by which all members know a client that this one sees at ip.
 func (r *Roster) identity(ip netip.Addr) netip.Addr {
-	switch {
-	case slices.ContainsFunc(r.Local, func(p netip.Prefix) bool { return p.Contains(ip) }):
+	if slices.ContainsFunc(r.Local, func(p netip.Prefix) bool { return p.Contains(ip) }) {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	case r.Local == nil && ip.IsLoopback() && r.Host.IsValid() && !r.Host.IsLoopback():
-		return r.Host
 	}
 	return ip
 }

@@ -2,7 +2,6 @@ package tenure
 
 import (
 	"fmt"
-	"net/netip"
 	"testing"
 )
 
@@ -35,16 +34,6 @@ func TestClientsAreSpreadAndOnlyThoseOfAMissingMemberMove(t *testing.T) {
 	}
 	if min(shares["a:1"], shares["b:1"], shares["c:1"]) < 60 {
 		t.Errorf("the shares are %v", shares)
-	}
-}
-
-func TestClientOnAMembersMachineGetsOneAnswerByAllWays(t *testing.T) {
-	for i := range 20 {
-		own := rosterOf("a:1", "b:1", "c:1")
-		own.Host = netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})
-		if here, there := own.addressFor("127.0.0.1:1"), rosterOf("a:1", "b:1", "c:1").addressFor(own.Host.String()+":1"); here != there {
-			t.Errorf("the client on %s is sent to %s and to %s", own.Host, here, there)
-		}
 	}
 }
 

@@ -30,7 +30,7 @@ type agreement struct {
 	round    int                 // see tenure.Seating
 	local    []netip.Prefix      // see tenure.Roster
 
-	dissenters, outdated string // as reportDissenters and reportOutdated have logged them
+	dissenters string // as reportDissenters has logged them
 }
 
 // cession is the return of another member's clients.
@@ -155,10 +155,8 @@ func (w *Watch) agree(listed []string, now time.Duration) map[string]*tenure.Ros
 	}
 	slices.SortFunc(present, func(a, b *member) int { return cmp.Compare(a.Stint, b.Stint) })
 	wasAgreed, round, local := a.agreed, a.round, a.local
-	var outdated []string
-	a.local, outdated = r.localClients(listed)
+	a.local = r.localClients()
 	w.decideRule(listed)
-	w.reportOutdated(outdated)
 	w.trackCessions(present, wasAgreed && a.agreed && w.judge.hasServed, now)
 	if !a.agreed {
 		if wasAgreed {

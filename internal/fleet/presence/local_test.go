@@ -2,14 +2,11 @@ package presence
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
-
-	"ringmain/proxy/tenure"
 )
 
 // newFleetAt returns agreeing members in a network, whose machines also have an IPv6 address. Member i is at the address i+1.
@@ -48,41 +45,6 @@ func TestClientGetsOneAnswerAtWhateverLocalAddressesTheMembersSeeIt(t *testing.T
 				t.Errorf("a client %s is sent to %s", way, got)
 			}
 		}
-	}
-}
-
-func TestLocalClientsKeepTheirMembersWhileOneOf060TakesPart(t *testing.T) {
-	for network := range 8 {
-		f := newFleetAt(t, network)
-		a, b, c := f.proxies[0], f.proxies[1], f.proxies[2]
-		c.frozen = true
-		i := strings.LastIndex(f.text, `"groups_local":true,`) // in the entry of c
-		f.text = f.text[:i] + strings.TrimPrefix(f.text[i:], `"groups_local":true,`)
-		f.run(time.Second)
-		earlier := tenure.Roster{Members: c.Standing().Rosters["main"].Members}
-		want, _ := earlier.Named(a.host + ":1")
-		if got := f.answersAt("127.0.0.1", a.host); got != want.ID+want.ID {
-			t.Errorf("the members name %s, and a member of 0.6.0 names %s", got, want.ID)
-		}
-		c.frozen = false
-		f.run(2 * time.Second)
-		if got := f.answersAt(a.host, b.host, c.host); got != strings.Repeat(got[:1], 3) {
-			t.Errorf("after the upgrade, the members name %s", got)
-		}
-	}
-}
-
-func TestCrashedMemberOf060IsLoggedOnce(t *testing.T) {
-	f := newFleetAt(t, 0)
-	a, c := f.proxies[0], f.proxies[2]
-	var log strings.Builder
-	a.set.Log = slog.New(slog.NewTextHandler(&log, nil))
-	c.frozen = true
-	i := strings.LastIndex(f.text, `"groups_local":true,`) // in the entry of c
-	f.text = f.text[:i] + strings.TrimPrefix(f.text[i:], `"groups_local":true,`)
-	f.run(time.Minute)
-	if got := log.String(); strings.Count(got, "0.6.0") != 1 || !strings.Contains(got, "listeners="+c.listeners.Sentinels[0]+"\n") {
-		t.Errorf("the log has:\n%s", got)
 	}
 }
 

@@ -108,7 +108,8 @@ type entry struct {
 	promise
 	// Host is the result of Pool.Host.
 	Host string `json:"host,omitempty"`
-	// Machine has the result of Settings.Addresses. GroupsLocal is set if the member knows tenure.Roster.Local, which 0.6.0 does not.
+	// Machine has the result of Settings.Addresses. GroupsLocal is always set. It is a frozen spelling: without it, running
+	// members would stop grouping local clients during an upgrade.
 	Machine     []netip.Addr `json:"machine,omitempty"`
 	GroupsLocal bool         `json:"groups_local,omitempty"`
 	// Serves is set while it can serve keys, and Away while it sends its clients to others.
