@@ -39,8 +39,7 @@ func mustBeAlone(cfg *config.Config) bool {
 // allows returns an error if the new process must not take over with the configuration cfg. Only the old process knows both
 // configurations and the state of the servers, so only it can check a change that moves keys.
 func (o *offer) allows(cfg *config.Config) error {
-	switch {
-	case o.Badge != "", o.Placement == follow.PlacementOf(cfg), o.Placement == "" && o.Settings == sharedSettings(cfg):
+	if o.Badge != "" || o.Placement == follow.PlacementOf(cfg) {
 		return nil
 	}
 	return errors.New("upgrade: the running version cannot read the new configuration, so it has not checked whether clients would see old values. " +
@@ -49,7 +48,7 @@ func (o *offer) allows(cfg *config.Config) error {
 
 // sharedSettings returns a hash of the settings that decide where keys are. If two processes have different hashes, they
 // must not serve at the same time, because clients could read old values. Different versions of Ringmain must compute the
-// same hash for the same settings. Otherwise, an upgrade takes longer, or offer.allows refuses it.
+// same hash for the same settings. Otherwise, an upgrade takes longer.
 func sharedSettings(cfg *config.Config) string {
 	h := sha256.New()
 	list, routes := layout.Placement(cfg)

@@ -30,7 +30,7 @@ type offer struct {
 	// Badge is for pools.Settings.Badge. It is "" if the old process could not read the new configuration, and so has not
 	// checked it.
 	Badge string `json:"badge,omitempty"`
-	// Placement is the result of follow.PlacementOf in the old process. Earlier versions do not send it.
+	// Placement is the result of follow.PlacementOf in the old process.
 	Placement string `json:"placement,omitempty"`
 }
 

@@ -48,8 +48,7 @@ func TestWhenTwoProcessesMayServe(t *testing.T) {
 	}
 }
 
-// An old process that cannot read the new file sends no badge. The hash in the offers is from an earlier release, so this test also
-// fails if sharedSettings changes.
+// An old process that cannot read the new file sends no badge. The test also fails if the hash of sharedSettings changes.
 func TestUncheckedUpgradeMustNotMoveKeys(t *testing.T) {
 	parse := func(more string) *config.Config {
 		t.Helper()
@@ -61,20 +60,20 @@ func TestUncheckedUpgradeMustNotMoveKeys(t *testing.T) {
 		return cfg
 	}
 	const same, moved, user = ", timeouts: {request: 2s}}}", ", hash: murmur}}", "}}\nusers: [{name: ann, password: a-long-password, access: read}]"
-	earlier := offer{Settings: "790744058f67df067eb27ef5cc573574"}
-	present, checked := earlier, earlier
-	present.Placement, checked.Badge = follow.PlacementOf(parse("}}")), ":abc:1"
+	if got := sharedSettings(parse(same)); got != "790744058f67df067eb27ef5cc573574" {
+		t.Errorf("the hash of the settings is %s", got)
+	}
+	present, checked := offer{Placement: follow.PlacementOf(parse("}}"))}, offer{Badge: ":abc:1"}
 	for _, c := range []struct {
 		offer   offer
 		change  string
 		allowed bool
 	}{
-		{earlier, same, true}, {earlier, moved, false},
 		{present, same, true}, {present, user, true}, {present, moved, false},
 		{checked, moved, true},
 	} {
 		if err := c.offer.allows(parse(c.change)); (err == nil) != c.allowed {
-			t.Errorf("%+v with %s (hash %s): %v", c.offer, c.change, sharedSettings(parse(c.change)), err)
+			t.Errorf("%+v with %s: %v", c.offer, c.change, err)
 		}
 	}
 }
