@@ -34,13 +34,9 @@ func (p *Prober) Connections(ctx context.Context) int {
 	return int(serverinfo.Info(info).Number("connected_clients"))
 }
 
-// HasScript is like ClientList, but reports whether the server has a script with one of these SHA-1 digests.
-func (p *Prober) HasScript(ctx context.Context, digests ...string) (bool, error) {
-	args := []any{"SCRIPT", "EXISTS"}
-	for _, digest := range digests {
-		args = append(args, digest)
-	}
-	reply := redis.NewBoolSliceCmd(ctx, args...)
+// HasScript is like ClientList, but reports whether the server has a script with this SHA-1 digest.
+func (p *Prober) HasScript(ctx context.Context, digest string) (bool, error) {
+	reply := redis.NewBoolSliceCmd(ctx, "SCRIPT", "EXISTS", digest)
 	err := p.process(ctx, reply)
 	return slices.Contains(reply.Val(), true), err
 }

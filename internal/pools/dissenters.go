@@ -8,7 +8,6 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/peers"
-	"ringmain/internal/pools/follow"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/layout"
 )
@@ -125,7 +124,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 	case now >= s.due:
 		list, err := clientList()
 		c := takeCensus(list, h.pool.connName, label)
-		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database, follow.PlacementOf(h.pool.all.cfg()))
+		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database)
 		s.isBlind = s.due == 0 && label.Servers == peers.UnknownServers
 		s.searched(c, len(list), err, now, rand.New(h.pool.all.world).Float64())
 		if s.hasPeer = s.hasPeer || c.hasOwn && c.hasPeer; s.hasPeer && err == nil && !c.showsLabel {
@@ -138,7 +137,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 		}
 		list, err := p.ClientsByID(ctx, ids...)
 		c := takeCensus(list, h.pool.connName, label)
-		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database, "")
+		c.addOtherPatterns(list, h.pool.connName, label, h.pool.Config().Database)
 		s.rechecked(c, err, now, rand.New(h.pool.all.world).Float64())
 	default:
 		return

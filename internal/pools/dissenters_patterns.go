@@ -6,30 +6,24 @@ import (
 	"ringmain/internal/config"
 	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/peers"
-	"ringmain/internal/pools/follow"
 )
 
 // addOtherPatterns adds the proxies that place keys as this one does, but keep others on quorums. The first parameters are those of
-// takeCensus. Releases up to 0.6.0 show no patterns in their labels, so a proxy without any only counts if its badge differs from
-// placement. If that is "", the list has only proxies that have counted before. database is the pool's.
-func (c *census) addOtherPatterns(list, own string, label peers.Label, database int, placement string) {
-	conns, badges := peers.ConnsIn(list), follow.BadgesIn(list, "")
+// takeCensus. database is the pool's.
+func (c *census) addOtherPatterns(list, own string, label peers.Label, database int) {
 	// A sidecar from URLs cannot choose the name of its pool, so the group may differ.
 	hasSameKeys := func(conn peers.Conn) bool {
 		shown := conn.Label
 		return shown.Group == label.Group || shown.Digest == label.Digest && shown.Group == groupOf(config.InlinePool, database)
 	}
-	conns = slices.DeleteFunc(conns, func(conn peers.Conn) bool { return !hasSameKeys(conn) || conn.Subscribes })
+	conns := slices.DeleteFunc(peers.ConnsIn(list), func(conn peers.Conn) bool { return !hasSameKeys(conn) || conn.Subscribes })
 	isDone := map[string]bool{own: true}
 	for _, conn := range c.dissenters {
 		isDone[conn.Name] = true
 	}
 	for _, conn := range conns {
-		name := conn.Process()
-		badge, hasBadge := badges[conn.Owner]
-		shown := conn.Label.Patterns
-		if shown == label.Patterns || shown == "" && placement != "" && (!hasBadge || badge.Placement == placement) {
-			isDone[name] = true
+		if conn.Label.Patterns == label.Patterns {
+			isDone[conn.Process()] = true
 		}
 	}
 	for _, conn := range conns {

@@ -17,8 +17,8 @@ import (
 // This file has what a Sidecar asks its servers. Reading a plan counts as a miss in their statistics, and they log it if the account
 // may not. So the health checks only ask whether a server has the script that writes plans.
 
-// noticeDigests are those of state.PutNotice, and of its version up to 0.3.0.
-var noticeDigests = []string{redis.NewScript(state.PutNotice).Hash(), "e1c2dfa58ecf6db939971ce93aac368919d88a12"}
+// noticeDigest is that of state.PutNotice.
+var noticeDigest = redis.NewScript(state.PutNotice).Hash()
 
 // maxMissedLooks is after how many successful probes a server is used although no look has succeeded, unless it gives a hint.
 const maxMissedLooks = 10
@@ -28,7 +28,7 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	hint := false
 	if !p.givesNoHints {
 		var err error
-		hint, err = p.HasScript(ctx, noticeDigests...)
+		hint, err = p.HasScript(ctx, noticeDigest)
 		p.givesNoHints = isFinalRefusal(err)
 	}
 	s.mu.Lock()
