@@ -132,7 +132,7 @@ func TestOutlookNamesTheStepsAndWhatTheyWaitFor(t *testing.T) {
 	}{
 		{"abc", "abd", "A B", nil, ""},
 		{"abd", "abc", "A B", nil, "the list will change (add d d:1, remove c) when these members have the same nodes, too: host-b. Edit their files"},
-		{"abd", "abd", "A B released", nil, "Ringmain 0.2.0 does not: upgrade 1 member"},
+		{"abd", "abd", "A B released", nil, "told their nodes: it waits for 1 member"},
 		{"abd", "abd", "A B", nil, "the list will change (add d d:1, remove c) in a moment"},
 		{"abd", "abd", "A B", &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing}, "the list is changing (add d d:1, remove c)"},
 		{"abd", "abd", "A B", &state.Goal{To: list("abd").Servers, Hashing: list("abd").Hashing, Trouble: "d is down"}, "the change of the list has stopped: d is down. Ringmain keeps trying"},

@@ -324,7 +324,7 @@ func (f *Fleet) apply(ctx context.Context) {
 		f.report(fmt.Sprintf("this proxy does not serve the pool: it has format %d, and this release only knows format %d. Upgrade this proxy",
 			other.Format, state.Format), advice.NoSteps)
 	default:
-		f.report("this proxy does not serve the pool: "+other.By+", the coordinator, has other hash settings (distribution, hash or hash_tag) and runs Ringmain 0.2.0, or has another on_node_down or refuge_database",
+		f.report("this proxy does not serve the pool: "+other.By+", the coordinator, has another on_node_down or refuge_database",
 			advice.NoSteps)
 	}
 	if p == nil {

@@ -45,7 +45,7 @@ func (f *Fleet) keepSetting(list []state.Listed) (named []string, wanted []state
 	return rerouting.SpelledAs(list, append(record.KeepData().List(), cfg.Moves.KeepData...)), wanted
 }
 
-// checkKeepData refuses an order that moves keys while a member lacks the setting. It may run 0.5.0, and be the coordinator.
+// checkKeepData refuses an order that moves keys while a member lacks the setting.
 func (f *Fleet) checkKeepData(ctx context.Context) error {
 	if f.files.known.Load() == nil {
 		return nil
@@ -76,6 +76,6 @@ func otherKeepData(record *coordination.Files, standbys []coordination.FileTag) 
 
 // whenAllKeepData says that a change waits for the members with some names.
 func whenAllKeepData(record *coordination.Files, names []string) string {
-	return fmt.Sprintf("when these members have %s in moves.keep_data, too: %s. Edit their files, then reload them. Ringmain 0.5.0 needs an upgrade first",
+	return fmt.Sprintf("when these members have %s in moves.keep_data, too: %s. Edit their files, then reload them",
 		some(record.KeepData().List()), some(names))
 }

@@ -122,7 +122,7 @@ func fileOutlook(pool string, record *coordination.Files, file, used state.Layou
 		return advice.Say(fmt.Sprintf("%s when these members have the same nodes, too: %s. Edit their files, then reload or restart them", change, some(named)),
 			editNodesInFile)
 	case verdict == coordination.AwaitsFiles:
-		return advice.Say(fmt.Sprintf("%s when all members tell their nodes. Ringmain 0.2.0 does not: upgrade %s", change, wording.Count(unnamed, "member")),
+		return advice.Say(fmt.Sprintf("%s when all members have told their nodes: it waits for %s", change, wording.Count(unnamed, "member")),
 			advice.NoSteps)
 	case verdict == coordination.AwaitsKeepData:
 		return advice.Say(change+" "+whenAllKeepData(record, named), advice.EditNodes)

@@ -156,8 +156,7 @@ func (f *Fleet) mayReset(ctx context.Context, file []state.Listed) error {
 	case err != nil:
 		return api.Refused("pool %q: the store does not answer, so bring it back first: %v", f.pool, err)
 	case member != "":
-		return api.Refused("pool %q: the member %s still reaches a majority of the servers in the plan, or runs 0.7.0 or earlier and cannot tell: "+
-			"stop these servers, or else stop or upgrade that member", f.pool, member)
+		return api.Refused("pool %q: the member %s still reaches a majority of the servers in the plan: stop these servers, or that member", f.pool, member)
 	}
 	return nil
 }
