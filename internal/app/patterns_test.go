@@ -136,19 +136,19 @@ func TestStatusKnowsThatAFullQuorumFailsCounters(t *testing.T) {
 	proxy.await(allIsWell, statusAfterINCR)
 }
 
-func TestFollowerWithoutAMemberWarnsOfAnEarlierRelease(t *testing.T) {
+func TestFollowerWithoutAMemberWarnsOfAnOutsider(t *testing.T) {
 	servers, cache, counters := cacheAndCounters(t)
 	member := runApp(t, singleMember(t)+cache+counters)
 	follower := runApp(t, "topology: {store: follow}\n"+cache+counters)
 	follower.await(allIsWell, follower.status)
 	member.stop()
-	earlier, err := redistest.Dial(servers[0].Addr(), runningTimeout)
+	outsider, err := redistest.Dial(servers[0].Addr(), runningTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer earlier.Close()
-	for _, step := range [][2]string{{peers.CountingPlansName, "may ignore the locks"}, {peers.PlansName, allIsWell}} {
-		if _, err := earlier.Do("CLIENT", "SETNAME", step[0]); err != nil {
+	defer outsider.Close()
+	for _, step := range [][2]string{{peers.Name("abc"), "may ignore the locks"}, {peers.PlansName, allIsWell}} {
+		if _, err := outsider.Do("CLIENT", "SETNAME", step[0]); err != nil {
 			t.Fatal(err)
 		}
 		follower.await(step[1], follower.status)

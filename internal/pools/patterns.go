@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/fleet"
 	"ringmain/internal/fleet/patterns"
@@ -146,7 +145,7 @@ func (all *Pools) AwaitPatterns(areNew bool) {
 				if all.store == nil {
 					return all.patterns.AwaitsBinding()
 				}
-				return f.Plan() != nil && len(all.patterns.Unbound(name)) > 0 && !hasEarlierCoordinator(f.State())
+				return f.Plan() != nil && len(all.patterns.Unbound(name)) > 0
 			}
 			await(recordPatience, isUnbound)
 			await(bindPatience, func() bool { return isUnbound() && len(all.patterns.File().Accepting) > 0 })
@@ -173,11 +172,6 @@ func (c *Change) AwaitBinding(ctx context.Context) {
 		all.log.Warn("the new locks or counters are refused until the fleet has confirmed them: see ringmain status")
 	}
 	all.refuse(all.loops.ctx) // the binding plan may still be on its way to the loops
-}
-
-// hasEarlierCoordinator reports whether the coordinator is known to run a release that puts no patterns into the plan.
-func hasEarlierCoordinator(s *api.FleetState) bool {
-	return slices.ContainsFunc(s.Members, func(m api.Member) bool { return m.Coordinator && m.Format > 0 && m.Format <= 4 })
 }
 
 // AwaitsSettling implements quorums.Pools.

@@ -127,12 +127,12 @@ func TestFollowerWithoutPatternsNeverServesTheirKeys(t *testing.T) {
 	}))
 }
 
-func TestSidecarsLookLocksUpAgainBesideAnEarlierRelease(t *testing.T) {
+func TestSidecarsLookLocksUpAgainBesideAnOutsider(t *testing.T) {
 	explore(t, costlySeeds(mutantSeeds, 200), withScripts(func(r *sidecarRun) {
 		r.startFleet(2)
 		r.awaitStage(state.StageSettled)
 		key := "lock:held" + sidecarTags()[0]
-		_, leave := r.sendTo(r.cache[0].Address(), "CLIENT SETNAME "+peers.CountingPlansName)
+		_, leave := r.sendTo(r.cache[0].Address(), "CLIENT SETNAME "+peers.Name("abc"))
 		_, end := r.sendTo(r.cache[0].Address(), "SET "+key+" first PX 15000")
 		r.awaitStage(state.StageBinding)
 		_, _ = leave(), end()

@@ -19,7 +19,7 @@ func (d *poolFindings) checkPatterns() {
 		d.add(LevelWarning, KindPatternsDiffer,
 			fmt.Sprintf("The proxy at %s also uses node %s of pool %s, but does not show the same locks and counters.", first.Address, first.Node, d.Name),
 			patternAdvice("A lock can have two holders, and a counter two values. "+
-				"Give all proxies the same quorums, locks and counters. Those of 0.6.0 or earlier do not show theirs."))
+				"Give all proxies the same quorums, locks and counters."))
 	}
 	p := d.Patterns
 	if p == nil {
@@ -27,8 +27,8 @@ func (d *poolFindings) checkPatterns() {
 	}
 	if len(p.Ignorers) > 0 && len(p.Planned) > 0 {
 		d.add(LevelWarning, KindPatternsIgnored,
-			"Proxies at "+wording.Enumerate(p.Ignorers)+" may ignore the locks and counters of pool "+d.Name+": they run 0.6.0 or earlier, or follow no plan.",
-			patternAdvice("Unless they have the same patterns, a lock can have two holders, and a counter two values. Locks also depend on the pool until all proxies run this release, and follow the plan."))
+			"Proxies at "+wording.Enumerate(p.Ignorers)+" may ignore the locks and counters of pool "+d.Name+": they follow no plan.",
+			patternAdvice("Unless they have the same patterns, a lock can have two holders, and a counter two values. Locks also depend on the pool until all proxies follow the plan."))
 	}
 	if waiting := patternsWith(p.Unshared, func(one api.Pattern) bool { return one.Refused }); len(waiting) > 0 {
 		todo := patternAdvice("That takes a few seconds, once a member has the same quorums, locks and counters. " +
@@ -42,7 +42,7 @@ func (d *poolFindings) checkPatterns() {
 	if served := patternsWith(p.Unshared, func(one api.Pattern) bool { return !one.Refused }); len(served) > 0 {
 		d.add(LevelWarning, KindPatternsUnshared, "This proxy keeps "+describePatterns(served)+", but the plan of pool "+d.Name+" does not.",
 			patternAdvice("A lock can have two holders, and a counter two values. "+
-				"The members need the same quorums, locks and counters, a quorum that accepts them, and a release after 0.6.0."))
+				"The members need the same quorums, locks and counters, and a quorum that accepts them."))
 	}
 	if lacked := patternsWith(p.Planned, func(one api.Pattern) bool { return one.Refused && !one.Leaving }); len(lacked) > 0 {
 		step := "Give it the same quorums, locks and counters, as with --quorum, --locks and --counters."

@@ -25,9 +25,9 @@ func (f File) Objections(planned []state.Pattern) string {
 
 // census is what the replies to CLIENT LIST say about the proxies of a pool.
 type census struct {
-	// ignorers has the hosts of the proxies that follow the plan with an earlier release.
+	// ignorers has the hosts of the suspects that two censuses have found.
 	ignorers []string
-	// suspects has the hosts of those that follow no plan, or read it as 0.2.0 to 0.4.0 do. A proxy that starts can look the same for a moment.
+	// suspects has the hosts of the proxies that follow no plan. A proxy that starts can look the same for a moment.
 	// Its keys recognise them in the next census.
 	suspects map[string]string
 	// objectors has the hosts of those that object to the removal of a pattern, by its ID.
@@ -46,16 +46,12 @@ func takeCensus(clientLists []string) census {
 		}
 		proxies := 0
 		for _, conn := range peers.ConnsIn(list) {
-			switch host := hostOf(conn.Address); {
-			case conn.Format >= 5:
-				proxies++
-				for _, id := range conn.Words.Keeps {
-					c.objectors[id] = append(c.objectors[id], host)
-				}
-			case conn.Kind == peers.Plans:
-				c.ignorers = append(c.ignorers, host)
-			case conn.Kind == peers.Notices, conn.Kind == peers.Reader && conn.Command == "get":
-				c.suspects[conn.ID+" "+conn.Address] = host
+			if conn.Kind != peers.Plans {
+				continue
+			}
+			proxies++
+			for _, id := range conn.Words.Keeps {
+				c.objectors[id] = append(c.objectors[id], hostOf(conn.Address))
 			}
 		}
 		c.proxies, c.size = max(c.proxies, proxies), max(c.size, len(list))

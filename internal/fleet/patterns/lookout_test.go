@@ -13,7 +13,7 @@ func TestLookoutsShareOnePaceAndYieldToACoordinator(t *testing.T) {
 	for _, proxies := range []int{1, 100} {
 		plan := &state.Plan{}
 		plan.Patterns = plannedAt(state.StageSettled, fileOf("lock:*=q"))
-		list := strings.Repeat("id=1 addr=new:1 name="+peers.PlansName+"\n", proxies) + "id=2 addr=old:1 name=" + peers.CountingPlansName + "\n"
+		list := strings.Repeat("id=1 addr=new:1 name="+peers.PlansName+"\n", proxies) + "id=2 addr=old:1 name=" + outsider + "\n"
 		l, looks := &Lookout{}, 0
 		for now := time.Duration(0); now < time.Hour; now += time.Second {
 			l.Look(plan, now, func() (string, error) { looks++; return list, nil })

@@ -99,7 +99,7 @@ func (s *Steward) step(ctx context.Context) {
 	update(ctx, s.Register, decodeTally, func(b *tally) { // after a failure, the next step finds the proposals done
 		votes = b
 		if s.adopt(b) {
-			b.Planned, b.Proposed = unconfirmed(s.Fleet.Plan().Patterns.All()), nil
+			b.Proposed = nil
 		}
 	})
 	if votes == nil || len(s.Fleet.Plan().Patterns.All()) == 0 {
@@ -140,15 +140,9 @@ func (s *Steward) edit(change func(next *state.Patterns)) bool {
 	return true
 }
 
-// adopt adds the proposals, and the patterns that a coordinator of 0.6.0 has dropped.
+// adopt adds the proposals to the plan, and reports whether it has them.
 func (s *Steward) adopt(b *tally) bool {
-	return s.edit(func(next *state.Patterns) {
-		if s.Fleet.Plan().Patterns == nil {
-			dropped := slices.Concat(b.Planned, missingIn(b.Planned, s.Heeded()))
-			next.List = unconfirmed(dropped[:min(len(dropped), state.MaxPatterns)])
-		}
-		next.List = merged(next.List, b.Proposed, s.World.Now().Unix())
-	})
+	return s.edit(func(next *state.Patterns) { next.List = merged(next.List, b.Proposed, s.World.Now().Unix()) })
 }
 
 // bind waits for the end of the permits from before the announced patterns.
@@ -239,7 +233,7 @@ func (s *Steward) logChanges(before, next *state.Patterns) {
 	}
 	logEach("a pattern is settled, and no longer depends on the pool", missingIn(filter(before.List, isSettled), filter(next.List, isSettled)))
 	if len(before.Ignorers) == 0 && len(next.Ignorers) > 0 {
-		s.Log.Warn("proxies may ignore the fleet's locks and counters: upgrade them, and let them follow the plan", "hosts", next.Ignorers)
+		s.Log.Warn("proxies may ignore the fleet's locks and counters: let them follow the plan", "hosts", next.Ignorers)
 	}
 }
 

@@ -15,7 +15,7 @@ const (
 
 	announced, binding, settled, leaving = "lock:*=q announced", "lock:*=q binding", "lock:*=q settled", "lock:*=q leaving"
 
-	nameOf060 = "ringmain-follower:format-3"
+	outsider = "ringmain-abc.12345678-12345678" // a proxy that follows no plan
 )
 
 func TestPatternSettlesWithOneSearchAfterEarlierPermitsAndCommands(t *testing.T) {
@@ -99,27 +99,25 @@ func TestSearchThatCanMissAHolderSettlesNothing(t *testing.T) {
 }
 
 func TestProxyThatIgnoresThePatternsUnsettlesThemUntilItsHoldersEnd(t *testing.T) {
-	for _, name := range []string{nameOf060, nameOf060 + ",1", "ringmain-notices", "ringmain-follower", "ringmain-abc.12345678-12345678"} {
-		play(t, func(s *scene) {
-			s.other = peers.JoinedName
-			s.after(soon, settled)
-			s.other = name
-			if s.after(soon, binding); !slices.Equal(s.plan.Patterns.Ignorers, []string{"10.0.0.2"}) {
-				s.Errorf("%s: the ignorers are %q", name, s.plan.Patterns.Ignorers)
-			}
-			s.other, s.keys["lock:1"] = "", time.Now().Add(time.Minute)
-			s.after(time.Minute, binding)
-			if s.after(soon, settled); len(s.plan.Patterns.Ignorers) > 0 {
-				s.Errorf("%s is still an ignorer", name)
-			}
-		})
-	}
+	play(t, func(s *scene) {
+		s.other = peers.JoinedName
+		s.after(soon, settled)
+		s.other = outsider
+		if s.after(soon, binding); !slices.Equal(s.plan.Patterns.Ignorers, []string{"10.0.0.2"}) {
+			s.Errorf("the ignorers are %q", s.plan.Patterns.Ignorers)
+		}
+		s.other, s.keys["lock:1"] = "", time.Now().Add(time.Minute)
+		s.after(time.Minute, binding)
+		if s.after(soon, settled); len(s.plan.Patterns.Ignorers) > 0 {
+			s.Error("it is still an ignorer")
+		}
+	})
 }
 
 func TestIgnorerDuringAChangeOfThePlanIsRemembered(t *testing.T) {
 	play(t, func(s *scene) {
 		s.after(soon, settled)
-		s.other, s.refusesPlans = nameOf060, true
+		s.other, s.refusesPlans = outsider, true
 		s.pass(soon)
 		s.other, s.refusesPlans, s.keys["lock:1"] = "", false, time.Now().Add(time.Hour)
 		s.after(soon, binding)
@@ -232,7 +230,7 @@ func TestPatternStaysWhileAnyProxyMayHaveIt(t *testing.T) {
 		if s.after(long, leaving); !slices.Equal(s.plan.Patterns.Objectors, []string{"10.0.0.1"}) {
 			s.Errorf("the objectors are %q", s.plan.Patterns.Objectors)
 		}
-		s.follower, s.other = File{}, nameOf060
+		s.follower, s.other = File{}, outsider
 		s.after(long, leaving)
 		s.other, s.failsList = "", true
 		s.after(long, leaving)
@@ -311,15 +309,6 @@ func TestPlanGetsTheLongerTTLOfTheServers(t *testing.T) {
 		if s.after(soon, settled); s.plan.Patterns.List[0].MaxTTL != time.Hour {
 			s.Errorf("the plan has %+v", s.plan.Patterns.List[0])
 		}
-	})
-}
-
-func TestPatternsThatAnEarlierReleaseHasDroppedReturnUnsettled(t *testing.T) {
-	play(t, func(s *scene) {
-		s.after(soon, settled)
-		clear(s.members)
-		s.plan.Patterns, s.keepsPermits = nil, true
-		s.after(soon, announced)
 	})
 }
 

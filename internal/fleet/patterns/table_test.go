@@ -12,7 +12,7 @@ import (
 	"ringmain/proxy"
 )
 
-// earlierPlan is from a coordinator of 0.6.0.
+// earlierPlan is stored without patterns, and without KnowsPatterns.
 var earlierPlan = &state.Plan{}
 
 func planAt(stage state.Stage, files ...File) *state.Plan {
@@ -230,13 +230,13 @@ func TestRecordOnTheQuorumFollowsThePlanOfItsOwnPool(t *testing.T) {
 
 func FuzzTextsFromOutsideGiveValidPatterns(f *testing.F) {
 	list := plannedAt(state.StageSettled, fileOf("lock:own:*=owner", "lock:*=q")).List
-	f.Add(encode(tally{Planned: list, Proposed: list, Votes: []vote{{}}}))
+	f.Add(encode(tally{Proposed: list, Votes: []vote{{}}}))
 	f.Add(encode(records{{Settled: list}}))
-	f.Add(`{"planned":[{"id":"a b"}]}`)
+	f.Add(`{"proposed":[{"id":"a b"}]}`)
 	f.Add("id=1 addr=x name=ringmain-follower:format-3+5,keeps.1\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		b, table := decodeTally(text), NewTable(File{})
-		planned := &state.Patterns{List: merged(b.Planned, b.Proposed, 0), Ignorers: someHosts(takeCensus([]string{text}).ignorers)}
+		planned := &state.Patterns{List: merged(nil, b.Proposed, 0), Ignorers: someHosts(takeCensus([]string{text}).ignorers)}
 		if !planned.IsValid() {
 			t.Fatalf("the plan would get %+v", planned)
 		}

@@ -9,10 +9,8 @@ import (
 	"ringmain/internal/store"
 )
 
-// tally is what the members tell the coordinator about their patterns. It has a register of its own, which 0.6.0 does not touch.
+// tally is what the members tell the coordinator about their patterns. It has a register of its own.
 type tally struct {
-	// Planned is a copy of the plan's patterns, in case a coordinator of 0.6.0 drops them.
-	Planned []state.Pattern `json:"planned,omitempty"`
 	// Proposed has the patterns that the plan has yet to take.
 	Proposed []state.Pattern `json:"proposed,omitempty"`
 	// Votes has the latest one last.
@@ -48,7 +46,7 @@ const maxFormerVotes = 64
 // decodeTally parses a text from the store. An invalid text counts as empty.
 func decodeTally(text string) *tally {
 	b := &tally{}
-	if json.Unmarshal([]byte(text), b) != nil || !isValid(b.Planned) || !isValid(b.Proposed) {
+	if json.Unmarshal([]byte(text), b) != nil || !isValid(b.Proposed) {
 		return &tally{}
 	}
 	return b

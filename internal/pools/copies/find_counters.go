@@ -60,7 +60,7 @@ func (g *Guard) CheckPatterns(ctx context.Context, pools []string, digest string
 		hosts, inFleet := ignorersIn(pool, list)
 		switch {
 		case inFleet && len(hosts) > 0:
-			return fmt.Errorf("the proxy at %s may ignore the patterns: it runs 0.6.0 or earlier, or follows no plan", hosts[0])
+			return fmt.Errorf("the proxy at %s may ignore the patterns: it follows no plan", hosts[0])
 		case inFleet:
 			return nil
 		}
