@@ -43,7 +43,7 @@ type Pool struct {
 	Distribution string
 	// Hash is one of the names that the function Hashes returns. The default is xxh64.
 	Hash string
-	// Spread is nil if all keys are hashed. The JSON of such a pool stays as in earlier releases, which compare its hash.
+	// Spread is nil if all keys are hashed. The JSON is a frozen spelling: proxies compare its hash, also during an upgrade.
 	Spread *Spread `json:",omitempty"`
 	// Servers must not be empty. Their order only matters for the distribution jump.
 	Servers []Server

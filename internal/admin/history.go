@@ -172,7 +172,7 @@ func (a *Admin) serveHistory(w http.ResponseWriter, r *http.Request) {
 	reply(w, http.StatusOK, a.history.report(time.Now(), q))
 }
 
-// readHistoryQuery ignores other parameters, as 0.3.0 does.
+// readHistoryQuery ignores other parameters.
 func readHistoryQuery(values url.Values) (q historyQuery, err error) {
 	if q.recent, err = strconv.ParseBool(cmp.Or(values.Get("recent"), "false")); err != nil {
 		return q, errors.New("the parameter recent must be true or false")

@@ -12,8 +12,8 @@ import (
 	"ringmain/internal/admin/owner"
 )
 
-// SocketPath is where a Ringmain without a token tells the id of its socket (package owner), as a Socket. With a token, and in
-// earlier versions, the status is 404.
+// SocketPath is where a Ringmain without a token tells the id of its socket (package owner), as a Socket. With a token,
+// the status is 404.
 const SocketPath = apiPrefix + "socket"
 
 // Socket is the response at SocketPath. A request on the socket must have admin.address as its Host.

@@ -9,7 +9,7 @@ import (
 type FleetState struct {
 	// StoreAnswers is set if the topology.store has answered within the last seconds.
 	StoreAnswers bool `json:"store_answers"`
-	// Store is the setting topology.store. Releases up to 0.3.0 do not state it.
+	// Store is the setting topology.store.
 	Store string `json:"store,omitempty"`
 	// Expected is the number of members that run the store themselves, or 0 if other programs run it.
 	Expected int `json:"expected,omitempty"`
@@ -53,7 +53,7 @@ type Member struct {
 	// Self is set for this proxy, and Coordinator for the one that has made the plan in use.
 	Self        bool `json:"self,omitempty"`
 	Coordinator bool `json:"coordinator,omitempty"`
-	// Release is the member's version, and Format the latest format of a pool that it knows. Members up to 0.3.0 state neither.
+	// Release is the member's version, and Format the latest format of a pool that it knows.
 	Release string `json:"release,omitempty"`
 	Format  int    `json:"format,omitempty"`
 }

@@ -16,10 +16,10 @@ type PoolList struct {
 // PoolState is the state of a pool.
 type PoolState struct {
 	Name string `json:"name"`
-	// Setup is SetupCache, SetupDurable or SetupPassThrough. Releases up to 0.3.0 do not state it.
+	// Setup is SetupCache, SetupDurable or SetupPassThrough.
 	Setup      string `json:"setup,omitempty"`
 	OnNodeDown string `json:"on_node_down"`
-	// Discovery is the pool's setting of this name. Releases up to 0.3.0 do not state it.
+	// Discovery is the pool's setting of this name.
 	Discovery string `json:"discovery,omitempty"`
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.
 	Managed bool         `json:"managed,omitempty"`
@@ -39,7 +39,7 @@ type PoolState struct {
 	// Outlook says how the list of servers is going to change, and what the change waits for. It is empty if there is nothing to tell.
 	Outlook string `json:"outlook,omitempty"`
 	// ListChange is ListAgreed or ListAwaitsFiles if a fleet's cache is on its way to the list in this proxy's configuration. It is empty
-	// if that change is refused or has stopped, on a follower, and in releases up to 0.7.0.
+	// if that change is refused or has stopped, and on a follower.
 	ListChange string `json:"list_change,omitempty"`
 	// Retries is set if a change of the list has stopped, and Ringmain tries it again by itself.
 	Retries bool `json:"retries,omitempty"`

@@ -22,7 +22,7 @@ const (
 	unfinished = ".unfinished"
 	// manifestFormat only grows if an earlier release would misread a backup. Releases ignore the fields that they do not know.
 	manifestFormat = 1
-	// countersFormat is that of a backup without a pool, which 0.6.0 would take for a damaged one.
+	// countersFormat is that of a backup without a pool.
 	countersFormat = 2
 	// maxManifest limits a manifest, in bytes.
 	maxManifest = 4 << 20
@@ -35,18 +35,18 @@ type Manifest struct {
 	Ringmain string `json:"ringmain"`
 	// Pool is "" if the backup only has counters.
 	Pool string `json:"pool"`
-	// PoolID is the id in the pool's markers. Series is nil unless a Series has made the backup. 0.5.0 writes neither.
+	// PoolID is the id in the pool's markers. Series is nil unless a Series has made the backup. A backup of 0.5.0 has neither.
 	PoolID string       `json:"pool_id,omitempty"`
 	Series *SeriesEntry `json:"series,omitempty"`
 	// Began is a time before all snapshots. The backup has each write that was acknowledged by then.
 	Began time.Time `json:"began"`
 	Files []File    `json:"files"`
-	// Quorums has those whose counters are saved, and QuorumsMissed those that could not be read. 0.6.0 writes neither.
+	// Quorums has those whose counters are saved, and QuorumsMissed those that could not be read.
 	Quorums       []SavedQuorum  `json:"quorums,omitempty"`
 	QuorumsMissed []MissedQuorum `json:"quorums_missed,omitempty"`
 	// QuorumsLeftOut has the names of the other quorums in the configuration.
 	QuorumsLeftOut []string `json:"quorums_left_out,omitempty"`
-	// Layout and Settings tell how to build the pool again. No restore depends on them, and 0.6.0 writes neither.
+	// Layout and Settings tell how to build the pool again. No restore depends on them, and backups up to 0.6.0 have neither.
 	Layout   *state.Layout `json:"layout,omitempty"`
 	Settings *Settings     `json:"settings,omitempty"`
 }

@@ -42,7 +42,7 @@ They accept the former one for five more minutes, which it keeps in the Secret R
 It then also spreads the primaries over the zones or machines, whenever Pods have been replaced.` + poolDetails,
 }
 
-// These are variables rather than flags, because the chart may run an image of 0.5.0, which would refuse such flags.
+// The chart sets these variables, see scaleCommand.
 const (
 	volumeVariable = "RINGMAIN_VOLUME_SIZE"
 	secretVariable = "RINGMAIN_SECRET"

@@ -47,8 +47,7 @@ type takenCensus struct {
 	confirmed time.Duration
 }
 
-// summary is what a coordinator with topology.max_members tells standbys and its successors. It has a register of its own, because members
-// of 0.6.0 would keep removing it from coordination.Files.
+// summary is what a coordinator with topology.max_members tells standbys and its successors. It has a register of its own.
 type summary struct {
 	Size      int              `json:"size"` // see coordination.Census
 	Standbys  int              `json:"standbys"`

@@ -29,7 +29,7 @@ func (f *Fleet) planFor(p *state.Plan) (made *proxyservers.Plan, err error) {
 	made.View, made.Held, made.ConnName = view, held, peers.DataName(f.incarnation, p.Moved)
 	made.Keeping.Shared, made.Keeping.Rosters = true, p.TrustsRosters()
 	made.Keeping.Layout = p.Layout(f.hashing).Stamp()
-	if p.Moved > 0 { // until then, cursors also work on proxies of earlier releases
+	if p.Moved > 0 { // frozen: cursors must work on all proxies, also during an upgrade
 		made.Keeping.Stamp = made.Keeping.Layout
 	}
 	if p.Moves() {

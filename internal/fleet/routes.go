@@ -43,7 +43,7 @@ func (g *routeGate) holds(p *state.Plan, hasStore bool, now time.Duration, hasCo
 	}
 	g.began = cmp.Or(g.began, now)
 	r := g.routing()
-	// A follower may list only some of the members' pools, so it goes by what the cache has served. A plan of 0.6.0 does not say that.
+	// A follower may list only some of the members' pools, so it goes by what the cache has served, if the plan says that.
 	r.HasDirectKeys = r.HasDirectKeys || !hasStore && len(p.Routes) > 0
 	isOutdated := slices.ContainsFunc(r.Detours(p.Routes, true), func(d state.Detour) bool { return !d.IsChecked })
 	isUnrecorded := hasStore && r.Routes.TakeFromCache(p.Routes.Latest().Routes) && now-g.began < recordPatience

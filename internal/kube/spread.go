@@ -19,7 +19,7 @@ import (
 const (
 	// yieldTime is how long the members get for a switchover.
 	yieldTime = 20 * time.Second
-	// spreadAgainAfter is the pause after a failure. Members of 0.5.0 do not know the request, for example.
+	// spreadAgainAfter is the pause after a failure.
 	spreadAgainAfter = time.Minute
 )
 

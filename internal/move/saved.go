@@ -10,7 +10,7 @@ import (
 )
 
 // Beside the connection to the server that has loaded a file, a restore has one that the command itself answers, on the same port. This
-// file has its protocol. A command of 0.5.0 passes the greeting on to the server, which refuses it, so a change needs another greeting.
+// file has its protocol. The command and the proxy can be of different releases, so a change needs another greeting.
 const (
 	// FileGreeting begins such a connection, with the password and the pool's Encodings in JSON. The reply is FileFacts in JSON.
 	FileGreeting = "RINGMAIN.FILE"

@@ -66,7 +66,7 @@ type StrayHome struct {
 	// Only the preview of a restore has them.
 	Bytes int64  `json:"bytes,omitempty"`
 	Room  *int64 `json:"room,omitempty"`
-	// Fit is nil without Room, and if the result has passed a proxy of 0.5.0.
+	// Fit is nil without Room.
 	Fit *Fit `json:"fit,omitempty"`
 }
 

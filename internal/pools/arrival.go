@@ -41,9 +41,9 @@ type arrival struct {
 	Layout state.Layout      `json:"layout"`
 	Refuge int               `json:"refuge"`
 	RunIDs map[string]string `json:"run_ids"`
-	// Primaries has the processes of the cluster that get the copies, by address. Earlier releases leave it out.
+	// Primaries has the processes of the cluster that get the copies, by address. A stored arrival may lack it.
 	Primaries map[string]string `json:"primaries,omitempty"`
-	// Proxy is the incarnation of the process that has moved the keys. Earlier releases leave it out.
+	// Proxy is the incarnation of the process that has moved the keys. A stored arrival may lack it.
 	Proxy string `json:"proxy,omitempty"`
 	// Unsaved is set if the snapshots from before the switch lack changes. A primary may have loaded one, although it has all keys.
 	Unsaved bool `json:"unsaved,omitempty"`

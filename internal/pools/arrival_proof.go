@@ -199,7 +199,7 @@ func (r *arrival) checkOriginals(ctx context.Context, from *pool, cluster side) 
 // that are not the processes that got the copies, or ok is false if ctx ends. report gets what it waits for.
 func (p *pool) secureCluster(ctx context.Context, report func(move.Phase, string, state.Condition)) (restarted []string, ok bool) {
 	a := p.access.Load()
-	// Earlier releases did not record the processes, so those that answer first count.
+	// If the stored arrival names no processes, those that answer first count.
 	learns := len(p.arrival.Primaries) == 0
 	takers := slices.Collect(maps.Values(p.arrival.Primaries))
 	securings := map[string]*topology.Securing{}

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// Annex is what a marker has beyond the fields that 0.3.0 knows. It follows the incarnation, as words such as id=3f9a. There, it is
-// written and saved in one piece with the marker, and 0.3.0 both accepts it and drops it when it takes over. DESIGN.md says why it has no
-// key of its own.
+// Annex has the further fields of a marker. They follow the incarnation, as words such as id=3f9a, which is a frozen spelling: ParseMarker
+// refuses unknown fields, but ignores unknown words.
 type Annex struct {
 	// ID is the identity of the pool, or "" in a marker of 0.3.0.
 	ID string
@@ -134,7 +133,7 @@ func cutAnnex(field string) (incarnation string, a Annex) {
 type MoveNames []string
 
 const (
-	// UnnamedMove stands for the latest move of 0.3.0.
+	// UnnamedMove stands for the latest move in a marker of 0.3.0.
 	UnnamedMove = "0"
 	// MaxMoveNames limits how many moves a retired server can miss with its leftovers still proven.
 	MaxMoveNames = 16

@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/state/traits"
 )
 
-// nodeAnnex has the fields of a Replication that 0.4.0 does not know. It refuses a marker with further fields, so they are a word of
-// the annex there. Plans have them in place.
+// nodeAnnex has the fields of a Replication that a marker has as a word of its Annex, which is a frozen spelling.
+// Plans have them in place.
 type nodeAnnex struct {
 	Audits      map[string]Audit     `json:"audits,omitempty"`      // by address
 	Conditions  map[string]Condition `json:"conditions,omitempty"`  // likewise

@@ -3,7 +3,7 @@ package state
 import "time"
 
 // BackupAttempt describes regular backups of which none has succeeded, in a pool that expected none. It is apart from Backups.Due,
-// because 0.6.0 takes that for the sign of an earlier success.
+// which is the sign of an earlier success.
 type BackupAttempt struct {
 	// Began is when the first of them has begun.
 	Began time.Time `json:"began"`

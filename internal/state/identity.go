@@ -37,7 +37,7 @@ func (m *Marker) Identity() Identity {
 
 // Differs reports whether two identities are those of different pools. A common server at the address except proves nothing.
 //
-// The same servers are the same pool, because 0.3.0 drops the id when it takes over. A cache also gets a new id if it starts while its
+// The same servers are the same pool, because a stored record may lack the id. A cache also gets a new id if it starts while its
 // markers cannot be read, so ids only separate pools if these are durable.
 func (a Identity) Differs(b Identity, durable bool, except string) bool {
 	bothNamed := a.ID != "" && b.ID != ""

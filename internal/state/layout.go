@@ -20,7 +20,7 @@ type Hashing struct {
 	Databases router.Databases `json:"databases,omitempty"`
 }
 
-// Placement returns a hash of the settings and the number of the refuge. Earlier releases compare it.
+// Placement returns a hash of the settings and the number of the refuge. It is a frozen spelling: stored markers and plans have it.
 func (h Hashing) Placement(refuge int) string {
 	sum := fnv.New64a()
 	_, _ = fmt.Fprintf(sum, "%q %q %q %d", h.Distribution, h.Hash, h.HashTag, refuge)
@@ -195,7 +195,7 @@ func (l Layout) Stamp() uint64 {
 // Declaration is what proxies must know besides the uses of the servers, see Lists.Declare.
 type Declaration struct {
 	Layout Layout
-	// Copies is set while keys are being copied. Earlier releases must not use such a plan.
+	// Copies is set while keys are being copied.
 	Copies bool
 	// Intent is the request of an operator that the next coordinator must take up again, or nil.
 	Intent *ListChange

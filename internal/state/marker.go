@@ -80,13 +80,13 @@ type Marker struct {
 	Annex `json:"-"`
 }
 
-// coverPlacement is the placement of a *cover*, and of no layout. A cover is a marker in format 1 whose incarnation is the text of a
-// marker with replicas. 0.3.0 would replace that marker, and serve what may be a former primary. It takes a cover for another record of
-// the pool, and waits for an operator. The cover of a marker with a Spread has spreadCoverPlacement, at which 0.4.0 stops in the same way.
+// coverPlacement is the placement of a *cover*, and of no layout. A cover is a marker whose incarnation is the text of a marker with
+// replicas. The cover of a marker with a Spread has spreadCoverPlacement. Covers are frozen spellings: servers store them, and a proxy
+// that runs during an upgrade refuses a marker that it would not encode byte for byte.
 const coverPlacement, spreadCoverPlacement = "format 2", "format 4"
 
-// databasesCoverPlacement is that of the cover of a marker with further Databases, at which 0.6.0 stops. The cover's incarnation begins with
-// that of the marker, because a sidecar of 0.6.0 would otherwise take a fleet for a sole proxy, and serve keys without its plan.
+// databasesCoverPlacement is that of the cover of a marker with further Databases. The cover's incarnation begins with
+// that of the marker.
 const databasesCoverPlacement = "format 5"
 
 func (m *Marker) Encode() string {
@@ -99,7 +99,7 @@ func (m *Marker) Encode() string {
 		covered := writer + strings.ReplaceAll(written.marshal(), " ", `\u0020`)
 		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: covered, Placement: databasesCoverPlacement}
 	case m.Layout != nil && m.Layout.Spread != "":
-		covered := strings.ReplaceAll(written.marshal(), " ", `\u0020`) // 0.4.0 would read an Annex after a space
+		covered := strings.ReplaceAll(written.marshal(), " ", `\u0020`) // an Annex would begin after a space
 		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: covered, Placement: spreadCoverPlacement}
 	case m.hasReplicas():
 		written = Marker{Pool: m.Pool, Epoch: m.Epoch, Incarnation: written.marshal(), Placement: coverPlacement}

@@ -5,7 +5,7 @@ package state
 
 // IsOfNewcomer reports whether a server that is out is one. runID is that of its latest use, or "".
 func (c Condition) IsOfNewcomer(runID string) bool {
-	inEarlierCache := runID == "" && c.Code == ForeignData && c.Refuge != 0 // a coordinator of 0.7.0 sets no flag
+	inEarlierCache := runID == "" && c.Code == ForeignData && c.Refuge != 0 // a plan of 0.7.0 lacks the flag
 	return c.Newcomer || inEarlierCache
 }
 

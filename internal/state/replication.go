@@ -104,7 +104,7 @@ type Replication struct {
 	Readable bool `json:"readable,omitempty"`
 	// Guarded is set once no proxy can acknowledge a command on this node without looking at its permit, see Nodes.Guard.
 	Guarded bool `json:"guarded,omitempty"`
-	// Counting says how the node uses its write counter. 0.4.0 refuses a marker in which it is set, and so it does for Replica.Fork.
+	// Counting says how the node uses its write counter.
 	Counting Counting `json:"counting,omitempty"`
 	// Replicas has an element for each server of the node but the primary, in the order of their addresses.
 	Replicas []Replica `json:"replicas,omitempty"`
@@ -126,14 +126,13 @@ type Replica struct {
 	State   ReplicaState `json:"state"`
 	// RunID is that of the process which the state is about. It is "" if the replica is out.
 	RunID string `json:"run_id,omitempty"`
-	// Condition says why it is out. Reason is its clause from package advice, which is all that 0.4.0 knows.
+	// Condition says why it is out. Reason is its clause from package advice, which is all that a record of 0.4.0 has.
 	Condition Condition `json:"condition,omitzero"`
 	Reason    string    `json:"reason,omitempty"`
-	// Unconnected has the code CannotConnect while it is joining, and fails to reach the primary. That is no Condition, because
-	// 0.6.0 would never clear one in this state, whereas it drops this field.
+	// Unconnected has the code CannotConnect while it is joining, and fails to reach the primary. Condition is zero in that state.
 	Unconnected Condition `json:"unconnected,omitzero"`
 	// Diverged is set if it is out, and may have writes that the primary has lost in a restart. It only decides about data that is older
-	// than the History, and in 0.5.0.
+	// than the History.
 	Diverged bool `json:"kept,omitempty"`
 	// Fork is the progress with which the primary has gone on then, or zero. If the replica turns out to be within it, it has no such writes.
 	Fork Progress `json:"fork,omitzero"`

@@ -23,7 +23,6 @@ type Setup struct {
 }
 
 // Copy says whether a server's disk has its latest full copy. The server does not tell: its *first file* looks like any other rewrite.
-// 0.5.0 ignores this, and drops it.
 type Copy struct {
 	// Source is the run id of the primary that the server was last seen to follow, which had been asked for Count full copies by then.
 	Source string `json:"source"`

@@ -20,7 +20,7 @@ func namesDatabase(cmd *command.Command, args [][]byte) bool {
 }
 
 // MayLeaveDatabase reports whether a call with Plan.LeavesDatabase may be sent to a place. The call may never reach that command, so
-// pools that only reroute database 0 run it, as in earlier releases.
+// pools that only reroute database 0 run it.
 func MayLeaveDatabase(snapshot *router.Snapshot, at router.Place) bool {
 	return !at.Rerouted || snapshot.RefugesOf(at.Server).Databases == 0
 }

@@ -28,7 +28,7 @@ func readExports(r io.Reader) (map[string]folder, error) {
 		case err == io.EOF && len(folders) > 0:
 			return folders, nil
 		case err == io.EOF:
-			return nil, errors.New("the input is empty: pipe in what sudo ringmain install --export prints on each machine, which needs Ringmain 0.7.0 or later there")
+			return nil, errors.New("the input is empty: pipe in what sudo ringmain install --export prints on each machine")
 		case err != nil || !e.isValid():
 			return nil, fmt.Errorf("part %d of the input is not the whole output of ringmain install --export: run that again, and let the login print nothing else", len(folders)+1)
 		}

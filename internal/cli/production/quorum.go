@@ -41,7 +41,7 @@ func (s *Setup) QuorumHosts() []string {
 	return slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool { return !s.HasQuorum() || !s.folders[host].has(quorumUnit) })
 }
 
-// NamesDatabases reports whether the files have the setting databases, which those of earlier releases lack.
+// NamesDatabases reports whether the files have the setting databases, which folders of earlier releases lack.
 func (s *Setup) NamesDatabases() bool {
 	return (&document{text: s.first()[ConfigFile].text}).has("databases")
 }

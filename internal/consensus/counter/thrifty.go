@@ -68,9 +68,8 @@ func (e *Engine) firstServer(register []byte) int {
 // initialServers returns how many servers a round asks when it begins.
 func (p *proposer) initialServers(q question) int {
 	e := p.e
-	// Promises are requested from all servers. Texts are also written to all servers, for older versions of Ringmain:
-	// these do not know texts, so they can repair a server only if all other servers have the same version of each
-	// text. So are contested counters, because a server that is left out would keep its open promise, and refuse all rivals.
+	// Promises are requested from all servers, and texts are written to all. So are contested counters, because a server that is left
+	// out would keep its open promise, and refuse all rivals.
 	if q == preparing || q == accepting && (p.hasText || p.rivals.isContested()) || e.iterationTime().Monotonic < e.thrifty.askAll[q].until {
 		return e.servers.Len()
 	}

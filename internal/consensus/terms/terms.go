@@ -82,7 +82,7 @@ const (
 	lockFormat = " ttl %d %d drift %v pad %v"
 )
 
-// String returns the text that servers store. It must never change, because they have its hash since 0.1.0.
+// String returns the text that servers store. It is a frozen spelling: they have its hash, and refuse a proxy with another one.
 func (t Terms) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, headFormat, t.Persistent)

@@ -21,7 +21,7 @@ var ErrOtherSettings = errors.New("uses neither the old nor the new configuratio
 var ErrNoIdentity = errors.New(noIdentity)
 
 // Change changes what the servers of a quorum store about its configuration. They keep their data. Proxies with the old configuration go on
-// with the keys and the servers that the change does not concern, unless they run 0.6.0 or earlier.
+// with the keys and the servers that the change does not concern.
 type Change struct {
 	// From needs no Text, because servers usually have it.
 	From, To terms.Shared

@@ -80,7 +80,8 @@ func (p *Plan) hasUnknownData(server *Inspection) bool {
 	return p.persistence == FsyncAlways && !server.Initialised() && keys > 0 && !slices.ContainsFunc(p.servers, hasBegun)
 }
 
-// isOutdated reports whether a server has the new list from an earlier time. Proxies up to 0.6.0 would count it.
+// isOutdated reports whether a server has the new list from an earlier time. Nothing locks a proxy that ignores turns
+// out of a quorum, and it would count that server.
 func (c Change) isOutdated(servers []*Inspection, seat int) bool {
 	own := servers[seat]
 	if own == nil || own.identity().Nodes != c.To.Nodes {

@@ -12,7 +12,7 @@ const restoreKey = "__ringmain:restore"
 // originOfName matches the part of a random name that a restored quorum inherits. It tells a fleet that the earlier quorum is gone for good.
 var originOfName = regexp.MustCompile(`^[0-9a-f]{1,32}`)
 
-// Restoration is an Initialisation that fills the servers between its two steps. No proxy of any release uses a server without an
+// Restoration is an Initialisation that fills the servers between its two steps. No proxy uses a server without an
 // identity, and no server gets one before all have all the data. So a quorum never serves a part of it.
 //
 // Call Check. If it returns NotRestored, go on with Begin, Write and Finish, and after PartlyIdentified only with Finish. The order of the

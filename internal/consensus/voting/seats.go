@@ -37,8 +37,8 @@ func (s seats) String() string {
 	return strings.Join(append([]string{s.nodes, strconv.Itoa(s.changes), s.turns.String()}, s.former...), " ")
 }
 
-// parseSeats returns the zero value unless text is valid, and belongs to the list with the hash nodes. Earlier releases change a list
-// without its seats.
+// parseSeats returns the zero value unless text is valid, and belongs to the list with the hash nodes. A server can have stale seats,
+// if an earlier release has changed its list.
 func parseSeats(text, nodes string) seats {
 	const leadingWords = 3
 	words := strings.SplitN(text, " ", leadingWords+maxFormerLists+1)

@@ -36,7 +36,7 @@ func (k *known) admit(pool string, files []File) (refusals []refusal) {
 	return refusals
 }
 
-// causeToWait returns false for a pattern that only followers have, and that has worked like this in 0.6.0.
+// causeToWait returns false for a pattern on a quorum that only followers use.
 func causeToWait(file File, own state.Pattern, planned []state.Pattern) (cause, bool) {
 	if file.hasStore || isCovered(own, planned) {
 		return isPending, true

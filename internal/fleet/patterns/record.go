@@ -110,7 +110,7 @@ func (r *Recorder) Read(ctx context.Context, file File, nodes []state.Listed) (s
 	return settled, ok
 }
 
-// Write is called regularly with a plan for which the proxy has a permit. The coordinator (decides) may lack a quorum or run 0.6.0, so the
+// Write is called regularly with a plan for which the proxy has a permit. The coordinator (decides) may lack a quorum, so the
 // other proxies make up for it.
 func (r *Recorder) Write(ctx context.Context, file File, plan *state.Plan, decides bool) {
 	now, next := r.World.Clock(), record{addressesOf(plan.List()), filter(plan.Patterns.All(), isSettled)}

@@ -30,7 +30,7 @@ type Table struct {
 
 // known is what a proxy has heard about the patterns of one pool.
 type known struct {
-	// planned has the patterns of the plan, or those that a coordinator of 0.6.0 has dropped from it.
+	// planned has the patterns of the plan, or the last known ones if it has none.
 	planned []state.Pattern
 	// canBind is state.Plan.KnowsPatterns.
 	hasPlan, canBind bool
@@ -138,7 +138,7 @@ func (t *Table) Identify(file File) {
 	})
 }
 
-// Follow takes the patterns in a pool's plan. They are nil if it never had any, or if a coordinator of 0.6.0 has dropped them.
+// Follow takes the patterns in a pool's plan. A plan that never had any, as that of a fleet that has begun anew, only unsettles the known ones.
 func (t *Table) Follow(pool string, plan *state.Plan) {
 	t.change(func() {
 		k := t.meet(pool)

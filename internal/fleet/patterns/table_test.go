@@ -150,7 +150,7 @@ func TestReloadRefusesWhatEitherFileLacks(t *testing.T) {
 	expectRefused(t, table, "")
 }
 
-func TestPlanOfAnEarlierReleaseUnsettlesButRemovesNothing(t *testing.T) {
+func TestPlanWithoutPatternsUnsettlesButRemovesNothing(t *testing.T) {
 	table := NewTable(fileOf("lock:*=q"))
 	table.Follow("main", planAt(state.StageSettled, fileOf("lock:*=q", "n:*=q")))
 	table.Follow("main", earlierPlan)

@@ -38,11 +38,11 @@ type Listeners struct {
 	Sentinels []string `json:"sentinels"`
 	// Agree is their setting of that name.
 	Agree bool `json:"agree,omitempty"`
-	// Variants has the further listeners of the names, by VariantKey, and Secure the positions of the Sentinels with TLS. Members of
-	// 0.5.0 lack both, so neither tells two proxies apart.
+	// Variants has the further listeners of the names, by VariantKey, and Secure the positions of the Sentinels with TLS. A restart may
+	// add some, so neither tells two proxies apart.
 	Variants map[string]string `json:"variants,omitempty"`
 	Secure   []int             `json:"secure,omitempty"`
-	// OnlyTLS is set if all these listeners require TLS, and OnlyPlain if none has it. Members of 0.5.0 set neither.
+	// OnlyTLS is set if all these listeners require TLS, and OnlyPlain if none has it.
 	OnlyTLS   bool `json:"only_tls,omitempty"`
 	OnlyPlain bool `json:"only_plain,omitempty"`
 }
@@ -149,7 +149,7 @@ func (e entry) isSameProxy(other entry) bool {
 	if e.Agree && other.Agree { // a further name needs a new stint
 		return e.equal(other.Listeners) && !areTwins
 	}
-	return e.includes(other.Listeners) || other.includes(e.Listeners) // 0.5.0 finds fewer implicit names in the same file
+	return e.includes(other.Listeners) || other.includes(e.Listeners) // a restart may add or remove names
 }
 
 // place is the same for the processes of a proxy that get the same clients.

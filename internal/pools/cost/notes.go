@@ -16,7 +16,7 @@ import (
 )
 
 // Note is a fact that proxies leave on the servers of a pool, for the other proxies of their fleet and for their own next process.
-// It is a comment in a script that nobody calls, with the day on which it held. Unlike a key, it is no data to any release, and
+// It is a comment in a script that nobody calls, with the day on which it held. Unlike a key, it is no data, and
 // followers can write it, too. A server forgets it in a restart.
 type Note string
 

@@ -132,7 +132,7 @@ func (f *file) isDue(decides bool, n neighbours) bool {
 	case decides:
 		return !f.seen.Before(f.askFrom)
 	}
-	// The coordinator may be of an earlier release, or unable to leave its note.
+	// The coordinator may be unable to leave its note.
 	return !f.wasTried && !f.rewriteFailed && f.seen.Sub(f.askFrom) >= standInTime
 }
 

@@ -71,7 +71,7 @@ func (a *attachment) reviewed(err error) {
 	if a.isRebuild() && yieldsToRebuild(why) {
 		why = state.Condition{}
 	}
-	if yieldsToRebuild(why) && a.found.proofIn(n.record) == unproven { // 0.5.0 must keep it, too
+	if yieldsToRebuild(why) && a.found.proofIn(n.record) == unproven { // the record may lose its history
 		a.entry.Diverged = true
 		if a.found.progress().IsWithin(a.entry.Fork) {
 			a.entry.Fork = state.Progress{}

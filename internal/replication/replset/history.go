@@ -60,7 +60,7 @@ func (s *Status) line() string {
 }
 
 // mayPrecede reports whether the server's term, whose number is from before the history of a record, may be from before that time, too.
-// One with a line is not, unless the record continues it without its history: 0.5.0 drops that, and so does a node that loses all replicas.
+// One with a line is not, unless the record continues it without its history: a node that loses all replicas drops that.
 func (s *Status) mayPrecede(r *state.Replication) bool {
 	primary := s.progress().Primary
 	return s.line() == "" || r.HasAllWritesOf(primary) || primary == r.Replica(s.Address).Fork.Primary

@@ -57,7 +57,7 @@ func TroubleOf(c state.Condition) state.Condition {
 	trouble := state.Condition{Code: c.Trouble, Detail: c.Detail, Progress: c.Progress}
 	switch {
 	case c.Trouble != "":
-	case c.Detail != "": // from 0.5.0
+	case c.Detail != "": // stored by 0.5.0
 		trouble.Code = state.RefusesCommand
 	default:
 		trouble.Code = state.NoAnswer

@@ -8,8 +8,7 @@ import (
 )
 
 // OutsiderAdvice says what to do about outsiders.
-const OutsiderAdvice = "A proxy from URLs follows by itself from 0.4.0 on, or its status says why not. Upgrade it, " +
-	"give it topology.store: follow, or stop it"
+const OutsiderAdvice = "A proxy from URLs follows by itself, or its status says why not. Give it topology.store: follow, or stop it"
 
 // DescribeOutsiders returns a clause that names the first of some outsiders.
 func DescribeOutsiders(list []state.Outsider) string {

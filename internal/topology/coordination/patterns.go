@@ -9,8 +9,8 @@ import (
 // IsFounding reports whether no plan of the fleet has been in use yet. Its first view will outlast all earlier permits.
 func (c *Coordinator) IsFounding() bool { return !hasBeenUsed(c.Plan()) }
 
-// markPatterns sets KnowsPatterns in a plan that is about to be stored. After an upgrade, that waits until the patterns in use are binding,
-// or a proxy that starts would refuse them.
+// markPatterns sets KnowsPatterns in a plan that is about to be stored. In a new fleet, or a stored plan without it, that waits until the
+// coordinator's patterns are binding, or a proxy that starts would refuse them.
 func (set *CoordinatorSettings) markPatterns(p *state.Plan) {
 	p.KnowsPatterns = p.KnowsPatterns || set.HasBound == nil || set.HasBound(p.Patterns)
 }
