@@ -3,7 +3,7 @@ package peers
 import "strings"
 
 // Label says how a pool with listed servers places keys on one of them, unless it is managed. It ends the names of the connections
-// for clients' commands. Releases up to 0.5.0 take it for the version of a pool.
+// for clients' commands.
 type Label struct {
 	// Group is the same for pools that are meant to have the same keys, and Digest if they also place the same ones on this server.
 	// Each has LabelDigits hexadecimal digits.
@@ -15,7 +15,7 @@ type Label struct {
 	// Routes stands for the names of the pools that the proxy's routes lead to, and in its second half for the keys that each of them gets.
 	// It is empty if there is only one such pool, if the proxy probes too seldom, and whenever Servers is empty.
 	Routes string
-	// Patterns stands for the keys that the proxy keeps on quorums, and is empty without any. 0.6.0 overlooks a label that has it.
+	// Patterns stands for the keys that the proxy keeps on quorums, and is empty without any.
 	Patterns string
 }
 

@@ -32,12 +32,9 @@ const (
 	BackupName = "backup-of-ringmain"
 )
 
-// A name of the kind Plans states the latest format that the proxy knows. Each release recognises later ones by its own name as a prefix.
-const (
-	CountingPlansName  = ClaimPrefix + "format-3" // 0.5.0 and 0.6.0
-	DatabasesPlansName = CountingPlansName + "+5" // 0.7.0
-	PlansName          = DatabasesPlansName + "+6"
-)
+// PlansName begins each name of the kind Plans. It is a frozen spelling: during an upgrade, running proxies would take one with another
+// name for a proxy that ignores the patterns.
+const PlansName = ClaimPrefix + "format-3+5+6"
 
 // Name returns the name for an incarnation, which may be FollowerName or from ControlName. Append a Label or a Badge with its String method.
 func Name(incarnation string) string { return NamePrefix + incarnation }

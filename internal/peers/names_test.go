@@ -36,15 +36,13 @@ var names = []struct {
 	{"ringmain-notices", NoticesName, Identity{Kind: Notices, Owner: "notices"}},
 	{"ringmain-follower:joined", JoinedName, Identity{Kind: Joined, Owner: "follower"}},
 	{"ringmain-follower:1,2", "", Identity{Kind: Plans, Owner: "follower", Words: Words{Claims: []int{1, 2}}}},
-	{"ringmain-follower:format-3", CountingPlansName, Identity{Kind: Plans, Owner: "follower", Format: 3}},
-	{"ringmain-follower:format-3+5", DatabasesPlansName, Identity{Kind: Plans, Owner: "follower", Format: 5}},
 	{"ringmain-follower:format-3+5+6,0,12,waits,keeps.p,keeps.q,file.ab12.77..w", PlansName + someWords.String(),
-		Identity{Kind: Plans, Owner: "follower", Format: 6, Words: someWords}},
+		Identity{Kind: Plans, Owner: "follower", Words: someWords}},
 	{"backup-of-ringmain", BackupName, Identity{}},
 	{"sentinel-1a2b3c4d-cmd", "", Identity{Kind: Sentinel}},
 
 	// Later releases, and invalid names.
-	{"ringmain-follower:format-3+5+6+7,new,file.a.b.c.d.e", "", Identity{Kind: Plans, Owner: "follower", Format: 6, Words: Words{File: &File{"a", "b", "c", "d"}}}},
+	{"ringmain-follower:format-3+5+6+7,new,file.a.b.c.d.e", "", Identity{Kind: Plans, Owner: "follower", Words: Words{File: &File{"a", "b", "c", "d"}}}},
 	{"ringmain-follower:-1,99999,file.a.b", "", Identity{Kind: Plans, Owner: "follower"}},
 	{"ringmain-ab12.1111-2222", "", Identity{Kind: Plain, Owner: "ab12"}},
 	{"ringmain-ab12:0f:0", "", Identity{Kind: Badged, Owner: "ab12"}},
@@ -115,7 +113,7 @@ func FuzzParse(f *testing.F) {
 			built = id.Process() + id.Badge.String()
 		case id.Kind == Planned:
 			built = DataName(id.Owner, id.Moved)
-		case id.Kind == Plans && id.Format == 6:
+		case id.Kind == Plans:
 			built = PlansName + id.Words.String()
 		default:
 			return

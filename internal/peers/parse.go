@@ -18,8 +18,8 @@ const (
 	Planned              // for clients' commands under a fleet's plan
 	Control              // of a coordinator
 	Copier               // copies keys, unless it is Control, or Plain with a version: see Identity.Copies
-	Reader               // for health checks in a fleet, and for examining servers; 0.2.0 also reads the plan on it
-	Notices              // for a look at the notices; 0.3.0 and 0.4.0 read the plan on it
+	Reader               // for health checks in a fleet, and for examining servers
+	Notices              // for a look at the notices
 	Joined               // for the health checks of a sidecar from URLs that follows a plan
 	Plans                // on which a proxy of a fleet reads the plan
 )
@@ -39,9 +39,7 @@ type Identity struct {
 	// Term is that of Control, if HasTerm is set.
 	Term    uint64
 	HasTerm bool
-	// Format is the latest format that the proxy of Plans states: 3, 5 or 6. The claims of 0.3.0 and 0.4.0 state none.
-	Format int
-	Words  Words // of Plans
+	Words   Words // of Plans
 }
 
 // kinds has the forms of NamePrefix + owner + rest. The first row that fits decides. In rest, a final * stands for any text, which read gets.
@@ -115,17 +113,7 @@ func readTerm(id *Identity, rest string) {
 	}
 }
 
-func readPlans(id *Identity, text string) {
-	states := func(name string) bool { return strings.HasPrefix(text, name[len(ClaimPrefix):]) }
-	switch id.Words = parseWords(text); {
-	case states(PlansName):
-		id.Format = 6
-	case states(DatabasesPlansName):
-		id.Format = 5
-	case states(CountingPlansName):
-		id.Format = 3
-	}
-}
+func readPlans(id *Identity, text string) { id.Words = parseWords(text) }
 
 // IsOurs reports whether the connection is from a Ringmain proxy.
 func (id Identity) IsOurs() bool { return id.Kind != Foreign && id.Kind != Sentinel }
