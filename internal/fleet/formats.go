@@ -15,8 +15,7 @@ import (
 // formatsInterval is how often a member reads the statements of the others.
 const formatsInterval = 5 * time.Second
 
-// formats is a member's access to the register in which each member states its release and its format, by incarnation. Members
-// up to 0.3.0 do not use it.
+// formats is a member's access to the register in which each member states its release and its format, by incarnation.
 type formats struct {
 	register store.Register // nil if this proxy only follows
 	release  string

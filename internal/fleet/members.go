@@ -28,20 +28,21 @@ type report struct {
 	// Down says why servers are down, by the index of the server.
 	Down map[int]state.Condition `json:"conditions,omitempty"`
 	// Busy lists the servers on which a long command of this proxy is running. Until this command ends, these servers are
-	// perhaps unable to answer other proxies. Coordinators of earlier releases know no claims (coordination.Vigil), only this.
+	// perhaps unable to answer other proxies. See also the claims in coordination.Vigil.
 	Busy []int `json:"busy,omitempty"`
 	// Silent has the addresses of the replicas that do not answer, or do not echo.
 	Silent []string `json:"silent,omitempty"`
-	// Reached is reach.own. Members of 0.4.0 leave it out, and drop it.
+	// Reached is reach.own.
 	Reached int `json:"reached,omitempty"`
 	// Missed counts the servers that do not answer its requests for the plan, and one more while it has no plan. A standby with a lower
-	// number takes its seat. Members of 0.6.0 leave it out, and drop it.
+	// number takes its seat.
 	Missed int `json:"missed,omitempty"`
-	// LacksMajority is as in loss. Members of 0.7.0 leave it out, and drop it.
+	// LacksMajority is as in loss.
 	LacksMajority bool `json:"lacks_majority,omitempty"`
 }
 
-// storedReport is a report with the clauses of its conditions, which are all that 0.4.0 writes and reads.
+// storedReport is a report with the clauses of its conditions. They are a frozen spelling: a running member only sees
+// the votes that have one.
 type storedReport struct {
 	plainReport
 	Clauses map[int]string `json:"down,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"ringmain/router"
 )
 
-// Unused is Planned.Down for a server that was never in use. It is part of the format, because earlier releases compare with it.
+// Unused is Planned.Down for a server that was never in use. It is a frozen spelling: stored plans have it, and proxies compare with it.
 const Unused = "is not in use yet"
 
 func unused(s Listed) Planned {
@@ -28,36 +28,35 @@ func SplitNotice(notice string) (runID, plan string, ok bool) {
 // Plan says how the proxies of a fleet use the servers of a pool. Only the coordinator changes the plan. It keeps the plan
 // in a store, and writes a copy to each server: the notice. All proxies read the notices.
 type Plan struct {
-	// Format is the format of the pool, as Encode has stated it. A coordinator of 0.3.0 leaves it out.
+	// Format is the format of the pool, as Encode has stated it. A stored plan may lack it.
 	Format int `json:"format,omitempty"`
 	// Fleet is a random name that the plan got when it was first stored.
 	Fleet string `json:"fleet"`
-	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A coordinator of 0.3.0 leaves both out.
+	// ID is that of the pool. Recorded is the epoch of the markers when the plan was made. A plan of 0.3.0 lacks both.
 	ID       string `json:"id,omitempty"`
 	Recorded uint64 `json:"recorded,omitempty"`
 	// Rosters is as in Declaration.
 	Rosters RosterPhase `json:"rosters,omitempty"`
-	// Backups is as in Declaration. A coordinator of 0.5.0 leaves it out.
+	// Backups is as in Declaration.
 	Backups *BackupRecord `json:"backups,omitempty"`
-	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any. A coordinator of 0.6.0 leaves it out.
+	// Patterns has the fleet's locks and counters. It is nil if the fleet never had any.
 	Patterns *Patterns `json:"patterns,omitempty"`
-	// KnowsPatterns is set once a later coordinator has bound its own patterns, if any. From then on, a pattern that is not binding is new.
+	// KnowsPatterns is set once a coordinator has bound its own patterns, if any. From then on, a pattern that is not binding is new.
 	KnowsPatterns bool `json:"knows_patterns,omitempty"`
-	// Routes and DeletesOutdated are as in Declaration. A coordinator of 0.6.0 leaves them out.
+	// Routes and DeletesOutdated are as in Declaration.
 	Routes          RouteHistory `json:"routes,omitempty"`
 	DeletesOutdated bool         `json:"deletes_outdated,omitempty"`
 	// Epoch grows with each change, Term with each new coordinator.
 	Epoch uint64 `json:"epoch"`
 	Term  uint64 `json:"term"`
-	// Reset is the epoch at which an operator has begun the fleet in place of one whose servers were lost, or 0. A coordinator of 0.7.0 leaves
-	// it out.
+	// Reset is the epoch at which an operator has begun the fleet in place of one whose servers were lost, or 0.
 	Reset uint64 `json:"reset,omitempty"`
 	// By is the name of the coordinator that stored the plan. Host is the address of its machine, or "" if the address is
 	// not known.
 	By   string `json:"by"`
 	Host string `json:"host,omitempty"`
-	// Placement is a hash of Hashing and Refuge. Earlier releases only use a plan with the hash of their own settings, and write
-	// neither of these fields. So a plan that they must not use has a suffix here.
+	// Placement is a hash of Hashing and Refuge. A plan of 0.2.0 has only this hash. It is a frozen spelling, with a suffix
+	// while keys are copied or a server is vacated.
 	Placement string `json:"placement"`
 	// Hashing has the hash settings that all proxies use. Refuge is the database of the notices.
 	Hashing *Hashing `json:"hashing,omitempty"`
@@ -73,8 +72,7 @@ type Plan struct {
 	// and a permit needs a majority of both. See package coordination.
 	Voters     Addresses  `json:"voters,omitempty"`
 	NextVoters *Addresses `json:"next_voters,omitempty"`
-	// StandIns has the run ids of voters whose processes no record names, by address. They confirm the plan, too. A coordinator of 0.5.0
-	// leaves it out.
+	// StandIns has the run ids of voters whose processes no record names, by address. They confirm the plan, too.
 	StandIns map[string]string `json:"stand_ins,omitempty"`
 	// Moved is the epoch of the plan that announced the latest move of keys to other servers.
 	Moved uint64 `json:"moved,omitempty"`
@@ -186,7 +184,7 @@ func (p *Plan) Held() int {
 // Planned says how a server is used.
 type Planned struct {
 	Listed
-	// Condition says why the server is out, and Down is its clause, which is all that 0.4.0 knows. Both are zero if it is in use.
+	// Condition says why the server is out, and Down is its clause, which is the flag that proxies test. Both are zero if it is in use.
 	Condition Condition `json:"condition,omitzero"`
 	Down      string    `json:"down,omitempty"`
 	RunID     string    `json:"run_id,omitempty"`
@@ -195,10 +193,10 @@ type Planned struct {
 	Rerouted bool `json:"rerouted,omitempty"`
 	Dirty    bool `json:"dirty,omitempty"`
 	// Recorded is set if proxies must add the keys that they use in refuges to the server's record. The text of such a plan
-	// lacks Rerouted, so releases without records do not serve these keys at all.
+	// lacks Rerouted, which is a frozen spelling.
 	Recorded bool `json:"recorded,omitempty"`
 	// Pending is set if the server of a cache is out and not rerouted, but the coordinator is about to give its keys a place. Commands
-	// wait for that. A coordinator of 0.7.0 leaves it out.
+	// wait for that.
 	Pending bool `json:"pending,omitempty"`
 	// Drained is set if the server stays out until an operator undrains it.
 	Drained bool `json:"drained,omitempty"`

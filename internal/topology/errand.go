@@ -26,8 +26,7 @@ type StrayOrder struct {
 	Spare []string `json:"spare,omitempty"`
 	// Preview is set if the strays are only counted.
 	Preview bool `json:"preview,omitempty"`
-	// Withdraw takes back the earlier orders to bring strays home, and does nothing else. Preview must be set, too, so that a
-	// coordinator of 0.5.0 changes nothing.
+	// Withdraw takes back the earlier orders to bring strays home, and does nothing else. Senders set Preview, too.
 	Withdraw bool `json:"withdraw,omitempty"`
 }
 

@@ -27,7 +27,7 @@ type founding struct {
 	earlier *state.Condition
 }
 
-// badgeTime is how long a proxy can take to show its badge after its start. The wait must end, because not all releases have badges.
+// badgeTime is how long a proxy can take to show its badge after its start. The wait must end, because a proxy may never show one.
 const badgeTime = 15 * time.Second
 
 // searchPause is the time between two searches, each of which can read all keys.

@@ -192,8 +192,7 @@ func (c *Controller) checkAfterFailedMarker(i int) error {
 	return err
 }
 
-// records reports whether the markers have the layout. In a cache of a fleet, earlier releases must be able to read them, and the notices
-// have it.
+// records reports whether the markers have the layout. In a cache of a fleet, only the notices have it.
 func (c *Controller) records() bool {
 	return c.set.Moves != nil && (!c.agreement.terms().notices || c.isDurable())
 }

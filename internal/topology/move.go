@@ -117,7 +117,7 @@ func (c *Controller) carryOut(m *plannedMove) error {
 		return err
 	}
 	moves.Board.Begin(m.what, moves.Now())
-	if !m.leavesData { // a coordinator of 0.5.0 would take the intent up, and empty the server
+	if !m.leavesData { // a successor that lacks moves.keep_data would take the intent up, and empty the server
 		c.intent = m.intent
 	}
 	c.lastMove.began = true

@@ -61,7 +61,7 @@ func (c *Controller) withdrawRehome() error {
 
 // learnPending takes the pending strays from the markers that are as new as newest. They differ if a proxy has ended while it wrote them.
 func (c *Controller) learnPending(seen []*findings, newest *state.Marker) {
-	p := state.Pending{Homes: newest.Awaited} // all that 0.5.0 writes
+	p := state.Pending{Homes: newest.Awaited} // all that a marker of 0.5.0 has
 	for _, g := range seen {
 		if g != nil && g.marked && g.marker.ID == newest.ID && g.marker.Epoch == newest.Epoch {
 			p = p.With(g.marker.Pending)

@@ -39,7 +39,7 @@ type FileTag struct {
 // Name names the process for operators.
 func (t FileTag) Name() string { return t.Host + "/" + t.Process }
 
-// Word returns the tag as a word to append to the name of a connection. Earlier releases ignore it.
+// Word returns the tag as a word to append to the name of a connection.
 func (t FileTag) Word() string {
 	return peers.Words{File: &peers.File{Process: t.Process, List: t.List, KeepData: t.KeepData, Origin: string(t.Origin)}}.String()
 }

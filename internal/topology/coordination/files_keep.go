@@ -8,8 +8,8 @@ import (
 	"ringmain/internal/state"
 )
 
-// A coordinator of 0.5.0 does not know moves.keep_data, and would empty the server. Its members also drop the fields of Files that they
-// do not know. So the setting is stored as a suffix of the fingerprints. 0.5.0 preserves it, finds no agreement, and accepts no goal.
+// moves.keep_data is stored as a suffix of the fingerprints. That is a frozen spelling: a coordinator that overlooked the setting during
+// an upgrade would empty the server.
 
 // keepsSuffix follows the list of a member with the setting, and the standing list while Files.KeepsData is set.
 const keepsSuffix = " keep_data="
@@ -32,7 +32,7 @@ func (f *Files) MarshalJSON() ([]byte, error) {
 	return json.Marshal(text)
 }
 
-// UnmarshalJSON implements json.Unmarshaler. If 0.5.0 has dropped the goal, its list stays an edit, on which the members can agree again.
+// UnmarshalJSON implements json.Unmarshaler. If the text lacks the goal, its list stays an edit, on which the members can agree again.
 func (f *Files) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, (*filesText)(f)); err != nil {
 		return err

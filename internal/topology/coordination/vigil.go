@@ -335,7 +335,7 @@ func (v *Vigil) excuses(s *watched, now time.Duration) bool {
 		return true
 	}
 	if s.excused > 0 && !v.silent(s, now) && now-s.excused < v.slow {
-		return true // it answers again, but votes can lag: the store may be slow, and earlier releases do not withdraw them
+		return true // it answers again, but votes can lag behind a slow store
 	}
 	// A claim can need a permit's time to appear, and a new coordinator has not read the claims yet. If no server returns
 	// them, the coordinator decides without them once the command would have timed out.
