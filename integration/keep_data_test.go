@@ -211,7 +211,7 @@ func TestFleetOnlyMovesWhenAllMembersKeepTheData(t *testing.T) {
 	keep(p.proxies[0])
 	for _, d := range p.proxies[1:] {
 		d.edit(after)
-		d.prints("in moves.keep_data, too", "reload")
+		d.must("reload")
 	}
 	p.expects("in moves.keep_data, too")
 	p.refuses("in moves.keep_data, too", "servers", "main", "move", "a", list[1].Addr(), "--yes")
