@@ -41,6 +41,8 @@ type Program struct {
 	// Ready returns nil if the program at addr is ready. If there is no function Ready, the program is ready as soon as it
 	// listens on its port.
 	Ready func(ctx context.Context, addr string) error
+	// Port is for data that names its server's address. 0 means a free port.
+	Port int
 	// NoPort is set if the program does not listen on its port. Then only Ready says whether it is ready.
 	NoPort bool
 	// Within limits how long it may take until the program is ready. 0 means 15 s.
@@ -121,8 +123,11 @@ func findBinary(name string) (string, error) {
 	return path, err
 }
 
-// startSomewhere starts the program on a free port. If another process takes the port first, it tries the next port.
+// startSomewhere starts the program on its Port, or else on a free one. If another process takes the port first, it tries the next port.
 func (s *Server) startSomewhere() error {
+	if s.port = s.program.Port; s.port != 0 {
+		return s.start()
+	}
 	var err error
 	for range startTries {
 		if s.port, err = freePort(); err != nil {
