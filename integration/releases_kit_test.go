@@ -13,7 +13,7 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
-// The commits of the releases that have fleets. scripts/build-tests.sh reads these lines.
+// The commit of the last release, from which a fleet must roll. scripts/build-tests.sh reads its line.
 const (
 	release080 = "f58220e2"
 )

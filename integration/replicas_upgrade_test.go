@@ -5,7 +5,6 @@ package integration
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -103,12 +102,4 @@ func (p *replicatedPool) runProgram(program string) {
 		succeed(p.t, os.Remove(d.program))
 		succeed(p.t, os.Symlink(program, d.program))
 	}
-}
-
-// wholeLog returns all that the first proxy has logged, over all its starts.
-func (p *replicatedPool) wholeLog() string {
-	p.t.Helper()
-	log, err := os.ReadFile(filepath.Join(p.Dir(), "output.log"))
-	succeed(p.t, err)
-	return string(log)
 }

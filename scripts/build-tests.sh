@@ -6,7 +6,7 @@
 #   race     With the race detector
 #   foreign  With the event loop for other systems than Linux
 #   shipped  The program as `make build` makes it, and plain tests
-#   others   What the tests of later tiers start besides: earlier releases, and the program with Go's client libraries
+#   others   What the tests of later tiers start besides: the last release, and the program with Go's client libraries
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}

@@ -128,7 +128,7 @@ func newPorts(t *testing.T) *renumber {
 // after the test has closed the listener, no other program takes the port before Ringmain listens on it.
 func listenBelow(t *testing.T) net.Listener {
 	t.Helper()
-	const first, last = 10_000, 12_000
+	const first, last = 11_100, 12_000 // the fixtures of stored data have those from 10,000 on
 	var err error
 	for range 100 {
 		var l net.Listener

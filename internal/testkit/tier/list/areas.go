@@ -84,7 +84,7 @@ var areas = map[string]area{
 		paths: "internal/testkit/ lab/bench/",
 	},
 	"upgrades": {
-		topics: "upgrade format releases",
+		topics: "upgrade format stored",
 		paths:  "internal/state/ lab/deploy/install_ lab/deploy/helm_linux",
 	},
 }
