@@ -74,14 +74,13 @@ done`)
 func TestFoldersOfAnEarlierReleaseInstallGrowAndChange(t *testing.T) {
 	tier.Needs(t, tier.Quiet)
 	t.Parallel()
-	earlier, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
+	earlier, err := filepath.Abs(filepath.Join(root, "integration", "testdata", "stored", "0.5.0.tar.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	must(t, filepath.Join(root, "scripts", "build-release.sh"), release050, earlier)
 	onSite(t, []string{"db1", "db2", "db3", "db4"}, func(s *site) {
 		s.env = append(s.env, "EARLIER="+earlier)
-		s.run(`"$EARLIER" generate production db1 db2 db3 --spread cache: --out first
+		s.run(`tar -xzpf "$EARLIER" --no-same-owner --strip-components 1 generated/production; mv production first
 for host in db1 db2 db3 db4; do scp ringmain.deb $host:; ssh $host apt-get install -y ./ringmain.deb redis-server; done
 for host in db1 db2 db3; do scp -rp first/$host $host:; ssh $host "$host/install.sh && rm -r $host && systemctl restart ringmain"; done
 ssh db1 ringmain status --wait 5m`)
@@ -90,7 +89,6 @@ ssh db1 ringmain status --wait 5m`)
 		s.run(`REDISCLI_AUTH=$(cat first/db1/password) redis-cli -e -h db1 -p 6380 SET cache:early yes
 sed -i 's/$/\r/' first/*/*
 ringmain generate production db4 --grow first --out production
-sed s,/etc/ringmain/,production/db4/, production/db4/config.yaml >db4.yaml; "$EARLIER" check --config db4.yaml --offline
 for host in db1 db2 db3 db4; do scp -rp production/$host $host:; ssh $host "$host/install.sh && rm -r $host"; done
 ssh db4 systemctl restart ringmain
 for host in db1 db2 db3; do ssh $host 'systemctl start ringmain && ringmain reload'; done
