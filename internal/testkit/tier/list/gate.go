@@ -12,9 +12,9 @@ import (
 const (
 	// gateFile is the path of the gate's list in the repository. Its head explains the format.
 	gateFile = ".ci/gate.txt"
-	// budget limits the sum of the list's costs, in seconds. With the tests that need no row, the gate then stays within 35 minutes on
-	// the machine that the list names.
-	budget = 1200
+	// budget limits the sum of the list's costs, in seconds on the slow machine that the list names. The whole gate should take 20 minutes
+	// on two fast cores.
+	budget = 1000
 )
 
 // row admits a costly test to the gate.
