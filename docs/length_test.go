@@ -9,7 +9,7 @@ import (
 func words(text string) int { return len(strings.Fields(text)) }
 
 func TestWrittenPagesStayShortEnoughToFinish(t *testing.T) {
-	const maxWords = 38_000
+	const maxWords = 37_000
 	total := 0
 	for _, page := range writtenPages(t) {
 		total += words(read(t, page))
