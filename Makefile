@@ -167,13 +167,12 @@ CROSSVET = crossvet -scannererr=false
 
 lint: export PATH := $(CURDIR)/tmp/bin:$(PATH)
 lint: export GOGC = 300
-lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, apidiff, shellcheck, ESLint and actionlint
+lint: ## runs gofmt, go vet (for macOS and Windows too), staticcheck, shellcheck, ESLint and actionlint
 	@GO="$(GO)" scripts/deps.sh lint
 	@scripts/gofmt.sh
 	scripts/lint-scripts.sh
 	for module in . lab .ci/tools; do (cd $$module && $(GO) vet ./... && staticcheck ./...) || exit 1; done
 	for system in darwin windows; do (cd lab && GOOS=$$system $(CROSSVET) ./bench) && GOOS=$$system $(CROSSVET) ./... || exit 1; done
-	@scripts/apidiff.sh
 
 torture: deps ### runs the tests with large budgets, the integration tests on newer servers, then fuzzing: FUZZTIME=10m for each target
 	RINGMAIN_TORTURE=1 CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 3h ./...

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/config"
 	"ringmain/router"
 )
 
@@ -49,7 +50,7 @@ func aliased(addresses []string, n int) []router.Server {
 }
 
 // twemproxyHashes returns the hash functions that twemproxy also has: all but the first, which is Ringmain's default.
-func twemproxyHashes() []string { return router.Hashes()[1:] }
+func twemproxyHashes() []string { return config.Hashes()[1:] }
 
 func TestEveryHashPlacesKeysAsTwemproxyDoes(t *testing.T) {
 	sizes := []int{2, 3, 5, 12, 25}

@@ -27,7 +27,7 @@ func (s *Session) split(cmd *command.Command, r *resp.Request, size int) (done b
 		}
 	}
 	c := s.core
-	c.Servers.Snapshot().SplitIn(&c.split, s.Scope(), s.Client().Database, args, step)
+	c.Servers.Snapshot().Split(&c.split, s.Scope(), s.Client().Database, args, step)
 	if c.split.Groups() == 1 {
 		s.LookUpAt(cmd, c.split.Place(0).Server)
 		return s.sendWhole(s.PlaceForRead(cmd, c.split.Place(0), c.split.Keys()), cmd, r, size)

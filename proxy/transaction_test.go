@@ -186,7 +186,7 @@ func TestTransactionWithForbiddenCommandIsAborted(t *testing.T) {
 	sc.s = sc.core.NewSession(5, router.ByRoutes)
 	sc.s.Opened(sc.client, nil)
 	sc.sends("AUTH reader secret\r\nMULTI\r\nSET a b\r\nEXEC\r\n")
-	sc.gets("+OK\r\n+OK\r\n" + deniedFor("set") + "-" + resp.TextExecAborted + "\r\n")
+	sc.gets("+OK\r\n+OK\r\n" + deniedFor("set") + "-" + multi.ErrAbort + "\r\n")
 }
 
 func TestInfoIsQueuedOnceAllLoopsHaveAnswered(t *testing.T) {

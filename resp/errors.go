@@ -16,8 +16,6 @@ const (
 	TextMaxClients      = "ERR max number of clients reached"
 	TextClientName      = "ERR Client names cannot contain spaces, newlines or special characters."
 	TextCrossSlot       = "CROSSSLOT Keys in request don't hash to the same slot" + SeeExplain
-	TextWrongType       = "WRONGTYPE Operation against a key holding the wrong kind of value"
-	TextExecAborted     = "EXECABORT Transaction discarded because of previous errors."
 	TextNoProtocol      = "NOPROTO unsupported protocol version"
 	TextProtocolVersion = "ERR Protocol version is not an integer or out of range"
 	TextNoAuth          = "NOAUTH Authentication required."

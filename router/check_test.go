@@ -67,8 +67,8 @@ func TestDefaultsAreRingAndXXH64(t *testing.T) {
 			t.Fatalf("%s has two places", key)
 		}
 	}
-	if Distributions()[0] != "ring" || Hashes()[0] != "xxh64" || len(Distributions()) != 5 || len(Hashes()) != 13 {
-		t.Errorf("%v, %v", Distributions(), Hashes())
+	if Distributions()[0] != "ring" || hashNames[0] != "xxh64" || len(Distributions()) != 5 || len(hashNames) != 13 {
+		t.Errorf("%v, %v", Distributions(), hashNames)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestDefaultsAreRingAndXXH64(t *testing.T) {
 func everyPool(t testing.TB, each func(name string, s *Snapshot)) {
 	t.Helper()
 	for _, distribution := range Distributions() {
-		for _, hash := range Hashes() {
+		for _, hash := range hashNames {
 			s, err := New(1, []Pool{{Name: "main", Distribution: distribution, Hash: hash, HashTag: "{}", Servers: nameSet(1, 5)}}, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -91,8 +91,8 @@ func TestDistributionsAndHashesDoNotAllocate(t *testing.T) {
 	keys := testKeys(10)
 	everyPool(t, func(name string, s *Snapshot) {
 		var b Split
-		s.Split(&b, ByRoutes, false, keys, 1)
-		if n := testing.AllocsPerRun(20, func() { s.Pick(ByRoutes, keys[3]); s.Split(&b, ByRoutes, false, keys, 1) }); n != 0 {
+		s.Split(&b, ByRoutes, 0, keys, 1)
+		if n := testing.AllocsPerRun(20, func() { s.Pick(ByRoutes, keys[3]); s.Split(&b, ByRoutes, 0, keys, 1) }); n != 0 {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	})

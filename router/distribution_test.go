@@ -174,7 +174,7 @@ func TestPlacementNeverChanges(t *testing.T) {
 		keys = append(keys, binary.LittleEndian.AppendUint64([]byte("é{"), uint64(i)*golden))
 	}
 	for _, distribution := range Distributions() {
-		for _, hash := range Hashes() {
+		for _, hash := range hashNames {
 			name := distribution + " " + hash
 			if got := placementSum(t, distribution, hash, keys); got != placementSums[name] {
 				t.Errorf("%q: %q,", name, got)
@@ -212,7 +212,7 @@ func placementSum(t *testing.T, distribution, hash string, keys [][]byte) string
 func TestEveryHashIsSpreadEvenly(t *testing.T) {
 	keys := testKeys(20_000)
 	for _, distribution := range []string{"ring", "jump", "maglev"} {
-		for _, hash := range Hashes() {
+		for _, hash := range hashNames {
 			s, err := New(1, []Pool{{Name: "main", Servers: nameSet(1, 5), Distribution: distribution, Hash: hash}}, nil)
 			if err != nil {
 				t.Fatal(err)

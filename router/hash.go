@@ -1,8 +1,6 @@
 package router
 
 import (
-	"slices"
-
 	"github.com/cespare/xxhash/v2"
 
 	"ringmain/router/keyhash"
@@ -18,8 +16,8 @@ type keyHash struct {
 	of32 keyhash.Func
 }
 
-// hashNames has the names of all hash functions, in the order of the manual. hashes has the functions
-// by their names.
+// hashNames has the names of all hash functions, in the order of the manual: the default, xxh64 with seed 0, and then those of
+// twemproxy. hashes has the functions by their names.
 var hashNames, hashes = func() ([]string, map[string]keyHash) {
 	names, byName := []string{defaultHash}, map[string]keyHash{defaultHash: {name: defaultHash}}
 	for _, f := range keyhash.All() {
@@ -27,10 +25,6 @@ var hashNames, hashes = func() ([]string, map[string]keyHash) {
 	}
 	return names, byName
 }()
-
-// Hashes returns the names of all hash functions, in the order of the manual. The first one is the
-// default, xxh64 (with seed 0). The others are the functions of twemproxy, see package keyhash.
-func Hashes() []string { return slices.Clone(hashNames) }
 
 // value returns the hash of b.
 func (h keyHash) value(b []byte) uint64 {

@@ -186,9 +186,9 @@ func TestSplitKeepsPoolsApart(t *testing.T) {
 		scoped = append(scoped, s.Pick(carts, key))
 	}
 	var b Split
-	s.Split(&b, ByRoutes, false, args, 1)
+	s.Split(&b, ByRoutes, 0, args, 1)
 	checkSplit(t, &b, places)
-	s.Split(&b, carts, false, args, 1)
+	s.Split(&b, carts, 0, args, 1)
 	checkSplit(t, &b, scoped)
 }
 

@@ -41,7 +41,7 @@ type Pool struct {
 	Databases Databases `json:",omitempty"`
 	// Distribution is one of the names that the function Distributions returns. The default is ring.
 	Distribution string
-	// Hash is one of the names that the function Hashes returns. The default is xxh64.
+	// Hash is xxh64, which is the default, or a name from package keyhash.
 	Hash string
 	// Spread is nil if all keys are hashed. The JSON is a frozen spelling: proxies compare its hash, also during an upgrade.
 	Spread *Spread `json:",omitempty"`

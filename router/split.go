@@ -27,16 +27,10 @@ type group struct {
 // Split groups keys by their places. scope says which pools the client can reach. The keys are args[0], args[step],
 // args[2*step] and so on. For example, step is 1 if all arguments are keys, and 2 if the arguments are
 // pairs of a key and a value. Keys are numbered from 0 in this order, and repeated keys count separately.
-// If homes is true, Split uses the home of each key, even if the key is rerouted. Split does not keep
-// args.
+// database is the one that the client has selected, see PickIn. Split does not keep args.
 //
 // The time that Split takes depends only on the number of keys, and not on the number of groups.
-func (s *Snapshot) Split(into *Split, scope Scope, homes bool, args [][]byte, step int) {
-	s.SplitIn(into, scope, databaseFor(homes), args, step)
-}
-
-// SplitIn is Split for a client that has selected a database, see PickIn.
-func (s *Snapshot) SplitIn(into *Split, scope Scope, database int, args [][]byte, step int) {
+func (s *Snapshot) Split(into *Split, scope Scope, database int, args [][]byte, step int) {
 	s.BeginSplit(into)
 	for i := 0; i < len(args); i += step {
 		into.add(s.PickIn(scope, database, args[i]))
@@ -49,21 +43,8 @@ func (s *Snapshot) SplitIn(into *Split, scope Scope, database int, args [][]byte
 func (s *Snapshot) BeginSplit(into *Split) { into.reset(len(s.Servers)) }
 
 // SplitKey adds a key and returns its group.
-func (s *Snapshot) SplitKey(into *Split, scope Scope, homes bool, key []byte) int32 {
-	return s.SplitKeyIn(into, scope, databaseFor(homes), key)
-}
-
-// SplitKeyIn is SplitKey for a client that has selected a database, see PickIn.
-func (s *Snapshot) SplitKeyIn(into *Split, scope Scope, database int, key []byte) int32 {
+func (s *Snapshot) SplitKey(into *Split, scope Scope, database int, key []byte) int32 {
 	return into.count(s.PickIn(scope, database, key))
-}
-
-// databaseFor returns a database that no pool reroutes if homes is true, and otherwise 0.
-func databaseFor(homes bool) int {
-	if homes {
-		return MaxDatabase + 1
-	}
-	return 0
 }
 
 // Groups returns the number of groups. They are numbered from 0, in the order of their first keys.

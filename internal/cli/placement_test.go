@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"ringmain/internal/config"
@@ -16,8 +17,9 @@ func TestConfigurationAndRouterHaveTheSameNames(t *testing.T) {
 	if got, want := config.Distributions(), router.Distributions(); !slices.Equal(got, want) {
 		t.Errorf("distributions are %q, the router's %q", got, want)
 	}
-	if got, want := config.Hashes(), router.Hashes(); !slices.Equal(got, want) {
-		t.Errorf("hashes are %q, the router's %q", got, want)
+	want := "must be one of " + strings.Join(config.Hashes(), ", ") + "\n"
+	if err := router.Check(router.Pool{Hash: "unknown"}); !strings.Contains(fmt.Sprintln(err), want) {
+		t.Errorf("hashes are %q, but the router says: %v", config.Hashes(), err)
 	}
 }
 

@@ -147,7 +147,7 @@ func argumentsPerKey(cmd *command.Command, total int) int {
 // selectGroup selects the group for a key. All keys of a group go to the same server. In an MSET, the value after the
 // key belongs to the same group.
 func (k *LongRequest) selectGroup(key []byte) {
-	k.lastGroup = k.snapshot.SplitKeyIn(&k.split, k.s.Scope(), k.s.Client().Database, key)
+	k.lastGroup = k.snapshot.SplitKey(&k.split, k.s.Scope(), k.s.Client().Database, key)
 	if int(k.lastGroup) == len(k.parts) {
 		k.parts = append(k.parts, part{})
 		// Only Session.split in package proxy records keys in a refuge, and follows the redirects of a Redis Cluster.

@@ -254,7 +254,7 @@ func (d *lostWrite) examine() bool {
 	}
 	for n := 0; n < forgetBatch && !d.keys.empty(); n++ {
 		key := d.keys.take()
-		part := int(by.Snapshot.SplitKeyIn(&d.split, by.Scope, by.Database, key))
+		part := int(by.Snapshot.SplitKey(&d.split, by.Scope, by.Database, key))
 		if f := d.failures[part]; f != nil {
 			d.batch = append(d.batch, lostKey{key, f.RunID})
 		}

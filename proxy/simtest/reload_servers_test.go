@@ -133,7 +133,7 @@ func (r *reloader) changeSettings(p *config.Pool) {
 	rng := r.w.Rand()
 	switch rng.IntN(4) {
 	case 0:
-		p.Hash = router.Hashes()[rng.IntN(len(router.Hashes()))]
+		p.Hash = config.Hashes()[rng.IntN(len(config.Hashes()))]
 	case 1:
 		p.Distribution = reloadDistributions[rng.IntN(len(reloadDistributions))]
 		for i := range p.Nodes {
