@@ -1,12 +1,10 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -36,15 +34,6 @@ type EtcdSettings struct {
 	Timeout time.Duration
 }
 
-// etcdAPI is one of the two interfaces on the client address of etcd. DESIGN.md says why Ringmain has both, and not the official
-// client. Each method sends one request, and never repeats it.
-type etcdAPI interface {
-	logIn(ctx context.Context, to etcdMember, username, password string) (token string, err error)
-	load(ctx context.Context, to etcdMember, key []byte) (text string, revision uint64, err error)
-	swap(ctx context.Context, to etcdMember, key []byte, revision uint64, text string) (next uint64, swapped bool, err error)
-	CloseIdleConnections()
-}
-
 // etcdMember is the receiver of a request.
 type etcdMember struct {
 	url   string // without a path
@@ -54,26 +43,27 @@ type etcdMember struct {
 // The type etcd implements Store.
 type etcd struct {
 	set    EtcdSettings
-	apis   [2]etcdAPI
-	api    atomic.Uint32          // index of the API that has worked last
+	api    etcdGRPC
 	member atomic.Uint32          // index of the endpoint to use, modulo the number of endpoints
 	token  atomic.Pointer[string] // the token from the last login, or nil
 	// failures counts the members that have failed in a row with this token.
 	failures atomic.Uint32
 	waiter   delay.Waiter
+	// hasAnswered is set once a request has succeeded, which proves that gRPC gets through.
+	hasAnswered atomic.Bool
 }
 
 // OpenEtcd returns a Store in etcd. The Store connects to etcd when it is first used. After a failure, it uses the
 // next member of the etcd cluster.
 func OpenEtcd(set EtcdSettings) Store {
-	return &etcd{set: set, apis: [2]etcdAPI{newEtcdGRPC(&set), etcdJSON{set.client(&http.Transport{MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute})}}}
+	return &etcd{set: set, api: newEtcdGRPC(&set)}
 }
 
 // dialTimeout limits a dial with its handshake, which goes on when its request has been given up.
 const dialTimeout = 5 * time.Second
 
-// client adds the dialler and TLS to a transport. protocols are those to offer in the TLS handshake.
-func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) *http.Client {
+// client adds the dialler and TLS to a transport.
+func (set *EtcdSettings) client(transport *http.Transport) *http.Client {
 	connect := func(ctx context.Context, address string, cfg *tls.Config) (net.Conn, error) {
 		for _, other := range set.Endpoints { // the resolver may fail together with this member
 			if other != address {
@@ -86,7 +76,7 @@ func (set *EtcdSettings) client(transport *http.Transport, protocols ...string) 
 	if set.TLS != nil {
 		transport.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
 			cfg := set.TLS(address).Clone()
-			cfg.NextProtos = protocols
+			cfg.NextProtos = []string{"h2"}
 			return connect(ctx, address, cfg)
 		}
 	}
@@ -99,9 +89,7 @@ func (e *etcd) Register(name string) Register { return &etcdRegister{e, []byte(e
 // Close implements Store.
 func (e *etcd) Close() error {
 	e.waiter.Close()
-	for _, api := range e.apis {
-		api.CloseIdleConnections()
-	}
+	e.api.CloseIdleConnections()
 	return nil
 }
 
@@ -125,27 +113,17 @@ func says(err error, reasons ...string) bool {
 const wrongLogin = "authentication failed"
 
 // etcdRequest sends one request. If it has been given up, it may still be running.
-type etcdRequest func(context.Context, etcdAPI, etcdMember) error
+type etcdRequest func(context.Context, etcdMember) error
 
-// call makes a request to the current member. If anyAPI is set, the request must be repeatable, because call also tries the
-// other API, and keeps it if it works.
-func (e *etcd) call(ctx context.Context, anyAPI bool, request etcdRequest) error {
-	member, api := e.member.Load(), e.api.Load()
+// call makes a request to the current member. It never repeats one that may have had an effect.
+func (e *etcd) call(ctx context.Context, request etcdRequest) error {
+	member := e.member.Load()
 	endpoint := e.set.Endpoints[int(member)%len(e.set.Endpoints)]
-	err := e.attempt(ctx, e.apis[api], endpoint, request)
+	err := e.attempt(ctx, endpoint, request)
 	if err == nil {
 		e.failures.Store(0)
+		e.hasAnswered.Store(true)
 		return nil
-	}
-	if anyAPI && !says(err, wrongLogin) && !errors.Is(err, delay.ErrLate) && ctx.Err() == nil {
-		other := e.attempt(ctx, e.apis[1-api], endpoint, request)
-		if other == nil {
-			e.api.Store(1 - api)
-			return nil
-		}
-		if says(other, "etcdserver:") && !says(err, "etcdserver:") { // only the other API has reached etcd
-			err = other
-		}
 	}
 	isFirst := e.member.CompareAndSwap(member, member+1) // this member may be down, or have no leader
 	if isFirst && !says(err, "permission denied") {
@@ -158,16 +136,26 @@ func (e *etcd) call(ctx context.Context, anyAPI bool, request etcdRequest) error
 		return errors.New("etcd requires a login: set topology.etcd.auth")
 	case says(err, "permission denied"):
 		return fmt.Errorf("etcd at %s denies access: grant the account of topology.etcd.auth, or of the client certificate, readwrite on the prefix %q", endpoint, e.set.Prefix)
+	case errors.Is(err, errNotEtcd) || !e.hasAnswered.Load() && ctx.Err() == nil && suggestsOtherProtocol(err):
+		return fmt.Errorf("etcd at %s does not answer gRPC: check topology.etcd.endpoints and topology.etcd.tls, "+
+			"and that a reverse proxy, if any, passes HTTP/2 (%w)", endpoint, err)
 	}
 	return fmt.Errorf("etcd at %s: %w", endpoint, err)
 }
 
-// attempt makes a request with one API, and waits for it as long as this member's recent delays suggest.
-func (e *etcd) attempt(ctx context.Context, api etcdAPI, endpoint string, request etcdRequest) error {
+// suggestsOtherProtocol reports whether a request has reached a server, but no etcd. Servers of HTTP/1 refuse gRPC in many ways.
+func suggestsOtherProtocol(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return (op == nil || op.Op != "dial") && !errors.As(err, new(*net.DNSError)) && !errors.As(err, new(*tls.CertificateVerificationError)) &&
+		!errors.Is(err, delay.ErrLate) && !errors.Is(err, context.DeadlineExceeded) && !says(err, "etcdserver:")
+}
+
+// attempt makes a request, and waits for it as long as this member's recent delays suggest.
+func (e *etcd) attempt(ctx context.Context, endpoint string, request etcdRequest) error {
 	return e.waiter.Do(ctx, endpoint, e.set.Timeout, func(ctx context.Context) error {
-		err := e.withLogin(ctx, api, endpoint, request)
+		err := e.withLogin(ctx, endpoint, request)
 		if err != nil {
-			api.CloseIdleConnections() // HTTP/2 would keep a connection that hangs
+			e.api.CloseIdleConnections() // HTTP/2 would keep a connection that hangs
 		}
 		return err
 	})
@@ -183,7 +171,7 @@ func (e *etcd) doubtToken() {
 }
 
 // withLogin makes a request. If etcd refuses it for want of a valid token, withLogin logs in, and makes it again.
-func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, request etcdRequest) error {
+func (e *etcd) withLogin(ctx context.Context, endpoint string, request etcdRequest) error {
 	to := etcdMember{url: "http://" + endpoint}
 	if e.set.TLS != nil {
 		to.url = "https://" + endpoint
@@ -191,9 +179,9 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 	if token := e.token.Load(); token != nil {
 		to.token = *token
 	}
-	err := request(ctx, api, to)
+	err := request(ctx, to)
 	// Without a token, etcd takes the name in the client certificate for the user.
-	needed := says(err, "user name is empty", "invalid auth token", "revision of auth store is old", "401 Unauthorized") ||
+	needed := says(err, "user name is empty", "invalid auth token", "revision of auth store is old") ||
 		to.token == "" && says(err, "permission denied", "user name not found")
 	if !needed || e.set.Username == "" {
 		return err
@@ -201,7 +189,7 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 	e.token.Store(nil)
 	var rejected []string
 	for password, more := e.set.Password(), true; more; password, more = e.set.NextPassword(rejected) {
-		to.token, err = api.logIn(ctx, etcdMember{url: to.url}, e.set.Username, password) // etcd refuses even a login with an expired token
+		to.token, err = e.api.logIn(ctx, etcdMember{url: to.url}, e.set.Username, password) // etcd refuses even a login with an expired token
 		if !says(err, wrongLogin) || e.set.NextPassword == nil {
 			break
 		}
@@ -212,31 +200,7 @@ func (e *etcd) withLogin(ctx context.Context, api etcdAPI, endpoint string, requ
 	}
 	e.token.Store(&to.token)
 	e.failures.Store(0)
-	return request(ctx, api, to)
-}
-
-// maxAnswer limits the size of an answer, in bytes.
-const maxAnswer = 8 << 20
-
-// post sends a request with the member's token. It returns the response, which is closed, and its body.
-func (m etcdMember) post(ctx context.Context, client *http.Client, path string, header http.Header, body []byte) (*http.Response, []byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.url+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, nil, err
-	}
-	if request.Header = header; m.token != "" {
-		header.Set("Authorization", m.token)
-	}
-	response, err := client.Do(request)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { _ = response.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = etcdRefusal(response.Status + ": " + string(bytes.TrimSpace(answer)))
-	}
-	return response, answer, err
+	return request(ctx, to)
 }
 
 // etcdRegister keeps the text of a Register in a key of etcd. The revision of the text is the key's mod_revision:
@@ -250,8 +214,8 @@ type etcdRegister struct {
 func (r *etcdRegister) Load(ctx context.Context) (string, uint64, error) {
 	var text string
 	var revision uint64
-	err := r.call(ctx, true, func(ctx context.Context, api etcdAPI, to etcdMember) (err error) {
-		text, revision, err = api.load(ctx, to, r.key)
+	err := r.call(ctx, func(ctx context.Context, to etcdMember) (err error) {
+		text, revision, err = r.api.load(ctx, to, r.key)
 		return err
 	})
 	if err != nil {
@@ -264,8 +228,8 @@ func (r *etcdRegister) Load(ctx context.Context) (string, uint64, error) {
 func (r *etcdRegister) Swap(ctx context.Context, revision uint64, text string) (uint64, bool, error) {
 	var next uint64
 	var swapped bool
-	err := r.call(ctx, false, func(ctx context.Context, api etcdAPI, to etcdMember) (err error) {
-		next, swapped, err = api.swap(ctx, to, r.key, revision, text)
+	err := r.call(ctx, func(ctx context.Context, to etcdMember) (err error) {
+		next, swapped, err = r.api.swap(ctx, to, r.key, revision, text)
 		return err
 	})
 	if err != nil {

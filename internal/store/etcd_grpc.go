@@ -1,10 +1,12 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,7 +15,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// etcdGRPC implements etcdAPI with unary gRPC calls. The numbers of fields are those in etcd's rpc.proto and kv.proto.
+// etcdGRPC makes unary gRPC calls, and repeats none. DESIGN.md says why this is not the official client.
+// The numbers of fields are those in etcd's rpc.proto and kv.proto.
 type etcdGRPC struct{ *http.Client }
 
 func newEtcdGRPC(set *EtcdSettings) etcdGRPC {
@@ -24,21 +27,20 @@ func newEtcdGRPC(set *EtcdSettings) etcdGRPC {
 	}
 	transport.Protocols.SetHTTP2(true)
 	transport.Protocols.SetUnencryptedHTTP2(true)
-	return etcdGRPC{set.client(transport, "h2")}
+	return etcdGRPC{set.client(transport)}
 }
 
-var errNotEtcd = errors.New("the answer is not one of etcd: check topology.etcd.endpoints and topology.etcd.tls")
+var errNotEtcd = errors.New("the answer is not one of etcd")
+
+// maxAnswer limits the size of an answer, in bytes.
+const maxAnswer = 8 << 20
 
 // call sends a message, and returns the fields of the answer.
 func (g etcdGRPC) call(ctx context.Context, to etcdMember, method string, request ...[]byte) (fields, error) {
 	const prefix = 5 // a byte that says "not compressed", and the length
 	message := slices.Concat(request...)
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)
-	header := http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
-	if to.token != "" {
-		header.Set("Token", to.token) // etcd's gRPC proxy forwards only this one
-	}
-	response, body, err := to.post(ctx, g.Client, "/etcdserverpb."+method, header, body)
+	response, body, err := g.post(ctx, to, "/etcdserverpb."+method, body)
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +53,28 @@ func (g etcdGRPC) call(ctx context.Context, to etcdMember, method string, reques
 		return nil, errNotEtcd
 	}
 	return readFields(body[prefix:])
+}
+
+// post sends a request with the member's token. It returns the response, which is closed, and its body.
+func (g etcdGRPC) post(ctx context.Context, to etcdMember, path string, body []byte) (*http.Response, []byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to.url+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	request.Header = http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
+	if to.token != "" {
+		request.Header.Set("Token", to.token)
+	}
+	response, err := g.Do(request)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	if err == nil && response.StatusCode != http.StatusOK {
+		err = etcdRefusal(response.Status + ": " + string(bytes.TrimSpace(answer)))
+	}
+	return response, answer, err
 }
 
 func (g etcdGRPC) logIn(ctx context.Context, to etcdMember, username, password string) (string, error) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -32,6 +34,30 @@ func open(t *testing.T, set EtcdSettings) *etcd {
 	return s.(*etcd)
 }
 
+// newHTTP2Server returns a server without TLS, which the caller starts.
+func newHTTP2Server(t *testing.T, handler http.HandlerFunc) *httptest.Server {
+	server := httptest.NewUnstartedServer(handler)
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	t.Cleanup(server.Close)
+	return server
+}
+
+// answer sends a gRPC message with one field.
+func answer(w http.ResponseWriter, field []byte) {
+	w.Header().Set("Grpc-Status", "0")
+	_, _ = w.Write(append([]byte{0, 0, 0, 0, byte(len(field))}, field...))
+}
+
+// succeeded is the answer to a transaction whose condition holds.
+var succeeded = numberField(2, 1)
+
+// refuse sends a gRPC error.
+func refuse(w http.ResponseWriter, message string) {
+	w.Header().Set("Grpc-Status", "2")
+	w.Header().Set("Grpc-Message", message)
+}
+
 func TestEtcdWithoutGatewayIsAStore(t *testing.T) {
 	s := open(t, EtcdSettings{Endpoints: []string{redistest.StartEtcd(t, noGateway).Addr()}})
 	storetest.Conforms(t, s)
@@ -53,7 +79,7 @@ func TestEtcdWithClientCertificatesAndAccounts(t *testing.T) {
 	text := func(s string) []byte { return bytesField(1, []byte(s)) }
 	second := func(s string) []byte { return bytesField(2, []byte(s)) }
 	const readWrite = 2
-	api := as("root", "", "").apis[0].(etcdGRPC)
+	api := as("root", "", "").api
 	for _, step := range []struct {
 		method string
 		a, b   []byte
@@ -104,22 +130,43 @@ func TestBrokenAnswersAreErrorsAndNoSwapIsRepeated(t *testing.T) {
 		"another server": {"", "{}"},
 	} {
 		var requests atomic.Int32
-		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server := newHTTP2Server(t, func(w http.ResponseWriter, _ *http.Request) {
 			requests.Add(1)
 			w.Header().Set("Grpc-Status", c.status)
 			_, _ = w.Write([]byte(c.body))
-		}))
-		server.Config.Protocols = new(http.Protocols)
-		server.Config.Protocols.SetHTTP1(true)
-		server.Config.Protocols.SetUnencryptedHTTP2(true)
+		})
 		server.Start()
-		t.Cleanup(server.Close)
 		r := open(t, EtcdSettings{Endpoints: []string{server.Listener.Addr().String()}}).Register("x")
 		if _, _, err := r.Swap(t.Context(), 0, "text"); !errors.Is(err, errNotEtcd) || requests.Load() != 1 {
 			t.Errorf("%s: Swap: %v after %d requests", name, err, requests.Load())
 		}
 		if _, _, err := r.Load(t.Context()); !errors.Is(err, errNotEtcd) {
 			t.Errorf("%s: Load: %v", name, err)
+		}
+	}
+}
+
+func TestReverseProxyWithoutHTTP2IsNamedAsTheCause(t *testing.T) {
+	const cause = "that a reverse proxy, if any, passes HTTP/2"
+	behind := &url.URL{Scheme: "http", Host: redistest.StartEtcd(t).Addr()}
+	for name, start := range map[string]func(*httptest.Server){
+		"plain":            (*httptest.Server).Start,
+		"TLS":              (*httptest.Server).StartTLS,
+		"TLS without ALPN": func(s *httptest.Server) { s.TLS = &tls.Config{NextProtos: []string{}}; s.StartTLS() },
+		"HTTP/1 to etcd":   func(s *httptest.Server) { s.EnableHTTP2 = true; s.StartTLS() },
+	} {
+		front := httptest.NewUnstartedServer(httputil.NewSingleHostReverseProxy(behind))
+		start(front)
+		set := EtcdSettings{Endpoints: []string{front.Listener.Addr().String()}}
+		if front.TLS != nil {
+			set.TLS = func(string) *tls.Config { return front.Client().Transport.(*http.Transport).TLSClientConfig }
+		}
+		if _, _, err := open(t, set).Register("x").Load(t.Context()); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got %v", name, err)
+		}
+		front.Close()
+		if _, _, err := open(t, set).Register("x").Load(t.Context()); err == nil || strings.Contains(err.Error(), cause) {
+			t.Errorf("%s, once nothing listens: got %v", name, err)
 		}
 	}
 }

@@ -4,15 +4,14 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
-// gateway imitates the JSON gateway of an etcd with accounts.
-type gateway struct {
+// fakeEtcd imitates an etcd with accounts.
+type fakeEtcd struct {
 	generation atomic.Int32 // a token is valid in the generation that has issued it
 	logins     atomic.Int32
 	denies     atomic.Bool
@@ -20,34 +19,33 @@ type gateway struct {
 	onOldToken http.HandlerFunc
 }
 
-func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *fakeEtcd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	valid := fmt.Sprint("token", g.generation.Load())
-	switch token := r.Header.Get("Authorization"); {
-	case r.URL.Path == "/v3/auth/authenticate":
+	switch token := r.Header.Get("Token"); {
+	case r.URL.Path == "/etcdserverpb.Auth/Authenticate":
 		g.logins.Add(1)
-		fmt.Fprintf(w, `{"token": %q}`, valid)
+		answer(w, bytesField(2, []byte(valid)))
 	case token == "":
-		http.Error(w, "etcdserver: user name is empty", http.StatusBadRequest)
+		refuse(w, "etcdserver: user name is empty")
 	case token != valid:
 		g.onOldToken(w, r)
 	case g.denies.Load():
-		http.Error(w, "etcdserver: permission denied", http.StatusForbidden)
+		refuse(w, "etcdserver: permission denied")
 	default:
-		fmt.Fprint(w, `{"header": {"revision": "2"}, "succeeded": true}`)
+		answer(w, succeeded)
 	}
 }
 
-// open returns a register of the gateway, after a login. The gateway stands for all members.
-func (g *gateway) open(t *testing.T, members int) Register {
+// open returns a register after a login. One server stands for all members.
+func (g *fakeEtcd) open(t *testing.T, members int) Register {
 	t.Helper()
-	server := httptest.NewServer(g)
-	t.Cleanup(server.Close)
+	server := newHTTP2Server(t, g.ServeHTTP)
+	server.Start()
 	s := OpenEtcd(EtcdSettings{
 		Endpoints: slices.Repeat([]string{server.Listener.Addr().String()}, members),
 		Username:  "root", Password: func() string { return "secret" }, Timeout: time.Minute,
-	}).(*etcd)
+	})
 	t.Cleanup(func() { _ = s.Close() })
-	s.api.Store(1)
 	register := s.Register("x")
 	if _, _, err := register.Load(t.Context()); err != nil {
 		t.Fatal(err)
@@ -62,13 +60,13 @@ func TestEtcdLogsInAgainAfterARequestWithItsTokenHasFailed(t *testing.T) {
 			w.WriteHeader(http.StatusGatewayTimeout)
 		},
 		"timeout of etcd": func(w http.ResponseWriter, _ func()) {
-			http.Error(w, "etcdserver: request timed out", http.StatusServiceUnavailable)
+			refuse(w, "etcdserver: request timed out")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, giveUp := context.WithCancel(t.Context())
 			defer giveUp()
-			g := &gateway{onOldToken: func(w http.ResponseWriter, _ *http.Request) { failure(w, giveUp) }}
+			g := &fakeEtcd{onOldToken: func(w http.ResponseWriter, _ *http.Request) { failure(w, giveUp) }}
 			register := g.open(t, 1)
 			g.generation.Add(1)
 			if _, swapped, _ := register.Swap(first, 0, "a"); swapped {
@@ -82,7 +80,7 @@ func TestEtcdLogsInAgainAfterARequestWithItsTokenHasFailed(t *testing.T) {
 }
 
 func TestEtcdKeepsATokenThatOnlyLacksPermissions(t *testing.T) {
-	g := &gateway{}
+	g := &fakeEtcd{}
 	register := g.open(t, 1)
 	g.denies.Store(true)
 	for range 3 {
@@ -96,7 +94,7 @@ func TestEtcdKeepsATokenThatOnlyLacksPermissions(t *testing.T) {
 }
 
 func TestEtcdKeepsItsTokenUntilAllMembersHaveFailed(t *testing.T) {
-	g := &gateway{onOldToken: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }}
+	g := &fakeEtcd{onOldToken: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }}
 	register := g.open(t, 3)
 	g.generation.Add(1)
 	for i, want := range []bool{false, false, false, true} {

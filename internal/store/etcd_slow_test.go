@@ -2,10 +2,8 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,12 +11,12 @@ import (
 	"ringmain/internal/store/delay"
 )
 
-// startGateway imitates the JSON gateway of a member, which calls wait before each answer. It returns its address, and the number of its connections.
-func startGateway(t *testing.T, wait func()) (string, *atomic.Int32) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+// startMember imitates a member, which calls wait before each answer. It returns its address, and the number of its connections.
+func startMember(t *testing.T, wait func()) (string, *atomic.Int32) {
+	server := newHTTP2Server(t, func(w http.ResponseWriter, _ *http.Request) {
 		wait()
-		fmt.Fprint(w, `{"header": {"revision": "2"}, "succeeded": true}`)
-	}))
+		answer(w, succeeded)
+	})
 	var connections atomic.Int32
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
@@ -26,15 +24,13 @@ func startGateway(t *testing.T, wait func()) (string, *atomic.Int32) {
 		}
 	}
 	server.Start()
-	t.Cleanup(server.Close)
 	return server.Listener.Addr().String(), &connections
 }
 
 // openImpatient returns a register whose timeout is far below the time of a slow answer.
 func openImpatient(t *testing.T, endpoints ...string) Register {
-	s := OpenEtcd(EtcdSettings{Endpoints: endpoints, Timeout: 20 * time.Millisecond}).(*etcd)
+	s := OpenEtcd(EtcdSettings{Endpoints: endpoints, Timeout: 20 * time.Millisecond})
 	t.Cleanup(func() { _ = s.Close() })
-	s.api.Store(1)
 	return s.Register("x")
 }
 
@@ -51,13 +47,13 @@ func swapsInTheEnd(t *testing.T, r Register) {
 }
 
 func TestSlowEtcdIsAwaited(t *testing.T) {
-	address, _ := startGateway(t, func() { time.Sleep(100 * time.Millisecond) })
+	address, _ := startMember(t, func() { time.Sleep(100 * time.Millisecond) })
 	swapsInTheEnd(t, openImpatient(t, address))
 }
 
 func TestSilentMemberOfEtcdIsLeftAfterOneRequest(t *testing.T) {
-	dead, _ := startGateway(t, func() { <-t.Context().Done() })
-	alive, connections := startGateway(t, func() {})
+	dead, _ := startMember(t, func() { <-t.Context().Done() })
+	alive, connections := startMember(t, func() {})
 	r := openImpatient(t, dead, alive)
 	if _, _, err := r.Load(t.Context()); !errors.Is(err, delay.ErrLate) || connections.Load() != 0 {
 		t.Fatalf("the first request: %v, with %d connections to the other member", err, connections.Load())

@@ -27,25 +27,25 @@ func TestEtcdIsAStore(t *testing.T) {
 	storetest.Conforms(t, s) // on the other endpoint
 }
 
-// startSecureEtcd starts etcd with the user root, whose password is "secret", behind a proxy that speaks HTTP/1 over TLS. It
+// startSecureEtcd starts etcd with the user root, whose password is "secret", behind a proxy that adds TLS. It
 // returns settings for it, without a password.
 func startSecureEtcd(t *testing.T) EtcdSettings {
 	t.Helper()
 	address := redistest.StartEtcd(t).Addr()
-	open := etcdJSON{http.DefaultClient}
+	api, root := open(t, EtcdSettings{}).api, bytesField(1, []byte("root"))
 	for _, step := range []struct {
-		method  string
-		request map[string]string
-	}{
-		{"auth/user/add", map[string]string{"name": "root", "password": "secret"}},
-		{"auth/user/grant", map[string]string{"user": "root", "role": "root"}},
-		{"auth/enable", nil},
-	} {
-		if err := open.call(t.Context(), etcdMember{url: "http://" + address}, step.method, step.request, &struct{}{}); err != nil {
+		method string
+		a, b   []byte
+	}{{"UserAdd", root, bytesField(2, []byte("secret"))}, {"UserGrantRole", root, bytesField(2, []byte("root"))}, {"AuthEnable", nil, nil}} {
+		if _, err := api.call(t.Context(), etcdMember{url: "http://" + address}, "Auth/"+step.method, step.a, step.b); err != nil {
 			t.Fatalf("%s: %v", step.method, err)
 		}
 	}
-	front := httptest.NewTLSServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address}))
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	proxy.Transport = api.Transport
+	front := httptest.NewUnstartedServer(proxy)
+	front.EnableHTTP2 = true
+	front.StartTLS()
 	t.Cleanup(front.Close)
 	return EtcdSettings{Endpoints: []string{front.Listener.Addr().String()}, Username: "root", Prefix: "x/", Timeout: 20 * time.Second,
 		TLS: func(string) *tls.Config { return front.Client().Transport.(*http.Transport).TLSClientConfig }}
