@@ -8,12 +8,6 @@ import (
 	"syscall"
 )
 
-// errLocked is the error of lockFile if another process has the lock.
-const errLocked = syscall.EWOULDBLOCK
-
-// lockFile locks a file until it is closed. It does not wait.
-func lockFile(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
-
 // diskSpace returns the bytes that an ordinary user can still write to the disk of a folder, and the size of that disk.
 func diskSpace(dir string) (free, size int64, _ error) {
 	var s syscall.Statfs_t

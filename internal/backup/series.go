@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/gofrs/flock"
 
 	"ringmain/internal/disk"
 	"ringmain/internal/state"
@@ -135,8 +138,8 @@ func seriesPrefix(pool string) string {
 	return pool
 }
 
-// lock keeps other runs for the same pool out until the file is closed, or this process ends.
-func (s Series) lock(prefix string) (*os.File, error) {
+// lock keeps other runs for the same pool out until it is closed, or this process ends.
+func (s Series) lock(prefix string) (*flock.Flock, error) {
 	if exists(filepath.Join(s.Dir, ManifestName)) {
 		return nil, fmt.Errorf("%s is a backup itself: with --keep, name the folder for all backups", s.Dir)
 	}
@@ -146,18 +149,16 @@ func (s Series) lock(prefix string) (*os.File, error) {
 	if err := checkOwner(s.Dir); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(s.Dir, "."+prefix+".lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
+	lock := flock.New(filepath.Join(s.Dir, "."+prefix+".lock"), flock.SetFlag(os.O_RDWR|os.O_CREATE))
+	switch locked, err := lock.TryLock(); {
+	case errors.As(err, new(*fs.PathError)):
 		return nil, explainDisk(err)
-	}
-	if err = lockFile(file); err == nil {
-		return file, nil
-	}
-	_ = file.Close()
-	if errors.Is(err, errLocked) {
+	case err != nil:
+		return nil, fmt.Errorf("cannot lock %s (%w): name a folder on another file system, or leave --keep out", lock, err)
+	case !locked:
 		return nil, fmt.Errorf("%w in %s: wait for its end", ErrRunning, s.Dir)
 	}
-	return nil, fmt.Errorf("cannot lock %s (%w): name a folder on another file system, or leave --keep out", file.Name(), err)
+	return lock, nil
 }
 
 // list returns the backups of the series, the newest first, and the folders of killed attempts. The caller must have the lock.

@@ -1,9 +1,9 @@
 package cli
 
 import (
-	"errors"
-	"io"
 	"os"
+
+	"github.com/google/renameio/v2/maybe"
 )
 
 const programDetails = `The form program copies this program to FILE. The container image has no other tool for that, and the
@@ -23,28 +23,18 @@ func copyProgram(flags *Flags, args []string) int {
 	return ExitOK
 }
 
-// copyProgramTo replaces the file in one step, because an earlier copy may be running.
+// copyProgramTo replaces the file in one step, except on Windows, because an earlier copy may be running.
 func copyProgramTo(path string) error {
 	own, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	from, err := os.Open(own)
+	program, err := os.ReadFile(own)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = from.Close() }()
-	unfinished := path + ".unfinished"
-	to, err := os.OpenFile(unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o755)
-	if err != nil {
+	if err := maybe.WriteFile(path, program, 0o755); err != nil {
 		return err
 	}
-	_, err = io.Copy(to, from)
-	if err = errors.Join(err, to.Close()); err == nil {
-		err = os.Rename(unfinished, path)
-	}
-	if err != nil {
-		_ = os.Remove(unfinished)
-	}
-	return err
+	return os.Chmod(path, 0o755) // a file that is replaced passes its mode on
 }

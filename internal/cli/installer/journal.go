@@ -6,15 +6,29 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"ringmain/internal/cli/production"
+	"ringmain/internal/disk"
 )
 
 // journal replaces files, and can put the earlier ones back. All drafts are on the disk before the first takes its place, so a full disk
 // changes nothing. A reader always finds a whole file.
 type journal struct {
-	drafts []string // the paths of the files that have one
+	drafts []draft
 	done   []replaced
+}
+
+// draft is the next version of the file at path.
+type draft struct {
+	path string
+	pendingFile
+}
+
+// pendingFile is a renameio.PendingFile, which does not exist on Windows.
+type pendingFile interface {
+	CloseAtomicallyReplace() error
+	Cleanup() error
 }
 
 // replaced is a file, and where its earlier version is, or "" if it had none.
@@ -26,10 +40,6 @@ type permissions struct {
 	user, group int
 }
 
-func draftOf(path string) string {
-	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
-}
-
 // draft writes a file beside its place, unless that has it already.
 func (j *journal) draft(path, text string, p permissions) error {
 	if present, err := os.ReadFile(path); err == nil && string(present) == text && hasPermissions(path, p) {
@@ -38,17 +48,20 @@ func (j *journal) draft(path, text string, p permissions) error {
 	if err := makePublicFolder(filepath.Dir(path)); err != nil {
 		return err
 	}
-	_ = os.Remove(draftOf(path)) // of a run that was killed
-	f, err := os.OpenFile(draftOf(path), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
+	removeStaleDrafts(path)
+	f, err := writeDraft(path, text, p)
+	if err == nil {
+		j.drafts = append(j.drafts, draft{path, f})
 	}
-	_, err = f.WriteString(text)
-	if err := errors.Join(err, f.Chown(p.user, p.group), f.Chmod(p.mode), f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
+	return err
+}
+
+// removeStaleDrafts removes what killed runs have left, which can have passwords. The name of a draft ends with a random int64.
+func removeStaleDrafts(path string) {
+	stale, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+strings.Repeat("[0-9]", 12)+"*"))
+	for _, name := range stale {
+		_ = os.Remove(name) // the next run tries again
 	}
-	j.drafts = append(j.drafts, path)
-	return nil
 }
 
 // makePublicFolder is os.MkdirAll without the umask.
@@ -67,7 +80,7 @@ func makePublicFolder(dir string) error {
 
 // replace puts the draft for a path in its place, if there is one. The earlier file stays as FILE.~1~, FILE.~2~ and so on.
 func (j *journal) replace(path string) error {
-	i := slices.Index(j.drafts, path)
+	i := slices.IndexFunc(j.drafts, func(d draft) bool { return d.path == path })
 	if i < 0 {
 		return nil
 	}
@@ -77,21 +90,17 @@ func (j *journal) replace(path string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := os.Rename(draftOf(path), path); err != nil {
+	if err := j.drafts[i].CloseAtomicallyReplace(); err != nil {
 		_ = os.Remove(earlier) // only a second name
 		return err
 	}
 	j.drafts, j.done = slices.Delete(j.drafts, i, i+1), append(j.done, replaced{path, earlier})
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return disk.SyncFolder(filepath.Dir(path))
 }
 
 func (j *journal) replaceRest() (err error) {
 	for len(j.drafts) > 0 && err == nil {
-		err = j.replace(j.drafts[0])
+		err = j.replace(j.drafts[0].path)
 	}
 	return err
 }
@@ -109,8 +118,8 @@ func (j *journal) takeBack() (err error) {
 }
 
 func (j *journal) discardDrafts() {
-	for _, path := range j.drafts {
-		_ = os.Remove(draftOf(path)) // the next run tries again
+	for _, d := range j.drafts {
+		_ = d.Cleanup() // the next run tries again
 	}
 }
 

@@ -9,3 +9,5 @@ func lockMachine() (unlock func(), _ error) {
 }
 
 func hasPermissions(string, permissions) bool { return false }
+
+func writeDraft(string, string, permissions) (pendingFile, error) { return nil, errors.ErrUnsupported }

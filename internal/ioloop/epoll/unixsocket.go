@@ -3,6 +3,7 @@
 package epoll
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 )
 
@@ -67,21 +69,15 @@ func listenUnix(path string) (*os.File, *socketFile, error) {
 // at the same time. Without the lock, one process could mistake the new socket of the other process for a stale one, and
 // remove it. The lock is on the directory itself, so there is no lock file.
 func lockDirectory(dir string) (unlock func(), err error) {
-	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: dir, Err: err}
+	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	defer cancel()
+	lock := flock.New(dir, flock.SetFlag(os.O_RDONLY|unix.O_DIRECTORY))
+	if _, err := lock.TryLockContext(ctx, time.Millisecond); errors.Is(err, context.DeadlineExceeded) {
+		return nil, fmt.Errorf("another process keeps the directory %s locked: %w", dir, unix.EWOULDBLOCK)
+	} else if err != nil {
+		return nil, fmt.Errorf("lock: %w", err)
 	}
-	for end := time.Now().Add(lockWait); ; {
-		err = unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil {
-			return func() { _ = unix.Close(fd) }, nil
-		}
-		if err != unix.EINTR && err != unix.EWOULDBLOCK || time.Now().After(end) {
-			_ = unix.Close(fd)
-			return nil, &fs.PathError{Op: "lock", Path: dir, Err: err}
-		}
-		time.Sleep(time.Millisecond)
-	}
+	return func() { _ = lock.Close() }, nil
 }
 
 // removeStale removes a socket at path if nobody listens on it. If there is anything else at path, removeStale returns

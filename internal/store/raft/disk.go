@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -89,16 +90,18 @@ func (d *disk) report() diskReport {
 // sync syncs a file of the journal. Only one call may run at a time.
 func (d *disk) sync(f *os.File) error { return d.measure(&d.writing, f.Sync) }
 
-// probe writes a byte to a file, and syncs it, only to measure this. Only one call may run at a time.
-func (d *disk) probe(f *os.File, round uint64) error {
+// probe writes a byte to a file of its own, and syncs it, only to measure this. Only one call may run at a time.
+func (d *disk) probe(round uint64) error {
 	d.mu.Lock()
 	d.round = 0
 	d.mu.Unlock()
 	err := d.measure(&d.probing, func() error {
-		if _, err := f.WriteAt([]byte{'\n'}, 0); err != nil {
+		f, err := os.OpenFile(filepath.Join(d.folder, "probe"), os.O_CREATE|os.O_WRONLY, 0o600)
+		if err != nil {
 			return err
 		}
-		return f.Sync()
+		_, err = f.Write([]byte{'\n'})
+		return cmp.Or(err, f.Sync(), f.Close())
 	})
 	if err != nil {
 		return err

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+
+	"github.com/gofrs/flock"
 )
 
 // openJournal opens the journal in a folder, or creates it. If another process has opened it,
@@ -15,18 +17,15 @@ func openJournal(folder, address string, log *slog.Logger) (*journal, error) {
 	if err := os.Mkdir(folder, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("cannot create the folder: %w; create the folder above it, and let Ringmain's user write there", err)
 	}
-	lock, err := os.OpenFile(filepath.Join(folder, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("the folder cannot be used: %w; Ringmain's user must own it", err)
+	lock := flock.New(filepath.Join(folder, "lock"), flock.SetFlag(os.O_CREATE|os.O_RDWR))
+	if locked, err := lock.TryLock(); err != nil {
+		return nil, fmt.Errorf("the folder cannot be used: %w; Ringmain's user must own it, on a file system with locks", err)
+	} else if !locked {
+		return nil, fmt.Errorf("the folder %s is in use by another process: each proxy needs its own", folder)
 	}
 	j := &journal{folder: folder, lock: lock, log: log, disk: disk{folder: folder}, trying: make(chan struct{}, 1),
 		contents: contents{values: map[string][]byte{}}, stopped: make(chan struct{})}
-	if err = lockFile(lock); err != nil {
-		err = fmt.Errorf("the folder %s is in use by another process: each proxy needs its own (%w)", folder, err)
-	} else {
-		err = j.load(address)
-	}
-	if err != nil {
+	if err := j.load(address); err != nil {
 		return nil, errors.Join(err, j.close())
 	}
 	return j, nil

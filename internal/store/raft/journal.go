@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gofrs/flock"
 	"github.com/hashicorp/raft"
 )
 
@@ -25,7 +26,7 @@ import (
 // journal implements raft.LogStore, raft.StableStore and raft.SnapshotStore. These methods are in journal_raft.go.
 type journal struct {
 	folder string
-	lock   *os.File
+	lock   *flock.Flock
 	log    *slog.Logger
 
 	disk   disk

@@ -78,7 +78,7 @@ func (m *member) probe(round uint64) {
 	if round != 0 && m.disks.probed.Load() != round {
 		m.start(errand{what: "probe"}, func() {
 			m.disks.probed.Store(round)
-			if err := m.journal.disk.probe(m.journal.lock, round); err != nil {
+			if err := m.journal.disk.probe(round); err != nil {
 				m.journal.noteTrial(err)
 			}
 		})
