@@ -42,7 +42,7 @@ func TestGenerateProductionSaysWhatToDoNext(t *testing.T) {
 		{"config durable --out x", cli.ExitUsage, "only ringmain generate production has flags"},
 		{"production db1 db2 db3", cli.ExitOK, "All keys will share node a"},
 		{"production db1 db2 db3", cli.ExitError, "production exists"},
-		{"production db1 db2 fd00::3 --out it's", cli.ExitOK, `'./it'\''s'/apply.sh`},
+		{"production db1 db2 fd00::3 --out it's", cli.ExitOK, `'./it'"'"'s'/apply.sh`},
 		{"production --grow production --out more", cli.ExitUsage, "missing argument HOST"},
 		{"production db4 --grow production --out more --maxmemory 2gb", cli.ExitUsage, "--grow keeps the settings"},
 		{"production db4 --grow production --out more", cli.ExitOK, "\n  more/apply.sh\n"},

@@ -23,7 +23,7 @@ func TestRestoreNamesTheSavedSpread(t *testing.T) {
 
 	const cure = `spread: ["cache:", "cart:"]`
 	p, nodes := start("spread: ['cache:']")
-	p.begin("restore", dir, "--describe").ends(0, "db1 db2 db3 --spread 'cart:' --maxmemory 64mb")
+	p.begin("restore", dir, "--describe").ends(0, "db1 db2 db3 --spread cart: --maxmemory 64mb")
 	p.begin("restore", dir, "--yes").ends(1, "The cause is spread", cure, "The pool is unchanged")
 	p.change(nodes, cure)
 	p.begin("restore", dir, "--yes").ends(0, "Restored 600 keys")

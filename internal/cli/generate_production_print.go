@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"ringmain/internal/cli/production"
 )
 
@@ -135,11 +137,8 @@ var plainPath = regexp.MustCompile(`^[\w./][\w./-]*$`)
 
 // shellPath returns a local path as a word in a shell.
 func shellPath(path string) string {
-	if plainPath.MatchString(path) {
-		return path
+	if !plainPath.MatchString(path) && !strings.HasPrefix(path, "/") {
+		path = "./" + path // neither a flag nor an assignment
 	}
-	if !strings.HasPrefix(path, "/") {
-		path = "./" + path // not a flag
-	}
-	return "'" + strings.ReplaceAll(printable(path), "'", `'\''`) + "'"
+	return shellescape.Quote(printable(path))
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"al.essio.dev/pkg/shellescape"
+
 	"ringmain/internal/admin/progress"
 	"ringmain/internal/backup"
 	"ringmain/internal/cli/production"
@@ -164,10 +166,10 @@ func editForAccount(a backup.Account) string {
 	return fmt.Sprintf("give users the account {name: %q, access: %s%s}, with a password_file", a.Name, a.Access, further)
 }
 
-// listElement matches the prefixes and patterns that a flag with commas takes as they are, between single quotes.
+// listElement matches the prefixes and patterns that a flag with commas takes as they are.
 var listElement = regexp.MustCompile(`^[\w:.*/{][\w:.*?/{}@#|=+-]*$`)
 
 // listInShell returns the value of such a flag as a word in a shell. ok is false if the list is empty, or only fits into a file.
 func listInShell(list []string) (word string, ok bool) {
-	return "'" + strings.Join(list, ",") + "'", len(list) > 0 && !slices.ContainsFunc(list, func(text string) bool { return !listElement.MatchString(text) })
+	return shellescape.Quote(strings.Join(list, ",")), len(list) > 0 && !slices.ContainsFunc(list, func(text string) bool { return !listElement.MatchString(text) })
 }

@@ -20,7 +20,7 @@ func TestSpreadIsOnlyBlamedIfTheSavedPoolHasSpreadMore(t *testing.T) {
 		saved []string
 		want  string
 	}{
-		{[]string{"cart:"}, "--spread 'cache:,cart:'"},
+		{[]string{"cart:"}, "--spread cache:,cart:"},
 		{[]string{"a,b"}, `spread: ["a,b", "cache:"], and reload. Then`},
 		{nil, "Remove the pool's setting spread"},
 		{[]string{"cache:pages:"}, ""},

@@ -3,10 +3,11 @@ package wording
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/docker/go-units"
 )
 
 // Count returns a number with its noun, such as "1 server" or "2 servers". thing is the singular. Its plural must end in s.
@@ -19,13 +20,7 @@ func Count(n int, thing string) string {
 
 // Size returns a number of bytes as text, such as 1.5 MiB.
 func Size(bytes int64) string {
-	value, unit := float64(bytes)/(1<<10), "KiB"
-	for _, larger := range []string{"MiB", "GiB"} {
-		if value >= 1<<10 {
-			value, unit = value/(1<<10), larger
-		}
-	}
-	return strconv.FormatFloat(value, 'f', 1, 64) + " " + unit
+	return units.CustomSize("%.1f %s", float64(bytes)/units.KiB, units.KiB, []string{"KiB", "MiB", "GiB"})
 }
 
 // Enumerate joins names, as in "a, b and c" or "a, b and 7 more". names must not be empty.

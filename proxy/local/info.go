@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/go-units"
+
 	"ringmain/internal/command"
 	"ringmain/resp"
 )
@@ -154,15 +156,10 @@ func (a *Answers) memorySection(v *View) string {
 
 // human formats a size like Redis, such as 1.50M.
 func human(n int64) string {
-	units, v := "BKMGTP", float64(n)
-	for v >= 1024 && len(units) > 1 {
-		v /= 1024
-		units = units[1:]
-	}
-	if units[0] == 'B' {
+	if n < units.KiB {
 		return strconv.FormatInt(n, 10) + "B"
 	}
-	return fmt.Sprintf("%.2f%c", v, units[0])
+	return units.CustomSize("%.2f%s", float64(n), units.KiB, []string{"B", "K", "M", "G", "T", "P"})
 }
 
 // persistenceSection always reports loading:0. Many clients wait until they see loading:0. Ringmain is ready for clients

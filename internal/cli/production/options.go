@@ -3,8 +3,9 @@ package production
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
+
+	"github.com/docker/go-units"
 
 	"ringmain/internal/config"
 )
@@ -27,7 +28,7 @@ type Options struct {
 
 var (
 	programPath = regexp.MustCompile(`^(/[\w.+/-]*/|/)?\w[\w.+-]*$`)
-	memorySize  = regexp.MustCompile(`^([1-9]\d{0,5})([mg])i?b$`)
+	memorySize  = regexp.MustCompile(`^[1-9]\d{0,5}[mg]i?b$`)
 )
 
 // leastMemory is the lowest MaxMemory, in MiB.
@@ -42,14 +43,8 @@ func (o Options) checkServer() error {
 
 // mebibytes returns the size that a flag has as a number.
 func mebibytes(flag, size string) (int, error) {
-	if match := memorySize.FindStringSubmatch(strings.ToLower(size)); match != nil {
-		n, _ := strconv.Atoi(match[1]) // has at most six digits
-		if match[2] == "g" {
-			n *= 1024
-		}
-		if n >= leastMemory {
-			return n, nil
-		}
+	if bytes, err := units.RAMInBytes(size); err == nil && memorySize.MatchString(strings.ToLower(size)) && bytes >= leastMemory*units.MiB {
+		return int(bytes / units.MiB), nil
 	}
 	return 0, fmt.Errorf("%s must be a size from %dmb, such as 512mb or 4gb, is %.80q", flag, leastMemory, size)
 }
