@@ -59,7 +59,6 @@ var (
 var alertCases = []alertCase{
 	{alert: "RingmainDown", samples: []sample{{`up{}`, zero, one}}},
 	{alert: "RingmainEventLoopBlocked", labels: `loop="1"`, samples: []sample{{`ringmain_loop_up{loop="1"}`, zero, one}}},
-	{alert: "RingmainServerDown", labels: ofNode, samples: []sample{serverDown}, advice: "reason. Start the server, or repair"},
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="cache"`, samples: inPool("cache", serverDown), advice: "Other servers"},
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="durable"`, samples: inPool("durable", serverDown), advice: "with its data"},
 	{alert: "RingmainServerDown", labels: ofNode + `,setup="pass-through"`, samples: inPool("pass-through", serverDown), advice: "provider"},

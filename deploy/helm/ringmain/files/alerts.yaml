@@ -20,11 +20,9 @@ groups:
           summary: Event loop {{ $labels.loop }} of {{ $labels.instance }} is blocked, so some clients get no replies
           action: Restart this Ringmain, unless systemd or Kubernetes does so. Keep its log, and report it as a bug.
 
-      # The first line adds the label setup. Releases up to 0.3.0 do not report it.
+      # The multiplication adds the label setup.
       - alert: RingmainServerDown
-        expr: |
-          (ringmain_server_up * ignoring (node, setup) group_left (setup) ringmain_pool_info
-            or ignoring (setup) ringmain_server_up) == 0
+        expr: ringmain_server_up * ignoring (node, setup) group_left (setup) ringmain_pool_info == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -35,10 +33,8 @@ groups:
             Other servers take over its keys, without their values. Start it again, or replace it.
             {{- else if eq $labels.setup "durable" -}}
             No replica has taken over, so its keys are unavailable. Start it again with its data.
-            {{- else if eq $labels.setup "pass-through" -}}
-            Ringmain does not fail over in this pool. Start the server, or check its provider, sentinels or cluster.
             {{- else -}}
-            Start the server, or repair the network.
+            Ringmain does not fail over in this pool. Start the server, or check its provider, sentinels or cluster.
             {{- end }}
           runbook: docs/runbooks.md#a-server-is-down
 
