@@ -14,18 +14,18 @@ import (
 	"ringmain/internal/testkit/certtest"
 )
 
-// This test runs alone: a cache of 0.5.0 fails a command that is a second late, and the other tests can stall a small cluster for that long.
-func TestCacheOf050KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
+// This test runs alone: the other tests can stall a small cluster until a server looks dead, which would cost its keys.
+func TestCacheOf080KeepsItsKeysAndStopsServersQuietly(t *testing.T) {
 	n := newNamespace(t)
 	r := n.install("ringmain", true, "servers.count=3")
 	plain := r.write("client")
 	r.writeThroughSidecar("sidecar", false)
-	r.step("upgrade from 0.5.0", none, func() { r.upgrade("") })
+	r.step("upgrade from 0.8.0", none, func() { r.upgrade("") })
 	r.step("grow", none, func() { r.upgrade("servers.count=4"); r.settle(4) })
 	withFour := r.revision()
 	r.step("give up a move that Helm no longer waits for", none, func() { r.interruptShrinking(withFour) })
 	r.step("shrink", none, func() { r.upgrade("servers.count=3"); r.settle(3) })
-	r.step("raise the memory, which stops the servers of 0.5.0", failures|misses, func() { r.upgrade("servers.maxmemory=512mb") })
+	r.step("raise the memory", misses, func() { r.upgrade("servers.maxmemory=512mb") })
 	r.step("delete a server", misses, func() {
 		r.replace(r.name + "-redis-1")
 		r.settle(3)

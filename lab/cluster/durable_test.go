@@ -10,13 +10,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func TestDurableReleaseOf050LivesThroughItsFirstYear(t *testing.T) {
+func TestDurableReleaseOf080LivesThroughItsFirstYear(t *testing.T) {
 	t.Parallel()
 	n := newNamespace(t)
 	r := n.install("ringmain", true, "setup=durable,servers.count=2")
 	client, sidecar := r.write("client"), r.writeThroughSidecar("earlier-sidecar", false)
 
-	r.step("upgrade from 0.5.0", none, func() {
+	r.step("upgrade from 0.8.0", none, func() {
 		r.upgrade("")
 		r.checkPrimariesAreSpread()
 	})

@@ -14,8 +14,8 @@ import (
 	"sync"
 )
 
-// release050 is the commit of release 0.5.0.
-const release050 = "0c6de66c"
+// release080 is the commit of release 0.8.0.
+const release080 = "f58220e2"
 
 // repository is that of all images that the tests load.
 const repository = "localhost/ringmain-test"
@@ -31,15 +31,15 @@ var (
 		program := filepath.Join(scratch, "ringmain")
 		return buildAndLoad("ringmain", program, []string{root + "/scripts/build.sh", program})
 	})
-	// earlierImage has the program of 0.5.0. It also unpacks earlierChart.
+	// earlierImage has the program of 0.8.0. It also unpacks earlierChart.
 	earlierImage = sync.OnceValues(func() (string, error) {
-		program, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
+		program, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release080))
 		if err != nil {
 			return "", err
 		}
 		return buildAndLoad("ringmain", program,
-			[]string{root + "/scripts/build-release.sh", release050, program},
-			[]string{"git", "-C", root, "archive", "--output", scratch + "/earlier.tar", release050, "deploy"},
+			[]string{root + "/scripts/build-release.sh", release080, program},
+			[]string{"git", "-C", root, "archive", "--output", scratch + "/earlier.tar", release080, "deploy"},
 			[]string{"tar", "--extract", "--file", scratch + "/earlier.tar", "--directory", scratch})
 	})
 	// writerImage has the application.

@@ -16,7 +16,7 @@ type release struct {
 	name string
 }
 
-// install waits until the release is ready. earlier selects the chart and the program of 0.5.0. values are as for --set.
+// install waits until the release is ready. earlier selects the chart and the program of 0.8.0. values are as for --set.
 func (n *namespace) install(name string, earlier bool, values string) *release {
 	n.Helper()
 	r := &release{n, name}

@@ -23,37 +23,12 @@ import (
 	"ringmain/internal/testkit/certtest"
 )
 
-const release060 = "4d384a23"
-
-// addSettingsSince060 makes the only intended change to the Pods of a durable release: two settings of the servers, and so their
-// checksum in the scaler.
-func addSettingsSince060(pods, upgraded []corev1.PodTemplateSpec) {
-	for i := range pods {
-		switch box := &pods[i].Spec.Containers[0]; box.Name {
-		case "redis":
-			at := slices.Index(box.Args, "--client-output-buffer-limit")
-			box.Args = slices.Insert(box.Args, at, "--aof-timestamp-enabled", "yes", "--repl-backlog-size", "16mb")
-		case "scaler":
-			pods[i].Annotations["ringmain/servers"] = upgraded[i].Annotations["ringmain/servers"]
-		}
-	}
-}
-
-// testQuorumForReleasesOf060 upgrades releases of 0.6.0, and then gives them a quorum.
-func (a *apiServer) testQuorumForReleasesOf060(t *testing.T) {
-	former := chartOf(t, release060)
+// testAddingAQuorum gives running releases a quorum.
+func (a *apiServer) testAddingAQuorum(t *testing.T) {
 	for name, databases := range map[string]string{"followers": "[0 1]", "durable": "[0 1]", "no-login": "[]"} {
-		n := a.newNamespace(t, "of-060-"+name)
-		n.helm(t, variants[name], "install", release, former)
+		n := a.newNamespace(t, "add-quorum-"+name)
+		n.helm(t, variants[name], "install", release, chart)
 		pods, files := n.templates(t), n.configMap(t, release)
-		n.helm(t, "", "upgrade", release, chart, "--reuse-values")
-		if name == "durable" {
-			addSettingsSince060(pods, n.templates(t))
-		}
-		if !reflect.DeepEqual(n.templates(t), pods) || !reflect.DeepEqual(n.configMap(t, release), files) {
-			t.Errorf("%s: --reuse-values changes Pods or files", name)
-		}
-
 		n.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", "quorum.enabled=true")
 		with, passwords := n.templates(t), n.secret(t, release)
 		for _, pod := range pods {
@@ -71,13 +46,13 @@ func (a *apiServer) testQuorumForReleasesOf060(t *testing.T) {
 		}
 		n.helm(t, variants[name], "upgrade", release, chart, "--reset-values", "--set", "quorum.enabled=true")
 		if !reflect.DeepEqual(n.templates(t), with) || !reflect.DeepEqual(n.secret(t, release), passwords) {
-			t.Errorf("%s: the passwords change, or values.yaml has other defaults than --reuse-values", name)
+			t.Errorf("%s: a further upgrade changes Pods or passwords", name)
 		}
 
 		n.helm(t, "", "rollback", release, "1")
 		n.helm(t, variants[name], "upgrade", release, chart, "--reset-values")
 		if !reflect.DeepEqual(n.templates(t), pods) || !reflect.DeepEqual(n.configMap(t, release), files) {
-			t.Errorf("%s: the values of 0.6.0 change Pods or files", name)
+			t.Errorf("%s: after a rollback, the first values give other Pods or files", name)
 		}
 	}
 }

@@ -9,18 +9,18 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-
-	"ringmain/internal/config"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 )
 
-// The commits of earlier releases.
-const release030, release040, release050 = "865fac41", "a2e056a9", "0c6de66c"
+// chartRelease is the commit of 0.8.0, from whose chart the tests upgrade.
+const chartRelease = "f58220e2"
 
-// chartOf returns the folder of a release's chart, from the history of this clone.
-func chartOf(t *testing.T, commit string) string {
+// lastChart returns a folder with the chart of chartRelease, from the history of this clone.
+func lastChart(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if _, err := command(t, nil, "git", "-C", root, "archive", "--output", dir+"/deploy.tar", commit, "deploy"); err != nil {
+	if _, err := command(t, nil, "git", "-C", root, "archive", "--output", dir+"/deploy.tar", chartRelease, "deploy"); err != nil {
 		t.Fatalf("in a shallow clone, run git fetch --unshallow: %v", err)
 	}
 	must(t, "tar", "--extract", "--file", dir+"/deploy.tar", "--directory", dir)
@@ -48,57 +48,45 @@ func (n *namespace) holdings(t *testing.T, secret string) holdings {
 	return h
 }
 
-// configurations returns what each kind of proxy reads from its file, in a Pod that has not restarted since the chart of 0.3.0.
-func (n *namespace) configurations(t *testing.T, dir string) map[string]*config.Config {
+// proxyFiles returns the data of all ConfigMaps, by their names.
+func (n *namespace) proxyFiles(t *testing.T) map[string]map[string]string {
 	t.Helper()
-	t.Setenv("POD_NAME", release+"-0")
-	all := map[string]*config.Config{}
-	for name, text := range n.configMap(t, release) {
-		cfg, err := config.Parse(name, []byte(strings.ReplaceAll(text, "/run/secrets/ringmain", dir)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		all[name] = cfg
+	var list corev1.ConfigMapList
+	n.do(t, http.MethodGet, n.core+"configmaps", nil, &list)
+	files := map[string]map[string]string{}
+	for _, m := range list.Items {
+		files[m.Name] = m.Data
 	}
-	return all
+	return files
 }
 
-// testUpgradeFrom030 checks that an upgrade from the chart of 0.3.0 disturbs neither servers nor running proxies.
-func (a *apiServer) testUpgradeFrom030(t *testing.T) {
-	former := chartOf(t, release030)
-	secrets := t.TempDir()
-	for _, name := range []string{"password", "redis-password", "token"} {
-		write(t, filepath.Join(secrets, name), name)
-	}
-
-	for name, values := range map[string]string{
-		"per-node": variants["per-node"], "existing": variants["existing"],
-		"valkey": `{servers: {image: "docker.io/valkey/valkey:8.1-alpine", count: 4, args: [--hz, "20"]}, followers: {replicas: 1}}`,
-	} {
-		t.Run("changes no password, server or configuration/"+name, func(t *testing.T) {
-			n, secret := a.newNamespace(t, "former-"+name), release
+// testUpgrade checks that an upgrade from the last release's chart disturbs neither servers nor running proxies.
+func (a *apiServer) testUpgrade(t *testing.T) {
+	former := lastChart(t)
+	for _, name := range []string{"per-node", "existing", "valkey", "quorum", "durable-zones", "durable-openshift", "quorum-durable"} {
+		t.Run("changes no password, Pod or file/"+name, func(t *testing.T) {
+			n, secret, values := a.newNamespace(t, "former-"+name), release, variants[name]
 			own := object{"metadata": object{"name": "own"}, "stringData": object{"password": "one", "redis-password": "two", "token": "three"}}
 			n.do(t, http.MethodPost, n.core+"secrets", own, nil)
-			if strings.Contains(values, "existingSecret") {
+			if name == "per-node" {
 				secret = "own"
 			}
 			n.helm(t, values, "install", release, former)
-			if name != "existing" { // as the scaler does
+			if name == "valkey" { // as the scaler does
 				scale := object{"metadata": object{"name": release + "-redis"}, "spec": object{"replicas": 3}}
 				n.do(t, http.MethodPut, n.apps+"statefulsets/"+release+"-redis/scale", scale, nil)
 			}
-			held, configured := n.holdings(t, secret), n.configurations(t, secrets)
-			// With --reuse-values, the templates get the defaults of the former chart, and so none of the new values.
-			for _, step := range [][2]string{{"", "--reuse-values"}, {values, "--reset-values"}} {
-				n.helm(t, step[0], "upgrade", release, chart, step[1])
+			held, pods, files := n.holdings(t, secret), n.templates(t), n.proxyFiles(t)
+			for _, flag := range []string{"--reuse-values", "--reset-then-reuse-values"} {
+				n.helm(t, "", "upgrade", release, chart, flag)
 				if got := n.holdings(t, secret); !reflect.DeepEqual(got, held) {
-					t.Errorf("%s changes\n%+v\nto\n%+v", step[1], held, got)
+					t.Errorf("%s changes\n%+v\nto\n%+v", flag, held, got)
 				}
-				next := n.configurations(t, secrets)
-				for file, cfg := range configured {
-					if changes := cfg.Changes(next[file]); len(changes) > 0 {
-						t.Errorf("%s changes %s for running proxies: %v", step[1], file, changes)
-					}
+				if got := n.templates(t); !reflect.DeepEqual(got, pods) {
+					t.Errorf("%s changes the Pods\n%+v\nto\n%+v", flag, pods, got)
+				}
+				if got := n.proxyFiles(t); !reflect.DeepEqual(got, files) {
+					t.Errorf("%s changes the files\n%v\nto\n%v", flag, files, got)
 				}
 			}
 		})
@@ -136,11 +124,53 @@ func (a *apiServer) testUpgradeFrom030(t *testing.T) {
 	})
 }
 
-// testDurableUpgradeFrom040 checks that the servers keep their volumes and passwords, that only the scaler replaces their Pods, and that
+// testMissingValues upgrades a release that has kept the defaults of a chart without a quorum, through --reuse-values.
+func (a *apiServer) testMissingValues(t *testing.T) {
+	n, former := a.newNamespace(t, "missing-values"), lastChart(t)
+	var defaults object
+	if err := yaml.Unmarshal([]byte(read(t, former, "values.yaml")), &defaults); err != nil {
+		t.Fatal(err)
+	}
+	delete(defaults, "quorum")
+	text, err := yaml.Marshal(defaults)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(former, "values.yaml"), string(text))
+	n.helm(t, `{servers: {maxmemory: 300mb}}`, "install", release, former)
+	for _, set := range []string{"quorum.enabled=false", "quorum.enabled=true"} {
+		n.helm(t, "", "upgrade", release, former, "--reuse-values", "--set", set)
+		_, err := helm(t, "", n.in("upgrade", release, chart, "--reuse-values")...)
+		if err == nil || !strings.Contains(err.Error(), "upgrade with --reset-then-reuse-values") {
+			t.Errorf("with %s: got %v", set, err)
+		}
+	}
+	pods, files := n.templates(t), n.proxyFiles(t)
+	for _, flag := range []string{"--reset-then-reuse-values", "--reuse-values"} {
+		n.helm(t, "", "upgrade", release, chart, flag)
+		if !reflect.DeepEqual(n.templates(t), pods) || !reflect.DeepEqual(n.proxyFiles(t), files) {
+			t.Errorf("%s changes Pods or files", flag)
+		}
+	}
+}
+
+// testNewMounts checks that a member whose Pod lacks the mounts for TLS and backups keeps a file with which it can start.
+func (a *apiServer) testNewMounts(t *testing.T) {
+	n := a.newNamespace(t, "new-mounts")
+	n.helm(t, variants["durable"], "install", release, chart)
+	pod := n.templates(t)[0]
+	before := n.workload(t, &pod, &pod.Spec.Containers[0]).files
+	n.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", "tls.existingSecret=tls,tls.optional=true,backup.enabled=true")
+	if got := n.workload(t, &pod, &pod.Spec.Containers[0]).files[memberFile]; got == "" || got != before[memberFile] {
+		t.Errorf("its file changes from\n%s\nto\n%s", before[memberFile], got)
+	}
+}
+
+// testDurableMemory checks that the servers keep their volumes and passwords, that only the scaler replaces their Pods, and that
 // they get their memory by default, or by the command in the notes.
-func (a *apiServer) testDurableUpgradeFrom040(t *testing.T) {
-	n := a.newNamespace(t, "former-durable")
-	n.helm(t, variants["durable"], "install", release, chartOf(t, release040))
+func (a *apiServer) testDurableMemory(t *testing.T) {
+	n := a.newNamespace(t, "durable-memory")
+	n.helm(t, variants["durable"], "install", release, chart, "--set", "servers.resources.limits.memory=384Mi")
 	held := n.holdings(t, release)
 	upgrade := func(wantMemory, values string, args ...string) (notes string) {
 		t.Helper()

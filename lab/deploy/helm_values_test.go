@@ -98,6 +98,15 @@ func checkExtras(t *testing.T, what string, pod *corev1.PodTemplateSpec, note st
 	}
 }
 
+func TestChartNamesADefaultThatIsDeleted(t *testing.T) {
+	for _, path := range []string{"setup", "service.port", "servers.program", "backup.schedule", "quorum.counters", "quorum.resources.limits.memory"} {
+		_, err := helm(t, "", "template", release, chart, "--set", path+"=null")
+		if err == nil || !strings.Contains(err.Error(), "set none of these to null: "+path+"\n") {
+			t.Errorf("without %s: got %v", path, err)
+		}
+	}
+}
+
 func TestChartGivesVolumesFourTimesTheMemory(t *testing.T) {
 	for servers, want := range map[string]string{
 		`{}`: "2Gi", `{maxmemory: 600mb}`: "3Gi", `{maxmemory: 4gb}`: "16Gi", `{maxmemory: 4gb, volume: {size: 9Gi}}`: "9Gi",

@@ -31,7 +31,7 @@ auth:
 tls:
   # A Secret with `tls.crt` and `tls.key`, as cert-manager writes it. Proxies pick up a renewed certificate.
   existingSecret: ""
-  # Also accepts clients without TLS on the same port, so that applications can switch one by one. It needs an image of 0.6.0 or later.
+  # Also accepts clients without TLS on the same port, so that applications can switch one by one.
   optional: false
   # Asks clients for a certificate from the CA in the Secret's key `ca.crt`.
   authClients: false
@@ -109,7 +109,7 @@ existingServers:
   # A Secret with the keys `tls.crt` and `tls.key`, if they ask their clients for a certificate.
   certificateSecret: ""
 
-# Further servers, which keep locks (Redlock) and counters safe. They run servers.image. It needs a Ringmain of 0.7.0 or later.
+# Further servers, which keep locks (Redlock) and counters safe. They run servers.image.
 quorum:
   # You can add it to a running release. Members and followers restart, and sidecars need the new snippet from the notes.
   enabled: false
@@ -135,7 +135,7 @@ quorum:
   tolerations: []
 
 # The databases that a cache reroutes, and that can have locks and counters. If empty, they are 0 and 1 with a quorum, but only 0 without
-# one, or in a cache on your own servers. It needs an image of 0.7.0 or later, also in all sidecars.
+# one, or in a cache on your own servers.
 databases: []
 
 # The three proxies that decide which servers are in use. They also serve the clients, unless there are followers.
@@ -166,7 +166,7 @@ followers:
 # The Pod that adds, removes and updates servers. Its values also apply to the quorum's keeper.
 scaler: {}
 
-# In a cache, only for the counters of a quorum. It needs an image of 0.6.0 or later.
+# In a cache, only for the counters of a quorum.
 backup:
   # Adds a volume for backups, a schedule, and a Pod in which you can back up and restore. Members restart, and get a token.
   enabled: false

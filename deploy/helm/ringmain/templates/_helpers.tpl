@@ -23,14 +23,14 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end -}}
 
-{{/* Not empty if the release has backups. After `helm upgrade --reuse-values` from 0.5.0, the value is missing. */}}
+{{/* Not empty if the release has backups. ringmain.files also asks without the section. */}}
 {{- define "ringmain.hasBackup" -}}
 {{- if (.Values.backup | default dict).enabled }}true{{ end -}}
 {{- end -}}
 
 {{/* A claim cannot shrink, and may be that of an earlier release. */}}
 {{- define "ringmain.backupSize" -}}
-{{- include "ringmain.claimSize" (list . (print (include "ringmain.name" .) "-backups") ((.Values.backup.volume | default dict).size | default "10Gi")) -}}
+{{- include "ringmain.claimSize" (list . (print (include "ringmain.name" .) "-backups") .Values.backup.volume.size) -}}
 {{- end -}}
 
 {{/* The Secret with the admin token of a role, or nothing: (list $ ROLE). Backups need one, which backup.yaml generates. */}}
@@ -130,11 +130,6 @@ securityContext:
 image: {{ printf "%s:%s" .Values.image.repository .Values.image.tag | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{ include "ringmain.restricted" (list . 65532) }}
-{{- end -}}
-
-{{/* The program in servers.image. After `helm upgrade --reuse-values` from 0.3.0, the value is missing. */}}
-{{- define "ringmain.serverProgram" -}}
-{{- .Values.servers.program | default "redis-server" -}}
 {{- end -}}
 
 {{/* The bytes in a quantity of Kubernetes, such as 1.5Gi, or a size of Redis, such as 256mb. 0 if it is neither. */}}

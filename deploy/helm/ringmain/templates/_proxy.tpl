@@ -16,8 +16,8 @@
 {{- end -}}
 {{- end -}}
 {{- $pool := dict "managed" true "nodes" $nodes "on_node_down" (ternary "reroute" "fail" (empty $existing.urls)) -}}
-{{- /* Only members heed it. Sidecars may have an image of 0.3.0, which does not know it. */ -}}
-{{- if and (eq $role "member") (not $existing.urls) (not (include "ringmain.keepsEarlierCache" .)) -}}
+{{- /* Only members heed it. */ -}}
+{{- if and (eq $role "member") (not $existing.urls) -}}
 {{- $_ := set $pool "hand_over" true -}}
 {{- end -}}
 {{- if include "ringmain.durable" . -}}
@@ -161,7 +161,7 @@ databases: {{ . }}
     {{- include "ringmain.extra" (list $values.extraEnv 4) }}
   {{- /* A follower is not ready before its first plan, which a new pool only has once its members and servers run. */}}
   {{- $seconds := ternary 30 900 (eq $role "member") }}
-  {{- /* A dead cache must keep no application from starting. Images before 0.7.0 ignore the query. */}}
+  {{- /* A dead cache must keep no application from starting. */}}
   {{- $ready := ternary `"/readyz?plan=optional"` "/readyz" (and (hasPrefix "sidecar" $role) (not (empty (include "ringmain.reroutes" .)))) }}
   startupProbe: {httpGet: {path: {{ $ready }}, port: probes}, periodSeconds: 1, timeoutSeconds: 2, failureThreshold: {{ $seconds }}}
   livenessProbe: {httpGet: {path: /livez, port: probes}, timeoutSeconds: 2}
@@ -177,7 +177,7 @@ databases: {{ . }}
 {{- end -}}
 
 {{/*
-The key of a proxy's file in the ConfigMap: (list $ ROLE). TLS and backups need further mounts, or a newer image. So each has files of its
+The key of a proxy's file in the ConfigMap: (list $ ROLE). TLS and backups need further mounts. So each has files of its
 own, and Pods from before keep one with which they can start.
 */}}
 {{- define "ringmain.configKey" -}}

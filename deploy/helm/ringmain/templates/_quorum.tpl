@@ -1,36 +1,11 @@
-{{/* Not empty if the release has a quorum. */}}
+{{/* Not empty if the release has a quorum. config.yaml also asks without the section. */}}
 {{- define "ringmain.hasQuorum" -}}
 {{- if (.Values.quorum | default dict).enabled }}true{{ end -}}
 {{- end -}}
 
-{{/* The section quorum as JSON. It repeats the defaults, which are missing after `helm upgrade --reuse-values` from 0.6.0. */}}
-{{- define "ringmain.quorum" -}}
-{{- $values := include "ringmain.quorumDefaults" . | fromYaml -}}
-{{- range $key, $value := .Values.quorum -}}
-{{- if and (kindIs "map" $value) (hasKey $values $key) -}}
-{{- $value = mergeOverwrite (get $values $key) $value -}}
-{{- end -}}
-{{- $_ := set $values $key $value -}}
-{{- end -}}
-{{- toJson $values -}}
-{{- end -}}
-
-{{- define "ringmain.quorumDefaults" -}}
-locks: [{keys: "lock:*", max_ttl: 2m}]
-counters: [{keys: "counter:*"}]
-count: 3
-tlsSecret: ""
-tlsStep: require
-maxmemory: 128mb
-resources: {requests: {cpu: 100m, memory: 320Mi}, limits: {cpu: "1", memory: 320Mi}}
-volume: {size: 2Gi, storageClass: ""}
-nodeSelector: {}
-tolerations: []
-{{- end -}}
-
 {{/* The sections of a proxy's file for the quorum. */}}
 {{- define "ringmain.quorumConfig" -}}
-{{- $values := include "ringmain.quorum" . | fromJson -}}
+{{- $values := .Values.quorum -}}
 {{- $set := print (include "ringmain.name" .) "-quorum" -}}
 quorums:
   safe:
@@ -74,6 +49,6 @@ ConfigMap of its own, and Pods from before keep files with which they can start.
 {{- define "ringmain.askQuorumServer" -}}
 ask() {
   REDISCLI_AUTH=$(tr -d '\r' </run/secrets/ringmain/admin-password) \
-    {{ include "ringmain.serverProgram" . | replace "-server" "-cli" }} -s /run/ringmain/redis.sock "$@"
+    {{ .Values.servers.program | replace "-server" "-cli" }} -s /run/ringmain/redis.sock "$@"
 }
 {{- end -}}

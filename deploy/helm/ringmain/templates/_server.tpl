@@ -1,11 +1,6 @@
-{{/* Not empty if the chart's servers keep data. After `helm upgrade --reuse-values` from 0.3.0, the value is missing. */}}
+{{/* Not empty if the chart's servers keep data. */}}
 {{- define "ringmain.durable" -}}
-{{- if eq (toString .Values.setup) "durable" }}true{{ end -}}
-{{- end -}}
-
-{{/* After `helm upgrade --reuse-values` from 0.4.0, the value is missing. */}}
-{{- define "ringmain.replicaBuffer" -}}
-{{- .Values.servers.replicaBuffer | default "256mb" -}}
+{{- if eq .Values.setup "durable" }}true{{ end -}}
 {{- end -}}
 
 {{/* The writes that spare a replica a full copy after a short interruption: a sixteenth of maxmemory, as on generated machines. */}}
@@ -19,26 +14,14 @@ its fork, and the replica's buffer does not count against maxmemory. The further
 */}}
 {{- define "ringmain.durableMemory" -}}
 {{- $data := include "ringmain.bytes" .Values.servers.maxmemory -}}
-{{- $buffer := include "ringmain.bytes" (include "ringmain.replicaBuffer" .) -}}
+{{- $buffer := include "ringmain.bytes" .Values.servers.replicaBuffer -}}
 {{- printf "%dMi" (divf (mulf (addf $data $data $buffer) 1.25) 0x100000 | ceil | int64) -}}
-{{- end -}}
-
-{{/*
-Not empty if the servers of a cache are from a chart before 0.6.0, and keep their image and arguments. Any change of their Pods would
-empty the cache, so they stay as they are.
-*/}}
-{{- define "ringmain.keepsEarlierCache" -}}
-{{- $values := .Values.servers -}}
-{{- $args := concat (list "--save" "" "--maxmemory" $values.maxmemory "--maxmemory-policy" "allkeys-lru") $values.args -}}
-{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print (include "ringmain.name" .) "-redis") | dig "spec" "template" "spec" "containers" list -}}
-{{- if and (eq .name "redis") (eq .image $values.image) (eq (toJson .args) (toJson $args)) }}true{{ end -}}
-{{- end -}}
 {{- end -}}
 
 {{/* The memory of a cache's server: half as much again as maxmemory, for the allocator and the clients' buffers, and at least 384Mi. */}}
 {{- define "ringmain.cacheMemory" -}}
 {{- $needed := divf (mulf (include "ringmain.bytes" .Values.servers.maxmemory) 1.5) 0x100000 | ceil | int64 -}}
-{{- printf "%dMi" (ternary (max 384 $needed) 384 (empty (include "ringmain.keepsEarlierCache" .))) -}}
+{{- printf "%dMi" (max 384 $needed) -}}
 {{- end -}}
 
 {{/* servers.resources as JSON, with an amount for each memory: auto. */}}
@@ -92,7 +75,7 @@ command:
     breaks=$(printf '\n\r')
     PASSWORD=${PASSWORD%"${PASSWORD##*[!$breaks]}"}
     exec "$0" --requirepass "${PASSWORD:?redis-password is empty}" "$@"
-  - {{ include "ringmain.serverProgram" . }}
+  - {{ $values.program }}
 args: {{ concat (list "--save" "" "--maxmemory" $values.maxmemory) $own $values.args | toJson }}
 env:
   - name: PASSWORD
@@ -108,12 +91,12 @@ ports:
 {requests: {cpu: 10m, memory: 32Mi}, limits: {cpu: 500m, memory: 128Mi}}
 {{- end -}}
 
-{{/* The init container that delays a server until each proxy knows its new address. For chart 0.3.0, the value is missing. */}}
+{{/* The init container that delays a server until each proxy knows its new address. */}}
 {{- define "ringmain.awaitDNS" -}}
 - name: await-dns
   image: {{ quote .Values.servers.image }}
   {{- include "ringmain.restricted" (list . 999) | nindent 2 }}
-  command: [sh, -c, "trap exit TERM; sleep {{ dig "startDelaySeconds" 35 .Values.servers | int }} & wait"]
+  command: [sh, -c, "trap exit TERM; sleep {{ int .Values.servers.startDelaySeconds }} & wait"]
   resources: {{ include "ringmain.smallResources" . }}
 {{- end -}}
 

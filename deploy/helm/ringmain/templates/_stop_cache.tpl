@@ -4,7 +4,7 @@ The hook ends at once if it cannot announce the stop, or no proxy is connected, 
 TestAnnouncedStopOfACachesServerFailsNoCommand runs the script.
 */}}
 {{- define "ringmain.stopCache" -}}
-{{- $program := include "ringmain.serverProgram" . -}}
+{{- $program := .Values.servers.program -}}
 {{- $pool := (include "ringmain.config" (list . "follower") | fromYaml).pools.main -}}
 lifecycle:
   preStop:

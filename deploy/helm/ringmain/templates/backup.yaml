@@ -1,10 +1,8 @@
 {{- if include "ringmain.hasBackup" . -}}
 {{- $name := include "ringmain.name" . -}}
-{{- /* After `helm upgrade --reuse-values` from 0.5.0, the defaults are missing. */ -}}
 {{- $values := deepCopy .Values.backup -}}
-{{- $volume := $values.volume | default dict -}}
+{{- $volume := $values.volume -}}
 {{- $claim := $volume.existingClaim | default (print $name "-backups") -}}
-{{- $schedule := ternary $values.schedule "17 2 * * *" (hasKey $values "schedule") -}}
 {{- $memory := printf "%dMi" (addf (divf (mulf (include "ringmain.bytes" .Values.servers.maxmemory) 1.5) 0x100000) 256 | ceil | int64) -}}
 {{- $requests := dict "cpu" "10m" "memory" "32Mi" -}}
 {{- $env := list (dict "name" "RINGMAIN_REMOTE" "value" (include "ringmain.members" (list . 9381))) (dict "name" "RINGMAIN_INSTALLED_CONFIG" "value" "/etc/ringmain/backup.yaml") -}}
@@ -79,7 +77,7 @@ spec:
         - {name: program, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
         {{- include "ringmain.extra" (list $values.extraVolumes 8) }}
-{{- if $schedule }}
+{{- if $values.schedule }}
 {{- /* The jobs run beside that Pod, because they share its volume. */}}
 {{- $beside := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "ringmain.labels" (list . "backup") | fromYaml)) }}
 {{- $_ := set $values "affinity" (dict "podAffinity" (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $beside))) }}
@@ -89,7 +87,7 @@ kind: CronJob
 metadata:
   {{- include "ringmain.metadata" (list . (ternary "-backup" "-b" (le (len $name) 45)) "backup-job") | nindent 2 }}
 spec:
-  schedule: {{ quote $schedule }}
+  schedule: {{ quote $values.schedule }}
   {{- with $values.timeZone }}
   timeZone: {{ quote . }}
   {{- end }}
@@ -108,7 +106,7 @@ spec:
           containers:
             - name: backup
               {{- include "ringmain.image" . | nindent 14 }}
-              args: {{ concat (list "backup" "/backups" "--keep" ($values.keep | default 7 | int | toString) "--min-free" "0") ($values.args | default list) | toJson }}
+              args: {{ concat (list "backup" "/backups" "--keep" (int $values.keep | toString) "--min-free" "0") ($values.args | default list) | toJson }}
               env: {{ toJson $env }}
               resources: {{ dict "requests" $requests "limits" (dict "cpu" "1" "memory" "256Mi") | toJson }}
               volumeMounts:

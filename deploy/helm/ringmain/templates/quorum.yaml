@@ -6,7 +6,7 @@
 {{- fail (printf "this release has a quorum, whose locks and counters would become ordinary keys: set quorum.enabled=true. To remove it, first run: kubectl -n %s delete statefulset %s-quorum" .Release.Namespace $name) -}}
 {{- end -}}
 {{- else -}}
-{{- $values := include "ringmain.quorum" . | fromJson -}}
+{{- $values := .Values.quorum -}}
 {{- $quorum := list . "quorum" -}}
 {{- $secret := include "ringmain.secret" . -}}
 {{- $certificate := ternary "" $values.tlsSecret (eq $values.tlsStep "prepare") -}}
@@ -96,7 +96,7 @@ spec:
               rights='~* resetchannels -@all +info +config|get +client|setname +client|id +client|kill +eval +evalsha +get +set +mget +mset +del +exists +pexpire +pttl +time +getrange +setrange +scan +dbsize'
               exec "$0" --requirepass "${ADMIN_PASSWORD:?quorum-admin-password is empty}" \
                 --user ringmain on ">${PASSWORD:?quorum-password is empty}" $rights +ping "$@"
-            - {{ include "ringmain.serverProgram" . }}
+            - {{ .Values.servers.program }}
           {{- $args := list "--save" "" "--dir" "/data" "--appendonly" "yes" "--appendfsync" "always" "--no-appendfsync-on-rewrite" "no" }}
           {{- $args = concat $args (list "--maxmemory" $values.maxmemory "--maxmemory-policy" "noeviction" "--unixsocket" "/run/ringmain/redis.sock") }}
           {{- if $certificate }}
@@ -134,7 +134,7 @@ spec:
                     return redis.call("EXISTS", KEYS[3])
                   ' 3 __ringmain:quorum __ringmain:seen __ringmain:joining "$(cat /etc/record/settings)")" != 1 ] ||
                     { echo "may lack held locks"; exit 1; }
-            initialDelaySeconds: {{ dig "startDelaySeconds" 35 .Values.servers | int | add 5 }}
+            initialDelaySeconds: {{ int .Values.servers.startDelaySeconds | add 5 }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 1

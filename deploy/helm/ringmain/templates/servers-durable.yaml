@@ -60,7 +60,7 @@ spec:
           {{- $own := list "--maxmemory-policy" "noeviction" "--dir" "/data" "--appendonly" "yes" "--repl-diskless-sync-delay" "0" }}
           {{- /* With timestamps, a flush can be undone. */}}
           {{- $own = concat $own (list "--aof-timestamp-enabled" "yes" "--repl-backlog-size" (include "ringmain.backlog" $)) }}
-          {{- $own = concat $own (list "--client-output-buffer-limit" "replica" (include "ringmain.replicaBuffer" $) "0" "0") (include "ringmain.lazyFreeing" $ | fromJsonArray) }}
+          {{- $own = concat $own (list "--client-output-buffer-limit" "replica" $values.replicaBuffer "0" "0") (include "ringmain.lazyFreeing" $ | fromJsonArray) }}
           {{- include "ringmain.server" (list $ $own) | nindent 10 }}
           lifecycle:
             preStop:

@@ -10,8 +10,6 @@
 {{- fail "servers.args has --maxmemory, which is not checked against the memory limit: set servers.maxmemory instead" -}}
 {{- end -}}
 {{- if not (include "ringmain.durable" .) -}}
-{{- $isEarlier := include "ringmain.keepsEarlierCache" . -}}
-{{- $lazy := ternary (include "ringmain.lazyFreeing" . | fromJsonArray) list (empty $isEarlier) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -29,39 +27,25 @@ spec:
     spec:
       {{- include "ringmain.pod" (list . $values "server" 999) | nindent 6 }}
       {{- include "ringmain.spread" $server | nindent 6 }}
-      {{- if or (not $isEarlier) $values.extraInitContainers }}
       initContainers:
-        {{- if not $isEarlier }}
         {{- include "ringmain.awaitDNS" . | nindent 8 }}
-        {{- end }}
         {{- include "ringmain.extraContainers" (list . $values.extraInitContainers 999) }}
-      {{- end }}
       containers:
         - name: redis
-          {{- include "ringmain.server" (list . (concat $lazy (list "--maxmemory-policy" "allkeys-lru"))) | nindent 10 }}
+          {{- include "ringmain.server" (list . (concat (include "ringmain.lazyFreeing" . | fromJsonArray) (list "--maxmemory-policy" "allkeys-lru"))) | nindent 10 }}
           # No liveness probe: a restart would cost a busy server its keys.
           # The delay paces updates: a restarted server must be in DNS and in use again before the next one restarts. Ringmain does not
           # wait for it. With Parallel, older versions of Kubernetes ignore minReadySeconds (kubernetes#119234).
-          readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: {{ ternary 10 40 (empty $isEarlier) }}, periodSeconds: 2}
+          readinessProbe: {tcpSocket: {port: redis}, initialDelaySeconds: 10, periodSeconds: 2}
           resources: {{ include "ringmain.serverResources" . }}
-          {{- if not $isEarlier }}
           {{- include "ringmain.stopCache" . | nindent 10 }}
-          {{- end }}
-          {{- if or (not $isEarlier) $values.extraVolumeMounts }}
           volumeMounts:
-            {{- if not $isEarlier }}
             - {name: password, mountPath: /run/secrets/ringmain, readOnly: true}
-            {{- end }}
             {{- include "ringmain.extra" (list $values.extraVolumeMounts 12) }}
-          {{- end }}
         {{- include "ringmain.extraContainers" (list . $values.extraContainers 999) }}
-      {{- if or (not $isEarlier) $values.extraVolumes }}
       volumes:
-        {{- if not $isEarlier }}
         {{- include "ringmain.passwordVolume" . | nindent 8 }}
-        {{- end }}
         {{- include "ringmain.extra" (list $values.extraVolumes 8) }}
-      {{- end }}
 {{- end }}
 ---
 {{ include "ringmain.budget" (list . "-redis" "server") }}

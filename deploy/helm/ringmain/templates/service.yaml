@@ -1,6 +1,6 @@
 {{- $role := ternary "member" "follower" (not (or .Values.followers.replicas .Values.followers.perNode)) -}}
-{{- $values := .Values.service | default dict -}}
-{{- $type := $values.type | default "ClusterIP" -}}
+{{- $values := .Values.service -}}
+{{- $type := $values.type -}}
 {{- $knowsDistribution := semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version -}}
 {{- $annotations := deepCopy ($values.annotations | default dict) -}}
 {{- if and .Values.servers.zones (not $knowsDistribution) -}}
@@ -37,4 +37,4 @@ spec:
   selector:
     {{- include "ringmain.labels" (list . $role) | nindent 4 }}
   ports:
-    - {name: redis, port: {{ $values.port | default 6380 | int }}, targetPort: redis{{ with $values.nodePort }}, nodePort: {{ int . }}{{ end }}}
+    - {name: redis, port: {{ int $values.port }}, targetPort: redis{{ with $values.nodePort }}, nodePort: {{ int . }}{{ end }}}

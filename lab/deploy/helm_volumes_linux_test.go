@@ -1,59 +1,20 @@
 package deploy
 
 import (
-	"fmt"
-	"maps"
 	"net/http"
-	"path/filepath"
-	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 )
 
-// testUpgradeFrom050 checks that the values of 0.5.0 disturb no cache and no password, and that its program accepts the new files. It
-// reads them during an upgrade, in sidecars, and for good if the values name its image.
-func (a *apiServer) testUpgradeFrom050(t *testing.T) {
-	former := chartOf(t, release050)
-	earlier, err := filepath.Abs(filepath.Join(root, "tmp", "releases", release050))
-	if err != nil {
-		t.Fatal(err)
-	}
-	must(t, filepath.Join(root, "scripts", "build-release.sh"), release050, earlier)
-	all := map[string]string{"larger": `{servers: {maxmemory: 300mb}}`}
-	for _, name := range []string{"followers", "existing", "durable-zones", "durable-openshift"} {
-		all[name] = variants[name]
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		n := a.newNamespace(t, "of-050-"+name)
-		n.do(t, http.MethodPost, n.core+"secrets", object{"metadata": object{"name": "own"}, "stringData": object{"redis-password": "two", "token": "three"}}, nil)
-		n.helm(t, all[name], "install", release, former)
-		held := n.holdings(t, release)
-		for _, step := range [][2]string{{"", "--reuse-values"}, {all[name], "--reset-values"}} {
-			n.helm(t, step[0], "upgrade", release, chart, step[1])
-			if got := n.holdings(t, release); !reflect.DeepEqual(got, held) {
-				t.Errorf("%s: %s changes\n%+v\nto\n%+v", name, step[1], held, got)
-			}
-		}
-		// A cache gets the new Pods. A member that has not restarted yet lacks the mounts for TLS and backups.
-		pod, values := n.templates(t)[0], "servers.args={--activerehashing,no},tls.existingSecret=tls,tls.optional=true"
-		n.helm(t, "", "upgrade", release, chart, "--reuse-values", "--set", values, "--set", fmt.Sprint("backup.enabled=", strings.HasPrefix(name, "durable")))
-		w, file := n.workload(t, &pod, &pod.Spec.Containers[0]), filepath.Join(t.TempDir(), "member.yaml")
-		write(t, file, w.outside(t))
-		if _, err := command(t, nil, earlier, "check", "--config", file); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// testVolumes follows a release of 0.5.0 whose volumes are too small.
+// testVolumes follows a release whose volumes are too small.
 func (a *apiServer) testVolumes(t *testing.T) {
-	n := a.newNamespace(t, "volumes")
+	n, former := a.newNamespace(t, "volumes"), lastChart(t)
 	const values = `{setup: durable, servers: {maxmemory: 4gb}}`
-	n.helm(t, values, "install", release, chartOf(t, release050))
+	n.helm(t, values, "install", release, former, "--set", "servers.volume.size=2Gi,servers.volume.initialSize=2Gi")
+	n.helm(t, values, "upgrade", release, former, "--set", "servers.volume.size=2Gi") // only the cluster knows the first size
 	advice := regexp.MustCompile(`--reuse-values --set servers.volume.size=\S+`)
 	// upgrade returns the advice in the notes. wantSize is what the scaler should enlarge the claims to.
 	upgrade := func(wantSize, values string, args ...string) string {
@@ -92,7 +53,7 @@ func (a *apiServer) testVolumes(t *testing.T) {
 		"spec":     object{"accessModes": []string{"ReadWriteOnce"}, "resources": object{"requests": object{"storage": "16Gi"}}},
 	}, nil)
 	if again := upgrade("16Gi", "", "--reuse-values", "--set", "servers.volume.size=2Gi"); again != "" {
-		t.Errorf("with the values of 0.5.0 and enlarged claims, the notes advise %s", again)
+		t.Errorf("with the first size and enlarged claims, the notes advise %s", again)
 	}
 	upgrade("16Gi", values, "--reset-values")
 	upgrade("24Gi", "", "--reuse-values", "--set", "servers.maxmemory=6gb")
