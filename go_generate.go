@@ -5,4 +5,5 @@ package main
 
 //go:generate go test ./internal/command -run DocsPageIsCurrent -update
 //go:generate go test ./internal/config -run Reference -update
+//go:generate go test ./internal/admin/dashboard -run RunbooksPageIsCurrent -update
 //go:generate go test ./internal/chartfiles -update

@@ -20,7 +20,7 @@ const module = "ringmain"
 var root = os.DirFS("../..")
 
 // notInProgram has the parts that only tests and measurements use. They may import anything, and the program none of them.
-var notInProgram = []string{"integration", "lab", "testkit", "chartfiles", "arch"}
+var notInProgram = []string{"integration", "lab", "testkit", "chartfiles", "arch", "docs"}
 
 // read returns the text of a file, by its path from the root.
 func read(t *testing.T, name string) string {

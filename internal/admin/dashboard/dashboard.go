@@ -10,8 +10,6 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
-
-	"ringmain/docs"
 )
 
 //go:embed files
@@ -42,7 +40,7 @@ func Files() map[string]http.Handler {
 	if err != nil {
 		panic(err) // the folder is part of the binary
 	}
-	all := map[string]http.Handler{runbooksPath: serve(runbooksPath, runbooksPage(docs.Runbooks))}
+	all := map[string]http.Handler{}
 	for _, e := range entries {
 		if e.Name() != "index.html" {
 			all[prefix+e.Name()] = file(e.Name())
@@ -57,11 +55,6 @@ func file(name string) http.Handler {
 	if err != nil {
 		panic(err) // the file is part of the binary
 	}
-	return serve(name, text)
-}
-
-// serve returns a handler that sends text, with the type that the extension of name has.
-func serve(name string, text []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		header := w.Header()
 		header.Set("Content-Type", types[path.Ext(name)])

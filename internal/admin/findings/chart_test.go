@@ -2,13 +2,13 @@ package findings
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"ringmain/docs"
 	"ringmain/internal/api"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/move"
@@ -245,8 +245,13 @@ func troublesOfConditions() (list []scenario) {
 var namedRunbook = regexp.MustCompile(`[Ss]ee "([^"]+)" in docs/runbooks\.md\.`)
 
 // runbookText returns a section of the runbooks without its subsections, or "".
-func runbookText(heading string) string {
-	_, text, _ := strings.Cut(docs.Runbooks, "# "+heading+"\n")
+func runbookText(t *testing.T, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../../docs/runbooks.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, _ := strings.Cut(string(page), "# "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
 	return text
 }
@@ -286,7 +291,7 @@ func TestAdviceInTheChartNamesOnlyWhatItsOperatorCanDo(t *testing.T) {
 						}
 					}
 					for _, named := range namedRunbook.FindAllStringSubmatch(f.Action, -1) {
-						text := runbookText(named[1])
+						text := runbookText(t, named[1])
 						if text == "" || !strings.Contains(f.Action, podsRunbook) && forMachines.MatchString(text) {
 							wrong += named[0]
 						}
