@@ -52,9 +52,9 @@ func TestFleetStatesItsFormatAndAFollowerRefusesALaterOne(t *testing.T) {
 	list := startRedis(t, 3)
 	nodes := nodesAt(list...)
 	p := startManaged(t, cachePool, []option{newRaftMembers(t, 1).inFleet}, nodes, nil)
-	p.await("the member has stated its release and its format", func() bool {
+	p.await("the member has stated its release", func() bool {
 		state := p.http.poolState(t).Fleet
-		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version && m.Format == 6 })
+		return state != nil && slices.ContainsFunc(state.Members, func(m api.Member) bool { return m.Release == app.Version })
 	})
 	p.uses(nodes)
 	p.Kill()

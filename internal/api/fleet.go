@@ -53,9 +53,8 @@ type Member struct {
 	// Self is set for this proxy, and Coordinator for the one that has made the plan in use.
 	Self        bool `json:"self,omitempty"`
 	Coordinator bool `json:"coordinator,omitempty"`
-	// Release is the member's version, and Format the latest format of a pool that it knows.
+	// Release is the member's version.
 	Release string `json:"release,omitempty"`
-	Format  int    `json:"format,omitempty"`
 }
 
 // SlowDisk is a slow disk of a member that runs the store.

@@ -45,7 +45,6 @@ func memberList(files []coordination.MemberFile, live []string, own, coordinator
 		m := api.Member{Name: file.Name, State: api.MemberSilent, Self: file.Incarnation == own,
 			Coordinator: strings.HasSuffix(coordinator, "/"+file.Incarnation[:min(8, len(file.Incarnation))])}
 		m.Release = stated(file.Incarnation).Release
-		m.Format = stated(file.Incarnation).Format
 		switch _, isLive := slices.BinarySearch(live, file.Incarnation); {
 		case isLive:
 			m.State = api.MemberLive

@@ -72,7 +72,7 @@ func (p *program) boot(file *config.Config, model *proxy.Config, number int) (*c
 	}
 	all, err := pools.New(pools.Settings{
 		World: p.world, Config: first, Passwords: credentials.NewPasswords(log), Log: log,
-		Incarnation: fmt.Sprintf("%08d%024d", number, 0), Member: p.host,
+		Incarnation: fmt.Sprintf("%08d%024d", number, 0), Member: p.host, Release: "simulated",
 		OnQuorum:   func(string, time.Duration) store.Store { return p.store },
 		QuorumKeys: func(*config.Config) func([]byte) bool { return func([]byte) bool { return false } },
 		Background: func(f func(context.Context) error) {

@@ -106,7 +106,7 @@ func (p *sidecar) build(ctx context.Context, background func(func(context.Contex
 		return err
 	}
 	p.pools, err = pools.New(pools.Settings{World: p.world, Config: file, Passwords: passwords, Incarnation: incarnation, Member: p.host,
-		OnQuorum: p.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: background, Log: log})
+		OnQuorum: p.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: background, Log: log, Release: "simulated"})
 	if err != nil {
 		return err
 	}

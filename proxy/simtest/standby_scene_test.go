@@ -164,7 +164,7 @@ var operatorOnAStandbyScene = standbyScene{3, func(r *standbyRun) {
 	})
 	r.expect(time.Second, errors.Join(errRefused, err), reroute(r.processes))
 	r.expect(0, errStaleView, func() bool {
-		return shown.Standby && slices.ContainsFunc(shown.Members, func(m api.Member) bool { return m.Name == successor.host && m.Format > 0 })
+		return shown.Standby && slices.ContainsFunc(shown.Members, func(m api.Member) bool { return m.Name == successor.host && m.Release != "" })
 	})
 }}
 
