@@ -54,6 +54,38 @@ func coordinatorLast(t *testing.T, members []*auditedProxy) []*auditedProxy {
 	return slices.Concat(members[i+1:], members[:i+1])
 }
 
+// passRole stops some proxies until one of the others decides, and starts them again.
+func (f *auditedFleet) passRole(from, to []*auditedProxy) {
+	f.t.Helper()
+	for _, p := range from {
+		p.stop()
+	}
+	coordinatorLast(f.t, to)
+	for _, p := range from {
+		succeed(f.t, p.Restart())
+	}
+	f.serves("under another coordinator")
+	for _, p := range from {
+		p.startApplications()
+	}
+}
+
+// passRole restarts coordinators until one of some members decides.
+func (p *replicatedPool) passRole(to []*deployed) {
+	p.t.Helper()
+	for range 20 {
+		d := p.coordinator()
+		if slices.Contains(to, d) {
+			return
+		}
+		succeed(p.t, d.Terminate(testTimeout))
+		p.coordinator()
+		succeed(p.t, d.Restart())
+		p.awaitInSync()
+	}
+	p.t.Fatal("the role does not pass")
+}
+
 // withBothFormats runs a test on a pool as the release has made it, and on one whose format nobody has raised. For that, the test must
 // call prepare with the file of a member.
 func withBothFormats(t *testing.T, lower string, test func(t *testing.T, released string, prepare func(file string))) {
@@ -70,8 +102,8 @@ func withBothFormats(t *testing.T, lower string, test func(t *testing.T, release
 	})
 }
 
-// The quorum is the fleet's store, and has its locks and counters. One sidecar is a standby. Servers fail under a coordinator of each
-// release, while proxies of the other one serve.
+// The quorum is the fleet's store, and has its locks and counters. One sidecar is a standby. The role passes back and forth, and
+// servers fail under a coordinator of each release, while proxies of the other one serve.
 func TestReleasedSidecarsAreUpgradedOneByOneUnderLoad(t *testing.T) {
 	withBothFormats(t, "5", func(t *testing.T, released string, prepare func(string)) {
 		current := currentProgram(t)
@@ -88,8 +120,11 @@ func TestReleasedSidecarsAreUpgradedOneByOneUnderLoad(t *testing.T) {
 
 		f.restartWith(current, sidecars[:2]...)
 		f.outlasts("under a coordinator of the release", f.hang(f.cache[1]), f.crash(f.quorum[1]))
-		f.restartWith(current, sidecars[2:]...)
+		f.passRole(sidecars[2:], sidecars[:2])
 		awaitRosters(t, f.cache...)
+		f.passRole(sidecars[:2], sidecars[2:])
+		f.outlasts("after the release has taken over again", f.crash(f.cache[2]))
+		f.restartWith(current, sidecars[2:]...)
 		f.outlasts("with a follower of the release", f.crash(f.cache[0]), f.wipe(f.quorum[0]))
 		f.restartWith(current, follower)
 		eventually(t, "the upgraded fleet settles its patterns", follower.isSettled)
@@ -102,18 +137,28 @@ func TestReleasedDurableFleetIsUpgradedOneByOneUnderLoad(t *testing.T) {
 		p := newReplicated(t, []int{2, 2, 2}, appendOnly...).start(released, fourProxies)
 		storePlain(t, p.Addr())
 		prepare(p.file)
-		for i, d := range p.proxies { // the last one is a follower
-			p.audited(fmt.Sprint("proxy ", i, " is upgraded"), func(served func()) {
-				d.replaceBy(currentProgram(t))
-				p.awaitInSync()
-				if i == 1 || i == 2 {
-					p.inject(p.nodes[i], primaryKilledAhead, served)
-				}
-			})
-			if i == 2 {
-				p.awaitCounting()
-			}
+		current, members := currentProgram(t), p.proxies[:3]
+		upgrade := func(d *deployed) {
+			d.replaceBy(current)
+			p.awaitInSync()
 		}
+		p.audited("an upgraded member decides", func(served func()) {
+			upgrade(members[0])
+			p.passRole(members[:1])
+			p.awaitCounting()
+			p.inject(p.nodes[0], primaryKilledAhead, served)
+		})
+		p.audited("the release takes over again", func(served func()) {
+			p.passRole(members[1:])
+			p.inject(p.nodes[1], primaryKilledAhead, served)
+		})
+		p.audited("the follower is upgraded last", func(served func()) {
+			upgrade(members[1])
+			upgrade(members[2])
+			p.inject(p.nodes[2], primaryKilledAhead, served)
+			upgrade(p.last())
+		})
+		p.awaitCounting()
 		p.audited("all servers restart", func(func()) { // without write counters, this needs an operator
 			p.crashServers()
 			p.startServers()
