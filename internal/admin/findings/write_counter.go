@@ -50,7 +50,7 @@ func (d *poolFindings) checkWriteCounters() {
 	}
 	if len(nodes) > 0 {
 		d.addAbout(nodes, LevelWarning, KindUncounted, "no write counter: a restart of all servers may need an operator",
-			say("Let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: "+d.site.Command("check --acl")+" prints its ACL. "+
+			say("If members are being upgraded, complete that. Otherwise, let Ringmain's account on the servers run `MULTI`, `EXEC`, `EVAL`, `INCR` and `PERSIST`: "+d.site.Command("check --acl")+" prints its ACL. "+
 				"Counting then begins by itself. The log has the refusal."))
 	}
 }
