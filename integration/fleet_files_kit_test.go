@@ -66,7 +66,7 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 // yamlOfTopology returns the section topology, and the quorum that it names.
 func yamlOfTopology(c *config.Config) string {
 	t, limit := &c.Topology, ""
-	if t.MaxMembers > 0 { // earlier releases refuse it
+	if t.MaxMembers > 0 {
 		limit = fmt.Sprintf("max_members: %d, ", t.MaxMembers)
 	}
 	text := fmt.Sprintf("topology: {store: %s, sole_proxy: %v, %s%s}\n", cmp.Or(t.Store, "local"), t.SoleProxy, limit, yamlOfStore(t))

@@ -18,7 +18,7 @@ func TestMarkerWithReplicasIsAnotherRecordTo030(t *testing.T) {
 		}
 		var cover Marker
 		if err := json.Unmarshal([]byte(text), &cover); err != nil || cover.Layout != nil || cover.Replication != nil || cover.Placement == "" {
-			t.Errorf("%s has more than 0.3.0 knows, or no placement: %v", text, err)
+			t.Errorf("%s has more than a cover, or no placement: %v", text, err)
 		}
 		if _, ok := ParseMarker(m.marshal()); ok {
 			t.Errorf("%s is accepted without a cover", m.marshal())

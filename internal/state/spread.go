@@ -103,9 +103,3 @@ func (l Layout) WithAnchorIn(placement string, refuge int) Layout {
 	}
 	return l
 }
-
-// HasSpread reports whether the plan has a Spread, or announces one.
-func (p *Plan) HasSpread() bool {
-	has := func(h *Hashing) bool { return h != nil && h.Spread != "" }
-	return has(p.Hashing) || p.Change != nil && has(p.Change.Hashing)
-}

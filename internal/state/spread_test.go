@@ -73,7 +73,7 @@ func TestMarkerAndPlanKeepTheSpreadFromEarlierReleases(t *testing.T) {
 		}
 		var cover Marker
 		if err := json.Unmarshal([]byte(written.Encode()), &cover); err != nil || cover.Layout != nil || strings.Contains(cover.Incarnation, " ") {
-			t.Errorf("earlier releases see more than a cover in %s", written.Encode())
+			t.Errorf("%s has more than a cover", written.Encode())
 		}
 
 		served := &Plan{Servers: UnusedServers(l)}

@@ -231,8 +231,6 @@ func series(metric string, labels map[string]string) string {
 // annotations returns the texts of an alert with the given labels. Unlike Prometheus, it fails if they use a missing label.
 func (c alertCase) annotations(t *testing.T, rule alertRule, labels map[string]string) map[string]string {
 	t.Helper()
-	known := map[string]string{"setup": ""} // 0.3.0 does not report it
-	maps.Copy(known, labels)
 	shown := func(string) string { return c.value }
 	texts := map[string]string{}
 	for name, text := range rule.Annotations {
@@ -242,7 +240,7 @@ func (c alertCase) annotations(t *testing.T, rule alertRule, labels map[string]s
 			t.Fatalf("%s: %v", c.alert, err)
 		}
 		var b strings.Builder
-		if err := parsed.Execute(&b, known); err != nil {
+		if err := parsed.Execute(&b, labels); err != nil {
 			t.Fatalf("%s: %v", c.alert, err)
 		}
 		texts[name] = b.String()

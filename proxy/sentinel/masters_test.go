@@ -19,7 +19,7 @@ func (f *fixture) change(edit func(*Master)) {
 	f.Refresh()
 }
 
-// addVariants gives them to the members 1 and 2. The third stays like one of 0.5.0.
+// addVariants gives them to the members 1 and 2. The third has none.
 func addVariants(m *Master) {
 	for _, p := range []*Proxy{&m.Own, &m.Others[0]} {
 		host := p.Address.Host

@@ -276,8 +276,8 @@ func (r *pacedRun) stutter(longestGap time.Duration) {
 	}
 }
 
-// stuttersUnhurried has gaps in which no probe can connect. Even 0.7.0 then takes the server of a sole proxy out, at random moments. So
-// the probes must be the same as there.
+// stuttersUnhurried has gaps in which no probe can connect. Even unhurried probes then take the server of a sole proxy out, at random moments. So
+// no probe must be hurried.
 func (r *pacedRun) stuttersUnhurried() {
 	r.watch(func() {
 		if r.busy.pools.Rerouter("main").Awaits(r.slot) && r.falls == 0 {
@@ -372,7 +372,7 @@ func TestStallForWhichNoCommandWaitsTakesAServerOutNoSooner(t *testing.T) {
 	explore(t, costlySeeds(2, 100), unusedStall.run)
 }
 
-// Without timeouts.reroute, no probe is hurried, as in 0.7.0.
+// Without timeouts.reroute, no probe is hurried.
 func TestShortStallsTakeAServerOutNoMoreOftenIfCommandsWait(t *testing.T) {
 	explore(t, costlySeeds(2, 100), impatientStutter.run)
 	explore(t, costlySeeds(4, 100), soleStutter.run)

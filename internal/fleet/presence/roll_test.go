@@ -13,7 +13,7 @@ func TestVariantsReachTheOthersAndLeaveAProxyTheSame(t *testing.T) {
 	withVariant := Listeners{Masters: map[string]string{"main": "10.0.0.2:6380"}, Sentinels: []string{"10.0.0.2:26379"}, Agree: true,
 		Variants: map[string]string{key: ":7380", VariantKey("main", config.VariantReplica): "127.0.0.1:6381"}, Secure: []int{0}}
 	stint := b.agreement.stint
-	b.frozen = true // an upgrade from 0.5.0
+	b.frozen = true // an upgrade in place
 	next := f.start("b2", "10.0.0.2", true)
 	next.SetListeners(withVariant)
 	f.run(20 * time.Second)

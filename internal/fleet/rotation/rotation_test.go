@@ -25,8 +25,8 @@ type fleet struct {
 type member struct {
 	*Comparer
 	Own
-	isOld bool // it runs 0.6.0
-	shown string
+	isSilent bool // it reports nothing
+	shown    string
 }
 
 func (f *fleet) Load(context.Context) (string, uint64, error) {
@@ -70,7 +70,7 @@ func (f *fleet) pass(d time.Duration) (hasWarned bool) {
 	for end := f.now + d; f.now < end; f.now += Interval {
 		for _, name := range slices.Sorted(maps.Keys(f.members)) {
 			m := f.members[name]
-			if m.isOld {
+			if m.isSilent {
 				continue
 			}
 			var shown []string
@@ -186,7 +186,7 @@ func TestMemberIsNamedIfServersRejectItAlone(t *testing.T) {
 func TestIdleFleetOnlyReadsNowAndThen(t *testing.T) {
 	f := startFleet(t, true, slices.Repeat([]string{"same"}, maxMembers+2)...)
 	f.start("z", "other")
-	f.members["z"].isOld = true
+	f.members["z"].isSilent = true
 	f.pass(2 * calmInterval)
 	revision, loads := f.revision, f.loads
 	f.expect(4*calmInterval, "")

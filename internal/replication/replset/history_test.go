@@ -2,7 +2,6 @@ package replset
 
 import "testing"
 
-// 0.5.0 ignores the history, so only Diverged keeps it from overwriting such a server.
 func TestServerWithoutProofIsMarkedAsDiverged(t *testing.T) {
 	w := servingWorld(t)
 	b := w.server("b")
@@ -15,6 +14,6 @@ func TestServerWithoutProofIsMarkedAsDiverged(t *testing.T) {
 	b.Marker, b.Keys = &marker, 7
 	w.run(patience)
 	if entry := w.entryOf("b"); !entry.Diverged || b.IsReplica {
-		t.Errorf("0.5.0 would overwrite the server: %+v", entry)
+		t.Errorf("the server is not kept: %+v", entry)
 	}
 }
