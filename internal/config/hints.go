@@ -203,7 +203,7 @@ func oddity(text string) (mistake, yamlAdvice string) {
 	case htmlEntity.MatchString(text):
 		return entityMistake, entityAdvice
 	case strings.ContainsRune(typographicQuotes, first) || strings.ContainsRune(typographicQuotes, last):
-		return `has typographic quotes, which are part of the text: use " or '`, ""
+		return "has typographic quotes, which are part of the text", `use " or '`
 	case len(text) > 2 && first == last && size == 1 && (first == '"' || first == '\''):
 		return "has quotes that are part of the text: remove one pair", ""
 	case len(text) > 2 && first != last && (first == '"' || last == '"'):

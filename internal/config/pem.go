@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"ringmain/internal/wording"
@@ -20,7 +21,7 @@ func CheckPEM(text string) error {
 	for _, part := range pemParts(text) {
 		if part.block == nil {
 			return fmt.Errorf("has a damaged block at line %d: copy it again from its source; its BEGIN and END must be on lines of their own, "+
-				"without indentation or a byte order mark", part.line)
+				"with plain dashes, and without indentation or a byte order mark", part.line)
 		}
 	}
 	return nil
@@ -32,15 +33,18 @@ type pemPart struct {
 	block *pem.Block // nil if it cannot be decoded
 }
 
+// pemBegin and pemEnd also match the typographic dashes of a block that was copied from a page.
+var pemBegin, pemEnd = regexp.MustCompile(`(--|[–—]-*)BEGIN`), regexp.MustCompile(`(--|[–—]-*)END`)
+
 // pemParts returns all that looks like a block in a text, except in comments.
 func pemParts(text string) (parts []pemPart) {
 	number, offset := 0, 0
 	start := -1 // the offset of the block whose end has yet to come
 	for line := range strings.Lines(text) {
 		number++
-		switch ends := strings.Contains(line, "--END"); {
+		switch ends := pemEnd.MatchString(line); {
 		case strings.HasPrefix(strings.TrimSpace(line), "#"):
-		case strings.Contains(line, "--BEGIN"):
+		case pemBegin.MatchString(line):
 			parts = append(parts, pemPart{line: number})
 			start = offset
 		case ends && start < 0:

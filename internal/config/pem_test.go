@@ -87,6 +87,7 @@ func TestDamagedPEMBlockIsRefusedWithItsLine(t *testing.T) {
 		"indented":                "  " + strings.Join(lines, "  "),
 		"on one line":             strings.ReplaceAll(issuer, "\n", " "),
 		"after a byte order mark": byteOrderMark + issuer,
+		"with typographic dashes": strings.ReplaceAll(issuer, "-----", "—–"),
 		"joined to the next":      strings.TrimSpace(issuer) + issuer,
 	} {
 		want := fmt.Sprintf("has a damaged block at line %d: copy it again", 1+strings.Count(leaf+key, "\n"))
