@@ -88,8 +88,9 @@ test: ## runs the tests that need only Go and Redis or Valkey
 	@$(INTEGRATION) +Quiet
 	@echo "Passed. \`make test-all\` and \`make release-check\` add the tests that take long, or need other programs."
 
+# The simulations take longest, mostly on one processor, so they begin first.
 test.units:
-	@$(UNITS) units -count=1 -p 3 $$($(PACKAGES))
+	@$(UNITS) units -count=1 -p 3 ./proxy/simtest $$($(PACKAGES) -e /simtest)
 
 test.integration:
 	@$(INTEGRATION) -Quiet
