@@ -259,8 +259,7 @@ groups:
       - alert: RingmainServerNearlyFull
         expr: |
           max by (namespace, release, job, pool, node, setup) (
-            ringmain_server_fill_ratio * ignoring (node, setup) group_left (setup) ringmain_pool_info
-              or ignoring (setup) ringmain_server_fill_ratio) > 0.9
+            ringmain_server_fill_ratio * ignoring (node, setup) group_left (setup) ringmain_pool_info) > 0.9
           unless ignoring (setup) max by (namespace, release, job, pool, node) (increase(ringmain_server_evictions_total[1h])) > 0
         for: 15m
         labels: {severity: warning}
