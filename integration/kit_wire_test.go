@@ -2,6 +2,7 @@ package integration
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"strings"
@@ -164,3 +165,11 @@ func expect(t testing.TB, what, got, want string) {
 
 // repeat is strings.Repeat with the count first, which is easier to read in pipelines.
 func repeat(n int, s string) string { return strings.Repeat(s, n) }
+
+// dialDatabase connects to a proxy or a server, and selects a database.
+func dialDatabase(t *testing.T, address string, database int) *wire {
+	t.Helper()
+	w := dial(t, address)
+	expect(t, "SELECT", w.do("SELECT", fmt.Sprint(database)), "+OK\r\n")
+	return w
+}

@@ -16,14 +16,6 @@ import (
 
 const twoDatabases = "databases: [0, 1]\n"
 
-// dialDatabase connects to a proxy or a server, and selects a database.
-func dialDatabase(t *testing.T, address string, database int) *wire {
-	t.Helper()
-	w := dial(t, address)
-	expect(t, "SELECT", w.do("SELECT", fmt.Sprint(database)), "+OK\r\n")
-	return w
-}
-
 // answersWith sends a command, whose words are separated by spaces, and expects a text in the reply.
 func answersWith(t *testing.T, w *wire, command, text string) {
 	t.Helper()
