@@ -14,7 +14,7 @@ const (
 	gateFile = ".ci/gate.txt"
 	// budget limits the sum of the list's costs, in seconds on the slow machine that the list names. The whole gate should take 20 minutes
 	// on two fast cores.
-	budget = 1000
+	budget = 1100
 )
 
 // row admits a costly test to the gate.
