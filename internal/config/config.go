@@ -58,7 +58,12 @@ type Config struct {
 	// Counters are the patterns for keys that are counters on a quorum, at most 100. INCR also works on all other
 	// keys, but then a single server does the counting, as in Redis.
 	Counters []Counter `yaml:"counters" reload:"patterns"`
-	Topology Topology  `yaml:"topology" reload:"restart,how proxies agree on rerouting"`
+	// MayForget are the patterns for locks, queues and lists of tags that a cache [may lose](caches.md#what-a-cache-refuses), at most 100. It
+	// refuses all others. RINGMAIN_MAY_FORGET adds to them.
+	MayForget []string `yaml:"may_forget" reload:"live"`
+	// Accept names the [risks](guarantees.md#accept-a-risk) that you accept, and that Ringmain would otherwise refuse. RINGMAIN_ACCEPT adds to them.
+	Accept   []string `yaml:"accept" reload:"live"`
+	Topology Topology `yaml:"topology" reload:"restart,how proxies agree on rerouting"`
 
 	// PoolOrder has the names of the pools in the order of the file.
 	PoolOrder []string `yaml:"-"`

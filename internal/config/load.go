@@ -80,7 +80,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	if d.gaveUp() { // no further error would be shown, so save the time for the checks
 		c = Default()
 	}
-	problems := c.check()
+	problems := append(c.check(), c.readAcceptances()...)
 	var warnings []Problem
 	if len(problems)+len(d.problems) == 0 {
 		warnings = c.warnings(d) // call this before readSecrets: afterwards, all passwords look as if they were written in the file

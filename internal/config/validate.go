@@ -82,6 +82,7 @@ func (c *Config) check() Problems {
 	v.unusedPools(c)
 	v.quorumKeys(c)
 	v.nearCaches(c)
+	v.risks(c)
 	return v.problems
 }
 

@@ -529,6 +529,14 @@ pools:
 #     # server does not vote until you change this setting to auto.
 #     repair: auto
 
+# Patterns for the locks, queues and lists of tags that a cache may lose, such as
+# ["*tag:*:entries"]. It refuses all others. RINGMAIN_MAY_FORGET adds to this list.
+may_forget:
+
+# Risks that Ringmain would otherwise refuse: undeclared_keys, other_lists, saved_roles,
+# mixed_releases, plain_raft and unused_variables. RINGMAIN_ACCEPT adds to this list.
+accept:
+
 # How proxies agree on which servers are in use, for managed pools and those that reroute.
 topology:
   # Where several proxies store their common decisions. local: nowhere, because this proxy decides
