@@ -55,7 +55,7 @@ func TestFilesOfOtherProgramsAreRecognised(t *testing.T) {
 		"sentinel monitor a 127.0.0.1 6379 2\n":                      "f:1: is from the configuration of a Redis server or sentinel",
 		"Port 6379\n":                                                "f:1: is from the configuration of a Redis server",
 		"WorkerThreads 4\nAuthority {\n}\n":                          "f:1: is from the configuration of Predixy",
-		"pools: {main: {embedded: 1}}\nkind: x\napiVersion: v1\n":    "f:2:1: kind: unknown key; known keys: listeners, admin, users, loops, zone, limits, timeouts, drain, log, slowlog, tracing, pools, routes, databases, quorums, locks, counters, topology\nf:3:1: apiVersion: unknown key: the file is for Kubernetes",
+		"pools: {main: {embedded: 1}}\nkind: x\napiVersion: v1\n":    "f:2:1: kind: unknown key; known keys: listeners, admin, users, loops, zone, limits, timeouts, drain, log, slowlog, tracing, pools, routes, databases, quorums, locks, counters, may_forget, accept, topology\nf:3:1: apiVersion: unknown key: the file is for Kubernetes",
 		"frontend redis\n  bind *:6379\n":                            "f:1: is from the configuration of HAProxy",
 		"[pools.main]\npassword = \"hunter2\"\n":                     "f:1: is written like a TOML or INI file",
 		"<!DOCTYPE html>\n<html><body>Please log in</body></html>\n": "f:1: is HTML or XML",
