@@ -77,6 +77,10 @@ func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command
 		s.core.guards.Script(&s.Session, plan, keys, cmd, args)
 		s.core.guards.NoteSearch(&s.Session, plan, cmd, args)
 	}
+	isGuardedDigest := plan.Name != "" && plan.Called != nil
+	if isGuardedDigest && keys.Found && scripts.RefusesLoadWhenFull(s.core.Backends[keys.Place.Server].Facts.Release()) {
+		plan.CallByTextUnlessLoaded(s.SharedConn(keys.Place))
+	}
 	if plan.Edit != nil {
 		s.SetCurrentEdit(plan.Edit, true)
 	}

@@ -1,6 +1,10 @@
 package scripts
 
 import (
+	"strings"
+
+	"golang.org/x/mod/semver"
+
 	"ringmain/internal/backend"
 	"ringmain/internal/servererr"
 	"ringmain/resp"
@@ -13,6 +17,20 @@ func (k *Known) Load(buffer []byte, script *Script, conn *backend.Conn) (request
 	script.Loading(conn)
 	conn.Send(&scriptLoad{k, script, conn}, 0, request, false, true)
 	return request
+}
+
+// RefusesLoadWhenFull reports whether a result of backend.Facts.Release answers SCRIPT LOAD with OOM at its maxmemory.
+func RefusesLoadWhenFull(release string) bool {
+	version, isValkey := strings.CutPrefix(release, "valkey ")
+	return isValkey && semver.Compare("v"+version, "v9.2") >= 0
+}
+
+// CallByTextUnlessLoaded changes the call of a guarded form by its digest, for a server for which RefusesLoadWhenFull holds. Otherwise,
+// no script could free memory there. The server keeps the text for the calls that follow before the refusal arrives.
+func (plan *Plan) CallByTextUnlessLoaded(conn *backend.Conn) {
+	if !plan.Called.LoadedOn(conn) {
+		plan.Name, plan.Argument = strings.Replace(plan.Name, "evalsha", "eval", 1), plan.Called.Body
+	}
 }
 
 // scriptLoad receives the reply to a SCRIPT LOAD from Load. Replies to a client's own SCRIPT LOAD go to a merge
