@@ -151,10 +151,10 @@ func sameCommands(rows func(v *difftest.Value, into map[string]string)) func(_, 
 }
 
 // describesTheSame reports whether the tests' server describes a command as Ringmain does. Ringmain's descriptions
-// are those of Redis 7.0, except for two commands that got more arguments later. Package command compares the newer
+// are those of Redis 7.0, except for four commands that got more arguments later. Package command compares the newer
 // commands with servers that have them.
 func describesTheSame(name string) bool {
-	return !newer() && name != "zrank" && name != "zrevrank"
+	return !newer() && name != "zrank" && name != "zrevrank" && name != "sismember" && name != "move"
 }
 
 // sameCategories compares replies to ACL CAT. The list of categories must be equal; lists of commands may be longer.

@@ -28,7 +28,7 @@ func newerThan70(c *Command) bool {
 
 // arities70 has the arities of Redis 7.0 for commands that accept more arguments in newer
 // versions. The table has the newer arity, since servers check the arguments themselves.
-var arities70 = map[string]int{"zrank": 3, "zrevrank": 3}
+var arities70 = map[string]int{"zrank": 3, "zrevrank": 3, "sismember": 3, "move": 3}
 
 // describedLoosely reports whether servers describe the command less exactly than their
 // documentation. All commands on vector sets have the same flags for their key, and no arity.

@@ -27,7 +27,7 @@ var setRows = []Command{
 		Access: AccessWrite, Keys: keySpecs(keyAt(1, KeyRW|KeyUpdate), keyRange(2, -1, 1, KeyRO|KeyAccess)), Policy: SameServer, Slow: true,
 		Since:   "1.0.0",
 		Summary: "Stores the intersection of sets", Args: `destination@0 key@1*`},
-	{Name: "sismember", Arity: 3, Flags: ReadOnly | Fast, Categories: CatSet, Access: AccessRead, Keys: oneKey(KeyRO), Policy: Forward,
+	{Name: "sismember", Arity: -3, Flags: ReadOnly | Fast, Categories: CatSet, Access: AccessRead, Keys: oneKey(KeyRO), Policy: Forward,
 		Since:   "1.0.0",
 		Summary: "Checks whether a set has a member", Args: `key@0 member`},
 	{Name: "smembers", Arity: 2, Flags: ReadOnly, Categories: CatSet, Access: AccessRead, Keys: oneKey(KeyRO | KeyAccess), Policy: Forward,
