@@ -43,7 +43,7 @@ func moveInFromHosted(t *testing.T, proxies proxyCount, byACL bool) {
 	keepVisiting(t, old.Server, "PING")
 	connectDirectly(t, old.Server, "INFO")
 
-	generated := []string{"spread: ['cache:', load]", "strict_keys: true", "split_transactions: true", "on_node_down: wait"}
+	generated := []string{"spread: ['cache:', load]", "strict_keys: true", "split_transactions: plain", "on_node_down: wait"}
 	access := fmt.Sprintf("addresses: [{address: '%s', auth: {password: %s}, tls: {ca_file: '%s'}}]", old.Addr(), password, certs.ca)
 	moving := append(slices.Clip(generated), access, keeping(old.Addr(), "rate: 0"))
 	p := newReplicated(t, []int{2, 2, 2}, "maxmemory", "40mb", "appendonly", "yes")

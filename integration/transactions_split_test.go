@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -131,12 +132,39 @@ func TestReloadChangesWhichTransactionsACacheSplits(t *testing.T) {
 	for i, c := range []struct {
 		setting      string
 		plain, other bool
-	}{{"", true, false}, {", split_transactions: false", false, false}, {", split_transactions: true", true, true}, {"", true, false}} {
+	}{{"", true, false}, {", split_transactions: false", false, false}, {", split_transactions: true", true, true},
+		{", split_transactions: plain", true, false}, {"", true, false}} {
 		if r.text = file(c.setting); i > 0 {
 			r.apply(false)
 		}
 		if plain, other := splits("SET @ 1"), splits("INCR @"); plain != c.plain || other != c.other {
 			t.Errorf("with %q, SET is split: %v, and INCR: %v", c.setting, plain, other)
+		}
+	}
+}
+
+func TestPlainSplitsNoTransactionWithAKeyThatIsNotSpread(t *testing.T) {
+	t.Parallel()
+	for _, strict := range []bool{false, true} {
+		settings := fmt.Sprintf("%s, strict_keys: %v, split_transactions: plain", spreadCache, strict)
+		w := dial(t, startFrom(t, keysConfig(startRedis(t, 3), settings)).Addr())
+		executes := func(commands ...string) bool {
+			replies := w.transact(commands...)
+			return strings.HasPrefix(replies[len(replies)-1], "*")
+		}
+		var batch []string
+		for i := range 20 {
+			batch = append(batch, fmt.Sprintf("SET cache:%d 1", i))
+		}
+		if !executes(batch...) || !executes("SET account 1", "INCR total") || !executes("INCR {cache:1}a", "INCR {cache:1}b") {
+			t.Errorf("with %s, a batch is refused, or keys that are together", settings)
+		}
+		for _, other := range []string{"SET account 2", "MSET cache:0 2 account 2", "INCR cache:0"} {
+			for at := range len(batch) + 1 { // so that it follows and precedes keys of each node
+				if executes(slices.Insert(slices.Clone(batch), at, other)...) {
+					t.Errorf("with %s, a transaction with %s as command %d is split", settings, other, at)
+				}
+			}
 		}
 	}
 }

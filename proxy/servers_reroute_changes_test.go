@@ -45,7 +45,7 @@ func TestTransactionFollowsItsKeys(t *testing.T) {
 // the next queued command must return an error.
 func TestTransactionIsRefusedIfItsKeysMoveApart(t *testing.T) {
 	r := newRerouteScene(t, 3)
-	r.core.SplitTransactions = map[string]bool{"main": false}
+	r.core.SplitTransactions = splitNothing
 	r.serves(r.view(0))
 	a, b := r.keyAt(0, 1, "k"), r.keyAt(0, 2, "k")
 	r.serves(r.view())

@@ -89,7 +89,7 @@ func TestStrictKeysRefuseATransactionOnOneServerOnceItIsNotPlain(t *testing.T) {
 func TestPlainTransactionIsNotSplitIfTheSettingIsFalse(t *testing.T) {
 	r, a, b := newDefaultScene(t, false)
 	r.queues("SET "+a+" v", "SET "+b+" v")
-	r.core.SplitTransactions = map[string]bool{"main": false} // by a reload
+	r.core.SplitTransactions = splitNothing // by a reload
 	r.sends("EXEC\r\n")
 	r.gets("-" + resp.TextCrossSlot + "\r\n")
 

@@ -6,11 +6,15 @@ import (
 
 	"ringmain/internal/state/record"
 	"ringmain/proxy/multi"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/session"
 	"ringmain/resp"
 )
 
-var splitMain = map[string]bool{"main": true}
+var (
+	splitMain    = map[string]scripts.Splitting{"main": scripts.SplitAll}
+	splitNothing = map[string]scripts.Splitting{"main": scripts.SplitNone}
+)
 
 // newSplitScene returns a scene with split_transactions. The keys a and b belong to the servers with these names.
 func newSplitScene(t *testing.T) (r *rerouteScene, a, b string) {

@@ -73,7 +73,7 @@ var sidecarSwitches = []struct {
 	{"reroute", "RINGMAIN_REROUTE", "with --quorum: use the nodes as a cache, which reroutes around a dead one and may delete any of their keys",
 		func(in *config.Inline, isOn bool) { in.Reroute = isOn }},
 	{"split-transactions", "RINGMAIN_SPLIT_TRANSACTIONS", "instead of a file: accept any MULTI with keys on several servers, atomic only for each; with =false, not even a cache's batches",
-		func(in *config.Inline, isOn bool) { in.SplitTransactions = config.SwitchOf(isOn) }},
+		func(in *config.Inline, isOn bool) { in.SplitTransactions = config.SplittingOf(isOn) }},
 	{"strict-keys", "RINGMAIN_STRICT_KEYS", "instead of a file: refuse to use keys with different hash tags together, as a Redis Cluster does",
 		func(in *config.Inline, isOn bool) { in.StrictKeys = isOn }},
 	{"allow-del", "RINGMAIN_ALLOW_DEL", "with --quorum: let DEL release a lock, even that of another client",

@@ -71,7 +71,7 @@ func TestQuorumAloneNeverTurnsReroutingOn(t *testing.T) {
 }
 
 func TestSplitTransactionsIsUnsetUnlessAFlagOrVariableSaysTrueOrFalse(t *testing.T) {
-	for more, want := range map[string]config.Switch{
+	for more, want := range map[string]config.Splitting{
 		"": config.Unset, " RINGMAIN_SPLIT_TRANSACTIONS=": config.Unset,
 		" --split-transactions": config.True, " RINGMAIN_SPLIT_TRANSACTIONS=yes": config.True,
 		" RINGMAIN_SPLIT_TRANSACTIONS=false": config.False, " RINGMAIN_SPLIT_TRANSACTIONS=yes --split-transactions=false": config.False,

@@ -34,14 +34,19 @@ func (d *decoder) decodeScalar(n *yaml.Node, text string, scalar bool, v reflect
 	switch kind := v.Kind(); {
 	case kind == reflect.String:
 		v.SetString(text)
-	case kind == reflect.Bool, v.Type() == reflect.TypeFor[Switch]():
-		switch b, ok := d.boolean(text); {
-		case !ok:
-			d.unreadable(n, path, "must be true or false, is %q", clip(text))
-		case kind == reflect.Bool:
+	case kind == reflect.Bool:
+		if b, ok := d.boolean(text); ok {
 			v.SetBool(b)
-		default:
-			v.SetInt(int64(SwitchOf(b)))
+		} else {
+			d.unreadable(n, path, "must be true or false, is %q", clip(text))
+		}
+	case v.Type() == reflect.TypeFor[Splitting]():
+		if b, ok := d.boolean(text); ok {
+			v.SetInt(int64(SplittingOf(b)))
+		} else if strings.EqualFold(text, Plain.String()) {
+			v.SetInt(int64(Plain))
+		} else {
+			d.unreadable(n, path, "must be true, false or plain, is %q", clip(text))
 		}
 	case kind == reflect.Int:
 		d.decodeInt(n, text, v, path)

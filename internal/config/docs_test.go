@@ -313,8 +313,8 @@ func kind(v reflect.Value) string {
 		return "size"
 	case Secret:
 		return "text"
-	case Switch:
-		return kind(reflect.ValueOf(false))
+	case Splitting:
+		return "`true`, `false` or `plain`"
 	}
 	switch v.Kind() {
 	case reflect.String:
@@ -339,7 +339,7 @@ func (p *page) defaultOf(path string, v reflect.Value) string {
 		return "required"
 	}
 	switch {
-	case v.Type() == reflect.TypeFor[Prefixes](), v.Type() == reflect.TypeFor[Switch]():
+	case v.Type() == reflect.TypeFor[Prefixes](), v.Type() == reflect.TypeFor[Splitting]():
 		return fmt.Sprint(v.Interface())
 	case v.Kind() == reflect.Slice:
 		var elements []string

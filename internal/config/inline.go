@@ -43,7 +43,7 @@ type Inline struct {
 	RerouteTimeout *Duration
 	// StrictKeys and SplitTransactions are as in Pool.
 	StrictKeys        bool
-	SplitTransactions Switch
+	SplitTransactions Splitting
 	// Quorum has the URLs or addresses of the servers for locks and counters, in their order.
 	Quorum []string
 	// Locks and Counters are patterns of keys on the quorum, or the one word "none".

@@ -58,7 +58,8 @@ type Pool struct {
 	// SplitTransactions runs a transaction with keys on several servers as one transaction on each of them, instead of
 	// refusing it. It is then [atomic only for each server](applications.md#split-transactions). After WATCH, it is still refused.
 	// If this is unset, a pool that reroutes splits only those with nothing but GET, SET, DEL and the like, and other pools split nothing.
-	SplitTransactions Switch `yaml:"split_transactions" reload:"live"`
+	// With plain, any pool splits those, if all their keys are spread.
+	SplitTransactions Splitting `yaml:"split_transactions" reload:"live"`
 	// AllowConfigSet lets admin accounts [change settings about data](applications.md#change-settings-of-the-servers) on all
 	// servers of the pool with CONFIG SET, such as `notify-keyspace-events` and `maxmemory-policy`.
 	AllowConfigSet bool `yaml:"allow_config_set" reload:"live"`

@@ -83,8 +83,8 @@ func (w *schemaWriter) value(path string, v reflect.Value) keywords {
 		return w.define("Size", s)
 	case Secret:
 		return w.value(path, reflect.ValueOf(""))
-	case Switch:
-		return w.value(path, reflect.ValueOf(false))
+	case Splitting:
+		return w.define("Splitting", single(booleanText+"|"+anyCase("plain"), "boolean"))
 	}
 	switch v.Kind() {
 	case reflect.String:
@@ -148,7 +148,7 @@ func (w *schemaWriter) describe(s keywords, path string, in reflect.Type, f refl
 	}
 	s["description"] = strings.ReplaceAll(markdownLink.ReplaceAllString(text, "$1"), `\|`, "|")
 	switch kind := v.Kind(); {
-	case w.required[path], kind == reflect.Struct, kind == reflect.Map, kind == reflect.Slice && v.Len() == 0, v.Type() == reflect.TypeFor[Switch]():
+	case w.required[path], kind == reflect.Struct, kind == reflect.Map, kind == reflect.Slice && v.Len() == 0, v.Type() == reflect.TypeFor[Splitting]():
 	case kind == reflect.Slice && path == "listeners":
 		s["default"] = []string{Default().Listeners[0].Address}
 	default:

@@ -24,7 +24,10 @@ func treeOf(v reflect.Value) any {
 	if secret, ok := v.Interface().(Secret); ok {
 		return secret.String()
 	}
-	if s, ok := v.Interface().(Switch); ok {
+	if s, ok := v.Interface().(Splitting); ok {
+		if s == Plain {
+			return s.String()
+		}
 		return s == True
 	}
 	if text, ok := v.Interface().(encoding.TextMarshaler); ok {

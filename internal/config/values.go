@@ -89,30 +89,28 @@ func (a HedgeAfter) String() string {
 	return Duration(a).String()
 }
 
-// Switch is a boolean for which no value means something else than false.
-type Switch int
+// Splitting is a value of Pool.SplitTransactions: a boolean, or plain. No value means something else than false.
+type Splitting int
 
-// The values of a Switch.
+// The values of a Splitting.
 const (
-	Unset Switch = iota
+	Unset Splitting = iota
 	False
 	True
+	Plain
 )
 
-// SwitchOf returns True or False.
-func SwitchOf(isOn bool) Switch {
+// SplittingOf returns True or False.
+func SplittingOf(isOn bool) Splitting {
 	if isOn {
 		return True
 	}
 	return False
 }
 
-// String returns true, false or unset.
-func (s Switch) String() string {
-	if s == Unset {
-		return "unset"
-	}
-	return strconv.FormatBool(s == True)
+// String returns unset, or the value as in a file.
+func (s Splitting) String() string {
+	return [...]string{Unset: "unset", False: "false", True: "true", Plain: "plain"}[s]
 }
 
 // Size is a number of bytes, written as 64MiB or without a unit.

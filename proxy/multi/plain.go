@@ -5,13 +5,13 @@ import (
 	"ringmain/proxy/locate"
 )
 
-// A cache without the setting split_transactions only splits plain transactions (command.FitsPlainTransaction). Every transaction begins
-// as one, so its keys are only compared when another command follows.
+// A pool with split_transactions: plain, and a cache without that setting, only split plain transactions (scripts.Checker.IsPlain). Every
+// transaction begins as one, so its keys are only compared when another command follows.
 
 // admits is called for each command after MULTI, before it is queued. If the keys so far may not be apart in a transaction with this
 // command, but are, admits answers with the error and returns false.
 func (tx *Transaction) admits(s Client, cmd *command.Command, args [][]byte) bool {
-	if tx.notPlain || cmd.FitsPlainTransaction(args) {
+	if tx.notPlain || s.Checker().IsPlain(cmd, args) {
 		return true
 	}
 	tx.notPlain = true

@@ -13,8 +13,8 @@ import (
 // Checker checks and counts the keys of one client. It is only valid while the client's current command is executed.
 type Checker struct {
 	locate.Finder
-	Strict  map[string]bool // the names of the pools with strict_keys
-	Split   map[string]bool // the value of split_transactions, for the pools that set it
+	Strict  map[string]bool      // the names of the pools with strict_keys
+	Split   map[string]Splitting // the value of split_transactions, for the pools that set it
 	Counter *MixedCounter
 	Client  interface{ RemoteAddr() string }
 }

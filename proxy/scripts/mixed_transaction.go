@@ -13,12 +13,36 @@ type Tags struct {
 	watches  bool   // so it cannot be split
 }
 
-// Splits reports whether the pool of a key splits a transaction without WATCH. isPlain says whether command.FitsPlainTransaction is true
-// for all its commands.
+// Splitting is a value of split_transactions.
+type Splitting uint8
+
+// The transactions that a pool splits.
+const (
+	SplitNone Splitting = iota
+	SplitPlain
+	SplitAll
+)
+
+// IsPlain reports whether a request may be in a plain transaction. With SplitPlain, it must have no anchored key: those are the data
+// for which the pool stands in for one Redis.
+func (c Checker) IsPlain(cmd *command.Command, args [][]byte) bool {
+	if !cmd.FitsPlainTransaction(args) {
+		return false
+	}
+	keys := cmd.KeyPositions(args)
+	for i, ok := keys.Next(); ok && len(c.Split) > 0; i, ok = keys.Next() {
+		if c.Split[c.PoolName(args[i])] == SplitPlain && c.Snapshot.IsAnchored(c.Scope, args[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// Splits reports whether the pool of a key splits a transaction without WATCH. isPlain says whether IsPlain is true for all its commands.
 func (c Checker) Splits(key []byte, isPlain bool) bool {
 	pool := c.Snapshot.PoolOf(c.Scope, key)
 	if splits, isSet := c.Split[pool.Name]; isSet {
-		return splits
+		return splits == SplitAll || splits == SplitPlain && isPlain
 	}
 	return isPlain && pool.Reroutes // from the snapshot, because a follower only knows this from the plan
 }

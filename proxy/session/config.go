@@ -10,6 +10,7 @@ import (
 	"ringmain/proxy/near"
 	"ringmain/proxy/observe"
 	"ringmain/proxy/replica"
+	"ringmain/proxy/scripts"
 	"ringmain/proxy/users"
 	"ringmain/resp"
 	"ringmain/router"
@@ -41,9 +42,10 @@ type Config struct {
 	// Hedges has the settings of the pools with `hedge`, by the name of the pool. If a read in such a pool is late,
 	// Ringmain also sends it to another server that can execute it (see Readers).
 	Hedges map[string]replica.HedgeSettings
-	// StrictKeys has the names of the pools with `strict_keys`. SplitTransactions has the value of `split_transactions` for the pools
-	// that set it.
-	StrictKeys, SplitTransactions map[string]bool
+	// StrictKeys has the names of the pools with `strict_keys`.
+	StrictKeys map[string]bool
+	// SplitTransactions has the value of `split_transactions` for the pools that set it.
+	SplitTransactions map[string]scripts.Splitting
 	// Waits is set if any pool is a cache, or lets commands wait for a server that is down, see backend.Options.Wait.
 	Waits bool
 	// AllowConfigSet is the setting `allow_config_set`, by pool name. It can change.

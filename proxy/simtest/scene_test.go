@@ -16,6 +16,7 @@ import (
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
+	"ringmain/proxy/scripts"
 	"ringmain/resp"
 	"ringmain/router"
 )
@@ -149,7 +150,7 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 		})
 	}
 	if o.split {
-		cfg.SplitTransactions = map[string]bool{pool.Name: true}
+		cfg.SplitTransactions = map[string]scripts.Splitting{pool.Name: scripts.SplitAll}
 	}
 	if o.cluster {
 		s.formCluster(cfg, pool)

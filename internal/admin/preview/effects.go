@@ -200,6 +200,8 @@ func (s *sentences) pool(current, next *config.Config, c config.Change) {
 		s.add("Pool %s refuses commands, transactions and scripts that use keys with different hash tags together.", name)
 	case key == "split_transactions" && after.SplitTransactions == config.True:
 		s.add("Pool %s accepts transactions with keys on several servers. They are atomic only for each server.", name)
+	case key == "split_transactions" && after.SplitTransactions == config.Plain:
+		s.add("Pool %s accepts transactions with keys on several servers only if they have nothing but GET, SET, DEL and the like on spread keys. These are atomic only for each server.", name)
 	case key == "split_transactions" && after.SplitTransactions == config.Unset && after.Reroutes():
 		s.add("Pool %s accepts transactions with keys on several servers only if they have nothing but GET, SET, DEL and the like. These are atomic only for each server.", name)
 	case key == "split_transactions" && after.Reroutes():

@@ -268,6 +268,7 @@ pools:
     # With true, a transaction with keys on several servers runs as one transaction on each of
     # them, and is atomic only for each server. With false, or after WATCH, it gets CROSSSLOT.
     # If left empty, a pool that reroutes splits those that only have GET, SET, DEL and the like.
+    # With plain, any pool splits those, if all their keys are spread.
     split_transactions:
 
     # With true, admin accounts can change settings about data on all servers with CONFIG SET,

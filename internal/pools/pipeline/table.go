@@ -11,6 +11,7 @@ import (
 	"ringmain/proxy"
 	"ringmain/proxy/near"
 	"ringmain/proxy/replica"
+	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
 
@@ -53,10 +54,15 @@ func (t *Table) drop(name string) []int32 {
 func (t *Table) Configure(cfg *proxy.Config) {
 	cfg.Backends, cfg.Readers, cfg.Near = t.Backends, nil, t.Near
 	cfg.Hedges, cfg.StrictKeys = Hedges(t.Config), poolsWith(t.Config, func(p *config.Pool) bool { return p.StrictKeys })
-	cfg.SplitTransactions = map[string]bool{}
+	cfg.SplitTransactions = map[string]scripts.Splitting{}
 	for name, p := range t.Config.Pools {
-		if p.SplitTransactions != config.Unset {
-			cfg.SplitTransactions[name] = p.SplitTransactions == config.True
+		switch p.SplitTransactions {
+		case config.False:
+			cfg.SplitTransactions[name] = scripts.SplitNone
+		case config.Plain:
+			cfg.SplitTransactions[name] = scripts.SplitPlain
+		case config.True:
+			cfg.SplitTransactions[name] = scripts.SplitAll
 		}
 	}
 	cfg.Waits = len(poolsWith(t.Config, func(p *config.Pool) bool { return p.MaxWait() > 0 || p.Reroutes() })) > 0

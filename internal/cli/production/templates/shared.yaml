@@ -24,7 +24,7 @@ pools:
     spread: @SPREAD@
     # A script that uses a key of another node gets an error, instead of a wrong answer.
     strict_keys: true
-    # A transaction with spread keys, such as Django's set_many, is atomic on each node instead of being refused.
-    split_transactions: true
+    # A batch of GET, SET and the like on spread keys, such as Django's set_many, is atomic on each node instead of being refused.
+    split_transactions: plain
     auth: {password_file: /etc/ringmain/server-password, previous_password_file: /etc/ringmain/previous-server-password}
     nodes:
