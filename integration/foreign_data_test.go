@@ -29,7 +29,7 @@ func TestForeignDataIsNeitherReadNorDeleted(t *testing.T) {
 	tier.Long(t)
 	for what, c := range map[string]struct{ database, key, value, reason string }{
 		"in database 0":            {"0", "key", "foreign", "holds data that is not known to be this pool's"},
-		"in another database":      {"7", "key", "foreign", "holds data that is not known to be this pool's"},
+		"in another database":      {"7", "key", "foreign", "has keys in database 7"},
 		"in the refuge":            {"15", "key", "foreign", "holds foreign keys in database 15"},
 		"a marker of another pool": {"15", "__ringmain:marker", `{"pool":"other","epoch":7,"incarnation":"x","run_id":"y"}`, "holds foreign keys in database 15"},
 		"a marker that is none":    {"15", "__ringmain:marker", `version-9`, "holds foreign keys in database 15"},

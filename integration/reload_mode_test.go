@@ -80,7 +80,7 @@ func TestPoolKeepsItsDataWhenItBeginsToReroute(t *testing.T) {
 	tier.Needs(t, tier.Race)
 	t.Parallel()
 	list := startRedis(t, 3)
-	rerouting := hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
+	rerouting := "databases: [0, 3]\n" + hangTimeouts(reroutingText(list, []int{1, 1, 1}, fmt.Sprintf(fastChecks, 50)))
 	plain := withoutRerouting.Replace(rerouting)
 	r := startReloadable(t, plain)
 	eventually(t, "the pool is served", func() bool { return refusals(t, r.addr) == 0 })
@@ -219,6 +219,12 @@ func TestPoolBeginsToRerouteOnlyIfItsServersHaveNoOtherKeys(t *testing.T) {
 	succeed(t, err)
 	if n := found[0].Keys + found[1].Keys + found[2].Keys; n != 2 {
 		t.Errorf("%d keys would be deleted: %+v", n, found)
+	}
+	_, err = r.app.Clean(t.Context(), "main", true)
+	succeed(t, err)
+	r.refuses(rerouting) // the cache would not spare the third job either
+	for _, s := range list {
+		executeOn(t, s, []string{"SELECT", "5"}, []string{"DEL", "job"})
 	}
 	r.reload(rerouting)
 	if kept := countValues(t, r.addr, "new"); kept != fleetKeys {

@@ -81,6 +81,9 @@ func (r Refuges) Has(database int) bool {
 	return r.Main != 0 && r.Lowest() <= database && database <= r.Main
 }
 
+// Covers reports whether a database of a server is rerouted, or is a refuge.
+func (r Refuges) Covers(database int) bool { return r.Databases.Has(database) || r.Has(database) }
+
 // SeenAs returns the database in which clients see the keys of a server's database. For a refuge, it is the inverse of Of.
 func (r Refuges) SeenAs(database int) int {
 	if !r.Has(database) {

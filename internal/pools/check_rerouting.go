@@ -163,7 +163,7 @@ const (
 // checkNewRefuges calls checkNewRefuge for each pool that the change replaces.
 func (c *Change) checkNewRefuges(ctx context.Context, force bool) error {
 	for _, p := range c.replaced() {
-		if err := cmp.Or(c.checkNewRefuge(ctx, p, force), c.checkFurtherRefuges(ctx, p)); err != nil {
+		if err := cmp.Or(c.checkNewRefuge(ctx, p, force), c.checkDatabases(ctx, p, force)); err != nil {
 			return err
 		}
 	}
@@ -197,12 +197,14 @@ func (c *Change) checkNewRefuge(ctx context.Context, p *pool, force bool) error 
 	return nil
 }
 
-// checkFurtherRefuges returns an error if the change would make a database with keys the refuge of a further database. It passes over
-// servers that do not answer, because the controller checks again before it claims a refuge.
-func (c *Change) checkFurtherRefuges(ctx context.Context, p *pool) error {
+// checkDatabases returns an error if the change would make a database with keys the refuge of a further database. Unless force is set, it
+// also refuses to begin a cache on keys outside its databases. It passes over servers that do not answer, because the controller checks
+// again before it claims a refuge.
+func (c *Change) checkDatabases(ctx context.Context, p *pool, force bool) error {
 	before, next := p.served(), c.Next.Pools[p.name]
+	becomesCache := next.Reroutes() && !before.Reroutes() && before.Embedded == 0 && !force
 	for _, n := range next.Nodes {
-		if next.Databases == 0 || !before.HasServer(n) || p.stateOf(n.Name) != "up" {
+		if next.Databases == 0 && !becomesCache || !before.HasServer(n) || p.stateOf(n.Name) != "up" {
 			continue
 		}
 		var used []int
@@ -212,6 +214,9 @@ func (c *Change) checkFurtherRefuges(ctx context.Context, p *pool) error {
 		})
 		if problem := direct.OccupiedRefuge(next.Refuges(), before.Refuges(), used); problem != "" {
 			return fmt.Errorf("databases: node %s of pool %s %s, then reload again", n.Name, p.name, problem)
+		}
+		if problem := direct.UnlistedDatabase(next.Refuges(), used); problem != "" && becomesCache {
+			return state.Forcible(fmt.Errorf("pool %s: node %s %s. Otherwise, run %s", p.name, n.Name, problem, forceReload))
 		}
 	}
 	return nil

@@ -61,8 +61,8 @@ const (
 const (
 	OtherPool         Code = "other_pool"           // which has the Name and the Servers; it can be Claimed
 	ReusedByOtherPool Code = "reused_by_other_pool" // the same after a cache has used it, so it can only be emptied
-	Stranger          Code = "stranger"             // it has taken the address of a cache's server
-	ForeignData       Code = "foreign_data"
+	Stranger          Code = "stranger"             // it has taken the address of a cache's server; the Cause can be KeysOfOtherNode
+	ForeignData       Code = "foreign_data"         // Name can be a database with keys that a cache does not list
 	ForeignRefuge     Code = "foreign_refuge"
 	OtherNodesData    Code = "other_nodes_data" // that node has the Name
 	PossiblyStale     Code = "possibly_stale"   // the Cause is a doubt

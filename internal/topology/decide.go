@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"strconv"
 
 	"ringmain/internal/state"
 )
@@ -36,14 +37,15 @@ type situation struct {
 	// For an arrival: marked, hasData and refugeKeys are as in findings. A comeback has refugeKeys and keys, too.
 	marked, hasData, refugeKeys bool
 	keys                        int64 // for advice; 0 if it is not known
-	unclaimed                   int   // as in findings
+	unclaimed, unlisted         int   // as in findings
 	keptData                    bool  // it has left a pool with its keys, and no operator has asked for them
 	// For an arrival or a comeback: otherPool is zero, or names the pool that the server belongs to. adoptable is set if an
 	// operator may take it.
 	otherPool state.Condition
 	adoptable bool
 	// For an arrival or a comeback: quorum is as in findings. stranger is set if a cache has used the address, see isStranger.
-	quorum, stranger bool
+	// misplaced is as in findings.
+	quorum, stranger, misplaced bool
 	// For an arrival or a comeback: sameProcess is set if the server has not been restarted since its last use. recordLost is as
 	// in server.
 	sameProcess bool
@@ -183,7 +185,11 @@ func doubting(doubt state.Code) func(situation) state.Condition {
 
 // ofStranger is the condition for a server that has taken the address of a cache's.
 func (s situation) ofStranger() state.Condition {
-	return s.withData(state.Condition{Code: state.Stranger})
+	c := state.Condition{Code: state.Stranger}
+	if s.misplaced {
+		c.Cause = state.KeysOfOtherNode
+	}
+	return s.withData(c)
 }
 
 // withoutRecord is the condition after a refused adoption. A stranger stays one, so that nobody takes its keys for the pool's.
@@ -199,7 +205,11 @@ func (s situation) foreignData() state.Condition {
 	if s.refugeKeys {
 		return s.foreignRefuge()
 	}
-	return s.withData(state.Condition{Code: state.ForeignData})
+	c := state.Condition{Code: state.ForeignData}
+	if s.unlisted != 0 {
+		c.Name = strconv.Itoa(s.unlisted)
+	}
+	return s.withData(c)
 }
 
 // foreignRefuge is the condition for such data in the refuge.

@@ -124,7 +124,7 @@ var cacheTable = table{
 	},
 	{
 		on: arrival, name: "from before any rerouting",
-		when: func(s situation) bool { return s.neverRerouted },
+		when: func(s situation) bool { return s.neverRerouted && s.unlisted == 0 },
 		do:   useIfOwnKeys,
 	},
 	{

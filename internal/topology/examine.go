@@ -24,6 +24,10 @@ type findings struct {
 	quorum bool  // it has one of state.QuorumKeys
 	// unclaimed is a further refuge that has keys although the marker does not claim it, or 0.
 	unclaimed int
+	// unlisted is a database with keys that a cache does not cover, or 0.
+	unlisted int
+	// misplaced is only set by findMisplacedKeys.
+	misplaced bool
 	// counting is how many of state.CountingKeys it has.
 	counting int64
 	// fate is only set by examineMember.
@@ -198,6 +202,9 @@ func (c *Controller) findKeys(server int, g *findings) error {
 			g.refuge = g.refuge || c.refuges().Has(database.Number)
 			if c.refuges().Has(database.Number) && !c.claimedOn(g).Has(database.Number) {
 				g.unclaimed = database.Number
+			}
+			if !c.isDurable() && !c.refuges().Covers(database.Number) && database.Number != g.recordIn { // that is a former refuge
+				g.unlisted = database.Number
 			}
 		}
 	}

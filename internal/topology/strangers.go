@@ -42,19 +42,65 @@ func (u *startup) learnProcesses(seen []*findings) {
 	}
 }
 
-// isStranger reports whether a server of a cache has keys, although nothing shows that it is the pool's. A stranger stays one while
-// its process runs, even without keys: its application would lose those that it stores next.
+// isStranger reports whether a server of a cache has keys, although nothing shows that it is the pool's, or although most belong elsewhere.
+// A stranger stays one while its process runs, even without keys: its application would lose those that it stores next.
 func (c *Controller) isStranger(i int, g *findings) bool {
 	s := &c.servers[i]
 	switch {
 	case g.foreign:
 		return false
-	case s.stranger:
+	case s.stranger, g.misplaced:
 		return true
 	case !g.data || g.runID == s.runID || c.startup.processes[processHash(g.runID)]:
 		return false
 	}
 	return !c.isOwnRecord(g.record, s.Address)
+}
+
+// minMisplaced keeps a few keys from scripts or direct clients from making a stranger.
+const minMisplaced = 10
+
+// findMisplacedKeys sets g.misplaced if most keys in a sample belong to other nodes, and no move explains that. A stranger that was empty
+// has been used, so it has the pool's marker, and only its keys give it away.
+func (c *Controller) findMisplacedKeys(i int, g *findings) error {
+	s, m := &c.servers[i], &g.marker
+	hasMoved := g.marked && (m.Placement != c.placement() || m.Leftovers || m.Phase != state.Settled)
+	if g.keys < minMisplaced || g.foreign || g.quorum || hasMoved || s.leftovers || !s.hasKeys() {
+		return nil
+	}
+	byOwner, total, err := c.sampleOwners(i)
+	if remote.IsRefusal(err) {
+		return nil
+	}
+	// The cache's own servers can swap addresses in a restart.
+	isOtherNodes := len(byOwner) == 1 && g.marked && m.RunID != s.runID
+	misplaced := total - byOwner[i]
+	g.misplaced = misplaced >= minMisplaced && 2*misplaced > total && !isOtherNodes
+	return err
+}
+
+// sampleOwners counts the keys in one page of each database of a server, by the slots to which they belong.
+func (c *Controller) sampleOwners(i int) (byOwner map[int]int, total int, err error) {
+	owner, err := c.owners.of(c.layout())
+	if err != nil {
+		return nil, 0, err
+	}
+	databases, err := c.databases(i)
+	if err != nil {
+		return nil, 0, err
+	}
+	byOwner = map[int]int{}
+	for _, database := range databases {
+		keys, _, err := c.scan(i, database, "0", scanCount)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, key := range keys {
+			byOwner[owner([]byte(key))]++
+		}
+		total += len(keys)
+	}
+	return byOwner, total, nil
 }
 
 // isOwnRecord reports whether a marker, which may be nil, is this pool's. It may have come to the address with a dump. Other pools can
@@ -127,8 +173,8 @@ func (c *Controller) inspectOwner(i int) bool {
 	return !taken
 }
 
-// watchStranger lets a node return once the stranger has left its address, or its quorum. Until then, it deletes the notices that the
-// stranger got before it was recognised.
+// watchStranger lets a node return once the stranger has left its address, or its quorum. Until then, it deletes the notices and the
+// marker that the stranger got before it was recognised. After a move, that marker would explain its keys.
 func (c *Controller) watchStranger(i int) {
 	s := &c.servers[i]
 	why := c.latest[i].down
@@ -140,6 +186,9 @@ func (c *Controller) watchStranger(i int) {
 		if g.runID == s.judged && g.quorum == (s.condition.Code == state.QuorumServer) {
 			if g.notice {
 				c.withdrawNotice(i)
+			}
+			if g.marked && s.condition.Cause == state.KeysOfOtherNode {
+				_ = c.eraser(i, c.set.Refuge).Own(state.MarkerKey) // the next inspection tries again
 			}
 			c.recountStranger(i, g.keys)
 			return

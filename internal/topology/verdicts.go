@@ -44,7 +44,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 	at.marked = g.marked
 	at.hasData = g.data
 	at.refugeKeys = g.refuge
-	at.unclaimed = g.unclaimed
+	at.unclaimed, at.unlisted = g.unclaimed, g.unlisted
 	at.sameProcess = g.runID == s.runID
 	at.recordLost = s.recordLost
 	at.keys = g.keys
@@ -58,6 +58,7 @@ func (c *Controller) arrivalOf(i int, g *findings, doubt state.Condition) situat
 		at.doubt = doubt
 		at.known = c.known[c.member(i)]
 		at.stranger = (at.known || at.keyless) && c.isStranger(i, g)
+		at.misplaced = g.misplaced
 		at.neverRerouted = c.startup.unmarked && !c.started
 		at.mayHaveEvicted = g.fate != notEvicted
 		return at
@@ -83,7 +84,7 @@ func (c *Controller) comebackOf(i int, g *findings, markerText string) situation
 	s := &c.servers[i]
 	at := c.situationOf(i, comeback)
 	at.sameProcess = g.runID == s.runID
-	at.quorum, at.stranger = g.quorum, c.isStranger(i, g)
+	at.quorum, at.stranger, at.misplaced = g.quorum, c.isStranger(i, g), g.misplaced
 	at.keys, at.refugeKeys = g.keys, g.refuge
 	at.recordLost = s.recordLost
 	at.foreignMarker = markerText != "" && !state.IsMarker(markerText, c.set.Pool)
@@ -135,7 +136,12 @@ func (c *Controller) takeOver(i int, g *findings, doubt state.Condition) (emptie
 	} else {
 		c.servers[i].examined(g.runID)
 		c.recognise(i, g)
-		emptied, err = c.takeOverCache(i, g, c.arrivalOf(i, g, doubt))
+		if !doubt.IsZero() && c.known[c.member(i)] { // any other is not emptied unasked
+			err = c.findMisplacedKeys(i, g)
+		}
+		if err == nil {
+			emptied, err = c.takeOverCache(i, g, c.arrivalOf(i, g, doubt))
+		}
 	}
 	c.servers[i].foreign = g.foreign && err != nil
 	if err != nil {
@@ -224,6 +230,9 @@ func (c *Controller) takeOverCache(i int, g *findings, at situation) (emptied st
 // cleanUp deletes all that may be old on a server on its comeback. emptied is as in takeOver.
 func (c *Controller) cleanUp(i int, g *findings) (emptied string, err error) {
 	markerText, err := c.markerText(i)
+	if err == nil {
+		err = c.findMisplacedKeys(i, g)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/redisconn"
 	"ringmain/internal/remote/erase"
 	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/wording"
 	"ringmain/router"
 )
@@ -34,8 +36,23 @@ func (a *Access) CheckRefuge(ctx context.Context, pool, address string) (problem
 			wording.Count(int(foreign), "key"), refuge)
 	}
 	databases, _ := Databases(ctx, conn) // none if the server does not tell
-	m, _ := state.ReadMarker(conn.Get(ctx, state.MarkerKey).Val(), pool)
-	return OccupiedRefuge(a.Config.Refuges(), router.Refuges{Main: refuge, Databases: m.Databases}, databases)
+	m, marked := state.ReadMarker(conn.Get(ctx, state.MarkerKey).Val(), pool)
+	problem = OccupiedRefuge(a.Config.Refuges(), router.Refuges{Main: refuge, Databases: m.Databases}, databases)
+	if unlisted := UnlistedDatabase(a.Config.Refuges(), databases); problem == "" && unlisted != "" && !marked {
+		return unlisted + ". Otherwise, run ringmain adopt after the start"
+	}
+	return problem
+}
+
+// UnlistedDatabase returns a clause about a server that is new to a cache, if it has keys in a database that the cache does not cover.
+// Otherwise, it returns "".
+func UnlistedDatabase(cache router.Refuges, withKeys []int) (problem string) {
+	for _, n := range withKeys {
+		if !cache.Covers(n) {
+			return advice.UnlistedDatabase(strconv.Itoa(n))
+		}
+	}
+	return ""
 }
 
 // OccupiedRefuge returns a clause about a server if a further refuge that it needs is not claimed yet, and is among the databases

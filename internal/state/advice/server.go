@@ -131,6 +131,10 @@ func ofData(about Subject, c state.Condition) string {
 			return "has an address that leads to another server now, which is empty, but has had keys without this pool's marker. " +
 				"Bring back the node's own server, or correct the address. If no other application uses that one, run: " + empty
 		}
+		if c.Cause == state.KeysOfOtherNode {
+			return "has an address that seems to lead to another application's server now, because most of its keys do not belong there. " +
+				"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
+		}
 		refused := ""
 		if c.Detail != "" {
 			refused = "They cannot be adopted: " + c.Detail + ". "
@@ -138,6 +142,9 @@ func ofData(about Subject, c state.Condition) string {
 		return "has an address that leads to another server now, with keys but without this pool's marker. " + refused +
 			"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
 	case state.ForeignData:
+		if c.Name != "" {
+			return fmt.Sprintf("%s. Otherwise, run: %s (to keep the data for now), or: %s", UnlistedDatabase(c.Name), adopt, empty)
+		}
 		others := "delete the others"
 		if isDurable {
 			others = "keep the others as strays"
@@ -160,6 +167,12 @@ func ofData(about Subject, c state.Condition) string {
 		return fmt.Sprintf("has old values, and it is not known which: %s. Run: %s", c.Detail, empty)
 	}
 	return ""
+}
+
+// UnlistedDatabase is the clause for a server that is new to a cache, and has keys outside its databases. The way to accept that follows.
+func UnlistedDatabase(number string) string {
+	return "has keys in database " + number + ", which is not among the cache's databases, but would be emptied with them. " +
+		"If they must stay, use another server"
 }
 
 func takeFromOtherPool(c state.Condition, command string) string {
