@@ -39,7 +39,7 @@ func (s *Source) recognise(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	access, err := direct.Of(cfg, config.InlinePool)
+	access, err := direct.Of(cfg, cfg.OnlyPool())
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ var (
 	// sidecarFlags are all flags of this file, and sidecarVariables their variables.
 	sidecarFlags     = append([]string{"reroute", "reroute-timeout", "split-transactions", "strict-keys", "allow-del", "default-ttl"}, quorumFlags...)
 	sidecarVariables = []string{"RINGMAIN_REROUTE", "RINGMAIN_QUORUM", "RINGMAIN_LOCKS", "RINGMAIN_COUNTERS", "RINGMAIN_MAX_TTL", "RINGMAIN_DATABASES",
-		"RINGMAIN_SPLIT_TRANSACTIONS", "RINGMAIN_REROUTE_TIMEOUT", "RINGMAIN_STRICT_KEYS", "RINGMAIN_ALLOW_DEL", "RINGMAIN_DEFAULT_TTL"}
+		"RINGMAIN_SPLIT_TRANSACTIONS", "RINGMAIN_REROUTE_TIMEOUT", "RINGMAIN_STRICT_KEYS", "RINGMAIN_ALLOW_DEL", "RINGMAIN_DEFAULT_TTL", config.PoolVariable}
 )
 
 // sidecarSetting is a flag with a value, and the variable that it overrides.
@@ -106,6 +106,7 @@ func (s *Source) defineSidecarFlags(f *Flags) {
 
 // readSidecarSettings is the part of readVariables about sidecarFlags.
 func (s *Source) readSidecarSettings(f *Flags) error {
+	s.inline.Pool = config.TypedName(os.Getenv(config.PoolVariable))
 	for _, setting := range sidecarSwitches {
 		if f.Given(setting.flag) {
 			setting.set(&s.inline, *s.sidecarSwitches[setting.flag])

@@ -99,6 +99,18 @@ func loadAndPrint(t *testing.T, more string) []*config.Config {
 	return []*config.Config{cfg, file}
 }
 
+func TestVariableNamesThePool(t *testing.T) {
+	for more, want := range map[string]string{"": "main", " RINGMAIN_POOL=shop": "shop"} {
+		t.Run(more, func(t *testing.T) {
+			for i, cfg := range loadAndPrint(t, more) {
+				if len(cfg.Pools) != 1 || cfg.Pools[want] == nil {
+					t.Errorf("configuration %d has the pools %v", i, cfg.Pools)
+				}
+			}
+		})
+	}
+}
+
 func TestKeysAreOnlyStrictOnRequest(t *testing.T) {
 	for more, want := range map[string]bool{"": false, " --strict-keys": true, " RINGMAIN_STRICT_KEYS=true": true,
 		" RINGMAIN_STRICT_KEYS=true --strict-keys=false": false} {
@@ -197,6 +209,7 @@ func TestMistakesInASidecarsFlagsNameTheFlag(t *testing.T) {
 		both + " RINGMAIN_COUNTERS=[a:*]":               "write the list without brackets",
 		both + " --locks none,a:*":                      "has both none and patterns",
 		both + " --counters lock:*":                     `--counters or RINGMAIN_COUNTERS: "lock:*" is the pattern of --locks too`,
+		both + " RINGMAIN_POOL=a/b":                     "RINGMAIN_POOL: must be at most 64 letters",
 		both + " --max-ttl 120":                         "--max-ttl must be a positive duration with a unit",
 		both + " RINGMAIN_REROUTE_TIMEOUT=5":            "RINGMAIN_REROUTE_TIMEOUT must be 0, or a duration with a unit",
 		both + " --reroute-timeout 25h":                 "--reroute-timeout or RINGMAIN_REROUTE_TIMEOUT: must be",

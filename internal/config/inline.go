@@ -10,8 +10,11 @@ import (
 	"strings"
 )
 
-// InlinePool is the name of the only pool of an Inline.
+// InlinePool is the default name of the only pool of an Inline. Stores and markers have it, so it must never change.
 const InlinePool = "main"
+
+// PoolVariable is the environment variable for Inline.Pool. It has no flag, because --pool selects a pool in several commands.
+const PoolVariable = "RINGMAIN_POOL"
 
 // ClientPasswordVariable is the environment variable with the password that clients of an Inline need.
 const ClientPasswordVariable = "RINGMAIN_CLIENT_PASSWORD"
@@ -26,7 +29,9 @@ const memberMaxPause = Second
 // Inline is a configuration from flags and environment variables. Settings that are empty have their defaults.
 type Inline struct {
 	// Nodes are URLs or addresses, each perhaps with replicas after a plus. Without any, the pool has embedded servers.
-	Nodes         []string
+	Nodes []string
+	// Pool names the pool, and so its plan in the store.
+	Pool          string
 	Listen, Admin string
 	AllowOpen     bool
 	// Login makes clients log in with the password in ClientPasswordVariable.
@@ -109,6 +114,7 @@ func (in Inline) Load() (*Config, error) {
 	if p.replicas() > 0 && !p.Replicates() {
 		c.Warnings = append(c.Warnings, unusedReplicas)
 	}
+	c.Pools = map[string]*Pool{cmp.Or(in.Pool, InlinePool): p} // last, because inlineNames knows the paths of InlinePool
 	return c, nil
 }
 
@@ -136,6 +142,9 @@ func (in Inline) check() error {
 	}
 	if a, err := splitAddress(in.Listen); err == nil && !a.local() && (a.host == "" || a.ip.IsValid()) && !in.Login && !in.AllowOpen {
 		v.problem("listeners[0]", "other machines could connect to %q without a login: set %s, or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true", in.Listen, ClientPasswordVariable)
+	}
+	if in.Pool != "" && !isName(in.Pool) {
+		v.problem(PoolVariable, "must be at most 64 letters, digits, hyphens and underscores, is %+q", clip(in.Pool))
 	}
 	in.checkMember(v)
 	in.checkQuorum(v)
@@ -292,7 +301,7 @@ func writeAuth(b *strings.Builder, auth *Auth, variable string) {
 // InlineText returns the file that is equivalent to c, a result of Inline.Load or Following. It names variables instead of passwords.
 func InlineText(c *Config) string {
 	var b strings.Builder
-	name := c.PoolFor("")
+	name := c.OnlyPool()
 	l, p := c.Listeners[0], c.Pools[name]
 	fmt.Fprintf(&b, "listeners:\n  - {address: %s, allow_open: %v}\n", quoteYAML(l.Address), l.AllowOpen)
 	fmt.Fprintf(&b, "admin: {address: %s}\n", quoteYAML(c.Admin.Address))

@@ -7,8 +7,11 @@ import "slices"
 
 // SeeksPlan reports whether the configuration is from URLs, and places keys in its own way only as long as its servers have no plan.
 func (c *Config) SeeksPlan() bool {
-	return len(c.URLs) > 0 && !c.Topology.Shared() && !c.Pools[InlinePool].ByCluster()
+	return len(c.URLs) > 0 && !c.Topology.Shared() && !c.Pools[c.OnlyPool()].ByCluster()
 }
+
+// OnlyPool returns the name of the pool in a configuration from URLs.
+func (c *Config) OnlyPool() string { return c.PoolFor("") }
 
 // Follows reports whether this proxy only follows the plans of a fleet.
 func (t *Topology) Follows() bool { return t.Store == followStore }

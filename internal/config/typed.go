@@ -139,6 +139,9 @@ func TypedPath(text string) string {
 	return text
 }
 
+// TypedName returns the name of a pool without what surrounds it.
+func TypedName(text string) string { return unwrap(text) }
+
 // TypedBool parses true or false in any usual spelling. The error continues a sentence about the setting.
 func TypedBool(text string) (bool, error) {
 	switch word := strings.ToLower(unwrap(text)); word {

@@ -168,7 +168,7 @@ func (all *Pools) Start(ctx context.Context, list []Loop) {
 	all.loops = loops{all.world, ctx, list}
 	all.apply(all.first)
 	all.first = nil
-	if p := all.pool(config.InlinePool); p != nil && p.sidecar != nil {
+	if p := all.pool(all.cfg().OnlyPool()); p != nil && p.sidecar != nil {
 		p.checks.tellAll(ctx) // so that the first client finds a fleet's patterns refused
 	}
 	all.background(all.guard.WarnOfLeftovers)

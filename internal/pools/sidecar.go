@@ -67,7 +67,7 @@ const (
 // NewSidecar looks at the servers of a configuration for which SeeksPlan is true. That takes a few seconds if some do not answer.
 // The error is about the certificates.
 func NewSidecar(ctx context.Context, w World, cfg *config.Config, log *slog.Logger) (*Sidecar, error) {
-	access, err := direct.Read(w, config.InlinePool, cfg.Pools[config.InlinePool], log)
+	access, err := direct.Read(w, cfg.OnlyPool(), cfg.Pools[cfg.OnlyPool()], log)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (s *Sidecar) Adapt(cfg *config.Config) *config.Config {
 	if s.followed == nil || !cfg.SeeksPlan() {
 		return cfg
 	}
-	pool := rerouting.WithLayout(cfg.Pools[config.InlinePool], s.followed.Layout)
+	pool := rerouting.WithLayout(cfg.Pools[cfg.OnlyPool()], s.followed.Layout)
 	return cfg.Following(s.followed.Pool, pool, s.followed.Refuge)
 }
 
@@ -102,7 +102,7 @@ func (s *Sidecar) Run(ctx context.Context, all *Pools, reload func() error) {
 		if outdated && reload() == nil { // the log has the error
 			outdated = false
 		}
-		if p := all.pool(config.InlinePool); p != nil && p.sidecar != nil {
+		if p := all.pool(all.cfg().OnlyPool()); p != nil && p.sidecar != nil {
 			p.checks.tellAll(ctx)
 		}
 	}

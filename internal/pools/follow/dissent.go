@@ -19,12 +19,16 @@ const maxReordered = 7
 // The function takes a reply to CLIENT LIST, and returns the host of a proxy whose badge shows another placement than this pool would have
 // if it were not managed, or "". untold is set if a proxy has no badge, other than the one with the incarnation own. Any goroutine may call it.
 func Dissenter(cfg *config.Config, own string) func(clientList string) (host string, untold bool) {
-	p := cfg.Pools[config.InlinePool]
+	name := config.InlinePool
+	if len(cfg.URLs) > 0 {
+		name = cfg.OnlyPool()
+	}
+	p := cfg.Pools[name]
 	isNamed := func(n config.Node) bool { return n.Name != n.Address }
 	if len(cfg.Pools) != 1 || p == nil || !p.MayReplicate() || slices.ContainsFunc(p.Nodes, isNamed) {
 		return nil
 	}
-	same := sync.OnceValue(func() map[string]bool { return unmanagedPlacements(cfg) })
+	same := sync.OnceValue(func() map[string]bool { return unmanagedPlacements(cfg, name) })
 	return func(clientList string) (string, bool) {
 		for client := range serverinfo.Clients(clientList) {
 			if b := badgeOf(peers.Parse(client.Name)); b.Placement == "" || same()[b.Placement] {
@@ -44,9 +48,9 @@ func Dissenter(cfg *config.Config, own string) func(clientList string) (host str
 
 // unmanagedPlacements returns the results of PlacementOf for the configuration without a managed pool. They include the order of the nodes,
 // which does not matter in a ring. A sidecar may also have no patterns, because the plan then makes it refuse their keys.
-func unmanagedPlacements(cfg *config.Config) map[string]bool {
-	plain, pool := *cfg, *cfg.Pools[config.InlinePool]
-	plain.Pools = map[string]*config.Pool{config.InlinePool: &pool}
+func unmanagedPlacements(cfg *config.Config, name string) map[string]bool {
+	plain, pool := *cfg, *cfg.Pools[name]
+	plain.Pools = map[string]*config.Pool{name: &pool}
 	pool.Managed = false
 	pool.Nodes = slices.Clone(pool.Nodes)
 	patternless := plain

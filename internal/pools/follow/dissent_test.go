@@ -15,8 +15,8 @@ func TestMemberContinuesSidecarsWithItsPatternsOrWithNone(t *testing.T) {
 		}
 		return cfg
 	}
-	same := unmanagedPlacements(parse("topology: {sole_proxy: true}\npools: {main: {managed: true, nodes: ['b:1', 'a:1']}}\n" +
-		quorum + "locks: [{keys: 'lock:*', quorum: safe}]"))
+	same := unmanagedPlacements(parse("topology: {sole_proxy: true}\npools: {main: {managed: true, nodes: ['b:1', 'a:1']}}\n"+
+		quorum+"locks: [{keys: 'lock:*', quorum: safe}]"), config.InlinePool)
 	for sidecar, want := range map[string]bool{
 		plain: true,
 		plain + quorum + "locks: [{keys: 'lock:*', quorum: safe}]": true,
