@@ -133,6 +133,8 @@ type View struct {
 	Stuck bool `json:"stuck,omitempty"`
 	// AwaitsReset is set if this proxy reaches most servers of a cache's configuration, but no majority of those in the plan.
 	AwaitsReset bool `json:"awaits_reset,omitempty"`
+	// RefusesPlan is set if the plan in the store is another application's.
+	RefusesPlan bool `json:"refuses_plan,omitempty"`
 }
 
 // ServerState is the state of a server. State is a word, such as up or down.

@@ -213,7 +213,9 @@ func (f *Fleet) findList(ctx context.Context) {
 	}
 	if hasPlan && (f.permit.Valid() || !f.isDurable()) {
 		f.startWaits.Store(nil)
-		f.lookForReset(ctx, own)
+		if f.admitStored(ctx) {
+			f.lookForReset(ctx, own)
+		}
 		return
 	}
 	text, _, err := f.plans.Load(ctx)
@@ -224,14 +226,17 @@ func (f *Fleet) findList(ctx context.Context) {
 	case hasPlan:
 		f.fetched.Store(&text)
 	default:
+		p, err := state.DecodePlan(text)
+		f.heedStoredPatterns(ctx, p)
+		if err == nil && !f.admit(ctx, p) {
+			return
+		}
 		l := state.LayoutIn(text, f.hashing)
 		f.files.planned.Store(&l)
-		p, err := state.DecodePlan(text)
 		if err == nil {
 			f.files.planner.Store(&p.By)
 			f.routes.stored.Store(&p.Routes)
 		}
-		f.heedStoredPatterns(ctx, p)
 	}
 }
 

@@ -110,6 +110,8 @@ type Fleet struct {
 	census  census
 	tag     ownTag
 
+	admission admission
+
 	needsRewrite func(address string) bool // for topology.Settings
 }
 
@@ -150,7 +152,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 		f.openRegisters(shared)
 		f.files.member, f.files.began = member, file
 		f.formats.release = release
-		f.seat.limit = set.MaxMembers
+		f.seat.limit, f.admission.isAccepted = set.MaxMembers, set.AcceptsOtherLists
 		f.seat.isStandby.Store(f.seat.isLimited())
 		f.standby.wake, f.census.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
 		f.tag.tag.Process = coordination.ShortName(f.incarnation)
@@ -454,6 +456,9 @@ func (f *Fleet) publish(i int, s state.Planned, p *state.Plan) {
 
 // Trouble implements rerouting.Rerouter.
 func (f *Fleet) Trouble() advice.Message {
+	if refusal := f.admission.refusal.Load(); refusal != nil {
+		return *refusal
+	}
 	if obstacle := f.Obstacle(); !obstacle.IsZero() {
 		return rerouting.WaitsBecause(f.pool, obstacle)
 	}
@@ -472,7 +477,7 @@ func (f *Fleet) Trouble() advice.Message {
 // View implements rerouting.Rerouter.
 func (f *Fleet) View() *api.View {
 	v := &api.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
-	v.AwaitsReset = f.loss.awaitsReset.Load()
+	v.AwaitsReset, v.RefusesPlan = f.loss.awaitsReset.Load(), f.isRefused()
 	if p := f.applied.Load(); p != nil {
 		v.Epoch, v.Stuck = p.Epoch, f.unattended.stuck.Load()
 	}

@@ -276,7 +276,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 	now := f.world.Clock()
 	m.slack = f.slack(now)
 	m.read(text, now)
-	if f.seat.isLimited() && f.seat.isSurplus(m, now) {
+	if f.seat.isLimited() && (f.seat.isSurplus(m, now) || f.isRefused()) {
 		m.hasLeft, err = f.deleteReport(ctx, text, revision) // so only as many leave as are too many
 		return err == nil && !m.hasLeft
 	}

@@ -47,7 +47,9 @@ func (f *Fleet) takePart(ctx context.Context) {
 		f.files.live.Store(nil)
 		f.setAgreed(nil)
 		f.setAgreedSilent(nil)
-		f.log.Info("this proxy stands by, because the fleet has enough members", "pool", f.pool)
+		if !f.isRefused() {
+			f.log.Info("this proxy stands by, because the fleet has enough members", "pool", f.pool)
+		}
 	}
 }
 

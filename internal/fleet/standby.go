@@ -169,7 +169,7 @@ func (p *poller) poll(ctx context.Context) (isFree bool) {
 	if isDetailed || err != nil {
 		f.standby.detailed.Store(int64(asked))
 	}
-	return err == nil && fit < f.seat.limit
+	return err == nil && fit < f.seat.limit && !f.isRefused()
 }
 
 // readSeats reads the reports, and returns the number of seats that are taken.
@@ -203,7 +203,9 @@ func (p *poller) needsDetails() bool {
 // readDetails reads the other registers that members keep reading.
 func (p *poller) readDetails(ctx context.Context) error {
 	f := p.f
-	f.findList(ctx)
+	if f.findList(ctx); f.isRefused() { // they are about another application
+		return nil
+	}
 	text, _, err := f.files.register.Load(ctx)
 	if err != nil {
 		return err

@@ -45,6 +45,7 @@ func (p *pool) openRerouter(from rerouting.Handover) {
 	}
 	if l.Source == layout.Fleet {
 		set.MaxMembers = all.maxMembers
+		set.AcceptsOtherLists = func() bool { return all.cfg().Accepts(config.OtherLists) }
 		f := fleet.New(set, all.store, all.member, all.release)
 		f.ComparePasswords(all.logins)
 		f.LeaveAfter(all.loops.ctx)

@@ -43,6 +43,18 @@ func (e *Engine) Swap(name string, revision uint64, text string, done func(next 
 	}})
 }
 
+// TextKey returns the key of a text's register on the servers.
+func TextKey(name string) string { return textRegister + name }
+
+// TextIn returns the text that one server has accepted, from the content of its register. The revision is 0 if there is none.
+func TextIn(register string) (text string, revision int64) {
+	s, ok := parseState(register[min(len(register), ValueOffset):])
+	if !ok {
+		return "", 0
+	}
+	return s.text, s.value.n
+}
+
 // read asks servers for the latest state that they have accepted.
 func (p *proposer) read() {
 	if p.hasText {

@@ -88,6 +88,8 @@ type Settings struct {
 	Sentinels topology.Sentinels
 	// MaxMembers is topology.max_members.
 	MaxMembers int
+	// AcceptsOtherLists reports whether the configuration in force accepts config.OtherLists. It is only needed with MaxMembers.
+	AcceptsOtherLists func() bool
 	// Routing, NeedsRewrite and CheckNumbers are for topology.Settings.
 	Routing      func() *state.Routing
 	NeedsRewrite func(address string) bool
