@@ -293,8 +293,9 @@ func TestReloadOfAPlainPoolBeginsWithItsMissingKeys(t *testing.T) {
 	storePlain(t, p.Addr())
 	p.edit(nodesAt(s...))
 	p.prints("will be missing", "plan")
+	p.refuses("will be missing", "reload")
 	var estimate int
-	if _, err := fmt.Sscanf(p.prints("reloaded", "reload"), "warning: Pool main: about %d keys", &estimate); err != nil {
+	if _, err := fmt.Sscanf(p.prints("reloaded", "reload", "--force"), "warning: Pool main: about %d keys", &estimate); err != nil {
 		t.Fatal(err)
 	}
 	if missing := plainKeys - countPlain(t, p.Addr()); estimate < missing*8/10 || estimate > missing*12/10 {

@@ -35,7 +35,7 @@ func TestLateDeletionOfCleanSparesNewValuesIfItsConnectionStaysOpen(t *testing.T
 	cases := map[string]func(t *testing.T, r *reloadable, server *redistest.Server, relay *redistest.Relay) (address string){
 		"restart": func(t *testing.T, r *reloadable, _ *redistest.Server, _ *redistest.Relay) string {
 			r.stop()
-			return startFrom(t, r.text).addr
+			return startFrom(t, acceptOtherLists+r.text).addr
 		},
 		"CLIENT KILL is forbidden": func(t *testing.T, r *reloadable, server *redistest.Server, _ *redistest.Relay) string {
 			mustDo(t, server, "ACL", "SETUSER", "default", "-client|kill")

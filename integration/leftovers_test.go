@@ -58,8 +58,8 @@ func TestCleanFreesFullServersOfLeftovers(t *testing.T) {
 		mustDo(t, s, "CONFIG", "SET", "maxmemory", "1")
 	}
 	u.change(t, nodes(servers(list[:2]...)), nodes(servers(list...)))
-	succeed(t, u.operate(t, "reload"))
-	eventually(t, "the log warns", func() bool { return u.count(t, "run ringmain clean main --leftovers") == 1 })
+	succeed(t, u.operate(t, "reload", "--force"))
+	eventually(t, "the log warns", func() bool { return u.count(t, "run ringmain clean main --leftovers to count them") == 1 })
 	readable := readableKeys(w, "k")
 	succeed(t, u.operate(t, "clean", "main", "--leftovers"))
 	if n := storedKeys(t, list, "3"); n != leftoverKeys || readable == leftoverKeys {
@@ -78,7 +78,7 @@ func TestStartWarnsOfLeftoversOfAnEarlierList(t *testing.T) {
 	r := startFrom(t, sharedBy(list, 2))
 	writeKeys(t, dial(t, r.addr), "k")
 	r.stop()
-	r = startFrom(t, sharedBy(list, 3))
+	r = startFrom(t, acceptOtherLists+sharedBy(list, 3))
 	eventually(t, "the log warns", func() bool { return r.log.contains("level=WARN", "leftovers", "pool=main", "sampled keys on a") })
 	if n := storedKeys(t, list, "0"); n != leftoverKeys {
 		t.Errorf("%d keys are left", n)
@@ -165,7 +165,7 @@ func TestCleanDeletesNothingIfItCannotSeeTheOtherProxies(t *testing.T) {
 			for _, s := range list {
 				writeKeys(t, dial(t, s.Addr()), "k")
 			}
-			r := startReloadable(t, sharedBy(list, 2))
+			r := startReloadable(t, acceptOtherLists+sharedBy(list, 2))
 			r.text = sharedBy(list, 3)
 			_, before := r.app.Clean(t.Context(), "main", true)
 			_, leftovers := r.app.CleanLeftovers(t.Context(), "main", true)
@@ -197,7 +197,7 @@ func TestLateDeletionOfCleanSparesNewValues(t *testing.T) {
 			}
 		})
 		one, both := nodes(servers(list[0])), nodes([]addresser{list[0], relay})
-		u := startUpgradable(t, plainPool(list[0], relay))
+		u := startUpgradable(t, acceptOtherLists+plainPool(list[0], relay))
 		w := dial(t, u.Addr())
 		writeKeys(t, w, "k")
 		u.change(t, both, one)

@@ -85,10 +85,11 @@ func TestServersChangeByEditAndReloadWithoutToken(t *testing.T) {
 		expect(t, "SET", c.do("SET", fmt.Sprint("k", i), "old"), "+OK\r\n")
 	}
 	u.change(t, "    nodes:\n", "    nodes:\n"+node)
-	succeed(t, u.operate(t, "reload"))
+	force := strings.Fields(refusal("nevertheless, run ringmain ", "\n", "reload"))
+	succeed(t, u.operate(t, force...))
 	u.change(t, node, "")
 	succeed(t, u.operate(t, strings.Fields(refusal("delete them with ringmain ", ", then reload again", "reload"))...))
-	succeed(t, u.operate(t, "reload"))
+	succeed(t, u.operate(t, "reload")) // the server that leaves is empty
 
 	response, err := http.Post("http://"+u.admin+"/api/reload", "", nil)
 	succeed(t, err)

@@ -31,9 +31,18 @@ func startReloadable(t *testing.T, text string) *reloadable {
 	r.cfg = parse(t, text)
 	r.ringmain = serveApp(t, r.cfg, func(a *app.App) {
 		r.app = a
-		a.ReloadFrom(app.Source{Load: func() (*config.Config, error) { return tryParse(r.text) }, Log: func(config.Log) {}})
+		a.ReloadFrom(app.Source{Load: r.load, Log: func(config.Log) {}})
 	})
 	return r
+}
+
+// load accepts that keys go missing. Otherwise, each new list would need force, which skips the search for old copies.
+func (r *reloadable) load() (*config.Config, error) {
+	cfg, err := tryParse(r.text)
+	if err == nil {
+		cfg.Accept = append(cfg.Accept, string(config.OtherLists))
+	}
+	return cfg, err
 }
 
 // reload deletes old copies of keys, and then applies another configuration.
@@ -86,6 +95,7 @@ type reloadedConfig struct {
 func (c *reloadedConfig) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "listeners: ['%s']\nadmin: %s\nloops: 2\n", strings.Join(c.listeners, "', '"), c.admin)
+	b.WriteString(acceptOtherLists)
 	fmt.Fprintf(&b, "limits: {clients: %d}\nusers:\n- {name: worker, password: %s, previous_password: %s, access: write}\n",
 		c.clients, c.passwords[0], c.passwords[1])
 	for _, u := range c.users {

@@ -361,7 +361,7 @@ func (u *upgradable) liveHeap(t *testing.T, w *wire) float64 {
 func TestUpgradeDoesNotReturnKeysToOldValues(t *testing.T) {
 	list := startRedis(t, 3)
 	const route = ", {prefix: 'p:', pool: other}"
-	u := startUpgradable(t, fmt.Sprintf("topology: {sole_proxy: true}\npools:\n  main: {on_node_down: reroute, nodes: %s}\n  other: {nodes: ['%s']}\n"+
+	u := startUpgradable(t, acceptOtherLists+fmt.Sprintf("topology: {sole_proxy: true}\npools:\n  main: {on_node_down: reroute, nodes: %s}\n  other: {nodes: ['%s']}\n"+
 		"routes: [{pool: main}, {prefix: 'q:', pool: other}]\n", listNodes(list[:2]), list[2].Addr()))
 	c := dial(t, u.Addr())
 	expect(t, "SET", c.do("SET", "p:1", "old"), "+OK\r\n")

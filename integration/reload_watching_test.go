@@ -55,7 +55,7 @@ func startWatching(t *testing.T, n int, pools string) (list []*watching) {
 }
 
 func writeWatched(dir, listener, pools string) error {
-	text := fmt.Sprintf("listeners: ['%s']\nadmin: {address: ''}\nloops: 1\n%s", listener, pools)
+	text := fmt.Sprintf("listeners: ['%s']\nadmin: {address: ''}\nloops: 1\naccept: [other_lists]\n%s", listener, pools)
 	return os.WriteFile(filepath.Join(dir, "config.yaml"), []byte(text), 0o600)
 }
 

@@ -85,6 +85,9 @@ func (s *testCerts) pool(servers ...addresser) string {
 // plainPool returns the configuration of a pool whose servers do not use TLS.
 func plainPool(servers ...addresser) string { return "pools:\n  main:\n" + nodes(servers) }
 
+// acceptOtherLists is the line of a file that lets a pass-through pool hide keys.
+const acceptOtherLists = "accept: [other_lists]\n"
+
 func nodes(servers []addresser) string {
 	var b strings.Builder
 	b.WriteString("    nodes:\n")

@@ -51,6 +51,8 @@ type PoolState struct {
 	NoUndrain string `json:"no_undrain,omitempty"`
 	// Recorded has the nodes that have the record of a managed pool, although this one is not managed.
 	Recorded []string `json:"recorded,omitempty"`
+	// Leftovers says where a sample has found so many keys in the wrong place that they will stop the next cold start.
+	Leftovers string `json:"leftovers,omitempty"`
 	// MisplacedScripts has the digests of up to eight scripts that have used undeclared keys of other nodes within a day, or probably have.
 	MisplacedScripts []string `json:"misplaced_scripts,omitempty"`
 	// WrongClocks has the servers whose clocks differ from this proxy's.

@@ -10,6 +10,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/peers"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/copies"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
@@ -106,7 +107,9 @@ func (a *App) run(w *worker) {
 func (a *App) buildPools() (err error) {
 	badge := ""
 	if a.takeover.predecessor != nil {
-		badge = a.takeover.predecessor.Badge
+		badge = a.takeover.predecessor.Badge // it has checked the configuration as for a reload
+	} else if err := copies.CheckStart(context.Background(), pools.Real{}, a.cfg(), quorums.KeysIn(a.cfg())); err != nil {
+		return err
 	}
 	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {
 		return err

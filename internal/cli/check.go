@@ -25,7 +25,7 @@ the file has the same servers. These checks take at most 3 seconds.
 
 With --servers, it also finds the servers of all pools, connects to each like a proxy, and prints what
 works there. It tries etcd or ZooKeeper, too, and warns of leftovers in a sample of the keys. It exits
-with 1 if Ringmain cannot use a server or the store, or if a node refuses writes because it is a replica.
+with 1 if Ringmain cannot use a server or the store, or if a start would refuse them.
 
 With --acl, it only prints the ACL SETUSER command for the servers of each pool.`,
 }

@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools/copies"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/quorums"
 )
 
@@ -15,9 +16,9 @@ import (
 func checkLeftovers(ctx context.Context, cfg *config.Config) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	found := copies.SampleLeftovers(ctx, cfg, quorums.KeysIn(cfg))
+	found := copies.SampleLeftovers(ctx, direct.Real{}, cfg, quorums.KeysIn(cfg))
 	for _, pool := range slices.Sorted(maps.Keys(found)) {
-		warnings = append(warnings, fmt.Sprintf("pools.%s: with this file, %s are leftovers. %s", pool, found[pool], copies.LeftoversAdvice(pool)))
+		warnings = append(warnings, fmt.Sprintf("pools.%s: with this file, %s are leftovers. %s", pool, found[pool].Where, found[pool].Advice(pool)))
 	}
 	return warnings
 }

@@ -14,7 +14,9 @@ import (
 
 	"ringmain/internal/config"
 	"ringmain/internal/pools"
+	"ringmain/internal/pools/copies"
 	"ringmain/internal/pools/direct"
+	"ringmain/internal/quorums"
 )
 
 // examineTimeout limits the time to find and try the servers of all pools.
@@ -25,17 +27,20 @@ func checkPoolServers(ctx context.Context, flags *Flags, cfg *config.Config) (us
 	var found []pools.Examined
 	var hasStore bool
 	var storeErr error
+	var refusals []string
 	flags.waitFor(ctx, "the servers of the pools", func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
 		var store sync.WaitGroup
 		store.Go(func() { hasStore, storeErr = pools.ExamineStore(ctx, cfg) })
+		store.Go(func() { refusals = startRefusals(ctx, cfg) })
 		found = pools.Examine(ctx, cfg)
 		store.Wait()
 	})
 	w := flags.stdout
 	printExamined(w, found)
 	problems, weaker := judgeExamined(found)
+	problems = append(problems, refusals...)
 	switch {
 	case storeErr != nil:
 		problems = append(problems, fmt.Sprintf("topology.%s: the store cannot be used: %v", cfg.Topology.Store, storeErr))
@@ -58,6 +63,15 @@ func checkPoolServers(ctx context.Context, flags *Flags, cfg *config.Config) (us
 		fmt.Fprintln(w, "servers: all of them can be used")
 	}
 	return len(problems) == 0
+}
+
+// startRefusals returns why a proxy would not serve, although its servers work.
+func startRefusals(ctx context.Context, cfg *config.Config) []string {
+	refusals := pools.ExaminePlans(ctx, cfg, func(name string) string { return quorums.PeekText(ctx, cfg, cfg.Topology.Quorum, name) })
+	if err := copies.CheckStart(ctx, pools.Real{}, cfg, quorums.KeysIn(cfg)); err != nil {
+		refusals = append(refusals, strings.Split(err.Error(), "\n")...)
+	}
+	return refusals
 }
 
 // printExamined prints a table with a row for each server.

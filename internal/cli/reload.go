@@ -30,9 +30,9 @@ up, the pool keeps its earlier servers, and the command exits with 1. A durable 
 change that would lose keys, or part keys that are used together. --force accepts that, and gives
 up the keys of a leaving server that is down.
 
-In other pools, the keys that move are missing afterwards. The new server of a key may still have
-an earlier copy of this key, and Ringmain then refuses the reload. In these cases the values are
-current, and --force keeps them:
+In other pools, the keys that move are missing afterwards, so a new list of servers needs --force.
+The new server of a key may still have an earlier copy of this key, and Ringmain then refuses the
+reload, too. In these cases the values are current, and --force keeps them:
 
 - Another proxy already uses the new configuration. Usually, Ringmain notices this, and applies it.
 - The server already has the current data, for example because it was a replica until now.

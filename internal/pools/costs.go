@@ -111,7 +111,13 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 	}
 	change.Departures = c.departures(ctx, p)
 	change.Hidden = c.hidden(ctx, p)
+	if c.canHideKeys(p) {
+		change.ConfirmMissing = forceReload
+	}
 	costs := cost.Of(change)
+	if change.ConfirmMissing != "" && waits(costs, api.CostMissing) && c.OthersUseNext(ctx) {
+		costs = confirmed(costs, api.CostMissing)
+	}
 	if change.Copies && isDurable(next) && next.IsManaged() {
 		costs = append(costs, p.leavingCosts(next, rerouting.LayoutOf(next), change.Stays)...)
 		p.showAcceptedClients(ctx, costs, rerouting.LayoutOf(next))
@@ -120,6 +126,13 @@ func (c *Change) costsIn(ctx context.Context, p *pool) []api.Cost {
 		costs = confirmed(costs, api.CostParted)
 	}
 	return costs
+}
+
+// canHideKeys reports whether a pool is a pass-through one whose missing keys need a confirmation. Discovery changes servers without
+// asking anyway, and a cache may forget.
+func (c *Change) canHideKeys(p *pool) bool {
+	next := c.Next.Pools[p.name]
+	return p.Config().UsesListedServers() && (next == nil || next.UsesListedServers()) && !c.Next.Accepts(config.OtherLists)
 }
 
 // relocates reports whether keys may get other places within a pool.

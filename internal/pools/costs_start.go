@@ -90,7 +90,9 @@ func lackMarkers(ctx context.Context, a *direct.Access, addresses []string) bool
 // noteOutcome tells the servers in a new configuration that it was refused because of missing keys, or that it is accepted.
 func (c *Change) noteOutcome(ctx context.Context, costs *Costs, accepted bool) {
 	all, placement := c.all, follow.PlacementOf(c.Next)
-	misses := waits(costs.Refusing, api.CostMissing)
+	misses := slices.ContainsFunc(costs.Refusing, func(one api.Cost) bool { // a start judges a pass-through pool by its keys
+		return one.Kind == api.CostMissing && (isDurable(c.from.Config.Pools[one.Pool]) || isDurable(c.Next.Pools[one.Pool]))
+	})
 	switch {
 	case accepted && (misses || slices.Contains(all.together.placements(), placement) || c.wasRefused(ctx)):
 	case accepted, !misses, placement == follow.PlacementOf(c.from.Config): // the file in force must always start

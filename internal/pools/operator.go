@@ -49,6 +49,7 @@ func (p *pool) state() api.PoolState {
 	pool.Recorded, pool.MisplacedScripts = p.recorded(), p.misplacedScripts()
 	pool.Outsiders, pool.Dissenters = p.outsiderStates(), p.dissenters()
 	pool.Patterns, pool.OtherPatterns = p.patternStates(), p.dissentersBy(true)
+	pool.Leftovers = p.all.guard.Obstacle(p.name)
 	pool.WrongClocks = wrongClocks(p.clockErrors())
 	f, inFleet := p.rerouter.(*fleet.Fleet)
 	if inFleet {

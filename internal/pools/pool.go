@@ -240,7 +240,7 @@ func (p *pool) Join(s *layout.Step) {
 		return list
 	}
 	if came, gone := names(s.After, s.Joined), names(s.Before, s.Left); len(came)+len(gone) > 0 && s.After.Source != layout.Sole { // its controller logs them
-		p.all.guard.KeysMoved()
+		p.all.guard.Resample()
 		p.log.Info("servers have changed", "came", strings.Join(came, " "), "gone", strings.Join(gone, " "))
 	}
 }

@@ -236,8 +236,8 @@ func (all *Pools) Use(c *Change) {
 	all.showPatterns(c)
 	c.recordRoutes()
 	all.Await()
-	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) {
-		all.guard.KeysMoved()
+	if follow.PlacementOf(c.from.Config) != follow.PlacementOf(c.Next) || !slices.Equal(c.from.Config.Accept, c.Next.Accept) {
+		all.guard.Resample()
 	}
 	select {
 	case all.reloaded <- struct{}{}:

@@ -53,7 +53,8 @@ func (p *pool) unprovenProber(slot int) *prober {
 const firstProbePoll, firstProbeTimeout = 10 * time.Millisecond, 2 * time.Second
 
 // AwaitFirstProbes brings the first probes of new servers forward, and waits for them, so that a status vouches for no server that
-// nobody has asked. One that takes longer than firstProbeTimeout is reported as silent until its probe ends.
+// nobody has asked. One that takes longer than firstProbeTimeout is reported as silent until its probe ends. It also waits for the
+// sample of leftovers that follows a change.
 func (all *Pools) AwaitFirstProbes(ctx context.Context) {
 	isOpen := func(p *prober) bool { return p != nil && p.lastProbe.Load() == nil }
 	var awaited []*prober
@@ -70,7 +71,7 @@ func (all *Pools) AwaitFirstProbes(ctx context.Context) {
 		}
 	}
 	end, tick := all.world.Clock()+firstProbeTimeout, pace.Every(all.world, firstProbePoll)
-	for (slices.ContainsFunc(awaited, isOpen) || slices.ContainsFunc(unread, (*pool).lacksFirstLooks)) && all.world.Clock() < end {
+	for (slices.ContainsFunc(awaited, isOpen) || slices.ContainsFunc(unread, (*pool).lacksFirstLooks) || all.guard.IsSampleDue()) && all.world.Clock() < end {
 		if !tick.Wait(ctx, nil) {
 			return
 		}

@@ -126,6 +126,7 @@ func withTap(loop ioloop.Loop, t tap) ioloop.Loop {
 // apply is a reload, up to the wait for keys. using is called when nothing can fail any more.
 func (p *program) apply(next *config.Config, force bool, using func()) error {
 	ctx := context.Background()
+	next.Accept = []string{string(config.OtherLists)} // force would also skip the search for old copies
 	c, _, err := p.pools.Review(ctx, p.pools.Costs(ctx, next), force)
 	if err != nil {
 		return err

@@ -185,6 +185,7 @@ func troublesOfKinds() []scenario {
 			p.Outlook = "the list will change when these members have the same nodes, too: x. Edit their files, then reload or restart them"
 			p.UnfollowedAsks.Steps, p.TroubleAsks.Steps, p.OutlookAsks.Steps = advice.RunCommand, advice.RestartProxies, advice.EditNodes|advice.NamesNodes|advice.NamesFile
 		})},
+		{"leftovers", inPool(func(p *api.PoolState) { p.Leftovers = "30 of 100 sampled keys on a" })},
 		{"unconfirmed", inPool(func(p *api.PoolState) {
 			p.Unconfirmed, p.Outlook, p.OutlookAsks.Steps = true, "to accept that, run ringmain reload --force", advice.RunCommand
 		})},

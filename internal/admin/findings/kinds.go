@@ -79,6 +79,7 @@ const (
 	KindUnusedURLs    Kind = "unused_urls"
 	KindSharedMachine Kind = "shared_machine"
 	KindRecorded      Kind = "recorded"
+	KindLeftovers     Kind = "leftovers"
 
 	KindMove        Kind = "move"
 	KindMoveWaits   Kind = "move_waits"

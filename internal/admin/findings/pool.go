@@ -32,6 +32,10 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 	if chartRunsServers(r.Site, p) {
 		d.servers = chartServers{r.Site, d}
 	}
+	if p.View != nil && p.View.RefusesPlan { // all else follows from that, or is about the other application
+		d.checkService()
+		return d.list
+	}
 	d.checkEviction()
 	d.checkStates()
 	if d.awaitsReset() { // all else follows from that, and its advice would lead elsewhere
@@ -67,6 +71,10 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 		text := fmt.Sprintf("Pool %s is not managed, but has the record of a managed pool on %s.", p.Name, wording.Enumerate(p.Recorded))
 		d.add(LevelWarning, KindRecorded, text, say(wording.Sentence(api.RecordAdvice)).with(advice.NamesFile))
 		d.list[len(d.list)-1].Nodes = p.Recorded
+	}
+	if p.Leftovers != "" {
+		d.add(LevelWarning, KindLeftovers, "In pool "+p.Name+", "+p.Leftovers+" are leftovers, which will stop the next cold start.",
+			say("Once all proxies have the same list, count them with "+d.command("clean %s --leftovers", p.Name)+", and add --yes to delete them."))
 	}
 	if c := p.Cluster; c != nil && c.HashSlots < router.HashSlots {
 		d.add(LevelCritical, KindHashSlots, fmt.Sprintf("%d hash slots of pool %s have no primary.", router.HashSlots-c.HashSlots, p.Name),

@@ -155,6 +155,7 @@ var table = []struct {
 		{kind: KindSharedMachine, meaning: "In the chart, one of several machines has most members, most of a quorum, or both servers of a node.",
 			runbook: sharedMachineRunbook},
 		{kind: KindRecorded, meaning: "A pool is not managed, but its servers have the record of a managed one."},
+		{kind: KindLeftovers, meaning: "A pass-through pool has so many keys in the wrong place that a cold start would refuse."},
 		{kind: KindPatternsLacked, meaning: "This proxy lacks a pattern of the fleet's locks or counters, and refuses its keys."},
 		{kind: KindPatternsUnshared, meaning: "The fleet's plan lacks a pattern of this proxy's locks or counters."},
 		{kind: KindPatternsIgnored, meaning: "Other proxies may ignore the fleet's locks and counters."},

@@ -36,8 +36,8 @@ var (
 		"`[a-z]+(: [a-z]+)?`|\\b(managed|discovery): [a-z]|\\bstore: (file|raft|etcd|quorum|follow)\\b")
 	// settingName matches a word in backticks, a list of patterns with its index, or a name with underscores or dots.
 	settingName = regexp.MustCompile("`[a-z]+`|\\b(locks|counters)\\[|\\b[a-z]+(_[a-z]+)+\\b|\\b[a-z]+(\\.[a-z]+)+\\b")
-	// noSetting matches what only looks like a setting: keys, addresses, and the names of Redis, Linux and the findings.
-	noSetting = regexp.MustCompile("\"[^\"]*\"|`'[^`]*'`|[\\w.-]+:\\d+|`max(memory|clients)`|nr_throttled|dismiss \\w+|ssl_\\w+")
+	// noSetting matches what only looks like a setting: keys, addresses, acceptances, and the names of Redis, Linux and the findings.
+	noSetting = regexp.MustCompile("\"[^\"]*\"|`'[^`]*'`|[\\w.-]+:\\d+|`max(memory|clients)`|nr_throttled|dismiss \\w+|ssl_\\w+|RINGMAIN_ACCEPT=[^)]*\\)")
 )
 
 // withoutFile returns the note for a finding with this text and these steps, or "" if it names neither a setting nor the file.

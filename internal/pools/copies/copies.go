@@ -6,6 +6,7 @@ package copies
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/config"
@@ -81,9 +82,11 @@ type Settings struct {
 // Guard keeps clients from seeing old copies. Any goroutine may call its methods.
 type Guard struct {
 	Settings
-	badges    *badges
-	abandoned abandoned
-	moved     chan struct{} // see KeysMoved
+	badges      *badges
+	abandoned   abandoned
+	moved       chan struct{} // see Resample
+	isSampleDue atomic.Bool
+	samples     atomic.Pointer[map[string]Sample] // the latest, or nil
 }
 
 // New returns the guard of a process that starts with cfg. inherited is the badge of the process that it replaces, or "".

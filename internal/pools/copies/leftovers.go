@@ -33,6 +33,9 @@ func (g *Guard) CleanLeftovers(ctx context.Context, pool string, remove bool) ([
 	for _, id := range h.ids {
 		s.processes = append(s.processes, id.process)
 	}
+	if remove {
+		defer g.Resample()
+	}
 	found, err := s.searchAll(ctx, now.Primaries(pool))
 	if err != nil {
 		return nil, searchFailed(err)
@@ -59,6 +62,8 @@ type identity struct {
 	process string // the run id
 	history string // the replication id, which a primary shares with its replicas
 	replica bool
+	// isSilent is set if the server was asked, and has not replied.
+	isSilent bool
 }
 
 // homesInUse returns the homes for the configuration in force.
@@ -98,7 +103,7 @@ func (h *homes) ask(ctx context.Context, wanted func(pool string) bool, f func(i
 func identityOf(ctx context.Context, client redisconn.Commands) (identity, error) {
 	info, err := client.Info(ctx).Result()
 	fields := serverinfo.Info(info)
-	return identity{fields.RunID(), fields.Text("master_replid"), fields.Text("role") == "slave"}, err
+	return identity{fields.RunID(), fields.Text("master_replid"), fields.Text("role") == "slave", err != nil && !isReply(err)}, err
 }
 
 // leftoversAmong returns the leftovers among the keys at a place of a pool. unsure has the keys that may be leftovers.

@@ -17,6 +17,8 @@ type Change struct {
 	Pool string
 	// Confirm is the command that accepts missing or parted keys. It is "" unless the pool is durable.
 	Confirm string
+	// ConfirmMissing is the command that accepts missing keys in a pass-through pool, or "" if none is needed.
+	ConfirmMissing string
 	// Abandon returns the command that gives up the keys of a leaving server that is down. It may be nil.
 	Abandon func(Server) string
 

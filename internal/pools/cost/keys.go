@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -98,7 +99,11 @@ func (w *weighing) missing() {
 		if w.After.Anchor != "" && was != w.After.Anchor && slices.ContainsFunc(w.After.Servers, func(s Server) bool { return was != "" && s.Name == was }) {
 			text += " The keys that are not spread stay if you list node " + was + " first."
 		}
-		w.add(api.Cost{Kind: api.CostMissing, Text: text, Confirm: w.Confirm})
+		stays := func(s Server) bool { return w.Stays(s.Address) }
+		if w.Before.Database == w.After.Database && slices.ContainsFunc(w.givers(), stays) {
+			text += w.leftovers()
+		}
+		w.add(api.Cost{Kind: api.CostMissing, Text: text, Confirm: cmp.Or(w.Confirm, w.ConfirmMissing)})
 	}
 	for _, d := range w.Departures {
 		if d.isNone() {
@@ -106,10 +111,19 @@ func (w *weighing) missing() {
 		}
 		c := api.Cost{Kind: api.CostMissing, Text: d.missing() + ", because the routes give them to pool " + d.To + ", and they are not copied."}
 		if d.Keys > 0 {
-			c.Confirm = w.Confirm
+			c.Text += w.leftovers()
+			c.Confirm = cmp.Or(w.Confirm, w.ConfirmMissing)
 		}
 		w.add(c)
 	}
+}
+
+// leftovers returns a further sentence about missing keys that stay on the servers of a pass-through pool, or "".
+func (w *weighing) leftovers() string {
+	if w.ConfirmMissing == "" {
+		return ""
+	}
+	return " Their leftovers will stop the next cold start, so run ringmain clean " + w.Pool + " --leftovers once all proxies have the change."
 }
 
 // hidden adds the keys that become locks or counters. They stay on their servers, so this needs no confirmation.
