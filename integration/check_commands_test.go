@@ -45,7 +45,7 @@ func TestCheckNoticesTheLackOfEachCommandThatAMoveSends(t *testing.T) {
 		t.Fatalf("the move has only sent %v", sent)
 	}
 	// The test's own commands, those that no ACL can forbid, and those that have a substitute.
-	spared := []string{"config|resetstat", "hello", "auth", "role", "hpttl", "client|setinfo", "zrange"}
+	spared := []string{"config|resetstat", "hello", "auth", "role", "hpttl", "spttl", "client|setinfo", "zrange"}
 	sent = append(sent, "zscan") // the substitute of ZRANGE
 	o := operatorWith(t, "topology: {sole_proxy: true}\n"+
 		poolText("managed: true, auth: {username: app, password: secret}, health: {timeout: 10s}, nodes: ['%s']", s[0].Addr()))

@@ -172,7 +172,7 @@ func explainLoad(in Input, program localserver.Program, failed *localserver.Star
 	case logHas(failed, "Unexpected EOF", "Short read"):
 		return fmt.Errorf("%s is truncated or damaged, because it ends too early: %s", in.Path, useAnother)
 	case logHas(failed, "RDB CRC error", "Wrong RDB checksum", "RDB ERROR DETECTED", "Internal error in RDB"):
-		return fmt.Errorf("%s is damaged, or has a type that %s does not know: %s, or name the server that has written it with --server",
+		return fmt.Errorf("%s is damaged, or has a value that %s cannot read: %s, or name the server that has written it with --server",
 			in.Path, program.Title, useAnother)
 	case logHas(failed, "Out Of Memory"), strings.Contains(failed.Exit.Error(), "killed"):
 		return fmt.Errorf("%s was not loaded, probably for lack of memory (%v): run the restore on a machine with more", in.Path, failed.Exit)

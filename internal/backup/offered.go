@@ -41,7 +41,7 @@ func (l Loader) offer(ctx context.Context, in Input, password string) (_ *offere
 	var indexing sync.WaitGroup
 	var unlisted error // then the server reads all keys
 	if o.content, unlisted = rdb.Open(o.file, o.info.Size()); unlisted == nil {
-		o.facts.Memory = o.content.Memory
+		o.facts.Memory, o.facts.Release = o.content.Memory, o.content.Release
 		o.facts.TTLExcess = in.writerAhead(o.content.Began, time.Now()).Milliseconds()
 		indexing.Go(func() { o.index, unlisted = o.content.Index(ctx) })
 	}

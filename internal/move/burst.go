@@ -168,7 +168,8 @@ func (b *burst) admit(file *savedFile, k SavedKey) *party {
 		return nil
 	}
 	t := c.parties[home]
-	if file.server.shiftsFieldsFor(t) && mayHaveFieldTTLs(k.Dump) {
+	isString := len(k.Dump) > 0 && k.Dump[0] == 0
+	if file.server.shiftsElementsFor(t) && mayHaveElementTTLs(k.Dump) || !isString && t.misreads(file.server) {
 		return nil
 	}
 	if file.reads[home] == formatUnknown {
@@ -178,7 +179,6 @@ func (b *burst) admit(file *savedFile, k SavedKey) *party {
 			return nil
 		}
 	}
-	isString := len(k.Dump) > 0 && k.Dump[0] == 0
 	d := restoreDemand(k.Size, int64(len(k.Name)+len(k.Dump)), !isString, k.Expires != 0)
 	d.database = b.lanes[0].database
 	if t.room.limited && t.room.belowLimit() < d.likely || !t.room.take(d, false) {

@@ -92,7 +92,7 @@ func (c *Copier) forgetResting() {
 // dumpsLarge reports whether a key above pieceBytes goes in one piece. No reply may be pending.
 func (c *Copier) dumpsLarge(it *item) bool {
 	g := it.from
-	if _, is := g.heavy[it.key]; !is || it.size > busyDumpBytes || it.to.foreign[g] {
+	if _, is := g.heavy[it.key]; !is || it.size > busyDumpBytes || it.to.foreign[g] || it.wouldBeMisread() {
 		return false
 	}
 	if r := &it.to.room; r.limited && r.spare < dumpDemand(it, it.size).most {

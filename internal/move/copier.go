@@ -72,11 +72,12 @@ type party struct {
 	epoch, compared int
 	epochAt         time.Duration
 	blind           bool
-	// noFieldTTLs is set if the fields of its hashes cannot expire.
-	noFieldTTLs bool
-	// In a restore, savesFieldTTLs is set if its file has fields that expire, and ttlExcess is FileFacts.TTLExcess.
-	savesFieldTTLs bool
-	ttlExcess      int64
+	// noElementTTLs has the types whose elements cannot expire there.
+	noElementTTLs map[string]bool
+	// In a restore, savesElementTTLs is set if its file has elements that expire. ttlExcess and fileRelease are from its FileFacts.
+	savesElementTTLs bool
+	ttlExcess        int64
+	fileRelease      string
 	// noRanks is set if the account lacks ZRANGE.
 	noRanks bool
 	// usage is the result of usageFor.
@@ -97,6 +98,8 @@ type party struct {
 	aheadOfFiles time.Duration
 	// foreign has the givers whose DUMP it does not accept.
 	foreign map[*party]bool
+	// misreadsOf has the results of misreads.
+	misreadsOf map[*party]bool
 	// ownCalls counts the Copier's commands that are part of activity.streams.
 	ownCalls int64
 	loaded   map[string]bool // the libraries that it has got
@@ -136,7 +139,8 @@ func Open(ctx context.Context, host Host, job Job) (*Copier, error) {
 			continue
 		}
 		p := &party{link: dial(c.ctx, host, s), index: i, dirty: map[string]struct{}{}, heavy: map[string]heavyKey{}, pieced: map[string]struct{}{},
-			streams: map[place]silentKey{}, modules: map[place]silentKey{}, foreign: map[*party]bool{}, loaded: map[string]bool{}}
+			streams: map[place]silentKey{}, modules: map[place]silentKey{}, foreign: map[*party]bool{}, loaded: map[string]bool{},
+			noElementTTLs: map[string]bool{}, misreadsOf: map[*party]bool{}}
 		c.parties[i], c.all = p, append(c.all, p)
 		if s.Gives {
 			c.givers = append(c.givers, p)

@@ -66,7 +66,7 @@ func (h *Homing) place(g *party, items []*item) {
 	for _, group := range groups(items, c.readBudget(g)) {
 		var dumped, typed []*item
 		for _, it := range group {
-			refusesDump := it.to.foreign[g] || it.kind == "hash" && g.shiftsFieldsFor(it.to)
+			refusesDump := it.to.foreign[g] || expiringKinds[it.kind] != nil && g.shiftsElementsFor(it.to)
 			if kinds[it.kind] != nil && (it.size > pieceBytes && !it.isWholeString() || refusesDump || it.to.room.isTight(dumpDemand(it, 0))) {
 				typed = append(typed, it)
 			} else {

@@ -229,8 +229,17 @@ func (c *Copier) copySmall(items []*item) {
 	c.copyByType(c.dumpExtras(typed))
 }
 
-// copyDumps copies keys with DUMP and RESTORE. It returns those whose takers, or their replicas, do not accept the giver's format.
-func (c *Copier) copyDumps(items []*item) (foreign []*item) {
+// copyDumps copies keys with DUMP and RESTORE. It returns those whose takers, or their replicas, do not accept the giver's format, or would
+// misread it.
+func (c *Copier) copyDumps(all []*item) (foreign []*item) {
+	var items []*item
+	for _, it := range all {
+		if it.wouldBeMisread() {
+			foreign = append(foreign, it)
+		} else {
+			items = append(items, it)
+		}
+	}
 	c.checkRules(items)
 	now := c.readClocks(items)
 	for _, it := range items {

@@ -4,10 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ringmain/internal/servererr"
-	"ringmain/resp"
 )
 
 // kind says how to copy a type with its own commands. This works between all versions of servers, and in pieces.
@@ -33,7 +31,7 @@ type reading struct {
 
 	writes   [][]string // of the present piece
 	written  int64      // elements
-	expiring bool       // some are fields with a TTL
+	expiring bool       // some have a TTL
 	refusal  string     // why the taker lacks a part
 }
 
@@ -170,9 +168,9 @@ func (c *Copier) copyByType(items []*item) {
 			}
 		}
 		now := c.readClocks(open)
-		hashes := askForFieldTTLs(open)
+		asked := askForElementTTLs(open)
 		c.flushAll()
-		addFieldTTLs(hashes, now)
+		addElementTTLs(asked, now)
 		c.store(open)
 		c.count(0, bytes)
 	}
@@ -224,42 +222,6 @@ func (p *party) checkRead(it *item, command string, r reply) reply {
 		return nil
 	}
 	return r
-}
-
-// askForFieldTTLs queues the questions for the TTLs of the fields in the present pieces of hashes, and returns these hashes.
-func askForFieldTTLs(items []*item) []*item {
-	items = slices.DeleteFunc(slices.Clone(items), func(it *item) bool { return it.kind != "hash" || len(it.writes) == 0 || it.from.noFieldTTLs })
-	for _, it := range items {
-		pairs := it.writes[0][2:]
-		ask := []string{"HPTTL", it.key, "FIELDS", strconv.Itoa(len(pairs) / 2)}
-		for pair := range slices.Chunk(pairs, 2) {
-			ask = append(ask, pair[0])
-		}
-		it.askGiver(ask...)
-	}
-	return items
-}
-
-// addFieldTTLs takes the replies to askForFieldTTLs, and adds the commands for the TTLs. asked is as for party.deadline.
-func addFieldTTLs(items []*item, asked time.Duration) {
-	for _, it := range items {
-		p := it.from
-		r, pairs := p.next(), it.writes[0][2:]
-		switch refusal := r.refusal(); {
-		case strings.HasPrefix(refusal, "ERR") && resp.IsUnsupported(refusal):
-			p.noFieldTTLs = true
-		case servererr.KindOf(refusal) == servererr.WrongType:
-			it.gone = true
-		default:
-			p.check("HPTTL", r)
-		}
-		for i, ttl := range r.list() {
-			if ms := ttl.number(); ms != -1 && 2*i < len(pairs) { // -2: it has just expired
-				it.expiring = true
-				it.writes = append(it.writes, []string{"HPEXPIREAT", it.name(), digits(it.to.deadline(ms-p.ttlExcess, asked)), "FIELDS", "1", pairs[2*i]})
-			}
-		}
-	}
 }
 
 // store executes the writes of the present pieces, if their takers have room for them.

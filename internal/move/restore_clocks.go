@@ -62,11 +62,13 @@ func (h *Homing) wrongClocks() (list []NodeClock) {
 // shiftTo returns what to add to the times in the file of a giver for a home, in milliseconds.
 func (p *party) shiftTo(home *party) int64 { return home.aheadOfFiles.Milliseconds() - p.ttlExcess }
 
-// shiftsFieldsFor reports whether a giver's hashes must be copied by type, because a dump has the times at which their fields end.
-func (p *party) shiftsFieldsFor(home *party) bool { return p.savesFieldTTLs && p.shiftTo(home) != 0 }
+// shiftsElementsFor reports whether a giver's expiringKinds must be copied by type, because a dump has the times at which elements end.
+func (p *party) shiftsElementsFor(home *party) bool {
+	return p.savesElementTTLs && p.shiftTo(home) != 0
+}
 
-// mayHaveFieldTTLs reports whether a dump has one of the types that are newer than Redis 7.2, as such hashes do.
-func mayHaveFieldTTLs(dump []byte) bool {
+// mayHaveElementTTLs reports whether a dump has one of the types that are newer than Redis 7.2, as such hashes and sets do.
+func mayHaveElementTTLs(dump []byte) bool {
 	const firstType = 22
 	return len(dump) > 0 && dump[0] >= firstType
 }

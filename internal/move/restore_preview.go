@@ -2,6 +2,7 @@ package move
 
 import (
 	"slices"
+	"strings"
 
 	"ringmain/internal/serverinfo"
 	"ringmain/resp"
@@ -86,8 +87,8 @@ func (h *Homing) previewPage(at *turn) {
 	c.spend(float64(len(others)) * ExamineCost)
 }
 
-// hasFieldTTLs takes the section keyspace of INFO from Redis or Valkey.
-func hasFieldTTLs(keyspace serverinfo.Info) bool {
+// hasElementTTLs takes the section keyspace of INFO from Redis or Valkey.
+func hasElementTTLs(keyspace serverinfo.Info) bool {
 	for database := range keyspace.Databases() {
 		for _, name := range []string{"subexpiry", "keys_with_volatile_items"} {
 			if hashes, _ := database.Figure(name); hashes > 0 {
@@ -112,8 +113,8 @@ func (h *Homing) previewKeys(source int, items []*item) {
 		case it.rival != nil:
 		case kinds[it.kind] == nil:
 			h.tryModuleKey(g, it)
-		case it.kind == "hash" && file.hasFieldTTLs:
-			h.tryFieldTTLs(g, it)
+		case expiringKinds[it.kind] != nil && file.hasElementTTLs:
+			h.tryElementTTLs(g, it)
 		}
 	}
 }
@@ -138,24 +139,24 @@ func (h *Homing) tryModuleKey(g *party, it *item) {
 	h.restorePreview.accepted[trial{it.to.index, it.kind}] = true
 }
 
-// tryFieldTTLs fails the job if a hash has fields that expire, and its home does not know such.
-func (h *Homing) tryFieldTTLs(g *party, it *item) {
-	known := trial{it.to.index, "hash"}
+// tryElementTTLs fails the job if a key has elements that expire, and its home does not know such.
+func (h *Homing) tryElementTTLs(g *party, it *item) {
+	known, e, kind := trial{it.to.index, it.kind}, expiringKinds[it.kind], kinds[it.kind]
+	absent := e.question(reserved+"absent", "element")
 	if _, isAsked := h.restorePreview.accepted[known]; !isAsked {
-		it.to.send("HPTTL", reserved+"absent", "FIELDS", "1", "field")
-		h.restorePreview.accepted[known] = it.to.next().refusal() == "" && it.to.replicaRefusal([]string{"HPEXPIREAT"}) == ""
+		it.to.send(absent...)
+		h.restorePreview.accepted[known] = it.to.next().refusal() == "" && it.to.replicaRefusal([]string{e.write}) == ""
 	}
-	for cursor := "0"; !h.restorePreview.accepted[known] && h.c.failure() == nil; {
-		var pairs []string
-		cursor, pairs = g.mustPage("HSCAN", g.do("HSCAN", it.key, cursor, "COUNT", "1000"))
-		if fields, _ := unzip(pairs); len(fields) > 0 {
-			ttls := g.do(append([]string{"HPTTL", it.key, "FIELDS", digits(int64(len(fields)))}, fields...)...).list()
-			if slices.ContainsFunc(ttls, func(ttl reply) bool { return ttl.number() >= 0 }) {
-				h.c.forget(it, "its fields have TTLs, which need Redis 7.4 or Valkey 9")
+	if _, isAsked := g.noElementTTLs[it.kind]; !isAsked {
+		g.send(absent...)
+		g.noElementTTLs[it.kind] = resp.IsUnsupported(g.next().refusal())
+	}
+	scan := item{key: it.key, reading: reading{count: maxPiece}}
+	for !h.restorePreview.accepted[known] && !g.noElementTTLs[it.kind] && !scan.hasEnded() && h.c.failure() == nil {
+		for _, write := range kind.write(&scan, g.do(kind.read(&scan)...)) {
+			if slices.ContainsFunc(g.do(e.question(it.key, namesIn(write)...)...).list(), func(ttl reply) bool { return ttl.number() >= 0 }) {
+				h.c.forget(it, "its "+strings.ToLower(e.keyword)+" have TTLs, which need "+e.needs)
 			}
-		}
-		if cursor == "0" {
-			return
 		}
 	}
 }

@@ -33,15 +33,15 @@ type fileFigures struct {
 	total weight
 	// all has the keys for each home, by its index, and missing those that it lacks.
 	all, missing []weight
-	// hasFieldTTLs is set if a hash has fields that expire.
-	hasFieldTTLs bool
+	// hasElementTTLs is set if a key has elements that expire.
+	hasElementTTLs bool
 }
 
 func (h *Homing) measureFile(g *party) fileFigures {
 	memory, keyspace := g.info("memory"), g.info("keyspace")
 	return fileFigures{
 		memory: max(0, memory.Number("used_memory")-memory.Number("used_memory_startup")-memory.Number("mem_clients_normal")),
-		stored: keyspace.AllKeys(), expired: g.info("persistence").Number("rdb_last_load_keys_expired"), hasFieldTTLs: hasFieldTTLs(keyspace),
+		stored: keyspace.AllKeys(), expired: g.info("persistence").Number("rdb_last_load_keys_expired"), hasElementTTLs: hasElementTTLs(keyspace),
 		all: make([]weight, len(h.homes)), missing: make([]weight, len(h.homes)),
 	}
 }

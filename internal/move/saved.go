@@ -34,6 +34,8 @@ type FileFacts struct {
 	Largest int64 `json:"largest"`
 	// TTLExcess is by how many milliseconds its TTLs are too long at least, because the clock of its writer was ahead.
 	TTLExcess int64 `json:"ttl_excess"`
+	// Release is that of the server that has written it, as in serverinfo.Info, or "".
+	Release string `json:"release"`
 	// Encodings is those of the server that has loaded it.
 	Encodings Encodings `json:"encodings"`
 	// Overdrafts has the results of StrayHome.Overdraft, by node.
@@ -112,7 +114,8 @@ func (h *Homing) greetFiles() {
 			f.FileFacts = FileFacts{}
 		}
 		g.stop(f.command.err)
-		g.ttlExcess, g.savesFieldTTLs = max(0, f.TTLExcess), hasFieldTTLs(g.info("keyspace"))
+		g.fileRelease = f.Release
+		g.ttlExcess, g.savesElementTTLs = max(0, f.TTLExcess), hasElementTTLs(g.info("keyspace"))
 	}
 }
 

@@ -99,12 +99,12 @@ func (t *transfer) burst() (bytes int64) {
 	for t.read(); len(t.reads) > 0; {
 		it.writes = t.receive()
 		now := c.host.World.Clock()
-		hashes := askForFieldTTLs([]*item{it})
+		asked := askForElementTTLs([]*item{it})
 		for t.mayRead() && t.received-before+int64(len(t.reads))*pieceBytes < allowance && now-began < maxBurst && !c.othersAreDue() {
 			t.read()
 		}
 		g.flush()
-		addFieldTTLs(hashes, now)
+		addElementTTLs(asked, now)
 		t.write(it.writes)
 		it.writes = nil
 		t.attend()

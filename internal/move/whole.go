@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +11,8 @@ import (
 
 // This file has the parts of a key besides its value and its TTL, and says what happens if one cannot be copied.
 
-// maxWholeStream limits the size of a stream that goes in one piece because only DUMP shows all of it. It blocks both servers meanwhile.
-const maxWholeStream = 64 << 20
+// maxWholeKey limits the size of a key that goes in one piece because only DUMP shows all of it. It blocks both servers meanwhile.
+const maxWholeKey = 64 << 20
 
 // timeSeries is the type of the keys of RedisTimeSeries.
 const timeSeries = "TSDB-TYPE"
@@ -43,7 +44,7 @@ func extrasIn(about reply) string {
 	return ""
 }
 
-// dumpExtras takes keys that are about to be copied by type. It copies the streams with extras by DUMP instead, and returns the other keys.
+// dumpExtras takes keys that are about to be copied by type. It copies those with extras by DUMP instead, and returns the others.
 func (c *Copier) dumpExtras(items []*item) (typed []*item) {
 	asks := func(it *item) bool { return it.kind == "stream" && !c.job.Embedded }
 	for _, it := range items {
@@ -57,12 +58,15 @@ func (c *Copier) dumpExtras(items []*item) (typed []*item) {
 		if asks(it) {
 			extras[it] = extrasIn(it.from.next())
 		}
+		if !c.job.Embedded {
+			extras[it] = cmp.Or(extras[it], it.from.unknownParts())
+		}
 	}
 	for _, it := range items {
 		switch {
 		case extras[it] == "":
-		case it.size > maxWholeStream:
-			c.lose(it, fmt.Sprintf("%s, because it is larger than %d MiB", extras[it], maxWholeStream>>20))
+		case it.size > maxWholeKey:
+			c.lose(it, fmt.Sprintf("%s, because it is larger than %d MiB", extras[it], maxWholeKey>>20))
 		case it.to.foreign[it.from] || len(c.copyDumps([]*item{it})) > 0:
 			c.lose(it, fmt.Sprintf("%s, because node %q cannot read its DUMP", extras[it], it.to.Name))
 		default:

@@ -20,6 +20,8 @@ type File struct {
 	Began time.Time
 	// BeginsLog is set if it is the first part of an append-only file.
 	BeginsLog bool
+	// Release is that of the server, as in serverinfo.Info, or "".
+	Release string
 
 	data io.ReaderAt
 	size int64
@@ -47,6 +49,9 @@ func Open(data io.ReaderAt, size int64) (*File, error) {
 	f.version = uint16(version)
 	for r.byte() == opAux {
 		name, value := r.appendText(nil), r.appendText(nil)
+		if product, isVersion := strings.CutSuffix(string(name), "-ver"); isVersion && (product == "valkey" || product == "redis" && f.Release == "") {
+			f.Release = fmt.Sprintf("%s %.20s", product, value)
+		}
 		number, err := strconv.ParseUint(string(value), 10, 50)
 		if err != nil || number == 0 {
 			continue
