@@ -205,6 +205,10 @@ func (chartServers) evictByAge() action {
 	return say("To get `allkeys-lru`, take `--maxmemory-policy` out of `servers.args`, with `helm upgrade`. That restarts the servers, which empties the cache.")
 }
 
+func (chartServers) evictNothing() action {
+	return say("To get `noeviction`, take `--maxmemory-policy` out of `servers.args`, with `helm upgrade`.")
+}
+
 func (chartServers) keepData() string { return "" }
 
 func (chartServers) useAppendOnlyFile() string {

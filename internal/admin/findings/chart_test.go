@@ -135,6 +135,8 @@ func troublesOfKinds() []scenario {
 		{"quorum_near_limits", quorumNearLimits},
 		{"voters_with_other_patterns", all(withVoters(0, nil), func(r *Reading) { r.Quorums[0].Difference = voting.OtherPatterns })},
 		{"nearly_full", reporting("a", filled(95, 0))},
+		{"evicts", withPolicy("allkeys-lru", 0, filled(50, 0))},
+		{"has_evicted", withPolicy("allkeys-lru", 0, filled(100, 7))},
 		{"random_eviction", all(asCache, withPolicy("allkeys-random", 0, filled(50, 0)))},
 		{"evicted_plan", all(asCache, withoutPermit, withPolicy("allkeys-random", 0, filled(100, 7)))},
 		{"full_with_eviction", withPolicy("allkeys-lru", 0, ServerReading{OOM: 1})},

@@ -69,6 +69,8 @@ func withPolicy(policy string, notCounted int64, s ServerReading) func(*Reading)
 
 func asCache(r *Reading) { r.Pools[0].Setup, r.Pools[0].Managed = api.SetupCache, true }
 
+func asDurable(r *Reading) { r.Pools[0].Setup, r.Pools[0].Managed = api.SetupDurable, true }
+
 func withoutPermit(r *Reading) { r.Pools[0].View = &api.View{} }
 
 func withQuorum(states ...string) func(*Reading) {
@@ -127,6 +129,8 @@ func TestTopLineSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 		"lagging replica":   {edits{withPolicy("noeviction", 150, filled(190, 0))}, LevelOK, "ok", AllIsWell},
 		"random eviction":   {edits{asCache, withPolicy("allkeys-random", 0, filled(50, 0))}, LevelWarning, "random_eviction", "allkeys-lru"},
 		"evicted plan":      {edits{asCache, withoutPermit, withPolicy("allkeys-random", 0, filled(100, 7))}, LevelCritical, "random_eviction", "commands fail"},
+		"durable may evict": {edits{asDurable, withPolicy("volatile-lru", 0, filled(50, 0))}, LevelNotice, "evicts", "noeviction"},
+		"durable evicted":   {edits{asDurable, withPolicy("allkeys-lru", 0, filled(50, 7))}, LevelWarning, "evicts", "has lost some"},
 		"random, no cache":  {edits{withPolicy("allkeys-random", 0, filled(100, 7))}, LevelOK, "ok", AllIsWell},
 		"before evictions":  {edits{withPolicy("allkeys-lru", 0, filled(100, 0))}, LevelOK, "ok", AllIsWell},
 		"nothing expires":   {edits{withPolicy("volatile-lru", 0, filled(95, 0))}, LevelWarning, "nearly_full", "allkeys-lru"},

@@ -34,6 +34,7 @@ const (
 	KindSlow           Kind = "slow"
 	KindFull           Kind = "full"
 	KindNearlyFull     Kind = "nearly_full"
+	KindEvicts         Kind = "evicts"
 	KindRandomEviction Kind = "random_eviction"
 	KindUnsaved        Kind = "unsaved"
 	KindNeedsRewrite   Kind = "needs_rewrite"

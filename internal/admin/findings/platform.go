@@ -49,6 +49,8 @@ type serverSteps interface {
 	memoryPages() action
 	// evictByAge gives the servers of a cache the policy allkeys-lru.
 	evictByAge() action
+	// evictNothing gives the servers of a durable pool the policy noeviction.
+	evictNothing() action
 	mendSaving(s api.ServerState) action
 	// keepData returns the beginning of a clause, which goes on with what else to do, or "".
 	keepData() string
@@ -162,6 +164,10 @@ func (machineServers) mendSaving(s api.ServerState) action {
 
 func (machineServers) evictByAge() action {
 	return say("Run `CONFIG SET maxmemory-policy allkeys-lru` on each server, and put that into its configuration file.").with(advice.UseServerCLI)
+}
+
+func (machineServers) evictNothing() action {
+	return say("Run `CONFIG SET maxmemory-policy noeviction` on each server, and put that into its configuration file.").with(advice.UseServerCLI)
 }
 
 func (machineServers) keepData() string { return "let it save its data (`appendonly yes`), and " }

@@ -37,6 +37,7 @@ func diagnosePool(before, r *Reading, p api.PoolState) []Finding {
 		return d.list
 	}
 	d.checkEviction()
+	d.checkDurableEviction()
 	d.checkStates()
 	if d.awaitsReset() { // all else follows from that, and its advice would lead elsewhere
 		d.checkService()

@@ -67,6 +67,8 @@ var table = []struct {
 			runbook: "A server is full"},
 		{kind: KindNearlyFull, meaning: "A server that does not evict is close to its `maxmemory`.",
 			runbook: "A server is full"},
+		{kind: KindEvicts, meaning: "A server of a durable pool evicts keys when it is full.",
+			runbook: "A server is full"},
 		{kind: KindRandomEviction, meaning: "A server of a cache has `maxmemory-policy allkeys-random`, which evicts Ringmain's own keys first."},
 		{kind: KindUnsaved, meaning: "A server's latest attempt to save has failed.",
 			runbook: "A disk is full", ifDurable: true, steps: advice.ReadLog | advice.SendCommand},
