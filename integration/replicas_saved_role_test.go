@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -20,12 +21,109 @@ func reinstall(t *testing.T, s *redistest.Server, path string, options ...string
 	succeed(t, s.Reinstall(program))
 }
 
-func TestReplicaofAsAnArgumentIsAFindingUntilItIsRemoved(t *testing.T) {
+// accepting reloads the pool with the same nodes, and with these risks as the only accepted ones.
+func (p *managedPool) accepting(nodes []string, risks ...config.Risk) {
+	p.t.Helper()
+	for _, d := range p.proxies {
+		d.head = fmt.Sprintf("accept: %v\n", risks) + d.head[strings.Index(d.head, "listeners:"):]
+	}
+	p.change(nodes)
+}
+
+// startFollower starts a server with --replicaof.
+func startFollower(t *testing.T, primary *redistest.Server, options ...string) *redistest.Server {
+	t.Helper()
+	return startCopy(t, append(options, "replicaof", fmt.Sprint("127.0.0.1 ", primary.Port()))...)
+}
+
+// removeRole restarts a server empty, and without its arguments.
+func removeRole(t *testing.T, s *redistest.Server) {
+	t.Helper()
+	execute(t, s, "REPLICAOF", "NO", "ONE")
+	execute(t, s, "FLUSHALL")
+	execute(t, s, "SAVE") // a full copy leaves a dump
+	reinstall(t, s, "")
+	succeed(t, s.Restart())
+}
+
+const refusedRole = " has a saved replicaof"
+
+func TestNewPoolAndReloadRefuseASavedRoleUntilItIsRemoved(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	first := startCopy(t)
-	second := startCopy(t, "replicaof", fmt.Sprint("127.0.0.1 ", first.Port()))
-	p := startSole(t, durablePool, nodeWith(first, second))
+	second, third := startFollower(t, first), startFollower(t, first)
+	d := deployWith(t, currentProgram(t), soleProxy, nodeWith(first, second), durablePool)
+	p := &managedPool{deployed: d, t: t, proxies: []*deployed{d}, mode: durablePool}
+	p.refuses(second.Addr()+refusedRole, "check", "--servers")
+	p.await("status names the server and the cure", func() bool {
+		out, err := p.runWithin(testTimeout, "status")
+		return err != nil && strings.Contains(out, second.Addr()+" that"+refusedRole) && strings.Contains(out, "RINGMAIN_ACCEPT=saved_roles")
+	})
+	expectNoKeys(t, first)
+	removeRole(t, second)
+	p.awaitServing()
+	p.awaitCopies(1)
+
+	p.write(nodeWith(first, second, third))
+	p.refuses(third.Addr()+refusedRole, "check", "--servers")
+	p.refuses(third.Addr()+refusedRole, "reload")
+	removeRole(t, third)
+	p.change(nodeWith(first, second, third))
+	p.awaitCopies(2)
+}
+
+// startWithSavedRole starts a pool whose replica in sync has come back with --replicaof. Both servers have append-only files.
+func startWithSavedRole(t *testing.T) (p *managedPool, first, second *redistest.Server) {
+	saving := []string{"appendonly", "yes", "appendfsync", "always"}
+	first, second = startCopy(t, saving...), startCopy(t, saving...)
+	p = startSole(t, durablePool, nodeWith(first, second))
+	p.awaitCopies(1)
+	reinstall(t, second, "", append(saving, "replicaof", fmt.Sprint("127.0.0.1 ", first.Port()))...)
+	succeed(t, second.Restart())
+	p.advises("saved_role", second.Addr()+" was started with replicaof")
+	p.awaitCopies(1)
+	execute(t, p.Server, "SET", "k", "v")
+	return p, first, second
+}
+
+func TestReplicaWithASavedRoleOnlyTakesOverByForce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p, first, second := startWithSavedRole(t)
+	awaitRefusal := func() {
+		p.await("the node says why it waits", func() bool {
+			node, _ := p.nodeState(second)
+			return strings.Contains(node.Reason, second.Addr()+refusedRole)
+		})
+	}
+	p.refuses(refusedRole, "failover", "main", "a")
+	p.prints("was started with replicaof", "check", "--servers")
+	succeed(t, p.Restart())
+	p.awaitServing()
+	p.awaitCopies(1)
+
+	first.Kill()
+	awaitRefusal()
+	succeed(t, first.Restart())
+	p.awaitServedBy(first)
+	expectFrom(t, p.Server, "v", "GET", "k")
+
+	p.awaitCopies(1)
+	first.Kill()
+	awaitRefusal()
+	p.must("failover", "main", "a", "--to", second.Addr(), "--force")
+	p.awaitServedBy(second)
+	expectFrom(t, p.Server, "v", "GET", "k")
+}
+
+func TestAcceptedReplicaofArgumentIsAFindingUntilItIsRemoved(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	first := startCopy(t)
+	second := startFollower(t, first)
+	p := startSole(t, durablePool, nodeWith(first))
+	p.accepting(nodeWith(first, second), config.SavedRoles)
 	warning := second.Addr() + " was started with replicaof"
 	p.advises("saved_role", warning)
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -106,6 +107,7 @@ func (l *countedLoad) check() {
 func withNewerServers(t *testing.T, test func(t *testing.T, path string)) {
 	tier.All(t, "needs newer servers")
 	t.Setenv(redistest.Variable, "")
+	t.Setenv(config.AcceptVariable, string(config.MixedReleases)) // both misread some values of Redis 7.0
 	for _, name := range []string{"redis-8.8", "valkey-9"} {
 		t.Run(name, func(t *testing.T) { test(t, redistest.Fetched(name+"/server")) })
 	}

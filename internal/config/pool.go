@@ -51,6 +51,8 @@ type Pool struct {
 	Anchor string `yaml:"-"`
 	// Databases are those that a cache reroutes. In a resolved configuration, they are Config.Databases.
 	Databases router.Databases `yaml:"-"`
+	// Accept is Config.Accept in a resolved configuration.
+	Accept []string `yaml:"-"`
 	// StrictKeys refuses commands, transactions and scripts that use hashed keys with different hash tags together, as a Redis
 	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
 	// Ringmain only [reports such uses](applications.md#keep-keys-together).
@@ -390,3 +392,6 @@ func (p *Pool) eachAddress(poolPath string, f func(path, address string)) {
 		}
 	}
 }
+
+// Accepts is Config.Accepts for a pool of a resolved configuration.
+func (p *Pool) Accepts(r Risk) bool { return slices.Contains(p.Accept, string(r)) }

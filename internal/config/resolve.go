@@ -54,6 +54,7 @@ func (c *Config) resolve(root fs.FS) {
 			}
 		}
 		p.mergeNodes()
+		p.Accept = c.Accept
 		if p.Reroutes() {
 			p.Databases = c.DatabaseSet()
 		}

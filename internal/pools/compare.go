@@ -38,7 +38,7 @@ func askForRisks(ctx context.Context, a *direct.Access, node config.Node) []api.
 			found, err := traits.ReadAll(ask, traits.Traits{})
 			if err == nil {
 				servers[i].Traits = found
-				setups[i].Role, err = replio.FindSavedRole(ask, addresses[i])
+				setups[i].Role, _, err = replio.FindSavedRole(ask, addresses[i])
 			}
 			return err
 		}

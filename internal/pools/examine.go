@@ -176,7 +176,11 @@ func examineFailover(ctx context.Context, a *direct.Access, e *Examined) (proble
 	for _, n := range a.Config.Nodes {
 		if problem == "" && slices.Contains(n.Replicas, e.Address) {
 			problem, _ = a.ForeignData(ctx, e.Address, n.Address) // that server has a row of its own
+			problem = cmp.Or(problem, a.Misreading(ctx, e.Address, n.Address))
 		}
+	}
+	if reason, isNew := a.SavedRole(ctx, e.Address); isNew {
+		problem = cmp.Or(problem, reason)
 	}
 	e.Works = append(e.Works, "failover")
 	return problem

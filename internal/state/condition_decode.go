@@ -26,6 +26,7 @@ var codes = []Code{
 	HasLaterTerm, Diverged, DivergedWithGap, UnrelatedData, GapAgain, IncompatibleCopy, OldVersion, RefusesInspection, LacksCommand,
 	ForbidsCommand, WatchedBySentinel, DeletesBeforeLoad, HidesStaleData, NeedsOwnReplicas, HasReplicaofInFile, CannotSave,
 	EchoesMissing, CopyFails, Rebuilt, DropUnstored, WritesFirstFile, FirstFileFails, NeedsRewrite, RewritesFile, RewriteFails,
+	NewWithSavedRole, HeirWithSavedRole,
 
 	MixedPools, StrangeRecord, NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ServerJustStarted, AwaitsBadge, ProxyDissents,
 	PlanLost, KeysUnreadable, KeysMisplaced,

@@ -21,6 +21,9 @@ const (
 	PrimaryBehind   Code = "primary_behind"   // a replica with a gap has later data
 	KeysElsewhere   Code = "keys_elsewhere"   // the first server, at Address, is empty, unlike the one at Other
 	MixedNodes      Code = "mixed_nodes"      // the servers at Address and Other are from different nodes
+	// In these two, the server at Address certainly has a saved role. Detail says how to accept that.
+	NewWithSavedRole  Code = "new_with_saved_role"
+	HeirWithSavedRole Code = "heir_with_saved_role"
 )
 
 // Why a replica is dropped. It can also be NoAnswer, RefusesCommand or Restarted.

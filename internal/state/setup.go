@@ -59,17 +59,21 @@ const (
 	RoleDisarmed SavedRole = "disarmed"
 )
 
+// IsCertain reports whether a restart is known to make the server copy another one.
+func (r SavedRole) IsCertain() bool { return r == RoleAtStart || r == RoleInFile }
+
 // Danger returns sentences about a server with this role, without the subject of the first, or "" if the role is harmless.
 func (r SavedRole) Danger() string {
 	const harm = ", so a restart can replace its data by an older copy. "
 	const restart = ", and restart it while it is a replica."
+	const barred = "Unless that risk is accepted, no failover chooses it. "
 	switch r {
 	case RoleAtStart:
-		return "was started with replicaof" + harm + "Remove --replicaof from its arguments, or the line from its file" + restart
+		return "was started with replicaof" + harm + barred + "Remove --replicaof from its arguments, or the line from its file" + restart
 	case RolePerhapsAtStart:
 		return "may have --replicaof among its arguments" + harm + "Remove that if it is there" + restart
 	case RoleInFile:
-		return "has replicaof in its file after CONFIG REWRITE" + harm +
+		return "has replicaof in its file after CONFIG REWRITE" + harm + barred +
 			"Permit CONFIG REWRITE for Ringmain's account (ringmain check --acl), which then makes it harmless. Or remove the line" + restart
 	case RolePerhapsInFile:
 		return "may have replicaof in its file after CONFIG REWRITE" + harm + "Remove that line if it is there" + restart

@@ -14,7 +14,7 @@ func TestNodeLearnsOfRefusedCommandsBeforeItsNextReply(t *testing.T) {
 		s.set.ModuleRefusals = func(int) int64 { return refusals }
 		c := New(s.set, s)
 		c.ctx = t.Context()
-		c.set.Copies = &Copies{Policy: func() (int, bool) { return 1, false }}
+		c.set.Copies = &Copies{Policy: func() (int, bool) { return 1, false }, Refusals: func() (none replset.Refusals) { return none }}
 		c.mon.Lock()
 		defer c.mon.Unlock()
 		primary := c.servers[0].Listed

@@ -19,6 +19,8 @@ import (
 type Copies struct {
 	// Policy returns the values for Replication.MinCopies and Replication.Readable.
 	Policy func() (minCopies int, readable bool)
+	// Refusals returns the value for replset.View.
+	Refusals func() replset.Refusals
 	replio.Settings
 }
 
@@ -146,6 +148,7 @@ func (c *Controller) tickNode(n *node) {
 	v.Epoch = c.epoch
 	v.Down = c.primaryDown(n)
 	v.MinCopies, v.Readable = c.set.Copies.Policy()
+	v.Refusals = c.set.Copies.Refusals()
 	v.ModuleRefusals = c.moduleRefusals(n)
 	v.Reached, v.Missed, v.LongSilent = nil, nil, nil
 	for _, address := range n.machine.State().Replicas.List() {

@@ -167,7 +167,7 @@ func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error
 	var firstSetback time.Time
 	awaitsAttempt := func() bool {
 		isInDoubt := func(entry state.Replica) bool { return counts(entry.Address) && mayPass(entry.Condition) }
-		if ready, _ := replset.Promotable(s.replication, counts); len(ready) > 0 || len(s.replication.ReplicasThat(isInDoubt)) == 0 {
+		if ready, _ := replset.Promotable(s.replication, c.set.Copies.Refusals(), counts); len(ready) > 0 || len(s.replication.ReplicasThat(isInDoubt)) == 0 {
 			return false
 		}
 		if firstSetback.IsZero() {
@@ -187,7 +187,7 @@ func (c *Controller) awaitCopy(slot int, counts func(address string) bool) error
 	if !inUse() {
 		return fmt.Errorf("node %q has failed meanwhile", name)
 	}
-	if addresses, why := replset.Promotable(s.replication, counts); len(addresses) == 0 {
+	if addresses, why := replset.Promotable(s.replication, c.set.Copies.Refusals(), counts); len(addresses) == 0 {
 		return state.Refused(fmt.Sprintf("node %q would have no replica in sync: %s", name, why))
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 )
@@ -19,6 +20,7 @@ type copyScene struct {
 func newCopyScene(t *testing.T, first state.ReplicaState, why state.Code) copyScene {
 	s := copyScene{scene: newScene(t)}
 	s.c = New(s.set, s.scene)
+	s.c.set.Copies = &Copies{Refusals: func() (none replset.Refusals) { return none }}
 	s.c.ctx, s.c.move, s.c.servers[0].state = t.Context(), &plannedMove{c: s.c}, up
 	s.replicaIs(first, why)
 	s.change = s.pace.Begin(func() error {

@@ -109,6 +109,7 @@ func variantsOfConditions() (list []scenario) {
 	addCondition("bare", state.Condition{Code: state.NodesRetired})
 	addCondition("cannot_save", state.Condition{Code: state.NodeWaits, Cause: state.CannotSave})
 	addCondition("mixed_nodes", state.Condition{Code: state.NodeWaits, Cause: state.MixedNodes})
+	addCondition("new_with_saved_role", state.Condition{Code: state.NodeWaits, Cause: state.NewWithSavedRole, Detail: "accept the risk"})
 	addCondition("version", state.Condition{Code: state.IncompatibleCopy,
 		Detail: "runs redis 7.0, which cannot load a copy from redis 8.0: install that version there"})
 	addCondition("databases", state.Condition{Code: state.IncompatibleCopy,

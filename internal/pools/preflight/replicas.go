@@ -25,18 +25,24 @@ func CheckNodeStaysWhole(old config.Node, next *config.Pool) error {
 	return nil
 }
 
-// CheckFitness returns an error if a node gets a replica that would stay out. used has the nodes in use, and can be nil. Servers that do
-// not answer pass, because the controller judges each one again before it attaches it.
+// CheckFitness returns an error if a node gets a replica that would stay out, or a server with a saved role. used has the nodes in use, and
+// can be nil. Servers that do not answer pass, because the controller judges each one again before it attaches or promotes it.
 func CheckFitness(ctx context.Context, a *direct.Access, n config.Node, used *config.Pool) error {
 	isUsed := func(address string) bool { return used != nil && used.Lists(address) }
 	added := slices.DeleteFunc(slices.Clone(n.Replicas), isUsed)
-	if len(added) == 0 {
+	if len(n.Replicas) == 0 || len(added) == 0 && isUsed(n.Address) {
 		return nil
 	}
 	for _, address := range append(added, n.Address) {
 		reason, _ := a.Unfit(ctx, address)
 		if reason == "" && address != n.Address && isUsed(n.Address) { // any server of a new node may turn out to be its primary
 			reason, _ = a.ForeignData(ctx, address, n.Address)
+		}
+		if reason == "" && address != n.Address {
+			reason = a.Misreading(ctx, address, n.Address)
+		}
+		if reason == "" && !isUsed(address) {
+			reason, _ = a.SavedRole(ctx, address)
 		}
 		if reason != "" {
 			return fmt.Errorf("node %s cannot get its replicas: the server at %s %s", n.Name, address, reason)

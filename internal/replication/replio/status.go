@@ -263,17 +263,18 @@ func readPast(ask remote.Asker) (replset.Past, error) {
 	return p, err
 }
 
-// FindSavedRole returns the saved role of the server at an address, by its statistics and the record in its marker. It changes nothing.
-func FindSavedRole(ask remote.Asker, address string) (state.SavedRole, error) {
+// FindSavedRole returns the saved role of the server at an address, by its statistics and the record in its marker. isNew is set unless that
+// marker lists it. It changes nothing.
+func FindSavedRole(ask remote.Asker, address string) (role state.SavedRole, isNew bool, _ error) {
 	found := inspect(ask, address)
 	if found.Err != nil {
-		return state.NoSavedRole, found.Err
+		return state.NoSavedRole, false, found.Err
 	}
 	p, err := readPast(ask)
 	if err != nil {
-		return state.NoSavedRole, err
+		return state.NoSavedRole, false, err
 	}
-	return p.SavedRole(&found), nil
+	return p.SavedRole(&found), found.Marker == nil || !found.Marker.Node().Has(address), nil
 }
 
 // UnrelatedData returns a condition if a server has keys that a full copy from a primary must not replace, whatever node they form. It

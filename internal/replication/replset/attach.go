@@ -160,6 +160,12 @@ func (a *attachment) vetted(r Result) {
 	}
 	resumes := a.found.canResume(a.primary) && (audit.Gap == state.NoGap || keepsGap)
 	audit.Copying = audit.Gap != state.NoGap && !resumes
+	// Only a promotion keeps a replica that misreads, so that an upgrade can go on. Any other may have loaded such values by itself.
+	misreading, accept := traits.Misreading(own.Release, source.Release), n.view.Refusals.Misreading
+	if misreading != "" && accept != "" && !(resumes && n.phase == Attaching) {
+		a.forbidCopy(state.Condition{Code: state.IncompatibleCopy, Detail: misreading + ", or " + accept})
+		return
+	}
 	if resumes {
 		a.link()
 		return

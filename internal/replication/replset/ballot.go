@@ -20,6 +20,7 @@ type ballot struct {
 	avoid bool
 	// preferred is the result of bestCandidates, or nil.
 	preferred []string
+	refusals  Refusals
 }
 
 // outcome is the result of an election. If winner is nil, the node must wait.
@@ -32,6 +33,8 @@ type outcome struct {
 	choice *Status
 	// about has the servers that the condition names.
 	about, other *Status
+	// detail is as in state.Condition.
+	detail string
 }
 
 // elect finds the primary.
@@ -39,6 +42,24 @@ func (b *ballot) elect() outcome {
 	if b.record == nil {
 		return b.electFirst()
 	}
+	found := b.electByData()
+	barred := b.furthest(b.isBarred)
+	switch {
+	case barred == nil, found.same, found.lossless, found.waits == state.CannotSave:
+	case found.winner == nil && !b.proven: // its data may be outdated, too
+	case found.winner == nil, b.isBarred(found.winner), !barred.isCoveredBy(found.winner):
+		return outcome{waits: state.HeirWithSavedRole, about: barred, choice: barred, detail: b.refusals.SavedRole}
+	}
+	return found
+}
+
+// isBarred reports whether only its saved role keeps a replica from being a candidate.
+func (b *ballot) isBarred(s *Status) bool {
+	return mayBePromoted(b.record, s) && b.refusals.bars(b.record, s.Address)
+}
+
+// electByData is elect for a node with a record. Its winner can be barred, or lack writes that such a replica has.
+func (b *ballot) electByData() outcome {
 	primary := b.find(func(s *Status) bool { return s.RunID == b.record.Primary && !s.IsReplica })
 	candidate := b.candidate()
 	mayPromote := candidate != nil && b.proven && !b.record.HasUnconfirmed()
@@ -160,10 +181,9 @@ func (s *Status) isCoveredBy(other *Status) bool {
 
 // candidate returns the best replica in sync that is still the same process, or nil.
 func (b *ballot) candidate() *Status {
-	isPreferred := func(s *Status) bool {
-		return mayBePromoted(b.record, s) && slices.Contains(b.preferred, s.Address)
-	}
-	return cmp.Or(b.furthest(isPreferred), b.furthest(func(s *Status) bool { return mayBePromoted(b.record, s) }))
+	isFit := func(s *Status) bool { return mayBePromoted(b.record, s) && !b.isBarred(s) }
+	isPreferred := func(s *Status) bool { return isFit(s) && slices.Contains(b.preferred, s.Address) }
+	return cmp.Or(b.furthest(isPreferred), b.furthest(isFit))
 }
 
 // mayBePromoted reports whether a server is a replica in sync, and shows no sign of having lost that state.

@@ -170,3 +170,43 @@ func TestAnEmptyReplicaIsKeptBecauseItsCopyMayStillArrive(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplicaWithACertainSavedRoleWinsNoElectionAndLosesNoWrite(t *testing.T) {
+	withRole := func(role state.SavedRole, c state.ReplicaState) *state.Replication {
+		r := recordWith(state.ReplicaInSync, c)
+		r.Setups = []state.Setup{{Address: "b", RunID: "b1", Role: role}}
+		return r
+	}
+	only, both := withRole(state.RoleAtStart, state.ReplicaOut), withRole(state.RoleInFile, state.ReplicaInSync)
+	perhaps := withRole(state.RolePerhapsAtStart, state.ReplicaOut)
+	const waits = string(state.HeirWithSavedRole)
+	for name, test := range map[string]struct {
+		record   *state.Replication
+		a        Status
+		accepted bool
+		want     string
+	}{
+		"it is the only one":             {only, silentAt("a"), false, waits},
+		"the risk is accepted":           {only, silentAt("a"), true, "b"},
+		"the role is only possible":      {perhaps, silentAt("a"), false, "b"},
+		"another is in sync, but behind": {both, silentAt("a"), false, "c"},
+		"the primary answers again":      {only, runningAt("a", 100, only), false, "a"},
+		"the primary is back with all":   {only, restartedAt("a", 100, only), false, "a"},
+		"the primary is back with less":  {only, restartedAt("a", 80, only), false, waits},
+		"the primary is back empty":      {only, emptyAt("a"), false, waits},
+	} {
+		b := ballot{record: test.record, proven: true, avoid: true,
+			servers: []Status{test.a, runningAt("b", 95, test.record), runningAt("c", 70, test.record)}}
+		if !test.accepted {
+			b.refusals.SavedRole = "accept it"
+		}
+		found := b.elect()
+		got := string(found.waits)
+		if found.winner != nil {
+			got = found.winner.Address
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}

@@ -32,7 +32,7 @@ func (n *Node) heedFullDisk() {
 	if !n.Traits(n.entry.Address).StopsWrites || n.order != nil {
 		return
 	}
-	addresses, _ := Promotable(n.record, func(address string) bool {
+	addresses, _ := Promotable(n.record, n.view.Refusals, func(address string) bool {
 		replaced := n.profileOf(address).replaced
 		return n.now.Sub(replaced.last) >= replaced.pause
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"ringmain/internal/state"
 	"ringmain/internal/state/traits"
@@ -72,7 +73,7 @@ func (n *Node) awaitElection() {
 // elect asks all servers of the node, and decides. If their markers know more than the node's record, it takes the record from there.
 func (n *Node) elect(then func(outcome, *ballot)) {
 	n.survey(n.ask, func(servers []Status) {
-		b := &ballot{servers: servers, record: n.record, proven: true}
+		b := &ballot{servers: servers, record: n.record, proven: true, refusals: n.view.Refusals}
 		if mixed := n.disown(servers); mixed.waits != "" {
 			then(mixed, b)
 			return
@@ -86,7 +87,13 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 		if n.record == nil || latest != nil && latest.Replication.IsLaterThan(n.record) {
 			b.proven = false
 			b.record = n.recordIn(latest)
-			then(n.decide(b), b)
+			n.vetNewNode(servers, func(refusal outcome) {
+				if refusal.waits != "" {
+					then(refusal, b)
+				} else {
+					then(n.decide(b), b)
+				}
+			})
 			return
 		}
 		for k := range servers {
@@ -95,6 +102,28 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 		b.record = n.record
 		n.findPreferred(b, func() { then(n.decide(b), b) })
 	})
+}
+
+// vetNewNode calls then with the reason to wait if a node that has never served has a server with a saved role, and otherwise with zero.
+func (n *Node) vetNewNode(servers []Status, then func(outcome)) {
+	var refusal outcome
+	var asked []*Status
+	hasServed := n.record != nil || slices.ContainsFunc(servers, func(s Status) bool { return s.Marker != nil })
+	for k := range servers {
+		s := &servers[k]
+		hasReplicated := s.IsReplica || strings.Trim(s.PreviousReplID, "0") != ""
+		if hasReplicated && !hasServed && n.forced == "" && n.view.Refusals.SavedRole != "" {
+			asked = append(asked, s)
+		}
+	}
+	forAll(asked, func(_ int, s *Status, done func()) {
+		n.ask(Review{Address: s.Address, Known: n.Traits(s.Address)}, func(r Result) {
+			if r.Err == nil && r.Past.SavedRole(s).IsCertain() && (refusal.about == nil || s.Address < refusal.about.Address) {
+				refusal = outcome{waits: state.NewWithSavedRole, about: s, detail: n.view.Refusals.SavedRole}
+			}
+			done()
+		})
+	}, func() { then(refusal) })
 }
 
 // disownRivals makes the markers of rivals count as mere data, as long as a server may have the data that the clients have last seen.

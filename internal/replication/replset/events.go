@@ -46,12 +46,20 @@ type View struct {
 	// MinCopies and Readable are the settings for the fields of state.Replication with these names.
 	MinCopies int
 	Readable  bool
+	// Refusals has the risks that the operator has not accepted.
+	Refusals Refusals
 	// PollInterval is the time from one poll of the primary to the next, and from one election to the next.
 	PollInterval time.Duration
 	// AttachInterval is the pause between two attempts to attach a replica.
 	AttachInterval time.Duration
 	// SubscribeTime is how long proxies get to subscribe on the new primary in a switchover, before anybody can publish there.
 	SubscribeTime time.Duration
+}
+
+// Refusals has for each risk the clause on how to accept it, or "" if it is accepted.
+type Refusals struct {
+	// SavedRole is for a server that certainly has one, and Misreading for a replica that would misread its primary's values.
+	SavedRole, Misreading string
 }
 
 // Reply has the result of the Request with an ID. It is ignored if the node has entered another phase since, and so may have another

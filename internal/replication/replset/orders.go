@@ -118,18 +118,23 @@ func (n *Node) chooseCandidate() {
 // promotable returns the replicas that the order allows, and that can take over now, or a state.Refusal.
 func (n *Node) promotable() ([]string, error) {
 	allowed := func(address string) bool { return n.order.Among == nil || slices.Contains(n.order.Among, address) }
-	addresses, why := Promotable(n.record, allowed)
+	addresses, why := Promotable(n.record, n.view.Refusals, allowed)
 	if len(addresses) == 0 {
 		return nil, n.refusal("has no replica in sync to take over: %s", why)
 	}
 	return addresses, nil
 }
 
-// Promotable returns the addresses of the replicas in sync, without a gap, for which counts returns true. If there are none, why has
-// sentences for an operator.
-func Promotable(r *state.Replication, counts func(address string) bool) (addresses []string, why string) {
+// Promotable returns the addresses of the replicas in sync, without a gap or a refused role, for which counts returns true. If there
+// are none, why has sentences for an operator.
+func Promotable(r *state.Replication, refusals Refusals, counts func(address string) bool) (addresses []string, why string) {
 	var reasons []string
 	for _, entry := range r.ReplicasThat(func(entry state.Replica) bool { return counts(entry.Address) }) {
+		if entry.State == state.ReplicaInSync && refusals.bars(r, entry.Address) {
+			reasons = append(reasons, fmt.Sprintf("the server at %s %s: remove that as ringmain status says, or %s",
+				entry.Address, advice.HasSavedRole, refusals.SavedRole))
+			continue
+		}
 		if entry.State == state.ReplicaInSync && entry.Audit.Gap == state.NoGap && !r.HasUnconfirmed() {
 			addresses = append(addresses, entry.Address)
 		}

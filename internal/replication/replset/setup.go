@@ -26,6 +26,12 @@ func (p Past) SavedRole(found *Status) state.SavedRole {
 	return setupAfter(found.record().Setup(found.Address), p).Role
 }
 
+// bars reports whether the process at an address may only be promoted by force, because of its saved role. r may be nil.
+func (f Refusals) bars(r *state.Replication, address string) bool {
+	setup := r.Setup(address)
+	return f.SavedRole != "" && setup.Role.IsCertain() && setup.RunID == r.Replica(address).RunID
+}
+
 // beganAsReplica reports whether no command has made the process a replica, and none has removed that role from its file.
 func (p Past) beganAsReplica() bool {
 	if p.IsReplica {

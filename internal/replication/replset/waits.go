@@ -76,7 +76,7 @@ func (n *Node) explainWait(found outcome) {
 
 // condition returns why the node waits after an election without a winner.
 func (o outcome) condition() state.Condition {
-	c := state.Condition{Code: o.waits}
+	c := state.Condition{Code: o.waits, Detail: o.detail}
 	if o.about != nil {
 		c.Address = o.about.Address
 		c = withTrouble(c, o.about)

@@ -77,6 +77,14 @@ func unconfirmed(about Subject, c state.Condition, subject string) string {
 	return text + ". Bring it back. If it is stopped and has not done so, run: " + forceCommand(about, c.Other)
 }
 
+// HasSavedRole is the clause about a server whose role state.SavedRole.IsCertain.
+const HasSavedRole = "has a saved replicaof, so a restart could replace its data by an older copy"
+
+// NewcomerWithSavedRole returns the clause with which such a server is refused. accept is the clause on accepting the risk.
+func NewcomerWithSavedRole(accept string) string {
+	return HasSavedRole + ": remove that from its file or its arguments, and restart it (empty, if it is a replica), or " + accept
+}
+
 func ofElection(about Subject, c state.Condition) string {
 	var text string
 	switch c.Code {
@@ -95,6 +103,10 @@ func ofElection(about Subject, c state.Condition) string {
 	case state.MixedNodes:
 		text = fmt.Sprintf("has servers from different nodes or pools, at %s and %s: correct the addresses, then restart Ringmain",
 			c.Address, c.Other)
+	case state.NewWithSavedRole:
+		text = "has a server at " + c.Address + " that " + NewcomerWithSavedRole(c.Detail)
+	case state.HeirWithSavedRole:
+		text = fmt.Sprintf("has lost its primary, and its replica at %s %s: bring the primary back and remove that setting, or %s", c.Address, HasSavedRole, c.Detail)
 	default:
 		return ""
 	}

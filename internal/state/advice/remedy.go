@@ -33,7 +33,8 @@ func RemedyOf(c state.Condition) Remedy {
 	case state.CannotConnect, state.AboutToStop, state.AttachFailed, state.SameAsPrimary, state.OfOtherNode, state.UnrelatedData,
 		state.GapAgain, state.IncompatibleCopy, state.OldVersion, state.LacksCommand, state.WatchedBySentinel, state.DeletesBeforeLoad,
 		state.HidesStaleData, state.NeedsOwnReplicas, state.HasReplicaofInFile, state.CannotSave, state.EchoesMissing, state.CopyFails,
-		state.QuorumServer, state.DropUnstored, state.FirstFileFails, state.NeedsRewrite, state.RewriteFails:
+		state.QuorumServer, state.DropUnstored, state.FirstFileFails, state.NeedsRewrite, state.RewriteFails,
+		state.NewWithSavedRole:
 		return Hint
 	}
 	if c.SuggestsAdoption() {

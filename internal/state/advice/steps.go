@@ -71,6 +71,8 @@ var clauseSteps = map[state.Code]Steps{
 	state.HidesStaleData:     ConfigureServer,
 	state.NeedsOwnReplicas:   ConfigureServer,
 	state.HasReplicaofInFile: SendCommand | ConfigureServer,
+	state.NewWithSavedRole:   ConfigureServer,
+	state.HeirWithSavedRole:  ConfigureServer,
 	state.HasLaterTerm:       ShowsSendCommand,
 	state.Diverged:           ShowsSendCommand,
 	state.DivergedWithGap:    ShowsSendCommand,

@@ -71,6 +71,9 @@ func Compare(s Server, others ...Server) (list []Weakness) {
 func CompareNode(servers []Server) (list []Weakness) {
 	for i, s := range servers {
 		list = append(list, Compare(s, slices.Concat(servers[:i], servers[i+1:])...)...)
+		if k := slices.IndexFunc(servers, func(other Server) bool { return Misreads(s.Release, other.Release) }); k >= 0 {
+			list = append(list, Weakness{s.Address, Version, Misreading(s.Release, servers[k].Release) + "."})
+		}
 		if s.LimitsReplica && len(servers) > 1 {
 			text := "evicts keys or skips writes by itself when it is a full replica: set replica-ignore-maxmemory yes."
 			list = append(list, Weakness{s.Address, ReplicaLimit, text})

@@ -3,10 +3,26 @@ package rerouting
 import (
 	"crypto/rand"
 
+	"ringmain/internal/config"
 	"ringmain/internal/replication/replio"
+	"ringmain/internal/replication/replset"
 	"ringmain/internal/topology"
 	"ringmain/proxy/settings"
 )
+
+// RefusalsOf returns what the nodes of a pool refuse.
+func RefusalsOf(cfg *config.Pool) (r replset.Refusals) {
+	if !cfg.Accepts(config.SavedRoles) {
+		r.SavedRole = acceptSavedRoles
+	}
+	if !cfg.Accepts(config.MixedReleases) {
+		r.Misreading = acceptMixedReleases
+	}
+	return r
+}
+
+// Each tick of a node needs these.
+var acceptSavedRoles, acceptMixedReleases = config.HowToAccept(config.SavedRoles), config.HowToAccept(config.MixedReleases)
 
 // CopiesOf returns the topology.Copies of a pool.
 func CopiesOf(pool Pool) *topology.Copies {
@@ -19,6 +35,7 @@ func CopiesOf(pool Pool) *topology.Copies {
 			cfg := pool.Config()
 			return cfg.MinCopies, cfg.Reads != "primary"
 		},
+		Refusals: func() replset.Refusals { return RefusalsOf(pool.Config()) },
 		Settings: replio.Settings{
 			HeedsStops: func() bool { return pool.Config().HandOver },
 			TLSAt: func(address string) (may, must bool) {
