@@ -16,6 +16,10 @@ func TestMutantsAreCaught(t *testing.T) {
 		File: "first_file.go", Code: "if «!n.isUnsaved(n.entry.Address)» ||", Wrong: "true",
 		Test: "TestOnlyPlannedFailoversWaitForTheFirstFile", Says: "the stop of the only copy on a disk:",
 	}, {
+		Promise: mutant.FailoverLosesNothing, Name: "a replica with a saved role takes over",
+		File: "setup.go", Code: "«setup.Role.IsCertain()»", Wrong: "false",
+		Test: "TestAReplicaWithACertainSavedRoleWinsNoElectionAndLosesNoWrite", Says: "it is the only one",
+	}, {
 		Promise: mutant.FailoverLosesNothing, Name: "any error of a module is excused",
 		File: "refusals.go", Code: "«unmatched <= unnamed»", Wrong: "true",
 		Test: "TestOnlyCommandsOfModulesThatThePrimaryHasRefusedAreExcused", Says: "the replica has refused more: got true",
