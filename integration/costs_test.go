@@ -389,7 +389,7 @@ func TestAPlainPoolWarnsOfARecordOnItsServers(t *testing.T) {
 			execute(t, s[0], "ACL", "SETUSER", "app", "on", "nopass", "~app:*", "&*", "+@all")
 			limited := deployWith(t, currentProgram(t), soleProxy, nodesAt(s[0]), "auth: {username: app, password: any}")
 
-			started := startPlain(t, nodesAt(s[0]))
+			started := deployWith(t, currentProgram(t), acceptingOtherLists(soleProxy), nodesAt(s[0]), unmanagedPool)
 			started.reports(`"recorded"`)
 			reloaded := startPlain(t, nodesAt(s[1]))
 			reloaded.edit(nodesAt(s[0]))

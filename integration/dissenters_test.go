@@ -25,11 +25,11 @@ func labelledConns(t *testing.T, s *redistest.Server) map[string]string {
 	return labels
 }
 
-// deployPlain starts a proxy whose pool is not managed, and waits until the first of the servers shows one more label.
+// deployPlain starts a proxy whose pool is not managed and may contradict others, and waits until the first of the servers shows one more label.
 func deployPlain(t *testing.T, first *redistest.Server, nodes []string, settings ...string) *deployed {
 	t.Helper()
 	before := len(labelledConns(t, first))
-	d := deployWith(t, currentProgram(t), soleProxy, nodes, settings...)
+	d := deployWith(t, currentProgram(t), acceptingOtherLists(soleProxy), nodes, settings...)
 	d.await("the proxy shows its label", func() bool { return len(labelledConns(t, first)) > before })
 	return d
 }
@@ -161,7 +161,7 @@ func TestSidecarsWithOtherHostNamesWarn(t *testing.T) {
 	startURLProxy(t, currentProgram(t), s[0].Addr(), s[1].Addr())
 	eventually(t, "the sidecar shows its label", func() bool { return len(labelledConns(t, s[0])) > 0 })
 	byName := func(s *redistest.Server) string { return strings.Replace(s.Addr(), "127.0.0.1", "localhost", 1) }
-	last := startURLProxy(t, currentProgram(t), byName(s[0]), byName(s[1]))
+	last := startAcceptingURLProxy(t, currentProgram(t), byName(s[0]), byName(s[1]))
 	last.awaitStatus("a lock can have two holders")
 	if list := last.http.poolState(t).Dissenters; len(list) != 1 {
 		t.Errorf("the dissenters are %+v, want one", list)

@@ -63,13 +63,16 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 	return d
 }
 
-// yamlOfTopology returns the section topology, and the quorum that it names.
+// yamlOfTopology returns the section topology, the quorum that it names, and the accepted risks.
 func yamlOfTopology(c *config.Config) string {
 	t, limit := &c.Topology, ""
 	if t.MaxMembers > 0 {
 		limit = fmt.Sprintf("max_members: %d, ", t.MaxMembers)
 	}
 	text := fmt.Sprintf("topology: {store: %s, sole_proxy: %v, %s%s}\n", cmp.Or(t.Store, "local"), t.SoleProxy, limit, yamlOfStore(t))
+	if len(c.Accept) > 0 {
+		text += "accept: " + yamlList(c.Accept) + "\n"
+	}
 	if q := c.Quorums[t.Quorum]; q != nil {
 		text += fmt.Sprintf("quorums: {%s: {nodes: %s, node_timeout: %v}}\n", t.Quorum, yamlList(q.Nodes), q.NodeTimeout)
 	}

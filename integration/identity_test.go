@@ -266,7 +266,7 @@ func TestTwoFleetsOnTheSameServersMoveNoKeys(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 4)
 	start := func() *managedPool {
-		return startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodesAt(s[:3]...), nil)
+		return startManaged(t, durablePool, []option{inFleet(redistest.StartEtcd(t))}, nodesAt(s[:3]...), nil)
 	}
 	first := start()
 	storePlain(t, first.Addr())

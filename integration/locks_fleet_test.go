@@ -165,7 +165,7 @@ func TestOtherPatternsWithoutAFleetAreAFindingUntilAReload(t *testing.T) {
 	plain := strings.Replace(f.pool, cachePool, "", 1)
 	startFrom(t, plain+f.patterns)
 	awaitBadges(t, f.cache, 1)
-	lacking := startReloadable(t, plain)
+	lacking := startReloadable(t, plain+"accept: [other_lists]\n")
 	f.awaitFinding(lacking.ringmain, "patterns_differ")
 	third := startFrom(t, plain+f.patterns)
 	f.awaitFinding(third, "patterns_differ")

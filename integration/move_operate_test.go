@@ -260,11 +260,12 @@ func TestServersOfADurablePoolThatWaitsCannotBeReplaced(t *testing.T) {
 }
 
 func TestNoKeyMovesWhileASecondSoleProxyUsesTheServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	s := startRedis(t, 3)
 	p := startSole(t, durablePool, nodesAt(s[:2]...))
 	storePlain(t, p.Addr())
-	second := startSole(t, durablePool, nodesAt(s[:2]...))
+	second := startOverFrozen(t, p, nodesAt(s[:2]...))
 	p.write(nodesAt(s...))
 	p.refuses("stop that proxy", "reload")
 	expectPlain(t, second.Addr(), s[:2]...)

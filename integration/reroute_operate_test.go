@@ -199,7 +199,10 @@ func TestPoolStopsReroutingIfAnotherProxyUsesItsServers(t *testing.T) {
 	list := startRedis(t, 3)
 	first := startProcess(t, servers(list...), rerouting(soon))
 	eventually(t, "the first one serves", answers(t, first.Addr(), "+OK\r\n", "SET", "k", "v"))
+	succeed(t, first.Stop()) // so the second one takes it for dead
 	second := start(t, servers(list...), rerouting(soon))
+	eventually(t, "the second one serves", answers(t, second.Addr(), "+OK\r\n", "SET", "k", "v"))
+	succeed(t, first.Continue())
 	ended := func(log string) bool {
 		for line := range strings.Lines(log) {
 			if strings.Contains(line, "rerouting has ended") && strings.Contains(line, "another") {

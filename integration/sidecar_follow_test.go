@@ -27,9 +27,20 @@ type urlProxy struct {
 
 func startURLProxy(t *testing.T, program string, urls ...string) *urlProxy {
 	t.Helper()
+	return startURLProxyWith(t, program, nil, urls)
+}
+
+// startAcceptingURLProxy is startURLProxy for one that contradicts other proxies.
+func startAcceptingURLProxy(t *testing.T, program string, urls ...string) *urlProxy {
+	t.Helper()
+	return startURLProxyWith(t, program, []string{"RINGMAIN_ACCEPT=other_lists"}, urls)
+}
+
+func startURLProxyWith(t *testing.T, program string, env, urls []string) *urlProxy {
+	t.Helper()
 	p := &urlProxy{t: t, http: &ringmain{admin: []string{redistest.FreeAddress(t)}}}
 	p.Server = redistest.StartProgram(t, redistest.Program{
-		Name: "ringmain", Path: program, Ready: redistest.AnswersPing, Within: testTimeout,
+		Name: "ringmain", Path: program, Env: env, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
 			flags := []string{"--listen", fmt.Sprint("127.0.0.1:", port), "--admin", p.http.admin[0]}
 			for _, url := range urls {
@@ -251,7 +262,7 @@ func TestSidecarThatCannotFollowSaysWhy(t *testing.T) {
 		"URLs have database 3":                  {"redis://" + list[0].Addr() + "/3"},
 		"account in the URLs may not read":      {"redis://app:secret@" + list[0].Addr()},
 	} {
-		sidecar := startURLProxy(t, currentProgram(t), urls...)
+		sidecar := startAcceptingURLProxy(t, currentProgram(t), urls...)
 		sidecar.awaitStatus(text)
 		eventually(t, "it serves as before", func() bool { _, err := sidecar.Do("EXISTS", "app:1"); return err == nil })
 		sidecar.Kill()

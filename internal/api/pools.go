@@ -137,6 +137,8 @@ type View struct {
 	AwaitsReset bool `json:"awaits_reset,omitempty"`
 	// RefusesPlan is set if the plan in the store is another application's.
 	RefusesPlan bool `json:"refuses_plan,omitempty"`
+	// Rival is set while this member does not coordinate, because a proxy with another store, or a sole one, manages the servers.
+	Rival state.Condition `json:"rival,omitzero"`
 }
 
 // ServerState is the state of a server. State is a word, such as up or down.

@@ -8,6 +8,7 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
+	"ringmain/internal/pace"
 	"ringmain/internal/peers"
 	"ringmain/internal/pools"
 	"ringmain/internal/pools/copies"
@@ -114,6 +115,9 @@ func (a *App) buildPools() (err error) {
 	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {
 		return err
 	}
+	if err := a.claimServers(); err != nil {
+		return err
+	}
 	cfg, err := pools.Unmoved(context.Background(), pools.Real{}, a.cfg(), a.log)
 	if err != nil {
 		return err
@@ -126,6 +130,31 @@ func (a *App) buildPools() (err error) {
 	a.onStop(a.pools.Close)
 	a.quorums.UsePools(a.pools)
 	return err
+}
+
+// claimTime is how long the claim of claimServers outlasts the start. By then, the event loops show the same labels.
+const claimTime = time.Second
+
+// claimServers refuses a start that contradicts the proxies on the servers. An upgrade goes on, because its predecessor has served.
+func (a *App) claimServers() error {
+	if a.takeover.takesOver {
+		return nil
+	}
+	entry := pools.Entry{World: pools.Real{}, Config: a.cfg(), Incarnation: a.incarnation, Sidecar: a.sidecar,
+		OnQuorums: func(ctx context.Context) (map[string]bool, bool) { return quorums.ProxiesOn(ctx, a.cfg()) }}
+	release, err := entry.Claim(context.Background())
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	a.onStop(func() error { stop(); return nil })
+	a.work.Go(func() {
+		defer release()
+		if w := (pace.Real{}); w.Wait(ctx, pace.Never, a.ready) {
+			w.Wait(ctx, w.Clock()+claimTime, nil)
+		}
+	})
+	return nil
 }
 
 // buildQuorums prepares the quorums. They start after the event loops.

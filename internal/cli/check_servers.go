@@ -26,21 +26,25 @@ const examineTimeout = 15 * time.Second
 func checkPoolServers(ctx context.Context, flags *Flags, cfg *config.Config) (usable bool) {
 	var found []pools.Examined
 	var hasStore bool
-	var storeErr error
-	var refusals []string
+	var storeErr, refusal error
+	var refusals, notes []string
 	flags.waitFor(ctx, "the servers of the pools", func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 		defer cancel()
-		var store sync.WaitGroup
-		store.Go(func() { hasStore, storeErr = pools.ExamineStore(ctx, cfg) })
-		store.Go(func() { refusals = startRefusals(ctx, cfg) })
+		var work sync.WaitGroup
+		work.Go(func() { hasStore, storeErr = pools.ExamineStore(ctx, cfg) })
+		work.Go(func() { refusals = startRefusals(ctx, cfg) })
+		work.Go(func() { notes, refusal = checkOthers(ctx, cfg) })
 		found = pools.Examine(ctx, cfg)
-		store.Wait()
+		work.Wait()
 	})
 	w := flags.stdout
 	printExamined(w, found)
 	problems, weaker := judgeExamined(found)
 	problems = append(problems, refusals...)
+	if refusal != nil {
+		problems = append(problems, "a start would be refused: "+refusal.Error())
+	}
 	switch {
 	case storeErr != nil:
 		problems = append(problems, fmt.Sprintf("topology.%s: the store cannot be used: %v", cfg.Topology.Store, storeErr))
@@ -51,6 +55,9 @@ func checkPoolServers(ctx context.Context, flags *Flags, cfg *config.Config) (us
 	}
 	for _, text := range slices.Concat(problems, weaker) {
 		fmt.Fprintf(w, "warning: %s\n", printable(text))
+	}
+	for _, note := range notes {
+		fmt.Fprintf(w, "note: %s\n", printable(note))
 	}
 	if slices.ContainsFunc(found, func(e pools.Examined) bool { return len(e.Lacks) > 0 }) {
 		fmt.Fprintln(w, "note: if an ACL is the cause, ringmain check --acl prints the permissions")

@@ -53,21 +53,26 @@ type membership struct {
 
 	coordinator atomic.Pointer[coordination.Coordinator] // nil unless this proxy is the coordinator
 	leading     atomic.Pointer[rerouting.Control]        // the coordinator's connections, nil unless this proxy is the coordinator
-	rival       sync.Once                                // so that reportRival logs only once
-	ended       atomic.Pointer[string]                   // why this coordinator no longer reroutes; nil if it still does
+	rivalry     rivalry
+	rival       sync.Once              // so that reportRival logs only once
+	ended       atomic.Pointer[string] // why this coordinator no longer reroutes; nil if it still does
 }
 
 // coordinate makes this proxy the coordinator whenever there is no other coordinator. It returns when ctx ends.
 func (f *Fleet) coordinate(ctx context.Context) {
 	var watch heartbeatWatch
-	warned := false
+	f.rivalry.rivals.Interval = time.Duration(f.cfg.Health.Interval)
 	for ctx.Err() == nil {
-		missing := f.coordinatorIsMissing(ctx, &watch)
-		if missing && !f.yields(ctx, &warned) && f.knowsLatestPlan() && f.claimHeartbeat(ctx, &watch) {
-			if hasResigned := f.lead(ctx, watch.revision); hasResigned || ctx.Err() != nil {
-				f.endHeartbeat(ctx)
+		if !f.coordinatorIsMissing(ctx, &watch) {
+			f.rivalry.pause()
+		} else if release, ok := f.claimServers(ctx); ok {
+			if f.knowsLatestPlan() && f.claimHeartbeat(ctx, &watch) {
+				if hasResigned := f.lead(ctx, watch.revision); hasResigned || ctx.Err() != nil {
+					f.endHeartbeat(ctx)
+				}
+				watch = heartbeatWatch{}
 			}
-			watch = heartbeatWatch{}
+			release()
 		}
 		f.world.Wait(ctx, watch.nextLook(f.world.Clock()), nil)
 	}

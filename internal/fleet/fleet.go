@@ -478,6 +478,7 @@ func (f *Fleet) Trouble() advice.Message {
 func (f *Fleet) View() *api.View {
 	v := &api.View{Coordinator: f.coordinatorName(), Decides: f.decides(), PermitSeconds: f.permit.Left().Round(time.Millisecond).Seconds()}
 	v.AwaitsReset, v.RefusesPlan = f.loss.awaitsReset.Load(), f.isRefused()
+	v.Rival = f.rivalry.present()
 	if p := f.applied.Load(); p != nil {
 		v.Epoch, v.Stuck = p.Epoch, f.unattended.stuck.Load()
 	}

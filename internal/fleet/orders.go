@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/state"
+	"ringmain/internal/state/advice"
 	"ringmain/internal/topology"
 )
 
@@ -97,6 +98,12 @@ func (f *Fleet) Undrain(ctx context.Context, server int) error {
 
 // Adopt implements rerouting.Rerouter.
 func (f *Fleet) Adopt(ctx context.Context, empty bool) error {
+	if c := f.rivalry.present(); c.Code == state.RivalSilent && !empty {
+		f.rivalry.isOverruled.Store(true)
+		return nil
+	} else if !c.IsZero() {
+		return api.Refused("pool %q: there is nothing to adopt, because %s", f.pool, advice.Obstacle(advice.Subject{Pool: f.pool}, c))
+	}
 	if empty {
 		return f.request(ctx, order{Action: adoptEmpty})
 	}

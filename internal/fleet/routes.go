@@ -76,8 +76,7 @@ func (f *Fleet) awaitsRoutes(ctx context.Context, p *state.Plan) bool {
 	hasCoordinator := func() bool {
 		ctx, cancel := f.world.WithTimeout(ctx, askInterval) // a silent server must not hold up the rounds, which a takeover needs
 		defer cancel()
-		address, _ := f.host.FindCoordinator(ctx, p.List())
-		return address != ""
+		return f.host.FindCoordinator(ctx, p.List()) != ""
 	}
 	now := f.world.Clock()
 	if f.applied.Load() != nil || !f.routes.holds(p, f.plans != nil, now, hasCoordinator) {

@@ -13,7 +13,7 @@ import (
 )
 
 // A dissenter is another proxy whose label on a server has the pool's group, but another digest, other servers or other routes. Pools with
-// labels search for them on the connections of the health checks. This only informs operators: nobody can tell which proxy is right.
+// labels search for them on the connections of the health checks. This only informs operators, because both already serve.
 
 const (
 	// maxFailedPause limits the pause after searches without a reply, which double it.

@@ -11,12 +11,7 @@ import (
 // addOtherPatterns adds the proxies that place keys as this one does, but keep others on quorums. The first parameters are those of
 // takeCensus. database is the pool's.
 func (c *census) addOtherPatterns(list, own string, label peers.Label, database int) {
-	// A sidecar from URLs cannot choose the name of its pool, so the group may differ.
-	hasSameKeys := func(conn peers.Conn) bool {
-		shown := conn.Label
-		return shown.Group == label.Group || shown.Digest == label.Digest && shown.Group == groupOf(config.InlinePool, database)
-	}
-	conns := slices.DeleteFunc(peers.ConnsIn(list), func(conn peers.Conn) bool { return !hasSameKeys(conn) || conn.Subscribes })
+	conns := slices.DeleteFunc(peers.ConnsIn(list), func(conn peers.Conn) bool { return !isOfSamePool(conn.Label, label, database) || conn.Subscribes })
 	isDone := map[string]bool{own: true}
 	for _, conn := range c.dissenters {
 		isDone[conn.Name] = true
@@ -32,6 +27,12 @@ func (c *census) addOtherPatterns(list, own string, label peers.Label, database 
 			c.dissenters, c.byPatterns = append(c.dissenters, dissenter{conn.ID, name, conn.Address}), append(c.byPatterns, name)
 		}
 	}
+}
+
+// isOfSamePool reports whether another proxy's label is meant to have the keys of a pool's own one. database is the pool's. A sidecar from
+// URLs may have the default name for its pool, so the group may differ.
+func isOfSamePool(shown, own peers.Label, database int) bool {
+	return shown.Group == own.Group || shown.Digest == own.Digest && shown.Group == groupOf(config.InlinePool, database)
 }
 
 // showPatterns renews the labels if a reload has changed the patterns.

@@ -18,6 +18,7 @@ import (
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/layout"
+	"ringmain/internal/topology/rerouting"
 	"ringmain/proxy"
 	"ringmain/router"
 )
@@ -37,6 +38,8 @@ type prober struct {
 	runID string // from the latest successful probe
 	made  time.Time
 	tried bool // see tryNeeds
+	// wasHidden is set while its connection may still have the name from the time of pool.hides.
+	wasHidden bool
 	// givesNoHints is set once the server has refused the question of Sidecar.probed.
 	givesNoHints bool
 	// fileChecked is the time of the figures that checkFile has last acted on.
@@ -75,6 +78,16 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if l.Source != layout.Fleet { // health checks change nothing, so a coordinator need not close their connections
 		t.ClientName = h.pool.Options[slot].ClientName
 	}
+	hides := h.pool.hides()
+	if hides {
+		shown := peers.IncarnationIn(t.ClientName)
+		t.ClientName, t.NameSuffix = peers.Name(""), func() string {
+			if h.pool.hides() {
+				return peers.FollowerName
+			}
+			return shown
+		}
+	}
 	if cfg.UsesListedServers() { // a badge takes the place of the label
 		t.ClientName = h.pool.connName
 	}
@@ -100,7 +113,13 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if made == nil {
 		return nil
 	}
-	return &prober{Prober: made, server: server, made: time.Now()}
+	return &prober{Prober: made, server: server, made: time.Now(), wasHidden: hides}
+}
+
+// hides reports whether the pool is a sole proxy's that has yet to find its servers free.
+func (p *pool) hides() bool {
+	alone, ok := p.rerouter.(*rerouting.Sole)
+	return ok && alone.Hides()
 }
 
 // setProber replaces the prober of a server. If next is nil, the server is no longer checked.
@@ -200,6 +219,9 @@ func (h *checks) probeWith(ctx context.Context, slot int, p *prober) (outcome he
 	case outcome.Kind == health.OK:
 		p.hasSucceeded.Store(true)
 		h.learn(ctx, slot, p)
+		if p.wasHidden && !h.pool.hides() {
+			p.wasHidden = !p.Rename(ctx)
+		}
 		clientList := sync.OnceValues(func() (string, error) { return p.ClientList(ctx) })
 		h.pool.all.guard.LearnBadges(router.Server{Pool: h.pool.name, Name: p.server.Name, Address: p.server.Address}, clientList)
 		h.searchDissenters(ctx, slot, p, clientList)

@@ -16,7 +16,7 @@ import (
 	"ringmain/internal/state"
 )
 
-// A pool that is not managed ignores the record on its servers. That is usually a file that was rolled back, so it warns. The same
+// A pool that is not managed warns of a record on its servers, if that has not prevented its start (start_others.go). The same
 // goes for the note on a retired server, until a reload shows that an operator wants the server there, and deletes the note.
 
 const (
@@ -137,31 +137,36 @@ func (p *pool) hasRecord(ctx context.Context, m member, dropsNotes bool) (found 
 	return found, err
 }
 
-// hasMarker looks for a marker or a note, see findRecords. It sends no command on the key, which a server would
-// refuse and log if the account may not read it. It scans first, because the script
+// readMarker returns the marker or the note in a database, or "". isUnread is set if one is listed, but the server runs no scripts. It
+// sends no command on the key, which a server would refuse and log if the account may not read it. It scans first, because the script
 // counts as a read in the server's statistics.
-func hasMarker(ctx context.Context, client redisconn.Client, database int, dropsNotes bool) (bool, error) {
+func readMarker(ctx context.Context, client redisconn.Client, database int) (text string, isUnread bool, _ error) {
 	var isListed bool
 	for page, err := range direct.Scan(ctx, client, database, state.MarkerKey) {
 		if isListed = len(page.Keys) > 0; err != nil || !isListed && page.Last {
-			return false, err
+			return "", false, err
 		}
 		if isListed || page.Number == recordPages {
 			break
 		}
 	}
 	var reply *redis.Cmd
-	ask := func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, state.MarkerKey) }
-	err := direct.InDatabase(ctx, client, database, ask)
+	err := direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) { reply = p.Eval(ctx, recordScript, nil, state.MarkerKey) })
 	if direct.IsUnsupported(err) {
-		return isListed, nil
+		return "", isListed, nil
 	}
 	if err != nil {
-		return false, err
+		return "", false, err
 	}
-	text, err := reply.Text()
+	text, err = reply.Text()
+	return text, false, err
+}
+
+// hasMarker looks for a marker or a note, see findRecords.
+func hasMarker(ctx context.Context, client redisconn.Client, database int, dropsNotes bool) (bool, error) {
+	text, isUnread, err := readMarker(ctx, client, database)
 	if err != nil || !dropsNotes || !state.IsNote(text) {
-		return text != "", err
+		return text != "" || isUnread, err
 	}
 	return false, direct.InDatabase(ctx, client, database, func(p redis.Pipeliner) {
 		_ = direct.Eraser(ctx, p).Own(state.NoticeKey) // the pipeline has the errors

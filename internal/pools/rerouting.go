@@ -156,22 +156,17 @@ func (h host) Dissenter() func(string) (string, bool) {
 
 func (h host) MayHaveOwnStore() bool {
 	cfg := h.all.cfg()
-	return cfg.Topology.InRaft() && (cfg.Topology.Raft.Address == "" || len(cfg.URLs) > 0)
+	return cfg.Topology.InRaft() && (len(cfg.Topology.Raft.Members) <= 1 || len(cfg.URLs) > 0)
 }
 
-func (h host) FindCoordinator(ctx context.Context, list []state.Listed) (address string, answered bool) {
-	var addresses []string
-	for _, s := range list {
-		if s.Name != "" {
-			addresses = append(addresses, s.Servers()...)
-		}
-	}
-	found, answers := make([]string, len(addresses)), make([]bool, len(addresses))
+func (h host) FindCoordinator(ctx context.Context, list []state.Listed) (address string) {
+	_, addresses := serversIn(list)
+	found := make([]string, len(addresses))
 	direct.Each(h.all.world, addresses, func(i int) {
-		clients, err := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
-		found[i], answers[i] = coordination.RunningCoordinatorIn(clients), err == nil || isFinalRefusal(err)
+		clients, _ := h.access.Load().Words(ctx, addresses[i], "CLIENT", "LIST") // the others tell if this server does not
+		found[i] = coordination.RunningCoordinatorIn(clients)
 	})
-	return cmp.Or(found...), slices.Contains(answers, true)
+	return cmp.Or(found...)
 }
 
 func (h host) AddressToward(ctx context.Context, list []state.Listed) string {

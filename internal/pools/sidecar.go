@@ -309,3 +309,10 @@ func (s *Sidecar) knowsRecord() bool {
 	defer s.mu.Unlock()
 	return s.followed != nil || s.problem.Text != "" || s.awaited > 0
 }
+
+// prospect returns why the proxy does not follow the record that it has found, or whether it is about to.
+func (s *Sidecar) prospect() (problem string, awaitsPlan bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.problem.Text, s.awaited > 0
+}

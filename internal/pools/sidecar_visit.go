@@ -2,13 +2,11 @@ package pools
 
 import (
 	"context"
-	"errors"
 
 	"github.com/redis/go-redis/v9"
 
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/redisconn"
-	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
@@ -99,12 +97,5 @@ func visit(ctx context.Context, client redisconn.Client, v *coordination.Visit) 
 	return err
 }
 
-// isFinalRefusal reports whether a server has replied with an error that does not pass by itself. Hosted servers have many of them.
-func isFinalRefusal(err error) bool {
-	var reply redis.Error
-	if !errors.As(err, &reply) || servererr.IsLoginFailure(err) {
-		return false
-	}
-	kind := servererr.KindOf(reply.Error())
-	return !kind.IsNotReady() && kind != servererr.TooManyClients
-}
+// isFinalRefusal is short for direct.IsFinalRefusal.
+func isFinalRefusal(err error) bool { return direct.IsFinalRefusal(err) }

@@ -29,7 +29,7 @@ var codes = []Code{
 	NewWithSavedRole, HeirWithSavedRole,
 
 	MixedPools, StrangeRecord, NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ServerJustStarted, AwaitsBadge, ProxyDissents,
-	PlanLost, KeysUnreadable, KeysMisplaced,
+	PlanLost, KeysUnreadable, KeysMisplaced, RivalRuns, RivalSilent,
 
 	SecuringFails, AwaitsAnswer, AwaitsReturn, AwaitsLoading, AwaitsReplicas, AwaitsLostReplica, AwaitsFullCopy, AwaitsAOF,
 	AOFUnwritable, AwaitsSnapshot, AwaitsOwnSnapshot, SnapshotFails, AwaitsSentinels, AwaitsPromotable, AwaitsFailover, AwaitsCluster,

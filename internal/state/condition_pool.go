@@ -16,17 +16,22 @@ const (
 	PlanLost          Code = "plan_lost"       // sidecars on the Node still follow it
 	KeysUnreadable    Code = "keys_unreadable" // on the Node; Detail is the error
 	KeysMisplaced     Code = "keys_misplaced"  // on the Node
+	RivalRuns         Code = "rival_runs"      // the proxy at Address manages the Node
+	RivalSilent       Code = "rival_silent"    // it has done so, and may still run
 )
 
 // HoldsStart reports whether the condition is that of a pool which does not start.
 func (c Condition) HoldsStart() bool {
-	return c.YieldsToAdoption() || c.Code == MixedPools || c.Code == StrangeRecord
+	return c.YieldsToAdoption() || c.Code == MixedPools || c.Code == StrangeRecord || c.Code == RivalRuns
 }
+
+// IsOfRival reports whether a start waits for the end of another proxy.
+func (c Condition) IsOfRival() bool { return c.Code == RivalRuns || c.Code == RivalSilent }
 
 // YieldsToAdoption reports whether ringmain adopt lets the pool start in spite of the condition.
 func (c Condition) YieldsToAdoption() bool {
 	switch c.Code {
-	case NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ProxyDissents, PlanLost, KeysUnreadable, KeysMisplaced:
+	case NodesRetired, LayoutUndecided, NodeWaits, NodeSilent, ProxyDissents, PlanLost, KeysUnreadable, KeysMisplaced, RivalSilent:
 		return true
 	}
 	return c.IsPassing()
@@ -34,11 +39,20 @@ func (c Condition) YieldsToAdoption() bool {
 
 // SuggestsAdoption reports whether ringmain adopt is one of the ways out, for a server or for a start.
 func (c Condition) SuggestsAdoption() bool {
-	return c.AwaitsAdoption() || c.Code == NodesRetired || c.Code == LayoutUndecided || c.Code == PlanLost || c.Code == KeysMisplaced
+	return c.AwaitsAdoption() || c.Code == NodesRetired || c.Code == LayoutUndecided || c.Code == PlanLost || c.Code == KeysMisplaced ||
+		c.Code == RivalSilent
 }
 
 // IsPassing reports whether a start waits for something that ends without an operator.
 func (c Condition) IsPassing() bool { return c.Code == ServerJustStarted || c.Code == AwaitsBadge }
+
+// RivalOf returns the condition of a pool that has seen the proxy at an address manage a node. runs is set if it still does.
+func RivalOf(runs bool, node, address string) Condition {
+	if runs {
+		return Condition{Code: RivalRuns, Node: node, Address: address}
+	}
+	return Condition{Code: RivalSilent, Node: node, Address: address}
+}
 
 // MixedPoolsOf returns the condition of a pool whose nodes a and b are from the pools aHas and bHas.
 func MixedPoolsOf(a Listed, aHas Identity, b Listed, bHas Identity) Condition {

@@ -82,6 +82,7 @@ func New(set Settings, world World) *Controller {
 	c.latest = make([]report, len(set.Servers))
 	c.owners.find = set.Owner
 	c.startup.c = c
+	c.startup.rivalry.rivals.Interval = set.Interval
 	c.routes.c = c
 	c.sweeper = sweeper{c: c, unsecured: map[int]*Securing{}}
 	for _, s := range set.Servers {

@@ -35,6 +35,12 @@ func (c *Controller) Adopt(ctx context.Context, empty bool) error {
 	if o != nil && empty {
 		return state.Refused("--empty deletes nothing before the pool has started. It waits, because " + advice.Obstacle(advice.Subject{Pool: c.set.Pool}, *o))
 	}
+	if o != nil && o.Code == state.RivalSilent {
+		return c.earlyRequest(ctx, func(c *Controller) error {
+			c.startup.rivalry.rivals.Forget()
+			return nil
+		})
+	}
 	if o != nil || c.startup.undecided.Load() && c.isDurable() && !empty {
 		if o != nil && c.set.CheckNumbers != nil {
 			if err := c.set.CheckNumbers(ctx, nil, false); err != nil {

@@ -30,6 +30,7 @@ type startup struct {
 	// obstacle is why the start waits for an operator, or nil. Any goroutine may read it.
 	obstacle atomic.Pointer[state.Condition]
 	founding founding
+	rivalry  rivalry
 	// formerCache has the latest epoch for each id in the markers of a cache, if a durable pool begins on its servers.
 	formerCache map[string]uint64
 	// processes has the results of processHash for the processes that earlier Controllers have used.
@@ -170,7 +171,7 @@ func (u *startup) knownAtStart(seen []*findings, last *state.Marker) map[string]
 // not reach any server, or has found an obstacle.
 func (u *startup) examineAll() (seen []*findings, reached bool) {
 	c := u.c
-	if o := u.obstacle.Load(); o != nil && !o.YieldsToAdoption() {
+	if o := u.obstacle.Load(); o != nil && !o.YieldsToAdoption() && !o.IsOfRival() {
 		return nil, false // or the pool's own servers would only have to fail, and the other pool's record would be followed
 	}
 	c.locateAll()
@@ -188,6 +189,9 @@ func (u *startup) examineAll() (seen []*findings, reached bool) {
 			}
 			return nil, false
 		}
+	}
+	if !u.claimServers(seen) {
+		return nil, false
 	}
 	if o := u.checkFounding(seen); o != nil {
 		u.setObstacle(o)
@@ -217,12 +221,11 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 	c := u.c
 	s := &c.servers[i]
 	s.killed = false
-	if peeked.record == nil && c.set.Seed != "" { // a pool of another kind has its record in another database
-		if err := c.findKeys(i, peeked); err != nil {
-			return nil, err
-		}
+	isOwn, err := u.isOwnServer(i, peeked)
+	if err != nil {
+		return nil, err
 	}
-	if !c.isForeign(s.Address, peeked) && !peeked.quorum {
+	if isOwn {
 		if err := c.killOthers(i); err != nil {
 			return nil, err
 		}
@@ -235,6 +238,17 @@ func (u *startup) examineAlone(i int, peeked *findings) (*findings, error) {
 		return nil, err
 	}
 	return g, s.checkPrimary(s.replication, g.runID)
+}
+
+// isOwnServer returns false for a server of another pool or of a quorum. It changes nothing there.
+func (u *startup) isOwnServer(i int, peeked *findings) (bool, error) {
+	c := u.c
+	if peeked.record == nil && c.set.Seed != "" { // a pool of another kind has its record in another database
+		if err := c.findKeys(i, peeked); err != nil {
+			return false, err
+		}
+	}
+	return !c.isForeign(c.servers[i].Address, peeked) && !peeked.quorum, nil
 }
 
 // useAtStart takes over a server and changes its state to up. doubt has the same meaning as in takeOver.

@@ -60,6 +60,9 @@ type Settings struct {
 	// Seed is a random text that differs in each process. Ids and the names of moves are made from it. If it is "", the pool
 	// neither has an id, nor looks for other pools.
 	Seed string
+	// Show is nil unless the start must wait for rivals. The Controller's connections then begin as peers.ReaderName, and Show says whether
+	// later calls use their proper name.
+	Show func(on bool)
 	// Pin makes the later calls to a server fail unless they reach the process with a run id, or any process again if that is "". It must
 	// not wait, and may be nil.
 	Pin func(server int, runID string)

@@ -57,6 +57,10 @@ func (d *poolFindings) checkMembers() {
 		}
 		d.add(LevelWarning, KindMembers, fmt.Sprintf("Only %d of %d members in the fleet of pool %s are live.", live, f.Expected, d.Name),
 			say(d.proxies.startMembers(f, missing)))
+	case d.View != nil && !d.View.Rival.IsZero():
+		about := advice.Subject{Pool: d.Name, Site: d.site}
+		d.add(LevelWarning, KindNoCoordinator, "This member does not coordinate pool "+d.Name+": another proxy on its servers does not share its store.",
+			say(wording.Sentence(advice.Obstacle(about, d.View.Rival))).with(advice.PoolSteps(about, d.View.Rival)))
 	case d.View != nil && !slices.ContainsFunc(f.Members, func(m api.Member) bool { return m.Coordinator && m.State == api.MemberLive }):
 		d.add(LevelWarning, KindNoCoordinator, "The fleet of pool "+d.Name+" has no coordinator: it cannot react if a server fails.",
 			say("A member takes over within seconds, if enough servers take writes. If none does, their logs say why."))

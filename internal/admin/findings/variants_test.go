@@ -36,6 +36,8 @@ func variantsOfKinds() []scenario {
 		{"full", full},
 		{"emptied", emptied},
 		{"no_permit", noPermit},
+		{"rival_member", inPool(func(p *api.PoolState) { p.View.Rival = state.RivalOf(true, "a", "b:5000") })},
+		{"silent_rival_member", inPool(func(p *api.PoolState) { p.View.Rival = state.RivalOf(false, "a", "b:5000") })},
 		{"dead_without_store", all(dead, noStore)},
 		{"unusable_without_permit", all(unusable(0, "does not answer"), noPermit)},
 		{"two_dead", all(dead, inState(1, "down", ""))},

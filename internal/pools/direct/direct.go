@@ -4,6 +4,7 @@ package direct
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -21,6 +22,7 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/redisconn"
 	"ringmain/internal/scan"
+	"ringmain/internal/servererr"
 	"ringmain/internal/serverinfo"
 	"ringmain/internal/topology"
 )
@@ -113,6 +115,16 @@ func (a *Access) Words(ctx context.Context, address string, command ...string) (
 		return "", fmt.Errorf("%s: %w", command[0], err)
 	}
 	return text, nil
+}
+
+// IsFinalRefusal reports whether a server has replied with an error that does not pass by itself. Hosted servers have many of them.
+func IsFinalRefusal(err error) bool {
+	var reply redis.Error
+	if !errors.As(err, &reply) || servererr.IsLoginFailure(err) {
+		return false
+	}
+	kind := servererr.KindOf(reply.Error())
+	return !kind.IsNotReady() && kind != servererr.TooManyClients
 }
 
 // Process asks the server at an address for its process. It waits for about health.timeout. The result is empty if the server

@@ -72,6 +72,12 @@ func Obstacle(about Subject, c state.Condition) string {
 	case state.PlanLost:
 		return fmt.Sprintf("sidecars on node %q follow a plan that its servers have lost. Give this member all servers that "+
 			"ringmain servers shows on a sidecar, and restart it. If there are no others, begin a new pool with: %s", c.Node, adoptCommand(about))
+	case state.RivalRuns:
+		return fmt.Sprintf("another proxy, at %s, manages node %q, and two would lose each other's writes. "+
+			"Stop one of them, or make both members of one fleet", c.Address, c.Node)
+	case state.RivalSilent:
+		return fmt.Sprintf("another proxy, at %s, has managed node %q, and may only be cut off. This one takes over once all servers "+
+			"answer, and none has its connections. If it has ended for good, go on with: %s", c.Address, c.Node, adoptCommand(about))
 	case state.KeysUnreadable:
 		return fmt.Sprintf("the keys of node %q cannot be read: %s", c.Node, c.Detail)
 	case state.KeysMisplaced:

@@ -60,6 +60,23 @@ func (c *Control) Close() {
 	})
 }
 
+// Relabel gives all connections a name, before any later call.
+func (c *Control) Relabel(ctx context.Context, name string) {
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		if c.servers == nil {
+			return
+		}
+		c.template.ClientName = name
+		lines := slices.Clone(c.servers)
+		for _, address := range slices.Sorted(maps.Keys(c.addressed)) {
+			lines = append(lines, c.addressed[address])
+		}
+		for _, l := range lines {
+			l.relabel(name)
+		}
+	})
+}
+
 // OnServer calls f on the loop with the connections to a server, if these are open. It does not wait for f.
 func (c *Control) OnServer(ctx context.Context, server int, f func(*backend.Server)) {
 	ioloop.PostWithRetry(ctx, c.Loop, func() {

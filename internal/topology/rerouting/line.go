@@ -20,6 +20,8 @@ type line struct {
 	// pending counts the calls that have not ended. since is when the server's present silence began, or 0 if no call has asked it.
 	pending int
 	since   time.Duration
+	// dueName is the name for connections that were silent in relabel, or "".
+	dueName string
 }
 
 // longestStall is the longest silence that counts as a delay. After a longer one, the server is back from a failure.
@@ -29,8 +31,19 @@ func (c *Control) newLine(opt backend.Options) *line {
 	return &line{Server: backend.NewServer(c.Loop, &opt), clock: c.World.Clock, opt: &opt, calm: opt.Request}
 }
 
+// relabel is Relabel, but also reaches a connection that is silent now, before its next call.
+func (l *line) relabel(name string) {
+	if l.Relabel(name); l.since == 0 {
+		name = ""
+	}
+	l.dueName = name
+}
+
 // sending must be called before each call.
 func (l *line) sending() {
+	if l.dueName != "" {
+		l.relabel(l.dueName)
+	}
 	now := l.clock()
 	if l.pending == 0 { // no deadline may come before an earlier one
 		l.opt.Request = l.calm + l.delays.Slack(now)

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/ioloop"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
+	"ringmain/internal/peers"
 	"ringmain/internal/state"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology"
@@ -145,8 +146,10 @@ type Pool interface {
 	// Outsiders returns the proxies that this member has found not to follow the plan.
 	Outsiders() []state.Outsider
 	// FindCoordinator returns the address of a coordinator that uses one of the servers, or "". It waits for about health.timeout.
-	// answered is false if no server has answered.
-	FindCoordinator(ctx context.Context, servers []state.Listed) (address string, answered bool)
+	FindCoordinator(ctx context.Context, servers []state.Listed) (address string)
+	// ClaimServers lets rivals judge the coordinators and sole proxies on the servers. Without any answer, the verdict is peers.MaybeRival.
+	// With peers.NoRival, other members see a claim for a few seconds, or until release is called.
+	ClaimServers(ctx context.Context, servers []state.Listed, rivals *peers.Rivals) (_ peers.Verdict, release func())
 	// AddressToward returns the address that this machine has in the network of the servers, or "" if it has none.
 	AddressToward(ctx context.Context, servers []state.Listed) string
 }

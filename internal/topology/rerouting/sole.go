@@ -39,6 +39,7 @@ type Sole struct {
 	pool       string
 	refuge     int  // as in topology.Settings
 	isFirst    bool // the pool was not managed before the reload that made this rerouter
+	hides      bool // its connections begin as peers.ReaderName, see topology.Settings.Show
 	control    Control
 	ctx        context.Context        // the context of the method Run
 	served     chan struct{}          // closed when the first view is in use
@@ -85,6 +86,10 @@ func NewSole(s Settings, from Handover) *Sole {
 			}
 		}
 	}
+	var show func(on bool)
+	if r.hides = previous == nil; r.hides { // a pool that already serves goes on
+		show = r.show
+	}
 	r.controller = topology.New(topology.Settings{
 		Pool: name, Servers: file.Servers, Hashing: file.Hashing, Slots: len(r.options), Owner: state.Layout.Owner,
 		Refuge: r.refuge, Flush: pool.OnNodeReturn == "flush", MaxOut: pool.MaxDownOf, Interval: time.Duration(pool.Health.Interval),
@@ -95,6 +100,7 @@ func NewSole(s Settings, from Handover) *Sole {
 		Misses:         func(slot int, address string) bool { return r.options[slot].Facts.IsMute(address) },
 		ModuleRefusals: func(slot int) int64 { return r.options[slot].Facts.ModuleRefusals() },
 		Seed:           s.Incarnation,
+		Show:           show,
 		Pin:            func(server int, runID string) { r.control.Pin(r.ctx, server, runID) },
 		PinAt:          func(address, runID string) { r.control.PinAt(r.ctx, address, runID) },
 		StatusChanged:  s.Pool.SetStatus,
@@ -107,6 +113,18 @@ func NewSole(s Settings, from Handover) *Sole {
 	}, r)
 	return r
 }
+
+// show implements topology.Settings.Show.
+func (r *Sole) show(on bool) {
+	name := peers.ReaderName
+	if on {
+		name = r.options[0].ClientName
+	}
+	r.control.Relabel(r.ctx, name)
+}
+
+// Hides reports whether other proxies must not count this one, because it may have to wait for them. Once it is false, it stays so.
+func (r *Sole) Hides() bool { return r.hides && !r.IsServed() }
 
 // InUse implements Rerouter.
 func (r *Sole) InUse() <-chan struct{} { return r.served }
@@ -126,6 +144,9 @@ func (r *Sole) Run(ctx context.Context) error {
 	r.ctx = ctx
 	work := pace.Group{World: r.control.World}
 	if r.control.Open(ctx, ControlOptions(r.options)) {
+		if r.hides {
+			r.show(false)
+		}
 		work.Go(func() { r.pursue(ctx) })
 		r.controller.Run(ctx)
 		work.Wait()

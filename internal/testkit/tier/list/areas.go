@@ -45,7 +45,7 @@ var areas = map[string]area{
 		paths:  "lab/deploy/ lab/cluster/ internal/chartfiles/ internal/kube/ internal/cli/production/ internal/cli/installer/ internal/demo/",
 	},
 	"fleets": {
-		topics: "fleet member standby sidecar abandoned dissenters outsiders services permits process slowness",
+		topics: "fleet member standby sidecar abandoned contradictions dissenters outsiders services permits process slowness",
 		paths:  "internal/topology/coordination/ internal/fleet/ internal/peers/ internal/pools/follow/ internal/store/",
 	},
 	"logins": {

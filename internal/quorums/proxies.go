@@ -1,0 +1,52 @@
+package quorums
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"ringmain/internal/config"
+	"ringmain/internal/peers"
+)
+
+// proxiesTimeout limits how long a silent server can delay ProxiesOn.
+const proxiesTimeout = time.Second
+
+// ProxiesOn returns the processes that are connected to the quorums of a configuration, as by peers.Identity.Owner. ok is false unless a
+// majority of each quorum's servers tells.
+func ProxiesOn(ctx context.Context, cfg *config.Config) (owners map[string]bool, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, proxiesTimeout)
+	defer cancel()
+	owners, told := map[string]bool{}, map[string]int{}
+	var mu sync.Mutex
+	var work sync.WaitGroup
+	for name, q := range cfg.Quorums {
+		for server := range q.Nodes {
+			work.Go(func() {
+				client, err := Client(cfg, name, server)
+				if err != nil {
+					return
+				}
+				end := func() { _ = client.Close() }
+				defer end()
+				defer context.AfterFunc(ctx, end)()
+				list, err := client.Do(ctx, "CLIENT", "LIST").Text()
+				mu.Lock()
+				defer mu.Unlock()
+				if err == nil {
+					told[name]++
+				}
+				for _, conn := range peers.ConnsIn(list) {
+					owners[conn.Owner] = true
+				}
+			})
+		}
+	}
+	work.Wait()
+	for name, q := range cfg.Quorums {
+		if q.Embedded == 0 && told[name] <= len(q.Nodes)/2 {
+			return nil, false
+		}
+	}
+	return owners, true
+}
