@@ -413,7 +413,7 @@ func TestAPlainPoolWarnsOfARetiredServerOnlyUntilAReload(t *testing.T) {
 	p := startSole(t, durablePool, nodesAt(s...))
 	p.change(nodesAt(s[0]))
 	p.Kill()
-	d := startPlain(t, nodesAt(s...))
+	d := deployWith(t, currentProgram(t), acceptingOtherLists(soleProxy), nodesAt(s...), unmanagedPool)
 	d.reports("the record of a managed pool on a and b.")
 	d.must("reload")
 	d.reports("the record of a managed pool on a.")

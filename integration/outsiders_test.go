@@ -40,7 +40,7 @@ func TestProxyThatConnectsDuringAMoveStopsItsSwitch(t *testing.T) {
 	storePlain(t, member.Addr())
 	member.beginMove(nodesAt(list...))
 
-	plain := deployWith(t, currentProgram(t), soleProxy, nodesAt(list[0])) // a file without managed
+	plain := deployWith(t, currentProgram(t), acceptingOtherLists(soleProxy), nodesAt(list[0])) // a file without managed
 	name := badgedName(t, list[0])
 	_, err := member.run("move", "main", "--rate", "0")
 	succeed(t, err)

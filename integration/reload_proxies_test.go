@@ -180,7 +180,7 @@ func TestCleanKeepsTheKeysOfAnotherProxy(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 3)
 	second := startReloadable(t, sharedBy(list, 2))
-	first := startReloadable(t, sharedBy(list, 3))
+	first := startReloadable(t, "accept: [other_lists]\n"+sharedBy(list, 3))
 	writer := dial(t, first.addr)
 	const keys = 50
 	for i := range keys {

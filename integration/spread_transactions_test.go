@@ -82,7 +82,7 @@ func TestTransactionsRefuseSearchesThatCouldMissKeys(t *testing.T) {
 		}
 		expect(t, "DBSIZE", w.do("DBSIZE"), ":120\r\n")
 	}
-	w := dial(t, startFrom(t, anyPorts+fmt.Sprintf("pools:\n  main: {nodes: ['%s', '%s'], spread: []}\n  other: {nodes: ['%s']}\n"+
+	w := dial(t, startFrom(t, anyPorts+fmt.Sprintf("accept: [other_lists]\npools:\n  main: {nodes: ['%s', '%s'], spread: []}\n  other: {nodes: ['%s']}\n"+
 		"routes: [{pool: main}, {prefix: 'other:', pool: other}]\n", list[0].Addr(), list[1].Addr(), list[2].Addr())).Addr())
 	expectBeginning(t, "in another pool", transact(t, w, "KEYS other:*"), "+OK\r\n"+refused("keys")+otherServers)
 }
