@@ -182,7 +182,7 @@ func TestReportedScriptsReplyAsInRedis(t *testing.T) {
 			}
 		}
 	}
-	if !r.log.contains("level=WARN", "script=", "exists b") {
+	if !r.log.contains("level=WARN", "script=", "exists *") {
 		t.Error("no script was reported")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"ringmain/internal/config"
+	"ringmain/internal/move"
 )
 
 // Log writes log messages. Its level and its format can change at any time.
@@ -23,19 +24,24 @@ type logSettings struct {
 // NewLog returns a log that writes to w.
 func NewLog(cfg config.Log, w io.Writer) *Log {
 	s := &logSettings{}
-	options := &slog.HandlerOptions{Level: &s.level, ReplaceAttr: hideLogins}
+	options := &slog.HandlerOptions{Level: &s.level, ReplaceAttr: s.hideSecrets}
 	l := &Log{slog.New(&logHandler{s, slog.NewTextHandler(w, options), slog.NewJSONHandler(w, options)}), s}
 	l.Use(cfg)
 	return l
 }
 
-// hideLogins keeps passwords out of the log if a URL was written where nothing expects one, such as in the name of a node.
-func hideLogins(_ []string, a slog.Attr) slog.Attr {
+// hideSecrets removes the logins from URLs in a value, such as an error of a library. Above the level debug, it also replaces the keys
+// that a move names, whose errors reach the log in many ways.
+func (s *logSettings) hideSecrets(_ []string, a slog.Attr) slog.Attr {
 	if kind := a.Value.Kind(); kind != slog.KindString && kind != slog.KindAny {
 		return a
 	}
 	text := a.Value.String()
-	if hidden := config.HideLogins(text); hidden != text {
+	hidden := config.HideLogins(text)
+	if s.level.Level() > slog.LevelDebug {
+		hidden = move.WithPatterns(hidden)
+	}
+	if hidden != text {
 		return slog.String(a.Key, hidden)
 	}
 	return a

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ringmain/internal/fleet/patterns"
+	"ringmain/internal/wording"
 )
 
 // While a pattern is away, as during a rollback, clients count in the ordinary keys. A counter that is behind its ordinary key afterwards
@@ -106,7 +107,7 @@ func (all *Quorums) noteBehind(ctx context.Context, list []*counterPair) error {
 		}
 		if h.behind = append(h.behind, c.name); len(h.behind) == 1 {
 			all.Log.Warn("counters are lower than their ordinary keys, and may give numbers twice: ringmain quorum adopt names them",
-				"example", describeKey(c.name), "counter", c.register.N, "ordinary", c.number.N)
+				"example", wording.LoggedText(all.Log, describeKey(c.name)), "counter", c.register.N, "ordinary", c.number.N)
 			signal(h.news)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/redisconn"
+	"ringmain/internal/wording"
 )
 
 // When a pattern of counters is removed, its keys lose their values. A new process does not know the file of the one before it, so it
@@ -66,7 +67,7 @@ func (all *Quorums) findRemovals(ctx context.Context, s *setup, hasCounters bool
 		}
 		list = append(list, api.HiddenCounters{Quorum: q.name, Left: len(left)})
 		if !slices.ContainsFunc(known, func(h api.HiddenCounters) bool { return h.Quorum == q.name }) {
-			all.Log.Warn(warning, "quorum", q.name, "counters", len(left), "example", describeKey(left[0]))
+			all.Log.Warn(warning, "quorum", q.name, "counters", len(left), "example", wording.LoggedText(all.Log, describeKey(left[0])))
 		}
 	}
 	if hasCounters || len(list) > 0 {

@@ -17,6 +17,7 @@ import (
 	"ringmain/internal/fleet/patterns"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
+	"ringmain/internal/wording"
 )
 
 const (
@@ -99,7 +100,7 @@ func (all *Quorums) addUnadopted(name string) {
 	}
 	if h.unadopted = append(h.unadopted, name); len(h.unadopted) == 1 {
 		all.Log.Warn("counters are refused, because their numbers are still in ordinary keys: when all proxies have the pattern, run ringmain quorum adopt",
-			"example", describeKey(name))
+			"example", wording.LoggedText(all.Log, describeKey(name)))
 		signal(h.news)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/metric"
+	"ringmain/internal/wording"
 	"ringmain/proxy/locate"
 )
 
@@ -48,6 +49,6 @@ func (c Checker) Count(pool string, kind metric.Mixed, name []byte, describe fun
 	}
 	if use := describe(); c.Counter.List.Add(MixedSource{Pool: pool, Kind: kind, Name: string(name)}, use) {
 		c.Counter.Log.Warn("keys that are used together may be on different servers: leave them out of the setting spread, or give them one hash tag and declare them in scripts",
-			"pool", pool, kind.String(), string(name), "use", use, "client", c.Client.RemoteAddr())
+			"pool", pool, kind.String(), string(name), "use", wording.LoggedText(c.Counter.Log, use), "client", c.Client.RemoteAddr())
 	}
 }

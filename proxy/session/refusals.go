@@ -3,6 +3,7 @@ package session
 import (
 	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
+	"ringmain/internal/wording"
 )
 
 // NoteRefused tells the operator that the pool of a key, which may be nil, refuses a transaction or a script. cmd is the command that
@@ -12,7 +13,7 @@ func (s *Session) NoteRefused(cause misfit.Cause, cmd *command.Command, key []by
 	s.ReportRefusal(source, misfit.Example{Command: cmd.Name, Database: s.client.Database}, key, cause.Explain().Reason)
 }
 
-// ReportRefusal counts a refusal for the status, and logs it with its key and error if that is due. The client may have left.
+// ReportRefusal counts a refusal for the status, and logs it with its key's pattern and its error if that is due. The client may have left.
 func (s *Session) ReportRefusal(source misfit.Refusal, example misfit.Example, key []byte, text string) {
 	count := s.Loop.Peers.Misfits.Refusals.Note(source, example, s.Loop.Events.Now())
 	if count == 0 {
@@ -25,8 +26,8 @@ func (s *Session) ReportRefusal(source misfit.Refusal, example misfit.Example, k
 	if example.Script != "" {
 		where = append(where, "script", example.Script)
 	}
-	attributes := append([]any{"command", example.Command, "key", string(key[:min(len(key), misfit.MaxKey)]), "database", example.Database}, where...)
-	attributes = append(attributes, "error", text, "cure", source.Cause.Explain().Cure, "count", count)
+	attributes := append([]any{"command", example.Command, "key", wording.LoggedKey(s.Loop.Log, key), "database", example.Database}, where...)
+	attributes = append(attributes, "error", wording.LoggedText(s.Loop.Log, text), "cure", source.Cause.Explain().Cure, "count", count)
 	if !s.Gone() {
 		attributes = append(attributes, "client", s.RemoteAddr())
 	}
