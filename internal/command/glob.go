@@ -1,6 +1,9 @@
 package command
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // MatchGlob reports whether s matches a pattern of KEYS, SCAN, CONFIG GET or COMMAND LIST. In a
 // pattern, * matches any text, ? matches any byte, and [a-z] and [^a-z] match one byte of a class.
@@ -48,9 +51,9 @@ func MatchGlob(pattern, s []byte, nocase bool) bool {
 
 // Glob is a pattern with the same syntax as in MatchGlob. If there are many keys, Glob.Matches is
 // faster than MatchGlob: it first compares the prefix, which is the text before the first *, ? or
-// [. Most keys do not begin with this prefix. A Glob is immutable, so several goroutines can use it
-// at the same time.
-type Glob struct{ prefix, rest []byte }
+// [, and then searches for the longest later text. Most keys lack one of them. A Glob is immutable, so
+// several goroutines can use it at the same time.
+type Glob struct{ prefix, rest, inner []byte }
 
 // NewGlob converts a pattern to a Glob.
 func NewGlob(pattern string) Glob {
@@ -58,7 +61,7 @@ func NewGlob(pattern string) Glob {
 	for i := 0; i < len(pattern); i++ {
 		switch pattern[i] {
 		case '*', '?', '[':
-			g.rest = []byte(pattern[i:])
+			g.rest, g.inner = []byte(pattern[i:]), longestText(pattern[i:])
 			return g
 		case '\\':
 			if i+1 < len(pattern) {
@@ -70,12 +73,25 @@ func NewGlob(pattern string) Glob {
 	return g
 }
 
+// longestText returns the longest part of a pattern that only matches itself, before any class or escape. It is nil if there is none.
+func longestText(pattern string) (longest []byte) {
+	if i := strings.IndexAny(pattern, `[\`); i >= 0 {
+		pattern = pattern[:i]
+	}
+	for text := range strings.FieldsFuncSeq(pattern, func(r rune) bool { return r == '*' || r == '?' }) {
+		if len(text) > len(longest) {
+			longest = []byte(text)
+		}
+	}
+	return longest
+}
+
 // Prefix returns a text with which all matching keys begin.
 func (g Glob) Prefix() string { return string(g.prefix) }
 
 // Matches reports whether s matches the pattern. It is case-sensitive.
 func (g Glob) Matches(s []byte) bool {
-	return bytes.HasPrefix(s, g.prefix) && MatchGlob(g.rest, s[len(g.prefix):], false)
+	return bytes.HasPrefix(s, g.prefix) && (g.inner == nil || bytes.Contains(s, g.inner)) && MatchGlob(g.rest, s[len(g.prefix):], false)
 }
 
 // matchOne compares the byte b with the first element of a pattern, for example a letter or a
