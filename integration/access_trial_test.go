@@ -12,7 +12,7 @@ import (
 	"ringmain/internal/testkit/tier"
 )
 
-const withStatus = "listeners: ['127.0.0.1:0']\nadmin: {address: '127.0.0.1:0'}\n"
+const withStatus = "listeners: [{address: '127.0.0.1:0', allow_open: true}]\nadmin: {address: '127.0.0.1:0'}\n"
 
 // refusesWith expects that both the plan and the reload refuse a configuration with this cause.
 func (r *reloadable) refusesWith(cause, text string) {

@@ -113,7 +113,7 @@ func startWithFile(t *testing.T, program, file, text string) *redistest.Server {
 	return redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: program, Ready: redistest.AnswersPing,
 		Args: func(port int, _ string) ([]string, error) {
-			all := "listeners: [{address: '127.0.0.1:" + strconv.Itoa(port) + "'}]\n" + text
+			all := "listeners: [{allow_open: true, address: '127.0.0.1:" + strconv.Itoa(port) + "'}]\n" + text
 			return []string{"--config", file}, os.WriteFile(file, []byte(all), 0o600)
 		},
 	})

@@ -40,7 +40,7 @@ func (q *secureQuorum) text(ca, password string) string {
 	for _, s := range q.servers {
 		nodes = append(nodes, "'"+s.Addr()+"'")
 	}
-	return fmt.Sprintf(`listeners: [{address: '127.0.0.1:0'}]
+	return fmt.Sprintf(`listeners: [{address: '127.0.0.1:0', allow_open: true}]
 admin: {address: ''}
 loops: 2
 pools: {main: {embedded: 1}}

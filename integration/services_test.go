@@ -33,7 +33,7 @@ func imitate(t *testing.T, server *redistest.Server, refused ...string) *rediste
 
 // poolText returns a configuration with a pool of these settings.
 func poolText(settings string, args ...any) string {
-	return "listeners: ['127.0.0.1:0']\nadmin: {address: ''}\nloops: 2\npools: {main: {" + fmt.Sprintf(settings, args...) + "}}\n"
+	return "listeners: [{address: '127.0.0.1:0', allow_open: true}]\nadmin: {address: ''}\nloops: 2\npools: {main: {" + fmt.Sprintf(settings, args...) + "}}\n"
 }
 
 // operatorWith returns an operator for commands that need no running proxy.

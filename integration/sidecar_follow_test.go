@@ -42,7 +42,7 @@ func startURLProxyWith(t *testing.T, program string, env, urls []string) *urlPro
 	p.Server = redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: program, Env: env, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
-			flags := []string{"--listen", fmt.Sprint("127.0.0.1:", port), "--admin", p.http.admin[0]}
+			flags := []string{"--allow-open", "--listen", fmt.Sprint("127.0.0.1:", port), "--admin", p.http.admin[0]}
 			for _, url := range urls {
 				flags = append(flags, "--node", url)
 			}

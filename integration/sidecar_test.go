@@ -21,7 +21,7 @@ func startFromFlags(t *testing.T, urls ...string) (proxy *redistest.Server, admi
 		Name: "ringmain", Path: path, Ready: redistest.AnswersPing,
 		Args: func(port int, _ string) ([]string, error) {
 			admin = redistest.FreeAddress(t)
-			flags = []string{"--listen", fmt.Sprint("127.0.0.1:", port), "--admin", admin}
+			flags = []string{"--allow-open", "--listen", fmt.Sprint("127.0.0.1:", port), "--admin", admin}
 			for _, url := range urls {
 				flags = append(flags, "--node", url)
 			}

@@ -46,7 +46,7 @@ func startUpgradable(t *testing.T, pools string) *upgradable {
 	u.Server = redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: path,
 		Args: func(port int, dir string) ([]string, error) {
-			text := fmt.Sprintf("listeners: [{address: '127.0.0.1:%d'}, {address: 'unix:%s'}]\nadmin: {address: '%s', token_file: token}\nloops: 2\n%s", port, u.socket, u.admin, pools)
+			text := fmt.Sprintf("listeners: [{address: '127.0.0.1:%d', allow_open: true}, {address: 'unix:%s'}]\nadmin: {address: '%s', token_file: token}\nloops: 2\n%s", port, u.socket, u.admin, pools)
 			if err := os.WriteFile(filepath.Join(dir, "token"), []byte("token-for-tests\n"), 0o600); err != nil {
 				return nil, err
 			}

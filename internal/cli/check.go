@@ -59,6 +59,9 @@ func check(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		printACLs(stdout, stderr, cfg)
 		return ExitOK
 	}
+	if len(cfg.Refusals) > 0 {
+		return flags.invalid(file.String(), cfg.Refusals)
+	}
 	printSummary(stdout, file.String(), cfg)
 	exit := ExitOK
 	if *servers {

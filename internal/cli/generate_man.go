@@ -36,6 +36,7 @@ The command status exits with %d for a warning, and with %d if commands fail.
 RINGMAIN_NODES, RINGMAIN_LISTEN, RINGMAIN_ADMIN, RINGMAIN_ALLOW_OPEN, RINGMAIN_DATA, RINGMAIN_MEMBERS and RINGMAIN_MEMBER
 stand for the flags that replace a file.
 With them, clients must log in if RINGMAIN_CLIENT_PASSWORD is set.
+RINGMAIN_ACCEPT and RINGMAIN_MAY_FORGET add to the settings accept and may_forget, also beside a file.
 The Helm chart sets RINGMAIN_HELM_RELEASE, POD_NAMESPACE and POD_NAME, so that advice names commands of kubectl and helm.
 .SH FILES
 .TP

@@ -25,6 +25,7 @@ type Source struct {
 	members   *string  // the flag, which readVariables splits
 	hasInline bool     // inline is used instead of file
 	notes     []string // about what is not used
+	unused    []unusedVariable
 	kind      atomic.Int32
 	site      advice.Site
 
@@ -80,9 +81,7 @@ var variables = append([]string{"RINGMAIN_NODES", "RINGMAIN_LISTEN", "RINGMAIN_A
 // choose decides between the file, and the flags and variables. They are never mixed. The error is about the command line.
 func (s *Source) choose(f *Flags) error {
 	s.file.Optional = !f.Given("config")
-	if !s.hasFile() {
-		s.notes = misspeltVariables()
-	}
+	s.unused = misspeltVariables()
 	var invalid error
 	if s.site, invalid = advice.SiteOf(os.Getenv, s.file.Path); invalid != nil {
 		s.notes = append(s.notes, invalid.Error())
@@ -113,10 +112,10 @@ func (s *Source) choose(f *Flags) error {
 		return nil
 	case s.hasFile():
 		text := s.fileText()
-		set = slices.DeleteFunc(set, func(name string) bool { return strings.Contains(text, name) }) // the file reads these itself
+		set = slices.DeleteFunc(set, func(name string) bool { return mentions(text, name) }) // the file reads these itself
 		if !s.file.Optional || !slices.Contains(set, "RINGMAIN_NODES") {
 			for _, name := range set {
-				s.notes = append(s.notes, fmt.Sprintf("%s is not used, because the configuration is in %s", name, s.file.Path))
+				s.unused = append(s.unused, ignoredVariable(name, s.file.Path))
 			}
 			return nil
 		}
@@ -198,7 +197,7 @@ func (s *Source) CanReload() error {
 }
 
 // Load returns the configuration for serve, and the text of its file, if any. Without a file, it asks the nodes whether they are
-// a Redis Cluster, see recognise. The error is like that of config.Load.
+// a Redis Cluster, see recognise. The error is like that of config.Load. For serve, it can also be Config.Refusals.
 func (s *Source) Load(ctx context.Context) (cfg *config.Config, text []byte, err error) {
 	if !s.hasInline {
 		cfg, text, err = s.file.Load()
@@ -208,7 +207,9 @@ func (s *Source) Load(ctx context.Context) (cfg *config.Config, text []byte, err
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.Notes = append(cfg.Notes, s.notes...)
+	if s.annotate(cfg, string(text)); s.serves && len(cfg.Refusals) > 0 {
+		return nil, nil, cfg.Refusals
+	}
 	return cfg, text, nil
 }
 
@@ -243,11 +244,15 @@ func (s *Source) loadInline() (*config.Config, error) {
 
 // read returns the configuration for other commands than serve, which need a file or flags. With offline, it connects to nothing.
 func (s *Source) read(ctx context.Context, offline bool) (cfg *config.Config, err error) {
+	var text string
 	switch {
 	case !s.hasInline:
 		cfg, err = config.Load(s.file.Path)
-		if err != nil && !s.hasFile() && len(s.notes) > 0 { // a misspelt RINGMAIN_NODES is the likely cause
-			err = fmt.Errorf("%w; %s", err, strings.Join(s.notes, "; "))
+		if notes := s.allNotes(); err != nil && !s.hasFile() && len(notes) > 0 { // a misspelt RINGMAIN_NODES is the likely cause
+			err = fmt.Errorf("%w; %s", err, strings.Join(notes, "; "))
+		}
+		if err == nil {
+			text = s.fileText()
 		}
 	case offline:
 		cfg, err = s.loadInline()
@@ -255,7 +260,7 @@ func (s *Source) read(ctx context.Context, offline bool) (cfg *config.Config, er
 		return s.readFollower(ctx)
 	}
 	if err == nil {
-		cfg.Notes = append(cfg.Notes, s.notes...)
+		s.annotate(cfg, text)
 	}
 	return cfg, err
 }

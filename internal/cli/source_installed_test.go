@@ -40,7 +40,8 @@ func TestCommandsFindTheInstalledFileLast(t *testing.T) {
 	expectPrinted(t, ExitError, "no quorum", "quorum init q")
 	expectPrinted(t, ExitUsage, dir, "config")
 	t.Setenv("RINGMAIN_CLIENT_PASSWORD", "secret")
-	expectPrinted(t, ExitOK, dir, "check")
+	expectPrinted(t, ExitError, "RINGMAIN_CLIENT_PASSWORD is not used, because the configuration is in "+dir, "check")
+	t.Setenv("RINGMAIN_CLIENT_PASSWORD", "")
 
 	expectPrinted(t, ExitError, "no such file", "check --config config.yaml")
 	expectPrinted(t, ExitOK, "the configuration is valid", "check --offline --node 127.0.0.1:1")

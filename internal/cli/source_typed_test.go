@@ -132,7 +132,7 @@ func TestMistakesInVariablesAndFlagsAreNamedWithoutThePassword(t *testing.T) {
 	}
 }
 
-func TestValuesThatAreValidButProbablyMistypedGetANote(t *testing.T) {
+func TestValuesThatAreValidButProbablyMistypedAreNamed(t *testing.T) {
 	for variable, want := range map[string]string{
 		"RINGMAIN_NODE=a:1": "write RINGMAIN_NODES", "\ufeffRINGMAIN_NODES=a:1": "write RINGMAIN_NODES",
 		"RINGMAIN_PASSWORD=hunter2": `"RINGMAIN_PASSWORD" is not used`,
@@ -145,7 +145,7 @@ func TestValuesThatAreValidButProbablyMistypedGetANote(t *testing.T) {
 			if cfg == nil {
 				t.Fatal(out)
 			}
-			said := strings.Join(cfg.Notes, "\n") + config.Problems(cfg.Warnings).Error()
+			said := strings.Join(cfg.Notes, "\n") + config.Problems(cfg.Warnings).Error() + cfg.Refusals.Error()
 			if !strings.Contains(said, want) || strings.Contains(said, "hunter2") {
 				t.Errorf("%q: got %s", variable, said)
 			}
@@ -160,7 +160,7 @@ func TestMisspeltVariableIsNamedBesideTheRightOne(t *testing.T) {
 		"PORT": "", "PORT_6379_TCP": "", "SERVICE_HOST": "", "QUORUM_PORT": "", "REMOTE": "", "RELEASE": "", "NEEDS": "", "REDIS": "", "ALL": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("RINGMAIN_"+name, "5s")
-			if _, got, _ := strings.Cut(strings.Join(misspeltVariables(), "\n"), "write RINGMAIN_"); got != want {
+			if _, got, _ := strings.Cut(strings.Join((&Source{unused: misspeltVariables()}).allNotes(), "\n"), "write RINGMAIN_"); got != want {
 				t.Errorf("the suggestion is %q, want %q", got, want)
 			}
 		})

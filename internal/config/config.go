@@ -74,6 +74,8 @@ type Config struct {
 	Notes []string `yaml:"-"`
 	// Warnings has a warning for each valid value that is probably a mistake, in the order of the file.
 	Warnings []Problem `yaml:"-"`
+	// Refusals has the valid settings with which no proxy may serve. Other commands still work with them.
+	Refusals Problems `yaml:"-"`
 	// Certificates has the certificates that Load or Parse has read, in the order of their paths.
 	Certificates []Certificate `yaml:"-"`
 }
@@ -108,8 +110,8 @@ type Listener struct {
 	// routes select the pool of each key.
 	Pool   string      `yaml:"pool" reload:"live"`
 	Secure ListenerTLS `yaml:"tls" reload:"live"`
-	// AllowOpen allows other machines to connect without a login and without a client certificate. If it is false,
-	// Ringmain refuses to start with a listener that other machines could use in this way.
+	// AllowOpen allows clients without a login and without a client certificate. If it is false, Ringmain refuses to start with such a
+	// listener if other machines can reach it, or if it is a TCP port in front of servers that need a password.
 	AllowOpen bool `yaml:"allow_open" reload:"live"`
 }
 
@@ -256,7 +258,7 @@ type Drain struct {
 
 // Log is the log, which goes to standard error.
 type Log struct {
-	// Level is the minimum level of messages: `debug`, `info`, `warn` or `error`.
+	// Level is the minimum level of messages: `debug`, `info`, `warn` or `error`. Only `debug` shows keys; the others show patterns.
 	Level string `yaml:"level" reload:"live"`
 	// Format is the format of messages: `text` or `json`. Each message has one line.
 	Format string `yaml:"format" reload:"live"`

@@ -66,7 +66,11 @@ func (in Inline) Load() (*Config, error) {
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	c, d := decodeFile([]byte(tryOut))
+	text := tryOut
+	if len(in.Nodes)+len(in.Quorum) == 0 {
+		text += trialQuorum
+	}
+	c, d := decodeFile([]byte(text))
 	c.Listeners = []Listener{{Address: cmp.Or(in.Listen, c.Listeners[0].Address), AllowOpen: in.AllowOpen}}
 	c.Admin.Address = cmp.Or(in.Admin, c.Admin.Address)
 	if in.Login {
@@ -103,6 +107,7 @@ func (in Inline) Load() (*Config, error) {
 	for _, n := range p.Nodes {
 		c.URLs = append(c.URLs, n.Servers()...)
 	}
+	c.Refusals = inlineProblems(c.Refusals)
 	c.Warnings = append(c.Warnings, in.socketWarnings()...)
 	// These warnings are about files: nodes without names, and a password that others can read.
 	c.Warnings = inlineProblems(slices.DeleteFunc(c.Warnings, func(w Problem) bool {
@@ -224,6 +229,7 @@ var inlineNames = strings.NewReplacer(
 	"admin.address", "--admin or RINGMAIN_ADMIN", "users[0].password_env", ClientPasswordVariable,
 	"topology.raft.data", "--data or RINGMAIN_DATA", "topology.raft.address", "--member or RINGMAIN_MEMBER",
 	"topology.raft.members", "--members or RINGMAIN_MEMBERS", "set tls, or let only", "use a file with tls, or let only",
+	openListenerCure, "set "+ClientPasswordVariable+", or accept this with --allow-open or RINGMAIN_ALLOW_OPEN=true",
 	"with managed: true, is", "with --data, is", "belong to the pool; leave it out", "belong to the pool. Copy the keys to database 0 first",
 	"pools.main.database", "the database of the nodes", "pools.main.tls.verify", "the check of the nodes' certificates",
 	"pools.main.tls.ca_file", "ssl_ca_certs", "pools.main.tls.cert_file", "ssl_certfile", "pools.main.tls.key_file", "ssl_keyfile",
@@ -321,6 +327,12 @@ func InlineText(c *Config) string {
 		fmt.Fprintf(&b, "topology: {store: %s, quorum: %s, max_members: %d}\n", quorumStore, t.Quorum, t.MaxMembers)
 	}
 	writeQuorum(&b, c)
+	if len(c.MayForget) > 0 {
+		fmt.Fprintf(&b, "may_forget: %s\n", listText(c.MayForget))
+	}
+	if len(c.Accept) > 0 {
+		fmt.Fprintf(&b, "accept: %s\n", listText(c.Accept))
+	}
 	fmt.Fprintf(&b, "pools:\n  %s:\n", name)
 	if p.Reroutes() {
 		fmt.Fprintf(&b, "    on_node_down: %s\n    refuge_database: %d\n", reroute, p.RefugeDatabase)

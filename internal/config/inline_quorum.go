@@ -148,6 +148,9 @@ func writeQuorum(b *strings.Builder, c *Config) {
 		}
 		fmt.Fprintf(b, "databases: [%s]\n", strings.Join(numbers, ", "))
 	}
+	if c.Quorums["trial"] != nil {
+		b.WriteString(trialQuorum[1:] + "\n")
+	}
 	q := c.Quorums[InlineQuorum]
 	if q == nil {
 		return

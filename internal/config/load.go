@@ -118,6 +118,10 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	for i := range c.Warnings {
 		c.Warnings[i].File = name
 	}
+	c.Refusals = c.refusals()
+	for i := range c.Refusals {
+		c.Refusals[i].File, c.Refusals[i].Line = name, d.lineOf(c.Refusals[i].Path)
+	}
 	c.resolve(root)
 	return c, nil
 }
@@ -152,6 +156,12 @@ const DefaultFile = "config.yaml"
 // tryOut is the configuration that Ringmain uses if there is no configuration file.
 const tryOut = "pools: {main: {embedded: 3}}"
 
+// trialQuorum continues tryOut unless flags or variables name servers, as in the repository's config.yaml.
+const trialQuorum = `
+quorums: {trial: {embedded: 3}}
+locks: [{keys: "lock:*", quorum: trial}, {keys: "redlock:*", quorum: trial}]
+counters: [{keys: "counter:*", quorum: trial}, {keys: "serial:*", quorum: trial}]`
+
 // LoadDefault loads DefaultFile. If there is no such file, LoadDefault returns a configuration with three embedded
 // servers, to try Ringmain out, and with a note for the log. But if there is a file with a similar name, the user probably
 // meant this file, and LoadDefault returns an error.
@@ -171,7 +181,7 @@ func withoutFile(err error) (*Config, error) {
 			return nil, fmt.Errorf("there is no %s in %s, but there is %s: rename it, or give its name with --config", DefaultFile, workingDir, strings.Join(meant, ", "))
 		}
 	}
-	c, err := Parse(DefaultFile, []byte(tryOut))
+	c, err := Parse(DefaultFile, []byte(tryOut+trialQuorum))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,6 +100,16 @@ func (c *Config) MaxTTL(quorum string) (longest Duration, drift float64) {
 		}
 	}
 	return longest, drift
+}
+
+// LongestLock returns the largest max_ttl of all locks on quorums. Without any, it is that of a quorum from flags.
+func (c *Config) LongestLock() (longest Duration) {
+	for _, l := range c.Locks {
+		if l.Mode != ownerMode {
+			longest = max(longest, l.MaxTTL)
+		}
+	}
+	return cmp.Or(longest, inlineMaxTTL)
 }
 
 // SetHash returns a hash of the list of servers. The hash does not depend on how an address is written: localhost:1 and

@@ -54,8 +54,8 @@ type Pool struct {
 	// Accept is Config.Accept in a resolved configuration.
 	Accept []string `yaml:"-"`
 	// StrictKeys refuses commands, transactions and scripts that use hashed keys with different hash tags together, as a Redis
-	// Cluster does, even if the keys share a server. This includes keys that a script does not declare. Otherwise,
-	// Ringmain only [reports such uses](applications.md#keep-keys-together).
+	// Cluster does, even if the keys share a server. Otherwise, Ringmain only refuses keys on different servers, and
+	// undeclared ones that may be, and [reports the other uses](applications.md#keep-keys-together).
 	StrictKeys bool `yaml:"strict_keys" reload:"live"`
 	// SplitTransactions runs a transaction with keys on several servers as one transaction on each of them, instead of
 	// refusing it. It is then [atomic only for each server](applications.md#split-transactions). After WATCH, it is still refused.

@@ -13,7 +13,7 @@ const raftStore = "raft"
 // member writes the store to its own disk, and a majority of the members must be up.
 type Raft struct {
 	// Address is the host:port at which the other members reach this proxy. It must be one of
-	// Members. Without TLS, make sure that only the members can connect to it. Without Address and Members, this proxy is the
+	// Members. Unless it is a loopback address, it needs Secure, or `plain_raft` in `accept`. Without Address and Members, this proxy is the
 	// only member, and opens no port.
 	Address string `yaml:"address" reload:"section"`
 	// Listen is the host:port on which this proxy listens for the other members. If empty, it listens on Address. In a
@@ -104,13 +104,19 @@ func (v *validator) raftListen(text string) {
 // ListenAddress returns the address on which this member listens for the other members.
 func (r *Raft) ListenAddress() string { return cmp.Or(r.Listen, r.Address) }
 
-// raftWarnings adds a warning if other machines than the members may be able to connect to the port for Raft.
-func (v *validator) raftWarnings(t *Topology) {
-	path, address := "topology.raft.address", t.Raft.ListenAddress()
+// exposedRaft returns the address on which this member listens without TLS, with its path, if other machines may reach it.
+func (t *Topology) exposedRaft() (path, address string, isExposed bool) {
+	path, address = "topology.raft.address", t.Raft.ListenAddress()
 	if t.Raft.Listen != "" {
 		path = "topology.raft.listen"
 	}
-	if a, err := splitAddress(address); err == nil && t.InRaft() && !t.Raft.Secure.On && !a.local() {
+	a, err := splitAddress(address)
+	return path, address, err == nil && t.InRaft() && !t.Raft.Secure.On && !a.local()
+}
+
+// raftWarnings adds a warning if other machines than the members may be able to connect to the port for Raft.
+func (v *validator) raftWarnings(c *Config) {
+	if path, address, isExposed := c.Topology.exposedRaft(); isExposed && c.Accepts(PlainRaft) {
 		v.problem(path, "whoever can connect to %s can change where keys are served: set tls, or let only the members connect", clip(address))
 	}
 }

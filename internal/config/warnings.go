@@ -52,7 +52,7 @@ func (c *Config) warnings(d *decoder) []Problem {
 			w.problem(path+".verify", "is none, so others on the network can pose as the server, and read passwords and data: put its certificate into ca_file, and set verify: ca")
 		}
 	})
-	w.raftWarnings(&c.Topology)
+	w.raftWarnings(c)
 	w.sharedDatabases(c)
 	w.quorumWarnings(c, d)
 	w.patternWarnings(c, d)

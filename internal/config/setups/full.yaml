@@ -56,7 +56,7 @@ listeners:
     #   optional: false
 
     # true lets other machines connect without a login. With false, a listener needs users or
-    # tls.client_ca_file, unless its address is a loopback address.
+    # tls.client_ca_file, unless its address is a loopback address, and the servers need no password.
     allow_open: false
 
 # HTTP, for monitoring and operators.
@@ -263,7 +263,7 @@ pools:
     spread:
     # With true, a command, transaction or script can only use keys with the same hash tag
     # together, as in a Redis Cluster. MGET, MSET, DEL and the like still take any keys. With
-    # false, Ringmain only reports such uses: run `ringmain plan` to see them.
+    # false, keys that share a server by luck work if they are declared: `ringmain plan` shows them.
     strict_keys: false
     # With true, a transaction with keys on several servers runs as one transaction on each of
     # them, and is atomic only for each server. With false, or after WATCH, it gets CROSSSLOT.

@@ -5,6 +5,7 @@
 listeners:
   - address: 127.0.0.1:6380   # for clients
     mode: standalone          # like a plain Redis; remove this line for cluster clients
+    # allow_open: true        # or add users: servers with a password need one of the two
 admin:
   address: 127.0.0.1:9380     # for the dashboard, metrics and commands such as `ringmain reload`
 
