@@ -1,3 +1,4 @@
+# kubectl create secret generic ringmain-redis --from-file=redis-password=FILE
 # kubectl apply -k deploy/kubernetes
 #
 # Write an overlay with the image in your registry, the addresses of your servers and
@@ -6,7 +7,6 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - deployment.yaml
-  - secret.yaml
 # If you change the configuration, the ConfigMap gets a new name. So Kubernetes replaces the Pods one by one.
 configMapGenerator:
   - name: ringmain

@@ -46,10 +46,11 @@ func kubernetesFleet(t *testing.T, alter func(string) string) *fleet {
 	}
 	f.application.configMap = sidecar
 	decode(t, folder, k.Resources[1:], alter, map[string]any{
-		"v1/Secret ringmain-members": &f.secret, "apps/v1/StatefulSet ringmain": &f.members,
+		"apps/v1/StatefulSet ringmain":           &f.members,
 		"policy/v1/PodDisruptionBudget ringmain": &f.budget, "v1/Service ringmain": &f.clients,
 		"v1/Service ringmain-members": &f.names, "networking.k8s.io/v1/NetworkPolicy ringmain-members": &f.network,
 	})
+	f.secret = createdSecret(t, folder, "ringmain-members", "client-password", "admin-token")
 	k.checkImage(t, f.member())
 	k.checkImage(t, f.application.sidecar(t))
 	return f

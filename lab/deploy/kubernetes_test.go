@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,9 +56,28 @@ func kubernetes(t *testing.T, alter func(string) string) *cluster {
 		t.Fatalf("not one ConfigMap: %+v", k)
 	}
 	c := &cluster{configMap: k.configMap(t, folder, 0, alter)}
-	decode(t, folder, k.Resources, alter, map[string]any{"v1/Secret ringmain-redis": &c.secret, "apps/v1/Deployment application": &c.deployment})
+	decode(t, folder, k.Resources, alter, map[string]any{"apps/v1/Deployment application": &c.deployment})
+	c.secret = createdSecret(t, folder, "ringmain-redis", "redis-password")
 	k.checkImage(t, c.sidecar(t))
 	return c
+}
+
+// createdSecret returns the Secret that the command at the top of a folder's kustomization creates.
+func createdSecret(t *testing.T, folder, name string, keys ...string) (s corev1.Secret) {
+	t.Helper()
+	text, err := os.ReadFile("../../deploy/" + folder + "/kustomization.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	command := regexp.MustCompile(`kubectl create secret generic ` + name + ` .*`).Find(text)
+	s.Name, s.StringData = name, map[string]string{}
+	for _, key := range keys {
+		if !strings.Contains(string(command), "="+key+"=") {
+			t.Fatalf("no command in %s creates %s with %s", folder, name, key)
+		}
+		s.StringData[key] = "own-" + key
+	}
+	return s
 }
 
 // kustomized reads the kustomization in a folder.

@@ -27,6 +27,8 @@ topology:
     listen: 0.0.0.0:7390
     members: ["ringmain-1:7390", "ringmain-2:7390", "ringmain-3:7390"]
     data: /data/raft
+# Raft has no TLS here, because its port is only open within the network of compose.yaml.
+accept: [plain_raft]
 
 pools:
   main:

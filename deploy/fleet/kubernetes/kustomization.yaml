@@ -1,3 +1,5 @@
+# kubectl create secret generic ringmain-redis --from-file=redis-password=FILE
+# kubectl create secret generic ringmain-members --from-literal=client-password=$(openssl rand -hex 32) --from-literal=admin-token=$(openssl rand -hex 32)
 # kubectl apply -k deploy/fleet/kubernetes
 #
 # The application with a sidecar, from deploy/kubernetes, and three more proxies, the members.
@@ -8,7 +10,6 @@ resources:
   - ../../kubernetes
   - members.yaml
   - services.yaml
-  - secret.yaml
 configMapGenerator:
   # Replaces the configuration of the sidecar.
   - name: ringmain

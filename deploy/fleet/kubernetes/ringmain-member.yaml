@@ -42,6 +42,8 @@ topology:
       - ringmain-1.ringmain-members:7390
       - ringmain-2.ringmain-members:7390
     data: /data/raft
+# Raft has no TLS here, because the NetworkPolicy in services.yaml lets only the members connect.
+accept: [plain_raft]
 
 pools:
   main:

@@ -4,6 +4,7 @@
 # Only the containers of the Pod can connect, because they share the loopback interface.
 listeners:
   - address: 127.0.0.1:6380
+    allow_open: true
 
 admin:
   # For commands such as `ringmain probe`, inside the Pod.

@@ -1,4 +1,4 @@
-# Applications without a sidecar connect to ringmain:6380, with the client-password in secret.yaml.
+# Applications without a sidecar connect to ringmain:6380, with the client-password of the Secret ringmain-members.
 apiVersion: v1
 kind: Service
 metadata:

@@ -138,6 +138,11 @@ quorum:
 # one, or in a cache on your own servers.
 databases: []
 
+# Patterns of the locks, queues and lists of tags that a cache may lose, such as ["*tag:*:entries"]. It refuses all others.
+mayForget: []
+# The risks that you accept, such as [undeclared_keys]. A change of either list restarts the proxies, and sidecars need the new snippet.
+accept: []
+
 # The three proxies that decide which servers are in use. They also serve the clients, unless there are followers.
 members:
   # Of the volumes for Raft. If empty, the cluster's default.

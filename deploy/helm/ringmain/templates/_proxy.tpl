@@ -41,6 +41,10 @@
 # The Pod's variables say what it has mounted, and its addresses, which a reload cannot change. The defaults are for earlier Pods.
 listeners:
   - address: {{ get (dict "sidecar" "127.0.0.1:6380" "backup" "127.0.0.1:6380" "sidecar-socket" "unix:/run/ringmain/redis.sock") $role | default "${CLIENT_ADDRESS:-0.0.0.0:6380}" }}
+{{- if has $role (list "sidecar" "backup") }}
+    # A Pod's loopback interface is private.
+    allow_open: true
+{{- end }}
 {{- if $clients }}
     {{- with .Values.tls }}
     {{- if .existingSecret }}
@@ -151,6 +155,13 @@ databases: {{ . }}
     {{- if not (hasPrefix "sidecar" $role) }}
     - {name: CLIENT_ADDRESS, value: ":6380"}
     - {name: PREVIOUS_PASSWORD_FILE, value: /run/secrets/ringmain/previous-password}
+    {{- end }}
+    {{- /* Variables, because a proxy of 0.8.0 would reject these keys in its file. A NetworkPolicy guards the port for Raft. */}}
+    {{- with concat (ternary (list "plain_raft") list (eq $role "member")) (.Values.accept | default list) }}
+    - {name: RINGMAIN_ACCEPT, value: {{ join "," . | quote }}}
+    {{- end }}
+    {{- with .Values.mayForget }}
+    - {name: RINGMAIN_MAY_FORGET, value: {{ join "," . | quote }}}
     {{- end }}
     - {name: RINGMAIN_HELM_RELEASE, value: {{ quote .Release.Name }}}
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
