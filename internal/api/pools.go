@@ -19,6 +19,8 @@ type PoolState struct {
 	// Setup is SetupCache, SetupDurable or SetupPassThrough.
 	Setup      string `json:"setup,omitempty"`
 	OnNodeDown string `json:"on_node_down"`
+	// Embedded is set if the servers are within the process.
+	Embedded bool `json:"embedded,omitempty"`
 	// Discovery is the pool's setting of this name.
 	Discovery string `json:"discovery,omitempty"`
 	// Managed is set if keys move with their servers. Move is the present or latest move, or nil.

@@ -34,6 +34,9 @@ func (v verdict) describe() string {
 				fmt.Fprintf(&b, "  %s\n", printable(describeOutage(s.Node, s.Outage)))
 			}
 		}
+		if p.Embedded {
+			b.WriteString("  These servers are embedded, and keep nothing when Ringmain stops.\n")
+		}
 		if p.Spread != nil {
 			fmt.Fprintf(&b, "  %s\n", printable(describeSpread(p.Spread)))
 		}

@@ -27,7 +27,7 @@ func (o *operator) Pools() []api.PoolState {
 // state describes the pool for operators. It names no keys, because reading it needs no token.
 func (p *pool) state() api.PoolState {
 	pool := api.PoolState{Name: p.name, OnNodeDown: p.Config().OnNodeDown, Managed: p.Config().IsManaged(), Move: p.move().Public()}
-	pool.Setup = p.Config().Setup()
+	pool.Setup, pool.Embedded = p.Config().Setup(), p.Config().Embedded > 0
 	pool.Discovery = p.Config().Discovery
 	if spread, isSet := p.Layout().Snapshot().SpreadOf(p.Layout().Scope, nil); isSet {
 		pool.Spread = &api.Spread{Prefixes: spread.Prefixes, Anchor: spread.Anchor}
