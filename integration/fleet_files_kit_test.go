@@ -47,14 +47,18 @@ func deployWith(t *testing.T, program string, topology option, nodes []string, s
 	topology(cfg)
 	d := &deployed{t: t, settings: settings, program: filepath.Join(dir, "ringmain"), operator: &operator{t, filepath.Join(dir, "config.yaml")},
 		http: &ringmain{admin: []string{redistest.FreeAddress(t)}}}
+	accepted := "" // an earlier release would reject the key
+	if program == currentProgram(t) {
+		accepted = forgetsQueues
+	}
 	succeed(t, os.Symlink(program, d.program))
 	succeed(t, os.WriteFile(filepath.Join(dir, "token"), []byte("a-token\n"), 0o600))
 	d.Server = redistest.StartProgram(t, redistest.Program{
 		Name: "ringmain", Path: d.program, Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, _ string) ([]string, error) {
-			if !strings.Contains(d.head, fmt.Sprintf(":%d']", port)) { // not a restart
-				d.head = fmt.Sprintf("listeners: ['127.0.0.1:%d']\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\n%spools:\n  main:\n",
-					port, d.http.admin[0], filepath.Join(dir, "token"), yamlOfTopology(cfg))
+			if !strings.Contains(d.head, fmt.Sprintf(":%d'", port)) { // not a restart
+				d.head = fmt.Sprintf("listeners: [{address: '127.0.0.1:%d', allow_open: true}]\nadmin: {address: '%s', token_file: '%s'}\nloops: 1\n%s%spools:\n  main:\n",
+					port, d.http.admin[0], filepath.Join(dir, "token"), accepted, yamlOfTopology(cfg))
 				d.edit(nodes)
 			}
 			return []string{"--config", d.file}, nil

@@ -7,8 +7,10 @@ import (
 	"os/exec"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
+	"ringmain/internal/consensus/misfit"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -147,6 +149,17 @@ func (c *comparedCache) recall(when string) (kept, forgotten int) {
 	return kept, forgotten
 }
 
+// storesNothing checks that the library cannot save items through a sidecar that refuses its lists of tags.
+func (c *comparedCache) storesNothing(p *envProxy) {
+	c.t.Helper()
+	keys := c.keys("item", 0)
+	saved := c.ask(cacheRequest{c.name, p.Port(), "setMany", keys, "old"})
+	read := c.ask(cacheRequest{c.name, p.Port(), "getMany", keys, ""})
+	if !strings.Contains(saved.Error, "maxmemory-policy") || read.Error != "" || slices.Contains(read.Result.([]any), any("old")) {
+		c.t.Errorf("%s saves with %+v, and reads %+v", c.name, saved, read)
+	}
+}
+
 // clear fills the cache, and empties it.
 func (c *comparedCache) clear(when string) {
 	c.t.Helper()
@@ -162,6 +175,9 @@ func TestCacheLibrariesGetTheResultsOfOneRedisThroughSidecars(t *testing.T) {
 	variables := maps.Clone(s.sidecars[0].variables)
 	delete(variables, "RINGMAIN_REROUTE") // so this one learns it from the plan
 	s.sidecars = append(s.sidecars, startEnvProxy(t, variables))
+	variables["RINGMAIN_MAY_FORGET"] = misfit.SymfonyTags
+	forgetful := startEnvProxy(t, variables)
+	s.sidecars = append(s.sidecars, forgetful)
 	s.recover()
 
 	python := startCacheProgram(t, interpreted(redistest.Fetched("django-4/python"), "python/caches.py")(t))
@@ -179,7 +195,10 @@ func TestCacheLibrariesGetTheResultsOfOneRedisThroughSidecars(t *testing.T) {
 	}
 	reference := startRedis(t, 1)[0]
 	for _, c := range libraries {
-		c.t, c.sidecars, c.reference = t, s.sidecars, reference
+		if c.t, c.sidecars, c.reference = t, s.sidecars, reference; c.listsTags {
+			c.storesNothing(s.sidecars[0])
+			c.sidecars = []*envProxy{forgetful}
+		}
 		c.work("at the start")
 	}
 	// use goes on after a server has failed or returned. A clear can concern all libraries, so none works before the last one.

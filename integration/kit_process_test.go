@@ -124,6 +124,9 @@ func startProcessOn(t testing.TB, socket string) *redistest.Server {
 func yamlOf(c *config.Config) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "listeners: [{address: '%s'}]\nadmin: {address: '%s'}\nloops: %d\n", c.Listeners[0].Address, c.Admin.Address, c.Loops)
+	if len(c.MayForget)+len(c.Accept) > 0 {
+		fmt.Fprintf(&b, "may_forget: %s\naccept: %s\n", yamlList(c.MayForget), yamlList(c.Accept))
+	}
 	l := c.Limits
 	fmt.Fprintf(&b, "limits: {clients: %d, request: %v, arguments: %d, client_output: %v, node_queue: %v, memory: %v}\n",
 		l.Clients, l.Request, l.Arguments, l.ClientOutput, l.NodeQueue, l.Memory)

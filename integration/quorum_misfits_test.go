@@ -73,7 +73,7 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 		patterns[row.list] += fmt.Sprintf("- {keys: 'k%d:*', quorum: safe%s}\n", i, row.settings)
 	}
 	s := startRedis(t, 4, durable...)
-	text := twoLoopsWithAdmin + fmt.Sprintf("pools: {main: {nodes: [%s]}}\nquorums: {safe: {nodes: [%s, %s, %s]}}\n", s[0].Addr(), s[1].Addr(), s[2].Addr(), s[3].Addr()) +
+	text := twoLoopsWithAdmin + fmt.Sprintf("log: {level: debug}\npools: {main: {nodes: [%s]}}\nquorums: {safe: {nodes: [%s, %s, %s]}}\n", s[0].Addr(), s[1].Addr(), s[2].Addr(), s[3].Addr()) +
 		"locks:\n" + patterns[lock] + "counters:\n- {keys: ready, quorum: safe}\n" + patterns[counter]
 	if code, said := quorumInit(t, text, "--at-once"); code != 0 {
 		t.Fatal(said)
@@ -104,14 +104,15 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 
 func TestStatusTellsOfRefusedScriptsQueuesAndMistakenPatterns(t *testing.T) {
 	t.Parallel()
+	cache := strings.Replace(soleCache(t), "reroute,", "reroute, strict_keys: true,", 1)
 	configure := func(pattern string) string {
-		return twoLoopsWithAdmin + "pools: {main: {embedded: 2, strict_keys: true}}\nquorums: {q: {embedded: 3}}\nlocks: [{keys: '" + pattern + "', quorum: q}]\n"
+		return cache + "quorums: {q: {embedded: 3}}\nlocks: [{keys: '" + pattern + "', quorum: q}]\n"
 	}
 	r := startReloadable(t, configure("a:*|b:*"))
 	w := dial(t, r.addr)
 	w.do("EVAL", "return 1", "2", "a", "b")
 	w.do("LPUSH", "queue:default", "job")
-	for kind, want := range map[string]string{"transactions_refused": "one hash tag", "queue_in_cache": "queue:default", "pattern_mistake": `"a:*|b:*"`} {
+	for kind, want := range map[string]string{"transactions_refused": "one hash tag", "queue_in_cache": `"queue*"`, "pattern_mistake": `"a:*|b:*"`} {
 		eventually(t, "the notice "+kind, func() bool {
 			f := r.findingOf(t, kind)
 			return f.Level == "notice" && strings.Contains(f.Action, want)
@@ -126,8 +127,9 @@ func TestStatusTellsOfRefusedScriptsQueuesAndMistakenPatterns(t *testing.T) {
 func TestSuggestedPatternsMoveLocksToTheQuorumAndRateLimitsToThePool(t *testing.T) {
 	t.Parallel()
 	const lock, value, limit = "app[1]:1:lock:report", "app[1]:1:greeting", "counter:rate:7"
+	cache := soleCache(t)
 	configure := func(locks, counters string) string {
-		return twoLoopsWithAdmin + "pools: {main: {embedded: 1}}\nquorums: {q: {embedded: 3}}\nlocks: [" + locks + "]\ncounters: [" + counters + "{keys: 'counter:*', quorum: q}]\n"
+		return cache + "quorums: {q: {embedded: 3}}\nlocks: [" + locks + "]\ncounters: [" + counters + "{keys: 'counter:*', quorum: q}]\n"
 	}
 	r := startReloadable(t, configure("", ""))
 	w := dial(t, r.addr)

@@ -111,7 +111,7 @@ func TestClientsNoticeChangesOfKeysThatHaveLeftTheirPool(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			mustDo(t, list[3], "FLUSHALL")
-			r := startReloadable(t, leaving(main, list[3:]))
+			r := startReloadable(t, forgetsQueues+leaving(main, list[3:]))
 			writer, watching, queueing, tracking, blocked := dial(t, r.addr), dial(t, r.addr), dial(t, r.addr), dial(t, r.addr), dial(t, r.addr)
 			expectReplies(t, writer, [2]string{"SET near:k old", "+OK"}, [2]string{"SET near:w old", "+OK"})
 			if name == "sentinel" {
@@ -124,7 +124,7 @@ func TestClientsNoticeChangesOfKeysThatHaveLeftTheirPool(t *testing.T) {
 			blocked.command("BLPOP", "near:list", "0")
 			eventually(t, "the client is blocked", func() bool { return strings.Contains(writer.do("CLIENT", "LIST"), "cmd=blpop") })
 
-			r.reload(leaving(main, list[3:], "near: p0"))
+			r.reload(forgetsQueues + leaving(main, list[3:], "near: p0"))
 			tracking.command("PING")
 			invalidations := 0 // one for each server
 			for tracking.next() == ">2\r\n$10\r\ninvalidate\r\n_\r\n" {

@@ -14,11 +14,14 @@ import (
 	"ringmain/internal/testkit/redistest"
 )
 
+// forgetsQueues lets a cache take blocking commands, so that tests can follow them through outages and moves.
+const forgetsQueues = "may_forget: ['*']\n"
+
 // rerouting configures a pool that reroutes, with this interval of the health checks. It notices at once that a server
 // was killed. The timeouts are long, so that a busy machine takes no server out.
 func rerouting(interval time.Duration) option {
 	return func(c *config.Config) {
-		c.Topology.SoleProxy = true
+		c.Topology.SoleProxy, c.MayForget = true, []string{"*"} // see forgetsQueues
 		p := mainPool(c)
 		p.OnNodeDown = "reroute"
 		h, d := &p.Health, config.Duration(interval)

@@ -46,8 +46,8 @@ func (s *Session) Dispatch(r *resp.Request, size int) (done bool) {
 	// it.
 	case s.FastPath && cmd.Policy == command.Forward && !s.core.Peers.Intercepting() &&
 		(s.core.QuorumKeys == nil || s.core.QuorumKeysOf(cmd.FirstKey(r.Args)) == nil):
-		if quorumkeys.MayShowMisfit(cmd, r.Args) {
-			s.Quorum().NoteMisfit(cmd, r.Args)
+		if quorumkeys.MayShowMisfit(cmd, r.Args) && s.Quorum().RefusesMisfit(cmd, r.Args) {
+			return true
 		}
 		return s.forward(cmd, r, size)
 	}
@@ -105,8 +105,9 @@ func (s *Session) dispatchSpecial(cmd *command.Command, r *resp.Request, size in
 	if cmd.Policy == command.ScriptLoad && s.withholds(cmd, r.Args[2]) {
 		return true
 	}
-	if quorumkeys.MayShowMisfit(cmd, r.Args) {
-		s.Quorum().NoteMisfit(cmd, r.Args)
+	if quorumkeys.MayShowMisfit(cmd, r.Args) && s.Quorum().RefusesMisfit(cmd, r.Args) {
+		s.function = scripts.Call{}
+		return true
 	}
 	if s.tx().Queues(cmd) {
 		done = multi.Queue(s.multi(), cmd, r)

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/scripts"
 )
 
-func TestOnlyJobQueuesInACacheAreNoticed(t *testing.T) {
+func TestOnlyJobQueuesInACacheAreRefused(t *testing.T) {
 	const (
 		pop = `EVAL "return redis.call('lpop', KEYS[1])" 1 `
 		add = `EVAL "return redis.call('setex', KEYS[1], 9, 1)" 1 `
@@ -32,6 +34,7 @@ func TestOnlyJobQueuesInACacheAreNoticed(t *testing.T) {
 		byDigest(pop) + "recent": false, byDigest(add) + "illuminate:queue:restart": false,
 	} {
 		cache, other := newRerouteScene(t, 3), newPoolScene(t, 3)
+		cache.mayForget("forgettable*")
 		cache.sends(input + "\r\n")
 		other.sends(input + "\r\n")
 		if got := cache.misfits().Queues; (len(got) == 1) != want || want && got[0].Source.Pool != "main" {
@@ -63,7 +66,7 @@ func TestOnlySETWithNXAndATTLOnTheNameOfALockSuggestsAPattern(t *testing.T) {
 	}
 }
 
-func TestBusyQueuesAndCachedValuesHideNoLock(t *testing.T) {
+func TestCacheExaminesEachCommand(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	sc.core.Caches = map[string]bool{"main": true}
 	sc.sendsAll("MULTI\r\n")
@@ -71,8 +74,35 @@ func TestBusyQueuesAndCachedValuesHideNoLock(t *testing.T) {
 		sc.sendsAll("LPOP queue\r\nSET value v NX EX 1\r\n")
 	}
 	sc.sendsAll("SET mutex:a t NX EX 1\r\n")
-	if got := sc.misfits(); len(got.Cached) != 1 || len(got.Queues) != 1 || got.Queues[0].Count != 100 {
+	if got := sc.misfits(); len(got.Cached) != 1 || len(got.Queues) != 1 || got.Queues[0].Count != 200 {
 		t.Errorf("the misfits are %+v", got)
+	}
+}
+
+func (sc *scene) mayForget(pattern string) {
+	sc.core.Forgettable = []command.Glob{command.NewGlob(pattern)}
+}
+
+func TestCacheRefusesToTakeLocksButNotToReleaseThem(t *testing.T) {
+	const token = "Zx81kQp0LmN4vB7c"
+	for input, want := range map[string]string{
+		"SET report:17 " + token + " NX PX 60000": `"report:*"`, "SET :1:lock:a me NX EX 86400": `":1:lock:*"`,
+		"SET report " + token + " PXAT 1060000 NX": `"report"`, "MULTI\r\nSET mutex:a t NX EX 1": `"mutex:*"`,
+		"SADD tag:a:entries k": misfit.LaravelTags, "ZADD app_tag:a:entries 1 k": misfit.LaravelTags,
+		`SADD "n:\x01tags\x01a" k`: misfit.SymfonyTags, "BRPOP forgettable other 0": `"other"`,
+
+		"SET report " + token + " NX PX 60001": "", "SET report " + token + " NX EXAT 1061": "", "SET report " + token + " XX PX 100": "",
+		"SET limit:17 0 EX 60 NX": "", "SET report " + token + " NX EX x": "", "SET forgettable-lock " + token + " NX EX 1": "",
+		"SET app_cache_framework/schedule-5f " + token + " EX 60 NX": "", "SET illuminate:cache:flexible:lock:a " + token + " EX 9 NX": "",
+		strings.TrimSpace(evalOn(compareAndDelete, "mutex:a")): "", "ZREM tag:a:entries k": "", "SADD tags:a k": "", "BRPOP forgettable 0": "",
+	} {
+		sc := newRerouteScene(t, 3)
+		sc.core.LongestLock = time.Minute
+		sc.mayForget("forgettable*")
+		sc.sends(input + "\r\n")
+		if got := string(sc.client.takeOutput()); strings.Contains(got, "-NOTDURABLE ") != (want != "") || !strings.Contains(got, want) {
+			t.Errorf("%q gets %q, want %s", input, got, want)
+		}
 	}
 }
 

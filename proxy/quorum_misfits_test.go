@@ -2,12 +2,12 @@ package proxy
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/scripts"
 	"ringmain/router"
@@ -24,7 +24,7 @@ func (sc *scene) sendsAll(input string) {
 	sc.client.takeOutput()
 }
 
-func TestRefusalIsLoggedOnceAMinuteWithACutKeyAndNoToken(t *testing.T) {
+func TestRefusalIsLoggedOnceAMinuteWithAPatternAndNoToken(t *testing.T) {
 	sc := newQuorumScene(t, 1)
 	var log bytes.Buffer
 	sc.core.Log = slog.New(slog.NewTextHandler(&log, nil))
@@ -36,8 +36,8 @@ func TestRefusalIsLoggedOnceAMinuteWithACutKeyAndNoToken(t *testing.T) {
 		sc.loop.now = sc.loop.now.Add(time.Second)
 	}
 	got := log.String()
-	if strings.Count(got, "\n") != 2 || strings.Contains(got, "secret") || strings.Contains(got, strings.Repeat("k", misfit.MaxKey)) ||
-		!strings.Contains(got, `command=set key="lock:\nkkk`) || !strings.Contains(got, "to at most 1h. Longer locks need `mode: owner`, and are only as safe as their pool.\" count=61 client=client") {
+	if strings.Count(got, "\n") != 2 || strings.Contains(got, "secret") || strings.Contains(got, "kkk") ||
+		!strings.Contains(got, "command=set key=lock:* ") || !strings.Contains(got, "to at most 1h. Longer locks need `mode: owner`, and are only as safe as their pool.\" count=61 client=client") {
 		t.Errorf("the log is:\n%s", got)
 	}
 }
@@ -111,7 +111,11 @@ const (
 
 func evalOn(script, key string) string { return `EVAL "` + script + `" 1 ` + key + " t 1\r\n" }
 
-func TestOnlyLockScriptsInACacheBesideAQuorumSuggestAPattern(t *testing.T) {
+func releaseOf(key string) (*command.Command, [][]byte) {
+	return command.Named("eval"), [][]byte{[]byte("EVAL"), []byte(compareAndDelete), []byte("1"), []byte(key), []byte("t")}
+}
+
+func TestOnlyLockScriptsInACacheSuggestAPattern(t *testing.T) {
 	cache, durable := map[string]bool{"main": true}, map[string]bool{"main": false}
 	digest := scripts.DigestOf([]byte(compareAndDelete))
 	for name, c := range map[string]struct {
@@ -123,7 +127,6 @@ func TestOnlyLockScriptsInACacheBesideAQuorumSuggestAPattern(t *testing.T) {
 		"in another layout": {cache, evalOn("  "+compareAndDelete, "mutex:a"), 1},
 		"by digest":         {cache, "EVALSHA " + string(digest[:]) + " 1 mutex:a t\r\n", 1},
 		"in a transaction":  {cache, "MULTI\r\n" + evalOn(compareAndDelete, "mutex:a"), 1},
-		"without a quorum":  {nil, evalOn(compareAndDelete, "mutex:a"), 0},
 		"in a durable pool": {durable, evalOn(compareAndDelete, "mutex:a"), 0},
 		"with mode: owner":  {cache, evalOn(compareAndDelete, "owned-lock:a"), 0},
 		"another script":    {cache, evalOn("return 1", "mutex:a"), 0},
@@ -144,7 +147,7 @@ func TestFollowerKnowsACacheByItsRefuge(t *testing.T) {
 	core.Caches = map[string]bool{"main": false}
 	s := core.NewSession(1, router.ByRoutes)
 	s.Opened(&fakeConn{}, nil)
-	s.Quorum().NoteLockScript([]byte("mutex:a"), "", nil)
+	s.Quorum().RefusesMisfit(releaseOf("mutex:a"))
 	if got := core.Peers.Misfits.Recent(loop.now).Cached; len(got) != 1 {
 		t.Errorf("the suggestions are %+v", got)
 	}
@@ -153,24 +156,10 @@ func TestFollowerKnowsACacheByItsRefuge(t *testing.T) {
 func TestSuggestionHasTheAccountsPrefixAndTheDatabase(t *testing.T) {
 	sc := newTenantQuorumScene(t)
 	sc.core.Caches, sc.s.Client().Database = map[string]bool{"main": true}, 2
-	sc.s.Quorum().NoteLockScript([]byte("a::1:report"), "", nil)
+	sc.s.Quorum().RefusesMisfit(releaseOf("a::1:report"))
 	want := misfit.CachedLocks{Pool: "main", Database: 2, IsUnlisted: true, Shared: "a::1:"}
 	if got := sc.misfits().Cached; len(got) != 1 || got[0].Source != want || got[0].Example != "a::1:report" {
 		t.Errorf("the suggestions are %+v", got)
-	}
-}
-
-func TestLoopExaminesFewLockScriptsEachSecond(t *testing.T) {
-	sc := newQuorumScene(t, 1)
-	sc.core.Caches = map[string]bool{"main": true}
-	for range 2 {
-		for i := range 1000 {
-			sc.s.Quorum().NoteLockScript(fmt.Append(nil, "mutex:", i), "", nil)
-		}
-		sc.loop.now = sc.loop.now.Add(time.Second)
-	}
-	if got := sc.misfits().Cached; len(got) != 1 || got[0].Count != 200 {
-		t.Errorf("the examined keys are %+v", got)
 	}
 }
 
@@ -179,10 +168,10 @@ func TestLocksInACacheAreLoggedOnceForEachSource(t *testing.T) {
 	var log bytes.Buffer
 	sc.core.Log, sc.core.Caches = slog.New(slog.NewTextHandler(&log, nil)), map[string]bool{"main": true}
 	for _, key := range []string{"mutex:a", "mutex:b", "redlock_a", "mutex:c"} {
-		sc.s.Quorum().NoteLockScript([]byte(key), "", nil)
+		sc.s.Quorum().RefusesMisfit(releaseOf(key))
 		sc.loop.now = sc.loop.now.Add(misfit.ReportInterval)
 	}
-	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "key=mutex:a database=0 pool=main") {
+	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "key=mutex:* database=0 pool=main") {
 		t.Errorf("the log is:\n%s", got)
 	}
 }

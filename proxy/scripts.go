@@ -33,15 +33,12 @@ func (s *Session) callScript(place router.Place, keys *locate.Keys, cmd *command
 	case !s.sendScript(place, &plan, cmd, r, size):
 		return false
 	}
-	s.notePlan(&plan, keys, cmd, r.Args)
+	s.notePlan(&plan, cmd)
 	return true
 }
 
 // notePlan is called once for each call of a script or function, when it has been sent, queued or answered.
-func (s *Session) notePlan(plan *scripts.Plan, keys *locate.Keys, cmd *command.Command, args [][]byte) {
-	if s.core.Caches != nil && keys.Found && !keys.Implied && plan.SuggestsLock(cmd, args) {
-		s.Quorum().NoteLockScript(keys.First, cmd.Name, args)
-	}
+func (s *Session) notePlan(plan *scripts.Plan, cmd *command.Command) {
 	plan.CountUnchecked(&s.core.Peers.Unchecked)
 	for _, name := range plan.Flushes {
 		s.logFlush(name, cmd.Name)
@@ -89,7 +86,7 @@ func (s *Session) planScript(plan *scripts.Plan, keys *locate.Keys, cmd *command
 // PlanScript implements multi.Features.
 func (s *Session) PlanScript(keys locate.Keys, cmd *command.Command, args [][]byte) (plan scripts.Plan) {
 	s.planScript(&plan, &keys, cmd, args)
-	s.notePlan(&plan, &keys, cmd, args)
+	s.notePlan(&plan, cmd)
 	return plan
 }
 

@@ -44,6 +44,7 @@ func newRerouteScene(t *testing.T, servers int) *rerouteScene {
 func rerouteSceneOf(t *testing.T, core *Core, loop *fakeLoop) *rerouteScene {
 	f := &poolScene{scene: &scene{T: t, core: core, loop: loop, client: &fakeConn{keep: true}, s: core.NewSession(1, router.ByRoutes)}}
 	r := &rerouteScene{poolScene: f}
+	r.mayForget("*") // so that it takes blocking commands
 	r.settle()
 	f.s.Opened(f.client, nil)
 	return r
@@ -84,7 +85,7 @@ func (w *serverConn) handlesRequests() {
 		text = rest
 		request := strings.Join(words, " ")
 		switch {
-		case strings.HasPrefix(request, "SCRIPT EXISTS ") && len(words) == 8: // for the notes on an unknown script
+		case strings.HasPrefix(request, "SCRIPT EXISTS ") && len(words) == 9: // for the notes on an unknown script
 			w.replies(noNotes)
 		case request == "HELLO 3":
 			w.replies("%0\r\n")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"ringmain/internal/api"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/pace"
@@ -31,7 +30,7 @@ func (a *App) buildLoops() error {
 	cfg := &proxy.Config{
 		Limits:     clientLimits(a.cfg()),
 		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(), Counters: a.quorums.Counters(), Databases: a.cfg().DatabaseSet(),
-		Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log, Caches: cachesBesideQuorums(a.cfg()),
+		Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log,
 	}
 	a.pools.Configure(cfg)
 	a.proxy = cfg
@@ -42,18 +41,6 @@ func (a *App) buildLoops() error {
 		a.run(&worker{loop: loop, core: core, sentinel: sentinel.NewLoop(loop, &core.Logins, cfg.Local, &a.sentinels.directory), quorums: a.quorums})
 	}
 	return err
-}
-
-// cachesBesideQuorums returns proxy.Config.Caches.
-func cachesBesideQuorums(cfg *config.Config) map[string]bool {
-	if len(cfg.Quorums) == 0 {
-		return nil
-	}
-	caches := map[string]bool{}
-	for name, p := range cfg.Pools {
-		caches[name] = p.Setup() == api.SetupCache
-	}
-	return caches
 }
 
 // newLoops creates n event loops, so that GOMAXPROCS is final before the first one runs. With an error, it returns those that it has

@@ -165,7 +165,7 @@ func mayCureMisfits(before, next *config.Config) bool {
 		return a.StrictKeys == b.StrictKeys && a.SplitTransactions == b.SplitTransactions && slices.Equal(a.Spread, b.Spread)
 	}
 	return !slices.Equal(before.Locks, next.Locks) || !slices.Equal(before.Counters, next.Counters) || before.DatabaseSet() != next.DatabaseSet() ||
-		!maps.EqualFunc(before.Pools, next.Pools, refusesAlike)
+		!slices.Equal(before.Accept, next.Accept) || !slices.Equal(before.MayForget, next.MayForget) || !maps.EqualFunc(before.Pools, next.Pools, refusesAlike)
 }
 
 // reconfigureLoops makes all event loops use the limits and accounts of a configuration.
@@ -176,7 +176,7 @@ func (a *App) reconfigureLoops(next *config.Config, queue *observe.TraceQueue) {
 	a.pools.Configure(&cfg)
 	cfg.QuorumKeys, cfg.QuorumKeysEpoch, cfg.Locks = a.quorums.QuorumKeys(), a.quorums.Epoch(), a.quorums.Locks()
 	cfg.Counters = a.quorums.Counters()
-	cfg.Databases, cfg.Caches = next.DatabaseSet(), cachesBesideQuorums(next)
+	cfg.Databases = next.DatabaseSet()
 	a.proxy = &cfg
 	a.onAllLoops(func(w *worker) {
 		w.loop.SetClientKeepAlive(time.Duration(next.Timeouts.ClientKeepalive))

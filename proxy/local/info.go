@@ -45,6 +45,8 @@ type View struct {
 	Channels, Patterns, ShardChannels int
 	// Cache is the name of the client's default pool if that reroutes, and otherwise "".
 	Cache string
+	// RefusesTags is set if that cache refuses Symfony's lists of tags. INFO then shows a policy under which Symfony stores no items.
+	RefusesTags bool
 }
 
 // ServerState is the state of a server, as one event loop sees it.
@@ -149,6 +151,9 @@ func (a *Answers) clientsSection(v *View) string {
 // memorySection shows how much memory the servers use, and how much Ringmain uses for its buffers.
 func (a *Answers) memorySection(v *View) string {
 	var text strings.Builder
+	if v.RefusesTags && !strings.HasPrefix(v.Totals.agreed("maxmemory_policy"), "allkeys-") {
+		v.Totals.words["maxmemory_policy"] = "allkeys-lru"
+	}
 	v.Totals.appendFields(&text, memoryFields)
 	fmt.Fprintf(&text, "ringmain_buffers:%d\r\n", a.Memory())
 	return text.String()

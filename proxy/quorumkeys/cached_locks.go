@@ -1,70 +1,85 @@
 package quorumkeys
 
 import (
+	"bytes"
 	"time"
 
+	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
+	"ringmain/internal/wording"
+	"ringmain/resp"
 )
 
-// A loop examines the keys of at most looksPerSecond commands on locks, and as many on queues. The others cost it next to nothing.
-const looksPerSecond = 100
-
-// lookBudget limits how often a loop examines keys.
-type lookBudget struct {
-	until time.Duration // by Loop.Elapsed
-	used  int
-}
-
-func (b *lookBudget) isSpent(now time.Duration) bool {
-	if now >= b.until {
-		b.until, b.used = now+time.Second, 0
-	}
-	return b.used >= looksPerSecond
-}
-
-// NoteLockScript is called when a pool gets a script of a lock library, although there is a quorum. If that pool is a cache, and no
-// pattern leaves the key there on purpose, the log says so once, and the status suggests one. name and args are those of the command.
-func (c Client) NoteLockScript(key []byte, name string, args [][]byte) {
-	c.noteLock(key, name, args, true)
-}
-
-// cacheToExamine returns the pool of a key, and spends a look on it. It returns "" if that is no cache, if the key matches a pattern, or
-// if the budget is spent.
-func (c Client) cacheToExamine(key []byte, budget *lookBudget) string {
-	loop := c.s.Loop
-	if budget.isSpent(loop.Elapsed()) {
-		return ""
-	}
-	pool := loop.Servers.Snapshot().PoolOf(c.s.Scope(), key)
-	if !pool.Reroutes && !loop.Caches[pool.Name] { // a follower only knows from the plan that it has a cache
-		return ""
-	}
-	for i := range loop.QuorumKeys {
-		if loop.QuorumKeys[i].Matches(key) {
-			return ""
+// ttlOfSet returns the TTL of a SET with NX. ok is false if it lacks either, or the TTL is no number.
+func ttlOfSet(args [][]byte, now func() time.Time) (ttl time.Duration, ok bool) {
+	hasNX := false
+	for i := 3; i < len(args); i++ {
+		option, unit := args[i], time.Second
+		if hasNX = hasNX || command.IsWord(option, "nx"); len(option) > 0 && option[0]|0x20 == 'p' {
+			unit = time.Millisecond
+		}
+		isTime := command.IsWord(option, "exat") || command.IsWord(option, "pxat")
+		if i+1 < len(args) && (isTime || command.IsWord(option, "ex") || command.IsWord(option, "px")) {
+			var n int64
+			n, ok = resp.ParseInteger(args[i+1])
+			if ttl = time.Duration(min(max(n, 0), int64(1<<62/unit))) * unit; isTime {
+				ttl -= time.Duration(now().UnixNano())
+			}
 		}
 	}
-	budget.used++
-	return pool.Name
+	return ttl, ok && hasNX
 }
 
-// noteLock is NoteLockScript for any command. Unless that proves a lock, the key's name must show it.
-func (c Client) noteLock(key []byte, name string, args [][]byte, isProven bool) {
-	loop, pool := c.s.Loop, c.cacheToExamine(key, &c.pool.looks)
+// refusalOfSet is misfitError for a SET.
+func (c Client) refusalOfSet(args [][]byte) string {
+	ttl, ok := ttlOfSet(args, c.s.Loop.Events.Now)
+	if !ok {
+		return ""
+	}
+	key, pool := args[1], c.cacheOf(args[1])
 	if pool == "" {
-		return
+		return ""
 	}
-	var keyPrefix []byte
+	isLock := ttl <= c.s.Loop.LongestLock && misfit.IsToken(args[2]) ||
+		misfit.HasLockWord(c.ownPart(key)) && misfit.Suggest(key, c.keyPrefix()).Glob != ""
+	if !isLock {
+		return ""
+	}
+	return c.cachedLock(pool, key, c.s.Client().Database, true)
+}
+
+// keyPrefix returns the key_prefix of the client's account, or nil.
+func (c Client) keyPrefix() []byte {
 	if t := c.s.Tenant(); t != nil {
-		keyPrefix = t.Prefix()
+		return t.Prefix()
 	}
-	s, database := misfit.Suggest(key, keyPrefix), c.databaseOf(name, args)
-	if s.Glob == "" && !isProven {
-		return
-	}
-	source := misfit.CachedLocks{Pool: pool, Database: database, IsUnlisted: !c.isListed(database), Glob: s.Glob, Shared: s.Shared}
+	return nil
+}
+
+// ownPart returns a key as the client has sent it.
+func (c Client) ownPart(key []byte) []byte { return bytes.TrimPrefix(key, c.keyPrefix()) }
+
+// cachedLock tells the operator of a command on a lock in a cache. If it takes the lock, the result is usually its refusal.
+func (c Client) cachedLock(pool string, key []byte, database int, takes bool) (refusal string) {
+	loop, s := c.s.Loop, misfit.Suggest(key, c.keyPrefix())
+	source := misfit.CachedLocks{Pool: pool, Database: database, IsUnlisted: !c.isListed(database), Glob: s.Glob, Shared: s.Shared,
+		IsRefused: takes && !misfit.IsHarmlessLock(key)}
 	if count := loop.Peers.Misfits.NoteCached(source, s.Exact, loop.Events.Now()); count == 1 {
-		loop.Log.Info("a lock is in a cache, which can forget it", "key", string(key[:min(len(key), misfit.MaxKey)]), "database", database,
-			"pool", pool, "cure", "If it must be safe, add the pattern that ringmain status --prefixes suggests.")
+		attributes := []any{"key", wording.LoggedKey(loop.Log, key), "database", database, "pool", pool,
+			"cure", "Add the pattern that ringmain status --prefixes suggests."}
+		if source.IsRefused {
+			loop.Log.Warn("a cache refuses a lock, because it could forget it", attributes...)
+		} else {
+			loop.Log.Info("a lock is in a cache, which can forget it", attributes...)
+		}
 	}
+	if !source.IsRefused {
+		return ""
+	}
+	own := c.ownPart(key)
+	pattern := misfit.Suggest(own, nil).Glob
+	if pattern == "" {
+		pattern = misfit.Like(own)
+	}
+	return c.notDurable("lock", pattern, "put it on a quorum with a pattern in locks (RINGMAIN_LOCKS) that matches no cached value")
 }

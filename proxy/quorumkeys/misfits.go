@@ -7,21 +7,24 @@ import (
 
 	"ringmain/internal/command"
 	"ringmain/internal/consensus/misfit"
+	"ringmain/internal/wording"
 	"ringmain/proxy/scripts"
 )
 
-// This file recognises the commands that show a lock or a job queue. Keys that match no pattern do not belong in a cache then.
+// This file refuses what a cache must not forget: locks, job queues and lists of tags. It remembers nothing between commands.
 
-// sign says when a command shows a lock or a queue.
+// sign says when a command shows one of these.
 type sign uint8
 
 const (
 	noSign   sign = iota
-	setsLock      // with NX and a TTL, on a key with a word such as "lock"
-	awaits        // on any key, because nobody waits for a cached value
-	takes         // on a key with a word such as "job"
-	adds          // on a key with a word such as "queue"
-	runs          // as adds, if the script adds or takes elements
+	setsLock      // with NX and a TTL, on a key with a word such as "lock", or with a token
+	awaits        // a queue, on any key, because nobody waits for a cached value
+	takes         // a queue, on a key with a word such as "job"
+	adds          // a queue, on a key with a word such as "queue"
+	tags          // a list of tags, by its name
+	scores        // as adds or tags
+	runs          // as adds if the script adds or takes elements, and a lock if it is a lock library's
 )
 
 // signRow has the sign of a command with at least minArgs arguments.
@@ -37,7 +40,9 @@ var signs = func() []signRow {
 		{6, setsLock}: {"set"}, // SET key token NX PX 100
 		{2, awaits}:   {"blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup"},
 		{2, takes}:    {"lpop", "rpop", "lmove", "rpoplpush", "lmpop", "zpopmin", "zpopmax", "zmpop"},
-		{3, adds}:     {"lpush", "rpush", "xadd", "zadd"},
+		{3, adds}:     {"lpush", "rpush", "xadd"},
+		{3, tags}:     {"sadd"},
+		{3, scores}:   {"zadd"},
 		{4, runs}:     {"eval", "evalsha"},
 	} {
 		for _, name := range names {
@@ -47,35 +52,80 @@ var signs = func() []signRow {
 	return rows
 }()
 
-// MayShowMisfit reports whether a request must be passed to NoteMisfit. It is one comparison, and false for GET and SET with at most a TTL.
+// MayShowMisfit reports whether a request must be passed to RefusesMisfit. It is one comparison, and false for GET and SET with at most a TTL.
 func MayShowMisfit(cmd *command.Command, args [][]byte) bool {
 	return len(args) >= int(signs[cmd.ID()].minArgs)
 }
 
-// NoteMisfit tells the operator if a request shows a lock or a job queue in a cache, whether or not it will succeed. Its keys must have the
-// account's key_prefix. Locks are only noticed beside a quorum.
-func (c Client) NoteMisfit(cmd *command.Command, args [][]byte) {
-	sign := signs[cmd.ID()].sign
-	if sign == runs && scripts.ByDigest(cmd) && !c.s.Loop.Scripts.MovesJobs(cmd, args) { // a digest is cheaper to look up than a key to search
-		return
+// RefusesMisfit answers a request with an error, and returns true, if it would give a cache something that it must not forget. Its keys
+// must have the account's key_prefix.
+func (c Client) RefusesMisfit(cmd *command.Command, args [][]byte) bool {
+	text := c.misfitError(cmd, args)
+	if text != "" {
+		c.s.AbortTransaction()
+		c.s.Unsupported(text)
 	}
-	key := cmd.FirstKey(args)
-	own := key
-	if t := c.s.Tenant(); t != nil {
-		own = bytes.TrimPrefix(key, t.Prefix())
-	}
-	switch {
-	case key == nil:
-	case sign == setsLock:
-		if c.s.Loop.Caches != nil && isSetOfLock(args) && misfit.HasLockWord(own) {
-			c.noteLock(key, cmd.Name, args, false)
-		}
-	case sign == awaits && (!misfit.HasLockWord(own) || misfit.HasQueueWord(own)), // some libraries wait for a lock in this way
-		sign == takes && (misfit.HasJobWord(own) || movesToOtherList(cmd, args)), (sign == adds || sign == runs) && misfit.HasQueueWord(own):
-		if pool := c.cacheToExamine(key, &c.pool.queueLooks); pool != "" && (sign != runs || c.s.Loop.Scripts.MovesJobs(cmd, args)) {
-			c.noteQueue(pool, key, cmd)
+	return text != ""
+}
+
+// misfitError returns the error for RefusesMisfit, or "".
+func (c Client) misfitError(cmd *command.Command, args [][]byte) string {
+	sign, script := signs[cmd.ID()].sign, scripts.Use{}
+	switch sign {
+	case setsLock:
+		return c.refusalOfSet(args)
+	case runs:
+		if script = c.s.Loop.Scripts.UseOf(cmd, args); script == (scripts.Use{}) {
+			return ""
 		}
 	}
+	keys := cmd.KeyPositions(args)
+	for i, ok := keys.Next(); ok; i, ok = keys.Next() {
+		key, pool := args[i], c.cacheOf(args[i])
+		if pool == "" {
+			continue
+		}
+		switch own := c.ownPart(key); {
+		case script.IsOnLock:
+			if text := c.cachedLock(pool, key, c.databaseOf(cmd.Name, args), script.TakesLock); text != "" {
+				return text
+			}
+		case (sign == tags || sign == scores) && misfit.TagPattern(own) != "":
+			c.noteQueue(pool, key, cmd, true)
+			return c.notDurable("list of tags, and then miss invalidations", misfit.TagPattern(own), "keep tagged items in a durable pool")
+		case sign == awaits && (!misfit.HasLockWord(own) || misfit.HasQueueWord(own)), // some libraries wait for a lock in this way
+			sign == takes && (misfit.HasJobWord(own) || movesToOtherList(cmd, args)),
+			(sign == adds || sign == scores || sign == runs) && misfit.HasQueueWord(own):
+			c.noteQueue(pool, key, cmd, false)
+			return c.notDurable("job queue", misfit.QueuePattern(own), "keep it in a durable pool, or on another Redis")
+		}
+	}
+	return ""
+}
+
+// cacheOf returns the pool of a key if that is a cache, unless a pattern says where the key belongs, or accepts its loss.
+func (c Client) cacheOf(key []byte) string {
+	loop := c.s.Loop
+	pool := loop.Servers.Snapshot().PoolOf(c.s.Scope(), key)
+	if !pool.Reroutes && !loop.Caches[pool.Name] || loop.MayForget(key) { // a follower only knows from the plan that it has a cache
+		return ""
+	}
+	for i := range loop.QuorumKeys {
+		if loop.QuorumKeys[i].Matches(key) {
+			return ""
+		}
+	}
+	return pool.Name
+}
+
+// notDurable returns a refusal. Its code is not ERR, which phpredis would only turn into false.
+func (c Client) notDurable(what, pattern, cure string) string {
+	text := "NOTDURABLE a cache can forget this " + what + ": " + cure + ", or accept its loss in may_forget (RINGMAIN_MAY_FORGET). " +
+		`Its pattern is "` + pattern + `"`
+	if c.s.Tenant() != nil {
+		text += ", after the account's key_prefix"
+	}
+	return text
 }
 
 // movesToOtherList reports whether a request moves an element between two lists, as workers do to keep a job until it is done.
@@ -83,19 +133,15 @@ func movesToOtherList(cmd *command.Command, args [][]byte) bool {
 	return (cmd.Name == "rpoplpush" || cmd.Name == "lmove") && len(args) > 2 && !bytes.Equal(args[1], args[2])
 }
 
-// isSetOfLock reports whether a SET has NX and a TTL.
-func isSetOfLock(args [][]byte) bool {
-	has := func(option string) bool {
-		return slices.ContainsFunc(args[3:], func(arg []byte) bool { return command.IsWord(arg, option) })
+// noteQueue counts a refused command on a queue or a list of tags for the status, and logs the first one of its kind.
+func (c Client) noteQueue(pool string, key []byte, cmd *command.Command, isTags bool) {
+	loop, pattern := c.s.Loop, misfit.QueuePattern(key)
+	if isTags {
+		pattern = misfit.TagPattern(key)
 	}
-	return has("nx") && (has("px") || has("ex") || has("pxat") || has("exat"))
-}
-
-// noteQueue counts a command on a queue for the status, and logs the first one of its kind.
-func (c Client) noteQueue(pool string, key []byte, cmd *command.Command) {
-	loop, name := c.s.Loop, misfit.Name(key)
-	if loop.Peers.Misfits.Queues.Note(misfit.CachedQueue{Pool: pool, Command: cmd.Name}, name, loop.Events.Now()) == 1 {
-		loop.Log.Info("a job queue is in a cache, which can forget it", "command", cmd.Name, "key", name, "database", c.s.Client().Database,
-			"pool", pool, "cure", "Keep it on another Redis, or in a durable pool.")
+	if loop.Peers.Misfits.Queues.Note(misfit.CachedQueue{Pool: pool, Command: cmd.Name, IsTags: isTags}, pattern, loop.Events.Now()) == 1 {
+		loop.Log.Warn("a cache refuses a job queue or a list of tags, because it could forget it", "command", cmd.Name,
+			"key", wording.LoggedKey(loop.Log, key), "database", c.s.Client().Database, "pool", pool,
+			"cure", "Keep it in a durable pool, or accept its loss in may_forget.")
 	}
 }

@@ -161,8 +161,6 @@ var noQuorum = []byte("-NOQUORUM ")
 type Pool struct {
 	free      []*request
 	positions []int // see Client.Match
-	// Queues have a budget of their own, because busy workers would leave none for locks.
-	looks, queueLooks lookBudget
 }
 
 const maxFree = 4096

@@ -63,26 +63,21 @@ func reachesBeyondKeys(name string) bool {
 	return len(cmd.Keys) == 0 && cmd.Name != "time"
 }
 
-// SuggestsLock reports whether the script of a planned call shows that its key is a lock that a quorum could keep.
-func (plan *Plan) SuggestsLock(cmd *command.Command, args [][]byte) bool {
-	s := plan.script
-	if s == nil {
-		return ByDigest(cmd) && suggestsLock(locks.BySHA(string(args[1])))
-	}
-	return s.IsOfLockLibrary() && s.suggestsLock
-}
-
 // IsOfLockLibrary reports whether a quorum recognises the script. A text is only examined once.
 func (s *Script) IsOfLockLibrary() bool {
 	if !s.recognised {
 		entry, isKnown := locks.Recognise(s.Body)
-		s.recognised, s.ofLockLibrary, s.suggestsLock = true, isKnown, suggestsLock(entry, isKnown)
+		s.recognised, s.ofLockLibrary, s.lockUse = true, isKnown, lockUse(entry, isKnown)
 	}
 	return s.ofLockLibrary
 }
 
-func suggestsLock(entry *locks.Entry, isKnown bool) bool {
-	return isKnown && entry.Class != locks.Unsupported && !entry.Publishes && !entry.Misleads
+// lockUse returns the Use of a lock library's script. It is zero unless a quorum could keep the lock.
+func lockUse(entry *locks.Entry, isKnown bool) Use {
+	if !isKnown || entry.Class == locks.Unsupported || entry.Publishes || entry.Misleads {
+		return Use{}
+	}
+	return Use{IsOnLock: true, TakesLock: entry.Class == locks.Acquire || entry.Class == locks.AcquireOrExtend}
 }
 
 // IsListedLock reports whether a quorum knows a script by its digest alone.

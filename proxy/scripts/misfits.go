@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ringmain/internal/command"
+	locks "ringmain/internal/consensus/lock/scripts"
 	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/locate"
 )
@@ -34,16 +35,33 @@ func IsRefusedAsMixed(keys *locate.Keys, cmd *command.Command, args [][]byte) bo
 // jobCommands add jobs to a queue, or take them.
 var jobCommands = []string{"lpush", "rpush", "lpop", "rpop", "rpoplpush", "lmove", "zpopmin", "xadd"}
 
-// MovesJobs reports whether the script of an EVAL or EVALSHA names a command with which queues work. A stored text is only searched once.
-func (k *Known) MovesJobs(cmd *command.Command, args [][]byte) bool {
-	var s *Script
-	if ByDigest(cmd) {
-		s = k.FindText(args[1])
-	} else if len(args[1]) <= MaxBody {
-		s = k.Peek(args[1])
+// Use says what a script shows about its keys.
+type Use struct {
+	// MovesJobs is set if it names a command with which queues work.
+	MovesJobs bool
+	// IsOnLock is set if its keys are locks that a quorum could keep. Without TakesLock, it releases, extends or reads them.
+	IsOnLock, TakesLock bool
+}
+
+// UseOf returns the Use of the script in an EVAL or EVALSHA.
+func (k *Known) UseOf(cmd *command.Command, args [][]byte) Use {
+	if ByText(cmd) {
+		if len(args[1]) > MaxBody {
+			return Use{}
+		}
+		return k.Peek(args[1]).use()
 	}
-	if s != nil && !s.searched {
+	if s := k.FindText(args[1]); s != nil {
+		return s.use()
+	}
+	return lockUse(locks.BySHA(string(args[1])))
+}
+
+// use only examines a text once.
+func (s *Script) use() Use {
+	if !s.searched {
+		s.IsOfLockLibrary()
 		s.searched, s.movesJobs = true, slices.ContainsFunc(jobCommands, func(name string) bool { return isQuotedIn(s.Body, name) })
 	}
-	return s != nil && s.movesJobs
+	return Use{s.movesJobs, s.lockUse.IsOnLock, s.lockUse.TakesLock}
 }

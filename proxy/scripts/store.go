@@ -61,18 +61,18 @@ type Script struct {
 	// been restarted, and have lost the script.
 	loaded map[*backend.Conn]uint64
 	// analysis is nil until it is needed.
-	analysis                 *analysis
-	guards                   []guard
-	reused                   bool          // Keep has found the script in the store
-	pinned                   bool          // a client has loaded it or called it by its digest, and may never send the text again
-	isDerived                bool          // it is a guarded form
-	nextFlushLog             time.Duration // see flushesToLog
-	nextRefusalNote          time.Duration // see noteRefusal
-	provenLock               bool          // isLock has returned true
-	recognised, suggestsLock bool          // see Plan.SuggestsLock
-	ofLockLibrary            bool          // see IsOfLockLibrary
-	searched, movesJobs      bool          // see MovesJobs
-	loads                    uint32        // for a guarded form: Shared.loadsOf its original when it was last used
+	analysis                  *analysis
+	guards                    []guard
+	reused                    bool          // Keep has found the script in the store
+	pinned                    bool          // a client has loaded it or called it by its digest, and may never send the text again
+	isDerived                 bool          // it is a guarded form
+	nextFlushLog              time.Duration // see flushesToLog
+	nextRefusalNote           time.Duration // see noteRefusal
+	provenLock                bool          // isLock has returned true
+	lockUse                   Use           // is valid with recognised
+	recognised, ofLockLibrary bool          // see IsOfLockLibrary
+	searched, movesJobs       bool          // see use
+	loads                     uint32        // for a guarded form: Shared.loadsOf its original when it was last used
 }
 
 // LoadedOn reports whether Ringmain has already sent SCRIPT LOAD on this connection. If so, the server knows the script
@@ -248,8 +248,10 @@ func (sh *Shared) Flushed() { sh.flushes.Add(1) }
 // Known has the scripts of one event loop. Only this event loop may use it.
 type Known struct {
 	Shared *Shared
-	store  store
-	seen   uint64 // the value of Shared.flushes when store was last emptied
+	// Lenient is Checker.Lenient. Such proxies call any script without its text, so they need no note that this is safe.
+	Lenient bool
+	store   store
+	seen    uint64 // the value of Shared.flushes when store was last emptied
 	// For each connection, misses has the value of loop.Elapsed() when Missed last made Ringmain load all scripts again.
 	misses map[*backend.Conn]time.Duration
 	// refusesShow has the run ids of servers, and tooLarge the scripts, for which a Recall would delay each EVALSHA in vain.

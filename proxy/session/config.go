@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
 	"ringmain/proxy/near"
@@ -46,6 +47,8 @@ type Config struct {
 	StrictKeys map[string]bool
 	// SplitTransactions has the value of `split_transactions` for the pools that set it.
 	SplitTransactions map[string]scripts.Splitting
+	// UndeclaredKeys is set if scripts and searches may miss keys on other servers, outside the pools with `strict_keys`.
+	UndeclaredKeys bool
 	// Waits is set if any pool is a cache, or lets commands wait for a server that is down, see backend.Options.Wait.
 	Waits bool
 	// AllowConfigSet is the setting `allow_config_set`, by pool name. It can change.
@@ -57,8 +60,12 @@ type Config struct {
 	QuorumKeys []QuorumKeys
 	// Databases are those in which clients can use these keys, besides the ones that their caches reroute.
 	Databases router.Databases
-	// Caches says for each pool whether it is configured as a cache. It is nil without a quorum: lock scripts then go unnoticed.
+	// Caches has the names of the pools that are configured to reroute.
 	Caches map[string]bool
+	// Forgettable has the patterns of `may_forget`.
+	Forgettable []command.Glob
+	// LongestLock is the longest TTL with which a token shows a lock.
+	LongestLock time.Duration
 	// If a new Config changes which keys belong to which quorum, it has another QuorumKeysEpoch.
 	QuorumKeysEpoch uint64
 	// Locks answers RINGMAIN LOCKS; nil if there are no locks.
@@ -76,4 +83,14 @@ type Config struct {
 	// Traces is the queue for the commands that are traced; nil if no commands are traced.
 	Traces *observe.TraceQueue
 	Log    *slog.Logger
+}
+
+// MayForget reports whether the operator has accepted that a cache loses a key.
+func (c *Config) MayForget(key []byte) bool {
+	for i := range c.Forgettable {
+		if c.Forgettable[i].Matches(key) {
+			return true
+		}
+	}
+	return false
 }

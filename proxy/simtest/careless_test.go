@@ -195,7 +195,7 @@ func fileWith(nodes nodeList, fleet bool) *config.Config {
 	for _, n := range nodes {
 		text += fmt.Sprintf("    - {name: %s, address: '%s'}\n", n.Name, n.Address)
 	}
-	cfg, err := config.Parse("simulation", []byte(text))
+	cfg, err := config.Parse("simulation", []byte(forgetsQueues+text))
 	if err != nil {
 		panic(err)
 	}

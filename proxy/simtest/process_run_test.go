@@ -142,7 +142,7 @@ func (r *poolRun) file(list []*server) *config.Config {
 	for _, host := range list {
 		text += fmt.Sprintf("    - {name: %s, address: '%s'}\n", r.nameOf(host), host.Address())
 	}
-	cfg, err := config.Parse("simulation", []byte(text))
+	cfg, err := config.Parse("simulation", []byte(forgetsQueues+text))
 	if err != nil {
 		panic(err)
 	}

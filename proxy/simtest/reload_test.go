@@ -231,7 +231,7 @@ func (r *reloader) firstSettings() *config.Config {
 			text += fmt.Sprintf("    - {name: %c, address: '%s'}\n", 'a'+k, r.servers[k].Address())
 		}
 	}
-	cfg, err := config.Parse("simulation", []byte(text))
+	cfg, err := config.Parse("simulation", []byte(forgetsQueues+text))
 	if err != nil {
 		panic(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/internal/ioloop"
 	"ringmain/internal/ioloop/sim"
 	"ringmain/internal/testkit/simredis"
@@ -119,6 +120,9 @@ func freeOften(loop ioloop.Loop, core *proxy.Core) {
 // own.
 func proxyAddress(loop int) string { return fmt.Sprintf("10.0.0.1:%d", 6380+loop) }
 
+// forgetsQueues lets a cache take blocking commands, so that simulations can follow them through outages and moves.
+const forgetsQueues = "may_forget: ['*']\n"
+
 // config makes the proxy's configuration, and starts the servers.
 func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 	pool := router.Pool{Name: "main", HashTag: "{}"}
@@ -132,6 +136,8 @@ func (s *scene) config(seed uint64, trace io.Writer, o options) *proxy.Config {
 		Peers:  &proxy.Peers{},
 		Local:  s.answers(),
 		Log:    slog.New(slog.DiscardHandler),
+
+		Forgettable: []command.Glob{command.NewGlob("*")}, // see forgetsQueues
 	}
 	if trace != nil {
 		cfg.Log = slog.New(slog.NewTextHandler(traceLog{s.w}, nil))

@@ -18,7 +18,6 @@ import (
 type (
 	refusals    = misfit.Seen[misfit.Refusal, misfit.Example]
 	cachedLocks = misfit.Seen[misfit.CachedLocks, string]
-	cachedQueue = misfit.Seen[misfit.CachedQueue, string]
 )
 
 const (
@@ -32,7 +31,7 @@ const (
 	refusalsPage  = "docs/locks.md#find-refused-commands-and-missed-locks"
 )
 
-func persists(s refusals, now time.Time) bool {
+func persists[S comparable, E any](s misfit.Seen[S, E], now time.Time) bool {
 	return s.Count >= minRefusals && s.Last.Sub(s.First) >= refusalSpan && now.Sub(s.Last) < refusalPause
 }
 
@@ -163,7 +162,7 @@ func cureRefusals(r *Reading, list []refusals, showsKeys bool) (todo action) {
 			todo = join(todo, say(r.Site.Command("status --prefixes")+" suggests one."))
 		}
 	}
-	logHint := say("The log names a key and a client.")
+	logHint := say("The log names a key's pattern and a client.")
 	if changesTerms {
 		return join(todo, changePatterns(r), logHint)
 	}
@@ -196,40 +195,59 @@ func patternSteps(r *Reading) action {
 		" --from old.yaml --config new.yaml`, and then reload the proxies: see ", ".")
 }
 
-// diagnoseCachedLocks suggests patterns for the locks in caches. They may be there on purpose, so it is never a warning.
+// diagnoseCachedLocks suggests patterns for the locks that caches have refused, or that they keep.
 func diagnoseCachedLocks(r *Reading) (list []Finding) {
 	for _, p := range r.Pools {
 		own := slices.DeleteFunc(slices.Clone(r.Misfits.Cached), func(s cachedLocks) bool { return s.Source.Pool != p.Name })
 		if len(own) == 0 {
 			continue
 		}
-		rest := join(listDatabases(r, own), keepCached(r), changePatterns(r))
-		list = append(list, Finding{Level: LevelNotice, Kind: KindLocksInCache, Pool: p.Name, PrefixesHidden: true,
+		rest := join(listDatabases(r, own), acceptLoss(r), changePatterns(r))
+		if len(r.Quorums) == 0 {
+			rest = join(page("docs/sidecar.md").between("That needs a quorum: see ", "."), acceptLoss(r))
+		}
+		f := Finding{Level: LevelNotice, Kind: KindLocksInCache, Pool: p.Name, PrefixesHidden: true,
 			Text:     "Clients take locks in pool " + p.Name + ", a cache that can forget them: no pattern puts them on a quorum.",
 			todo:     join(say("Add a pattern to "+patternSetting(r, "locks")+": "+r.Site.Command("status --prefixes")+" suggests one."), rest),
-			withKeys: join(suggestPatterns(r, own), rest)})
+			withKeys: join(suggestPatterns(r, own), rest)}
+		if slices.ContainsFunc(own, func(s cachedLocks) bool { return s.Source.IsRefused }) {
+			f.Text = "Pool " + p.Name + " has refused locks, because a cache can forget them: no pattern puts them on a quorum."
+		}
+		if slices.ContainsFunc(own, func(s cachedLocks) bool { return s.Source.IsRefused && persists(s, r.At) }) {
+			f.Level = LevelWarning
+		}
+		list = append(list, f)
 	}
 	return list
 }
 
-// diagnoseCachedQueues reports the job queues in caches. Losing their jobs may do no harm, so it is never a warning.
+// diagnoseCachedQueues reports the job queues and lists of tags that caches have refused.
 func diagnoseCachedQueues(r *Reading) (list []Finding) {
 	for _, p := range r.Pools {
-		var commands, keys []string
+		var commands, kinds, patterns []string
+		level := LevelNotice
 		for _, s := range r.Misfits.Queues {
-			if s.Source.Pool == p.Name {
-				commands, keys = append(commands, strings.ToUpper(s.Source.Command)), append(keys, s.Example)
+			if s.Source.Pool != p.Name {
+				continue
 			}
+			kind := "a job queue"
+			if s.Source.IsTags {
+				kind = "a list of tags"
+			}
+			if persists(s, r.At) {
+				level = LevelWarning
+			}
+			commands, kinds, patterns = append(commands, strings.ToUpper(s.Source.Command)), append(kinds, kind), append(patterns, s.Example)
 		}
 		if len(commands) == 0 {
 			continue
 		}
-		cure := join(say("Leave job queues on another Redis, or give them a durable pool."), see(page("docs/applications.md#frameworks")))
-		list = append(list, Finding{Level: LevelNotice, Kind: KindQueueInCache, Pool: p.Name, PrefixesHidden: true,
-			Text: "Clients seem to keep a job queue in pool " + p.Name + " (" + strings.Join(commands, ", ") + "), a cache that can forget " +
-				"its jobs whenever a server restarts.",
-			todo:     join(say(r.Site.Command("status --prefixes")+" names a key."), cure),
-			withKeys: join(say("They use "+enumerateSome(keys)+"."), cure)})
+		cure := join(say("Leave these keys on another Redis, or give them a durable pool."), acceptLoss(r), see(page("docs/caches.md#what-a-cache-refuses")))
+		list = append(list, Finding{Level: level, Kind: KindQueueInCache, Pool: p.Name, PrefixesHidden: true,
+			Text: "Pool " + p.Name + " has refused " + wording.Enumerate(distinct(kinds)) + " (" + strings.Join(distinct(commands), ", ") +
+				"), because a cache can forget any key.",
+			todo:     join(say(r.Site.Command("status --prefixes")+" names a pattern."), cure),
+			withKeys: join(say("The keys match "+enumerateSome(patterns)+"."), cure)})
 	}
 	return list
 }
@@ -340,10 +358,11 @@ func listDatabases(r *Reading, list []cachedLocks) action {
 	return say(setting + " must also list " + wording.Enumerate(numbers) + ".")
 }
 
-// keepCached returns how to end the finding without moving the locks.
-func keepCached(r *Reading) action {
-	if usesFlags(r) {
-		return say("If losing these locks does no harm, ignore this.")
+// acceptLoss returns how to end a finding without moving its keys out of the cache.
+func acceptLoss(r *Reading) action {
+	setting := "`may_forget`"
+	if r.Site.InChart() {
+		setting = "`mayForget`"
 	}
-	return say("If losing these locks does no harm, give the pattern `mode: owner` instead.")
+	return say("If losing them does no harm, add their pattern to " + setting + " instead.")
 }

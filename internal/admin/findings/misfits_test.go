@@ -31,9 +31,16 @@ var (
 )
 
 func cachingJobs(r *Reading) {
-	r.Misfits.Queues = []cachedQueue{
-		{Source: misfit.CachedQueue{Pool: "main", Command: "lpush"}, Example: "queue:private"},
-		{Source: misfit.CachedQueue{Pool: "main", Command: "brpop"}, Example: "queue:private"},
+	r.Misfits.Queues = []misfit.Seen[misfit.CachedQueue, string]{
+		{Source: misfit.CachedQueue{Pool: "main", Command: "lpush"}, Example: "private:queue*"},
+		{Source: misfit.CachedQueue{Pool: "main", Command: "zadd", IsTags: true}, Example: misfit.LaravelTags},
+	}
+}
+
+// refusingLocks has gone on for an hour.
+func refusingLocks(r *Reading) {
+	r.Misfits.Cached = []cachedLocks{
+		{Source: misfit.CachedLocks{Pool: "main", Glob: "mutex:*", IsRefused: true}, Count: 9, First: r.At.Add(-time.Hour), Last: r.At},
 	}
 }
 
@@ -51,6 +58,7 @@ func TestRefusedTransactionsStayANoticeWithTheCureForTheirPool(t *testing.T) {
 }
 
 func cachingLocks(r *Reading) {
+	withQuorum("votes")(r)
 	r.Misfits.Cached = []cachedLocks{
 		{Source: misfit.CachedLocks{Pool: "main", Glob: "private:mutex:*"}},
 		{Source: misfit.CachedLocks{Pool: "main", Database: 2, IsUnlisted: true, Shared: "private:1:"}, Example: "private:1:report"},
@@ -100,6 +108,7 @@ func variantsOfMisfits() []scenario {
 		{"flags/long_locks", all(fromFlags, longLocks)},
 		{"flags/rate_limits", all(fromFlags, rateLimits)},
 		{"flags/cached_locks", all(fromFlags, cachingLocks)},
+		{"refused_locks", refusingLocks},
 		{"flags/refused_batches", all(fromFlags, refusedBatches)},
 		{"flags/mistaken_patterns", all(fromFlags, mistakenPatterns)},
 		{"undeclared_key", refused(misfit.UndeclaredKey, misfit.Example{Command: "evalsha", Script: "0123abcd"}, 1, 0, 0)},

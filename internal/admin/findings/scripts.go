@@ -16,6 +16,6 @@ func (d *poolFindings) checkScripts() {
 		subject = "Scripts " + wording.Enumerate(names) + " in pool " + d.Name + " have"
 	}
 	d.add(LevelWarning, KindMisplacedScripts, subject+" used undeclared keys that other nodes can own: clients can miss keys or read stale values.",
-		say("Set "+d.proxies.poolSetting("strict_keys")+", so that such a call fails, or a narrower `spread` that keeps these keys together. "+
+		say("Remove `undeclared_keys` from `accept`, so that such a call fails, or set a narrower `spread` that keeps these keys together. "+
 			d.site.Command("plan")+" names a key."))
 }

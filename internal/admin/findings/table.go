@@ -120,7 +120,7 @@ var table = []struct {
 			runbook: "A script uses keys on the wrong node"},
 		{kind: KindTransactionsRefused, meaning: "Transactions or scripts were refused in the last 15 minutes.",
 			steps: advice.ReadLog},
-		{kind: KindQueueInCache, meaning: "Clients have used a job queue in a cache in the last 15 minutes."},
+		{kind: KindQueueInCache, meaning: "A cache has refused a job queue or a list of tags in the last 15 minutes."},
 		{kind: KindBackupOverdue, meaning: "A regular backup is missing.",
 			runbook: "Backups have stopped"},
 		{kind: KindBackupLacksQuorum, meaning: "The last backup lacks the counters and fencing numbers of a quorum.",

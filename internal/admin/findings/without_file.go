@@ -24,6 +24,8 @@ var settingVariables = []struct {
 	{"max_ttl", "RINGMAIN_MAX_TTL", advice.NoSteps},
 	{"default_ttl", "RINGMAIN_DEFAULT_TTL", advice.NoSteps},
 	{"allow_del", "RINGMAIN_ALLOW_DEL", advice.NoSteps},
+	{"accept", "RINGMAIN_ACCEPT", advice.NoSteps},
+	{"may_forget", "RINGMAIN_MAY_FORGET", advice.NoSteps},
 	{"strict_keys", "RINGMAIN_STRICT_KEYS", advice.NoSteps},
 	{"split_transactions", "RINGMAIN_SPLIT_TRANSACTIONS", advice.NoSteps},
 	{"timeouts.reroute", "RINGMAIN_REROUTE_TIMEOUT", advice.NoSteps},

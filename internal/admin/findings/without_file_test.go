@@ -87,7 +87,7 @@ func TestSidecarIsToldOfNoFileOrSettingWithoutTheWayToIt(t *testing.T) {
 }
 
 func TestSidecarIsToldTheVariableOfACure(t *testing.T) {
-	cures := map[string]func(*Reading){"RINGMAIN_STRICT_KEYS": inPool(func(p *api.PoolState) { p.MisplacedScripts = []string{"abc"} })}
+	cures := map[string]func(*Reading){"RINGMAIN_ACCEPT": inPool(func(p *api.PoolState) { p.MisplacedScripts = []string{"abc"} })}
 	for variable, cause := range map[string]misfit.Cause{"RINGMAIN_MAX_TTL": misfit.LongTTL, "RINGMAIN_DEFAULT_TTL": misfit.NoTTL,
 		"RINGMAIN_ALLOW_DEL": misfit.Delete, "RINGMAIN_DATABASES": misfit.Database, "RINGMAIN_SPLIT_TRANSACTIONS": misfit.Splittable} {
 		cures[variable] = refused(cause, misfit.Example{Command: "get"}, 1, 0, 0)

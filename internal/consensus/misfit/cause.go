@@ -1,5 +1,5 @@
-// Package misfit keeps track of commands that do not fit the set-up: those that Ringmain refuses, and those that show a lock or a job queue
-// in a cache. Libraries often hide a refusal, or mistake it for a held lock, so only the operator can notice either.
+// Package misfit keeps track of commands that do not fit the set-up: those that Ringmain refuses, and those that show a lock, a job queue or a
+// list of tags in a cache. Libraries often hide a refusal, or mistake it for a held lock, so only the operator can notice either.
 package misfit
 
 // Cause is why a command is refused, although Redis would execute it.
@@ -87,7 +87,7 @@ var explanations = [Causes]Explanation{
 	Apart: {Reason: "the keys that it uses together have different hash tags (CROSSSLOT)",
 		Cure: "Give keys that a script, WATCH or one command uses together one hash tag, as in {cart7}:items and {cart7}:total."},
 	UndeclaredKey: {Reason: "it uses an undeclared key with another hash tag",
-		Cure: "Give all keys of the script one hash tag. Without `strict_keys`, it would miss those on other servers, and report success."},
+		Cure: "Give all keys of the script one hash tag, because it would miss those on other servers, and report success."},
 	NoKeys:       {Reason: "it uses keys, but declares none", Cure: "Pass the script its keys in KEYS."},
 	Search:       {Reason: "it would only reach one server of several", Cure: "Send KEYS, SCAN and other commands on all keys outside of the script."},
 	LeavesRefuge: {Reason: "it names a database while its keys are rerouted", Cure: "Select the database before the script instead."},

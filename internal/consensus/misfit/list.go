@@ -43,19 +43,24 @@ type CachedLocks struct {
 	Database int
 	// IsUnlisted is set if patterns would not apply in Database.
 	IsUnlisted bool
+	// IsRefused is false for releases, extensions and harmless locks.
+	IsRefused bool
 	// Glob and Shared are as in Suggestion.
 	Glob, Shared string
 }
 
-// CachedQueue is a source of commands on job queues in a cache.
-type CachedQueue struct{ Pool, Command string }
+// CachedQueue is a source of refused commands on job queues, or on lists of tags, in a cache.
+type CachedQueue struct {
+	Pool, Command string
+	IsTags        bool
+}
 
 // Lists has the misfits of a process. The zero value is ready.
 type Lists struct {
 	Refusals List[Refusal, Example]
 	// The example of Cached is Suggestion.Exact.
 	Cached List[CachedLocks, string]
-	// The example of Queues is a result of Name.
+	// The example of Queues is a pattern for may_forget.
 	Queues List[CachedQueue, string]
 }
 

@@ -60,8 +60,26 @@ func Suggest(key, keyPrefix []byte) (s Suggestion) {
 	return s
 }
 
-// Name returns the beginning of a key in a form that is safe to print.
-func Name(key []byte) string { return literal(string(key[:min(len(key), MaxKey)])) }
+// Like returns a pattern for a key, and for those that only have other IDs.
+func Like(key []byte) string {
+	name := string(key[:min(len(key), MaxKey)])
+	glob := generalised(name, len(frameworkPrefix.FindString(name)))
+	if len(key) > MaxKey || glob == "" {
+		glob += "*"
+	}
+	return glob
+}
+
+// QueuePattern returns a pattern for the key of a job queue, and for the library's other keys.
+func QueuePattern(key []byte) string {
+	name := key[:min(len(key), MaxKey)]
+	for _, at := range word.FindAllIndex(name, -1) {
+		if w := name[at[0]:at[1]]; isWordOf(w, queueWords) || isWordOf(w, jobWords) {
+			return Like(name[:at[1]]) + "*"
+		}
+	}
+	return Like(key)
+}
 
 // namesApplication reports whether the text after a word continues a prefix such as smart_lock_database_.
 func namesApplication(rest string) bool {

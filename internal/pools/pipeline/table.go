@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ringmain/internal/backend"
+	"ringmain/internal/command"
 	"ringmain/internal/config"
 	"ringmain/proxy"
 	"ringmain/proxy/near"
@@ -64,6 +65,11 @@ func (t *Table) Configure(cfg *proxy.Config) {
 		case config.True:
 			cfg.SplitTransactions[name] = scripts.SplitAll
 		}
+	}
+	cfg.UndeclaredKeys = t.Config.Accepts(config.UndeclaredKeys)
+	cfg.Caches, cfg.LongestLock, cfg.Forgettable = poolsWith(t.Config, (*config.Pool).Reroutes), time.Duration(t.Config.LongestLock()), nil
+	for _, pattern := range t.Config.MayForget {
+		cfg.Forgettable = append(cfg.Forgettable, command.NewGlob(pattern))
 	}
 	cfg.Waits = len(poolsWith(t.Config, func(p *config.Pool) bool { return p.MaxWait() > 0 || p.Reroutes() })) > 0
 	cfg.AllowConfigSet = poolsWith(t.Config, func(p *config.Pool) bool { return p.AllowConfigSet })
