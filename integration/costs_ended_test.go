@@ -36,7 +36,7 @@ func TestPlanAndReloadNameTheCommandsThatASecondNodeEnds(t *testing.T) {
 	p.await("the function is named", func() bool { return strings.Contains(p.prints(ends, "plan"), `keys with function "count", script `) })
 
 	p.write(nodesAt(s[:2]...), spreadCache)
-	p.prints(ends+"FT.SEARCH, MEMORY STATS, SCAN within MULTI, "+counter+".", "plan")
+	p.prints(ends+"FT.SEARCH, KEYS within MULTI, MEMORY STATS, SCAN within MULTI, "+counter+".", "plan")
 	p.write(nodesAt(s[:2]...), "spread: []")
 	if out := p.prints("reloaded", "reload"); !strings.Contains(out, ends+"FT.SEARCH, MEMORY STATS.") || strings.Contains(out, "searched") {
 		t.Errorf("the reload has printed:\n%s", out)

@@ -155,6 +155,8 @@ func TestKeysThatStayTogetherNeedNoConfirmation(t *testing.T) {
 	p.prints(fmt.Sprintf("%q and %q", staying[0], leaving), "plan")
 	p.refuses("by command renamenx", "reload")
 
+	p.write(nodesAt(s[0], s[1]))
+	p.acceptUndeclared()
 	execute(t, p.Server, "EVAL", undeclaredScript, 1, "queue")
 	lacks(t, p.change(nodesAt(s[3], s[1])), parted) // all keys of a go to one server
 }
@@ -424,6 +426,7 @@ func TestADrainWarnsOfPartedKeys(t *testing.T) {
 	tier.Needs(t, tier.Foreign)
 	t.Parallel()
 	p := startSole(t, durablePool, nodesAt(startRedis(t, 3)...))
+	p.acceptUndeclared()
 	lacks(t, p.prints("drained", "drain", "a")+p.prints("back in use", "undrain", "a"), "warning")
 	execute(t, p.Server, "EVAL", "return redis.call('EXISTS', KEYS[1] .. ':jobs')", 1, "queue")
 	p.prints(parted, "drain", "a")

@@ -23,8 +23,7 @@ type plainSidecars struct {
 func startPlainSidecars(t *testing.T) *plainSidecars {
 	tier.Needs(t, tier.Turn)
 	s := &plainSidecars{t: t, cache: startRedis(t, 3), quorum: startRedis(t, 3, "appendonly", "yes", "appendfsync", "always")}
-	variables := map[string]string{"RINGMAIN_NODES": urlsOf(s.cache...), "RINGMAIN_QUORUM": urlsOf(s.quorum...), "RINGMAIN_REROUTE": "true",
-		"RINGMAIN_STRICT_KEYS": "true"}
+	variables := map[string]string{"RINGMAIN_NODES": urlsOf(s.cache...), "RINGMAIN_QUORUM": urlsOf(s.quorum...), "RINGMAIN_REROUTE": "true"}
 	initialise := exec.CommandContext(t.Context(), currentProgram(t), "quorum", "init", "--at-once")
 	initialise.Env = append(os.Environ(), (&envProxy{variables: variables}).environment()...)
 	if out, err := initialise.CombinedOutput(); err != nil {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -178,8 +177,7 @@ func TestSymfonyCacheWithTagsWorksAsOnOneRedis(t *testing.T) {
 	redis := startRedis(t, 3)
 	t.Run("one Redis", func(t *testing.T) { clientTarget{Server: redis[0]}.try(t, program, steps) })
 	t.Run("three servers", func(t *testing.T) {
-		r := start(t, servers(redis...), func(c *config.Config) { mainPool(c).StrictKeys = true })
-		clientTarget{inside: r, sharded: true}.try(t, program, steps)
+		clientTarget{inside: start(t, servers(redis...)), sharded: true}.try(t, program, steps)
 	})
 	for name, settings := range map[string]string{
 		"its keys stay together": spreadCache,

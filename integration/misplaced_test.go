@@ -66,6 +66,7 @@ func TestScriptThatUsesAKeyOnTheWrongNodeIsAFinding(t *testing.T) {
 	t.Parallel()
 	list := startRedis(t, 2)
 	d := deployWith(t, currentProgram(t), soleProxy, nodesAt(list...), "spread: ['cache:']")
+	d.acceptUndeclared()
 	s := namedScripts{d, map[string]string{}}
 	here, there := keysOn(t, d, list[0], "cache:secret", 3), keysOn(t, d, list[1], "cache:secret", 1)
 	long := strings.Repeat("x", 70)
@@ -83,12 +84,12 @@ func TestScriptThatUsesAKeyOnTheWrongNodeIsAFinding(t *testing.T) {
 	s.run("an anchored key", there[0], "GET", "job:1")
 	s.run("a spread key", "queue", "DEL", there[0])
 	s.expectMisplaced("a later key", "a later argument", "a long key", "an anchored key", "a spread key")
-	d.statusIs(3, "in pool main have used undeclared keys", "strict_keys", "A script uses keys on the wrong node")
+	d.statusIs(3, "in pool main have used undeclared keys", "undeclared_keys", "A script uses keys on the wrong node")
 	if _, status := d.http.get(t, "/api/status"); strings.Contains(status, "secret") {
 		t.Errorf("the status names a key: %s", status)
 	}
 
-	d.settings = append(d.settings, "strict_keys: true")
+	d.head = strings.TrimPrefix(d.head, acceptsKeys)
 	d.edit(nodesAt(list...))
 	d.prints("reloaded", "reload")
 	d.awaitEndOf("misplaced_scripts")
@@ -98,6 +99,7 @@ func TestScriptInAPoolOfOneNodeIsOnlyMisplacedByKeysOfAnotherPool(t *testing.T) 
 	t.Parallel()
 	list := startRedis(t, 2)
 	d := deployWith(t, currentProgram(t), soleProxy, nodesAt(list[0]))
+	d.acceptUndeclared()
 	s := namedScripts{d, map[string]string{}}
 	undeclared := []string{strings.Repeat("x", 70), "job:1,job:2", "cache:1"}
 	s.run("without routes", "queue", "DEL", undeclared...)

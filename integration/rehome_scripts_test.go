@@ -33,6 +33,7 @@ func TestRehomeLeavesTheKeysOfAScriptUnlessAsked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := startRedis(t, 2)
 			p := startSole(t, durablePool, nodesAt(s...))
+			p.acceptUndeclared()
 			keys := p.keysAtHomeOn(s[0], 3)
 			call := prepare(t, s[0], keys)
 			execute(t, p.Server, append(call, 1)...)
@@ -57,6 +58,8 @@ func TestRehomeKnowsOfScriptsThatAnotherProcessHasSeen(t *testing.T) {
 		p := start(t, durablePool, nodes)
 		p.uses(nodes)
 		last := p.proxies[len(p.proxies)-1]
+		last.acceptUndeclared()
+		p.deployed.acceptUndeclared()
 		execute(t, last.Server, "EVAL", queueScript, 1, "jobs", 1)
 		last.restart()
 		p.uses(nodes)

@@ -14,7 +14,7 @@ const countMatches = "return #redis.call('KEYS', ARGV[1])"
 
 // twoProxies returns connections to two proxies of the same three servers, which have 60 keys of each prefix.
 func twoProxies(t *testing.T, settings string) (first, second *wire) {
-	text := keysConfig(startRedis(t, 3), settings)
+	text := keysConfig(startRedis(t, 3), settings) + acceptsKeys // so that only searches are refused
 	first, second = dial(t, startFrom(t, text).Addr()), dial(t, startFrom(t, text).Addr())
 	storeNumbered(first, "k", "{t}", "cache:")
 	return first, second

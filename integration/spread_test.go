@@ -127,7 +127,7 @@ func TestScriptsThatSearchGetAllMatchesOrAnError(t *testing.T) {
 		{3, spreadCache, "x", []string{"job:*", "j?b:*", "{t}*", "{t*"}, []string{"*", "c*", "cache:*", "cache:1", "[c]ache:*", `\cache:*`, "job:{*", "x{cache:1}*"}},
 		{3, spreadCache, "cache:1", nil, []string{"job:*", "cache:1*"}},
 	} {
-		w := dial(t, startFrom(t, keysConfig(startRedis(t, c.servers), c.settings)).Addr())
+		w := dial(t, startFrom(t, keysConfig(startRedis(t, c.servers), c.settings)+acceptsKeys).Addr())
 		storeNumbered(w, "cache:", "job:", "{t}")
 		w.do("FUNCTION", "LOAD", searchLibrary)
 		calls := func(pattern string) [][]string {

@@ -10,7 +10,7 @@ import (
 	"ringmain/proxy/multi"
 )
 
-// searchesOfJobs must be answered byte for byte like Redis if the keys with job: are not spread. At most one key matches at a time.
+// searchesOfJobs must be answered byte for byte like Redis if the keys with job: are not spread, and later hash tags are accepted. At most one key matches at a time.
 var searchesOfJobs = []string{
 	"MULTI; KEYS job:*; SCAN 0 MATCH job:* COUNT 1000; EXEC",
 	"MSET cache:1 1 cache:2 1 cache:3 1 cache:4 1; MULTI; SET job:1 1; KEYS job:*; KEYS j?b:1; KEYS job:1; KEYS \"\\\\job:*\"; DEL job:1; KEYS job:*; EXEC",
@@ -37,7 +37,7 @@ func TestTransactionsSearchKeysThatStayTogetherAsOnOneRedis(t *testing.T) {
 		"spread: []": {oneNodeOnKeys[:6], oneNodeOnServer[:2], searchesOfJobs},
 	} {
 		t.Run(settings, func(t *testing.T) {
-			r := startFrom(t, keysConfig(startRedis(t, 3), settings))
+			r := startFrom(t, keysConfig(startRedis(t, 3), settings)+acceptsKeys)
 			compareWithOneRedis(t, func() *wire { return dial(t, r.Addr()) }, conversations...)
 		})
 	}
@@ -58,7 +58,7 @@ func TestTransactionsRefuseSearchesThatCouldMissKeys(t *testing.T) {
 	list := startRedis(t, 3)
 	const otherServers = "not within MULTI, because it also concerns other servers"
 	for _, settings := range []string{spreadCache, spreadCache + ", split_transactions: true"} {
-		w := dial(t, startFrom(t, keysConfig(list, settings)).Addr())
+		w := dial(t, startFrom(t, keysConfig(list, settings)+acceptsKeys).Addr())
 		storeNumbered(w, "cache:", "job:")
 		for _, commands := range []string{
 			"KEYS *", "KEYS c*", "KEYS cache:1*", "KEYS [c]ache:*", `KEYS "\\cache:*"`, "KEYS job:{*", "SCAN 0", "SCAN 0 MATCH job:* MATCH *", "SCAN 0 TYPE match",
@@ -92,7 +92,7 @@ func TestTransactionsSearchWithTheKeyPrefixOfAnAccount(t *testing.T) {
 	list := startRedis(t, 3)
 	const accounts = "users:\n- {name: shop, password: secret-of-shop, access: admin, key_prefix: 'shop:'}\n" +
 		"- {name: odd, password: secret-of-odd, access: admin, key_prefix: 'sho?:'}\n"
-	r := startFrom(t, accounts+keysConfig(list, `spread: ["shop:cache:"]`))
+	r := startFrom(t, accounts+acceptsKeys+keysConfig(list, `spread: ["shop:cache:"]`))
 	mustDo(t, list[0], "MSET", "show:job:1", "matches a prefix as a pattern", "job:1", "of another account")
 	connect := func(name string) *wire {
 		w := dial(t, r.Addr())
@@ -149,6 +149,7 @@ func TestSearchesInTransactionsFollowTheKeysThatStayTogether(t *testing.T) {
 	s := startRedis(t, 3)
 	nodes := nodesAt(s...)
 	p := startSole(t, durablePool, nodes, spreadCache)
+	p.acceptUndeclared()
 	w, open := dial(t, p.Addr()), dial(t, p.Addr())
 	storeNumbered(w, "job:")
 	storePlain(t, p.Addr())

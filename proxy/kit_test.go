@@ -163,6 +163,7 @@ func newUnconnectedCore(b testing.TB, pool router.Pool, n int, readers [][]int32
 			Records: local.NewRecords(0, 10*time.Millisecond, 128)}, Memory: fairness.NewMemory(1<<30, 1), Peers: &Peers{}, Log: log,
 	}
 	cfg.Readers = readers
+	cfg.UndeclaredKeys = true // so that scenes see no note before each script
 	primaries := max(n, pool.Slots)
 	for i := range primaries + len(replicas) {
 		name := string(rune('a' + i))

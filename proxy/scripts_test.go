@@ -145,7 +145,7 @@ func TestScriptIsLoadedAgainIfLoadWasNotSent(t *testing.T) {
 }
 
 // noNotes is the reply of a server that has neither a script nor notes on it.
-const noNotes = "*6\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n"
+const noNotes = "*7\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n:0\r\n"
 
 func TestUnknownScriptWaitsForItsNotesOnceUnlessItSearches(t *testing.T) {
 	sc := newScriptScene(t, 2)

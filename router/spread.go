@@ -190,3 +190,9 @@ func (s *Snapshot) ExtensionsTogether(scope Scope, start []byte) bool {
 	opening := bytes.IndexByte(start, p.tag.open)
 	return !p.tag.enabled || opening < 0 || !p.spread.overlaps(start[opening+1:])
 }
+
+// AllExtensionsTogether is ExtensionsTogether without the exception: no later hash tag can put such a key elsewhere.
+func (s *Snapshot) AllExtensionsTogether(scope Scope, start []byte) bool {
+	p := s.poolOf(scope, start)
+	return s.ExtensionsTogether(scope, start) && (len(p.tag.hashedPart(start)) < len(start) || !p.tag.enabled || len(p.spread.prefixes) == 0)
+}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ringmain/internal/config"
 	"ringmain/internal/pools/cost"
 	"ringmain/proxy/scripts"
 )
@@ -63,7 +64,7 @@ func (all *Pools) addMisplaced(taken map[scripts.Misplaced]bool) {
 // misplacedScripts returns the digests of the scripts that have lately used keys on the wrong node, unless the settings have since
 // changed in a way that may have ended this.
 func (p *pool) misplacedScripts() []string {
-	if p.Config().StrictKeys {
+	if p.Config().StrictKeys || !p.all.cfg().Accepts(config.UndeclaredKeys) {
 		return nil
 	}
 	return p.all.together.misplaced.scripts(p.name, p.spread(), p.all.world.Now())

@@ -97,7 +97,7 @@ func askBriefly(s *session.Session, args [][]byte, size int) {
 		return
 	}
 	q.replies, q.pending, q.timer = make([][]byte, len(conns)), len(conns), s.Loop.After(LockPatience, q.answer)
-	request := resp.AppendCommand(nil, args...)
+	request := resp.AppendCommand(nil, hideUnknownScripts(s, args)...)
 	for i, conn := range conns {
 		conn.Send(q, uint64(i), request, false, false)
 	}

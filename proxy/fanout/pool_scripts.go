@@ -49,16 +49,13 @@ func Script(s *session.Session, cmd *command.Command, r *resp.Request, size int)
 	return true
 }
 
-// hideUnknownScripts returns the arguments of SCRIPT EXISTS for the servers. With strict_keys, EVALSHA will fail if Ringmain lacks the
-// script, so the client must not hear that it exists.
+// hideUnknownScripts returns the arguments of SCRIPT EXISTS for the servers. If EVALSHA will fail because Ringmain lacks the script, the
+// client must not hear that it exists.
 func hideUnknownScripts(s *session.Session, args [][]byte) [][]byte {
-	if !s.Checker().ReachesStrictPool() {
-		return args
-	}
 	args = slices.Clone(args)
 	for i := 2; i < len(args); i++ {
 		if s.Loop.Scripts.FindText(args[i]) == nil {
-			args[i] = []byte(scripts.UnknownDigest)
+			args[i] = s.Checker().DigestToAsk(args[i])
 		}
 	}
 	return args

@@ -16,7 +16,8 @@ const ErrOtherNode = "EXECABORT Transaction discarded because its keys are not t
 
 const (
 	reasonOtherServers = "not within MULTI, because it also concerns other servers"
-	reasonWidePattern  = reasonOtherServers + ": send it outside the transaction, or match only keys that have one hash tag or are not spread"
+	reasonWidePattern  = reasonOtherServers + ": send it outside the transaction, or match only keys that have one hash tag"
+	reasonLaterTags    = reasonWidePattern + ", or " + scripts.HowToAccept
 	reasonRefuges      = "not within MULTI while keys are rerouted: send it outside the transaction"
 )
 
@@ -74,6 +75,8 @@ func searchPlace(s Client, cmd *command.Command, args [][]byte) (place router.Pl
 			return place, reasonWidePattern
 		}
 		return place, reasonOtherServers
+	case !found.isKey && !s.Loop.UndeclaredKeys && !f.Snapshot.AllExtensionsTogether(f.Scope, found.start):
+		return place, reasonLaterTags
 	case fanout.IsFlush(cmd) && fanout.UsesRefuges(f.Snapshot, f.Scope): // a returning server must learn of the flush
 		return place, reasonRefuges
 	}

@@ -20,7 +20,13 @@ import (
 type guardRule struct {
 	// Refuse makes a command with other keys fail. Otherwise, it is executed, and the reply has a report (see cutReport).
 	Refuse bool
-	// Keyless is for a call that declares no keys. Unless Spread is set, it may use none, and the following fields are empty.
+	// OtherPools makes a command fail if Routes gives one of its keys to another pool. With Refuse, all other keys pass.
+	OtherPools bool
+	// IsDefault is set if keys are refused without strict_keys, so that the operator can accept them.
+	IsDefault bool
+	// Mixed is for a call whose keys have several hash tags. A key may have any of these.
+	Mixed bool
+	// Keyless is for a call that declares no keys. Unless Spread or OtherPools is set, it may use none, and the following fields are empty.
 	Keyless bool
 	// HashTag has the pool's characters around hash tags. A key must have the hash tag of KEYS[1].
 	HashTag string
@@ -30,9 +36,19 @@ type guardRule struct {
 	Spread string
 	// Several is set in a pool of several servers, see search.go. With OnlySearches, nothing else is checked.
 	Several, OnlySearches bool
+	// LaterTags is set if a search must have a whole hash tag, because one that follows its beginning could spread a match.
+	LaterTags bool
 	// Barred has the flushes that are refused, even without Refuse. With OnlyFlushes, which needs Refuse, nothing else is checked.
 	Barred      flushSet
 	OnlyFlushes bool
+}
+
+// refusesKeys reports whether the guard makes commands on some undeclared keys fail.
+func (rule guardRule) refusesKeys() bool { return rule.Refuse || rule.OtherPools }
+
+// allowsNoKeys reports whether any key breaks the rule.
+func (rule guardRule) allowsNoKeys() bool {
+	return rule.Keyless && rule.Spread == "" && !rule.OtherPools
 }
 
 // quote returns a Lua literal for any string.
@@ -74,6 +90,12 @@ var (
 			checks[name]=c
 		end`
 	luaRefuse        = `return {err='ERR '..(text or '` + nonLocalKey.text() + `')}`
+	luaRefuseDefault = `return {err='ERR '..(text or '` + nonLocalKey.text() + `: declare it in KEYS, or give it the hash tag of KEYS[1], or ` +
+		HowToAccept + `.')}`
+	// luaSecondLook checks a command again, only for other pools. Its placeholder refuses it.
+	luaSecondLook = `if loose then %s end
+		loose=true local refusal=check(name,...) loose=false
+		if refusal then return refusal end `
 	luaRefuseKeyless = `return {err='ERR '..(text or "the script calls '"..name:lower()..
 		"' on a key that is spread, but declares no keys:` + passTheKeys.text() + `")}`
 	// luaReport has a placeholder for the hashed part of `k`. After the first use, the report has the first word of each hashed part, and
@@ -164,7 +186,7 @@ func checkFunction(a *analysis, rule guardRule) string {
 	}
 	c, lookUp, verdict := keyChecks, "", fmt.Sprintf(luaReport, rule.tagOf("k"))+rule.doubtCode()
 	switch {
-	case rule.Keyless && rule.Spread == "":
+	case rule.allowsNoKeys():
 		c = keylessChecks
 	case rule.OnlySearches:
 		c = onlySearchChecks
@@ -172,6 +194,10 @@ func checkFunction(a *analysis, rule guardRule) string {
 		c = searchingChecks
 	}
 	switch {
+	case rule.OtherPools && !rule.Refuse:
+		verdict = fmt.Sprintf(luaSecondLook, luaRefuseDefault) + verdict
+	case rule.IsDefault:
+		verdict = luaRefuseDefault
 	case rule.Refuse && rule.Keyless && rule.Spread != "":
 		verdict = luaRefuseKeyless
 	case rule.Refuse:

@@ -48,3 +48,6 @@ func causeOf(reply []byte) misfit.Cause {
 	}
 	return misfit.None
 }
+
+// HowToAccept is config.HowToAccept for config.UndeclaredKeys, without the part about files.
+const HowToAccept = "accept the risk with RINGMAIN_ACCEPT=undeclared_keys"

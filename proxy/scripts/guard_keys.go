@@ -11,29 +11,35 @@ import (
 // true unless all keys that begin with s are, as far as router.Snapshot.ExtensionsTogether can tell.
 
 const (
-	// luaStray has placeholders for guardRule.Routes, and for the expressions for the hash tags of `first` and `k`.
+	// luaStray has placeholders for strayStart, and for the expressions for the hash tags of `first` and `k`.
 	luaStray = `local first,tag,routes=KEYS[1]
 		local function stray(k)
 			if k==first then return end
-			if type(k)=='number' then k=('%%.17g'):format(k) elseif type(k)~='string' then return end
 			%s tag=tag or %s
 			if (%s)~=tag then return k end
 		end `
-	// luaAnchoredStray has placeholders for guardRule.Routes, the hash tag of `k`, and guardRule.Spread.
+	// luaAnchoredStray has placeholders for strayStart, the hash tag of `k`, and guardRule.Spread.
 	luaAnchoredStray = `local spread,routes
 		local function stray(k)
-			if type(k)=='number' then k=('%%.17g'):format(k) elseif type(k)~='string' then return end
 			%s local part=%s %s
 		end `
+	// luaKeylessStray has a placeholder for strayStart.
+	luaKeylessStray = `local routes local function stray(k) %s return k end `
+
+	luaKeyText = `if type(k)=='number' then k=('%.17g'):format(k) elseif type(k)~='string' then return end `
+	// luaDeclared lets the hash tags of all KEYS pass. Its placeholder is the hash tag of `k`.
+	luaDeclared = `if not declared then declared={} for _,k in ipairs(KEYS) do declared[%[1]s]=true end end
+		if declared[%[1]s] then return end `
 
 	// luaWide has a placeholder for luaAnchoredWide. The calls of stray fill the tables.
-	luaWide = `local function wide(s)
+	luaWide = `local function wide(s,isSearch)
 			if stray(s..'1') or stray(s..'2') then return true end
 			for p in pairs(routes or {}) do if #p>#s and p:sub(1,#s)==s then return true end end
 			%s
 		end `
-	// luaAnchoredWide has placeholders for the hash tag of `s`, and for the part of `s` after the opening of a tag.
+	// luaAnchoredWide has placeholders for the hash tag of `s`, for guardRule.LaterTags, and for the part of `s` after the opening of a tag.
 	luaAnchoredWide = `if (%s)~=s then return end
+		if isSearch and %t then return true end
 		for _,start in ipairs({s,%s}) do
 			for p in pairs(spread) do if p:sub(1,#start)==start or start:sub(1,#p)==p then return true end end
 		end`
@@ -79,13 +85,28 @@ func lengthsOf(texts []string) (lengths []int) {
 
 // strayFunction returns the Lua function stray, or "" if the script may use no keys, or all.
 func strayFunction(rule guardRule) string {
+	variables, start := rule.strayStart()
 	switch {
 	case rule.Spread != "":
-		return fmt.Sprintf(luaAnchoredStray, rule.Routes, rule.tagOf("k"), rule.Spread)
-	case rule.Keyless, rule.OnlyFlushes:
+		return variables + fmt.Sprintf(luaAnchoredStray, start, rule.tagOf("k"), rule.Spread)
+	case rule.allowsNoKeys(), rule.OnlyFlushes:
 		return ""
+	case rule.Keyless:
+		return variables + fmt.Sprintf(luaKeylessStray, start)
 	}
-	return fmt.Sprintf(luaStray, rule.Routes, rule.tagOf("first"), rule.tagOf("k"))
+	return variables + fmt.Sprintf(luaStray, start, rule.tagOf("first"), rule.tagOf("k"))
+}
+
+// strayStart returns the beginning of the Lua function stray, and the declarations that it needs.
+func (rule guardRule) strayStart() (variables, code string) {
+	code = luaKeyText + rule.Routes
+	if rule.OtherPools {
+		variables, code = fmt.Sprintf("local loose=%t ", rule.Refuse), code+"if loose then return end "
+	}
+	if rule.Mixed {
+		variables, code = variables+"local declared ", code+fmt.Sprintf(luaDeclared, rule.tagOf("k"))
+	}
+	return variables, code
 }
 
 // wideFunction returns the Lua function wide.
@@ -97,7 +118,7 @@ func wideFunction(rule guardRule) string {
 	if rule.HashTag != "" {
 		opened = "s:match(" + quote(literalInPattern(rule.HashTag[0])+"(.*)") + ")"
 	}
-	return fmt.Sprintf(luaWide, fmt.Sprintf(luaAnchoredWide, rule.tagOf("s"), opened))
+	return fmt.Sprintf(luaWide, fmt.Sprintf(luaAnchoredWide, rule.tagOf("s"), rule.LaterTags, opened))
 }
 
 // tagOf returns a Lua expression for the hashed part of the key in a variable.

@@ -38,7 +38,7 @@ const (
 // doubtCode returns the Lua code that adds doubtWord to a report, or "" if all keys are on one server.
 func (rule guardRule) doubtCode() string {
 	switch unreported, otherPool := fmt.Sprintf(luaUnreported, rule.tagOf("k")), fmt.Sprintf(luaOtherPool, rule.Routes); {
-	case rule.Keyless && rule.Spread == "": // the guard does not look at keys
+	case rule.allowsNoKeys(): // the guard does not look at keys
 		return ""
 	case rule.Several && rule.Routes != "":
 		return fmt.Sprintf(luaDoubt, unreported+" or "+otherPool)

@@ -15,6 +15,7 @@ type Checker struct {
 	locate.Finder
 	Strict  map[string]bool      // the names of the pools with strict_keys
 	Split   map[string]Splitting // the value of split_transactions, for the pools that set it
+	Lenient bool                 // session.Config.UndeclaredKeys
 	Counter *MixedCounter
 	Client  interface{ RemoteAddr() string }
 }
@@ -98,4 +99,27 @@ func isRedissonProbe(cmd *command.Command, args [][]byte) bool {
 	}
 	a, b := args[3], args[4]
 	return string(a) == "test1" && string(b) == "test2" || string(a) == "test2" && string(b) == "test1"
+}
+
+// isSharded reports whether a script with this first key could miss other keys of its pool without an error. A Redis Cluster refuses
+// them itself.
+func (c Checker) isSharded(key []byte) bool {
+	if c.Snapshot.PoolOf(c.Scope, key).Servers < 2 || c.Snapshot.Pick(c.Scope, key).HashSlot != 0 {
+		return false
+	}
+	spread, isSet := c.Snapshot.SpreadOf(c.Scope, key)
+	return !isSet || len(spread.Prefixes) > 0
+}
+
+// DigestToAsk returns the digest whose presence on the servers shows that the client can call a script that no loop has.
+func (c Checker) DigestToAsk(digest []byte) []byte {
+	d, isValid := ParseDigest(digest)
+	switch {
+	case c.ReachesStrictPool():
+		return []byte(UnknownDigest)
+	case !isValid, c.Lenient, isLockDigest(digest), !c.isSharded(nil) && !c.Snapshot.AllPlaces(c.Scope).OtherPools:
+		return digest
+	}
+	note := DigestOf([]byte(noteOnlyKEYS.scripts(d)[0]))
+	return note[:]
 }

@@ -23,10 +23,11 @@ const (
 	noteLeavesDatabase                   // see databases.go
 	noteRefused                          // a guard has refused one of its searches or flushes
 	noteAlwaysWide                       // each call searches keys with any hash tag
+	noteOnlyKEYS                         // it needs no guard for its keys, and does not search
 )
 
 // noteWords has the text of each note, by the number of its bit. All releases must agree on them.
-var noteWords = [...]string{"searches", "always searches", "names a database", "was refused", "always searches widely"}
+var noteWords = [...]string{"searches", "always searches", "names a database", "was refused", "always searches widely", "uses only KEYS"}
 
 // scripts returns the texts of the notes on a digest.
 func (set notes) scripts(d Digest) (texts []string) {
@@ -50,6 +51,9 @@ func (k *Known) notesOn(s *Script) (set notes) {
 	if a.searches || a.anyName && quotesSearch(s.Body) {
 		set |= noteSearches
 	}
+	if !k.Lenient && set == 0 && a.onlyKEYS && !s.use().TakesLock { // a cache must recognise a lock
+		set |= noteOnlyKEYS
+	}
 	if a.alwaysSearches && !mayMakeTag.MatchString(s.Body) {
 		set |= noteAlwaysSearches
 	}
@@ -65,7 +69,7 @@ func (k *Known) notesOn(s *Script) (set notes) {
 	return set
 }
 
-// LoadNotes must be called before a script is loaded on a connection. Most scripts have none.
+// LoadNotes must be called before a script is loaded on a connection.
 func (k *Known) LoadNotes(s *Script, conn *backend.Conn) { k.loadNotes(k.notesOn(s), s.Digest, conn) }
 
 func (k *Known) loadNotes(set notes, d Digest, conn *backend.Conn) {
@@ -136,7 +140,7 @@ func (g *Planner) NotesReady(s Session, call *Call, d Digest, key []byte, args [
 	c, k := s.Checker(), g.known
 	if call.notes == nil || call.notes.digest != d {
 		last, now := k.noted[d], g.loop.Elapsed()
-		if now < last.expires && last.notes&^noteLeavesDatabase == 0 && !spellsSearch(args[3:]) || !g.mayRefuse(s, key) {
+		if now < last.expires && last.notes&^(noteLeavesDatabase|noteOnlyKEYS) == 0 && !spellsSearch(args[3:]) || !g.mayRefuse(s, key) {
 			return true
 		}
 		place, request := c.Snapshot.Pick(c.Scope, key), notesRequest(d)
@@ -211,9 +215,10 @@ func (g *Planner) refusesSearches(c Checker, key []byte) bool {
 	return pool.Servers > 1 && !g.codeFor(c, pool.Name, key).isWhole
 }
 
-// mayRefuse reports whether the guard of a call with this first key would check its searches or flushes.
+// mayRefuse reports whether the guard of a call with this first key would refuse keys, searches or flushes.
 func (g *Planner) mayRefuse(s Session, key []byte) bool {
-	return key != nil && g.refusesSearches(s.Checker(), key) || barredFor(s) != 0
+	c := s.Checker()
+	return key != nil && (g.refusesSearches(c, key) || !c.Lenient && g.codeFor(c, c.PoolName(key), key).routes != "") || barredFor(s) != 0
 }
 
 // needsText reports whether a call of a script with these notes must not run without a guard: one has refused the script, or would

@@ -53,8 +53,6 @@ type Plan struct {
 	// If why is not empty, it says why the keys of the script with this digest in this pool are not checked.
 	why, pool string
 	digest    Digest
-	// script is the client's script, if Ringmain has its text.
-	script *Script
 }
 
 // The reasons why the keys of a script or function are not checked.
@@ -62,7 +60,7 @@ const (
 	WhyUnseen   = "Ringmain has not seen its text: after SCRIPT FLUSH, clients send it again"
 	whyUnparsed = "it is larger than 128 KiB, or not valid Lua"
 	whyReflects = "it uses _G or compiles code"
-	whyFunction = "its library may use undeclared keys, and only strict_keys checks functions"
+	whyFunction = "its library may use undeclared keys, and a function gets no guard that only counts"
 )
 
 // Planner has the state that a loop needs for guards.
@@ -99,16 +97,26 @@ func (g *Planner) ruleFor(s Session, keys *locate.Keys) (pool string, rule guard
 	snapshot := c.Snapshot
 	if !keys.Found {
 		places := snapshot.AllPlaces(c.Scope)
-		return places.Pool, guardRule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
+		rule = guardRule{Keyless: true, Refuse: places.Count > 1 || c.Strict[places.Pool]}
+		if !rule.Refuse && !c.Lenient && places.OtherPools {
+			rule.Routes, rule.OtherPools, rule.IsDefault = g.codeFor(c, places.Pool, nil).routes, true, true
+		}
+		return places.Pool, rule
 	}
 	p := snapshot.PoolOf(c.Scope, keys.First)
 	code := g.codeFor(c, p.Name, keys.First)
 	rule = guardRule{HashTag: p.HashTag, Routes: code.routes, Refuse: c.Strict[p.Name], Several: p.Servers > 1}
 	if snapshot.IsAnchored(c.Scope, keys.First) {
-		rule.Spread = code.spread
+		rule.Spread, rule.LaterTags = code.spread, !c.Lenient && p.HashTag != "" && c.isSharded(keys.First)
 	}
 	if keys.Implied {
 		rule.Keyless, rule.Refuse = true, rule.Refuse || rule.Several && !code.isWhole
+	}
+	if !rule.Refuse && !c.Lenient {
+		rule.Refuse = c.isSharded(keys.First)
+		rule.OtherPools = !rule.Refuse && rule.Routes != ""
+		rule.IsDefault = rule.refusesKeys()
+		rule.Mixed = rule.IsDefault && keys.Mixed
 	}
 	return p.Name, rule
 }
@@ -141,7 +149,6 @@ func (g *Planner) Script(s Session, plan *Plan, keys *locate.Keys, cmd *command.
 	} else if script = g.known.Keep(args[1]); script == nil {
 		script, isStored = unstored(args[1]), false
 	}
-	plan.script = script
 	plan.LeavesDatabase = script != nil && script.analysed().leavesDatabase
 	var barred flushSet
 	if script != nil && script.mayFlush(args[3:]) {
@@ -190,13 +197,16 @@ func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushS
 			c.noteFamily(keys.First, metric.MixedScript, script.Digest[:])
 		}
 	}
-	rule.OnlySearches, rule.Barred = keys.Mixed || isProven, barred
+	rule.OnlySearches, rule.Barred = keys.Mixed && !rule.Mixed || isProven, barred
+	if isProven && rule.IsDefault { // only its searches are checked, as with Lenient
+		rule.Refuse, rule.OtherPools, rule.IsDefault, rule.Mixed = false, false, false, false
+	}
 	switch {
 	case rule.OnlySearches && !(rule.Several && script != nil && script.maySearch()):
 	case rule.Spread != "" && g.codeFor(c, pool, keys.First).isWhole:
 	case script != nil:
 		g.guard(s, plan, script, rule, cmd, keys)
-	case rule.Refuse:
+	case rule.refusesKeys() && !(rule.IsDefault && keys.Found && g.keepsToKeys(args[1])):
 		plan.askForText(cmd)
 	default:
 		if digest, ok := ParseDigest(args[1]); ok {
@@ -204,6 +214,12 @@ func (g *Planner) checkKeys(s Session, plan *Plan, script *Script, barred flushS
 			s.Checker().watchUnguarded(plan, nil, keys)
 		}
 	}
+}
+
+// keepsToKeys reports whether a script whose text is unknown is still known to use only its KEYS.
+func (g *Planner) keepsToKeys(digest []byte) bool {
+	d, _ := ParseDigest(digest)
+	return g.known.noted[d].notes&noteOnlyKEYS != 0 || isLockDigest(digest)
 }
 
 // askForText is for an EVALSHA of an unknown script, which the server must not run without a guard. After NOSCRIPT, the client sends the text.
@@ -217,6 +233,9 @@ func (g *Planner) guard(s Session, plan *Plan, script *Script, rule guardRule, c
 	sites, site := &c.Counter.List.Sites, c.siteOf(keys)
 	switch some, all := script.reports(); {
 	case rule.Refuse: // this guard reports nothing
+	case rule.OtherPools && !(some && all):
+		rule.Refuse = true
+		sites.add(site)
 	case !some:
 		plan.why, plan.digest = whyUnparsed, script.Digest
 		sites.add(site)

@@ -122,7 +122,7 @@ func (g *Planner) LibrariesReady(s Session, call *Call, unchecked *MixedList, cm
 		may := g.survey(s, unchecked, &keys, pool, args[1])
 		// For an account that may flush, the library is only needed for the log, and is not worth a wait on a guess.
 		mayFlush := inArguments != 0 || may.flushes && (!may.isGuess || barredFor(s) != 0)
-		if !mayFlush && !(may.searches && rule.Several) {
+		if !rule.OtherPools && !mayFlush && !(may.searches && rule.Several) {
 			return true
 		}
 	}
@@ -156,7 +156,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		s.Checker().noteSearch(pool, metric.MixedFunction, l.function.Name, library)
 		used, barred := library.flushesWith(l.inArguments), barredFor(s)
 		plan.Flushes = library.flushesToLog(l.inArguments, barred, g.loop.Elapsed())
-		if used&barred != 0 || library.mayFlush(nil) && (rule.Refuse || searches) {
+		if used&barred != 0 || library.mayFlush(nil) && (rule.refusesKeys() || searches) {
 			rule.Barred = barred
 		}
 		if hidden := barred & library.hiddenFlushes(); hidden != 0 {
@@ -164,7 +164,7 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 			return
 		}
 	}
-	if l == nil || !rule.Refuse && !searches && rule.Barred == 0 {
+	if l == nil || !rule.refusesKeys() && !searches && rule.Barred == 0 {
 		plan.Unproven = keys.Found
 		return
 	}
@@ -174,10 +174,10 @@ func (g *Planner) Function(s Session, call Call, plan *Plan, keys *locate.Keys, 
 		plan.Failure = l.failure
 	case readOnly && !f.ReadOnly(), g.known.Library(f).proven(!keys.Found) && !searches && rule.Barred == 0: // the server refuses the former
 	default:
-		if !rule.Refuse && !searches {
+		if !rule.refusesKeys() && !searches {
 			rule = guardRule{Barred: rule.Barred, OnlyFlushes: true}
 		}
-		rule.OnlySearches, rule.Refuse = !rule.Refuse, true
+		rule.OnlySearches, rule.Refuse = !rule.refusesKeys(), true
 		guarded, name := g.known.guardedFunction(f, rule), bytes.Clone(f.Name)
 		plan.Unproven = keys.Found && g.known.Library(f).reachesUndeclared()
 		if plan.Name, plan.Argument = "EVAL", guarded.Body; readOnly {

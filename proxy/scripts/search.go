@@ -25,9 +25,9 @@ var searchNames = slices.Sorted(maps.Keys(searchPatterns))
 // luaSearch has a placeholder for an element of searchPatterns. s is the part of the pattern before its first special character.
 var luaSearch = `local p='*' %s p=tostring(p)
 	local s=p:match('^[^*?[\\]*')
-	if s==p and stray(p) or s~=p and wide(s) then
+	if s==p and stray(p) or s~=p and wide(s,true) then
 		return {err="ERR '"..name:lower().."` + missesKeys.text() + ` send it outside of the script, "..
-			"or match only keys that have the script's hash tag or are not spread."}
+			"or match only keys that have the script's hash tag. For keys that are not spread, ` + HowToAccept + `."}
 	end `
 
 // searchingChecks is keyChecks for a pool of several servers. onlySearchChecks lets all other commands pass.

@@ -115,7 +115,7 @@ func (l *Loop) Open(events ioloop.Loop, cfg *Config, observer servers.Observer, 
 	l.ClientMemory = cfg.Memory.Join(events, &l.Chunks, (*memoryOwner)(l))
 	l.Logins = login.NewLoop(events, &l.stats.Clients, cfg.Log)
 	l.floods = fairness.NewTurns(&cfg.Peers.floods, events)
-	l.Scripts.Shared = &cfg.Peers.scripts
+	l.Scripts.Shared, l.Scripts.Lenient = &cfg.Peers.scripts, cfg.UndeclaredKeys
 	l.Servers.Open(events, &servers.Options{
 		Snapshot: cfg.Snapshot, Backends: cfg.Backends, Readers: cfg.Readers, Preconnect: cfg.Preconnect,
 		Recorded: &cfg.Peers.recorded, Observer: observer, Intercepting: &cfg.Peers.intercepting,

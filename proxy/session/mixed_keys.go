@@ -4,7 +4,8 @@ import "ringmain/proxy/scripts"
 
 // Checker returns what checks the client's keys for the current command.
 func (s *Session) Checker() scripts.Checker {
-	return scripts.Checker{Finder: s.Finder(), Strict: s.Loop.StrictKeys, Split: s.Loop.SplitTransactions, Counter: &s.Loop.mixedCounter, Client: s}
+	return scripts.Checker{Finder: s.Finder(), Strict: s.Loop.StrictKeys, Lenient: s.Loop.UndeclaredKeys,
+		Split: s.Loop.SplitTransactions, Counter: &s.Loop.mixedCounter, Client: s}
 }
 
 // MixedKeys returns the requests since the start that strict_keys would have refused. unchecked has the scripts and

@@ -16,7 +16,7 @@ func (l *Loop) Use(cfg *Config) {
 			l.Servers.Server(int32(i)).Use(opt)
 		}
 	}
-	l.Config = cfg
+	l.Config, l.Scripts.Lenient = cfg, cfg.UndeclaredKeys
 	l.loginLimits = login.Limits(cfg.Limits.Request)
 	l.slowLog.Use(cfg.Local, cfg.Traces, &l.Servers)
 	l.ClientMemory.Publish()

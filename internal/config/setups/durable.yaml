@@ -15,7 +15,6 @@ pools:
   main:
     managed: true             # all keys on the servers belong to this pool
     # spread: ["cache:"]      # only these keys are spread; all others share a node, as job queues need
-    # strict_keys: true       # with spread: a script that uses a key of another node gets an error
     # Start the servers with `appendonly yes`, and without `replicaof`: Ringmain sets up the replication.
     # The first server may have your data. All others must be empty.
     nodes:                    # to add a node, list it here and run `ringmain reload`

@@ -69,7 +69,7 @@ func (s Side) meets() func(scripts.Need) bool {
 		case need.Reach == scripts.Anchor:
 			return s.Spread != nil
 		}
-		return err == nil && placed.ExtensionsTogether(router.ByRoutes, []byte(need.Start))
+		return err == nil && placed.AllExtensionsTogether(router.ByRoutes, []byte(need.Start))
 	}
 }
 
@@ -96,13 +96,13 @@ func (w *weighing) ended() {
 		c := api.Cost{Kind: api.CostEnded, Text: "clients have recently used commands that need all their keys on one node, and that will fail: " +
 			strings.Join(firstNames(failing), ", ") + ". See \"Pools with one node\" in docs/applications.md."}
 		if len(starts) > 0 {
-			c.Detail = "The patterns begin with " + some(distinct(starts)) + ": leave these keys out of the pool's spread."
+			c.Detail = "The patterns begin with " + some(distinct(starts)) + ": send such searches outside of transactions, or give their keys one hash tag."
 		}
 		w.add(c)
 	}
 	if len(searching) > 0 {
 		w.add(api.Cost{Kind: api.CostEnded, Text: "clients have recently searched for keys with " + some(distinct(searching)) +
-			". That will fail unless the pattern only matches keys that have one hash tag or are not spread."})
+			". That will fail unless the pattern only matches keys that have one hash tag."})
 	}
 }
 
