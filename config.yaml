@@ -19,6 +19,8 @@ pools:
 quorums:
   trial: {embedded: 3}        # a majority decides on the keys below, but only for this one proxy
 locks:
+  - {keys: "lock:*", quorum: trial}
   - {keys: "redlock:*", quorum: trial}
 counters:
+  - {keys: "counter:*", quorum: trial}
   - {keys: "serial:*", quorum: trial}

@@ -36,7 +36,7 @@ func addProductionFlags(flags *Flags) productionFlags {
 		maxMemory:    flags.String("maxmemory", "1gb", "each server holds `SIZE`: at most a sixth of a machine's memory"),
 		spread:       flags.list("spread", "spread only the keys with these `PREFIXES`, such as cache:,session:"),
 		cache:        flags.String("cache", "", "also run a cache that evicts keys, with `SIZE` on each machine"),
-		quorum:       flags.Bool("quorum", false, "also run a quorum for locks and counters: in a new set-up, for lock:* and counter:* by default"),
+		quorum:       flags.Bool("quorum", false, "also run a quorum for locks and counters: in a new set-up, by default for counter:*, lock:* and the usual names of lock libraries"),
 		locks:        flags.list("locks", "add `PATTERNS` of locks, such as 'lock:*,shop:lock:*', and a quorum if there is none"),
 		counters:     flags.list("counters", "add `PATTERNS` of counters in the same way; the values of existing keys are not taken over"),
 		moveIn:       flags.String("move-in", "", "begin in front of the server at `URL`, and later move its keys in"),
@@ -90,6 +90,9 @@ func (p productionFlags) generate(hosts []string) int {
 	return ExitOK
 }
 
+// usualLocks are the patterns of a new set-up, as in that for sidecars. The last three are for Django and Laravel.
+const usualLocks = "lock:*,redlock:*,mutex:*,:1:lock:*,*cache[-_:]lock:*,*cache_:lock:*"
+
 // patterns returns the keys to put on the quorum, or nil if no flag asks for one. Only a new set-up has defaults, which could otherwise
 // hide keys of the pool.
 func (p productionFlags) patterns() *production.Patterns {
@@ -102,7 +105,7 @@ func (p productionFlags) patterns() *production.Patterns {
 		}
 		return slices.DeleteFunc(config.TypedPatterns(list), func(keys string) bool { return keys == "none" })
 	}
-	return &production.Patterns{Locks: split(*p.locks, "lock:*"), Counters: split(*p.counters, "counter:*")}
+	return &production.Patterns{Locks: split(*p.locks, usualLocks), Counters: split(*p.counters, "counter:*")}
 }
 
 // checkPatterns returns an error if the list of the flag with this name is empty, or pasted wrongly.

@@ -45,11 +45,11 @@ func TestFlagsAndVariablesMeanTheGeneratedSidecar(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, line := range map[string]string{
-		"flags": threeNodes + threeVoters + " --reroute --strict-keys",
-		"variables": "RINGMAIN_NODES=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 RINGMAIN_REROUTE=yes RINGMAIN_STRICT_KEYS=true " +
-			`RINGMAIN_QUORUM="127.0.0.1:7201;127.0.0.1:7202;127.0.0.1:7203" RINGMAIN_LOCKS='lock:*' RINGMAIN_COUNTERS= RINGMAIN_DATABASES=[0,1]`,
-		"flags over variables": threeNodes + threeVoters + " --reroute --locks lock:* RINGMAIN_REROUTE=no RINGMAIN_QUORUM=x:1 RINGMAIN_LOCKS=x:*" +
-			" --strict-keys RINGMAIN_STRICT_KEYS=no --allow-del=false RINGMAIN_ALLOW_DEL=yes --default-ttl 0 RINGMAIN_DEFAULT_TTL=5s",
+		"flags": threeNodes + threeVoters + " --reroute --locks " + usualLocks,
+		"variables": "RINGMAIN_NODES=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 RINGMAIN_REROUTE=yes RINGMAIN_STRICT_KEYS=false " +
+			`RINGMAIN_QUORUM="127.0.0.1:7201;127.0.0.1:7202;127.0.0.1:7203" RINGMAIN_COUNTERS= RINGMAIN_DATABASES=[0,1] RINGMAIN_LOCKS=` + usualLocks,
+		"flags over variables": threeNodes + threeVoters + " --reroute --locks " + usualLocks + " RINGMAIN_REROUTE=no RINGMAIN_QUORUM=x:1 RINGMAIN_LOCKS=x:*" +
+			" --strict-keys=false RINGMAIN_STRICT_KEYS=yes --allow-del=false RINGMAIN_ALLOW_DEL=yes --default-ttl 0 RINGMAIN_DEFAULT_TTL=5s",
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, complaint := loadOffline(t, line)

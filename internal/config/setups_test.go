@@ -61,7 +61,7 @@ func TestCheckoutsFileOnlyAddsAnEmbeddedQuorumToTheInstalledOne(t *testing.T) {
 	for _, p := range checkout.Patterns() {
 		patterns = append(patterns, fmt.Sprint(p.Kind, " ", p.Keys, " ", checkout.Quorums[p.Quorum].Embedded))
 	}
-	if got := strings.Join(patterns, ", "); got != "lock redlock:* 3, counter serial:* 3" {
+	if got := strings.Join(patterns, ", "); got != "lock lock:* 3, lock redlock:* 3, counter counter:* 3, counter serial:* 3" {
 		t.Errorf("the patterns are %s", got)
 	}
 	checkout.Quorums, checkout.Locks, checkout.Counters = nil, nil, nil
