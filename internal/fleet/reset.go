@@ -141,11 +141,13 @@ func (f *Fleet) Reset(ctx context.Context, preview bool) (api.Move, error) {
 
 // mayReset has the refusals of Reset that do not depend on the plan in the store. file has the servers in the configuration.
 func (f *Fleet) mayReset(ctx context.Context, file []state.Listed) error {
-	switch {
+	switch refusal := f.admission.refusal.Load(); {
 	case f.isDurable():
 		return api.Refused("pool %q is durable, and %s is only for caches: see docs/runbooks.md#a-server-stays-dead", f.pool, api.ResetServers)
 	case f.plans == nil:
 		return f.onlyFollows()
+	case refusal != nil:
+		return api.Refused("pool %q: a proxy still reaches a majority of the servers in the plan: %s", f.pool, refusal.Text)
 	case !f.loss.lacksMajority.Load():
 		return f.reachesMajority()
 	case !f.reachesMost(ctx, file):

@@ -274,12 +274,20 @@ var survivorScene = addressScene{play: func(r *standbyRun) {
 	r.expectValues("old", 0, errOldValue)
 }}
 
+// replacingAll returns a file with three other servers, whose sidecars accept the plan of the first three while that lives.
+func (r *standbyRun) replacingAll() *config.Config {
+	file := r.fileAt(plainPort, 3, 4, 5)
+	file.Accept = []string{string(config.OtherLists)}
+	return file
+}
+
 // lateResetScene gives the sidecars time to agree on the new list. The servers are lost before that, or while their keys move.
 func lateResetScene(duringMove bool) addressScene {
 	return addressScene{play: func(r *standbyRun) {
 		r.remove(r.processes...)
 		next := r.fileAt(plainPort, 3, 4, 5)
 		if duringMove {
+			next = r.replacingAll()
 			p := r.add(1, next)[0]
 			r.expect(time.Minute, errEditIgnored, func() bool { return p.rerouter.Move().Active() })
 		}
@@ -298,15 +306,30 @@ func lateResetScene(duringMove bool) addressScene {
 }
 
 var resetBesideAMemberScene = addressScene{play: func(r *standbyRun) {
-	r.expectRefusal(r.addCutOff(r.fileAt(plainPort, 3, 4, 5)), "the member sidecar")
-	r.expectRefusal(r.processes[len(r.processes)-1], "stop or upgrade that member")
+	r.expectRefusal(r.addCutOff(r.replacingAll()), "the member sidecar")
+	r.expectRefusal(r.processes[len(r.processes)-1], "stop these servers, or that member")
 	r.expectNoReset()
 }}
 
 var resetOfLivingServersScene = addressScene{play: func(r *standbyRun) {
 	r.remove(r.processes...)
-	r.expectRefusal(r.add(1, r.fileAt(plainPort, 3, 4, 5))[0], "this proxy still reaches")
+	r.expectRefusal(r.add(1, r.replacingAll())[0], "this proxy still reaches")
 	r.expectNoReset()
+}}
+
+// A sidecar with other servers cannot reset the cache that it refuses, until that is lost.
+var resetOfARefusedPlanScene = addressScene{play: func(r *standbyRun) {
+	r.remove(r.processes...)
+	next := r.fileAt(plainPort, 3, 4, 5)
+	p := r.add(1, next)[0]
+	r.expectRefusal(p, "has none of this proxy's servers")
+	r.expectNoReset()
+	for _, host := range r.servers[:3] {
+		host.Crash()
+	}
+	r.pass(10 * time.Second)
+	r.expectReset(p)
+	r.expect(8*time.Second, errFormerPlan, r.serves(next))
 }}
 
 // resetAfterALossScene starts a sidecar with three other servers when the first three are lost, and some of the others, too.
@@ -344,7 +367,8 @@ func TestServersOfACacheKeepTheirKeysAtOtherAddresses(t *testing.T) {
 func TestResetBeginsACacheEmptyUnlessItsServersMayBeInUse(t *testing.T) {
 	tier.Long(t)
 	exploreAddressScenes(t, map[string]addressScene{
-		"all are lost": lostServersScene, "one is left": survivorScene, "a member reaches them": resetBesideAMemberScene,
+		"all are lost": lostServersScene, "one is left": survivorScene, "the plan is refused": resetOfARefusedPlanScene,
+		"a member reaches them":    resetBesideAMemberScene,
 		"the sidecar reaches them": resetOfLivingServersScene, "a durable pool": resetOfADurablePoolScene, "no new servers": resetWithoutServersScene,
 		"after a while": lateResetScene(false), "during a move": lateResetScene(true),
 	})
