@@ -10,7 +10,6 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/peers"
 	"ringmain/internal/pools"
-	"ringmain/internal/pools/copies"
 	"ringmain/internal/quorums"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
@@ -95,8 +94,9 @@ func (a *App) run(w *worker) {
 func (a *App) buildPools() (err error) {
 	badge := ""
 	if a.takeover.predecessor != nil {
-		badge = a.takeover.predecessor.Badge // it has checked the configuration as for a reload
-	} else if err := copies.CheckStart(context.Background(), pools.Real{}, a.cfg(), quorums.KeysIn(a.cfg())); err != nil {
+		badge = a.takeover.predecessor.Badge
+	}
+	if err := a.checkLeftovers(); err != nil {
 		return err
 	}
 	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {

@@ -70,7 +70,7 @@ func (all *Pools) findRecords(ctx context.Context, without map[api.Server]bool, 
 		if cfg := p.Config(); cfg.IsManaged() || cfg.Embedded > 0 || cfg.ByCluster() {
 			continue
 		}
-		if p.sidecar != nil && p.sidecar.knowsRecord() {
+		if p.sidecar != nil && p.sidecar.KnowsRecord() {
 			p.withRecord.Store(nil)
 			continue
 		}

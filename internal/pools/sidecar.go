@@ -303,8 +303,8 @@ func (s *Sidecar) state(list []state.Listed) (problem advice.Message, unused []s
 	return advice.Message{}, slices.DeleteFunc(slices.Clone(s.followed.Strangers), isListed)
 }
 
-// knowsRecord reports whether the Sidecar has found the record of a managed pool, and so tells operators what they must know.
-func (s *Sidecar) knowsRecord() bool {
+// KnowsRecord reports whether the Sidecar has found the record of a managed pool, and so tells operators what they must know.
+func (s *Sidecar) KnowsRecord() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.followed != nil || s.problem.Text != "" || s.awaited > 0
