@@ -33,6 +33,7 @@ func TestApplicationsShareAQuorumOnlyWithPoolsOfOtherNames(t *testing.T) {
 	for _, s := range seconds { // the first's servers refuse this login, so only its members show that the plan lives
 		mustDo(t, s, "ACL", "SETUSER", "second", "on", ">secret", "~*", "&*", "+@all")
 	}
+	second.variables["RINGMAIN_ALLOW_OPEN"] = "true"
 	second.restartWith(strings.ReplaceAll(urlsOf(seconds...), "//", "//second:secret@"))
 	isRefused()
 
