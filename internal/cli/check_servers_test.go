@@ -155,7 +155,7 @@ func TestCheckWarnsOfKeysInAFurtherRefuge(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := cachePool + "nodes: [{name: a, address: '" + server.Addr() + "'}]}}"
-	if code, stdout, _ := call(t, text, "check", "--servers"); code != ExitOK {
+	if code, stdout, _ := call(t, text, "check", "--servers"); code != ExitError || !strings.Contains(stdout, "database 14, which is not among the cache's") {
 		t.Errorf("without further databases: exit code %d\n%s", code, stdout)
 	}
 	code, stdout, _ := call(t, "databases: [0, 1]\n"+text, "check", "--servers")
