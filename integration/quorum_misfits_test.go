@@ -73,7 +73,7 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 		patterns[row.list] += fmt.Sprintf("- {keys: 'k%d:*', quorum: safe%s}\n", i, row.settings)
 	}
 	s := startRedis(t, 4, durable...)
-	text := twoLoopsWithAdmin + fmt.Sprintf("log: {level: debug}\npools: {main: {nodes: [%s]}}\nquorums: {safe: {nodes: [%s, %s, %s]}}\n", s[0].Addr(), s[1].Addr(), s[2].Addr(), s[3].Addr()) +
+	text := twoLoopsWithAdmin + fmt.Sprintf("pools: {main: {nodes: [%s]}}\nquorums: {safe: {nodes: [%s, %s, %s]}}\n", s[0].Addr(), s[1].Addr(), s[2].Addr(), s[3].Addr()) +
 		"locks:\n" + patterns[lock] + "counters:\n- {keys: ready, quorum: safe}\n" + patterns[counter]
 	if code, said := quorumInit(t, text, "--at-once"); code != 0 {
 		t.Fatal(said)
@@ -86,7 +86,7 @@ func TestRefusedCommandsReachTheLogWithTheirCures(t *testing.T) {
 		for line := range strings.SplitSeq(row.commands+" ", "; ") {
 			reply = w.do(strings.Fields(strings.Replace(line+" ", " K ", " "+key+" ", 1))...)
 		}
-		logged := regexp.MustCompile(`.* key=` + key + ` .*`).FindString(r.log.String())
+		logged := regexp.MustCompile(fmt.Sprintf(`.* is refused.* pattern=.*"k%d:\*.*`, i)).FindString(r.log.String())
 		if !strings.HasPrefix(reply, "-") || (logged == "") != (row.cause == misfit.None) || !strings.Contains(logged, row.cause.Explain().Cure) {
 			t.Errorf("%.60s gets %q, and the log has %q", row.commands, reply, logged)
 		}

@@ -67,7 +67,7 @@ func TestKeysThatAreNotSpreadWorkTogetherAsOnOneRedis(t *testing.T) {
 		{"MGET", "job:1", "job:2", "job:3", "job:4", "job:5", "z"}, {"EVAL", deleteByPattern, "1", "job:*"}, {"DBSIZE"},
 	}
 	for _, settings := range []string{spreadCache, spreadCache + ", strict_keys: true", spreadCache + ", split_transactions: true"} {
-		r := startReloadable(t, keysConfig(startRedis(t, 3), settings))
+		r := startReloadable(t, keysConfig(startRedis(t, 3), settings)+acceptsKeys) // for the searches
 		w, reference := dial(t, r.Addr()), dial(t, redistest.Start(t).Addr())
 		for _, args := range requests {
 			expect(t, fmt.Sprintf("%s: %q", settings, args), w.do(args...), reference.do(args...))
