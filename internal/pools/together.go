@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ringmain/internal/api"
+	"ringmain/internal/config"
 	"ringmain/internal/move"
 	"ringmain/internal/pace"
 	"ringmain/internal/pools/cost"
@@ -205,7 +206,7 @@ func (p *pool) familyNotes(ctx context.Context) []cost.Note {
 // addUses fills the fields Together, Needs and Families of a change that has its sides. After an error, the uses of other processes are missing.
 func (p *pool) addUses(ctx context.Context, change *cost.Change) (err error) {
 	change.Together, err = p.usedTogether(ctx)
-	change.Needs = p.all.together.memory.Needs(p.name)
+	change.Needs, change.SearchesPrefixes = p.all.together.memory.Needs(p.name), p.all.cfg().Accepts(config.UndeclaredKeys)
 	if change.Before.Spread == nil && change.After.Spread == nil {
 		return err
 	}

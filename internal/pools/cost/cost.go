@@ -35,6 +35,8 @@ type Change struct {
 	Families []FamilyUse
 	// Needs has the recent requests that have needed all their keys on one node.
 	Needs []scripts.Need
+	// SearchesPrefixes is set if these may search for a prefix that is not spread, see config.UndeclaredKeys.
+	SearchesPrefixes bool
 	// Sample has the keys from which shares are estimated.
 	Sample sample.Sample
 	// Departures has the keys that other pools take over, and Deletions those that the operator deletes.

@@ -52,7 +52,7 @@ func (s Side) nodes() (n int) {
 }
 
 // meets returns a function that reports whether a side is certain to execute the requests with a need.
-func (s Side) meets() func(scripts.Need) bool {
+func (s Side) meets(searchesPrefixes bool) func(scripts.Need) bool {
 	pool := router.Pool{Name: "side", HashTag: s.HashTag, Servers: []router.Server{{Name: "any", Weight: 1}}}
 	if s.Spread != nil {
 		pool.Spread = &router.Spread{Prefixes: s.Spread}
@@ -68,6 +68,8 @@ func (s Side) meets() func(scripts.Need) bool {
 			return false
 		case need.Reach == scripts.Anchor:
 			return s.Spread != nil
+		case searchesPrefixes:
+			return err == nil && placed.ExtensionsTogether(router.ByRoutes, []byte(need.Start))
 		}
 		return err == nil && placed.AllExtensionsTogether(router.ByRoutes, []byte(need.Start))
 	}
@@ -78,7 +80,7 @@ func (w *weighing) ended() {
 	if len(w.Needs) == 0 || w.After.nodes() == 0 {
 		return
 	}
-	before, after := w.Before.meets(), w.After.meets()
+	before, after := w.Before.meets(w.SearchesPrefixes), w.After.meets(w.SearchesPrefixes)
 	var failing, searching, starts []string
 	for _, need := range w.Needs {
 		switch {

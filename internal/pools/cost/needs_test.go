@@ -42,12 +42,14 @@ func TestAChangeNamesOnlyTheCommandsThatItEnds(t *testing.T) {
 		{"unknown nodes", one, Side{}, ""},
 		{"all keys spread", one, side(2, nil), "FT.SEARCH DBSIZE INFO KEYS abc"},
 		{"some spread", one, side(2, cache), "FT.SEARCH DBSIZE abc"},
+		{"without later tags", one, side(2, cache), "FT.SEARCH DBSIZE KEYS abc"},
 		{"none spread", one, side(2, []string{}), "FT.SEARCH"},
 		{"a cluster", one, cluster, "FT.SEARCH DBSIZE INFO KEYS SCAN abc"},
 		{"a third node", side(2, cache), side(3, cache), ""},
 		{"a further prefix", side(2, cache), side(2, []string{"bull:mail:"}), "KEYS"},
 	} {
 		w := &weighing{Change: Change{Pool: "main", Confirm: "force", Before: c.before, After: c.after, Needs: needs}}
+		w.SearchesPrefixes = c.name != "without later tags"
 		w.ended()
 		var text, detail string
 		for _, cost := range w.costs {
