@@ -222,8 +222,15 @@ func (u *startup) setUndecided(undecided bool, seen []*findings) {
 	c := u.c
 	if undecided && c.isDurable() {
 		why := state.Condition{Code: state.LayoutUndecided}
+		first := state.Condition{Code: why.Code, MayReturn: true} // the silence has only begun
+		for i, g := range seen {
+			if s := &c.servers[i]; g == nil && s.condition.Code == state.NewWithSavedRole { // its servers do answer
+				why = s.condition.AsCauseOf(state.NodeWaits)
+				why.Node = s.Name
+				first = why
+			}
+		}
 		if !u.undecided.Load() {
-			first := state.Condition{Code: why.Code, MayReturn: true} // the silence has only begun
 			c.set.Log.Error(advice.PoolWaits(advice.Subject{Pool: c.set.Pool}, first), "pool", c.set.Pool)
 		}
 		for i, g := range seen {

@@ -81,5 +81,5 @@ func (c Client) cachedLock(pool string, key []byte, database int, takes bool) (r
 	if pattern == "" {
 		pattern = misfit.Like(own)
 	}
-	return c.notDurable("lock", pattern, "put it on a quorum with a pattern in locks (RINGMAIN_LOCKS) that matches no cached value")
+	return c.notDurable("lock", pattern, "put it on a quorum with a pattern in locks (RINGMAIN_LOCKS), as ringmain status explains")
 }

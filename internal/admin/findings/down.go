@@ -53,7 +53,7 @@ func (d *poolFindings) repair(s api.ServerState) action {
 		return join(cause, aboutReplica, revival(about, life), d.reading.inURLs("--node", "RINGMAIN_NODES"))
 	case s.Condition.Code == state.CannotSave && (s.Replication == nil || s.Replication.Heir == ""): // it has all its data, and the store may share its disk
 		return join(cause, d.runbook("A disk is full"))
-	case d.awaitsReset():
+	case d.awaitsReset(), s.Condition.IsOfRival():
 		return cause
 	case d.awaitsNewQuorum():
 		return join(cause, say("The fleet begins once its quorum is initialised."))

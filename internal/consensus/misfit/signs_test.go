@@ -46,6 +46,7 @@ func TestPatternsInRefusalsMatchTheirKeys(t *testing.T) {
 		{key: "app:77:queues:default", got: QueuePattern([]byte("app:77:queues:default")), want: "app:*:queues*"},
 		{key: "inbox:17", got: QueuePattern([]byte("inbox:17")), want: "inbox:*"},
 		{key: ":1:order:17:pay", got: Like([]byte(":1:order:17:pay")), want: ":1:order:*:pay"},
+		{key: ":1:17", got: Like([]byte(":1:17")), want: ":1:17"},
 		{key: "a b,*", got: Like([]byte("a b,*")), want: "a?b?[*]"},
 	} {
 		if c.got != c.want || !command.NewGlob(c.got).Matches([]byte(c.key)) {

@@ -60,10 +60,15 @@ func Suggest(key, keyPrefix []byte) (s Suggestion) {
 	return s
 }
 
-// Like returns a pattern for a key, and for those that only have other IDs.
+// Like returns a pattern for a key, and for those that only have other IDs. If its name is nothing but an ID, the pattern has that,
+// because it would otherwise match all of a framework's keys.
 func Like(key []byte) string {
 	name := string(key[:min(len(key), MaxKey)])
-	glob := generalised(name, len(frameworkPrefix.FindString(name)))
+	shared := frameworkPrefix.FindString(name)
+	glob := literal(name)
+	if slices.ContainsFunc(word.FindAllString(name[len(shared):], -1), func(w string) bool { return !hasDigit(w) }) {
+		glob = generalised(name, len(shared))
+	}
 	if len(key) > MaxKey || glob == "" {
 		glob += "*"
 	}

@@ -143,7 +143,7 @@ func ofData(about Subject, c state.Condition) string {
 			"Bring back the node's own server, or correct the address. If nobody needs that data, run: " + empty
 	case state.ForeignData:
 		if c.Name != "" {
-			return fmt.Sprintf("%s. Otherwise, run: %s (to keep the data for now), or: %s", UnlistedDatabase(c.Name), adopt, empty)
+			return fmt.Sprintf("%s. Otherwise, run: %s (to use its cached values, but give up the other keys), or: %s", UnlistedDatabase(c.Name), adopt, empty)
 		}
 		others := "delete the others"
 		if isDurable {
