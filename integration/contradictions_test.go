@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -244,4 +245,30 @@ func TestSecondSingleMemberSaysWhomItFollowsAndReplacesASilentOneOnCommand(t *te
 	first.Kill()
 	second.awaitText("status", "All is well")
 	expectPlainThrough(t, second)
+}
+
+func TestSoleProxyDoesNotStartBesideAPassThroughPoolWithAnotherList(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 3)
+	startPlain(t, nodesAt(s...))
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	succeed(t, os.WriteFile(file, []byte(anyPorts+fmt.Sprintf("topology: {sole_proxy: true}\npools: {main: {managed: true, "+
+		"nodes: [{name: a, address: '%s'}, {name: b, address: '%s'}]}}\n", s[0].Addr(), s[1].Addr())), 0o600))
+	expectRefusedStart(t, "with another list of servers", nil, "--config", file)
+	startSole(t, durablePool, nodesAt(s...))
+}
+
+func TestSidecarWithAnotherQuorumDoesNotCoordinateTheCacheOfTheOthers(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startPlainSidecars(t)
+	other := &envProxy{t: t, variables: maps.Clone(s.sidecars[0].variables)}
+	other.variables["RINGMAIN_QUORUM"] = urlsOf(startRedis(t, 3, "appendonly", "yes", "appendfsync", "always")...)
+	if out, err := other.command("quorum", "init", "--at-once", "--wait", "1m"); err != nil {
+		t.Fatal(err, out)
+	}
+	mustDo(t, s.sidecars[0].Server, "SET", "k", "v")
+	startEnvProxy(t, other.variables).awaitText("status", "another proxy, at", "manages node")
+	s.recover()
+	expectEqual(t, "GET", execute(t, s.sidecars[1].Server, "GET", "k"), any("v"))
 }

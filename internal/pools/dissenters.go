@@ -8,6 +8,7 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/peers"
+	"ringmain/internal/pools/direct"
 	"ringmain/internal/state/advice"
 	"ringmain/internal/topology/layout"
 )
@@ -149,7 +150,7 @@ func (h *checks) searchDissenters(ctx context.Context, slot int, p *prober, clie
 // searched takes the result of CLIENT LIST, whose reply had size bytes. random is as for searchPause.
 func (s *dissenterSearch) searched(c census, size int, err error, now time.Duration, random float64) {
 	switch {
-	case isFinalRefusal(err), err == nil && !c.hasOwn: // without names, the proxies cannot even count each other
+	case direct.IsFinalRefusal(err), err == nil && !c.hasOwn: // without names, the proxies cannot even count each other
 		*s = dissenterSearch{stopped: true}
 		return
 	case err != nil:
@@ -171,7 +172,7 @@ func (s *dissenterSearch) searched(c census, size int, err error, now time.Durat
 func (s *dissenterSearch) rechecked(c census, err error, now time.Duration, random float64) {
 	s.recheck = now + recheckPause
 	switch {
-	case isFinalRefusal(err): // as before Redis 6.2, so only searches confirm
+	case direct.IsFinalRefusal(err): // as before Redis 6.2, so only searches confirm
 		s.recheck = 0
 	case err != nil:
 	case len(c.dissenters) == 0: // but there may be others, or new connections

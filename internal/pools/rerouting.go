@@ -156,7 +156,7 @@ func (h host) Dissenter() func(string) (string, bool) {
 
 func (h host) MayHaveOwnStore() bool {
 	cfg := h.all.cfg()
-	return cfg.Topology.InRaft() && (len(cfg.Topology.Raft.Members) <= 1 || len(cfg.URLs) > 0)
+	return cfg.Topology.OnQuorum() || cfg.Topology.InRaft() && (len(cfg.Topology.Raft.Members) <= 1 || len(cfg.URLs) > 0)
 }
 
 func (h host) FindCoordinator(ctx context.Context, list []state.Listed) (address string) {

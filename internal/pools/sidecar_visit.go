@@ -27,7 +27,7 @@ func (s *Sidecar) probed(ctx context.Context, p *prober) {
 	if !p.givesNoHints {
 		var err error
 		hint, err = p.HasScript(ctx, noticeDigest)
-		p.givesNoHints = isFinalRefusal(err)
+		p.givesNoHints = direct.IsFinalRefusal(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *Sidecar) visitAll(ctx context.Context, addresses []string) (visits []co
 	for i, err := range errs {
 		if err == nil {
 			visits = append(visits, all[i])
-		} else if isFinalRefusal(err) {
+		} else if direct.IsFinalRefusal(err) {
 			refusing = append(refusing, addresses[i])
 		}
 	}
@@ -96,6 +96,3 @@ func visit(ctx context.Context, client redisconn.Client, v *coordination.Visit) 
 	}
 	return err
 }
-
-// isFinalRefusal is short for direct.IsFinalRefusal.
-func isFinalRefusal(err error) bool { return direct.IsFinalRefusal(err) }

@@ -21,7 +21,8 @@ import (
 	"ringmain/router"
 )
 
-// No plan decides for a pass-through pool, so the proxies that serve do: a start that contradicts them all is refused.
+// No plan decides for a pass-through pool, so the proxies that serve do: a start that contradicts them all is refused, also that of a
+// sole proxy.
 
 // Entry is a proxy that is about to start.
 type Entry struct {
@@ -75,6 +76,11 @@ type entrant struct {
 // entrant returns nil for a pool that needs no claim, and for an invalid one, which New reports.
 func (e Entry) entrant(pool string) *entrant {
 	cfg := e.Config.Pools[pool]
+	if cfg.IsManaged() && !e.Config.Topology.Shared() { // it only yields to pass-through pools here, and claims its servers by itself
+		plain := *cfg
+		plain.Managed, plain.OnNodeDown = false, config.DefaultPool().OnNodeDown
+		cfg, e.Incarnation = &plain, ""
+	}
 	if !cfg.UsesListedServers() || e.Config.Accepts(config.OtherLists) {
 		return nil
 	}
@@ -162,7 +168,7 @@ func (n *entrant) compare(ctx context.Context, conns [][]peers.Conn) (causes map
 		}
 		switch {
 		case owner == n.Incarnation:
-		case o.followsPlan && !n.awaitsPlan:
+		case o.followsPlan && !n.awaitsPlan && !n.Config.Pools[n.pool].IsManaged():
 			causes[owner] = underAPlan
 		case o.followsPlan:
 		case o.hasOtherKeys, o.lacksServer && o.placement != "" && o.placement != follow.PlacementOf(n.Config):
@@ -258,7 +264,7 @@ func (n *entrant) checkRecords(ctx context.Context) error {
 		return fmt.Errorf("this proxy would use the servers of a managed pool without following it, because %s", n.unfollowed)
 	default:
 		return fmt.Errorf("it is not managed, but node %s has the record of a managed pool, so clients would miss keys. "+
-			"Start with that pool's file, which a reload can make unmanaged", n.servers[i].Name)
+			"Start one proxy with that pool's settings and topology.sole_proxy, which a reload can make unmanaged", n.servers[i].Name)
 	}
 }
 

@@ -135,8 +135,8 @@ type Pool interface {
 	SetAliases(ctx context.Context, own map[string]string)
 	// Dissenter returns the value for topology.FleetSettings.
 	Dissenter() func(clientList string) (host string, untold bool)
-	// MayHaveOwnStore reports whether a second process with the same settings could have a store of its own: this one is a single
-	// Raft member, or has no file.
+	// MayHaveOwnStore reports whether a second process with similar settings could have a store of its own: this one is on a quorum, is
+	// a single Raft member, or has no file.
 	MayHaveOwnStore() bool
 	// ClientLists returns the replies to CLIENT LIST of those servers that give one. It waits for about health.timeout.
 	ClientLists(ctx context.Context, addresses []string) []string
