@@ -104,7 +104,7 @@ func TestServerFiguresAgreeWithInfo(t *testing.T) {
 	if u := usageInInfo(t, evicting); u["evictions"] == 0 || u["hits"] <= u["misses"] {
 		t.Fatalf("the figures cannot be told apart: %v", u)
 	}
-	r := start(t, servers(evicting, restarting, dying, silent), withAdmin)
+	r := start(t, servers(evicting, restarting, dying, silent), acceptingOtherLists(withAdmin))
 	for i, s := range list {
 		r.expectUsage(t, nodeName(i), usageInInfo(t, s))
 	}
