@@ -2,11 +2,9 @@ package proxy
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 
 	"ringmain/internal/command"
-	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/fanout"
 	"ringmain/proxy/local"
 	"ringmain/proxy/multi"
@@ -73,7 +71,7 @@ func (s *Session) infoView(sections []string, counts *local.Counts) (view *local
 	places := s.core.Servers.Snapshot().AllPlaces(s.Scope())
 	if places.Refuge != 0 {
 		v.Cache = places.Pool
-		v.RefusesTags = slices.ContainsFunc(misfit.SymfonyTagKeys, func(key string) bool { return !s.core.MayForget([]byte(key)) })
+		v.RefusesTags = s.core.RefusesSymfonyTags()
 	}
 	listening := s.core.channels.Counts()
 	v.Channels, v.Patterns = listening.Names(places.First, pubsub.Channel), listening.Names(places.First, pubsub.Pattern)

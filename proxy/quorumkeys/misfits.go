@@ -23,6 +23,7 @@ const (
 	takes         // a queue, on a key with a word such as "job"
 	adds          // a queue, on a key with a word such as "queue"
 	tags          // a list of tags, by its name
+	stores        // a tagged item of Symfony, by its value
 	scores        // as adds or tags
 	runs          // as adds if the script adds or takes elements, and a lock if it is a lock library's
 )
@@ -41,6 +42,7 @@ var signs = func() []signRow {
 		{2, awaits}:   {"blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop", "xreadgroup"},
 		{2, takes}:    {"lpop", "rpop", "lmove", "rpoplpush", "lmpop", "zpopmin", "zpopmax", "zmpop"},
 		{3, adds}:     {"lpush", "rpush", "xadd"},
+		{4, stores}:   {"setex"},
 		{3, tags}:     {"sadd"},
 		{3, scores}:   {"zadd"},
 		{4, runs}:     {"eval", "evalsha"},
@@ -74,6 +76,10 @@ func (c Client) misfitError(cmd *command.Command, args [][]byte) string {
 	switch sign {
 	case setsLock:
 		return c.refusalOfSet(args)
+	case stores:
+		if !misfit.IsTaggedItem(args[3]) || !c.s.Loop.RefusesSymfonyTags() {
+			return ""
+		}
 	case runs:
 		if script = c.s.Loop.Scripts.UseOf(cmd, args); script == (scripts.Use{}) {
 			return ""
@@ -90,17 +96,24 @@ func (c Client) misfitError(cmd *command.Command, args [][]byte) string {
 			if text := c.cachedLock(pool, key, c.databaseOf(cmd.Name, args), script.TakesLock); text != "" {
 				return text
 			}
+		case sign == stores:
+			return c.refuseTags(pool, key, cmd, misfit.SymfonyTags)
 		case (sign == tags || sign == scores) && misfit.TagPattern(own) != "":
-			c.noteQueue(pool, key, cmd, true)
-			return c.notDurable("list of tags, and then miss invalidations", misfit.TagPattern(own), "keep tagged items in a durable pool")
+			return c.refuseTags(pool, key, cmd, misfit.TagPattern(own))
 		case sign == awaits && (!misfit.HasLockWord(own) || misfit.HasQueueWord(own)), // some libraries wait for a lock in this way
 			sign == takes && (misfit.HasJobWord(own) || movesToOtherList(cmd, args)),
 			(sign == adds || sign == scores || sign == runs) && misfit.HasQueueWord(own):
-			c.noteQueue(pool, key, cmd, false)
+			c.noteQueue(misfit.CachedQueue{Pool: pool, Command: cmd.Name}, key, misfit.QueuePattern(key))
 			return c.notDurable("job queue", misfit.QueuePattern(own), "keep it in a durable pool, or on another Redis")
 		}
 	}
 	return ""
+}
+
+// refuseTags is misfitError for a command that needs a list of tags with this pattern.
+func (c Client) refuseTags(pool string, key []byte, cmd *command.Command, pattern string) string {
+	c.noteQueue(misfit.CachedQueue{Pool: pool, Command: cmd.Name, IsTags: true}, key, pattern)
+	return c.notDurable("list of tags, and then miss invalidations", pattern, "keep tagged items in a durable pool")
 }
 
 // cacheOf returns the pool of a key if that is a cache, unless a pattern says where the key belongs, or accepts its loss.
@@ -134,14 +147,10 @@ func movesToOtherList(cmd *command.Command, args [][]byte) bool {
 }
 
 // noteQueue counts a refused command on a queue or a list of tags for the status, and logs the first one of its kind.
-func (c Client) noteQueue(pool string, key []byte, cmd *command.Command, isTags bool) {
-	loop, pattern := c.s.Loop, misfit.QueuePattern(key)
-	if isTags {
-		pattern = misfit.TagPattern(key)
-	}
-	if loop.Peers.Misfits.Queues.Note(misfit.CachedQueue{Pool: pool, Command: cmd.Name, IsTags: isTags}, pattern, loop.Events.Now()) == 1 {
-		loop.Log.Warn("a cache refuses a job queue or a list of tags, because it could forget it", "command", cmd.Name,
-			"key", wording.LoggedKey(loop.Log, key), "database", c.s.Client().Database, "pool", pool,
+func (c Client) noteQueue(source misfit.CachedQueue, key []byte, pattern string) {
+	if loop := c.s.Loop; loop.Peers.Misfits.Queues.Note(source, pattern, loop.Events.Now()) == 1 {
+		loop.Log.Warn("a cache refuses a job queue or a list of tags, because it could forget it", "command", source.Command,
+			"key", wording.LoggedKey(loop.Log, key), "database", c.s.Client().Database, "pool", source.Pool,
 			"cure", "Keep it in a durable pool, or accept its loss in may_forget.")
 	}
 }

@@ -51,7 +51,7 @@ func (k *Known) notesOn(s *Script) (set notes) {
 	if a.searches || a.anyName && quotesSearch(s.Body) {
 		set |= noteSearches
 	}
-	if !k.Lenient && set == 0 && a.onlyKEYS && !s.use().TakesLock { // a cache must recognise a lock
+	if !k.Lenient && set == 0 && a.onlyKEYS && !s.use().TakesLock && !s.use().MovesJobs { // a cache must see these
 		set |= noteOnlyKEYS
 	}
 	if a.alwaysSearches && !mayMakeTag.MatchString(s.Body) {

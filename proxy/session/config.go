@@ -2,10 +2,12 @@ package session
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
 	"ringmain/internal/command"
+	"ringmain/internal/consensus/misfit"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/local"
 	"ringmain/proxy/near"
@@ -93,4 +95,9 @@ func (c *Config) MayForget(key []byte) bool {
 		}
 	}
 	return false
+}
+
+// RefusesSymfonyTags reports whether a cache refuses any of Symfony's lists of tags.
+func (c *Config) RefusesSymfonyTags() bool {
+	return slices.ContainsFunc(misfit.SymfonyTagKeys, func(key string) bool { return !c.MayForget([]byte(key)) })
 }

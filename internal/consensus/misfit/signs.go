@@ -29,6 +29,9 @@ func TagPattern(key []byte) string {
 	return ""
 }
 
+// IsTaggedItem reports whether a value has the header of an item of Symfony's RedisTagAwareAdapter, which stores it beside its lists.
+func IsTaggedItem(value []byte) bool { return len(value) > 12 && value[0] == 0x9d && value[9] == 0x5f }
+
 // harmlessLocks are in the names of the locks of Laravel's scheduler and Cache::flexible, which applications cannot choose.
 var harmlessLocks = []string{"framework/schedule-", `framework\schedule-`, "illuminate:cache:flexible:lock:"}
 
@@ -42,6 +45,7 @@ const minToken, maxToken = 16, 128
 
 var (
 	tokenCharacters = regexp.MustCompile(`^[\w+/=-]+$`)
+	uuid            = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 	oneClass        = regexp.MustCompile(`^([a-z]+|[A-Z]+|\d+)$`)
 	readable        = regexp.MustCompile(`^([A-Z]?[a-z]{2,})+\d*$`)
 )
@@ -52,7 +56,12 @@ func IsToken(value []byte) bool {
 	if len(value) < minToken || len(value) > maxToken || !tokenCharacters.Match(value) {
 		return false
 	}
+	if uuid.Match(value) || bytes.HasSuffix(value, []byte("==")) { // their runs can all be numbers or words
+		return true
+	}
 	runs := strings.FieldsFunc(string(value), func(r rune) bool { return strings.ContainsRune("_+/=-", r) })
 	isShort := len(value) == minToken && len(runs) == 1 // too many of these would be readable by chance
-	return slices.ContainsFunc(runs, func(run string) bool { return !oneClass.MatchString(run) && (isShort || !readable.MatchString(run)) })
+	return slices.ContainsFunc(runs, func(run string) bool {
+		return len(run) > 3 && !oneClass.MatchString(run) && (isShort || !readable.MatchString(run)) // not v2
+	})
 }

@@ -29,7 +29,7 @@ func TestTokensOfLockLibrariesAreRecognised(t *testing.T) {
 }
 
 func TestCachedValuesAreNoTokens(t *testing.T) {
-	for _, value := range []string{"", "0", "pending", "1736413200123456789", "2027-01-09T12:00:00Z", "user-12345-profile", "ProcessingOrderNow2",
+	for _, value := range []string{"", "0", "pending", "1736413200123456789", "2027-01-09T12:00:00Z", "user-12345-profile", "ProcessingOrderNow2", "processed_order_v2_done",
 		"IN_PROGRESS_SINCE_TODAY", `{"value":"a1B2c3D4e5F6g7H8"}`, `s:16:"a1B2c3D4e5F6g7H8";`, "\x80\x05\x95a1B2c3D4e5F6g7H8.", "a cached sentence with 2 words"} {
 		if IsToken([]byte(value)) {
 			t.Errorf("%q is a token", value)
