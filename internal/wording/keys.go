@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"regexp"
 	"strconv"
-	"strings"
 )
 
 // maxLoggedKey limits a key in the log, in bytes.
@@ -30,13 +29,13 @@ func LoggedKey(log *slog.Logger, key []byte) string {
 	return KeyPattern(key)
 }
 
-// quoted matches a result of %q, even if its end was cut off.
-var quoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"?`)
+// quoted matches a result of %q, even if its end was cut off, and what precedes a pattern of the configuration.
+var quoted = regexp.MustCompile(`(\] |keys: )?"(?:[^"\\]|\\.)*"?`)
 
-// WithPatterns replaces each quoted key in a text by its KeyPattern. Quoted patterns stay.
+// WithPatterns replaces each quoted key in a text by its KeyPattern. Patterns as in locks[0] "lock:*" stay.
 func WithPatterns(text string) string {
 	return quoted.ReplaceAllStringFunc(text, func(key string) string {
-		if strings.HasSuffix(key, `*"`) {
+		if key[0] != '"' {
 			return key
 		}
 		return strconv.Quote(KeyPattern([]byte(key[1:])))

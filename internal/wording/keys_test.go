@@ -18,7 +18,7 @@ func TestPatternOfAKeyShowsOnlyItsKind(t *testing.T) {
 }
 
 func TestOnlyADebugLogShowsKeys(t *testing.T) {
-	const text = `uses "cart:7" with "lock:\"x" (locks[0] "a:b:*"), and "session:cut off`
+	const text = `uses "cart:7*" with "lock:\"x" (locks[0] "a:b:*"), and "session:cut off`
 	for level, want := range map[slog.Level]string{
 		slog.LevelDebug: "cart:7 " + text, slog.LevelInfo: `cart:* uses "cart:*" with "lock:*" (locks[0] "a:b:*"), and "session:*"`,
 	} {
