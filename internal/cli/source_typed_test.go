@@ -157,6 +157,7 @@ func TestMisspeltVariableIsNamedBesideTheRightOne(t *testing.T) {
 	t.Setenv("RINGMAIN_MAX_TTL", "45s")
 	t.Setenv("RINGMAIN_NODES", "a:1,5s")
 	for name, want := range map[string]string{"MAXTTL": "MAX_TTL", "LOCK": "LOCKS", "LOKCS": "LOCKS", "QUOROM": "QUORUM", "NODE_2": "",
+		"CLIENT_PASS": "CLIENT_PASSWORD", "CLIENTS": "",
 		"PORT": "", "PORT_6379_TCP": "", "SERVICE_HOST": "", "QUORUM_PORT": "", "REMOTE": "", "RELEASE": "", "NEEDS": "", "REDIS": "", "ALL": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("RINGMAIN_"+name, "5s")

@@ -38,14 +38,19 @@ func misspeltVariables() (list []unusedVariable) {
 			continue
 		}
 		i := slices.IndexFunc(known, func(right string) bool { return letters(right) == letters(name) })
-		if rest, isOurs := strings.CutPrefix(name, prefix); i < 0 && isOurs && name != remoteVariable {
-			i = slices.IndexFunc(known, func(right string) bool { return config.Misspells(rest, strings.ToLower(right[len(prefix):])) })
+		if first, rest, _ := strings.Cut(name, "_"); i < 0 && config.Misspells(first, "ringmain") && name != remoteVariable {
+			i = slices.IndexFunc(known, func(right string) bool { return resembles(rest, right[len(prefix):]) })
 		}
 		if i >= 0 && !isIngredient(value, known[i]) {
 			list = append(list, unusedVariable{name, fmt.Sprintf("the variable %+q is not used: write %s", name, known[i])})
 		}
 	}
 	return list
+}
+
+// resembles reports whether the end of a variable's name has a slip, or is a long beginning of the right one.
+func resembles(typed, right string) bool {
+	return config.Misspells(typed, strings.ToLower(right)) || len(typed) > 8 && strings.HasPrefix(right, typed) || typed == "SERVERS" && right == "NODES"
 }
 
 // letters returns what is left of a variable's name without the usual slips.
