@@ -268,7 +268,7 @@ func TestSidecarWithAnotherQuorumDoesNotCoordinateTheCacheOfTheOthers(t *testing
 		t.Fatal(err, out)
 	}
 	mustDo(t, s.sidecars[0].Server, "SET", "k", "v")
-	startEnvProxy(t, other.variables).awaitText("status", "another proxy, at", "manages node")
+	startEnvProxy(t, other.variables).awaitText("status", "does not share its store", "manages node")
 	s.recover()
 	expectEqual(t, "GET", execute(t, s.sidecars[1].Server, "GET", "k"), any("v"))
 }
