@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +61,22 @@ func (n *namespace) proxyFiles(t *testing.T) map[string]map[string]string {
 	return files
 }
 
+// sinceLastRelease adds the two acceptances that an upgrade from the last release's chart brings to its Pods and files.
+func sinceLastRelease(pods []corev1.PodTemplateSpec, files map[string]map[string]string) {
+	for _, pod := range pods {
+		if c := &pod.Spec.Containers[0]; slices.Contains(c.Args, memberFile) {
+			at := slices.IndexFunc(c.Env, func(e corev1.EnvVar) bool { return e.Name == "RINGMAIN_HELM_RELEASE" })
+			c.Env = slices.Insert(c.Env, at, corev1.EnvVar{Name: "RINGMAIN_ACCEPT", Value: "plain_raft"})
+		}
+	}
+	const onLoopback = "  - address: 127.0.0.1:6380\n"
+	for _, data := range files {
+		for name, text := range data {
+			data[name] = strings.Replace(text, onLoopback, onLoopback+"    # A Pod's loopback interface is private.\n    allow_open: true\n", 1)
+		}
+	}
+}
+
 // testUpgrade checks that an upgrade from the last release's chart disturbs neither servers nor running proxies.
 func (a *apiServer) testUpgrade(t *testing.T) {
 	former := lastChart(t)
@@ -77,6 +94,7 @@ func (a *apiServer) testUpgrade(t *testing.T) {
 				n.do(t, http.MethodPut, n.apps+"statefulsets/"+release+"-redis/scale", scale, nil)
 			}
 			held, pods, files := n.holdings(t, secret), n.templates(t), n.proxyFiles(t)
+			sinceLastRelease(pods, files)
 			for _, flag := range []string{"--reuse-values", "--reset-then-reuse-values"} {
 				n.helm(t, "", "upgrade", release, chart, flag)
 				if got := n.holdings(t, secret); !reflect.DeepEqual(got, held) {
@@ -94,7 +112,7 @@ func (a *apiServer) testUpgrade(t *testing.T) {
 
 	t.Run("keeps the keys while the members are replaced", func(t *testing.T) {
 		n := a.newNamespace(t, "running")
-		n.helm(t, patient, "install", release, former)
+		n.helm(t, patient+"\nmembers: {extraEnv: [{name: RINGMAIN_ACCEPT, value: plain_raft}]}", "install", release, former) // it runs this program
 		in := startRelease(t, n, "127.0.0.1", serverImage(t, "redis-server"))
 		password, held := in.password(t), n.holdings(t, release)
 		in.allUp(t)
@@ -146,6 +164,7 @@ func (a *apiServer) testMissingValues(t *testing.T) {
 		}
 	}
 	pods, files := n.templates(t), n.proxyFiles(t)
+	sinceLastRelease(pods, files)
 	for _, flag := range []string{"--reset-then-reuse-values", "--reuse-values"} {
 		n.helm(t, "", "upgrade", release, chart, flag)
 		if !reflect.DeepEqual(n.templates(t), pods) || !reflect.DeepEqual(n.proxyFiles(t), files) {

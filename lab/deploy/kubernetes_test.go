@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -65,14 +64,10 @@ func kubernetes(t *testing.T, alter func(string) string) *cluster {
 // createdSecret returns the Secret that the command at the top of a folder's kustomization creates.
 func createdSecret(t *testing.T, folder, name string, keys ...string) (s corev1.Secret) {
 	t.Helper()
-	text, err := os.ReadFile("../../deploy/" + folder + "/kustomization.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	command := regexp.MustCompile(`kubectl create secret generic ` + name + ` .*`).Find(text)
+	command := regexp.MustCompile(`kubectl create secret generic ` + name + ` .*`).FindString(read(t, folder, "kustomization.yaml"))
 	s.Name, s.StringData = name, map[string]string{}
 	for _, key := range keys {
-		if !strings.Contains(string(command), "="+key+"=") {
+		if !strings.Contains(command, "="+key+"=") {
 			t.Fatalf("no command in %s creates %s with %s", folder, name, key)
 		}
 		s.StringData[key] = "own-" + key
