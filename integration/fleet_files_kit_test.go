@@ -74,6 +74,9 @@ func yamlOfTopology(c *config.Config) string {
 		limit = fmt.Sprintf("max_members: %d, ", t.MaxMembers)
 	}
 	text := fmt.Sprintf("topology: {store: %s, sole_proxy: %v, %s%s}\n", cmp.Or(t.Store, "local"), t.SoleProxy, limit, yamlOfStore(t))
+	if len(c.Databases) > 0 {
+		text += "databases: " + strings.ReplaceAll(fmt.Sprint(c.Databases), " ", ", ") + "\n"
+	}
 	if len(c.Accept) > 0 {
 		text += "accept: " + yamlList(c.Accept) + "\n"
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ringmain/internal/config"
 	"ringmain/internal/testkit/redistest"
 	"ringmain/internal/testkit/tier"
 )
@@ -45,8 +46,9 @@ func TestEveryChangeKeepsAllKeysOfASoleProxy(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode string) {
 		s := startRedis(t, 7)
-		load := newMirroredLoad(t, []string{s[0].Addr()}, 0, 3) // the one Redis that the team has
-		p := startSole(t, mode, nodesAt(s[0]))
+		load := newMirroredLoad(t, []string{s[0].Addr()}, 0, 3)                                      // the one Redis that the team has
+		withBoth := func(c *config.Config) { c.Topology.SoleProxy, c.Databases = true, []int{0, 3} } // or a cache would wait for adopt
+		p := startManaged(t, mode, []option{withBoth}, nodesAt(s[0]), nil)
 		load.proxies = p.addresses()
 		load.during("from one server to three", s, func() { p.change(nodesAt(s[:3]...)) })
 		changeEverything(t, p, s, load)
