@@ -157,6 +157,7 @@ func TestMembersAndSidecarsHaveTheSameServers(t *testing.T) {
 		}
 	}
 	pool, follower := member.parse(t).Pools["main"], sidecar.parse(t)
+	pool.Accept = slices.DeleteFunc(pool.Accept, func(risk string) bool { return risk == "plain_raft" }) // it only concerns members
 	if a, b := fmt.Sprintf("%+v", *pool), fmt.Sprintf("%+v", *follower.Pools["main"]); a != b || !pool.Reroutes() {
 		t.Errorf("the pools differ, or do not reroute:\n%s\n%s", a, b)
 	}
