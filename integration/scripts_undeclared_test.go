@@ -14,9 +14,6 @@ const (
 	acceptsKeys  = "accept: [undeclared_keys]\n"
 )
 
-// acceptUndeclared lets scripts use undeclared keys on several servers.
-func acceptUndeclared(c *config.Config) { c.Accept = append(c.Accept, string(config.UndeclaredKeys)) }
-
 func expectUndeclared(t *testing.T, what, reply string) {
 	t.Helper()
 	if advice, _, _ := strings.Cut(config.HowToAccept(config.UndeclaredKeys), " ("); reply[0] != '-' || !strings.Contains(reply, advice) {
