@@ -41,7 +41,7 @@ func TestMemberThatHasMissedARotationIsNamedByAll(t *testing.T) {
 	sentinels := map[*deployed]string{}
 	give := func(d *deployed, ofClients, ofServers string) {
 		_, rest, _ := strings.Cut(d.head, "\n")
-		d.head = fmt.Sprintf("listeners: [{address: '%s', mode: sentinel, auth: {%s}}, '%s']\n", sentinels[d], ofClients, d.Addr()) + rest
+		d.head = fmt.Sprintf("listeners: [{address: '%s', mode: sentinel, auth: {%s}}, {address: '%s', allow_open: true}]\n", sentinels[d], ofClients, d.Addr()) + rest
 		d.settings = p.lines([]string{login(ofServers)})
 		d.edit(nodes)
 		d.begin("reload", "--force").ends(0)
