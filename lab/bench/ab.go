@@ -68,7 +68,7 @@ func abCasesOf(o options) (inPlainPool, withSpread, withReplica []*abCase) {
 
 // abSidecarCases returns the cases of -ab -sidecars that the options choose.
 func abSidecarCases(o options) (cases []*abCase) {
-	for _, load := range quickCases() {
+	for _, load := range append(quickCases(), benchCase{opScript, 1, 50, 32}, benchCase{opScript, 16, 50, 32}) {
 		cases = append(cases, &abCase{benchCase: load, sidecar: true})
 	}
 	return matching(cases, o.only)
