@@ -381,7 +381,8 @@ func TestAbandonedWriteThatItsServerExecutesStays(t *testing.T) {
 }
 
 func TestKeysOfOtherLostWritesAreRecordedAfterAReroute(t *testing.T) {
-	for _, input := range [][]string{{"INCR @a"}, {"MULTI", "INCR @a", "EXEC"}, {"EVAL return(1) 1 @a"}, {"HSET @a f BIGBIGBIGBIG"}} {
+	for _, input := range [][]string{{"INCR @a"}, {"MULTI", "INCR @a", "EXEC"}, {"EVAL return(1) 1 @a"}, {"EVAL return(1) 1 @a BIG"},
+		{"HSET @a f BIGBIGBIGBIG"}} {
 		f := newLeavingScene(t)
 		f.pipelines(input...)
 		f.announces()

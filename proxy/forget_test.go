@@ -141,7 +141,7 @@ func TestPlainWriteUnderWaySucceedsOnceItsKeyIsRecorded(t *testing.T) {
 }
 
 func TestOtherWritesUnderWayStayUncertain(t *testing.T) {
-	for _, request := range []string{"SET @a 1 NX", "SET @a 1 EX 0", "INCR @a", "EXPIRE @a 5 GT", "GETDEL @a", "MSETNX @a 1"} {
+	for _, request := range []string{"SET @a 1 NX", "SET @a 1 EX 0", "INCR @a", "EXPIRE @a 5 GT", "GETDEL @a", "MSETNX @a 1", "EVAL return(1) 1 @a"} {
 		f := newForgetScene(t)
 		f.send(request)
 		f.announces()

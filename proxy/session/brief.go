@@ -5,6 +5,7 @@ import (
 	"ringmain/internal/command"
 	"ringmain/proxy/locate"
 	"ringmain/proxy/observe"
+	"ringmain/proxy/scripts"
 	"ringmain/router"
 )
 
@@ -46,9 +47,14 @@ func (s *Session) findsCalm(server int32, opt *backend.Options) bool {
 	return true
 }
 
-// hasBriefs reports whether a command is sent as it is, or split by its keys. It then leaves the client's context alone.
+// hasBriefs reports whether a command is sent as it is, is split by its keys, or calls a script. It then leaves the client's context alone,
+// and does not block.
 func hasBriefs(cmd *command.Command) bool {
-	return cmd.Policy == command.Forward || cmd.Policy == command.MultiGet || cmd.Policy == command.MultiSet || cmd.Policy == command.SumInts
+	switch cmd.Policy {
+	case command.Forward, command.MultiGet, command.MultiSet, command.SumInts:
+		return true
+	}
+	return scripts.Runs(cmd.ID())
 }
 
 // writeBrief is keepRequest for an ordinary command.
