@@ -31,7 +31,7 @@ func TestStartRefusesAListThatHidesKeysUntilThatIsAccepted(t *testing.T) {
 
 	list[3].Kill() // a new server that is not up yet hides keys, too
 	p.variables["RINGMAIN_NODES"] = four
-	p.refusesToStart("belong elsewhere", "RINGMAIN_ACCEPT=other_lists", "ringmain clean main --leftovers --yes")
+	p.refusesToStart("belong elsewhere", "may be the only copies", "RINGMAIN_ACCEPT=other_lists", "review them with ringmain clean main --leftovers")
 	succeed(t, list[3].Restart())
 	p.variables["RINGMAIN_NODES"] = three
 	succeed(t, p.Restart())
@@ -44,6 +44,7 @@ func TestStartRefusesAListThatHidesKeysUntilThatIsAccepted(t *testing.T) {
 	second := startEnvSidecar(t, four) // it needs no acceptance while the first runs
 	second.awaitText("status", "will stop the next cold start")
 	succeed(t, p.Terminate(testTimeout))
+	second.awaitText("clean main --leftovers", "add --yes")
 	second.awaitText("clean main --leftovers --yes", "deleted")
 	second.awaitText("status", allIsWell)
 	writeKeys(t, dial(t, second.Addr()), "k")

@@ -40,7 +40,8 @@ func CheckStart(ctx context.Context, w direct.World, cfg *config.Config, onQuoru
 	for _, pool := range slices.Sorted(maps.Keys(samples)) {
 		if s := samples[pool]; s.StopsStart {
 			errs = append(errs, fmt.Errorf("pool %s: %s belong elsewhere with this list of servers, so clients would miss them. "+
-				"Start with the list that wrote them, or %s, and then delete them with ringmain clean %[1]s --leftovers --yes",
+				"They may be the only copies, so start with the list that wrote them. To give them up, %s, "+
+				"and then review them with ringmain clean %[1]s --leftovers",
 				pool, s.Where, config.HowToAccept(config.OtherLists)))
 		}
 	}
