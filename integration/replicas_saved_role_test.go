@@ -73,6 +73,21 @@ func TestNewPoolAndReloadRefuseASavedRoleUntilItIsRemoved(t *testing.T) {
 	p.awaitCopies(2)
 }
 
+func TestNewPoolNamesItsMissingPrimaryBeforeASavedRole(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	first := startCopy(t)
+	second := startFollower(t, first)
+	first.Kill()
+	d := deployWith(t, currentProgram(t), soleProxy, nodeWith(first, second), durablePool)
+	var status string
+	d.await("status names the primary", func() bool {
+		status, _ = d.runWithin(testTimeout, "status")
+		return strings.Contains(status, "waits for its server at "+first.Addr())
+	})
+	lacks(t, status, refusedRole)
+}
+
 // startWithSavedRole starts a pool whose replica in sync has come back with --replicaof. Both servers have append-only files.
 func startWithSavedRole(t *testing.T) (p *managedPool, first, second *redistest.Server) {
 	saving := []string{"appendonly", "yes", "appendfsync", "always"}

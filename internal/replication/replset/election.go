@@ -87,7 +87,7 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 		if n.record == nil || latest != nil && latest.Replication.IsLaterThan(n.record) {
 			b.proven = false
 			b.record = n.recordIn(latest)
-			n.vetNewNode(servers, func(refusal outcome) {
+			n.vetNewNode(b, func(refusal outcome) {
 				if refusal.waits != "" {
 					then(refusal, b)
 				} else {
@@ -105,14 +105,16 @@ func (n *Node) elect(then func(outcome, *ballot)) {
 }
 
 // vetNewNode calls then with the reason to wait if a node that has never served has a server with a saved role, and otherwise with zero.
-func (n *Node) vetNewNode(servers []Status, then func(outcome)) {
+// A missing primary comes first, because that server may then have the only copy.
+func (n *Node) vetNewNode(b *ballot, then func(outcome)) {
 	var refusal outcome
 	var asked []*Status
-	hasServed := n.record != nil || slices.ContainsFunc(servers, func(s Status) bool { return s.Marker != nil })
-	for k := range servers {
-		s := &servers[k]
+	hasServed := n.record != nil || slices.ContainsFunc(b.servers, func(s Status) bool { return s.Marker != nil })
+	wouldBegin := !hasServed && b.electFirst().winner != nil
+	for k := range b.servers {
+		s := &b.servers[k]
 		hasReplicated := s.IsReplica || strings.Trim(s.PreviousReplID, "0") != ""
-		if hasReplicated && !hasServed && n.forced == "" && n.view.Refusals.SavedRole != "" {
+		if hasReplicated && wouldBegin && n.forced == "" && n.view.Refusals.SavedRole != "" {
 			asked = append(asked, s)
 		}
 	}

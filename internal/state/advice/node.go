@@ -82,7 +82,7 @@ const HasSavedRole = "has a saved replicaof, so a restart could replace its data
 
 // NewcomerWithSavedRole returns the clause with which such a server is refused. accept is the clause on accepting the risk.
 func NewcomerWithSavedRole(accept string) string {
-	return HasSavedRole + ": remove that from its file or its arguments, and restart it (empty, if it is a replica), or " + accept
+	return HasSavedRole + ": remove that from its file or its arguments, and restart it (empty if its primary has the data, otherwise with SHUTDOWN SAVE), or " + accept
 }
 
 func ofElection(about Subject, c state.Condition) string {
