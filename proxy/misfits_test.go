@@ -91,6 +91,7 @@ func TestCacheRefusesToTakeLocksButNotToReleaseThem(t *testing.T) {
 		"SADD tag:a:entries k": misfit.LaravelTags, "ZADD app_tag:a:entries 1 k": misfit.LaravelTags,
 		`SADD "n:\x01tags\x01a" k`: misfit.SymfonyTags, "BRPOP forgettable other 0": `"other"`,
 		`SETEX n:item 60 "\x9d12345678_\x00\x00\x00\x01tvalue"`: misfit.SymfonyTags, `SETEX n:item 60 "\x9dsome other value"`: "",
+		`SETEX n:item 60 "\x9d\xa7created_at\x01\x02\x03"`: "",
 
 		"SET report " + token + " NX PX 60001": "", "SET report " + token + " NX EXAT 1061": "", "SET report " + token + " XX PX 100": "",
 		"SET limit:17 0 EX 60 NX": "", "SET report " + token + " NX EX x": "", "SET forgettable-lock " + token + " NX EX 1": "",

@@ -2,6 +2,7 @@ package misfit
 
 import (
 	"bytes"
+	"encoding/binary"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,8 +30,12 @@ func TagPattern(key []byte) string {
 	return ""
 }
 
-// IsTaggedItem reports whether a value has the header of an item of Symfony's RedisTagAwareAdapter, which stores it beside its lists.
-func IsTaggedItem(value []byte) bool { return len(value) > 12 && value[0] == 0x9d && value[9] == 0x5f }
+// IsTaggedItem reports whether a value has the header of an item of Symfony's RedisTagAwareAdapter, which stores it beside its lists. The
+// header ends with the length of the tags, in three bytes.
+func IsTaggedItem(value []byte) bool {
+	const header = 13
+	return len(value) >= header && value[0] == 0x9d && value[9] == 0x5f && int(binary.BigEndian.Uint32(value[9:])&0xffffff) <= len(value)-header
+}
 
 // harmlessLocks are in the names of the locks of Laravel's scheduler and Cache::flexible, which applications cannot choose.
 var harmlessLocks = []string{"framework/schedule-", `framework\schedule-`, "illuminate:cache:flexible:lock:"}
