@@ -77,9 +77,9 @@ func (c Client) cachedLock(pool string, key []byte, database int, takes bool) (r
 		return ""
 	}
 	own := c.ownPart(key)
-	pattern := misfit.Suggest(own, nil).Glob
+	pattern, cure := misfit.Suggest(own, nil).Glob, "put it on a quorum with a pattern in locks (RINGMAIN_LOCKS)"
 	if pattern == "" {
-		pattern = misfit.Like(own)
+		pattern, cure = misfit.Like(own), cure+" that matches no cached value"
 	}
-	return c.notDurable("lock", pattern, "put it on a quorum with a pattern in locks (RINGMAIN_LOCKS), as ringmain status explains")
+	return c.notDurable("lock", pattern, cure+", as ringmain status explains")
 }
