@@ -140,6 +140,50 @@ func TestUnmanagedPoolDoesNotStartOnTheServersOfAManagedOne(t *testing.T) {
 	expectPlain(t, p.Addr(), s...)
 }
 
+func TestUnmanagedPoolStartsOnceTheMarkersOfAFormerOneAreDeleted(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 2)
+	p := startSole(t, durablePool, nodesAt(s...))
+	p.Kill()
+	p.settings = []string{unmanagedPool}
+	p.edit(nodesAt(s...))
+	expectRefusedStart(t, "delete "+state.MarkerKey+" there", nil, "--config", p.file)
+	for _, server := range s {
+		execute(t, server, "DEL", state.MarkerKey)
+	}
+	succeed(t, p.Restart())
+	p.awaitServing()
+}
+
+func TestUnmanagedPoolOnTheServersOfARunningFleetIsToldToFollowIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	s := startRedis(t, 2)
+	member := startEnvMember(t, urlsOf(s...))
+	storePlainThrough(t, member)
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	succeed(t, os.WriteFile(file, []byte(anyPorts+fmt.Sprintf("pools: {main: {nodes: [{address: '%s'}, {address: '%s'}]}}\n", s[0].Addr(), s[1].Addr())), 0o600))
+	expectRefusedStart(t, "with topology.store: follow", nil, "--config", file)
+	expectPlainThrough(t, startEnvSidecar(t, urlsOf(s...)))
+}
+
+func TestReloadMakesNoSoleProxyWhileAnotherOneServes(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 2)
+	first, second := startPlain(t, nodesAt(s...)), startPlain(t, nodesAt(s...))
+	storePlain(t, first.Addr())
+	for _, d := range []*deployed{first, second} {
+		d.settings = []string{durablePool}
+		d.edit(nodesAt(s...))
+		d.refuses("Stop that proxy and reload again", "reload")
+	}
+	expectPlain(t, second.Addr(), s...)
+	second.Kill()
+	first.must("reload")
+	first.await("the first one serves", func() bool { return servesKeys(first.Addr()) })
+	expectPlain(t, first.Addr(), s...)
+}
+
 func TestOfTwoSidecarsWithOtherListsThatStartTogetherOneServes(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

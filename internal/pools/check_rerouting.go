@@ -33,6 +33,9 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 	case c.from.Config.Topology.Shared(): // the coordinator checks each step, once all members have the new list
 	case c.made[pool] == nil:
 	default:
+		if err := c.checkAlone(ctx, pool); err != nil {
+			return err
+		}
 		if err := c.checkNewServers(ctx, pool); err != nil {
 			return err
 		}
@@ -50,6 +53,24 @@ func (c *Change) checkRerouting(ctx context.Context, pool string) error {
 		return c.checkRefuges(ctx, pool)
 	}
 	return nil
+}
+
+// checkAlone returns an error if a pass-through pool would get a sole proxy while others serve it. They may be about to do the same.
+func (c *Change) checkAlone(ctx context.Context, pool string) error {
+	if before := c.from.Config.Pools[pool]; before == nil || before.IsManaged() {
+		return nil
+	}
+	n := Entry{World: c.all.world, Config: c.from.Config, Incarnation: c.all.incarnation}.entrant(pool)
+	if n == nil {
+		return nil
+	}
+	defer n.lookouts.Close()
+	other, found := n.findCompany(ctx)
+	if !found {
+		return nil
+	}
+	return state.Forcible(fmt.Errorf("pool %s: the proxy at %s uses node %s, too, although topology.sole_proxy is true, so writes could be lost. "+
+		"Stop that proxy and reload again, or form a fleet. If it has ended, run %s", pool, other.Address, other.Node, forceReload))
 }
 
 // findKeeping sets c.keeps. The Controller that starts next comes to the same result, by topology.Joiner.

@@ -121,7 +121,7 @@ func (n *entrant) claim(ctx context.Context) error {
 			return nil
 		}
 		if isFirst {
-			if err := n.checkRecords(ctx); err != nil {
+			if err := n.checkRecords(ctx, slices.Contains(slices.Collect(maps.Values(causes)), underAPlan)); err != nil {
 				return err
 			}
 		}
@@ -144,6 +144,23 @@ func (n *entrant) claim(ctx context.Context) error {
 		n.World.Wait(ctx, n.World.Clock()+peers.RivalPause(rand.New(n.World)), nil)
 	}
 	return nil
+}
+
+// findCompany returns a connection of another pass-through proxy that has just used this pool.
+func (n *entrant) findCompany(ctx context.Context) (_ peers.Sighting, found bool) {
+	conns, _ := n.lookouts.List(ctx)
+	others, look := othersIn(conns, n.labels, n.Config.Pools[n.pool].Database), peers.Look{}
+	for i, s := range n.servers {
+		look.Add(s.Name, conns[i], func(conn peers.Conn) bool {
+			o := others[conn.Owner]
+			return conn.Owner != n.Incarnation && o != nil && (o.hasSameKeys || o.hasOtherKeys)
+		})
+	}
+	rivals := peers.Rivals{Interval: time.Duration(n.Config.Pools[n.pool].Health.Interval)}
+	if rivals.Judge(look) == peers.NoRival {
+		return peers.Sighting{}, false
+	}
+	return look.Seen[0], true
 }
 
 // These complete the sentence "the proxy at … uses node …".
@@ -235,8 +252,8 @@ func othersIn(conns [][]peers.Conn, labels []peers.Label, database int) map[stri
 }
 
 // checkRecords returns an error if a server has the record of a managed pool. One that came with a dump does not count, nor does the note
-// on a retired server.
-func (n *entrant) checkRecords(ctx context.Context) error {
+// on a retired server. hasFleet is set if a proxy follows a plan there.
+func (n *entrant) checkRecords(ctx context.Context, hasFleet bool) error {
 	if n.Sidecar != nil && n.unfollowed == "" { // it has just looked
 		return nil
 	}
@@ -262,9 +279,12 @@ func (n *entrant) checkRecords(ctx context.Context) error {
 		return nil
 	case n.unfollowed != "":
 		return fmt.Errorf("this proxy would use the servers of a managed pool without following it, because %s", n.unfollowed)
+	case hasFleet:
+		return fmt.Errorf("other proxies use node %s %s", n.servers[i].Name, underAPlan)
 	default:
 		return fmt.Errorf("it is not managed, but node %s has the record of a managed pool, so clients would miss keys. "+
-			"Start one proxy with that pool's settings and topology.sole_proxy, which a reload can make unmanaged", n.servers[i].Name)
+			"Start one proxy with that pool's settings and topology.sole_proxy, which a reload can make unmanaged. If that pool is gone, "+
+			"delete %s there", n.servers[i].Name, state.MarkerKey)
 	}
 }
 
