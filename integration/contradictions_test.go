@@ -77,6 +77,11 @@ func TestSidecarWithAnotherListDoesNotStartBesideTheOthers(t *testing.T) {
 	expectEqual(t, "SET", execute(t, first.Server, "SET", "k", "v"), any("OK"))
 	longer := map[string]string{"RINGMAIN_NODES": urlsOf(s...)}
 	expectRefusedStart(t, "with another list of servers", longer)
+	w := dial(t, first.Addr())
+	writeKeys(t, w, "many")
+	expectRefusedStart(t, "with another list of servers", longer) // and not only for the keys that it would hide
+	expect(t, "FLUSHALL", w.do("FLUSHALL"), "+OK\r\n")
+	expectEqual(t, "SET", execute(t, first.Server, "SET", "k", "v"), any("OK"))
 
 	same := startEnvSidecar(t, urlsOf(s[1], s[0]))
 	expectEqual(t, "GET", execute(t, same.Server, "GET", "k"), any("v"))

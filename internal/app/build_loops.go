@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -97,7 +98,7 @@ func (a *App) buildPools() (err error) {
 		badge = a.takeover.predecessor.Badge
 	}
 	if err := a.checkLeftovers(); err != nil {
-		return err
+		return cmp.Or(a.findContradiction(), err) // the keys may be those of proxies that still serve
 	}
 	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {
 		return err
@@ -119,6 +120,21 @@ func (a *App) buildPools() (err error) {
 	return err
 }
 
+// entry describes this start. incarnation is as in pools.Entry.
+func (a *App) entry(incarnation string) pools.Entry {
+	return pools.Entry{World: pools.Real{}, Config: a.cfg(), Incarnation: incarnation, Sidecar: a.sidecar,
+		OnQuorums: func(ctx context.Context) (map[string]bool, bool) { return quorums.ProxiesOn(ctx, a.cfg()) }}
+}
+
+// findContradiction returns the error of claimServers, and claims nothing.
+func (a *App) findContradiction() error {
+	release, err := a.entry("").Claim(context.Background())
+	if err == nil {
+		release()
+	}
+	return err
+}
+
 // claimTime is how long the claim of claimServers outlasts the start. By then, the event loops show the same labels.
 const claimTime = time.Second
 
@@ -127,9 +143,7 @@ func (a *App) claimServers() error {
 	if a.takeover.takesOver {
 		return nil
 	}
-	entry := pools.Entry{World: pools.Real{}, Config: a.cfg(), Incarnation: a.incarnation, Sidecar: a.sidecar,
-		OnQuorums: func(ctx context.Context) (map[string]bool, bool) { return quorums.ProxiesOn(ctx, a.cfg()) }}
-	release, err := entry.Claim(context.Background())
+	release, err := a.entry(a.incarnation).Claim(context.Background())
 	if err != nil {
 		return err
 	}
