@@ -301,6 +301,9 @@ func suggestPatterns(r *Reading, list []cachedLocks) action {
 		step = "Set `--locks` or `RINGMAIN_LOCKS` to `'" + strings.Join(distinct(slices.Concat(r.FlagLocks, globs)), ",") + "'`"
 	}
 	todo := say(step + ", unless that catches cached values.")
+	if renaming != "" && !slices.ContainsFunc(globs, func(glob string) bool { return !slices.Contains(r.FlagLocks, glob) }) {
+		todo = action{} // it would change nothing
+	}
 	if len(exact) > 0 {
 		renaming += ", or be listed whole, such as " + enumerateSome(exact)
 	}

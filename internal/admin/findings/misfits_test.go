@@ -141,3 +141,12 @@ func TestSidecarIsToldTheWholeValueOfItsLocks(t *testing.T) {
 		t.Error(f.Action)
 	}
 }
+
+func TestSidecarIsNotToldToSetTheLocksThatItHas(t *testing.T) {
+	f := Diagnose(readingAt(0), readingAt(10, cachingLocks, func(r *Reading) {
+		r.FromFlags, r.FlagLocks, r.Misfits.Cached = true, []string{"private:1:lock:*"}, r.Misfits.Cached[1:]
+	}))[0]
+	if f.ShowPrefixes(nil); strings.Contains(f.Action, "Set `--locks`") || !strings.Contains(f.Action, "must be renamed") {
+		t.Error(f.Action)
+	}
+}
