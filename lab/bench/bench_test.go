@@ -292,6 +292,28 @@ func TestTwoBuildsAreComparedAsSidecars(t *testing.T) {
 	}
 }
 
+func TestABuildIsComparedWithAndWithoutSpreadOnTheSameServers(t *testing.T) {
+	tier.Variant(t, "further benchmarks")
+	o, err := parse(strings.Fields("-slice 100ms -only prefixes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := newFleet()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.close()
+	binary, err := f.ringmainBinary(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.args = []string{binary, binary}
+	_, cases, _ := abCasesOf(o)
+	if err := abPlainPair(t.Context(), f, o, cases, 1); err != nil || len(cases[0].samples[1]) != 1 {
+		t.Fatalf("%v has the samples %v: %v", cases[0], cases[0].samples, err)
+	}
+}
+
 func TestTwoBuildsAreComparedOnANodeWithAReplica(t *testing.T) {
 	tier.Variant(t, "further benchmarks")
 	o, err := parse(strings.Fields("-slice 100ms -only replica"))

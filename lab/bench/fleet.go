@@ -231,6 +231,7 @@ func (f *fleet) build(ctx context.Context) (string, error) {
 func ringmainProgram(binary string, nodes []string, loops int) redistest.Program {
 	return redistest.Program{
 		Name: "ringmain", Path: binary,
+		Env: []string{"RINGMAIN_ACCEPT=other_lists"}, // the compared proxies share servers, and may place keys differently
 		Args: func(port int, dir string) ([]string, error) {
 			file := filepath.Join(dir, "config.yaml")
 			text := fmt.Sprintf("listeners:\n  - address: 127.0.0.1:%d\nloops: %d\n"+
