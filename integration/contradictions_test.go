@@ -78,7 +78,9 @@ func TestSidecarWithAnotherListDoesNotStartBesideTheOthers(t *testing.T) {
 	longer := map[string]string{"RINGMAIN_NODES": urlsOf(s...)}
 	expectRefusedStart(t, "with another list of servers", longer)
 	w := dial(t, first.Addr())
-	writeKeys(t, w, "many")
+	for i := range 1000 {
+		expect(t, "SET", w.do("SET", fmt.Sprint("many", i), "v"), "+OK\r\n")
+	}
 	expectRefusedStart(t, "with another list of servers", longer) // and not only for the keys that it would hide
 	expect(t, "FLUSHALL", w.do("FLUSHALL"), "+OK\r\n")
 	expectEqual(t, "SET", execute(t, first.Server, "SET", "k", "v"), any("OK"))
