@@ -77,12 +77,9 @@ func TestSidecarWithAnotherListDoesNotStartBesideTheOthers(t *testing.T) {
 	expectEqual(t, "SET", execute(t, first.Server, "SET", "k", "v"), any("OK"))
 	longer := map[string]string{"RINGMAIN_NODES": urlsOf(s...)}
 	expectRefusedStart(t, "with another list of servers", longer)
-	w := dial(t, first.Addr())
-	for i := range 1000 {
-		expect(t, "SET", w.do("SET", fmt.Sprint("many", i), "v"), "+OK\r\n")
-	}
+	storePlain(t, first.Addr())
 	expectRefusedStart(t, "with another list of servers", longer) // and not only for the keys that it would hide
-	expect(t, "FLUSHALL", w.do("FLUSHALL"), "+OK\r\n")
+	execute(t, first.Server, "FLUSHALL")
 	expectEqual(t, "SET", execute(t, first.Server, "SET", "k", "v"), any("OK"))
 
 	same := startEnvSidecar(t, urlsOf(s[1], s[0]))
