@@ -174,7 +174,9 @@ func TestUnmanagedPoolOnTheServersOfARunningFleetIsToldToFollowIt(t *testing.T) 
 func TestReloadMakesNoSoleProxyWhileAnotherOneServes(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 2)
-	first, second := startPlain(t, nodesAt(s...)), startPlain(t, nodesAt(s...))
+	first := startPlain(t, nodesAt(s...))
+	second := deployWith(t, currentProgram(t), acceptingOtherLists(soleProxy), nodesAt(s...), unmanagedPool) // that is another risk
+	second.await("the second one serves", func() bool { return servesKeys(second.Addr()) })
 	storePlain(t, first.Addr())
 	for _, d := range []*deployed{first, second} {
 		d.settings = []string{durablePool}

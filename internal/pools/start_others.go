@@ -45,6 +45,9 @@ func (e Entry) Claim(ctx context.Context) (release func(), _ error) {
 			n.lookouts.Close()
 		}
 	}
+	if e.Config.Accepts(config.OtherLists) {
+		return release, nil
+	}
 	for _, name := range slices.Sorted(maps.Keys(e.Config.Pools)) {
 		if n := e.entrant(name); n != nil {
 			entrants = append(entrants, n)
@@ -81,7 +84,7 @@ func (e Entry) entrant(pool string) *entrant {
 		plain.Managed, plain.OnNodeDown = false, config.DefaultPool().OnNodeDown
 		cfg, e.Incarnation = &plain, ""
 	}
-	if !cfg.UsesListedServers() || e.Config.Accepts(config.OtherLists) {
+	if !cfg.UsesListedServers() {
 		return nil
 	}
 	a, err := direct.Read(e.World, pool, cfg, slog.New(slog.DiscardHandler))
