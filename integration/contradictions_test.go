@@ -147,13 +147,15 @@ func TestUnmanagedPoolDoesNotStartOnTheServersOfAManagedOne(t *testing.T) {
 func TestUnmanagedPoolStartsOnceTheMarkersOfAFormerOneAreDeleted(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 2)
-	p := startSole(t, durablePool, nodesAt(s...))
+	p := startSole(t, cachePool, nodesAt(s...))
 	p.Kill()
 	p.settings = []string{unmanagedPool}
 	p.edit(nodesAt(s...))
-	expectRefusedStart(t, "delete "+state.MarkerKey+" there", nil, "--config", p.file)
+	expectRefusedStart(t, "delete "+state.MarkerKey+" there, in database 15", nil, "--config", p.file)
 	for _, server := range s {
-		execute(t, server, "DEL", state.MarkerKey)
+		w := dial(t, server.Addr())
+		expect(t, "SELECT", w.do("SELECT", "15"), "+OK\r\n")
+		expect(t, "DEL", w.do("DEL", state.MarkerKey), ":1\r\n")
 	}
 	succeed(t, p.Restart())
 	p.awaitServing()

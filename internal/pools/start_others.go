@@ -260,7 +260,7 @@ func (n *entrant) checkRecords(ctx context.Context, hasFleet bool) error {
 	if n.Sidecar != nil && n.unfollowed == "" { // it has just looked
 		return nil
 	}
-	found := make([]bool, len(n.servers))
+	found, databases := make([]bool, len(n.servers)), make([]int, len(n.servers))
 	n.lookouts.Each(ctx, func(ctx context.Context, i int, client redisconn.Client) error {
 		address := n.servers[i].Address
 		if managesServer(n.Config, address) {
@@ -272,7 +272,7 @@ func (n *entrant) checkRecords(ctx context.Context, hasFleet bool) error {
 			if err == nil && !found[i] {
 				text, _, err = readMarker(ctx, client, database.Number)
 				m, ok := state.ParseMarker(text)
-				found[i] = ok && !m.IsIdle() && m.IsOriginal(info.RunID(), address)
+				found[i], databases[i] = ok && !m.IsIdle() && m.IsOriginal(info.RunID(), address), database.Number
 			}
 		}
 		return err
@@ -287,7 +287,7 @@ func (n *entrant) checkRecords(ctx context.Context, hasFleet bool) error {
 	default:
 		return fmt.Errorf("it is not managed, but node %s has the record of a managed pool, so clients would miss keys. "+
 			"Start one proxy with that pool's settings and topology.sole_proxy, which a reload can make unmanaged. If that pool is gone, "+
-			"delete %s there", n.servers[i].Name, state.MarkerKey)
+			"delete %s there, in database %d", n.servers[i].Name, state.MarkerKey, databases[i])
 	}
 }
 
