@@ -69,22 +69,27 @@ func (a lockApplication) run(t *testing.T, key string, first, second *redistest.
 	})
 }
 
-// generatedSidecarFile returns the output of `ringmain generate config sidecar` with these servers, and with the manual's patterns.
+// generatedSidecarFile returns the output of `ringmain generate config sidecar` with these servers, and with the manual's patterns in
+// place of its own, which must match the same keys.
 func generatedSidecarFile(t *testing.T, rows []libraryRow, cache, quorum []*redistest.Server) string {
 	out, err := exec.CommandContext(t.Context(), currentProgram(t), "generate", "config", "sidecar").Output()
 	succeed(t, err)
-	generated := regexp.MustCompile(`  - \{keys: "lock:\*".*\n`).FindString(string(out))
-	entries := generated
+	generated := regexp.MustCompile(`(?m)^  - \{keys: "([^"]+)".*max_ttl.*\n`).FindAllStringSubmatch(string(out), -1)
+	entries := ""
 	for _, row := range rows {
-		entry := strings.Replace(generated, "lock:*", row.pattern, 1)
+		if !slices.ContainsFunc(generated, func(g []string) bool { return command.MatchGlob([]byte(g[1]), []byte(row.key), false) }) {
+			t.Fatalf("the generated file has no pattern for %s", row.key)
+		}
+		entry := strings.Replace(generated[0][0], generated[0][1], row.pattern, 1)
 		if strings.HasPrefix(row.library, "Laravel") {
 			entry = strings.Replace(entry, "}", ", allow_del: true}", 1)
 		}
-		if entry != generated {
-			entries += entry
-		}
+		entries += entry
 	}
-	pairs := []string{generated, entries}
+	pairs := []string{generated[0][0], entries}
+	for _, g := range generated[1:] {
+		pairs = append(pairs, g[0], "")
+	}
 	for i := range 3 {
 		pairs = append(pairs, fmt.Sprint("127.0.0.1:", 7001+i), cache[i].Addr(), fmt.Sprint("127.0.0.1:", 7201+i), quorum[i].Addr())
 	}
