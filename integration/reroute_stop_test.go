@@ -56,6 +56,7 @@ func stopCachesServerUnderLoad(t *testing.T, member option) {
 		p := mainPool(c)
 		p.OnNodeDown, p.HandOver, p.Auth.Password = "reroute", true, config.NewSecret(password)
 		p.Timeouts.Reroute = 0 // waiting would hide an outage
+		c.MayForget = []string{"queue*"}
 	}
 	var addresses []string
 	for range 3 {
