@@ -71,6 +71,8 @@ var (
 		r.w.Forget(replica.Address(), primary.Address())
 	}}
 	deadHandshake = linkRun{within: 7 * time.Second, begin: func(r *failoverRun, primary, replica *groupServer) {
+		// The firewall may also lose the old link's reset. Until an offset is confirmed, that link would look like one with a copy.
+		r.busily(time.Second)
 		logins := primary.Executed("auth")
 		replica.DropLink()
 		r.until(func() bool { return primary.Executed("auth") > logins })
