@@ -35,7 +35,8 @@ func TestImageServesThreeServersWithTLSAndAPasswordFromVariablesAlone(t *testing
 	}
 	listen, admin, image := redistest.FreeAddress(t), redistest.FreeAddress(t), mustImage(t).config.Config
 	w := workload{uid: 65532, gid: 65532, stop: testTimeout,
-		env: map[string]string{"RINGMAIN_NODES": strings.Join(urls, ","), "RINGMAIN_LISTEN": listen, "RINGMAIN_ADMIN": admin}}
+		env: map[string]string{"RINGMAIN_NODES": strings.Join(urls, ","), "RINGMAIN_LISTEN": listen, "RINGMAIN_ADMIN": admin,
+			"RINGMAIN_ALLOW_OPEN": "true"}}
 	tree := unpackTree(t, w)
 	succeed(os.WriteFile(tree+"/etc/ssl/certs/ca-certificates.crt", ca.PEM(), 0o444)) // in place of a public CA
 	c := run(t, tree, w, image.Cmd...)
