@@ -70,6 +70,53 @@ func TestFleetFindsTheRecordOfASoleProxyDespiteABrokenConnection(t *testing.T) {
 	}
 }
 
+func TestFleetHidesNoKeysIfTheRecordOfASoleProxyTurnsUpLate(t *testing.T) {
+	tier.Long(t)
+	for name, restarts := range map[string]bool{"same process": false, "restarted": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startRedis(t, 2, "appendonly", "yes", "appendfsync", "always")
+			relays := []*redistest.Relay{redistest.StartRelay(t, s[0].Addr()), redistest.StartRelay(t, s[1].Addr())}
+			nodes := []string{nodeAt("a", relays[0], 1), nodeAt("b", relays[1], 1)}
+			fleet := startManaged(t, durablePool, []option{newRaftMembers(t, 1).inFleet}, nodes[:1], nil)
+			storePlain(t, fleet.Addr())
+			succeed(t, fleet.Terminate(testTimeout))
+			sole := startSole(t, durablePool, nodes[:1])
+			sole.change(nodes)
+			succeed(t, sole.Terminate(testTimeout))
+			if restarts {
+				s[0].Kill()
+				succeed(t, s[0].Restart())
+			}
+
+			var answer atomic.Bool
+			for _, relay := range relays {
+				breakAt(relay, func(request []byte, isCoordinator bool) bool {
+					return isCoordinator && !answer.Load() && isCommand(request, "GET", strings.ToUpper(state.MarkerKey))
+				})
+			}
+			fleet.restartWith(nodes...)
+			status := func(text string) func() bool {
+				return func() bool {
+					out, _ := fleet.runWithin(testTimeout, "status")
+					return strings.Contains(strings.Join(strings.Fields(out), " "), text)
+				}
+			}
+			fleet.await("the coordinator continues its plan", status("has not confirmed its marker"))
+			answer.Store(true)
+			fleet.await("the server is kept out", status("List all servers of the pool in nodes, then restart Ringmain"))
+			if reply := dial(t, fleet.Addr()).do("GET", "any"); reply[0] != '-' {
+				t.Errorf("the outdated plan is served: %q", reply)
+			}
+
+			fleet.restartWith(nodes...)
+			fleet.await("the fleet follows the record", func() bool { return strings.Contains(fleet.Log(), "so the fleet follows the record") })
+			fleet.awaitServing()
+			expectEqual(t, "the keys", countPlain(t, fleet.Addr()), plainKeys)
+		})
+	}
+}
+
 func TestSecondSingleMemberTakesNoSilenceForTheEndOfTheFirst(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

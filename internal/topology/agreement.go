@@ -55,6 +55,8 @@ type succession interface {
 	renewLimits()
 	// wrote reports whether a marker is from this Controller, or from a predecessor whose state it has.
 	wrote(*state.Marker) bool
+	// hasMissed reports whether a marker may be newer than what the start has followed.
+	hasMissed(*state.Marker) bool
 	// isOwnNotice reports whether a notice is from this fleet.
 	isOwnNotice(state.NoticeHead) bool
 	// predecessorOf returns replset.Begin.IsByPredecessor for the record with which a node begins.

@@ -14,7 +14,7 @@ func (c *Controller) isDurable() bool { return c.set.Refuge == 0 }
 
 // contradicts reports whether another process has recorded a layout that this Controller does not know to be outdated.
 func (c *Controller) contradicts(m *state.Marker) bool {
-	return !c.agreement.wrote(m) && m.Placement != c.placement() && m.Phase != state.Switching && !m.HasOnlyCopies() && m.Epoch >= c.startup.followed
+	return m.Placement != c.placement() && m.Phase != state.Switching && !m.HasOnlyCopies() && c.agreement.hasMissed(m)
 }
 
 // hasCacheMarker reports whether the server's record is from a time in which its pool was a cache.

@@ -41,6 +41,8 @@ type fleet struct {
 	resumed state.Declaration
 	// restarted is set once the plan has turned out to be outdated.
 	restarted bool
+	// unconfirmed is set if the plan was continued although no server had shown that it is current.
+	unconfirmed bool
 }
 
 func newFleet(c *Controller, set *FleetSettings) *fleet {

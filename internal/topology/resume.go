@@ -24,7 +24,7 @@ func (a *fleet) readRecords() (seen []*findings, current bool) {
 		}
 	}
 	all := slices.Clone(seen)
-	if !slices.ContainsFunc(seen, isKept) {
+	if a.unconfirmed = !slices.ContainsFunc(seen, isKept); a.unconfirmed {
 		all = append(all, a.examineUnlisted()...)
 	}
 	newest := c.newestMarker(all)
@@ -132,7 +132,17 @@ func (a *fleet) supersedes(m *state.Marker) bool {
 	}
 	// A process that is in use by the plan has got the markers of all its other layouts.
 	inUse := slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.RunID == m.RunID && p.Down == "" && p.Weight > 0 })
-	return inUse || recorded > 0 && m.Epoch > recorded
+	return inUse || recorded > 0 && m.Epoch > recorded || a.wasContradicted() && !peers.IsCoordinator(m.Incarnation)
+}
+
+// hasMissed finds the record of a sole proxy on a server that was silent in readRecords.
+func (a *fleet) hasMissed(m *state.Marker) bool {
+	return (a.unconfirmed || a.wasContradicted()) && !a.restarted && !peers.IsCoordinator(m.Incarnation) && a.supersedes(m)
+}
+
+// wasContradicted reports whether the previous coordinator has kept a server out for such a record. Its plans have later epochs than that.
+func (a *fleet) wasContradicted() bool {
+	return slices.ContainsFunc(a.planned, func(p state.Planned) bool { return p.Condition.Code == state.OtherLayout })
 }
 
 // predecessorOf rejects the markers from before the plan's epoch: a coordinator in between may have changed the record without them.

@@ -36,6 +36,8 @@ func (a *sole) wrote(m *state.Marker) bool {
 	return state.ProcessOf(m.Incarnation) == state.ProcessOf(a.c.set.Incarnation)
 }
 
+func (a *sole) hasMissed(m *state.Marker) bool { return !a.wrote(m) && m.Epoch >= a.c.startup.followed }
+
 func (*sole) predecessorOf(*state.Replication) func(*state.Marker) bool { return nil }
 
 func (*sole) findsBusy() bool                            { return false }
