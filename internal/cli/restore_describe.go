@@ -166,8 +166,8 @@ func editForAccount(a backup.Account) string {
 	return fmt.Sprintf("give users the account {name: %q, access: %s%s}, with a password_file", a.Name, a.Access, further)
 }
 
-// listElement matches the prefixes and patterns that a flag with commas takes as they are.
-var listElement = regexp.MustCompile(`^[\w:.*/{][\w:.*?/{}@#|=+-]*$`)
+// listElement matches the prefixes and patterns that a flag with commas takes as they are. Brackets at either end could wrap the list.
+var listElement = regexp.MustCompile(`^[\w:.*/{]((\[[\w:-]+\])?[\w:.*?/{}@#|=+-])*$`)
 
 // listInShell returns the value of such a flag as a word in a shell. ok is false if the list is empty, or only fits into a file.
 func listInShell(list []string) (word string, ok bool) {

@@ -6,6 +6,7 @@ import (
 
 	"ringmain/internal/api"
 	"ringmain/internal/backup"
+	"ringmain/internal/cli/production"
 	"ringmain/internal/state"
 )
 
@@ -29,6 +30,17 @@ func TestSpreadIsOnlyBlamedIfTheSavedPoolHasSpreadMore(t *testing.T) {
 		if got := spreadAsSaved(pool, layoutThatSpreads(c.saved)); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("after %q, the advice is %q, want %q", c.saved, got, c.want)
 		}
+	}
+}
+
+func TestDescriptionPutsTheGeneratedPatternsIntoItsCommand(t *testing.T) {
+	var settings backup.Settings
+	for keys := range strings.SplitSeq(usualLocks, ",") {
+		settings.Locks = append(settings.Locks, backup.Lock{Keys: keys, MaxTTL: production.MaxTTL})
+	}
+	command, edits := commandForOrigin(&backup.Origin{Manifest: backup.Manifest{Settings: &settings}})
+	if !strings.HasSuffix(command, " --locks '"+usualLocks+"'") || len(edits) > 0 {
+		t.Errorf("%s, with the edits %q", command, edits)
 	}
 }
 
