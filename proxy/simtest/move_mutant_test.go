@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
@@ -149,13 +148,12 @@ func (c *moverConn) deliver(reply []byte, isReport bool) {
 
 // finishAnnounced is called when the coordinator dies.
 func (m *moveMutant) finishAnnounced(r *moveRun) {
-	var p state.Plan
-	if !m.successorFinishes || json.Unmarshal([]byte(r.store.texts["plan/main"]), &p) != nil || !p.Copies || !p.Moves() {
+	p, err := state.DecodePlan(r.store.texts["plan/main"])
+	if !m.successorFinishes || err != nil || !p.Copies || !p.Moves() {
 		return
 	}
 	p.Servers, p.Hashing, p.Vacated, p.Change, p.Intent = p.Change.Next, p.Change.Hashing, p.Change.Vacated, nil, nil
-	text, _ := json.Marshal(p)
-	r.store.texts["plan/main"] = string(text)
+	r.store.texts["plan/main"] = p.Encode()
 }
 
 // delayCopy delays the next copy, and lets an operator cancel the move meanwhile.

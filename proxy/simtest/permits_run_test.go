@@ -323,6 +323,9 @@ func (r *permitRun) strand() error {
 		r.separate(others, []*server{r.victim}, !onlyDeaf)
 		r.deaf = onlyDeaf
 		isCut = true
+		if !stranded[0].member && rng.IntN(3) == 0 { // then only the loops' own check of their permits stops them
+			r.suspend(25*time.Second, stranded[0].control)
+		}
 	}
 	if adds {
 		plans := rng.IntN(4)

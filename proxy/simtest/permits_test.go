@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"encoding/json"
 	"io"
 	"regexp"
 	"slices"
@@ -91,13 +90,12 @@ func (m permitMutant) mixUpPermits(r *permitRun) {
 
 // notice returns the text that servers keep for a plan.
 func (m permitMutant) notice(text []byte) []byte {
-	var p state.Plan
-	if !m.hidesGrowth || json.Unmarshal(text, &p) != nil || !p.Moves() || len(p.Change.Next) <= len(p.Servers) {
+	p, err := state.DecodePlan(string(text))
+	if !m.hidesGrowth || err != nil || !p.Moves() || len(p.Change.Next) <= len(p.Servers) {
 		return text
 	}
 	p.Change = nil
-	text, _ = json.Marshal(p) // it has just been decoded
-	return text
+	return []byte(p.Encode())
 }
 
 func TestMistakesWithThePermitsOfNodesAreCaught(t *testing.T) {
