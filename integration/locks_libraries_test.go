@@ -102,7 +102,7 @@ func startSidecarFrom(t *testing.T, text string, rows []libraryRow) *redistest.S
 		Name: "ringmain", Path: currentProgram(t), Ready: redistest.AnswersPing, Within: testTimeout,
 		Args: func(port int, dir string) ([]string, error) {
 			file := filepath.Join(dir, "config.yaml")
-			ports := strings.NewReplacer("127.0.0.1:6380 ", fmt.Sprint("127.0.0.1:", port, " "), "127.0.0.1:9380 ", redistest.FreeAddress(t)+" ")
+			ports := strings.NewReplacer("127.0.0.1:6380", fmt.Sprint("127.0.0.1:", port), "127.0.0.1:9380", redistest.FreeAddress(t))
 			return []string{"--config", file}, os.WriteFile(file, []byte(ports.Replace(text)), 0o600)
 		},
 	})
