@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"sync"
-	"syscall"
 	"time"
 
 	"ringmain/internal/serverinfo"
@@ -27,20 +26,17 @@ func (t *Target) dialEither(ctx context.Context, limit time.Duration) (net.Conn,
 	secure.OptionalTLS = false
 	plain := secure
 	plain.TLS = nil
-	patience := serverinfo.SwitchTime
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
-		patience = min(patience, limit/2)
 	}
-	for began := time.Now(); ; {
+	for began, repeated := time.Now(), 0; ; repeated++ {
 		conn, err := plain.dialIfPlain(ctx, limit)
 		if errors.Is(err, errNotPlain) {
 			conn, err = secure.dialUnlessPlain(ctx, limit, &plain)
 		}
-		isClosed := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
-		again := errors.Is(err, errSwitched) || isClosed && time.Since(began) < patience
+		again := errors.Is(err, errSwitched) || serverinfo.MaySwitch(err, repeated, time.Since(began), limit)
 		if !again || !pause(ctx, serverinfo.SwitchPoll) {
 			return conn, err
 		}

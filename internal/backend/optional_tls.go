@@ -3,8 +3,6 @@ package backend
 import (
 	"errors"
 	"fmt"
-	"io"
-	"syscall"
 	"time"
 
 	"ringmain/internal/ioloop"
@@ -34,6 +32,7 @@ type eitherDial struct {
 	deadline       ioloop.Timer
 	// pinging waits for the reply to the ping, and direct for its dial, which usually has TLS. Both can be nil.
 	pinging, direct *candidate
+	repeated        int  // tries that a closed port has caused
 	accepted        bool // the server's machine has accepted a connection
 	done            bool
 }
@@ -70,11 +69,11 @@ func (d *eitherDial) tryTLS() {
 
 // failed is called when a candidate could not be opened.
 func (d *eitherDial) failed(err error) {
-	isClosed := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
-	if !isClosed || d.loop.Elapsed()-d.began >= min(serverinfo.SwitchTime, d.timeout/2) {
+	if !serverinfo.MaySwitch(err, d.repeated, d.loop.Elapsed()-d.began, d.timeout) {
 		d.finish(nil, err)
 		return
 	}
+	d.repeated++
 	d.endPing()
 	d.direct = nil
 	d.loop.After(serverinfo.SwitchPoll, d.ping)

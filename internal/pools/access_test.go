@@ -18,8 +18,9 @@ import (
 // switching is a plain server that has a certificate.
 type switching struct {
 	*redistest.Server
-	ca    string
-	admin *redistest.Conn
+	address string // of the server in the pool
+	ca      string
+	admin   *redistest.Conn
 }
 
 func orPanic[T any](v T, err error) T {
@@ -37,14 +38,14 @@ func startSwitching(t *testing.T) *switching {
 	}
 	s := &switching{ca: orPanic(authority.Write(dir, "ca"))}
 	s.Server = redistest.Start(t, "tls-cert-file", cert, "tls-key-file", key, "tls-auth-clients", "no")
-	s.admin = orPanic(redistest.Dial(s.Addr(), 5*time.Minute))
+	s.address, s.admin = s.Addr(), orPanic(redistest.Dial(s.Addr(), 5*time.Minute))
 	t.Cleanup(func() { _ = s.admin.Close() })
 	return s
 }
 
 // access returns an Access to the server with further settings of its pool.
 func (s *switching) access(settings string) *direct.Access {
-	text := fmt.Sprintf("pools: {main: {nodes: ['%s'], %s}}", s.Addr(), settings)
+	text := fmt.Sprintf("pools: {main: {nodes: ['%s'], %s}}", s.address, settings)
 	return orPanic(direct.Of(orPanic(config.Parse("config.yaml", []byte(text))), "main"))
 }
 
@@ -56,8 +57,8 @@ func (s *switching) connectors(t *testing.T, ca string) []func() error {
 	running.Go(func() { _ = loop.Run(t.Context()) })
 	t.Cleanup(running.Wait)
 	return []func() error{
-		func() error { _, err := a.Words(t.Context(), s.Addr(), "PING"); return err },
-		func() error { _, err := shakeHands(t.Context(), loop, a, &Examined{Address: s.Addr()}); return err },
+		func() error { _, err := a.Words(t.Context(), s.address, "PING"); return err },
+		func() error { _, err := shakeHands(t.Context(), loop, a, &Examined{Address: s.address}); return err },
 	}
 }
 
@@ -83,6 +84,27 @@ func TestNoConnectionFailsWhileAServerSwitchesOptionalTLS(t *testing.T) {
 			from, to = to, from
 			dials.Wait()
 			begin()
+		}
+	}
+}
+
+func TestSlowDialStillWaitsForAServerThatSwitchesOptionalTLS(t *testing.T) {
+	t.Parallel()
+	s := startSwitching(t)
+	relay := redistest.StartRelay(t, s.address)
+	s.address = relay.Addr()
+	for i, connect := range s.connectors(t, s.ca) {
+		first, result := len(relay.Links()), make(chan error, 1)
+		relay.HoldNew(redistest.ToServer, true)
+		go func() { result <- connect() }()
+		ping := orPanic(relay.Await(first, time.Minute))
+		time.Sleep(300 * time.Millisecond) // longer than all tries of a closed port
+		ping.Reset()
+		handshake := orPanic(relay.Await(first+1, time.Minute))
+		relay.HoldNew(redistest.ToServer, false)
+		handshake.Reset()
+		if err := <-result; err != nil {
+			t.Errorf("connector %d: %v", i, err)
 		}
 	}
 }

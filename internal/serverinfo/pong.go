@@ -2,6 +2,9 @@ package serverinfo
 
 import (
 	"bytes"
+	"errors"
+	"io"
+	"syscall"
 	"time"
 
 	"ringmain/internal/servererr"
@@ -15,12 +18,21 @@ const (
 	PlainPing = "*1\r\n$4\r\nPING\r\n"
 	// MaxPong is how many bytes of the reply ReadPong needs at most.
 	MaxPong = 512
-	// A server that turns TLS on or off closes its port for a moment. Ringmain tries it every SwitchPoll, for up to SwitchTime.
-	SwitchTime, SwitchPoll = 200 * time.Millisecond, 10 * time.Millisecond
+	// A server that turns TLS on or off closes its port for a moment. Ringmain then tries it every SwitchPoll.
+	SwitchPoll = 10 * time.Millisecond
+	// switchTries limits these tries. A limit on the time would leave none to a dial that was slow before it met the closed port.
+	switchTries = 20
 	// LateHandshake is the time after which PlainPing is repeated beside a TLS handshake, because the server may have turned TLS off, or
 	// closed the first connection for another reason.
 	LateHandshake = 100 * time.Millisecond
 )
+
+// MaySwitch reports whether a dial tries again, because the server may be turning TLS on or off. err has ended its latest try, and it has
+// been repeated so many times before. It gives up after half of its timeout, if it has one, so that its error names the closed port.
+func MaySwitch(err error, repeated int, elapsed, timeout time.Duration) bool {
+	isClosed := errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
+	return isClosed && repeated < switchTries && (timeout == 0 || elapsed < timeout/2)
+}
 
 // Pong is the meaning of a reply to PlainPing.
 type Pong int

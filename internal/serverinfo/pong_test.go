@@ -2,7 +2,11 @@ package serverinfo
 
 import (
 	"bytes"
+	"io"
+	"os"
+	"syscall"
 	"testing"
+	"time"
 )
 
 func FuzzOnlyOneWholeReplyCountsAsPlain(f *testing.F) {
@@ -20,4 +24,25 @@ func FuzzOnlyOneWholeReplyCountsAsPlain(f *testing.F) {
 			t.Errorf("%q: got %d", b, got)
 		}
 	})
+}
+
+func TestDialTriesAClosedPortOnlyForAMoment(t *testing.T) {
+	for _, c := range []struct {
+		err              error
+		repeated         int
+		elapsed, timeout time.Duration
+		want             bool
+	}{
+		{syscall.ECONNREFUSED, 0, 0, time.Second, true},
+		{syscall.ECONNRESET, 0, 400 * time.Millisecond, time.Second, true},
+		{io.EOF, 0, time.Minute, 0, true},
+		{syscall.ECONNREFUSED, 20, 0, 0, false},
+		{syscall.ECONNREFUSED, 0, 500 * time.Millisecond, time.Second, false},
+		{os.ErrDeadlineExceeded, 0, 0, time.Second, false},
+		{nil, 0, 0, time.Second, false},
+	} {
+		if got := MaySwitch(c.err, c.repeated, c.elapsed, c.timeout); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
 }
