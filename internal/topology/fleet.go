@@ -114,7 +114,7 @@ func (a *fleet) resume() bool {
 			c.known[c.member(i)] = true
 		}
 	}
-	c.inherited, c.intent, c.startup.followed = a.resumed.Intent, a.resumed.Intent, c.epoch
+	c.inherited, c.intent = a.resumed.Intent, a.resumed.Intent
 	c.routes.resume(a.resumed, a.set.RoutesJudged)
 	if c.records() {
 		a.resumeProof(seen)

@@ -14,7 +14,7 @@ import (
 // startup finds out where the keys are and which servers have current data, and serves the first view.
 type startup struct {
 	c *Controller
-	// followed is the epoch of the record that the start has followed, or 0.
+	// followed is the epoch of the record that the start has followed, or 0. Only a sole proxy reads it.
 	followed uint64
 	// undecided is set while the start cannot tell where the keys are. Any goroutine may read it.
 	undecided atomic.Bool
