@@ -63,9 +63,15 @@ type Target struct {
 	// UsageInterval is the least time between two probes that also read the server's Usage. If it is 0, none does.
 	UsageInterval time.Duration
 
-	// These two are as in patientConn. They are nil except in the copies that a Prober and an opening have.
-	grace func() time.Duration
-	heard *atomic.Bool
+	// probing is zero except in the copies that a Prober and an opening have.
+	probing probing
+}
+
+// probing has what a Prober adds to its connections, see timedConn and patientConn.
+type probing struct {
+	world          World
+	timeout, grace func() time.Duration
+	heard          *atomic.Bool
 }
 
 // Quiet stops the client library from writing messages to standard error. These messages are not needed, because the
@@ -106,7 +112,13 @@ func newClient(t Target, dial func(context.Context) (net.Conn, error)) *redis.Cl
 	return redis.NewClient(&redis.Options{
 		OnConnect: func(ctx context.Context, conn *redis.Conn) error { return t.logIn(ctx, conn) },
 		Protocol:  2, DisableIdentity: true,
-		Dialer:      func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
+		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			conn, err := dial(ctx)
+			if err == nil && t.probing.world != nil {
+				conn = timedConn{conn, t.probing.world, t.probing.timeout}
+			}
+			return conn, err
+		},
 		DialTimeout: t.Timeout, ReadTimeout: t.Timeout, WriteTimeout: t.Timeout, PoolTimeout: t.Timeout,
 		MaxRetries: -1, PoolSize: 1, MaxActiveConns: 1, DialerRetries: 1,
 		ReadBufferSize: bufferSize, WriteBufferSize: bufferSize,
@@ -137,8 +149,8 @@ func (t *Target) dialWithin(ctx context.Context, limit time.Duration) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	if t.grace != nil {
-		conn = &patientConn{Conn: conn, grace: t.grace, heard: t.heard}
+	if t.probing.world != nil {
+		conn = &patientConn{Conn: conn, probing: t.probing}
 	}
 	if t.TLS == nil {
 		return &refusedConn{Conn: conn}, nil

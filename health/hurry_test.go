@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"ringmain/internal/pace"
 )
 
 // timeToFall returns how long a hanging server stays up after its first probe, if each takes half a second, and those that end after
@@ -81,7 +83,7 @@ func TestTrustedServerIsUpButItsFallsAreRemembered(t *testing.T) {
 func TestMonitorHurriesAnAwaitedServerAndTrustsAReturn(t *testing.T) {
 	settings := usual
 	settings.Interval = time.Hour
-	m := NewMonitor(NewDetector(1, settings, time.Now(), func() float64 { return 0 }), 1)
+	m := NewMonitor(pace.Real{}, NewDetector(1, settings, time.Now(), func() float64 { return 0 }), 1)
 	var isBack atomic.Bool
 	changes := make(chan Change, 2)
 	m.Probe = func(context.Context, int) Outcome {
@@ -108,6 +110,6 @@ func TestMonitorHurriesAnAwaitedServerAndTrustsAReturn(t *testing.T) {
 			t.Fatalf("the server does not go %v", want)
 		}
 		isBack.Store(true)
-		m.Trust(ctx, 0)
+		m.Trust(0)
 	}
 }

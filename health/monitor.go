@@ -3,7 +3,7 @@ package health
 import (
 	"context"
 	"sync"
-	"time"
+	"sync/atomic"
 )
 
 // Monitor probes the servers of a pool, and reports changes of their states.
@@ -19,49 +19,54 @@ type Monitor struct {
 	// Awaited, if not nil, reports whether to call Detector.Hurry after a probe. The goroutine of the method Run calls it.
 	Awaited func(server int) bool
 
-	settings chan Settings
-	detector *Detector
-	signals  chan signal
-	trusted  chan int
-	outcomes chan probed
-	// replacements has the requests from the methods Replace and Retire.
-	replacements chan replacement
-	// generation[i] is the number of times that the server at index i was replaced or retired.
+	world World
+	// Only the goroutine of Run uses these two. generation[i] is the number of times that the server at index i was replaced or retired.
+	detector   *Detector
 	generation []int
+
+	mu sync.Mutex
+	// events has the functions that Run has yet to call, and probes counts those that have not ended.
+	events []func()
+	probes int
+	// news gets a value after a change of these.
+	news chan struct{}
 }
 
-// signal has the arguments of a call to the method Suspect.
-type signal struct {
-	server  int
-	refused bool
-}
-
-// probed is the outcome of a probe. generation shows whether the server was replaced during the probe.
-type probed struct {
-	server, generation int
-	outcome            Outcome
-}
-
-// replacement is a request from the method Replace or Retire.
-type replacement struct {
-	server int
-	reason string
-	apply  func(Verdict)
-	// unproven is set if the new server counts as down until its first probe has ended.
-	unproven bool
-	retire   func() // only set in requests from Retire
-}
-
-// maxSignals is the length of the queue for signals. If the queue is full, Suspect drops the signal. This does no harm,
-// because the Monitor probes all servers regularly.
-const maxSignals = 256
+// maxEvents is the number of waiting events from which Suspect does nothing. This does no harm, because the Monitor probes all servers
+// regularly.
+const maxEvents = 256
 
 // NewMonitor returns a Monitor for n servers. Probe, Slow and Changed must be set before Run.
-func NewMonitor(d *Detector, n int) *Monitor {
-	return &Monitor{
-		detector: d, signals: make(chan signal, maxSignals), outcomes: make(chan probed, n),
-		settings: make(chan Settings), replacements: make(chan replacement), generation: make([]int, n),
-		trusted: make(chan int, n),
+func NewMonitor(w World, d *Detector, n int) *Monitor {
+	return &Monitor{world: w, detector: d, generation: make([]int, n), news: make(chan struct{}, 1)}
+}
+
+// update calls f with mu locked, and wakes Run.
+func (m *Monitor) update(f func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f()
+	select {
+	case m.news <- struct{}{}:
+	default:
+	}
+}
+
+// post makes Run call f.
+func (m *Monitor) post(f func()) { m.update(func() { m.events = append(m.events, f) }) }
+
+// call is post, and waits until f has returned. If ctx ends before f has begun, f is not called.
+func (m *Monitor) call(ctx context.Context, f func()) {
+	var isTaken atomic.Bool
+	done := make(chan struct{})
+	m.post(func() {
+		if !isTaken.Swap(true) {
+			defer close(done)
+			f()
+		}
+	})
+	if !m.world.Wait(ctx, never, done) && isTaken.Swap(true) {
+		m.world.Wait(context.Background(), never, done)
 	}
 }
 
@@ -70,141 +75,110 @@ func NewMonitor(d *Detector, n int) *Monitor {
 // before the first one for the new server. Replace returns when apply has returned. But if ctx ends before Run has
 // accepted the request, apply is not called. Replace may only be called while Run is running.
 func (m *Monitor) Replace(ctx context.Context, server int, reason string, apply func(Verdict)) {
-	m.replace(ctx, replacement{server: server, reason: reason}, apply)
+	m.call(ctx, func() {
+		m.generation[server]++
+		apply(m.detector.Replaced(m.world.Now(), server, reason))
+	})
 }
 
 // ReplaceUnproven is like Replace, but the new server counts as down until its first probe.
 func (m *Monitor) ReplaceUnproven(ctx context.Context, server int, reason string, apply func(Verdict)) {
-	m.replace(ctx, replacement{server: server, reason: reason, unproven: true}, apply)
-}
-
-// replace sends a request to the method Run, and waits until apply has returned.
-func (m *Monitor) replace(ctx context.Context, r replacement, apply func(Verdict)) {
-	done := make(chan struct{})
-	r.apply = func(v Verdict) {
-		defer close(done)
-		apply(v)
-	}
-	select {
-	case m.replacements <- r:
-		<-done
-	case <-ctx.Done():
-	}
+	m.call(ctx, func() {
+		m.generation[server]++
+		apply(m.detector.ReplacedByUnproven(m.world.Now(), server, reason))
+	})
 }
 
 // Retire tells the Monitor that there is no server at this index any more. After Retire has returned, the Monitor does
 // not call Changed for this index until Replace is called. Retire may only be called while Run is running.
 func (m *Monitor) Retire(ctx context.Context, server int) {
-	done := make(chan struct{})
-	select {
-	case m.replacements <- replacement{server: server, retire: func() { close(done) }}:
-		<-done
-	case <-ctx.Done():
-	}
+	m.call(ctx, func() {
+		m.generation[server]++
+		m.detector.Retire(server)
+	})
 }
 
 // Configure replaces the settings. It waits until the method Run has received the new settings, or until ctx ends. It
 // may only be called while Run is running.
 func (m *Monitor) Configure(ctx context.Context, s Settings) {
-	select {
-	case m.settings <- s:
-	case <-ctx.Done():
-	}
+	m.call(ctx, func() { m.detector.Configure(m.world.Now(), s) })
 }
 
 // Suspect tells the Monitor about a problem with a connection to a server. If refused is true, Ringmain could not open
 // the connection. If refused is false, the connection was lost, or a reply is late. Suspect does not block, and any
 // goroutine may call it.
 func (m *Monitor) Suspect(server int, refused bool) {
-	select {
-	case m.signals <- signal{server, refused}:
-	default:
-	}
+	m.update(func() {
+		if len(m.events) < maxEvents {
+			m.events = append(m.events, func() { m.detector.Suspect(m.world.Now(), server, refused) })
+		}
+	})
 }
 
-// Trust leads to a call of Detector.Trust. It only waits if many such calls are pending, and until ctx ends at most. Any goroutine may call it.
-func (m *Monitor) Trust(ctx context.Context, server int) {
-	select {
-	case m.trusted <- server:
-	case <-ctx.Done():
+// Trust leads to a call of Detector.Trust. It does not block, and any goroutine may call it.
+func (m *Monitor) Trust(server int) {
+	m.post(func() { m.report(m.detector.Trust(m.world.Now(), server)) })
+}
+
+// report takes the results of a method of the Detector.
+func (m *Monitor) report(change Change, hasChanged bool) {
+	if hasChanged {
+		m.Changed(change)
 	}
 }
 
 // Run probes the servers until ctx ends. Then it waits until all probes have ended.
 func (m *Monitor) Run(ctx context.Context) error {
-	var probes sync.WaitGroup
-	defer probes.Wait()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		for _, server := range m.detector.Due(time.Now()) {
-			generation := m.generation[server]
-			probes.Go(func() {
-				select {
-				case m.outcomes <- probed{server, generation, m.Probe(ctx, server)}:
-				case <-ctx.Done():
+	for ctx.Err() == nil {
+		events, _ := m.take()
+		for _, event := range events {
+			event()
+		}
+		for _, server := range m.detector.Due(m.world.Now()) {
+			m.beginProbe(ctx, server)
+		}
+		until := never
+		if at, ok := m.detector.Next(); ok {
+			until = m.world.Clock() + at.Sub(m.world.Now())
+		}
+		m.world.Wait(ctx, until, m.news)
+	}
+	for _, probes := m.take(); probes > 0; _, probes = m.take() {
+		m.world.Wait(context.Background(), never, m.news)
+	}
+	return nil
+}
+
+// take removes the events, and returns them with the number of probes.
+func (m *Monitor) take() (events []func(), probes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	events, m.events = m.events, nil
+	return events, m.probes
+}
+
+// beginProbe probes a server on another goroutine. The outcome only counts if the server has not been replaced meanwhile.
+func (m *Monitor) beginProbe(ctx context.Context, server int) {
+	m.mu.Lock()
+	m.probes++
+	m.mu.Unlock()
+	generation := m.generation[server]
+	m.world.Go(func() {
+		outcome := m.Probe(ctx, server)
+		m.update(func() {
+			m.probes--
+			m.events = append(m.events, func() {
+				if generation == m.generation[server] && ctx.Err() == nil {
+					m.takeOutcome(server, outcome)
 				}
 			})
-		}
-		timer.Reset(m.untilNext())
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-timer.C:
-		case s := <-m.settings:
-			m.detector.Configure(time.Now(), s)
-		case s := <-m.signals:
-			m.detector.Suspect(time.Now(), s.server, s.refused)
-		case server := <-m.trusted:
-			if change, changed := m.detector.Trust(time.Now(), server); changed {
-				m.Changed(change)
-			}
-		case r := <-m.replacements:
-			m.takeReplacement(r)
-		case p := <-m.outcomes:
-			m.takeOutcome(p)
-		}
-	}
+		})
+	})
 }
 
-// takeReplacement executes a request from the method Replace or Retire.
-func (m *Monitor) takeReplacement(r replacement) {
-	m.generation[r.server]++
-	if r.retire != nil {
-		m.detector.Retire(r.server)
-		r.retire()
-		return
+func (m *Monitor) takeOutcome(server int, o Outcome) {
+	m.report(m.detector.Probed(m.world.Now(), server, o, m.Slow(server)))
+	if m.Awaited != nil && m.Awaited(server) {
+		m.detector.Hurry(m.world.Now(), server)
 	}
-	replaced := m.detector.Replaced
-	if r.unproven {
-		replaced = m.detector.ReplacedByUnproven
-	}
-	r.apply(replaced(time.Now(), r.server, r.reason))
-}
-
-// takeOutcome passes the outcome of a probe to the Detector. If this changes the state of the server, takeOutcome calls
-// Changed.
-func (m *Monitor) takeOutcome(p probed) {
-	if p.generation != m.generation[p.server] {
-		return // the probe was for the old server at this index
-	}
-	if change, changed := m.detector.Probed(time.Now(), p.server, p.outcome, m.Slow(p.server)); changed {
-		m.Changed(change)
-	}
-	if m.Awaited != nil && m.Awaited(p.server) {
-		m.detector.Hurry(time.Now(), p.server)
-	}
-}
-
-// idle is the time that the Monitor waits if all servers are being probed. The wait ends earlier when one of these
-// probes ends.
-const idle = time.Hour
-
-// untilNext returns the time until the next probe must begin.
-func (m *Monitor) untilNext() time.Duration {
-	at, ok := m.detector.Next()
-	if !ok {
-		return idle
-	}
-	return max(0, time.Until(at))
 }

@@ -54,9 +54,9 @@ func (p *Prober) process(ctx context.Context, reply redis.Cmder) error {
 	if client == nil {
 		return redis.ErrClosed
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
+	ctx, cancel := p.world.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
-	defer closeOnCancel(ctx, client)()
+	defer p.closeOnCancel(ctx, client)()
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // other commands would need a second connection
 		return pipe.Process(ctx, reply)
 	})
@@ -70,9 +70,9 @@ func (p *Prober) Rename(ctx context.Context) (connected bool) {
 	if client == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.target.Timeout)
+	ctx, cancel := p.world.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
-	defer closeOnCancel(ctx, client)()
+	defer p.closeOnCancel(ctx, client)()
 	_, _ = client.Pipelined(ctx, func(pipe redis.Pipeliner) error { // after an error, only the next connection has the name
 		pipe.Do(ctx, "CLIENT", "SETNAME", p.target.name())
 		return nil

@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"ringmain/internal/pace"
 	"ringmain/internal/testkit/redistest"
 )
 
 func TestNameOfTheConnectionChangesWithoutASecondConnection(t *testing.T) {
 	server, suffix := redistest.Start(t), ":1"
-	p := NewProber(Target{Network: "tcp", Address: server.Addr(), ClientName: "x", NameSuffix: func() string { return suffix }, Timeout: testTimeout})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: server.Addr(), ClientName: "x", NameSuffix: func() string { return suffix }, Timeout: testTimeout})
 	defer p.Close()
 	if p.Rename(t.Context()) {
 		t.Error("there is a connection before the first probe")

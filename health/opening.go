@@ -20,12 +20,13 @@ const maxExcused = 3
 
 // opening is such a connection.
 type opening struct {
-	// client has the usual timeouts.
+	world World
+	// client has the usual timeouts once done is closed.
 	client probeClient
 	began  time.Time
 	cancel context.CancelFunc
 	// done is closed when the goroutine has ended. isOpen is then set unless the set-up has failed.
-	done   chan struct{}
+	done   <-chan struct{}
 	isOpen bool
 	// heard is set if the server has answered since the end of the latest probe, and isLate once the set-up has outlasted one.
 	heard  atomic.Bool
@@ -35,45 +36,33 @@ type opening struct {
 // open begins to set up a connection. The caller must call close, or take the client once done is closed.
 func open(t Target) *opening {
 	ctx, cancel := context.WithCancel(context.Background())
-	o := &opening{began: time.Now(), cancel: cancel, done: make(chan struct{})}
-	t.heard = &o.heard
-	patient, isPatient := t, new(atomic.Bool)
-	isPatient.Store(true)
-	patient.Timeout *= openingFactor
-	slow := newClient(patient, func(ctx context.Context) (net.Conn, error) {
-		if isPatient.Load() {
-			return t.dialWithin(ctx, patient.Timeout)
+	o := &opening{world: t.probing.world, began: t.probing.world.Now(), cancel: cancel}
+	var hasEnded atomic.Bool
+	limit := func() time.Duration {
+		if hasEnded.Load() {
+			return t.Timeout
 		}
-		return t.dial(ctx)
-	})
-	o.client = slow.WithTimeout(t.Timeout)
-	go func() {
-		defer close(o.done)
+		return openingFactor * t.Timeout
+	}
+	t.probing.heard, t.probing.timeout = &o.heard, limit
+	patient := t
+	patient.Timeout = limit()
+	o.client = newClient(patient, func(ctx context.Context) (net.Conn, error) { return t.dialWithin(ctx, limit()) })
+	o.done = o.world.Go(func() {
 		defer cancel()
-		defer isPatient.Store(false)
+		defer hasEnded.Store(true)
 		// Commands outside a pipeline would get another connection. An error reply is left to the probe.
-		_, err := slow.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Ping(ctx).Err() })
+		_, err := o.client.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Ping(ctx).Err() })
 		o.isOpen = err == nil || isReply(err)
-	}()
+	})
 	return o
 }
 
-// await reports whether the set-up ends before ctx does.
-func (o *opening) await(ctx context.Context) bool {
-	select {
-	case <-o.done:
-		return true
-	case <-ctx.Done():
-	}
-	if deadline, _ := ctx.Deadline(); time.Since(deadline) < overslept {
-		return false
-	}
-	select {
-	case <-o.done:
-		return true
-	case <-time.After(readingTime):
-		return false
-	}
+// await reports whether the set-up ends within a time, and before ctx does.
+func (o *opening) await(ctx context.Context, limit time.Duration) bool {
+	w := o.world
+	until := w.Clock() + limit
+	return w.Wait(ctx, until, o.done) || w.Clock()-until >= overslept && w.Wait(ctx, w.Clock()+readingTime, o.done)
 }
 
 // makesProgress is called at the end of each probe that has waited for the set-up. It reports whether that had outlasted an earlier
@@ -100,5 +89,5 @@ func (p *Prober) excuse(outcome Outcome, makesProgress bool) Outcome {
 func (o *opening) close() {
 	o.cancel()
 	_ = o.client.Close()
-	<-o.done
+	o.world.Wait(context.Background(), never, o.done)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pace"
 )
 
 func pausing(time.Time) Outcome { return Outcome{Failed, pausesWrites} }
@@ -57,7 +59,7 @@ func TestProbeTellsAPauseFromARefusedWrite(t *testing.T) {
 			conn.WriteError("ERR unknown command")
 		}
 	})
-	p := NewProber(Target{Network: "tcp", Address: address, Timeout: 100 * time.Millisecond, UnusedKey: "k"})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: 100 * time.Millisecond, UnusedKey: "k"})
 	defer p.Close()
 	for _, want := range []Outcome{{Kind: OK}, {Failed, pausesWrites}, {Failed, pausesWrites}, {Kind: OK}} {
 		pauses.Store(want.Kind == Failed)

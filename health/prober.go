@@ -63,6 +63,7 @@ func (f Found) Uptime() time.Duration { return f.uptime }
 // Prober checks one server, on its own connections. Calls of Probe must not overlap. Close may be
 // called at any time.
 type Prober struct {
+	world  World
 	target Target
 
 	mu     sync.Mutex
@@ -94,11 +95,14 @@ type Prober struct {
 
 // NewProber returns a Prober. It opens no connection before the first call of Probe. The caller must
 // close the Prober.
-func NewProber(t Target) *Prober {
-	p := &Prober{target: t}
-	p.target.grace = p.grace
+func NewProber(w World, t Target) *Prober {
+	p := &Prober{world: w, target: t}
+	p.target.probing = probing{world: w, grace: p.grace, timeout: func() time.Duration { return t.Timeout }}
 	return p
 }
+
+// since is time.Since on the World's clock.
+func (p *Prober) since(t time.Time) time.Duration { return p.world.Now().Sub(t) }
 
 // grace returns how much longer a probe waits after this process has stood still. Only the first probe that may fail gets its whole time
 // again, so that a starved process still notices a dead server soon.
@@ -159,7 +163,7 @@ func (p *Prober) Found() Found { return p.found }
 // Probe checks the server. A silent one takes the target's Timeout, unless this process stands still meanwhile. Probe returns at once if
 // ctx is cancelled.
 func (p *Prober) Probe(ctx context.Context) Outcome {
-	limited, cancel := context.WithTimeout(ctx, p.target.Timeout)
+	limited, cancel := p.world.WithTimeout(ctx, p.target.Timeout)
 	defer cancel()
 	var outcome Outcome
 	var o *opening
@@ -174,10 +178,10 @@ func (p *Prober) Probe(ctx context.Context) Outcome {
 	return p.excuse(outcome, o != nil && o.makesProgress())
 }
 
-// probeAfterSilence waits for the new connection o, which may be nil, until limited ends. If it is open by then, the probe itself gets its
-// whole time.
+// probeAfterSilence waits for the new connection o, which may be nil, for as long as limited lasts. If it is open by then, the probe itself
+// gets its whole time.
 func (p *Prober) probeAfterSilence(ctx, limited context.Context, o *opening) Outcome {
-	if o != nil && !o.await(limited) {
+	if o != nil && !o.await(ctx, p.target.Timeout) {
 		return Outcome{Failed, isSilent}
 	}
 	if o = p.takeOpening(); o == nil {
@@ -196,9 +200,9 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 	if client != nil {
 		var found Found
 		if former, found = p.ask(ctx, client, false); former.Kind != Failed {
-			pause := time.Since(p.seen)
+			pause := p.since(p.seen)
 			p.learn(found, false)
-			if !p.isOld(time.Since(p.dialled), pause) {
+			if !p.isOld(p.since(p.dialled), pause) {
 				return former
 			}
 		}
@@ -208,13 +212,13 @@ func (p *Prober) probe(ctx context.Context) Outcome {
 	}
 	// The connection is old, or the server at its other end cannot be used. The address may lead to
 	// another server now, so try a new connection.
-	return p.probeAnew(ctx, NewClient(p.target), time.Now(), former)
+	return p.probeAnew(ctx, NewClient(p.target), p.world.Now(), former)
 }
 
 // probeAnew probes with a new client, which has existed since the time began, and takes it over. former is the outcome on the earlier one.
 func (p *Prober) probeAnew(ctx context.Context, fresh probeClient, began time.Time, former Outcome) Outcome {
 	outcome, found := p.ask(ctx, fresh, true)
-	p.dialled, p.dialTook = time.Now(), 0
+	p.dialled, p.dialTook = p.world.Now(), 0
 	if outcome.Kind != Failed || former.Kind != Failed {
 		p.dialTook = p.dialled.Sub(began)
 	}
@@ -240,7 +244,7 @@ func (p *Prober) probeAnew(ctx context.Context, fresh probeClient, began time.Ti
 // the command, and otherwise "". It must not be called during a probe.
 func (p *Prober) Refusal(ctx context.Context, args ...any) string {
 	if client := p.current(); client != nil {
-		defer closeOnCancel(ctx, client)()
+		defer p.closeOnCancel(ctx, client)()
 		// Commands outside a pipeline would get another connection.
 		if _, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Do(ctx, args...).Err() }); isUnsupported(err) {
 			return clip(err.Error())
@@ -251,8 +255,8 @@ func (p *Prober) Refusal(ctx context.Context, args ...any) string {
 
 // closeOnCancel closes the client if ctx is cancelled before stop is called, because go-redis does not interrupt a read.
 // A deadline is left to the client's own timeout, whose error says that the server does not answer.
-func closeOnCancel(ctx context.Context, client probeClient) (stop func() bool) {
-	return context.AfterFunc(ctx, func() {
+func (p *Prober) closeOnCancel(ctx context.Context, client probeClient) (stop func() bool) {
+	return p.world.AfterFunc(ctx, func() {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			_ = client.Close()
 		}
@@ -267,7 +271,7 @@ func (p *Prober) isOld(age, pause time.Duration) bool {
 // learn stores the facts from a successful probe, and sets Found.Moved. previousFailed is true if the
 // probe on the previous connection has failed.
 func (p *Prober) learn(f Found, previousFailed bool) {
-	now := time.Now()
+	now := p.world.Now()
 	otherProcess := f.RunID != p.found.RunID && p.found.RunID != ""
 	if otherProcess && (previousFailed || !f.Replica) {
 		f.Moved = f.uptime > now.Sub(p.seen)+time.Second // one second more, because the server reports its uptime in whole seconds
@@ -278,12 +282,12 @@ func (p *Prober) learn(f Found, previousFailed bool) {
 // ask sends the commands of a probe on one connection, and evaluates the replies. If isNew is true, it
 // also reads the server's idle timeout.
 func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outcome, Found) {
-	defer closeOnCancel(ctx, client)()
+	defer p.closeOnCancel(ctx, client)()
 	var ping *redis.StatusCmd
 	var roleReply, timeout, write *redis.Cmd
 	var info, replication *redis.StringCmd
 	var usage *usageReplies
-	asked := time.Now()
+	asked := p.world.Now()
 	_, err := client.Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		ping, roleReply, info = pipe.Ping(ctx), pipe.Do(ctx, "ROLE"), pipe.Info(ctx, "server")
 		if p.noRole {
@@ -304,7 +308,7 @@ func (p *Prober) ask(ctx context.Context, client probeClient, isNew bool) (Outco
 	}
 	found := readInfo(info.Val())
 	found.New = isNew
-	found.ClockError = serverinfo.Info(info.Val()).ClockError(asked, time.Now())
+	found.ClockError = serverinfo.Info(info.Val()).ClockError(asked, p.world.Now())
 	found.IdleTimeout = p.found.IdleTimeout
 	if timeout != nil {
 		p.noConfig = isReply(timeout.Err())
@@ -355,8 +359,8 @@ func (p *Prober) judgePrimary(replica bool) Outcome {
 	switch {
 	case p.target.AnyRole:
 	case !replica:
-		p.primary = time.Now()
-	case !p.target.ReadOnly, !p.primary.IsZero() && time.Since(p.primary) < demotionTime:
+		p.primary = p.world.Now()
+	case !p.target.ReadOnly, !p.primary.IsZero() && p.since(p.primary) < demotionTime:
 		return Outcome{Failed, isReplica}
 	}
 	return Outcome{Kind: OK}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pace"
 )
 
 // testTimeout is a generous time limit, which only a failing test reaches.
@@ -87,7 +89,7 @@ func TestOutcomesDescribeTheServersReplies(t *testing.T) {
 					conn.WriteString("OK")
 				}
 			})
-			p := NewProber(Target{Network: "tcp", Address: address, ClientName: "ringmain-x", Timeout: timeout})
+			p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, ClientName: "ringmain-x", Timeout: timeout})
 			defer func() { _ = p.Close() }()
 			for range 2 {
 				if got := p.Probe(context.Background()); got != test.want {
@@ -134,7 +136,7 @@ func TestReplicaCanBeUsedWhileItFollowsItsPrimary(t *testing.T) {
 					conn.WriteString("OK")
 				}
 			})
-			p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, Replica: true})
+			p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout, Replica: true})
 			defer func() { _ = p.Close() }()
 			if got := p.Probe(context.Background()); got != test.want {
 				t.Errorf("%+v, want %+v", got, test.want)
@@ -180,7 +182,7 @@ func TestProbeLogsInWithAUTH(t *testing.T) {
 				}
 			})
 			password := func() string { return test.password }
-			p := NewProber(Target{Network: "tcp", Address: address, Username: test.user, Password: password, ClientName: "ringmain-x", Timeout: testTimeout})
+			p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Username: test.user, Password: password, ClientName: "ringmain-x", Timeout: testTimeout})
 			defer func() { _ = p.Close() }()
 			if outcome := p.Probe(context.Background()); outcome != test.outcome {
 				t.Errorf("%+v, want %+v", outcome, test.outcome)
@@ -199,7 +201,7 @@ func TestCancelledProbeDoesNotWaitForItsServer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	address := fakeServer(t, func(redcon.Conn, []string) { cancel() }) // it never answers
-	p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout})
 	defer func() { _ = p.Close() }()
 	began := time.Now()
 	if got := p.Probe(ctx); got.Kind != Failed || time.Since(began) >= testTimeout {
@@ -227,7 +229,7 @@ func TestCancelledRequestAfterAProbeDoesNotWaitForItsServer(t *testing.T) {
 					conn.WriteString("OK")
 				}
 			})
-			p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout})
+			p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout})
 			defer func() { _ = p.Close() }()
 			if got := p.Probe(ctx); got.Kind != OK {
 				t.Fatalf("the probe finds %+v", got)
@@ -242,7 +244,7 @@ func TestCancelledRequestAfterAProbeDoesNotWaitForItsServer(t *testing.T) {
 }
 
 func TestRefusedConnectionIsAnOutcome(t *testing.T) {
-	p := NewProber(Target{Network: "tcp", Address: "127.0.0.1:1", Timeout: testTimeout})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: "127.0.0.1:1", Timeout: testTimeout})
 	defer func() { _ = p.Close() }()
 	if got := p.Probe(context.Background()); got != (Outcome{Failed, "refuses connections"}) {
 		t.Errorf("%+v", got)
@@ -251,7 +253,7 @@ func TestRefusedConnectionIsAnOutcome(t *testing.T) {
 
 func TestMonitorReportsChangesAndWaitsForItsProbes(t *testing.T) {
 	settings := Settings{Interval: time.Millisecond, Fall: 2, Rise: 2, Hold: time.Millisecond, HoldMax: time.Second, Slow: time.Second}
-	m := NewMonitor(NewDetector(2, settings, time.Now(), func() float64 { return 0 }), 2)
+	m := NewMonitor(pace.Real{}, NewDetector(2, settings, time.Now(), func() float64 { return 0 }), 2)
 	var mu sync.Mutex
 	down := true
 	m.Probe = func(ctx context.Context, server int) Outcome {
@@ -287,7 +289,7 @@ func TestMonitorReportsChangesAndWaitsForItsProbes(t *testing.T) {
 // A server is replaced by another one while it is being probed. The result of this probe arrives only afterwards.
 func TestProbesOfAReplacedServerAreIgnored(t *testing.T) {
 	settings := Settings{Interval: time.Hour, Fall: 1, Rise: 1, Hold: time.Millisecond, HoldMax: time.Second, Slow: time.Second}
-	m := NewMonitor(NewDetector(1, settings, time.Now(), func() float64 { return 0 }), 1)
+	m := NewMonitor(pace.Real{}, NewDetector(1, settings, time.Now(), func() float64 { return 0 }), 1)
 	asked, answer := make(chan string), make(chan Outcome)
 	var mu sync.Mutex
 	current := "old"
@@ -332,7 +334,7 @@ func TestProbesOfAReplacedServerAreIgnored(t *testing.T) {
 }
 
 func TestProbeTriesAnotherPasswordAfterARejection(t *testing.T) {
-	p := NewProber(Target{Network: "tcp", Timeout: testTimeout, Password: func() string { return "new" },
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Timeout: testTimeout, Password: func() string { return "new" },
 		NextPassword: func(rejected []string) (string, bool) { return "old", len(rejected) == 1 },
 		Address: fakeServer(t, func(conn redcon.Conn, args []string) {
 			switch {

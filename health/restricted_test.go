@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pace"
 )
 
 // testServer is a server whose replies depend on its fields, which may change at any time.
@@ -60,11 +62,11 @@ func TestReplicaCanBeReadUnlessItWasAPrimaryRecently(t *testing.T) {
 	var server testServer
 	target := Target{Network: "tcp", Timeout: testTimeout, ReadOnly: true, Address: fakeServer(t, server.answer)}
 	server.replica.Store(true)
-	onPurpose := NewProber(target)
+	onPurpose := NewProber(pace.Real{}, target)
 	defer func() { _ = onPurpose.Close() }()
 	expectOutcome(t, onPurpose, Outcome{})
 	server.replica.Store(false)
-	demoted := NewProber(target)
+	demoted := NewProber(pace.Real{}, target)
 	defer func() { _ = demoted.Close() }()
 	expectOutcome(t, demoted, Outcome{})
 	server.replica.Store(true)
@@ -75,7 +77,7 @@ func TestReplicaCanBeReadUnlessItWasAPrimaryRecently(t *testing.T) {
 
 func TestPrimaryOfAClusterIsUpAfterItHasBecomeAReplica(t *testing.T) {
 	var server testServer
-	p := NewProber(Target{Network: "tcp", Timeout: testTimeout, AnyRole: true, Address: fakeServer(t, server.answer)})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Timeout: testTimeout, AnyRole: true, Address: fakeServer(t, server.answer)})
 	defer func() { _ = p.Close() }()
 	expectOutcome(t, p, Outcome{})
 	server.replica.Store(true)
@@ -87,11 +89,11 @@ func TestServerThatCannotSaveCanBeRead(t *testing.T) {
 	text := "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk."
 	server.pingError.Store(&text)
 	target := Target{Network: "tcp", Timeout: testTimeout, Address: fakeServer(t, server.answer)}
-	reads := NewProber(target)
+	reads := NewProber(pace.Real{}, target)
 	defer func() { _ = reads.Close() }()
 	expectOutcome(t, reads, Outcome{})
 	target.Writable = true
-	writes := NewProber(target)
+	writes := NewProber(pace.Real{}, target)
 	defer func() { _ = writes.Close() }()
 	expectOutcome(t, writes, Outcome{Failed, "answers with an error (" + text + ")"})
 }
@@ -99,13 +101,13 @@ func TestServerThatCannotSaveCanBeRead(t *testing.T) {
 func TestServerWithTooManyClientsIsUpWhileTheOldConnectionWorks(t *testing.T) {
 	var server testServer
 	target := Target{Network: "tcp", Timeout: testTimeout, Address: fakeServer(t, server.answer)}
-	p := NewProber(target)
+	p := NewProber(pace.Real{}, target)
 	defer func() { _ = p.Close() }()
 	expectOutcome(t, p, Outcome{})
 	server.full.Store(true)
 	p.dialled = time.Now().Add(-maxAge)
 	expectOutcome(t, p, Outcome{})
-	late := NewProber(target)
+	late := NewProber(pace.Real{}, target)
 	defer func() { _ = late.Close() }()
 	expectOutcome(t, late, Outcome{Failed, isFullReason})
 	if !Responds(isFullReason) {
@@ -128,7 +130,7 @@ func TestProberDialsAsSeldomAsNoticingAnotherServerInFiveSecondsAllows(t *testin
 
 func TestProbeReportsFactsAboutTheServer(t *testing.T) {
 	var server testServer
-	p := NewProber(Target{Network: "tcp", Timeout: testTimeout, Address: fakeServer(t, server.answer)})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Timeout: testTimeout, Address: fakeServer(t, server.answer)})
 	defer func() { _ = p.Close() }()
 	expectOutcome(t, p, Outcome{})
 	if want := (Found{RunID: "r1", New: true, Cluster: true, IdleTimeout: time.Minute, uptime: 10 * time.Second}); p.Found() != want {
@@ -138,7 +140,7 @@ func TestProbeReportsFactsAboutTheServer(t *testing.T) {
 
 func TestProcessThatRanBeforeIsAnotherServer(t *testing.T) {
 	for uptime, moved := range map[time.Duration]bool{time.Hour: true, time.Second: false} {
-		p := Prober{found: Found{RunID: "r1"}, seen: time.Now().Add(-2 * time.Second)}
+		p := Prober{world: pace.Real{}, found: Found{RunID: "r1"}, seen: time.Now().Add(-2 * time.Second)}
 		if p.learn(Found{RunID: "r2", uptime: uptime}, false); p.found.Moved != moved {
 			t.Errorf("up for %v: moved is %v", uptime, p.found.Moved)
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,10 +19,8 @@ const (
 // patientConn repeats a read once if its deadline has passed while the process stood still. Only one goroutine may read.
 type patientConn struct {
 	net.Conn
-	// grace returns how long the second read may take.
-	grace func() time.Duration
-	// heard, if not nil, is set by each read that brings something.
-	heard    *atomic.Bool
+	// Its grace returns how long the second read may take. Its heard, if not nil, is set by each read that brings something.
+	probing
 	deadline time.Time
 }
 
@@ -42,8 +39,8 @@ func (c *patientConn) SetReadDeadline(t time.Time) error {
 // Read implements net.Conn.
 func (c *patientConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	hasOverslept := n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && time.Since(c.deadline) >= overslept
-	if hasOverslept && c.SetReadDeadline(time.Now().Add(c.grace())) == nil {
+	hasOverslept := n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.world.Now().Sub(c.deadline) >= overslept
+	if hasOverslept && c.SetReadDeadline(c.world.Now().Add(c.grace())) == nil {
 		n, err = c.Conn.Read(b)
 	}
 	if n > 0 && c.heard != nil {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pace"
 )
 
 // A server stands still for 0.8 s of each second, so each regular probe times out.
@@ -40,7 +42,7 @@ func TestSlowHandshakeOutlastsItsProbe(t *testing.T) {
 		<-takes
 		conn.WriteError("ERR unknown command")
 	})
-	p := NewProber(Target{Timeout: 500 * time.Millisecond, Dial: func(ctx context.Context) (net.Conn, error) {
+	p := NewProber(pace.Real{}, Target{Timeout: 500 * time.Millisecond, Dial: func(ctx context.Context) (net.Conn, error) {
 		dials.Add(1)
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}})
@@ -71,7 +73,7 @@ func TestHandshakeThatMakesProgressExcusesAFewProbes(t *testing.T) {
 		conn.WriteError("ERR unknown command")
 	})
 	defer close(answers)
-	p := NewProber(Target{Network: "tcp", Address: address, Timeout: timeout})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: timeout})
 	defer p.Close()
 	p.wasSilent = true
 	if got := p.Probe(t.Context()); !isSilence(got) {
@@ -123,9 +125,9 @@ func TestStandstillOfThisProcessDoesNotFailAProbe(t *testing.T) {
 				defer close(written)
 				_, _ = server.Write([]byte("+")) // fails if nobody reads it
 			})
-			p := NewProber(Target{Timeout: timeout})
+			p := NewProber(pace.Real{}, Target{Timeout: timeout})
 			p.hasFailed.Store(c.hasFailed)
-			conn := &patientConn{Conn: &frozenConn{own, c.stall}, grace: p.target.grace}
+			conn := &patientConn{Conn: &frozenConn{own, c.stall}, probing: p.target.probing}
 			if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 				t.Fatal(err)
 			}

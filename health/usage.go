@@ -42,7 +42,7 @@ type usageReplies struct {
 
 // askUsage adds the requests for the figures to a probe if they are due, and otherwise returns nil.
 func (p *Prober) askUsage(ctx context.Context, pipe redis.Pipeliner) *usageReplies {
-	if p.target.UsageInterval <= 0 || time.Since(p.usageAnswered) < p.target.UsageInterval {
+	if p.target.UsageInterval <= 0 || p.since(p.usageAnswered) < p.target.UsageInterval {
 		return nil
 	}
 	replies := &usageReplies{
@@ -67,7 +67,7 @@ func (p *Prober) learnUsage(replies *usageReplies) {
 	}
 	persistence := serverinfo.Info(replies.persistence.Val())
 	p.usage.Saving, p.usage.SaveFailed = string(persistence.Saving(settings)), persistence.SaveFailed()
-	now := time.Now()
+	now := p.world.Now()
 	if p.usage != noUsage {
 		p.usage.At = now
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tidwall/redcon"
+
+	"ringmain/internal/pace"
 )
 
 const (
@@ -54,7 +56,7 @@ func TestProbesAskForUsageOncePerInterval(t *testing.T) {
 				conn.WriteBulkString(memorySection)
 			}
 		})
-		p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: c.interval})
+		p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: c.interval})
 		for range 3 {
 			p.dialled = time.Now() // keep the connection, however slow the machine is
 			expectOutcome(t, p, Outcome{})
@@ -83,7 +85,7 @@ func TestUsageTellsOfSnapshotsUnlessTheServerRefusesConfig(t *testing.T) {
 				server.answer(conn, args)
 			}
 		})
-		p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Nanosecond})
+		p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Nanosecond})
 		expectOutcome(t, p, Outcome{})
 		atFirst := asked.Load()
 		expectOutcome(t, p, Outcome{})
@@ -106,7 +108,7 @@ func TestUsageFromALoadIsReplacedByTheNextProbe(t *testing.T) {
 			conn.WriteBulkString("loading:0\r\naof_enabled:1\r\n")
 		}
 	})
-	p := NewProber(Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Hour})
+	p := NewProber(pace.Real{}, Target{Network: "tcp", Address: address, Timeout: testTimeout, UsageInterval: time.Hour})
 	defer func() { _ = p.Close() }()
 	for range 2 {
 		p.dialled = time.Now() // keep the connection, however slow the machine is

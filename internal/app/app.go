@@ -18,6 +18,7 @@ import (
 
 	"ringmain/internal/admin"
 	"ringmain/internal/backend"
+	"ringmain/internal/boot"
 	"ringmain/internal/config"
 	"ringmain/internal/credentials"
 	"ringmain/internal/pools"
@@ -66,6 +67,7 @@ type App struct {
 	tracer    tracer
 	sentinels sentinels
 
+	parts   *boot.Parts // has pools and quorums
 	pools   *pools.Pools
 	sidecar *pools.Sidecar // nil unless the configuration is from URLs, and may have to follow a plan
 	unmoved bool           // the configuration in force is not the file, see pools.Unmoved
@@ -169,10 +171,7 @@ func (a *App) start() error {
 	if err := a.beginTakeover(); err != nil {
 		return err
 	}
-	if err := a.buildQuorums(); err != nil {
-		return err
-	}
-	if err := a.buildPools(); err != nil {
+	if err := a.buildParts(); err != nil {
 		return err
 	}
 	if err := a.buildListeners(); err != nil {
@@ -182,13 +181,11 @@ func (a *App) start() error {
 	if err := a.buildLoops(); err != nil {
 		return err
 	}
-	a.quorums.Start(a.ioloops())
 	a.onStop(func() error { a.quorums.Stop(); return nil })
 	if err := a.buildAdmin(); err != nil {
 		return err
 	}
-	a.pools.Await()
-	a.quorums.AwaitSearch()
+	a.parts.Await()
 	if err := a.finishTakeover(); err != nil {
 		return err
 	}

@@ -1,17 +1,14 @@
 package app
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"ringmain/internal/boot"
 	"ringmain/internal/config"
 	"ringmain/internal/ioloop"
-	"ringmain/internal/pace"
-	"ringmain/internal/peers"
 	"ringmain/internal/pools"
-	"ringmain/internal/quorums"
 	"ringmain/proxy"
 	"ringmain/proxy/fairness"
 	"ringmain/proxy/sentinel"
@@ -27,12 +24,8 @@ func (a *App) buildLoops() error {
 		return err
 	}
 	a.tracer.exporter = exporter
-	cfg := &proxy.Config{
-		Limits:     clientLimits(a.cfg()),
-		QuorumKeys: a.quorums.QuorumKeys(), Locks: a.quorums.Locks(), Counters: a.quorums.Counters(), Databases: a.cfg().DatabaseSet(),
-		Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log,
-	}
-	a.pools.Configure(cfg)
+	cfg := &proxy.Config{Limits: clientLimits(a.cfg()), Local: a.answers(used, peers), Memory: used, Peers: peers, Traces: exporter.Queue(), Log: a.log}
+	a.parts.Configure(cfg)
 	a.proxy = cfg
 	loops, err := newLoops(a.cfg().Loops)
 	for _, loop := range loops { // also after an error, because only Run releases a loop
@@ -91,89 +84,23 @@ func (a *App) run(w *worker) {
 	})
 }
 
-// buildPools finds the servers of the pools.
-func (a *App) buildPools() (err error) {
-	badge := ""
-	if a.takeover.predecessor != nil {
-		badge = a.takeover.predecessor.Badge
-	}
-	if err := a.checkLeftovers(); err != nil {
-		return cmp.Or(a.findContradiction(), err) // the keys may be those of proxies that still serve
-	}
-	if err := pools.CheckStart(context.Background(), pools.Real{}, a.cfg(), a.log); err != nil {
-		return err
-	}
-	if err := a.claimServers(); err != nil {
-		return err
-	}
-	cfg, err := pools.Unmoved(context.Background(), pools.Real{}, a.cfg(), a.log)
-	if err != nil {
-		return err
-	}
-	a.unmoved = a.current.Swap(cfg) != cfg
+// buildParts makes the quorums, and finds the servers of the pools.
+func (a *App) buildParts() (err error) {
 	a.files.Clients = a.connectedClients
-	a.pools, err = pools.New(pools.Settings{World: pools.Real{}, Release: Version, Badge: badge, Config: a.cfg(), Passwords: a.passwords,
-		Incarnation: a.incarnation, OnQuorum: a.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: a.background, Log: a.log,
-		Clients: &a.peers, Sidecar: a.sidecar, Files: &a.files, Logins: a.currentLogins})
-	a.onStop(a.pools.Close)
-	a.quorums.UsePools(a.pools)
-	return err
-}
-
-// entry describes this start. incarnation is as in pools.Entry.
-func (a *App) entry(incarnation string) pools.Entry {
-	return pools.Entry{World: pools.Real{}, Config: a.cfg(), Incarnation: incarnation, Sidecar: a.sidecar,
-		OnQuorums: func(ctx context.Context) (map[string]bool, bool) { return quorums.ProxiesOn(ctx, a.cfg()) }}
-}
-
-// findContradiction returns the error of claimServers, and claims nothing.
-func (a *App) findContradiction() error {
-	release, err := a.entry("").Claim(context.Background())
-	if err == nil {
-		release()
+	set := boot.Settings{TakesOver: a.takeover.takesOver, Settings: pools.Settings{World: pools.Real{}, Release: Version, Config: a.cfg(),
+		Passwords: a.passwords, Incarnation: a.incarnation, Background: a.background, Log: a.log, Clients: &a.peers, Sidecar: a.sidecar,
+		Files: &a.files, Logins: a.currentLogins}}
+	if before := a.takeover.predecessor; before != nil {
+		set.IsUpgrade, set.Badge, set.Rules = true, before.Badge, before.Rules
 	}
-	return err
-}
-
-// claimTime is how long the claim of claimServers outlasts the start. By then, the event loops show the same labels.
-const claimTime = time.Second
-
-// claimServers refuses a start that contradicts the proxies on the servers. An upgrade goes on, because its predecessor has served.
-func (a *App) claimServers() error {
-	if a.takeover.takesOver {
-		return nil
-	}
-	release, err := a.entry(a.incarnation).Claim(context.Background())
+	a.parts, err = boot.Build(set)
+	a.onStop(a.parts.Close)
 	if err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	a.onStop(func() error { stop(); return nil })
-	a.work.Go(func() {
-		defer release()
-		if w := (pace.Real{}); w.Wait(ctx, pace.Never, a.ready) {
-			w.Wait(ctx, w.Clock()+claimTime, nil)
-		}
-	})
+	a.pools, a.quorums = a.parts.Pools, a.parts.Quorums
+	a.unmoved = a.current.Swap(a.parts.Config) != a.parts.Config
 	return nil
-}
-
-// buildQuorums prepares the quorums. They start after the event loops.
-func (a *App) buildQuorums() (err error) {
-	inherited := ""
-	if a.takeover.predecessor != nil {
-		inherited = a.takeover.predecessor.Rules
-	}
-	a.quorums, err = quorums.New(quorums.Settings{Inherited: inherited, Config: a.cfg(), Passwords: a.passwords, ClientName: peers.Name(a.incarnation), Log: a.log})
-	a.onStop(a.quorums.Close)
-	return err
-}
-
-func (a *App) ioloops() (list []ioloop.Loop) {
-	for _, w := range a.loops {
-		list = append(list, w.loop)
-	}
-	return list
 }
 
 func (a *App) poolLoops() (list []pools.Loop) {

@@ -4,19 +4,7 @@ import (
 	"context"
 
 	"ringmain/internal/api"
-	"ringmain/internal/pools"
-	"ringmain/internal/pools/copies"
-	"ringmain/internal/quorums"
 )
-
-// checkLeftovers refuses a start that would hide keys. An upgrade has been checked like a reload. A sidecar that has found a fleet
-// gives better advice, because the keys are that fleet's, and must not be cleaned.
-func (a *App) checkLeftovers() error {
-	if a.takeover.predecessor != nil || a.sidecar != nil && a.sidecar.KnowsRecord() {
-		return nil
-	}
-	return copies.CheckStart(context.Background(), pools.Real{}, a.cfg(), quorums.KeysIn(a.cfg()))
-}
 
 // CleanLeftovers implements api.Configuration. Reloads and upgrades wait until it has returned, except in a durable pool,
 // whose controller orders the deletion with its moves. Any goroutine may call it.

@@ -72,6 +72,9 @@ func (Real) WithTimeout(ctx context.Context, d time.Duration) (context.Context, 
 	return context.WithTimeout(ctx, d)
 }
 
+// AfterFunc is context.AfterFunc, for the worlds of packages health and direct.
+func (Real) AfterFunc(ctx context.Context, f func()) func() bool { return context.AfterFunc(ctx, f) }
+
 // Uint64 implements World.
 func (Real) Uint64() uint64 { return rand.Uint64() }
 

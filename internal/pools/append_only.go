@@ -32,7 +32,7 @@ func (h *checks) checkFile(ctx context.Context, slot int, p *prober) {
 	if h.pool.rerouter == nil || !isDue && !h.pool.files.NeedsRewrite(address) || nodeIn(h.pool.rerouter, slot).Replicas != "" {
 		return
 	}
-	asked := time.Now()
+	asked := h.pool.all.world.Now()
 	info, err := p.Info(ctx)
 	if err != nil {
 		return
@@ -50,7 +50,7 @@ func (h *checks) checkFile(ctx context.Context, slot int, p *prober) {
 // CheckFiles looks again at the append-only files that were sound, so that the next status knows of a failure in the last seconds. It
 // waits for up to compareTimeout. Any goroutine may call it.
 func (all *Pools) CheckFiles(ctx context.Context) {
-	called := time.Now()
+	called := all.world.Now()
 	ctx, cancel := all.world.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	all.checkingFiles.Lock() // the calls that wait here share the next looks
@@ -70,7 +70,7 @@ func (all *Pools) CheckFiles(ctx context.Context) {
 
 func (p *pool) checkFileAt(ctx context.Context, address string) {
 	_ = p.access.Load().Do(ctx, address, func(client redisconn.Client) error { // other checks report a server that does not answer
-		asked := time.Now()
+		asked := p.all.world.Now()
 		info, err := client.Info(ctx).Result()
 		p.tendFile(address, asked, serverinfo.Info(info), direct.AskerOf(ctx, client))
 		return err

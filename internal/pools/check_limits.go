@@ -45,7 +45,7 @@ func askForLimits(ctx context.Context, a *direct.Access, address string) (list [
 // learnLimits updates p.limits after a successful probe. p.mu must be locked.
 func (h *checks) learnLimits(ctx context.Context, p *prober) {
 	a, address := h.pool.access.Load(), p.server.Address
-	now := serverLimits{runID: p.Found().RunID, asked: time.Now(), leaves: a.Config.Moves.KeepsData(address)}
+	now := serverLimits{runID: p.Found().RunID, asked: h.pool.all.world.Now(), leaves: a.Config.Moves.KeepsData(address)}
 	before := p.limits.Load()
 	if h.pool.embedded != nil || before != nil && before.holdFor(now) {
 		return

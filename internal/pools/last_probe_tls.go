@@ -20,7 +20,7 @@ type tlsTrial struct {
 
 // explain returns s, or a result with state.TLSFails if that is the cause of its silence. The first trial waits for usageInterval, so
 // that it never delays the verdict on a dead server.
-func (t *tlsTrial) explain(ctx context.Context, s lastProbe, target health.Target) lastProbe {
+func (t *tlsTrial) explain(ctx context.Context, now time.Time, s lastProbe, target health.Target) lastProbe {
 	suspect := state.Unreachable
 	if target.TLS != nil {
 		suspect = state.NoAnswer
@@ -29,10 +29,10 @@ func (t *tlsTrial) explain(ctx context.Context, s lastProbe, target health.Targe
 	case s.condition.Code != suspect:
 		*t = tlsTrial{}
 	case t.at.IsZero():
-		t.at = time.Now()
-	case time.Since(t.at) >= usageInterval:
+		t.at = now
+	case now.Sub(t.at) >= usageInterval:
 		t.mismatch = direct.TLSMismatch(ctx, target)
-		t.at = time.Now()
+		t.at = now
 	}
 	if t.mismatch == "" {
 		return s

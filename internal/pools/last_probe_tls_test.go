@@ -30,7 +30,7 @@ func TestServerIsNotDeadIfOnlyOneSideUsesTLS(t *testing.T) {
 		c.target.Network, c.target.Timeout = "tcp", time.Minute
 		longAgo := time.Now().Add(-2 * state.LastingSilence)
 		trial := tlsTrial{at: longAgo}
-		got := trial.explain(t.Context(), lastProbe{}.after(c.reason, "", longAgo), c.target)
+		got := trial.explain(t.Context(), time.Now(), lastProbe{}.after(c.reason, "", longAgo), c.target)
 		if !got.mayReturn() || got.condition.Code != state.TLSFails || !strings.Contains(got.condition.Detail, c.want) {
 			t.Errorf("a server that %s counts as %q", c.want, got.condition.Code)
 		}

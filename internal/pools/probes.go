@@ -113,7 +113,7 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if made == nil {
 		return nil
 	}
-	return &prober{Prober: made, server: server, made: time.Now(), wasHidden: hides}
+	return &prober{Prober: made, server: server, made: h.pool.all.world.Now(), wasHidden: hides}
 }
 
 // hides reports whether the pool is a sole proxy's that has yet to find its servers free.
@@ -268,9 +268,9 @@ func (h *checks) publishLastProbe(ctx context.Context, p *prober, outcome health
 		info, _ = p.Info(ctx) // after an error, the condition has no progress
 	}
 	before := cmp.Or(p.lastProbe.Load(), &lastProbe{})
-	next := before.after(outcome.Reason, serverinfo.Info(info), time.Now())
+	next := before.after(outcome.Reason, serverinfo.Info(info), h.pool.all.world.Now())
 	if h.pool.Config().Setup() == api.SetupDurable {
-		next = p.trial.explain(ctx, next, h.pool.access.Load().Target(p.server.Address))
+		next = p.trial.explain(ctx, h.pool.all.world.Now(), next, h.pool.access.Load().Target(p.server.Address))
 	}
 	if next != *before {
 		p.lastProbe.Store(new(next))

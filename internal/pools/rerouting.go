@@ -139,7 +139,7 @@ func (h host) Status(slot int) state.Status {
 
 func (h host) SetStatus(slot int, s state.Status) { h.checks.setStatus(slot, s) }
 
-func (h host) Trust(slot int) { h.checks.monitor.Trust(h.watching.ctx, slot) }
+func (h host) Trust(slot int) { h.checks.monitor.Trust(slot) }
 
 func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)

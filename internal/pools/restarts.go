@@ -21,7 +21,7 @@ func (h *checks) noticeRestart(ctx context.Context, slot int, p *prober) {
 	if h.pool.Config().Reroutes() || found.Replica || found.Moved {
 		return
 	}
-	if first && found.Uptime() > time.Since(p.made)+time.Second { // it was running before its checks began
+	if first && found.Uptime() > h.pool.all.world.Now().Sub(p.made)+time.Second { // it was running before its checks began
 		return
 	}
 	log := h.pool.log.With("node", p.server.Name, "address", p.server.Address)

@@ -20,7 +20,7 @@ func TestSidecarWhoseLooksFailUsesAServerOnlyIfNoCoordinatorHasUsedIt(t *testing
 		}
 		s := &Sidecar{world: Real{}, cleared: map[string]bool{}, closed: map[string]bool{}, hinted: map[string]bool{}, missed: map[string]int{}}
 		target := health.Target{Network: "tcp", Address: server.Addr(), Timeout: 30 * time.Second}
-		p := &prober{Prober: health.NewProber(target), server: layout.Server{Address: server.Addr()}}
+		p := &prober{Prober: health.NewProber(Real{}, target), server: layout.Server{Address: server.Addr()}}
 		t.Cleanup(func() { _ = p.Close() })
 		for range maxMissedLooks + 1 {
 			if s.bars(server.Addr()) == "" {

@@ -29,7 +29,7 @@ type World interface {
 type Monitor interface {
 	Run(ctx context.Context) error
 	Suspect(slot int, refused bool)
-	Trust(ctx context.Context, slot int)
+	Trust(slot int)
 	Configure(ctx context.Context, s health.Settings)
 	Replace(ctx context.Context, slot int, reason string, apply func(health.Verdict))
 	ReplaceUnproven(ctx context.Context, slot int, reason string, apply func(health.Verdict))
@@ -48,6 +48,13 @@ type Checked struct {
 	Awaited func(slot int) bool
 }
 
+// Monitor returns a health.Monitor for the pool.
+func (c Checked) Monitor(w health.World) Monitor {
+	m := health.NewMonitor(w, c.Detector, c.Slots)
+	m.Probe, m.Slow, m.Changed, m.Awaited = c.Probe, c.Slow, c.Changed, c.Awaited
+	return m
+}
+
 // Real is the real World.
 type Real struct{ direct.Real }
 
@@ -55,17 +62,10 @@ type Real struct{ direct.Real }
 func (Real) NearStore(size int) near.Store { return near.NewStore(size) }
 
 // NewMonitor implements World.
-func (Real) NewMonitor(c Checked) Monitor {
-	m := health.NewMonitor(c.Detector, c.Slots)
-	m.Probe = c.Probe
-	m.Slow = c.Slow
-	m.Changed = c.Changed
-	m.Awaited = c.Awaited
-	return m
-}
+func (r Real) NewMonitor(c Checked) Monitor { return c.Monitor(r) }
 
 // NewProber implements World.
-func (Real) NewProber(t health.Target) *health.Prober { return health.NewProber(t) }
+func (r Real) NewProber(t health.Target) *health.Prober { return health.NewProber(r, t) }
 
 // AddressToward implements World.
 func (Real) AddressToward(ctx context.Context, address string) string {

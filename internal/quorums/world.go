@@ -19,6 +19,8 @@ import (
 // the stop, reloads, the store and clients' commands.
 type World interface {
 	pace.World
+	// AfterFunc is like context.AfterFunc.
+	AfterFunc(ctx context.Context, f func()) (stop func() bool)
 	// Dialer returns the value of health.Target.Dial for a target.
 	Dialer(t health.Target) func(context.Context) (net.Conn, error)
 }

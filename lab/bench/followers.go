@@ -11,6 +11,7 @@ import (
 
 	"ringmain/health"
 	"ringmain/internal/config"
+	"ringmain/internal/pace"
 	"ringmain/internal/testkit/redistest"
 )
 
@@ -104,7 +105,7 @@ func follow(ctx context.Context, server *redistest.Server, refuge int, name stri
 		return err
 	}
 	checks := config.DefaultPool().Health
-	prober := health.NewProber(health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Duration(checks.Timeout),
+	prober := health.NewProber(pace.Real{}, health.Target{Network: "tcp", Address: server.Addr(), Timeout: time.Duration(checks.Timeout),
 		ClientName: "ringmain-follower", Writable: true, UsageInterval: 5 * time.Second})
 	defer func() { _ = prober.Close() }()
 	ready.Add(1)

@@ -138,9 +138,19 @@ func (p *simPace) Wait(ctx context.Context, until time.Duration, signal <-chan s
 }
 
 func (p *simPace) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(ctx)
-	p.s.chaos.After(d, cancel)
-	return ctx, cancel
+	ctx, cancel := context.WithCancelCause(ctx)
+	p.s.chaos.After(d, func() { cancel(context.DeadlineExceeded) })
+	return timedContext{ctx}, func() { cancel(nil) }
+}
+
+// timedContext tells the end of its time from a cancellation.
+type timedContext struct{ context.Context }
+
+func (c timedContext) Err() error {
+	if context.Cause(c.Context) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return c.Context.Err()
 }
 
 // AfterFunc is that of direct.World. f must not wait.

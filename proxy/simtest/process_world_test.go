@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/pace"
 	"ringmain/internal/pools"
 	"ringmain/proxy/near"
+	"ringmain/resp"
 )
 
 // simWorld is the simulation as the pools of one process see it. It implements pools.World.
@@ -21,20 +22,29 @@ type simWorld struct {
 	tap      tap     // for direct connections, or nil
 	nearRoom int     // see nearStore.room
 	ip       *string // program.ip
-	// monitor makes the monitor of a pool. If it is nil, pools get a simMonitor.
-	monitor func(pools.Checked) pools.Monitor
+	// isTimed gives pools their real health checks. Otherwise, they get a simMonitor.
+	isTimed bool
 }
 
 func (w *simWorld) NearStore(int) near.Store {
 	return &nearStore{s: w.s, room: w.nearRoom, entries: map[uint64]*near.Entry{}}
 }
 
-func (*simWorld) NewProber(health.Target) *health.Prober         { return nil }
 func (w *simWorld) AddressToward(context.Context, string) string { return *w.ip }
 
+func (w *simWorld) NewProber(t health.Target) *health.Prober {
+	if !w.isTimed {
+		return nil
+	}
+	t.Dial = func(context.Context) (net.Conn, error) {
+		return &probeConn{directConn: directConn{world: w, address: t.Address, timeout: t.Timeout, news: make(chan struct{}, 1)}}, nil
+	}
+	return health.NewProber(w, t)
+}
+
 func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
-	if w.monitor != nil {
-		return w.monitor(c)
+	if w.isTimed {
+		return c.Monitor(w)
 	}
 	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address, awaited: c.Awaited}
 	checker.changed = func(slot int, _ string) { c.Changed(health.Change{Server: slot, Verdict: c.Detector.Verdict(slot)}) }
@@ -73,7 +83,7 @@ func (m *simMonitor) Suspect(slot int, refused bool) {
 	}
 }
 
-func (m *simMonitor) Trust(_ context.Context, slot int) {
+func (m *simMonitor) Trust(slot int) {
 	if !m.runs {
 		return
 	}
@@ -113,9 +123,6 @@ type directConn struct {
 	timeout time.Duration
 	// noDeadline lets reads wait without a limit, until the caller sets a deadline.
 	noDeadline bool
-	// These two, if set, are as in the patientConn of package health.
-	grace func() time.Duration
-	heard *bool
 
 	dialled bool
 	conn    ioloop.Conn
@@ -157,20 +164,15 @@ func (c *directConn) Write(b []byte) (int, error) {
 }
 
 func (c *directConn) Read(b []byte) (int, error) {
-	const overslept = 20 * time.Millisecond
-	until, hasInput := c.world.Clock()+c.timeout, func() bool { return len(c.in) > 0 }
 	if c.noDeadline {
-		until = pace.Never
+		return c.readUntil(b, pace.Never)
 	}
-	err := c.await(until, hasInput)
-	if err == os.ErrDeadlineExceeded && c.grace != nil && c.world.Clock()-until >= overslept {
-		err = c.await(c.world.Clock()+c.grace(), hasInput)
-	}
-	if err != nil {
+	return c.readUntil(b, c.world.Clock()+c.timeout)
+}
+
+func (c *directConn) readUntil(b []byte, until time.Duration) (int, error) {
+	if err := c.await(until, func() bool { return len(c.in) > 0 }); err != nil {
 		return 0, err
-	}
-	if c.heard != nil {
-		*c.heard = true
 	}
 	n := copy(b, c.in)
 	c.in = c.in[n:]
@@ -231,6 +233,34 @@ func (c *directConn) notify() {
 		c.world.wake()
 	default:
 	}
+}
+
+// probeConn is a directConn for a health.Prober, whose deadlines for reads are in simulated time.
+type probeConn struct {
+	directConn
+	deadline time.Time
+}
+
+func (c *probeConn) SetReadDeadline(at time.Time) error {
+	c.deadline = at
+	return nil
+}
+
+func (c *probeConn) Read(b []byte) (int, error) {
+	return c.readUntil(b, c.world.Clock()+c.deadline.Sub(c.world.Now()))
+}
+
+// roundTrip sends a command, and returns its reply.
+func roundTrip(conn net.Conn, args ...string) (reply []byte, err error) {
+	_, err = conn.Write(resp.AppendCommand(nil, args...))
+	for buffer, size := make([]byte, 256), 0; err == nil && size == 0; {
+		var n int
+		if n, err = conn.Read(buffer); err == nil {
+			reply = append(reply, buffer[:n]...)
+			size, err = element(reply)
+		}
+	}
+	return reply, err
 }
 
 // unevenLoop delays some of the functions that are posted to an event loop, so that loops take each step at different times.

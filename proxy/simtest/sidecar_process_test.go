@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ringmain/internal/boot"
 	"ringmain/internal/consensus/voting"
 	"ringmain/internal/credentials"
 	"ringmain/internal/ioloop"
@@ -45,10 +46,7 @@ func (r *sidecarRun) addSidecar() *sidecar {
 	r.started = append(r.started, p)
 	r.note("%s starts", p.host)
 	p.begin()
-	p.world.monitor = func(c pools.Checked) pools.Monitor {
-		timeout := time.Duration(r.file.Pools["main"].Health.Timeout)
-		return &timedMonitor{Checked: c, world: p.world, timeout: timeout, probers: map[int]*timedProber{}, news: make(chan struct{}, 1)}
-	}
+	p.world.isTimed = true
 	p.pace.Go(func() {
 		if err := p.start(); err != nil {
 			r.fail("%s does not start: %v", p.host, err)
@@ -60,60 +58,38 @@ func (r *sidecarRun) addSidecar() *sidecar {
 	return p
 }
 
-// start makes the calls of App.start, in the same order.
-func (p *sidecar) start() (err error) {
+// start gives package boot the simulated event loops.
+func (p *sidecar) start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.tasks, p.endTasks = pace.Group{World: p.world}, cancel
-	background := func(f func(context.Context) error) {
-		p.tasks.Go(func() {
-			if err := f(ctx); err != nil {
-				p.r.fail("%s ends: %v", p.host, err)
-			}
-		})
-	}
-	if err := p.build(ctx, background); err != nil {
+	log := p.r.model.Log.With("host", p.host)
+	parts, err := boot.Build(boot.Settings{QuorumWorld: p.world, Settings: pools.Settings{
+		World: p.world, Config: p.r.file, Passwords: credentials.NewPasswords(log), Log: log,
+		Incarnation: fmt.Sprintf("%016x%024d", p.world.Uint64(), 0), Member: p.host, Release: "simulated",
+		Background: func(f func(context.Context) error) {
+			p.tasks.Go(func() {
+				if err := f(ctx); err != nil {
+					p.r.fail("%s ends: %v", p.host, err)
+				}
+			})
+		},
+	}})
+	if err != nil {
 		return err
 	}
-	var poolLoops []pools.Loop
+	p.pools, p.quorums = parts.Pools, parts.Quorums
+	p.cfg = &proxy.Config{Limits: p.r.model.Limits, Local: p.r.answers(), Memory: fairness.NewMemory(1<<30, len(p.loops)), Peers: &proxy.Peers{}, Log: log}
+	parts.Configure(p.cfg)
+	var loops []pools.Loop
 	for _, plain := range p.loops {
 		loop := &laggingLoop{Loop: tapped{plain, p.r.watchSending}}
 		core := proxy.NewCore(loop, p.cfg)
 		p.cores = append(p.cores, core)
 		p.watched = append(p.watched, loop)
-		poolLoops = append(poolLoops, pools.Loop{Loop: loop, Core: core})
+		loops = append(loops, pools.Loop{Loop: loop, Core: core})
 	}
-	p.quorums.Start(p.watched)
-	p.pools.Start(ctx, poolLoops)
-	background(p.quorums.SearchPools)
-	p.pools.Await()
-	p.quorums.AwaitSearch()
-	return nil
-}
-
-// build makes the quorums, the pools and the settings of the event loops.
-func (p *sidecar) build(ctx context.Context, background func(func(context.Context) error)) (err error) {
-	file, log := p.r.file, p.r.model.Log.With("host", p.host)
-	passwords := credentials.NewPasswords(log)
-	incarnation := fmt.Sprintf("%016x%024d", p.world.Uint64(), 0)
-	p.quorums, err = quorums.New(quorums.Settings{World: p.world, Config: file, Passwords: passwords, ClientName: "ringmain-" + incarnation, Log: log})
-	if err != nil {
-		return err
-	}
-	if err := pools.CheckStart(ctx, p.world, file, log); err != nil {
-		return err
-	}
-	if file, err = pools.Unmoved(ctx, p.world, file, log); err != nil {
-		return err
-	}
-	p.pools, err = pools.New(pools.Settings{World: p.world, Config: file, Passwords: passwords, Incarnation: incarnation, Member: p.host,
-		OnQuorum: p.quorums.OpenStore, QuorumKeys: quorums.KeysIn, Background: background, Log: log, Release: "simulated"})
-	if err != nil {
-		return err
-	}
-	p.quorums.UsePools(p.pools)
-	p.cfg = &proxy.Config{Limits: p.r.model.Limits, QuorumKeys: p.quorums.QuorumKeys(), Locks: p.quorums.Locks(), Local: p.r.answers(),
-		Databases: file.DatabaseSet(), Memory: fairness.NewMemory(1<<30, len(p.loops)), Peers: &proxy.Peers{}, Log: log}
-	p.pools.Configure(p.cfg)
+	parts.Start(ctx, loops)
+	parts.Await()
 	return nil
 }
 

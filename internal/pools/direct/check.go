@@ -25,7 +25,7 @@ func (a *Access) CheckServer(ctx context.Context, address string, replica bool) 
 		t.Replica = false
 		t.AnyRole = true
 	}
-	prober := health.NewProber(t)
+	prober := health.NewProber(Real{}, t)
 	defer func() { _ = prober.Close() }() // an error does not matter, because no request is pending
 	outcome := prober.Probe(ctx)
 	found := prober.Found()

@@ -20,8 +20,5 @@ type World interface {
 // Real is the real World.
 type Real struct{ pace.Real }
 
-// AfterFunc implements World.
-func (Real) AfterFunc(ctx context.Context, f func()) func() bool { return context.AfterFunc(ctx, f) }
-
 // Dialer implements World.
 func (Real) Dialer(health.Target) func(context.Context) (net.Conn, error) { return nil }
