@@ -288,6 +288,11 @@ func (w *coordinatorWorld) Call(ctx context.Context, server, database int, args 
 	return w.control.Call(ctx, server, database, args...)
 }
 
+// CallAll implements coordination.FleetWorld.
+func (w *coordinatorWorld) CallAll(ctx context.Context, calls []remote.Call) {
+	w.control.CallAll(ctx, calls)
+}
+
 // CallAt implements coordination.FleetWorld.
 func (w *coordinatorWorld) CallAt(ctx context.Context, address string, args ...string) ([]byte, error) {
 	return w.control.CallAt(ctx, address, args...)

@@ -130,11 +130,12 @@ func Impossible(format string, args ...any) error { return fail(ErrImpossible, f
 // reserved begins the names of Ringmain's own keys, which never move.
 const reserved = "__ringmain:"
 
-func isReserved[T string | []byte](key T) bool {
+// IsReserved reports whether a key is one of Ringmain's own.
+func IsReserved[T string | []byte](key T) bool {
 	return len(key) >= len(reserved) && string(key[:len(reserved)]) == reserved
 }
 
 // Belongs reports whether a key is one of Ringmain's own, or is on the server with this index according to owner.
 func Belongs(key string, server int, owner func(key []byte) int) bool {
-	return isReserved(key) || owner([]byte(key)) == server
+	return IsReserved(key) || owner([]byte(key)) == server
 }

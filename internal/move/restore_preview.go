@@ -53,7 +53,7 @@ func (p *party) listIfFew() map[string]bool {
 		if cursor != "0" {
 			return nil
 		}
-		for _, key := range slices.DeleteFunc(keys, isReserved) {
+		for _, key := range slices.DeleteFunc(keys, IsReserved) {
 			names[key] = true
 		}
 	}

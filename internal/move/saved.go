@@ -161,7 +161,7 @@ func (h *Homing) readPage(at *turn, visit func(SavedKey)) {
 	examined := int64(0)
 	for ; ok && len(keys) > 0; examined++ {
 		var k SavedKey
-		if k, keys, ok = cutSavedKey(keys); ok && !isReserved(k.Name) && h.passes[at.pass].has(k.Name) {
+		if k, keys, ok = cutSavedKey(keys); ok && !IsReserved(k.Name) && h.passes[at.pass].has(k.Name) {
 			visit(k)
 		}
 	}

@@ -79,6 +79,25 @@ func (l Layout) Listing(in *router.Snapshot, pool router.Scope) (*router.Listing
 
 // Owner returns a function that finds the slot of a key's server, or an error that says why the layout is invalid.
 func (l Layout) Owner() (func(key []byte) int, error) {
+	placed, err := l.snapshot()
+	if err != nil {
+		return nil, err
+	}
+	return func(key []byte) int { return int(placed.Home(0, key).Server) }, nil
+}
+
+// Places is like Owner, but finds the place of a key in a view.
+func (l Layout) Places(v router.View) (func(key []byte) router.Place, error) {
+	placed, err := l.snapshot()
+	if err != nil {
+		return nil, err
+	}
+	placed = placed.WithView(0, v)
+	return func(key []byte) router.Place { return placed.Pick(0, key) }, nil
+}
+
+// snapshot returns a snapshot whose only pool has the layout.
+func (l Layout) snapshot() (*router.Snapshot, error) {
 	empty, err := router.New(1, []router.Pool{{Name: "any", Servers: []router.Server{{Name: "any", Weight: 1}}, Slots: len(l.Servers) + 1, KeepOrder: true}}, nil)
 	if err != nil {
 		return nil, err
@@ -87,8 +106,7 @@ func (l Layout) Owner() (func(key []byte) int, error) {
 	if err != nil {
 		return nil, err
 	}
-	placed := empty.WithListing(0, listing)
-	return func(key []byte) int { return int(placed.Home(0, key).Server) }, nil
+	return empty.WithListing(0, listing), nil
 }
 
 // HasKeys reports whether keys belong to the server in a slot.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ringmain/internal/peers"
+	"ringmain/internal/remote"
 	"ringmain/internal/state"
 	"ringmain/internal/testkit/pacetest"
 	"ringmain/internal/topology/coordination"
@@ -64,6 +65,13 @@ func (s *fleetScene) settles() { s.pace.Advance(5 * time.Second) }
 func (s *fleetScene) report(server int, down state.Condition) {
 	s.controller.HealthChanged(server, down)
 	s.pace.Advance(0)
+}
+
+func (s *fleetScene) CallAll(ctx context.Context, calls []remote.Call) {
+	for i := range calls {
+		k := &calls[i]
+		k.Reply, k.Err = s.Call(ctx, k.Server, k.Database, k.Args...)
+	}
 }
 
 func (s *fleetScene) Call(_ context.Context, server, _ int, args ...string) ([]byte, error) {

@@ -93,15 +93,26 @@ func (r *refugeRecords) shorten(i int) (deleted int, err error) {
 	return deleted, nil
 }
 
-// complete needs that no proxy has a permit to reroute the keys any more.
+func (r *refugeRecords) isComplete(i int) bool { return r.c.servers[i].isRecorded() }
+
+func (r *refugeRecords) seal(i int) error {
+	_, err := r.fence(i)
+	return err
+}
+
+// fence keeps the commands that are still on their way from being answered, and then is measure. No proxy may have a permit to reroute the
+// keys any more.
+func (r *refugeRecords) fence(i int) (size int, err error) {
+	if err := r.onHolders(i, func(k int) (string, error) { return "", r.c.killConns(k, r.c.set.Refuge) }); err != nil {
+		return 0, err
+	}
+	return r.measure(i)
+}
+
 func (r *refugeRecords) complete(i int) error {
 	c := r.c
 	s := &c.servers[i]
-	// A command that is still on its way must not be answered after the part was read.
-	if err := r.onHolders(i, func(k int) (string, error) { return "", c.killConns(k, c.set.Refuge) }); err != nil {
-		return err
-	}
-	size, err := r.measure(i)
+	size, err := r.fence(i)
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,10 @@ type recorder interface {
 	// complete adds the rest to server.record, when no proxy reroutes the keys any more. It sets recordLost if that exceeds maxLate.
 	// After an error, a later attempt may succeed.
 	complete(server int) error
+	// seal replaces complete for a server that has been emptied. It needs no names, but after it, too, no command succeeds in a refuge.
+	seal(server int) error
+	// isComplete reports whether clients have used the server's keys only in ways that the record shows.
+	isComplete(server int) bool
 }
 
 // noRecords is the recorder of a pool that reroutes no keys.
@@ -43,6 +47,8 @@ func (noRecords) collect(int)                                     {}
 func (noRecords) measure(int) (int, error)                        { return 0, nil }
 func (noRecords) shorten(int) (int, error)                        { return 0, nil }
 func (noRecords) complete(int) error                              { return nil }
+func (noRecords) seal(int) error                                  { return nil }
+func (noRecords) isComplete(int) bool                             { return false }
 
 // loopRecords takes the records from the event loops, which keep them in memory.
 type loopRecords struct {
@@ -70,6 +76,16 @@ func (r *loopRecords) complete(server int) error {
 	s := &r.c.servers[server]
 	s.limitLate(s.recordSize())
 	return nil
+}
+
+func (r *loopRecords) seal(server int) error {
+	r.collect(server)
+	return nil
+}
+
+func (r *loopRecords) isComplete(server int) bool {
+	s := &r.c.servers[server]
+	return s.complete && s.recordLost == ""
 }
 
 // Values of server.recordLost.

@@ -59,9 +59,10 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 	if err := c.deleteOrEmpty(i, &emptied, c.catchUp); err != nil {
 		return "", err
 	}
+	served := c.view()
 	if prepared := c.prepareReturn(i, runID); !c.isDurable() { // otherwise, no key changes its place
 		c.world.Hold(i, prepared, c.refugesOfOthers(i))
-		if err := c.deleteOrEmpty(i, &emptied, c.deleteLateKeys); err != nil {
+		if err := c.endRecord(i, &emptied); err != nil {
 			c.cancelReturn(i, before, dirty)
 			return "", err
 		}
@@ -75,8 +76,22 @@ func (c *Controller) tryReturn(i int) (emptied string, err error) {
 		c.cancelUncertainReturn(i, before, dirty)
 		return "", err
 	}
+	if served.Rerouted.Has(i) && c.recorder.isComplete(i) && !c.set.Flush {
+		if err := c.warmUp(i, served); err != nil {
+			c.cancelUncertainReturn(i, before, dirty)
+			return "", err
+		}
+	}
 	c.completeReturn(i)
 	return emptied, nil
+}
+
+// endRecord is called when no proxy reroutes the keys of server i any more. emptied is as in deleteOrEmpty.
+func (c *Controller) endRecord(i int, emptied *string) error {
+	if *emptied != "" {
+		return c.recorder.seal(i)
+	}
+	return c.deleteOrEmpty(i, emptied, c.deleteLateKeys)
 }
 
 // takeOverAgain examines a server that is out, and deletes what must not be served. record is that of its node, or nil.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// dumped is the reply to DUMP. It is not the format of Redis.
+// dumped is the reply to DUMP. It is not the format of Redis, but also follows a byte for the type, which is always 0.
 type dumped struct {
 	Text   []byte      `json:",omitempty"`
 	List   [][]byte    `json:",omitempty"`
@@ -17,7 +17,7 @@ type dumped struct {
 
 func dump(v *value) []byte {
 	b, _ := json.Marshal(dumped{v.text, v.list, v.fields}) // cannot fail: it has only bytes
-	return b
+	return append([]byte{0}, b...)
 }
 
 func runDump(c *client, args [][]byte) {
@@ -40,7 +40,7 @@ func runRestore(c *client, args [][]byte) {
 		c.fail("OOM command not allowed when used memory > 'maxmemory'.")
 	case c.lookup(args[1]) != nil && !strings.Contains(options, "replace"):
 		c.fail("BUSYKEY Target key name already exists.")
-	case json.Unmarshal(args[3], &d) != nil:
+	case json.Unmarshal(bytes.TrimPrefix(args[3], []byte{0}), &d) != nil:
 		c.fail("ERR DUMP payload version or checksum are wrong")
 	default:
 		v := &value{text: d.Text, list: d.List, isList: d.List != nil, fields: d.Fields}

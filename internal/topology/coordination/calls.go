@@ -58,12 +58,28 @@ func (c *Coordinator) Call(ctx context.Context, server, database int, args ...st
 
 // CallAll implements topology.World.
 func (c *Coordinator) CallAll(ctx context.Context, calls []remote.Call) {
+	areSent := c.sendTogether(ctx, calls)
 	work := pace.Group{World: c.set.Pace}
 	for i := range calls {
-		k := &calls[i]
-		work.Go(func() { k.Reply, k.Err = c.Call(ctx, k.Server, k.Database, k.Args...) })
+		if k := &calls[i]; !areSent || errors.Is(k.Err, remote.ErrNoPermit) {
+			work.Go(func() { k.Reply, k.Err = c.Call(ctx, k.Server, k.Database, k.Args...) })
+		}
 	}
 	work.Wait()
+}
+
+// sendTogether makes calls without a goroutine for each, and reports whether it has. That needs nothing to be done before or after any.
+func (c *Coordinator) sendTogether(ctx context.Context, calls []remote.Call) bool {
+	c.mon.Lock()
+	defer c.mon.Unlock()
+	needsMore := func(k remote.Call) bool {
+		return k.Server != calls[0].Server || !c.fenced[k.Server] || erase.Flushes(k.Args)
+	}
+	if len(calls) < 2 || c.checkRole(ctx) != nil || slices.ContainsFunc(calls, needsMore) {
+		return false
+	}
+	c.mon.Unlocked(func() { c.world.CallAll(ctx, calls) })
+	return true
 }
 
 func (c *Coordinator) call(ctx context.Context, server, database int, args []string) ([]byte, error) {

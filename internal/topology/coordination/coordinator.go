@@ -74,6 +74,7 @@ type CoordinatorSettings struct {
 // when the connection is ready. The connections are named after peers.ControlName(term).
 type FleetWorld interface {
 	Call(ctx context.Context, server, database int, args ...string) (reply []byte, err error)
+	CallAll(ctx context.Context, calls []remote.Call)
 	// CallAt is Call for database 0 of the server at an address.
 	CallAt(ctx context.Context, address string, args ...string) (reply []byte, err error)
 	// PipelineAt is CallAt for several commands in one round trip, see remote.Pipeline.

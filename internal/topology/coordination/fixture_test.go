@@ -136,6 +136,13 @@ func (w *fakeWorld) PipelineAt(ctx context.Context, address string, calls []remo
 	}
 }
 
+func (w *fakeWorld) CallAll(ctx context.Context, calls []remote.Call) {
+	for i := range calls {
+		k := &calls[i]
+		k.Reply, k.Err = w.Call(ctx, k.Server, k.Database, k.Args...)
+	}
+}
+
 func (w *fakeWorld) Call(_ context.Context, server, _ int, args ...string) ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

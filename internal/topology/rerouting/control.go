@@ -130,27 +130,37 @@ func (c *Control) Call(ctx context.Context, server, database int, args ...string
 
 // CallAll implements topology.World.
 func (c *Control) CallAll(ctx context.Context, calls []remote.Call) {
-	var pending []*receiver
-	for _, k := range calls {
-		pending = append(pending, c.send(ctx, k.Server, k.Database, k.Args))
+	if len(calls) == 0 {
+		return
 	}
-	for i, a := range pending {
-		calls[i].Reply, calls[i].Err = c.await(ctx, a)
+	pending := c.send(ctx, calls)
+	for i := range pending {
+		calls[i].Reply, calls[i].Err = c.await(ctx, &pending[i])
 	}
 }
 
-func (c *Control) send(ctx context.Context, server, database int, args []string) *receiver {
-	a := &receiver{done: make(chan struct{}), database: database}
-	commands := c.adapt(server, database, args)
-	c.OnServer(ctx, server, func(*backend.Server) {
-		last := len(commands) - 1
-		for _, command := range commands[:last] {
-			unread := &receiver{done: make(chan struct{}), database: database}
-			unread.send(c.servers[server], command)
+// send passes calls to the loop in one step, and returns their receivers.
+func (c *Control) send(ctx context.Context, calls []remote.Call) []receiver {
+	pending := make([]receiver, len(calls))
+	for i, k := range calls {
+		pending[i] = receiver{done: make(chan struct{}), database: k.Database}
+	}
+	calls = slices.Clone(calls) // the caller has them back when ctx ends
+	ioloop.PostWithRetry(ctx, c.Loop, func() {
+		if c.servers == nil {
+			return
 		}
-		a.send(c.servers[server], commands[last])
+		for i, k := range calls {
+			commands := c.adapt(k.Server, k.Database, k.Args)
+			last := len(commands) - 1
+			for _, command := range commands[:last] {
+				unread := &receiver{done: make(chan struct{}), database: k.Database}
+				unread.send(c.servers[k.Server], command)
+			}
+			pending[i].send(c.servers[k.Server], commands[last])
+		}
 	})
-	return a
+	return pending
 }
 
 // adapt returns the commands that a server gets for a call. The last one has the call's reply.
@@ -212,7 +222,9 @@ func (c *Control) Dial(ctx context.Context, server int, addresses []string) {
 
 // Ping sends a PING to the server in a slot, and does not wait for the reply. If that is late, calls fail at once until the server answers.
 // In a pool that waits, Dial takes much longer to give up a slot's server that is frozen, because its kernel accepts the connection.
-func (c *Control) Ping(ctx context.Context, server int) { c.send(ctx, server, 0, []string{"PING"}) }
+func (c *Control) Ping(ctx context.Context, server int) {
+	c.send(ctx, []remote.Call{{Server: server, Args: []string{"PING"}}})
+}
 
 // PinAt implements topology.Settings.PinAt.
 func (c *Control) PinAt(ctx context.Context, address, runID string) {
@@ -244,7 +256,7 @@ func (c *Control) serverAt(address string) *line {
 }
 
 func (c *Control) await(ctx context.Context, a *receiver) ([]byte, error) {
-	if !c.World.Wait(ctx, pace.Never, a.done) {
+	if !a.hasEnded() && !c.World.Wait(ctx, pace.Never, a.done) {
 		c.abandon(a)
 		return nil, ctx.Err()
 	}
@@ -258,15 +270,11 @@ func (c *Control) abandon(a *receiver) {
 	defer stop()
 	done := make(chan struct{})
 	ioloop.PostWithRetry(ctx, c.Loop, func() {
-		select {
-		case <-a.done:
-		default:
-			if a.to != nil && c.servers != nil {
-				a.to.GiveUp(a.database, func() { close(done) })
-				return
-			}
+		if !a.hasEnded() && a.to != nil && c.servers != nil {
+			a.to.GiveUp(a.database, func() { close(done) })
+		} else {
+			close(done)
 		}
-		close(done)
 	})
 	if a.database != 0 { // otherwise, the loop takes the next command in its order
 		c.World.Wait(ctx, pace.Never, done)
@@ -280,6 +288,15 @@ type receiver struct {
 	done     chan struct{}
 	database int
 	to       *line // where the command has gone; used on the loop only
+}
+
+func (a *receiver) hasEnded() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // send sends the command. It must be called on the loop.
