@@ -33,8 +33,6 @@ type server struct {
 	// refused is set if Ringmain could not open a connection to the server, and no probe has succeeded since. In this
 	// case, a single failed probe is enough to mark the server as down.
 	refused bool
-	// isSilent is set if the latest probe has got no answer, and nothing excuses that.
-	isSilent bool
 	// unproven is set if the server counts as down only because no probe of it has ended yet. The result of the first
 	// probe then decides whether the server is up.
 	unproven bool
@@ -135,12 +133,16 @@ func (d *Detector) Suspect(now time.Time, server int, refused bool) {
 	}
 }
 
-// Hurry may follow Probed if commands wait for the server, and it has answered nothing for about a second. If the probe was silent, the
-// next one then begins at once, and counts. So the server goes down sooner, but only if it stays silent through Settings.Fall probes.
-func (d *Detector) Hurry(now time.Time, server int) {
-	if s := &d.servers[server]; s.isSilent && s.verdict.State == Up {
-		s.next, s.regular = now, time.Time{}
+// Distrust reports that a server has been silent for too long, so that it counts as down without further probes. The results are those of
+// Probed.
+func (d *Detector) Distrust(now time.Time, server int) (Change, bool) {
+	s := &d.servers[server]
+	if s.successes = 0; s.retired || s.verdict.State == Down {
+		return Change{}, false
 	}
+	s.loginRejected = false
+	d.markDown(now, s, isSilent)
+	return Change{server, s.verdict}, true
 }
 
 // Trust reports that others have just found the server well, so that its failed probes are outdated. It counts as up, and is probed at
@@ -152,7 +154,7 @@ func (d *Detector) Trust(now time.Time, server int) (Change, bool) {
 		return Change{}, false
 	}
 	s.next, s.regular, s.paused = now, time.Time{}, time.Time{}
-	s.failures, s.refused, s.isSilent, s.heard = 0, false, false, now
+	s.failures, s.refused, s.heard = 0, false, now
 	if !isDown {
 		return Change{}, false
 	}
@@ -173,7 +175,7 @@ func (d *Detector) Replaced(now time.Time, server int, reason string) Verdict {
 	s.verdict = Verdict{Since: now, Reason: reason}
 	s.next, s.probing, s.refused, s.unproven, s.retired = now, false, false, false, false
 	s.failures, s.successes, s.busy, s.heard = 0, 0, time.Time{}, now
-	s.regular, s.paused, s.isSilent = time.Time{}, time.Time{}, false
+	s.regular, s.paused = time.Time{}, time.Time{}
 	return s.verdict
 }
 
@@ -190,7 +192,7 @@ func (d *Detector) ReplacedByUnproven(now time.Time, server int, reason string) 
 // and true.
 func (d *Detector) Probed(now time.Time, server int, o Outcome, slow bool) (Change, bool) {
 	s := &d.servers[server]
-	s.probing, s.isSilent = false, isSilence(o) && !slow
+	s.probing = false
 	if o.Kind != Failed {
 		s.heard = now
 	}

@@ -16,8 +16,6 @@ type Monitor struct {
 	Slow func(server int) bool
 	// Changed is called when the state of a server has changed. The goroutine of the method Run calls it.
 	Changed func(Change)
-	// Awaited, if not nil, reports whether to call Detector.Hurry after a probe. The goroutine of the method Run calls it.
-	Awaited func(server int) bool
 
 	world World
 	// Only the goroutine of Run uses these two. generation[i] is the number of times that the server at index i was replaced or retired.
@@ -120,6 +118,11 @@ func (m *Monitor) Trust(server int) {
 	m.post(func() { m.report(m.detector.Trust(m.world.Now(), server)) })
 }
 
+// Distrust is like Trust, for Detector.Distrust.
+func (m *Monitor) Distrust(server int) {
+	m.post(func() { m.report(m.detector.Distrust(m.world.Now(), server)) })
+}
+
 // report takes the results of a method of the Detector.
 func (m *Monitor) report(change Change, hasChanged bool) {
 	if hasChanged {
@@ -169,16 +172,9 @@ func (m *Monitor) beginProbe(ctx context.Context, server int) {
 			m.probes--
 			m.events = append(m.events, func() {
 				if generation == m.generation[server] && ctx.Err() == nil {
-					m.takeOutcome(server, outcome)
+					m.report(m.detector.Probed(m.world.Now(), server, outcome, m.Slow(server)))
 				}
 			})
 		})
 	})
-}
-
-func (m *Monitor) takeOutcome(server int, o Outcome) {
-	m.report(m.detector.Probed(m.world.Now(), server, o, m.Slow(server)))
-	if m.Awaited != nil && m.Awaited(server) {
-		m.detector.Hurry(m.world.Now(), server)
-	}
 }

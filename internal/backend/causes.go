@@ -167,6 +167,17 @@ func (f *Facts) NoteSilence(since time.Time) {
 	}
 }
 
+// Silence returns for how long a request is known to have been without an answer, or 0.
+func (f *Facts) Silence(now time.Time) time.Duration {
+	l := &f.causes
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.silentSince.IsZero() {
+		return 0
+	}
+	return now.Sub(l.silentSince)
+}
+
 // NoteAnswer says that the server has answered at a time, if only with BUSY.
 func (f *Facts) NoteAnswer(at time.Time) {
 	l := &f.causes

@@ -19,7 +19,9 @@ func (s *Server) Disconnect(reason string) {
 	}
 	s.lastAddress, s.address = s.address, ""
 	s.awaitsHeir = false
-	s.followAddress(reason)
+	if s.followAddress(reason); s.isRerouted() {
+		s.endAllDoubts()
+	}
 }
 
 // Move sets the new address and connects to it. If runID is not "", Ringmain will only use the process with this run id.

@@ -152,7 +152,7 @@ func (w *witness) startOver() bool {
 
 // confirm passes on the failures of d when the server has confirmed the kill, or cannot do so.
 func (s *Server) confirm(d *doubt) {
-	if s.stopping || d.kill.id == 0 || d.kill.runID == "" {
+	if s.stopping || s.isRerouted() || d.kill.id == 0 || d.kill.runID == "" {
 		d.end(false)
 		return
 	}
@@ -163,6 +163,16 @@ func (s *Server) confirm(d *doubt) {
 		w.conn.kill(d.kill)
 	case !s.sendsKill(d.kill): // otherwise, the first review connects if that is still necessary
 		w.connect()
+	}
+}
+
+// isRerouted reports whether the server is out of a cache. Its return begins with the fence, so no write needs to wait for a confirmation.
+func (s *Server) isRerouted() bool { return s.opt.Reroutes && s.address == "" }
+
+// endAllDoubts passes on all failures that wait for a confirmation.
+func (s *Server) endAllDoubts() {
+	for _, w := range slices.Clone(s.witnesses) {
+		w.endDoubts(false, func(*doubt) bool { return true })
 	}
 }
 

@@ -76,6 +76,7 @@ func (d *decoder) finish(c *Config, name string, root fs.FS) (*Config, error) {
 	d.findOwnSections(c)
 	d.readURLs(c)
 	d.waitForFailovers(c)
+	d.heedOwnChecks(c)
 	c.PoolOrder = d.pools
 	if d.gaveUp() { // no further error would be shown, so save the time for the checks
 		c = Default()

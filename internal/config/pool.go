@@ -237,6 +237,10 @@ type Health struct {
 	// Fall is the number of failed checks in a row after which a server is marked down: 1 to 100. If the server
 	// refuses connections, one failed check is enough.
 	Fall int `yaml:"fall" reload:"section"`
+	// RerouteAfter is the [silence](caches.md#commands-wait) after which a server is marked down without failed checks, if the others
+	// answer meanwhile: 200ms to 1m, or 0s for never. If only Interval, Timeout or Fall is set, it is 0s. This is only for pools with
+	// on_node_down: reroute.
+	RerouteAfter Duration `yaml:"reroute_after" reload:"section"`
 	// Rise is the number of successful checks in a row after which a server is marked up again: 1 to 100.
 	Rise int `yaml:"rise" reload:"section"`
 	// Hold is the minimum time for which a server stays marked down: 0s to 1h. If the server fails again soon after
@@ -276,7 +280,7 @@ func DefaultPool() *Pool {
 		},
 		Health: Health{
 			Interval: Second, Timeout: 500 * Millisecond, Fall: 3, Rise: 2, Hold: Second, HoldMax: Minute,
-			MaxDownPercent: 50,
+			RerouteAfter: 400 * Millisecond, MaxDownPercent: 50,
 		},
 		Preconnect: true,
 	}

@@ -33,6 +33,16 @@ func (p *Pool) MaxWait() Duration {
 	return 0
 }
 
+// heedOwnChecks turns health.reroute_after off where the file says instead when a server is down.
+func (d *decoder) heedOwnChecks(c *Config) {
+	for name, p := range c.Pools {
+		isGiven := func(key string) bool { return d.given[join("pools", name)+".health."+key] }
+		if p != nil && !isGiven("reroute_after") && slices.ContainsFunc([]string{"interval", "timeout", "fall"}, isGiven) {
+			p.Health.RerouteAfter = 0
+		}
+	}
+}
+
 // MaxDown returns the maximum number of servers that can be out of use at the same time, in a pool that reroutes.
 func (p *Pool) MaxDown() int { return p.MaxDownOf(len(p.Nodes)) }
 

@@ -92,6 +92,9 @@ func (v *validator) health(path string, h *Health) {
 	inRange(v, path+".interval", h.Interval, 50*Millisecond, 10*Minute)
 	inRange(v, path+".timeout", h.Timeout, 10*Millisecond, Minute)
 	inRange(v, path+".fall", h.Fall, 1, 100)
+	if h.RerouteAfter != 0 {
+		inRange(v, path+".reroute_after", h.RerouteAfter, 200*Millisecond, Minute)
+	}
 	inRange(v, path+".rise", h.Rise, 1, 100)
 	inRange(v, path+".hold", h.Hold, 0, Hour)
 	inRange(v, path+".hold_max", h.HoldMax, max(h.Hold, 0), 24*Hour)

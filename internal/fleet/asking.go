@@ -26,12 +26,13 @@ type planConns struct {
 	// template has the options for each connection, except for the address.
 	template *backend.Options
 	vigil    *coordination.Vigil
+	lookout  *rerouting.Lookout
 	// unreachable is called on the loop when no connection to an address could be opened. It must be set before the first request.
 	unreachable func(address string)
 	// readsMarkers is set while ask must also read the markers. Only the caller of ask uses it.
 	readsMarkers bool
-	// suffix ends the names of the connections. Likewise, only that caller uses it.
-	suffix string
+	// suffix ends the names of the connections, and shown is the latest whole name. Likewise, only that caller uses them.
+	suffix, shown string
 	// The other fields are used on the loop only, and have the address as their key.
 	servers map[string]*backend.Server
 	options map[string]*backend.Options
@@ -171,6 +172,10 @@ func (q *request) Failed(_ uint64, f *backend.Failure) { q.done(nil, f) }
 // servers.
 func (a *planConns) ask(ctx context.Context, database int, addresses map[string]bool, asked, prompt time.Duration) {
 	usual, name, readsMarkers := peers.PlansName+a.suffix, a.vigil.ConnName()+a.suffix, a.readsMarkers
+	a.shown = name
+	for address := range addresses {
+		a.lookout.Asked(address, asked)
+	}
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		a.closeExcept(addresses)
 		a.setUsualName(usual)
@@ -192,6 +197,9 @@ func (a *planConns) ask(ctx context.Context, database int, addresses map[string]
 
 // poll is ask for requests between two rounds, to some servers of the latest one.
 func (a *planConns) poll(ctx context.Context, database int, addresses []string, asked, prompt time.Duration) {
+	for _, address := range addresses {
+		a.lookout.Asked(address, asked)
+	}
 	ioloop.PostWithRetry(ctx, a.loop, func() {
 		due := a.world.Clock() + prompt
 		for _, address := range addresses {
@@ -204,6 +212,7 @@ func (a *planConns) poll(ctx context.Context, database int, addresses []string, 
 func (a *planConns) request(conn *backend.Conn, n *notice, due time.Duration) {
 	a.readAsHolder(n, conn, func(text string, reply []byte, failure *backend.Failure) {
 		n.rebuffed, n.received = failure != nil && failure.Rebuffed, a.world.Clock()
+		a.lookout.Ended(n.address, failure, n.asked, n.received)
 		n.isPrompt = a.tellVigil(n.address, reply, failure, due)
 		if _, ok := resp.Bulk(reply); failure == nil {
 			n.runID, n.text = conn.RunID(), text

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"ringmain/internal/backend"
@@ -43,6 +44,20 @@ func (a *planConns) showClaims(address string, conn *backend.Conn, name string) 
 			a.named[address] = name != a.template.ClientName
 		}
 	}, "CLIENT", "SETNAME", name)
+}
+
+// showName renames the connections at once if the name has changed since the latest round.
+func (a *planConns) showName(ctx context.Context, database int) {
+	name := a.vigil.ConnName() + a.suffix
+	if name == a.shown {
+		return
+	}
+	a.shown = name
+	ioloop.PostWithRetry(ctx, a.loop, func() {
+		for _, address := range slices.Sorted(maps.Keys(a.servers)) {
+			a.showClaims(address, a.server(address).Conn(2, database), name)
+		}
+	})
 }
 
 // crowd is the number of connections to a server up to which all proxies may send it CLIENT LIST. The total cost grows with
@@ -86,8 +101,7 @@ func (f *Fleet) keepVigil(ctx context.Context, p *state.Plan) {
 	now, decides, slow := f.world.Clock(), f.decides(), time.Duration(f.file().Timeouts.Slow)
 	f.shareSilences(p, now)
 	f.vigil.Update(p, f.lapse.since+f.stalls.Slack(now), now, slow, func(slot int) time.Duration { return f.options[slot].Facts.Excuse(slow) })
-	_, commandsWait := f.polls.commands.Length(f.file(), now)
-	f.vigil.SetWaiting(commandsWait, now)
+	f.vigil.SetWaiting(f.polls.commands.GoesOn(f.file(), now), now)
 	if address := f.vigil.Witness(decides, f.hasAllPermits(p), now); address != "" {
 		f.planConns.readClaims(ctx, f.refuge, address, decides)
 	}

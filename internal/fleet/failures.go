@@ -14,13 +14,11 @@ import (
 // This file shortens the steps from the failure of a cache's server to the votes, and keeps old votes from undoing its return. It relies on
 // the requests for the plan, so that a member without clients is as quick as any other.
 
-// verdictSilence is the silence from which the members' verdict can come at any moment.
+// verdictSilence is the silence from which the verdict of the members' probes can come at any moment.
 const verdictSilence = 5 * askInterval
 
 // failures is what a cache's proxy knows about the servers in use besides the results of its health checks.
 type failures struct {
-	// awaited has the results of Awaits, by slot.
-	awaited [state.MaxSlots]atomic.Bool
 	// isUndecided is set for voteTime while seesFailure holds.
 	isUndecided atomic.Bool
 	// returned says when this proxy has learnt of the latest return to each slot, or is 0. membership.mu guards it.
@@ -42,35 +40,6 @@ func processIn(p *state.Plan, slot int) string {
 	return servers[slot].RunID
 }
 
-// Awaits implements rerouting.Rerouter. The waiting commands may be those of any proxy.
-func (f *Fleet) Awaits(server int) bool {
-	return server < len(f.failures.awaited) && f.failures.awaited[server].Load()
-}
-
-// findAwaited updates the results of Awaits after a round, and has each server probed that has just become awaited.
-func (f *Fleet) findAwaited(now time.Duration) {
-	p := f.applied.Load()
-	if p == nil || f.isDurable() {
-		return
-	}
-	least, hurries := rerouting.HurryAfter(f.file())
-	for slot := range f.failures.awaited {
-		isAwaited := hurries && slot < len(p.Servers) && processIn(p, slot) != "" && f.heard.silenceOf(p.Servers[slot].Address, now) >= least-askInterval/8
-		if was := f.failures.awaited[slot].Swap(isAwaited); isAwaited && !was {
-			f.options[slot].Suspect(false)
-		}
-	}
-}
-
-// endAwait is called for each answer of a server.
-func (f *Fleet) endAwait(address string) {
-	if p := f.applied.Load(); p != nil {
-		if slot := slices.IndexFunc(p.Servers, func(s state.Planned) bool { return s.Address == address }); slot >= 0 {
-			f.failures.awaited[slot].Store(false)
-		}
-	}
-}
-
 func isOtherProcess(p *state.Plan, slot int, runID string) bool {
 	planned := processIn(p, slot)
 	return planned != "" && runID != "" && runID != planned
@@ -84,7 +53,7 @@ func (f *Fleet) seesFailure(p *state.Plan, now time.Duration) bool {
 	own := f.ownFindings()
 	for slot, s := range p.Servers {
 		isFailing := !own[slot].IsZero() || f.heard.silenceOf(s.Address, now) >= verdictSilence || isOtherProcess(p, slot, f.heard[s.Address].runID)
-		if isFailing && processIn(p, slot) != "" {
+		if (isFailing || f.nearsLimit(slot, now)) && processIn(p, slot) != "" {
 			return true
 		}
 	}
@@ -105,10 +74,11 @@ func (f *Fleet) trustReturns(before, p *state.Plan) {
 			f.trustRestart(before, p, slot)
 			continue
 		}
-		f.failures.awaited[slot].Store(false)
+		f.vigilance.lookout.Forgive(p.Servers[slot].Address, f.world.Clock())
 		f.heard.excuse(p.Servers[slot].Address)
 		f.mu.Lock()
 		f.failures.returned[slot] = f.world.Clock()
+		f.vigilance.overdue = slices.DeleteFunc(f.vigilance.overdue, func(overdue int) bool { return overdue == slot })
 		f.mu.Unlock()
 		f.HealthChanged(context.Background(), slot, state.Condition{})
 		f.host.Trust(slot)
@@ -139,13 +109,12 @@ func (f *Fleet) verdicts() map[int]state.Condition {
 	return down
 }
 
-// isPremature reports whether only the hurry of their probes may have made the members find a server silent, and no command waits. They
-// cannot know that, because only the coordinator reads the claims.
+// isPremature reports whether no command waits for a silent server, and its probes cannot have failed often enough yet. The members cannot
+// know the former, because only the coordinator reads the claims.
 func (f *Fleet) isPremature(slot int, now time.Duration) bool {
-	_, hurries := rerouting.HurryAfter(f.file())
 	checks := f.file().Health
-	unhurried := time.Duration(checks.Fall)*time.Duration(max(checks.Interval, checks.Timeout)) + time.Duration(checks.Timeout)
-	return hurries && f.vigil.HarmsNobody(slot, unhurried, now)
+	probing := time.Duration(checks.Fall)*time.Duration(max(checks.Interval, checks.Timeout)) + time.Duration(checks.Timeout)
+	return rerouting.RerouteAfter(f.file()) > 0 && f.vigil.HarmsNobody(slot, probing, now)
 }
 
 // abandonCalls ends the controller's calls to the servers that have been found down since the verdicts before. It could not take one out that

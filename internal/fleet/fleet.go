@@ -83,6 +83,7 @@ type Fleet struct {
 	routes     routeGate
 	polls      polls
 	failures   failures
+	vigilance  vigilance
 	loss       loss
 
 	follower  *coordination.Follower
@@ -138,7 +139,7 @@ func New(set rerouting.Settings, shared store.Store, member coordination.Naming,
 	f.listed.Store(&file)
 	f.routes.routing = set.Routing
 	f.needsRewrite = set.NeedsRewrite
-	f.planConns.unreachable = f.suspect
+	f.planConns.unreachable, f.planConns.lookout = f.suspect, &f.vigilance.lookout
 	f.planConns.holder.name, f.planConns.holder.database = holderName(f.incarnation, set.World.Clock()), f.refuge
 	f.permit.Clock, f.files.free = set.World.Clock, make(chan struct{}, 1)
 	f.files.free <- struct{}{}
@@ -257,7 +258,6 @@ func (f *Fleet) ask(ctx context.Context) {
 	f.countReached(now)
 	f.noteContacts(reached, max(asked, now-askInterval))
 	f.suspectSilentPrimaries()
-	f.findAwaited(now)
 }
 
 // lastHeard returns when this proxy sent the latest request that any server of a node has answered, or 0.

@@ -146,7 +146,7 @@ func (f *Fleet) noteAwaited(p *state.Plan) {
 	}
 	awaited := p == nil || p.Change != nil || !f.hasAllPermits(p) || slices.ContainsFunc(p.Servers, needsDecision)
 	if !awaited {
-		own, silent := f.ownFindings(), f.silentReplicas()
+		own, silent := f.ownVotes(), f.silentReplicas()
 		for i, s := range p.Servers {
 			isSilent := func(replica state.Replica) bool { return slices.Contains(silent, replica.Address) }
 			awaited = awaited || s.Down == "" && (!own[i].IsZero() || slices.ContainsFunc(s.Replication.Awaited(), isSilent))

@@ -239,7 +239,7 @@ const voteTime = 3 * time.Second
 func (f *Fleet) awaitsVotes() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	isOpen := len(f.unrefuted()) > len(f.agreed) || len(f.silent) > len(f.agreedSilent)
+	isOpen := len(f.votes()) > len(f.agreed) || len(f.silent) > len(f.agreedSilent)
 	return f.controller != nil && (isOpen && f.world.Clock()-f.found.since < voteTime || f.failures.isUndecided.Load())
 }
 
@@ -258,7 +258,7 @@ func (f *Fleet) noteFindings() {
 
 // countFindings is noteFindings while mu is locked.
 func (f *Fleet) countFindings() {
-	if count := len(f.unrefuted()) + len(f.silent); count != f.found.count {
+	if count := len(f.votes()) + len(f.silent); count != f.found.count {
 		f.found = findings{count, f.world.Clock()}
 		notify(f.checked)
 	}
@@ -280,7 +280,7 @@ func (f *Fleet) exchange(ctx context.Context, m *members) (again bool) {
 		m.hasLeft, err = f.deleteReport(ctx, text, revision) // so only as many leave as are too many
 		return err == nil && !m.hasLeft
 	}
-	found := report{Down: f.ownFindings(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached(), Missed: int(f.seat.missed.Load())}
+	found := report{Down: f.ownVotes(), Busy: f.busy(), Silent: f.silentReplicas(), Reached: f.reached(), Missed: int(f.seat.missed.Load())}
 	found.LacksMajority = f.loss.lacksMajority.Load()
 	text, isDue := m.write(found, now)
 	f.setAgreed(m.agreed(now))

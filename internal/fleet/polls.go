@@ -79,7 +79,7 @@ func (f *Fleet) nextPoll() time.Duration {
 		return pace.Never
 	}
 	isFailing := f.seesFailure(p, now)
-	if _, commandsWait := f.polls.commands.Length(f.file(), now); !isFailing && !commandsWait && p.Change == nil {
+	if !isFailing && !f.polls.commands.GoesOn(f.file(), now) && p.Change == nil {
 		p = nil
 	}
 	due := f.polls.next(p, len(f.heard), f.census.known().Standbys, now)
@@ -94,14 +94,21 @@ func (f *Fleet) noteWaiting() {
 	}
 }
 
-// awaitAnswers is pace.WaitForAnswer for the inbox, and polls meanwhile.
+// awaitAnswers is pace.WaitForAnswer for the inbox, and polls meanwhile. It also returns true when an answer of the round becomes late.
 func (f *Fleet) awaitAnswers(ctx context.Context, until time.Duration) bool {
-	arrived := f.planConns.inbox.arrived
-	for due := f.nextPoll(); due < until && ctx.Err() == nil; due = f.nextPoll() {
-		if f.world.Wait(ctx, due, arrived) {
+	arrived, look := f.planConns.inbox.arrived, pace.Never
+	if f.vigilance.due != 0 && rerouting.RerouteAfter(f.file()) > 0 {
+		look = f.vigilance.due
+	}
+	for due := min(f.nextPoll(), look); due < until && ctx.Err() == nil; due = min(f.nextPoll(), look) {
+		began := f.world.Clock()
+		hasArrived, now := f.world.Wait(ctx, due, arrived), f.world.Clock()
+		if f.vigilance.lookout.NoteStall(now, now-max(began, due)); now >= look {
+			f.vigilance.due = 0
+		}
+		if hasArrived || now >= look && now < until {
 			return true
 		}
-		now := f.world.Clock()
 		if now >= until {
 			break
 		}
@@ -120,5 +127,6 @@ func (f *Fleet) pollUntil(ctx context.Context, next time.Duration) {
 	for f.world.Clock() < next && f.awaitAnswers(ctx, next) {
 		notices, _ := f.planConns.inbox.take()
 		f.followEarly(ctx, f.takeAnswers(notices, nil, map[string]bool{}))
+		f.reviewSilences(ctx)
 	}
 }

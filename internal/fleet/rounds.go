@@ -9,6 +9,7 @@ import (
 
 	"ringmain/internal/state"
 	"ringmain/internal/topology/coordination"
+	"ringmain/internal/topology/rerouting"
 )
 
 // A proxy asks all servers for the plan in *rounds*. This file collects their answers, and measures their silence. An answer counts even
@@ -139,14 +140,16 @@ func (f *Fleet) runRound(ctx context.Context, addresses map[string]bool, asked t
 		f.planConns.suffix += f.tag.of(f.file()).Word()
 	}
 	f.planConns.ask(ctx, f.refuge, addresses, asked, f.promptTime(asked))
-	f.polls.last = asked
+	f.polls.last, f.vigilance.due = asked, f.world.Clock()+rerouting.LateTime
 	reached = map[string]bool{}
 	for {
 		hasNews := f.awaitAnswers(ctx, asked+askInterval)
 		notices, isComplete := answers.take()
 		seen = f.takeAnswers(notices, seen, reached)
+		f.reviewSilences(ctx)
 		if isComplete || !hasNews {
 			f.excuseUnasked()
+			f.vigilance.due = 0
 			return seen, reached
 		}
 		if f.applied.Load() != nil {
@@ -192,7 +195,6 @@ func keepLatest(seen []coordination.Sighting, n notice) []coordination.Sighting 
 func (f *Fleet) takeAnswer(n notice) {
 	if n.answered {
 		f.heard.answer(n)
-		f.endAwait(n.address)
 	}
 	if c := f.coordinator.Load(); c != nil && n.answered && n.text == "" {
 		c.MissesNotice(n.address)
@@ -237,5 +239,6 @@ func (f *Fleet) excuseUnasked() {
 func (f *Fleet) noteStall(now time.Duration) {
 	if began := time.Duration(f.roundBegan.Load()); began != 0 {
 		f.stalls.Note(now, now-began-askInterval)
+		f.vigilance.lookout.NoteStall(now, now-began-askInterval)
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 // This file turns what a cache's rerouting.Lookout finds into claims, polls and votes.
 
-// silences is the state for that. Only Fleet.Run uses it, except as noted.
-type silences struct {
+// vigilance is the state for that. Only Fleet.Run uses it, except as noted.
+type vigilance struct {
 	// lookout gets the requests of rounds and polls, also from the event loop.
 	lookout rerouting.Lookout
 	// latest is the result of the latest look, and due the time of an extra one, or 0.
@@ -30,16 +30,16 @@ func (f *Fleet) reviewSilences(ctx context.Context) {
 	if p == nil || f.isDurable() {
 		return
 	}
-	before := f.silences.latest
-	f.silences.latest = f.silences.lookout.Look(f.world, f.file(), len(p.Servers), func(slot int) rerouting.Watched {
+	before := f.vigilance.latest
+	f.vigilance.latest = f.vigilance.lookout.Look(f.world, f.file(), len(p.Servers), func(slot int) rerouting.Watched {
 		return rerouting.Watched{Address: p.Servers[slot].Address, IsOut: processIn(p, slot) == "", Facts: f.options[slot].Facts}
 	})
-	if len(before) == 0 && len(f.silences.latest) == 0 {
+	if len(before) == 0 && len(f.vigilance.latest) == 0 {
 		return
 	}
 	f.shareClaims(ctx)
 	var overdue []int
-	for _, s := range f.silences.latest {
+	for _, s := range f.vigilance.latest {
 		if !s.IsOverdue {
 			continue
 		}
@@ -49,7 +49,7 @@ func (f *Fleet) reviewSilences(ctx context.Context) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.silences.overdue = overdue
+	f.vigilance.overdue = overdue
 	if f.countFindings(); !maps.Equal(f.told, f.verdicts()) {
 		f.tellController()
 	}
@@ -58,7 +58,7 @@ func (f *Fleet) reviewSilences(ctx context.Context) {
 // shareClaims shows at once what the coordinator needs to judge a silence. If this proxy is the coordinator, it also reads that.
 func (f *Fleet) shareClaims(ctx context.Context) {
 	now, late := f.world.Clock(), map[int]coordination.Late{}
-	for _, s := range f.silences.latest {
+	for _, s := range f.vigilance.latest {
 		late[s.Slot] = coordination.Late{Since: s.Began, IsClaimed: s.IsExcused && now-s.Began < fleetPermit}
 	}
 	f.vigil.SetLate(late)
@@ -74,7 +74,7 @@ func (f *Fleet) shareClaims(ctx context.Context) {
 
 // nearsLimit reports whether the server in a slot can become overdue before the next round ends.
 func (f *Fleet) nearsLimit(slot int, now time.Duration) bool {
-	return slices.ContainsFunc(f.silences.latest, func(s rerouting.Silence) bool {
+	return slices.ContainsFunc(f.vigilance.latest, func(s rerouting.Silence) bool {
 		return s.Slot == slot && now-s.Began >= max(rerouting.RerouteAfter(f.file())-askInterval, askInterval*3/4)
 	})
 }
@@ -83,7 +83,7 @@ func (f *Fleet) nearsLimit(slot int, now time.Duration) bool {
 // silence does not make it refuse a server, because another proxy's slow command may be the cause.
 func (f *Fleet) votes() map[int]state.Condition {
 	votes := map[int]state.Condition{}
-	for _, slot := range f.silences.overdue {
+	for _, slot := range f.vigilance.overdue {
 		votes[slot] = state.Condition{Code: state.NoAnswer}
 	}
 	maps.Copy(votes, f.unrefuted())

@@ -81,7 +81,6 @@ func newChecks(p *pool) *checks {
 		Probe:    h.probe,
 		Slow:     func(slot int) bool { return h.excuses(detector, slot) },
 		Changed:  func(c health.Change) { h.changed(p.watching.ctx, c.Server, c.Verdict) },
-		Awaited:  func(slot int) bool { return p.rerouter != nil && p.rerouter.Awaits(slot) },
 	})
 	return h
 }

@@ -13,6 +13,7 @@ import (
 	"ringmain/internal/api"
 	"ringmain/internal/backend"
 	"ringmain/internal/hostname"
+	"ringmain/internal/pace"
 	"ringmain/internal/peers"
 	"ringmain/internal/pools/direct"
 	"ringmain/internal/serverinfo"
@@ -34,7 +35,7 @@ type prober struct {
 	*health.Prober
 	server layout.Server
 	// mu is locked during a probe, because a check of the server can begin while an earlier check is still running.
-	mu    sync.Mutex
+	mu    waitingLock
 	runID string // from the latest successful probe
 	made  time.Time
 	tried bool // see tryNeeds
@@ -60,6 +61,30 @@ type prober struct {
 	// These are nil before the first search.
 	outsiders  atomic.Pointer[outsiderSearch]
 	dissenters atomic.Pointer[dissenterSearch]
+}
+
+// waitingLock is a mutex whose owner may wait, see pace.World.
+type waitingLock struct {
+	world pace.World
+	free  chan struct{}
+}
+
+func newWaitingLock(w pace.World) waitingLock {
+	l := waitingLock{w, make(chan struct{}, 1)}
+	l.Unlock()
+	return l
+}
+
+func (l waitingLock) Lock()   { l.world.Wait(context.Background(), pace.Never, l.free) }
+func (l waitingLock) Unlock() { l.free <- struct{}{} }
+
+func (l waitingLock) TryLock() bool {
+	select {
+	case <-l.free:
+		return true
+	default:
+		return false
+	}
 }
 
 // newProber returns a prober with the current settings of the pool, or nil if the server has no address or the World no probers.
@@ -113,7 +138,7 @@ func (h *checks) newProber(slot int, server layout.Server) *prober {
 	if made == nil {
 		return nil
 	}
-	return &prober{Prober: made, server: server, made: h.pool.all.world.Now(), wasHidden: hides}
+	return &prober{Prober: made, server: server, mu: newWaitingLock(h.pool.all.world), made: h.pool.all.world.Now(), wasHidden: hides}
 }
 
 // hides reports whether the pool is a sole proxy's that has yet to find its servers free.

@@ -141,6 +141,9 @@ func (h host) SetStatus(slot int, s state.Status) { h.checks.setStatus(slot, s) 
 
 func (h host) Trust(slot int) { h.checks.monitor.Trust(slot) }
 
+// Distrust implements rerouting.Pool.
+func (h host) Distrust(slot int) { h.checks.monitor.Distrust(slot) }
+
 func (h host) Ask(ctx context.Context, address string) topology.Process {
 	return h.access.Load().Process(ctx, address)
 }

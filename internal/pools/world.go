@@ -30,13 +30,14 @@ type Monitor interface {
 	Run(ctx context.Context) error
 	Suspect(slot int, refused bool)
 	Trust(slot int)
+	Distrust(slot int)
 	Configure(ctx context.Context, s health.Settings)
 	Replace(ctx context.Context, slot int, reason string, apply func(health.Verdict))
 	ReplaceUnproven(ctx context.Context, slot int, reason string, apply func(health.Verdict))
 	Retire(ctx context.Context, slot int)
 }
 
-// Checked is a pool as its Monitor sees it. The last four fields are those of health.Monitor.
+// Checked is a pool as its Monitor sees it. The last three fields are those of health.Monitor.
 type Checked struct {
 	Detector *health.Detector
 	Slots    int
@@ -45,13 +46,12 @@ type Checked struct {
 	Probe   func(ctx context.Context, slot int) health.Outcome
 	Slow    func(slot int) bool
 	Changed func(health.Change)
-	Awaited func(slot int) bool
 }
 
 // Monitor returns a health.Monitor for the pool.
 func (c Checked) Monitor(w health.World) Monitor {
 	m := health.NewMonitor(w, c.Detector, c.Slots)
-	m.Probe, m.Slow, m.Changed, m.Awaited = c.Probe, c.Slow, c.Changed, c.Awaited
+	m.Probe, m.Slow, m.Changed = c.Probe, c.Slow, c.Changed
 	return m
 }
 

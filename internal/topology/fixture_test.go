@@ -54,6 +54,8 @@ func (s *fakeServer) execute(args []string) []byte {
 		return fakeBulk("run_id:" + s.runID + "\r\n")
 	case is("INFO"):
 		return fakeBulk(fmt.Sprintf("db0:keys=%d,expires=0\r\ndb%d:keys=%d,expires=0\r\n", len(d.home), testRefuge, own))
+	case is("TIME"): // its refuge has no keys to copy home
+		return []byte("-ERR unknown command\r\n")
 	case is("DBSIZE"):
 		return fmt.Appendf(nil, ":%d\r\n", own)
 	case is("CLIENT", "LIST"), is("GET", state.FormatKey):

@@ -37,7 +37,7 @@ func (c *Controller) concludeReturn(i int, emptied string, err error) bool {
 	} else if c.isDurable() {
 		log.Info("server is used again")
 	} else {
-		log.Info("server is used again, without the keys that were written elsewhere or seen missing")
+		log.Info("server is used again, without its old values")
 	}
 	c.publishStatus(i)
 	c.agreement.flushRefuges(c.dirtyRefuges())

@@ -60,7 +60,7 @@ func (c *Controller) warmUp(i int, served router.View) (err error) {
 	if w.place, err = c.layout().Places(served); err != nil {
 		return err
 	}
-	holders := slices.DeleteFunc(c.inUse(), func(k int) bool { return k == i || served.Dirty.Has(k) })
+	holders := slices.DeleteFunc(c.inUse(), func(k int) bool { return k == i })
 	defer c.pin(c.inUse()...)() // a restarted refuge may have older values
 	if !w.readClock() {
 		return nil
@@ -105,11 +105,10 @@ func (w *warming) copyFrom(ctx context.Context, from part) error {
 	return nil
 }
 
-// selectOwn returns the home's keys whose place was this refuge. Any other copy is not the one that clients have used.
+// selectOwn returns the home's keys whose place was this refuge. Any other copy, as in a dirty one, may be old.
 func (w *warming) selectOwn(from part, keys []string) []string {
 	return slices.DeleteFunc(keys, func(key string) bool {
-		at := w.place([]byte(key))
-		return move.IsReserved(key) || !at.Rerouted || int(at.Server) != from.holder || w.owner([]byte(key)) != w.home
+		return move.IsReserved(key) || w.owner([]byte(key)) != w.home || int(w.place([]byte(key)).Server) != from.holder
 	})
 }
 

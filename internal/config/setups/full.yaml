@@ -375,6 +375,10 @@ pools:
       # The number of failed checks in a row after which a server is marked down (1 to 100). If it
       # refuses connections, one failed check is enough.
       fall: 3
+      # With on_node_down: reroute, the silence after which a server is marked down without failed
+      # checks, if the others answer meanwhile (200ms to 1m, or 0s for never). If you only set
+      # interval, timeout or fall, it is 0s.
+      reroute_after: 400ms
       # The number of successful checks in a row after which it is marked up again (1 to 100).
       rise: 2
       # The minimum time for which a server stays marked down (0s to 1h). If the server soon fails

@@ -89,6 +89,9 @@ var features = []Feature{
 		applies: func(c *config.Config, p *config.Pool) bool { return p.IsManaged() && c.Topology.Shared() }},
 	{Without: "only database 0 can be used, and FLUSHDB and FLUSHALL fail", tries: []string{"SELECT 0"}, applies: isDurable},
 
+	{Without: "a returning server gets no values from the others", applies: func(_ *config.Config, p *config.Pool) bool { return p.Reroutes() },
+		tries: []string{"MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY", "RESTORE KEY 0 invalid !payload", "TIME"}},
+
 	{Name: "moves", Without: "keys cannot move with their servers", applies: movesKeys,
 		tries: []string{"HELLO 2", "PING", "CLIENT TRACKING OFF", "TYPE KEY", "MEMORY USAGE KEY", "PTTL KEY", "DUMP KEY",
 			"RESTORE KEY 0 invalid !payload", "TIME"}},

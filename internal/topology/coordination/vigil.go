@@ -50,11 +50,22 @@ type watched struct {
 	// excused is the latest time at which the server was claimed, or has ended a silence; 0 if there is none.
 	excused time.Duration
 	hopeful time.Duration // see PatienceWith
+	// In a cache: late is from SetLate, and recovered is the end of the latest silence, however short.
+	late      Late
+	recovered time.Duration
 	// replicas has the addresses of the node's awaited replicas. deputy is the one that has answered last, at the time deputyHeard. It
 	// shows the claims in place of a silent primary.
 	replicas    []string
 	deputy      string
 	deputyHeard time.Duration
+}
+
+// Late is about a server of a cache whose answer is late, although it may not count as silent yet.
+type Late struct {
+	// Since is the beginning of that silence, or 0 if there is none.
+	Since time.Duration
+	// IsClaimed is set if a slow command of this proxy explains it.
+	IsClaimed bool
 }
 
 // claimRounds is how many rounds of requests a server can have missed when a claim begins.
@@ -96,6 +107,9 @@ func (v *Vigil) Heard(address string, rebuffed bool, now time.Duration) {
 		if !rebuffed && !s.rebuffs && now-s.heard >= v.permit {
 			s.excused = now
 			v.hope(s, now)
+		}
+		if !rebuffed && !v.durable && v.silent(s, now) {
+			s.recovered = now
 		}
 		s.heard, s.rebuffs, s.claimed, s.missed = now, rebuffed, false, 0
 	}
@@ -182,11 +196,38 @@ func (v *Vigil) ConnName() string {
 	defer v.mu.Unlock()
 	words := peers.Words{Waits: v.waits}
 	for i := range v.servers {
-		if v.servers[i].claimed {
+		if s := &v.servers[i]; s.claimed || s.late.IsClaimed && s.inUse {
 			words.Claims = append(words.Claims, i)
 		}
 	}
 	return peers.PlansName + words.String()
+}
+
+// SetLate replaces the late servers, by slot.
+func (v *Vigil) SetLate(late map[int]Late) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for i := range v.servers {
+		v.servers[i].late = late[i]
+	}
+}
+
+// claimsDue returns from when the names show each claim on a silent server. A cache's proxy claims one as soon as it is late.
+func (v *Vigil) claimsDue(s *watched) time.Duration {
+	if s.late.Since == 0 {
+		return s.heard + v.permit
+	}
+	return min(s.heard+v.permit, s.late.Since+v.permit/2)
+}
+
+// LacksClaims reports whether the coordinator should not wait for the end of a round to read the claims.
+func (v *Vigil) LacksClaims(now time.Duration) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.ContainsFunc(v.servers, func(s watched) bool {
+		due := v.claimsDue(&s)
+		return s.inUse && s.late.Since != 0 && now >= due && v.askedClaims < due
+	})
 }
 
 // SetWaiting says whether commands of this proxy wait for a server of a cache.
@@ -334,12 +375,12 @@ func (v *Vigil) excuses(s *watched, now time.Duration) bool {
 	if isRecent(s.excused) || isRecent(v.outvoted) && now-s.heard < 2*v.slow {
 		return true
 	}
-	if s.excused > 0 && !v.silent(s, now) && now-s.excused < v.slow {
+	if !v.silent(s, now) && (s.excused > 0 && now-s.excused < v.slow || isRecent(s.recovered)) {
 		return true // it answers again, but votes can lag behind a slow store
 	}
-	// A claim can need a permit's time to appear, and a new coordinator has not read the claims yet. If no server returns
+	// A claim needs time to appear, and a new coordinator has not read the claims yet. If no server returns
 	// them, the coordinator decides without them once the command would have timed out.
-	known := v.readClaims >= s.heard+v.permit && now-v.readClaims < v.grace()
+	known := v.readClaims >= v.claimsDue(s) && now-v.readClaims < v.grace()
 	return v.silent(s, now) && !known && now-s.heard < v.slow
 }
 

@@ -26,6 +26,8 @@ type Control struct {
 	Loop  ioloop.Loop
 	// EvictionPolicy is as in topology.Settings.
 	EvictionPolicy func(server int) string
+	// Lookout, if not nil, is told of each call.
+	Lookout *Lookout
 
 	servers []*line // used on the loop only; empty before open and after close
 
@@ -287,7 +289,9 @@ type receiver struct {
 	err      error
 	done     chan struct{}
 	database int
-	to       *line // where the command has gone; used on the loop only
+	// These are used on the loop only: where the command has gone, and the result of line.sending.
+	to   *line
+	sent sentCall
 }
 
 func (a *receiver) hasEnded() bool {
@@ -302,8 +306,7 @@ func (a *receiver) hasEnded() bool {
 // send sends the command. It must be called on the loop.
 func (a *receiver) send(to *line, args []string) {
 	const protocol, mayWrite, slow = 2, true, false
-	a.to = to
-	to.sending()
+	a.to, a.sent = to, to.sending()
 	to.Conn(protocol, a.database).Send(a, 0, resp.AppendCommand(nil, args...), mayWrite, slow)
 }
 
@@ -315,14 +318,14 @@ func (a *receiver) Reply(_ uint64, b []byte, last bool) {
 		a.reply = append(a.reply, b...)
 	}
 	if last {
-		a.to.ended(nil)
+		a.to.ended(a.sent, nil)
 		close(a.done)
 	}
 }
 
 // Failed implements backend.Receiver.
 func (a *receiver) Failed(_ uint64, f *backend.Failure) {
-	a.to.ended(f)
+	a.to.ended(a.sent, f)
 	a.err = callError{f}
 	close(a.done)
 }

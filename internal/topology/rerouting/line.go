@@ -11,7 +11,8 @@ import (
 // a slow one is not given up again and again. It is used on the loop only.
 type line struct {
 	*backend.Server
-	clock func() time.Duration
+	clock   func() time.Duration
+	lookout *Lookout // or nil
 	// opt belongs to Server. calm is its Request without any delay.
 	opt  *backend.Options
 	calm time.Duration
@@ -28,7 +29,7 @@ type line struct {
 const longestStall = 5 * time.Second
 
 func (c *Control) newLine(opt backend.Options) *line {
-	return &line{Server: backend.NewServer(c.Loop, &opt), clock: c.World.Clock, opt: &opt, calm: opt.Request}
+	return &line{Server: backend.NewServer(c.Loop, &opt), clock: c.World.Clock, lookout: c.Lookout, opt: &opt, calm: opt.Request}
 }
 
 // relabel is Relabel, but also reaches a connection that is silent now, before its next call.
@@ -39,8 +40,14 @@ func (l *line) relabel(name string) {
 	l.dueName = name
 }
 
+// sentCall says where and when a call was sent.
+type sentCall struct {
+	address string
+	at      time.Duration
+}
+
 // sending must be called before each call.
-func (l *line) sending() {
+func (l *line) sending() sentCall {
 	if l.dueName != "" {
 		l.relabel(l.dueName)
 	}
@@ -51,11 +58,18 @@ func (l *line) sending() {
 	if l.pending++; l.since == 0 {
 		l.since = now
 	}
+	if l.lookout != nil {
+		l.lookout.Asked(l.Address(), now)
+	}
+	return sentCall{l.Address(), now}
 }
 
 // ended must be called after each call, with its failure or nil.
-func (l *line) ended(f *backend.Failure) {
+func (l *line) ended(call sentCall, f *backend.Failure) {
 	now := l.clock()
+	if l.lookout != nil {
+		l.lookout.Ended(call.address, f, call.at, now)
+	}
 	l.pending--
 	switch {
 	case f != nil && !f.Rebuffed && f.Reason != backend.ReasonNoPermit: // the silence goes on

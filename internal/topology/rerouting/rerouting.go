@@ -40,8 +40,6 @@ type Rerouter interface {
 	Slot(node string) int
 	// HealthChanged is called when the health checks consider a server down, or up again. down is zero if it is up.
 	HealthChanged(ctx context.Context, server int, down state.Condition)
-	// Awaits reports whether commands wait for the reroute of a server that has answered nothing for about a second.
-	Awaits(server int) bool
 	// Reached is called when a new process answers at the address of a server.
 	Reached(ctx context.Context, server int, address, runID string)
 	// Trouble returns the reason why the pool does not reroute now, and what to do. It is zero if the pool reroutes.
@@ -129,6 +127,8 @@ type Pool interface {
 	EvictionPolicy(server int) string
 	// Trust makes the health checks forget the failures of a server that the plan brings back.
 	Trust(server int)
+	// Distrust makes them mark a server as down that has been silent for too long.
+	Distrust(server int)
 	// Ask asks the server at an address for its process. It waits for about health.timeout.
 	Ask(ctx context.Context, address string) topology.Process
 	// SetAliases makes new connections and the health checks use other addresses in place of some in the layout. It keeps the map.

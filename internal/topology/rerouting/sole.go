@@ -32,7 +32,9 @@ type Sole struct {
 	host       Pool
 	log        *slog.Logger
 	options    []*backend.Options
-	waits      []Wait // by server slot
+	waits      []Wait        // by server slot
+	waiting    chan struct{} // gets a value when one of them begins
+	lookout    Lookout
 	controller *topology.Controller
 	scope      router.Scope
 	first      int // index of the pool's first server
@@ -75,16 +77,11 @@ func NewSole(s Settings, from Handover) *Sole {
 	r.used.Store(&file)
 	r.goal.file = file
 	r.goal.due(from.Forced)
-	r.waits = make([]Wait, len(r.options))
+	r.waits, r.waiting = make([]Wait, len(r.options)), make(chan struct{}, 1)
+	r.control.Lookout = &r.lookout
 	for i, opt := range r.options {
 		opt.Changed = func() { r.controller.ProcessChanged(i) }
-		opt.Waiting = func() { r.waits[i].Note(s.Pool.Config(), s.World.Clock()) }
-		if suspect := opt.Suspect; suspect != nil {
-			opt.Suspect = func(refused bool) {
-				r.waits[i].NoteLate(s.World.Clock())
-				suspect(refused)
-			}
-		}
+		opt.Waiting = func() { r.noteWaiting(i) }
 	}
 	var show func(on bool)
 	if r.hides = previous == nil; r.hides { // a pool that already serves goes on
@@ -148,6 +145,7 @@ func (r *Sole) Run(ctx context.Context) error {
 			r.show(false)
 		}
 		work.Go(func() { r.pursue(ctx) })
+		work.Go(func() { r.watchSilences(ctx) })
 		r.controller.Run(ctx)
 		work.Wait()
 		r.control.Close()
@@ -168,11 +166,6 @@ func (r *Sole) HealthChanged(ctx context.Context, server int, down state.Conditi
 		}
 	})
 	r.controller.HealthChanged(server, down)
-}
-
-// Awaits implements Rerouter.
-func (r *Sole) Awaits(server int) bool {
-	return server < len(r.waits) && r.waits[server].CallsForHurry(r.host.Config(), r.control.World.Clock())
 }
 
 // Reached implements Rerouter. It makes the controller's connection lead to the new process, too.

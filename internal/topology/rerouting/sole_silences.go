@@ -10,10 +10,8 @@ import (
 
 // A sole proxy has no rounds of requests, so it sends its Lookout's questions only while commands wait.
 
-const (
-	// pingInterval is the least pause between two questions to a server. Each server adds pingTimePerServer.
-	pingInterval, pingTimePerServer = 20 * time.Millisecond, time.Millisecond
-)
+// pingInterval is the least pause between two questions to a server. Each server adds pingTimePerServer.
+const pingInterval, pingTimePerServer = 20 * time.Millisecond, time.Millisecond
 
 // noteWaiting is backend.Options.Waiting for the server in a slot.
 func (r *Sole) noteWaiting(slot int) {
