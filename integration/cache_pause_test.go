@@ -23,5 +23,5 @@ func TestCacheReroutesAServerThatPausesWrites(t *testing.T) {
 
 	onRedis(t, list[0], "0", "CLIENT UNPAUSE")
 	eventually(t, "the server is back", func() bool { return stateOf(proxy.addr, "a") == "up" })
-	expect(t, "the key at home", client.do("GET", fmt.Sprint(key)), "$-1\r\n")
+	expect(t, "the key at home", client.do("GET", fmt.Sprint(key)), "$3\r\nnew\r\n")
 }

@@ -177,7 +177,7 @@ func tryParse(text string) (*config.Config, error) {
 			p.Timeouts.Request = patience
 		}
 		if p.Health.Timeout == config.DefaultPool().Health.Timeout {
-			p.Health.Timeout = patience
+			p.Health.Timeout, p.Health.RerouteAfter = patience, 0
 		}
 		if p.Moves.MaxPause == config.DefaultPool().Moves.MaxPause {
 			p.Moves.MaxPause = 3 * config.Second // the maximum

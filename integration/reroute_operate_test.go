@@ -105,7 +105,7 @@ func TestDrainingAndUndrainingAServerFailsNoCommand(t *testing.T) {
 	}
 	tr.check(t)
 	tr.checkCoverage(t)
-	if n := strings.Count(tr.proxy.log.String(), "without the keys that were written elsewhere"); n != rounds {
+	if n := strings.Count(tr.proxy.log.String(), "without its old values"); n != rounds {
 		t.Errorf("%d of %d returns have kept the keys that were not written meanwhile", n, rounds)
 	}
 }

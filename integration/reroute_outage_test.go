@@ -19,7 +19,7 @@ func reroutes(c *config.Config) {
 	c.Topology.SoleProxy = true
 	p := mainPool(c)
 	p.OnNodeDown, p.Timeouts = "reroute", config.DefaultPool().Timeouts
-	p.Health.Timeout = config.DefaultPool().Health.Timeout
+	p.Health.Timeout, p.Health.RerouteAfter = config.DefaultPool().Health.Timeout, config.DefaultPool().Health.RerouteAfter
 }
 
 // timedCommand is a command of a commandLoad.
@@ -339,7 +339,7 @@ func (a *outageTest) awaitState(state string, act func() error) {
 	eventually(a.t, "the server is "+state, func() bool { return stateOf(a.proxy.Addr(), a.node) == state })
 }
 
-// A server that was out for a short time only loses the keys that were written during this time.
+// A server that was out for a short time keeps the keys that were not written during this time.
 func TestReturningServerKeepsKeysNotWrittenDuringOutage(t *testing.T) {
 	tier.Long(t)
 	written, others := 5_000, 0 // others: more keys on the server, which must not make its return slow
@@ -371,13 +371,13 @@ func TestReturningServerKeepsKeysNotWrittenDuringOutage(t *testing.T) {
 	if torture() && took > 5*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	if found := a.read("k", 0, written); found["$-1\r\n"] != written {
+	if found := a.read("k", 0, written); found["$-1\r\n"]+found["$3\r\nnew\r\n"] != written {
 		t.Errorf("keys that were written meanwhile hold %v", found)
 	}
 	if found := a.read("k", written, written); found["$3\r\nold\r\n"] != written {
 		t.Errorf("keys that were not written meanwhile hold %v", found)
 	}
-	if !a.proxy.log.contains("server is used again", "without the keys that were written elsewhere") {
+	if !a.proxy.log.contains("server is used again", "without its old values") {
 		t.Error("the log does not say that it was cleaned")
 	}
 }

@@ -26,7 +26,6 @@ type healthChecker struct {
 	probes   map[int]*probe // the latest one for each server
 	address  func(server int) string
 	changed  func(server int, down string)
-	awaited  func(server int) bool // as in health.Monitor
 }
 
 func (w *healthChecker) begin() { w.probeDue() }
@@ -77,9 +76,6 @@ func (w *healthChecker) probed(server int, o health.Outcome) {
 			down = change.Reason
 		}
 		w.changed(server, down)
-	}
-	if w.awaited != nil && w.awaited(server) {
-		w.detector.Hurry(w.loop.Now(), server)
 	}
 	w.schedule()
 }

@@ -91,6 +91,7 @@ func killCopier(r *moveRun, host *server, lasts time.Duration) {
 		delayCommands(r, host, r.between(0, 4*time.Second))
 	}
 	r.mutant.finishAnnounced(r)
+	r.noteRestart(p)
 	r.restart(p, lasts/4)
 	if r.w.Rand().IntN(3) == 0 {
 		r.chaos.After(lasts/4+r.between(0, 300*time.Millisecond), func() {

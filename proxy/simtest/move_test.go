@@ -236,13 +236,18 @@ func (r *moveRun) change() {
 
 // restartWithFile lets a sole proxy learn of its new file by a restart.
 func (r *moveRun) restartWithFile(p *process) {
+	r.noteRestart(p)
+	r.calm = false
+	r.restart(p, 10*time.Millisecond)
+}
+
+// noteRestart updates mayBeginAnew before a process is restarted.
+func (r *moveRun) noteRestart(p *process) {
 	isUsed := func(s *server) bool {
 		slot := slices.IndexFunc(p.rerouter.Layout().Servers, func(l state.Listed) bool { return l.Address == s.Address() })
 		return slot >= 0 && p.statuses[slot].InUse
 	}
-	r.mayBeginAnew = r.mayBeginAnew || !r.durable && p.serves && !slices.ContainsFunc(r.listed, isUsed)
-	r.calm = false
-	r.restart(p, 10*time.Millisecond)
+	r.mayBeginAnew = r.mayBeginAnew || !r.durable && !r.shared && p.serves && !slices.ContainsFunc(r.listed, isUsed)
 }
 
 // usesAServer reports whether the first process serves the keys of any server.

@@ -89,7 +89,7 @@ func TestReturningServerOfASoleProxyHasNoOldValues(t *testing.T) {
 			s.servers[nodeA].Set(0, s.key+"cold", "cold")
 			s.writeInOutage()
 			s.readAfterReturn()
-			s.require("the server keeps its other key", s.servers[nodeA].Len(0) == 1)
+			s.require("the server keeps its other key", s.servers[nodeA].Has(0, s.key+"cold"))
 		}},
 		{name: "the record overflows", catches: []cacheMutant{ignoresOverflow, ignoresOneOverflow}, play: func(s *cacheScene) {
 			s.writeInOutage()

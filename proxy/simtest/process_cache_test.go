@@ -61,6 +61,7 @@ type cacheScript struct {
 	fleet, near bool
 	durable     bool   // the pool is no cache, so no key may be lost
 	failsAtOnce bool   // timeouts.reroute is 0
+	isWarm      bool   // otherwise, no value comes home with a mutant or an even seed
 	servers     int    // in the first list; three if it is 0
 	databases   string // as in poolRun
 	// begin, if not nil, is called before the pool is in use.
@@ -105,6 +106,9 @@ func (c cacheScript) run(seed uint64, trace io.Writer, mutate func(*cacheScene))
 		}
 		err = cmp.Or(s.history.Check(), s.fault, stuck.error)
 	}()
+	if !c.isWarm && !c.durable && (mutate != nil || seed%2 == 0) {
+		s.keepCold()
+	}
 	if c.begin != nil {
 		c.begin(s)
 	}

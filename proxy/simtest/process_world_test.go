@@ -46,7 +46,7 @@ func (w *simWorld) NewMonitor(c pools.Checked) pools.Monitor {
 	if w.isTimed {
 		return c.Monitor(w)
 	}
-	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address, awaited: c.Awaited}
+	checker := &healthChecker{s: w.s, loop: w.loop, detector: c.Detector, probes: map[int]*probe{}, address: c.Address}
 	checker.changed = func(slot int, _ string) { c.Changed(health.Change{Server: slot, Verdict: c.Detector.Verdict(slot)}) }
 	return &simMonitor{checker: checker, world: w, slots: c.Slots}
 }
@@ -83,11 +83,14 @@ func (m *simMonitor) Suspect(slot int, refused bool) {
 	}
 }
 
-func (m *simMonitor) Trust(slot int) {
+func (m *simMonitor) Trust(slot int)    { m.judge(slot, m.checker.detector.Trust) }
+func (m *simMonitor) Distrust(slot int) { m.judge(slot, m.checker.detector.Distrust) }
+
+func (m *simMonitor) judge(slot int, by func(time.Time, int) (health.Change, bool)) {
 	if !m.runs {
 		return
 	}
-	if _, changed := m.checker.detector.Trust(m.world.Now(), slot); changed {
+	if _, changed := by(m.world.Now(), slot); changed {
 		m.checker.changed(slot, "")
 	}
 	m.checker.schedule()

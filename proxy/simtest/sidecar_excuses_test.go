@@ -13,7 +13,7 @@ import (
 // The scenes in this file tell the commands that excuse the silence of a cache's server from those that do not.
 
 // hangWait is how long a hang that nothing excuses makes commands wait.
-const hangWait = 2750 * time.Millisecond
+const hangWait = 950 * time.Millisecond
 
 // excuseScene has the default timeouts.slow.
 func excuseScene(sidecars int, play func(*pacedRun)) paceScene {

@@ -196,27 +196,29 @@ func (r *pacedRun) restarts() {
 	}
 }
 
-func (r *pacedRun) hangs() {
+func (r *pacedRun) hangs() { r.hangsFor(hangWait) }
+
+func (r *pacedRun) hangsFor(limit time.Duration) {
 	end := r.hang(r.victim)
-	r.expectWaits("a hang", 2750*time.Millisecond, 5*time.Second)
+	r.expectWaits("a hang", limit, 5*time.Second)
 	end()
 	r.expectWaits("the return", returnWait, 5*time.Second)
 	r.expectFalls(1)
 }
 
-// stallsAndHangs first lengthens the time for which the coordinator's calls wait for the victim.
+// stallsAndHangs first lengthens the time for which the coordinator's calls and the members wait for the victim.
 func (r *pacedRun) stallsAndHangs() {
 	for range 3 {
-		r.victim.Loop.Stall(950 * time.Millisecond)
+		r.victim.Loop.Stall(300 * time.Millisecond)
 		r.director.sleep(r.between(2*time.Second, 3*time.Second))
 	}
-	r.hangs()
+	r.hangsFor(hangWait + 600*time.Millisecond)
 }
 
 func (r *pacedRun) stalls() {
 	r.victim.Loop.Stall(1500 * time.Millisecond)
-	r.expectWaits("a stall", 1600*time.Millisecond, 5*time.Second)
-	r.expectFalls(0)
+	r.expectWaits("a stall", hangWait, 5*time.Second)
+	r.expectFalls(1)
 }
 
 // lags keeps the busy sidecar from the victim until the return is announced, so that its health checks still find that down.
@@ -227,7 +229,7 @@ func (r *pacedRun) lags() {
 	}
 	end := r.hang(r.victim)
 	cut(true)
-	r.expectWaits("a hang", 2750*time.Millisecond, 5*time.Second)
+	r.expectWaits("a hang", hangWait, 5*time.Second)
 	end()
 	plans := r.busy.pools.Rerouter("main").(*fleet.Fleet)
 	for giveUp := r.w.Now() + 10*time.Second; plans.Plan().Held() < 0 && r.w.Now() < giveUp; {
@@ -276,17 +278,6 @@ func (r *pacedRun) stutter(longestGap time.Duration) {
 	}
 }
 
-// stuttersUnhurried has gaps in which no probe can connect. Even unhurried probes then take the server of a sole proxy out, at random moments. So
-// no probe must be hurried.
-func (r *pacedRun) stuttersUnhurried() {
-	r.watch(func() {
-		if r.busy.pools.Rerouter("main").Awaits(r.slot) && r.falls == 0 {
-			r.abort(fmt.Errorf("%w: its probes are hurried", errNeedlessFall))
-		}
-	})
-	r.stutter(5 * time.Millisecond)
-}
-
 // runsASlowCommand keeps the victim busy with a command from the sidecar without a seat.
 func (r *pacedRun) runsASlowCommand() {
 	c := &client{s: &r.scene, address: r.busy.address(0), think: func() time.Duration { return 0 }}
@@ -304,7 +295,7 @@ func (r *pacedRun) runsASlowCommand() {
 	r.expectFalls(0)
 }
 
-// stallsUnused stalls a server for which no command waits, for less than unhurried probes need. A hang must still take it out.
+// stallsUnused stalls a server for which no command waits, for less than its probes need. A hang must still take it out.
 func (r *pacedRun) stallsUnused() {
 	r.slot = (r.slot + 1) % len(r.cache) // countFalls follows
 	unused := r.cache[r.slot]
@@ -326,15 +317,6 @@ var (
 	pacedLag     = paceScene{sidecars: 5, play: (*pacedRun).lags}
 	pacedRest    = paceScene{sidecars: 5, play: (*pacedRun).rests}
 	soleHang     = paceScene{play: (*pacedRun).hangs}
-	soleStutter  = paceScene{play: (*pacedRun).stuttersUnhurried}
-	// With these probes, three in a row fit into one stall.
-	impatientStutter = paceScene{sidecars: 3, edit: func(p *config.Pool) { p.Health.Timeout = 100 * config.Millisecond }, play: func(r *pacedRun) {
-		for range 5 {
-			r.victim.Loop.Stall(990 * time.Millisecond)
-			r.director.sleep(r.between(3*time.Second, 4*time.Second))
-		}
-		r.expectFalls(0)
-	}}
 )
 
 func TestCommandsOfACacheWaitNoLongerThanAFailureNeeds(t *testing.T) {
@@ -372,23 +354,22 @@ func TestStallForWhichNoCommandWaitsTakesAServerOutNoSooner(t *testing.T) {
 	explore(t, costlySeeds(2, 100), unusedStall.run)
 }
 
-// Without timeouts.reroute, no probe is hurried.
-func TestShortStallsTakeAServerOutNoMoreOftenIfCommandsWait(t *testing.T) {
-	explore(t, costlySeeds(2, 100), impatientStutter.run)
-	explore(t, costlySeeds(4, 100), soleStutter.run)
+// The first stalls come as a surprise. Then the limit follows them, and only the probes can take the server out.
+func TestRepeatedStallsTakeAServerOutAtMostTwiceMoreThanProbesDo(t *testing.T) {
 	for _, c := range []struct {
 		sidecars   int
 		longestGap time.Duration
 	}{{0, 300 * time.Millisecond}, {3, 300 * time.Millisecond}, {3, 5 * time.Millisecond}} {
 		var falls [2]atomic.Int64
-		for i, edit := range []func(*config.Pool){nil, func(p *config.Pool) { p.Timeouts.Reroute = 0 }} {
-			explore(t, costlySeeds(2, 100), paceScene{c.sidecars, edit, func(r *pacedRun) {
+		seeds := costlySeeds(2, 100)
+		for i, edit := range []func(*config.Pool){nil, func(p *config.Pool) { p.Health.RerouteAfter = 0 }} {
+			explore(t, seeds, paceScene{c.sidecars, edit, func(r *pacedRun) {
 				r.stutter(c.longestGap)
 				falls[i].Add(int64(r.falls))
 			}}.run)
 		}
-		if with, without := falls[0].Load(), falls[1].Load(); with > without {
-			t.Errorf("%+v: the server falls %d times if commands wait, and otherwise %d times", c, with, without)
+		if with, without := falls[0].Load(), falls[1].Load(); with > without+2*int64(seeds) {
+			t.Errorf("%+v: the server falls %d times with reroute_after, and otherwise %d times", c, with, without)
 		}
 	}
 }

@@ -128,15 +128,15 @@ const noWait = 50 * time.Millisecond
 var outageScenes = []outageScene{
 	{name: "a crash", longest: 700 * time.Millisecond, play: func(r *sidecarRun, host *server) { r.outlast((*sidecarRun).crash, host) }},
 	{name: "a restart", longest: 700 * time.Millisecond, play: (*sidecarRun).restartQuickly},
-	{name: "a stall", longest: 2 * time.Second, play: func(r *sidecarRun, host *server) {
+	{name: "a stall", longest: time.Second, play: func(r *sidecarRun, host *server) {
 		end := r.hang(host)
 		r.director.sleep(1500 * time.Millisecond)
 		end()
 		r.director.sleep(time.Second)
 		r.awaitCache()
 	}},
-	{name: "a hang", longest: 3 * time.Second, play: func(r *sidecarRun, host *server) { r.outlast((*sidecarRun).hang, host) }},
-	{name: "a hang of any length", longest: 3 * time.Second, play: func(r *sidecarRun, host *server) {
+	{name: "a hang", longest: time.Second, play: func(r *sidecarRun, host *server) { r.outlast((*sidecarRun).hang, host) }},
+	{name: "a hang of any length", longest: time.Second, play: func(r *sidecarRun, host *server) {
 		end := r.hang(host)
 		r.director.sleep(r.between(0, 3500*time.Millisecond))
 		end()

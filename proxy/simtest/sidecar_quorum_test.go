@@ -27,7 +27,7 @@ func TestSidecarsKeepTheirPromisesWhileTheyAndTheirServersAreReplaced(t *testing
 		}
 		return err
 	})
-	for path, name := range sidecarPathNames {
+	for path, name := range sidecarPathNames[:lateRestore] {
 		if t.Logf("%d %s", reached[path].Load(), name); runs.Load() >= 200 && reached[path].Load() == 0 {
 			t.Errorf("the runs have no %s", name)
 		}

@@ -70,16 +70,18 @@ type sidecarRun struct {
 	// quorumStruck is when the storm has begun its latest fault of the quorum.
 	quorumStruck time.Duration
 
-	impatient bool                      // the applications in database 1 time out
-	failed    map[*server]time.Duration // since when each of these servers has hung or been down
-	fullUntil map[*server]time.Duration
-	episodes  int               // see leaver
-	pause     time.Duration     // the longest between two commands of an application to the cache
-	plan      *state.Plan       // the latest one that a server has got; see noticed
-	changed   time.Duration     // when its change was announced
-	planned   func(*state.Plan) // is called with each new plan, before any proxy can read it; can be nil
-	reached   sidecarPaths
-	service   cacheService
+	impatient  bool                      // the applications in database 1 time out
+	failed     map[*server]time.Duration // since when each of these servers has hung or been down
+	fullUntil  map[*server]time.Duration
+	episodes   int               // see leaver
+	pause      time.Duration     // the longest between two commands of an application to the cache
+	plan       *state.Plan       // the latest one that a server has got; see noticed
+	changed    time.Duration     // when its change was announced
+	planned    func(*state.Plan) // is called with each new plan, before any proxy can read it; can be nil
+	reached    sidecarPaths
+	service    cacheService
+	returns    returnAmbush
+	endsAtOnce bool // the script has checked the recovery of the cache, and has used no lock
 }
 
 // runSidecars starts the servers, plays a script, and checks the replies. mistake, if not nil, changes the Lua scripts that servers get.
@@ -116,7 +118,7 @@ func runSidecarsOn(servers int, seed uint64, trace io.Writer, mistake *strings.R
 	ended := false
 	r.director.Go(func() {
 		r.initialiseQuorum()
-		if script(r); r.file.Topology.Shared() {
+		if script(r); r.file.Topology.Shared() && !r.endsAtOnce {
 			r.awaitRecovery()
 		}
 		ended = true

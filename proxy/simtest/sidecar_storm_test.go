@@ -161,6 +161,9 @@ func (r *sidecarRun) disturbUntil(enough *bool, servers []*server, awaitRecovery
 			r.awaitService()
 		}
 		r.director.sleep(r.between(0, 3*time.Second) >> rng.IntN(3))
+		if slices.Contains(r.cache, host) && rng.IntN(4) == 0 {
+			r.ambushReturn()
+		}
 		end()
 	}
 }

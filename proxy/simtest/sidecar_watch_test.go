@@ -41,13 +41,23 @@ const (
 	clientGaveUp
 	restHeldUp
 	slowScript
+	keyCopiedHome
+	// The storm need not reach these.
+	lateRestore
+	dirtyRefuge
+	refugeRestarted
+	expiryInCopy
+	deathInReturn
+	stallAtLimit
 	sidecarPathCount
 )
 
 var sidecarPathNames = [sidecarPathCount]string{"changes with all permits given back", "changes that waited for permits to expire",
 	"new coordinators", "commands that succeeded after a wait", "commands that failed after a wait",
 	"forgotten writes", "other writes that stayed UNCERTAIN", "repeated reads", "evicted rosters", "commands refused by a full server",
-	"sidecars struck during a change", "commands that their clients gave up", "abandoned pipelines that a failing server had held up", "slow scripts"}
+	"sidecars struck during a change", "commands that their clients gave up", "abandoned pipelines that a failing server had held up", "slow scripts",
+	"keys copied home", "late RESTOREs", "outages with a dirty refuge", "refuges that restarted in a return", "keys that expired during the copy",
+	"coordinators that died in a return", "stalls around the limit"}
 
 // sidecarPaths counts how often each was reached.
 type sidecarPaths [sidecarPathCount]int
@@ -78,10 +88,11 @@ func (r *sidecarRun) watchServer(host *server) {
 		if len(args) > 2 && string(args[0]) == "SET" && string(args[1]) == state.NoticeKey {
 			r.noticed(string(args[2]))
 		}
-		if !namesApplicationKey(args) {
-			return
+		sender, name := host.Sender(id)
+		if strings.Contains(name, peers.ControlPrefix) {
+			r.watchReturn(sender, host, args)
 		}
-		if _, name := host.Sender(id); !isOwnConnection(name) {
+		if namesApplicationKey(args) && !isOwnConnection(name) {
 			words := make([]string, len(args))
 			for i, arg := range args {
 				words[i] = string(arg)
